@@ -216,6 +216,8 @@ Status Agent::CheckReady() const {
 
 void Agent::OnLeasedPoolCreated(const std::string& pool) {
   parts_->router->OnLeasedPoolCreated(pool, parts_->clock.Now());
+  // The service has just responded, and may have a higher feature level than at the last renewal.
+  parts_->dispatcher->SetRenewalsFailing(false);
 }
 
 std::string Agent::Metrics() const {

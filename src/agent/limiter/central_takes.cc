@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "absl/hash/hash.h"
 #include "common/base/check.h"
 #include "common/base/planted.h"
 
@@ -18,6 +19,10 @@ constexpr std::size_t kFailuresWithoutPause = 3;
 constexpr Duration kPauseAfterFailure = Millis(25);
 constexpr Duration kPermissionTestTime = Seconds(60);
 constexpr std::size_t kPermittedPoolsMax = 16'384;
+
+std::size_t HashOfBucket(const core::TakeLine& line) {
+  return absl::HashOf(line.pool, line.key);
+}
 
 bool NameSamePools(const CentralTakes::Take& a, const CentralTakes::Take& b) {
   return std::equal(a.lines.begin(), a.lines.end(), b.lines.begin(), b.lines.end(),
@@ -123,13 +128,7 @@ void CentralTakes::ExpireAll() {
 
 std::optional<CentralTakes::InFlight> CentralTakes::EndCommand(std::uint64_t command) {
   auto node = in_flight_.extract(command);
-  if (node.empty()) {
-    return std::nullopt;
-  }
-  if (refusals_.ForgetRefunded(node.mapped().lines)) {
-    last_uncacheable_command_ = counts_.commands;
-  }
-  return std::move(node.mapped());
+  return node.empty() ? std::nullopt : std::optional(std::move(node.mapped()));
 }
 
 void CentralTakes::OnResponse(std::uint64_t command, std::vector<core::TakeResult> results,
@@ -147,9 +146,8 @@ void CentralTakes::OnResponse(std::uint64_t command, std::vector<core::TakeResul
     const auto lines = std::span(ended->lines).subspan(first, group.lines);
     const auto own = std::span(results).subspan(first, group.lines);
     first += group.lines;
-    if (command > last_uncacheable_command_) {
-      refusals_.Record(lines, own, ended->sent_at, now);
-    }
+    refusals_.ForgetRefunded(lines);
+    refusals_.Record(lines, own, ended->sent_at, now);
     Complete(group.serial, {.results = {own.begin(), own.end()}});
   }
   if (now < tests_permissions_until_) {
@@ -210,11 +208,27 @@ bool CentralTakes::NeedsPermissionTest(const Take& take, BootTime now) const {
          });
 }
 
+// Returns the oldest take that still has a fair part of its time. During an outage the front of the
+// queue is always about to time out, and would never get its response.
+std::uint64_t CentralTakes::ChooseProbe(BootTime now) const {
+  const BootTime enough = now + (deadlines_.rbegin()->first - now) / 2;
+  return *std::find_if(queue_.begin(), queue_.end(), [&](std::uint64_t serial) {
+    return pending_.at(serial).take.deadline >= enough;
+  });
+}
+
+// Commands may overtake each other, so two that are in flight must not name the same bucket.
+bool CentralTakes::HasBucketInFlight(const Take& take) const {
+  return std::any_of(in_flight_.begin(), in_flight_.end(), [&](const auto& entry) {
+    return std::any_of(take.lines.begin(), take.lines.end(), [&](const core::TakeLine& line) {
+      return entry.second.buckets.contains(HashOfBucket(line));
+    });
+  });
+}
+
 std::vector<std::uint64_t> CentralTakes::ChooseTakes(BootTime now) const {
   if (!is_reachable_) {
-    // The take with the most time left has the best chance.
-    return in_flight_.empty() ? std::vector{deadlines_.rbegin()->second}
-                              : std::vector<std::uint64_t>{};
+    return in_flight_.empty() ? std::vector{ChooseProbe(now)} : std::vector<std::uint64_t>{};
   }
   // Tests of permissions take turns with other commands, so forbidden pools cannot crowd those out.
   const bool may_test = std::none_of(in_flight_.begin(), in_flight_.end(), [](const auto& entry) {
@@ -236,7 +250,7 @@ std::vector<std::uint64_t> CentralTakes::ChooseTakes(BootTime now) const {
       tested = &take;
     }
     lines += take.lines.size();
-    if (lines > core::kTakeLinesMax) {
+    if (lines > core::kTakeLinesMax || HasBucketInFlight(take)) {
       break;
     }
     chosen.push_back(serial);
@@ -256,11 +270,14 @@ void CentralTakes::Send(const std::vector<std::uint64_t>& serials, BootTime now)
     pending.queued.reset();
     for (const core::TakeLine& line : pending.take.lines) {
       command.lines.emplace_back(line).group = static_cast<std::uint32_t>(command.groups.size());
+      command.buckets.insert(HashOfBucket(line));
     }
     command.groups.push_back({serial, pending.take.lines.size()});
     command.is_uniform = command.is_uniform && NameSamePools(first, pending.take);
     deadline = std::max(deadline, pending.take.deadline);
   }
+  // A refusal may have been cached while a refund was waiting in the queue.
+  refusals_.ForgetRefunded(command.lines);
   const std::uint64_t id = ++counts_.commands;
   output_.commands.push_back({id, command.lines, deadline});
   in_flight_.emplace(id, std::move(command));

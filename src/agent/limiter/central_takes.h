@@ -2,6 +2,8 @@
 // C2, C5, C6 and D1 of docs/internals/protocols/quota-modes.md. It has no I/O and no clock, and is
 // not thread-safe.
 //
+// While the service responds, the takes for one bucket are decided in the order of their arrival.
+//
 // The owner calls Advance() after every other call and at NextWake(). It sends each command of the
 // output exactly once, without retries, and reports its end by the command's deadline.
 #pragma once
@@ -15,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/container/flat_hash_set.h"
 #include "agent/limiter/expiring_map.h"
 #include "agent/limiter/refusal_cache.h"
 #include "common/base/time.h"
@@ -118,6 +121,7 @@ class CentralTakes {
   struct InFlight {
     std::vector<Group> groups{};
     std::vector<core::TakeLine> lines{};
+    absl::flat_hash_set<std::size_t> buckets{};  // The hashes of the lines' pools and keys.
     BootTime sent_at{};
     // Whether all takes name the same pools, so that a denial of permission concerns each of them.
     bool is_uniform = true;
@@ -131,6 +135,8 @@ class CentralTakes {
   void CompleteAll(const InFlight& command, Outcome outcome, const Error& error);
   void OnPermissionDenied(const InFlight& command, const Error& error, BootTime now);
   bool NeedsPermissionTest(const Take& take, BootTime now) const;
+  std::uint64_t ChooseProbe(BootTime now) const;
+  bool HasBucketInFlight(const Take& take) const;
   std::vector<std::uint64_t> ChooseTakes(BootTime now) const;
   void Send(const std::vector<std::uint64_t>& serials, BootTime now);
 
@@ -154,8 +160,6 @@ class CentralTakes {
   ExpiringMap<bool> permitted_pools_;
 
   RefusalCache refusals_;
-  // The refusals of commands up to this one may be older than a refund, and are not cached.
-  std::uint64_t last_uncacheable_command_ = 0;
 
   Counts counts_;
   Output output_;

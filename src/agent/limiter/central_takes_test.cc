@@ -218,13 +218,28 @@ TEST_F(CentralTakesTest, TheCacheIsBoundedAndOmitsShadowPools) {
 
 TEST_F(CentralTakesTest, ARefundDropsEvenARefusalThatArrivesAfterIt) {
   Submit({"api", "a"});
-  Refuse(commands[0]);
   Submit({"api", "a", 0, Action::kReset});
-  Submit({"api", "a"});
-  ASSERT_EQ(commands.size(), 3U);
+  Refuse(commands[0]);
+  EXPECT_FALSE(completions.contains(Submit({"api", "a"})));
   Admit(commands[1]);
   Refuse(commands[2]);
+  EXPECT_TRUE(completions.contains(Submit({"api", "a"})));
+  Submit({"api", "a", 1000, Action::kRefund});
   EXPECT_FALSE(completions.contains(Submit({"api", "a"})));
+}
+
+TEST_F(CentralTakesTest, TheTakesForOneBucketKeepTheirOrder) {
+  Submit({"api", "a", 1000});
+  Fail(commands[0], UnavailableError("refused"));
+  Advance(Millis(1));
+  Submit({"api", "a", 2000});
+  Fail(commands[1], UnavailableError("refused"));
+  EXPECT_EQ(commands[2].lines[0].cost, 1000U);
+  Admit(commands[2]);
+  Submit({"api", "a", 3000});
+  EXPECT_EQ(commands.size(), 4U) << "a second command could overtake the first";
+  Admit(commands[3]);
+  EXPECT_EQ(commands.at(4).lines[0].cost, 3000U);
 }
 
 TEST_F(CentralTakesTest, AForbiddenPoolFailsOnlyItsOwnCallers) {

@@ -162,9 +162,11 @@ void PoolRouter::OnLookup(const std::string& name, const PoolLookup& lookup, Boo
   }
   // A leased pool that is not in shadow mode may have been created while the lookup was under way.
   // If it is really gone, a renewal will say so.
-  const auto pool = leases_ == nullptr ? nullptr : leases_->FindExisting(name);
-  if (pool != nullptr && (lookup.kind == PoolLookup::Kind::kCentral || pool->bucket.shadow())) {
-    leases_->Forget(name);
+  if (leases_ != nullptr) {
+    const auto pool = leases_->FindExisting(name);
+    if (pool != nullptr && (lookup.kind == PoolLookup::Kind::kCentral || pool->bucket.shadow())) {
+      leases_->Forget(name);
+    }
   }
   const std::lock_guard lock(mutex_);
   NotifyIf(lookup.kind == PoolLookup::Kind::kCentral
@@ -173,9 +175,11 @@ void PoolRouter::OnLookup(const std::string& name, const PoolLookup& lookup, Boo
 }
 
 void PoolRouter::OnLeasedPoolCreated(const std::string& name, BootTime now) {
-  const auto pool = leases_ == nullptr ? nullptr : leases_->FindExisting(name);
-  if (pool != nullptr && pool->availability != client::PoolAvailability::kAvailable) {
-    leases_->Forget(name);
+  if (leases_ != nullptr) {
+    const auto pool = leases_->FindExisting(name);
+    if (pool != nullptr && pool->availability != client::PoolAvailability::kAvailable) {
+      leases_->Forget(name);
+    }
   }
   std::unique_lock lock(mutex_);
   const bool shadow = directory_.Find(name, now).is_leased_shadow;

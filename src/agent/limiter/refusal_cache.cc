@@ -66,15 +66,12 @@ void RefusalCache::Record(std::span<const core::TakeLine> lines,
   }
 }
 
-bool RefusalCache::ForgetRefunded(std::span<const core::TakeLine> lines) {
-  bool has_refund = false;
+void RefusalCache::ForgetRefunded(std::span<const core::TakeLine> lines) {
   for (const core::TakeLine& line : lines) {
     if (line.action == core::TakeAction::kRefund || line.action == core::TakeAction::kReset) {
-      has_refund = true;
       refusals_.Erase(BucketNameOf(line));
     }
   }
-  return has_refund;
 }
 
 std::vector<core::TakeResult> RefusalCache::Find(std::span<const core::TakeLine> lines,

@@ -23,8 +23,8 @@ class RefusalCache {
   // Records the refusals among the results of one take, which was sent at `sent_at`.
   void Record(std::span<const core::TakeLine> lines, std::span<const core::TakeResult> results,
               BootTime sent_at, BootTime now);
-  // Forgets the buckets that these lines refund or reset. Returns whether there is such a line.
-  bool ForgetRefunded(std::span<const core::TakeLine> lines);
+  // Forgets the buckets that these lines refund or reset.
+  void ForgetRefunded(std::span<const core::TakeLine> lines);
 
   // Returns one result for each line if a bucket is known to refuse the take, and otherwise none.
   std::vector<core::TakeResult> Find(std::span<const core::TakeLine> lines, BootTime now);
