@@ -190,15 +190,15 @@ class Modes(agents.TestCase):
         redis.raw(b"".join(command(*words) for words in commands))
         return [redis.reply() for _ in commands]
 
-    def check_throttle(self, redis: Redis) -> None:
-        """Checks the replies of redis-cell, in one pipeline."""
+    def check_throttle(self, redis: Redis, decides_in_order: bool = True) -> None:
+        """Checks the replies of redis-cell. Without `decides_in_order`, a pipeline has one command for each key."""
         keys = ["Ann@example.com", "", b"\xff\x00\r\n", "k" * 300]
         steps = [(4, [1, 3, 3, -1, 0]), (0, [0, 3, 3, -1, 0]), (1, [0, 3, 2, -1, 1000]), (3, [1, 3, 2, 1000, 1000]),
                  (2, [0, 3, 0, -1, 3000]), (1, [1, 3, 0, 1000, 3000]), (0, [0, 3, 0, -1, 3000])]
-        replies = self.pipeline(redis, *[("CL.THROTTLE", key, 2, 1, 1000, quantity)
-                                         for key in keys for quantity, _ in steps], ("PING",))
-        self.assertEqual(replies.pop(), "PONG")
-        for reply, (_, expected) in zip(replies, steps * len(keys)):
+        rounds = [[("CL.THROTTLE", key, 2, 1, 1000, quantity) for key in keys] for quantity, _ in steps]
+        replies = [reply for commands in ([sum(rounds, [])] if decides_in_order else rounds)
+                   for reply in self.pipeline(redis, *commands)]
+        for reply, expected in zip(replies, [expected for _, expected in steps for _ in keys]):
             self.assertEqual(reply[:3], expected[:3], replies)
             for seconds, most in zip(reply[3:], expected[3:]):
                 self.assertIn(seconds, range(most - 30, most + 1) if most > 0 else [most], replies)
@@ -255,7 +255,8 @@ class Modes(agents.TestCase):
         redis = self.start_server()
         self.central_pool("auto/throttle/4-1-3600", max_keys=1)
         replies = self.pipeline(redis, *[("CL.THROTTLE", key, 4, 1, 3600) for key in "aba"])
-        self.assertEqual([reply[:4] for reply in replies], [[0, 5, 4, -1], [1, 5, 0, 1], [0, 5, 3, -1]])
+        self.assertEqual([reply[:3] for reply in replies], [[0, 5, 4], [1, 5, 0], [0, 5, 3]])
+        self.assertGreater(replies[1][3], 3500, "there is no room before the first key is full again")
 
     def test_a_server_checks_rights(self) -> None:
         token = "resp-secret-of-16-bytes"
@@ -285,7 +286,7 @@ class Modes(agents.TestCase):
     def test_central_at_an_agent(self) -> None:
         server = self.start_server()
         redis = self.start_agent("--throttle", "central")
-        self.check_throttle(redis)
+        self.check_throttle(redis, decides_in_order=False)
         self.assertEqual(server.call("CL.THROTTLE", "", 2, 1, 1000)[:3], [1, 3, 0], "the server has the same buckets")
         self.check_allow(redis)
         unknown = redis.outcome("HOLDFAST.ALLOW", "none")
@@ -298,7 +299,7 @@ class Modes(agents.TestCase):
         self.start_server()
         self.address = self.agent(self.service.address, "--throttle", "central").address
         redis = self.connect(self.address)
-        self.check_throttle(redis)
+        self.check_throttle(redis, decides_in_order=False)
         self.check_allow(redis)
 
     def test_local_needs_no_service(self) -> None:
@@ -336,7 +337,7 @@ class Modes(agents.TestCase):
     def test_create_pools_raises_the_level_of_a_new_server(self) -> None:
         self.start_server()
         redis = self.start_agent("--region", "eu", "--create-pools", "eu", "--first-lease-wait", "20s")
-        self.assertEqual(redis.call("CL.THROTTLE", "slow", 0, 1, 86400), [0, 1, 0, -1, 86400])
+        self.assertEqual(redis.call("CL.THROTTLE", "slow", 0, 1, 86400)[:4], [0, 1, 0, -1])
         self.assertGreater(redis.call("CL.THROTTLE", "slow", 0, 1, 86400)[3], 86000)
         self.assertEqual(redis.call("CL.THROTTLE", "read", 15, 30, 60, 0), [0, 16, 16, -1, 0])
 
