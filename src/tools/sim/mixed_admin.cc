@@ -239,10 +239,11 @@ void MixedAdmin::StepUpgrade() {
 }
 
 StateLoss::Arguments MixedAdmin::ArgumentsFor(StateLoss::Kind kind) const {
-  StateLoss::Arguments arguments{.token_floor = locks_.highest_token() + 1};
+  StateLoss::Arguments arguments{.token_floor = locks_.highest_token() + 1,
+                                 .block_on_request = kMixedTtlMax + kMixedLockDelayMax};
   const bool knows_nothing = kind == StateLoss::Kind::kRecoverFromNothing;
   if (knows_nothing || (promises_grew_ && kind != StateLoss::Kind::kRecoverCurrent)) {
-    arguments.block = kMixedTtlMax + kMixedLockDelayMax;
+    arguments.block = arguments.block_on_request;
   }
   return arguments;
 }

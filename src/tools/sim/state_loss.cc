@@ -97,7 +97,11 @@ Result<engine::ClusterRecoveryReport> StateLoss::RunCommand(Kind kind, const Arg
 
 void StateLoss::BeginNewLog(Kind kind, const Arguments& arguments) {
   ReplaceStorage(kind);
-  const Result<engine::ClusterRecoveryReport> report = RunCommand(kind, arguments);
+  Result<engine::ClusterRecoveryReport> report = RunCommand(kind, arguments);
+  // A node that has always been the leader has no snapshot, so a trimmed log leaves it no state.
+  if (!report.ok() && report.error().field == "block" && kind == Kind::kRecoverCurrent) {
+    report = RunCommand(kind, {arguments.token_floor, arguments.block_on_request});
+  }
   if (!report.ok()) {
     return cluster_.Violated("liveness: a recovery fails: " + report.error().message);
   }

@@ -27,6 +27,7 @@ class StateLoss {
   struct Arguments {
     core::Token token_floor = 0;
     Duration block{};
+    Duration block_on_request{};  // The operator passes this only if the command asks for a block.
   };
 
   StateLoss(Cluster& cluster, const Dice& dice) : cluster_(cluster), dice_(dice) {}
