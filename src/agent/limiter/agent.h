@@ -55,7 +55,7 @@ class Agent final : public limits::Limiter {
 
   // Looks these pools up now, and leases those that are leased. They never become idle. The names
   // replace those of the previous call, but not AgentOptions::pools. A pool that is no longer named
-  // keeps the lease that it has.
+  // keeps its lease until it is idle.
   void KeepPools(std::vector<std::string> pools);
   // Fails while a pool of AgentOptions::pools has not been looked up, or awaits its first lease.
   Status CheckReady() const;

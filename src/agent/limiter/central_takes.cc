@@ -155,6 +155,24 @@ void CentralTakes::OnResponse(std::uint64_t command, std::vector<core::TakeResul
       permitted_pools_.Put(line.pool, true, now + kPermissionTestTime);
     }
   }
+  ShedBacklog(*ended, now);
+}
+
+// Under a lasting backlog, every take would be sent just before its timeout, and would then pass as
+// if the service were away. So the takes that may not get their response in time are refused (C6).
+void CentralTakes::ShedBacklog(const InFlight& answered, BootTime now) {
+  const bool was_full = answered.lines.size() + core::kTakeGroupLinesMax > core::kTakeLinesMax;
+  if (!was_full || waiting_lines_ <= options_.commands_max * core::kTakeLinesMax) {
+    return;
+  }
+  // A take may have to wait for one more response before it is sent.
+  const BootTime needed_until = now + 2 * (now - answered.sent_at);
+  for (auto next = deadlines_.begin(); next != deadlines_.end() && next->first < needed_until;) {
+    const std::uint64_t serial = (next++)->second;
+    if (pending_.at(serial).queued.has_value()) {
+      Complete(serial, {.outcome = Outcome::kOverloaded});
+    }
+  }
 }
 
 void CentralTakes::OnFailure(std::uint64_t command, const Error& error, BootTime now) {

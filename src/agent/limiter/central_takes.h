@@ -131,6 +131,7 @@ class CentralTakes {
   void Complete(std::uint64_t serial, Completion completion);
   void Emit(const Take& take, Completion completion);
   std::optional<InFlight> EndCommand(std::uint64_t command);
+  void ShedBacklog(const InFlight& answered, BootTime now);
   void Requeue(const InFlight& command);
   void CompleteAll(const InFlight& command, Outcome outcome, const Error& error);
   void OnPermissionDenied(const InFlight& command, const Error& error, BootTime now);

@@ -1,6 +1,8 @@
 // Tests batching, timeouts, retries and cached refusals of central takes, in virtual time.
 #include "agent/limiter/central_takes.h"
 
+#include <deque>
+
 #include <gtest/gtest.h>
 
 #include "common/base/errors.h"
@@ -165,6 +167,38 @@ TEST_F(CentralTakesTest, OverloadDeniesEvenIfThePoolAllows) {
   takes.ExpireAll();
   Advance();
   EXPECT_EQ(completions.size(), 1002U);
+}
+
+// Takes arrive faster than the commands carry them, and wait for longer than their timeout before
+// the queue is full.
+TEST_F(CentralTakesTest, ABacklogDeniesInsteadOfTimingOut) {
+  spec.allow_when_unavailable = true;
+  spec.timeout = Millis(200);
+  CentralTakes flooded;
+  std::deque<std::pair<BootTime, CentralTakes::Command>> due;
+  std::map<Outcome, int> outcomes;
+  for (int millisecond = 0; millisecond < 700; ++millisecond) {
+    now += Millis(1);
+    for (int i = 0; i < 40; ++i) {
+      ++last_id;
+      flooded.Submit({last_id, {{"api", std::to_string(last_id)}}, {spec}}, now);
+    }
+    for (; !due.empty() && due.front().first <= now; due.pop_front()) {
+      const CentralTakes::Command& command = due.front().second;
+      const core::TakeResult paid{.admitted = true, .spec = spec};
+      flooded.OnResponse(command.id, std::vector(command.lines.size(), paid), now);
+    }
+    const CentralTakes::Output output = flooded.Advance(now);
+    for (const CentralTakes::Command& command : output.commands) {
+      due.emplace_back(now + Millis(40), command);
+    }
+    for (const CentralTakes::Completion& completion : output.completions) {
+      ++outcomes[completion.outcome];
+    }
+  }
+  EXPECT_EQ(outcomes[Outcome::kUnavailable], 0);
+  EXPECT_GT(outcomes[Outcome::kOverloaded], 0);
+  EXPECT_GT(outcomes[Outcome::kDecided], 15'000) << "the commands stay full";
 }
 
 TEST_F(CentralTakesTest, CachesARefusalForThatCostOrMoreWithTheTrueRetryTime) {

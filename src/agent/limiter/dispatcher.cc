@@ -66,7 +66,9 @@ void Dispatcher::AcceptSubmitted(BootTime now) {
 
 void Dispatcher::KeepPools(std::vector<std::string> pools) {
   Post([this, pools = std::move(pools)](BootTime now) {
-    kept_.SetOptional(pools);
+    for (const std::string& name : kept_.SetOptional(pools)) {
+      router_.StopKeeping(name);
+    }
     next_maintenance_at_ = now;
   });
 }

@@ -13,14 +13,21 @@ KeptPools::KeptPools(const std::vector<std::string>& required) {
   unready_ = pools_.size();
 }
 
-void KeptPools::SetOptional(const std::vector<std::string>& pools) {
+std::vector<std::string> KeptPools::SetOptional(const std::vector<std::string>& pools) {
   const std::set<std::string> wanted(pools.begin(), pools.end());
-  std::erase_if(pools_, [&](const auto& entry) {
-    return !entry.second.is_required && !wanted.contains(entry.first);
-  });
+  std::vector<std::string> removed;
+  for (const auto& [name, pool] : pools_) {
+    if (!pool.is_required && !wanted.contains(name)) {
+      removed.push_back(name);
+    }
+  }
+  for (const std::string& name : removed) {
+    pools_.erase(name);
+  }
   for (const std::string& name : wanted) {
     pools_.try_emplace(name);
   }
+  return removed;
 }
 
 void KeptPools::SetState(Pool& pool, State state) {

@@ -30,8 +30,9 @@ class KeptPools {
   // The agent is not ready before the `required` pools are.
   explicit KeptPools(const std::vector<std::string>& required);
 
-  // Replaces the pools that are kept without affecting readiness.
-  void SetOptional(const std::vector<std::string>& pools);
+  // Replaces the pools that are kept without affecting readiness. Returns those that are no longer
+  // kept.
+  std::vector<std::string> SetOptional(const std::vector<std::string>& pools);
 
   // Takes the next step for every pool. Call it periodically.
   void Review(const Resolve& resolve, BootTime now, Output& output);

@@ -35,7 +35,7 @@ TEST_F(KeptPoolsTest, IsReadyOnceTheLeasedPoolsAreLeased) {
   kept.OnLeaseSettled("leased", /*is_answered=*/true);
   EXPECT_EQ(kept.FindUnready(), std::nullopt);
 
-  kept.SetOptional({});
+  EXPECT_EQ(kept.SetOptional({}), Names{"of-a-rule"});
   routes.erase("leased");
   EXPECT_EQ(Review().lookups, Names{"leased"});
   EXPECT_EQ(kept.FindUnready(), std::nullopt);

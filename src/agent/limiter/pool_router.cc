@@ -134,6 +134,17 @@ PriceRoute PoolRouter::Keep(const std::string& name, BootTime now) {
   return route;
 }
 
+// Only Forget() removes a pin. The lease survives it, because the pool is back before the next
+// renewal.
+void PoolRouter::StopKeeping(const std::string& name) {
+  const auto pool = leases_ == nullptr ? nullptr : leases_->FindExisting(name);
+  if (pool != nullptr && pool->pinned) {
+    const std::lock_guard adding(adding_mutex_);
+    leases_->Forget(name);
+    static_cast<void>(leases_->Find(name, client::Pin::kUntilIdle));
+  }
+}
+
 // Returns null if the agent cannot lease the pool.
 std::shared_ptr<client::LeasedPool> PoolRouter::AddLeased(const std::string& name, bool shadow,
                                                           BootTime now) {

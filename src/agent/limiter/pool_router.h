@@ -25,6 +25,9 @@ class PoolRouter {
   Status Route(LimitRequest& request, BootTime now);
   // Like Route(), for one name. If the pool is leased, it will never become idle.
   PriceRoute Keep(const std::string& name, BootTime now);
+  // Undoes Keep(). The pool keeps its lease until it is idle. Only the thread that renews the
+  // leases may call this, and a Route() at the same time may not find the pool.
+  void StopKeeping(const std::string& name);
 
   void OnLookup(const std::string& name, const PoolLookup& lookup, BootTime now);
   void OnLeasedPoolCreated(const std::string& name, BootTime now);

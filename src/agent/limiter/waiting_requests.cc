@@ -45,9 +45,9 @@ void WaitingRequests::LookUp(const std::string& name, BootTime now) {
 void WaitingRequests::Continue(Id id, BootTime now) {
   Waiter& waiter = requests_.at(id);
   LimitRequest& request = waiter.request;
-  // The routes of a new request are fresh.
-  const Status routed =
-      waiter.has_waited || request.routes.empty() ? router_.Route(request, now) : Status();
+  // The routes of a new request are fresh, but a pool may have become known on its way here.
+  const bool is_stale = waiter.has_waited || request.routes.empty() || HasUnknownPool(request);
+  const Status routed = is_stale ? router_.Route(request, now) : Status();
   if (routed.ok() && !is_stopped_) {
     // Both run, so that the leases of known pools are on their way during a lookup.
     const bool waits_for_lookup = WaitForLookups(id, waiter, now);

@@ -229,6 +229,27 @@ TEST_F(WaitingRequestsTest, ACentralPoolThatIsGoneIsLookedUpAgain) {
   EXPECT_EQ(router.KnownPools(), std::vector<KnownPool>{{"saved-shadow"}});
 }
 
+TEST_F(WaitingRequestsTest, APoolThatIsNoLongerKeptHasItsLeaseUntilItIsIdle) {
+  AddLeasedAndCentralPools();
+  router.Keep("leased", clock.time);
+  EXPECT_TRUE(leases.FindExisting("leased")->pinned);
+  router.StopKeeping("leased");
+  router.StopKeeping("central");
+  EXPECT_FALSE(leases.FindExisting("leased")->pinned);
+  EXPECT_EQ(DecideNow({"leased"}).remaining, 2000U);
+  EXPECT_TRUE(lookups.empty());
+}
+
+TEST_F(WaitingRequestsTest, APoolThatBecomesKnownAfterTheRoutingNeedsNoLookup) {
+  LimitRequest request{{{"central"}}, BootTime::max(), [](const auto& /*decisions*/) {}};
+  ASSERT_TRUE(router.Route(request, clock.time).ok());
+  AddLeasedAndCentralPools();
+  waiting.Add(std::move(request), clock.time);
+  Advance();
+  EXPECT_TRUE(lookups.empty());
+  EXPECT_EQ(commands.size(), 1U);
+}
+
 TEST_F(WaitingRequestsTest, StopCompletesEveryRequest) {
   core::LimitSpec allowing = slow;
   allowing.allow_when_unavailable = true;
