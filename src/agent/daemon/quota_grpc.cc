@@ -81,8 +81,8 @@ class QuotaRules::FeatureLevelRequest : public std::enable_shared_from_this<Feat
 
 void AddGrpcOptions(cli::Verb& verb, GrpcOptions& options) {
   verb.Text("--grpc", options.listen,
-            "HOST:PORT of the gRPC listener for local processes and Envoy (off; 127.0.0.1:8081 if "
-            "--rules has rules for Envoy)")
+            "HOST:PORT of the gRPC listener for local processes and Envoy (off; if --rules has "
+            "rules for Envoy, 127.0.0.1:8081)")
       .Path("--rules", options.rules,
             "A configuration file of envoyproxy/ratelimit, a file with named local limits, or a "
             "directory of such files. They are reloaded when they change, and on SIGHUP")
@@ -223,7 +223,7 @@ void QuotaRules::ApplyRules() {
   for (const envoy::Rule* const rule : rules.FirstOfEachPool()) {
     if (rule->kind == envoy::Rule::Kind::kOnDemand) {
       needs_central_pools_ |= rule->settings.mode == limits::Mode::kCentral;
-    } else if (rule->pool.IsFixed()) {
+    } else if (rule->pool.IsFixed() && rule->settings.mode != limits::Mode::kLocal) {
       pools.push_back(rule->pool.ToString());
     }
   }

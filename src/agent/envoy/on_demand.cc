@@ -76,7 +76,9 @@ Rule MakeOverrideRule(std::string_view domain, const std::vector<Entry>& entries
     return rule;
   }
   for (std::size_t i = 0; i < entries.size(); ++i) {
-    rule.key.AddText(i == 0 ? "" : ",");
+    // The value of a single entry has no length prefix, so it could imitate several entries. The
+    // leading comma tells the two apart.
+    rule.key.AddText(entries.size() == 1 ? "" : ",");
     rule.key.AddEscaped(entries[i].key);
     rule.key.AddText("=");
     rule.key.AddValue(i, entries[i].key);

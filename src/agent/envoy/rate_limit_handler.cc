@@ -22,6 +22,7 @@
 
 #include "agent/envoy/descriptor.h"
 #include "common/base/check.h"
+#include "common/base/clock.h"
 #include "common/base/errors.h"
 #include "envoy/service/ratelimit/v3/rls.pb.h"
 
@@ -133,7 +134,8 @@ RequestEvaluator::RequestEvaluator(std::vector<Descriptor> descriptors,
 
 void RequestEvaluator::Continue() {
   for (DescriptorBatch& batch : batches_) {
-    if (batch.error) {
+    // Envoy may admit a request after an error, so a refusal takes precedence.
+    if (batch.error && !IsOverLimit()) {
       return done_(std::move(*batch.error));
     }
   }
@@ -207,8 +209,13 @@ void RequestEvaluator::Send(DescriptorBatch& batch) {
       price.cost = 0;
     }
   }
+  BootTime deadline = deadline_;
+  if (batch.members.front()->rule->shadow) {
+    // A rule that cannot refuse must not bring the response close to Envoy's timeout.
+    deadline -= std::max(deadline - BootNow(), Duration{}) / 2;
+  }
   limiter_.Decide(
-      std::move(prices), deadline_,
+      std::move(prices), deadline,
       [self = shared_from_this(), &batch](const Result<std::vector<limits::Decision>>& decisions) {
         if (decisions.ok()) {
           HF_CHECK(decisions->size() == batch.members.size(), "each price has one decision");

@@ -15,6 +15,7 @@
 
 #include "absl/strings/escaping.h"
 #include "agent/envoy/rules_file.h"
+#include "common/base/clock.h"
 #include "common/base/errors.h"
 #include "envoy/service/ratelimit/v3/rls.pb.h"
 #include "service/core/central/limit_meter.h"
@@ -33,8 +34,9 @@ class MeteredLimiter : public limits::Limiter {
   // It is 10.25 seconds into a minute, an hour and a day.
   static constexpr WallTime kWall{Seconds(1'728'000'010) + Millis(250)};
 
-  void Decide(std::vector<limits::Price> prices, BootTime /*deadline*/, Callback done) override {
+  void Decide(std::vector<limits::Price> prices, BootTime deadline, Callback done) override {
     ++calls;
+    deadlines[prices.front().pool] = deadline;
     if (holds_responses) {
       held.emplace_back([this, prices, done] { done(DecideNow(prices)); });
     } else {
@@ -51,6 +53,7 @@ class MeteredLimiter : public limits::Limiter {
   std::set<std::string> failing;           // A call that names one of these pools fails.
   bool holds_responses = false;
   std::vector<std::function<void()>> held;
+  std::map<std::string, BootTime> deadlines;  // By the first pool of each call.
   int calls = 0;
 
  private:
@@ -141,7 +144,7 @@ class HandlerTest : public testing::Test {
 
   void Start(const rls::RateLimitRequest& request) {
     result_.reset();
-    HandleRateLimitRequest(request, rules_, limiter_, BootTime::max(), 0,
+    HandleRateLimitRequest(request, rules_, limiter_, deadline_, 0,
                            [this](Result<Response> result) {
                              EXPECT_FALSE(result_.has_value()) << "a second response";
                              result_ = std::move(result);
@@ -199,6 +202,7 @@ class HandlerTest : public testing::Test {
 
   std::shared_ptr<const Rules> rules_;
   MeteredLimiter limiter_;
+  BootTime deadline_ = BootTime::max();
   std::optional<Result<Response>> result_;
 };
 
@@ -305,6 +309,20 @@ TEST_F(PoolRules, RulesInShadowModeNeverFailARequest) {
   EXPECT_EQ(limiter_.Spent("all"), 2000U);
   limiter_.failing = {"all"};
   EXPECT_EQ(Send({{"soft"}, {"all"}}), "UNSUPPORTED");
+}
+
+TEST_F(PoolRules, RulesInShadowModeGetHalfOfTheRemainingTime) {
+  deadline_ = BootNow() + Seconds(1000);
+  EXPECT_EQ(Send({{"soft"}, {"all"}}), "OK: OK OK");
+  EXPECT_EQ(limiter_.deadlines["all"], deadline_);
+  EXPECT_GE(limiter_.deadlines["soft"], deadline_ - Seconds(500));
+  EXPECT_LT(limiter_.deadlines["soft"], deadline_ - Seconds(400));
+}
+
+TEST_F(PoolRules, AFailedChargeDoesNotHideARefusal) {
+  limiter_.failing = {"all"};
+  EXPECT_EQ(Send({{"vip"}, {"llm", "x", 5}}), "UNSUPPORTED");
+  EXPECT_EQ(Send({{"vip"}, {"llm", "x", 5}}), "OVER: OVER OK");
 }
 
 TEST_F(PoolRules, ARuleReplacesAnother) {
@@ -437,6 +455,20 @@ TEST_F(OnDemandRules, ADescriptorCanCarryItsOwnLimit) {
     request.set_domain("other");
     EXPECT_EQ(Handle(request), "OK: OK") << "a domain without rules has no limits";
   }
+}
+
+TEST_F(OnDemandRules, AValueCannotImitateSeveralEntriesOfAnOverride) {
+  rls::RateLimitRequest request = RequestOf({{"tenant", "4:acme,user=3:bob"}});
+  auto& descriptor = *request.mutable_descriptors(0);
+  descriptor.mutable_limit()->set_requests_per_unit(1);
+  descriptor.mutable_limit()->set_unit(Response::RateLimit::HOUR);
+  EXPECT_EQ(Handle(request), "OK: OK");
+  descriptor.mutable_entries(0)->set_value("acme");
+  auto& user = *descriptor.add_entries();
+  user.set_key("user");
+  user.set_value("bob");
+  EXPECT_EQ(Handle(request), "OK: OK");
+  EXPECT_EQ(Handle(request), "OVER: OVER");
 }
 
 TEST_F(OnDemandRules, NegativeHitsNeedPermission) {

@@ -353,6 +353,9 @@ class Reload(EnvoyTest):
 
 
 class Native(EnvoyTest):
+    def test_the_help_of_the_listener_ends_with_its_default(self) -> None:
+        self.assertRegex(" ".join(harness.run("agent", "--help").out.split()), r"--grpc [^)]* 127\.0\.0\.1:8081\)")
+
     def test_several_pools_pay_together(self) -> None:
         self.pool(1, 10)
         caller = self.caller()

@@ -20,7 +20,9 @@ Duration HandlerTimeout(Duration remaining) {
   constexpr Duration kTimeoutMax = Seconds(60);
   constexpr Duration kMarginMax = Millis(20);
   remaining = std::clamp(remaining, Duration::zero(), kTimeoutMax);
-  return remaining - std::min(remaining / 4, kMarginMax);
+  // gRPC rounds the deadline and the timers up to milliseconds, which uses about 2 ms of the
+  // margin.
+  return remaining - std::min(remaining * 2 / 5, kMarginMax);
 }
 
 RawHandlerCall::RawHandlerCall() = default;

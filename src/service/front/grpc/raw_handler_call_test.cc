@@ -7,7 +7,7 @@ namespace holdfast::grpc_front {
 namespace {
 
 TEST(HandlerTimeout, LeavesTimeForTheResponse) {
-  EXPECT_EQ(HandlerTimeout(Millis(20)), Millis(15));
+  EXPECT_EQ(HandlerTimeout(Millis(20)), Millis(12));
   EXPECT_EQ(HandlerTimeout(Seconds(1)), Millis(980));
   EXPECT_EQ(HandlerTimeout(Seconds(-1)), Duration::zero());
   EXPECT_EQ(HandlerTimeout(Duration::max()), Seconds(60) - Millis(20));
