@@ -267,8 +267,9 @@ MilliTokens Bucket::Resize(const Offer& offer, BootTime now) {
   const MilliTokens burst = std::min(offer.size.burst, kMilliTokensMax);
   const MilliTokens grown = burst - std::min(burst, params.burst);
   const MilliTokens cut = Cut(params, burst);
-  // A debt is capped at the pool's burst, which the bucket may learn only now.
-  const MilliTokens debt = DebtAt(params, now);
+  // A debt is capped at the pool's burst, which the bucket may learn only now. Anything above the
+  // old cap is no debt: other threads have taken it from the refill since `now`.
+  const MilliTokens debt = std::min(DebtAt(params, now), params.pool_burst);
   params.produced +=
       Planted(Bug::kResizeForgivesDebt) ? debt : debt - std::min(debt, offer.pool_burst);
   params.produced += Planted(Bug::kGrowthBringsTokens) ? grown : std::min(offer.credit, burst);

@@ -212,6 +212,21 @@ TEST_F(BucketTest, ADebtIsCappedAndPaidByRefillsAndCredits) {
   EXPECT_EQ(Left(), 9'930);
 }
 
+TEST_F(BucketTest, AResizeThatWasDelayedForgivesNothing) {
+  offer.pool_burst = WholeTokens(10);
+  Resize({WholeTokens(1000), WholeTokens(10)});
+  bucket.Charge(WholeTokens(1), clock);
+  const BootTime before_the_pause = clock.time;
+  for (int i = 0; i < 100; ++i) {
+    clock.time += Millis(1);
+    while (Take(WholeTokens(1)).admitted) {
+    }
+  }
+  const MilliTokens left = Left();
+  bucket.Resize(offer, before_the_pause);
+  EXPECT_EQ(Left(), left);
+}
+
 TEST_F(BucketTest, AnExpiredLeasePaysNoDebt) {
   Resize({WholeTokens(1), WholeTokens(50)});
   bucket.Charge(WholeTokens(30), clock);

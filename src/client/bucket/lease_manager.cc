@@ -30,10 +30,11 @@ constexpr Duration kMinSendInterval = Millis(10);
 // followed by more.
 constexpr std::size_t kFullResponse = 1000;
 
-// A renewal lists every pool, so an agent with many pools renews less often.
+// Each renewal reports new demand for every pool, which can cause further offers. This interval
+// bounds that loop, and is longer for an agent with many pools.
 Duration OfferRenewalInterval(std::size_t pools) {
   constexpr Duration kPerPool = std::chrono::microseconds(20);
-  return std::clamp<Duration>(static_cast<std::int64_t>(pools) * kPerPool, Millis(2), Millis(100));
+  return std::clamp<Duration>(static_cast<std::int64_t>(pools) * kPerPool, Millis(50), Millis(100));
 }
 
 }  // namespace
@@ -149,18 +150,28 @@ void LeaseManager::RequestLease(std::string_view pool, MilliTokens cost, BootTim
     return;
   }
   Lease& lease = found->second;
-  lease.requested = true;
+  const bool first = !std::exchange(lease.requested, true);
   if (Covers(lease, cost) && now < validity_.LeasesUntil()) {
     return;
   }
   lease.demand.AwaitCost(std::min(cost, kMilliTokensMax));
   const auto [request, is_new] =
-      urgent_.try_emplace(found->first, UrgentRequest{cost, now + kUrgentFor});
-  if (is_new || cost > request->second.cost) {
-    request->second.cost = cost;
+      urgent_.try_emplace(found->first, UrgentRequest{cost, now + kUrgentFor, first});
+  if (!is_new && cost <= request->second.cost) {
+    return;
+  }
+  request->second.cost = cost;
+  if (request->second.first) {
     urgent_at_ = now;
     urgent_interval_ = kUrgentInterval;
+  } else {
+    // Agents that take turns at a small pool (Q14) lose and request its lease all the time.
+    RenewSoon();
   }
+}
+
+bool LeaseManager::HasFirstRequest() const {
+  return std::ranges::any_of(urgent_, [](const auto& request) { return request.second.first; });
 }
 
 std::optional<RenewRequest> LeaseManager::Poll(BootTime now) {
@@ -175,7 +186,7 @@ std::optional<RenewRequest> LeaseManager::Poll(BootTime now) {
     return std::nullopt;
   }
   if (!pending_renewal_) {
-    if (offer_in_flight_ && urgent_.empty() && now < urgent_at_) {
+    if (offer_in_flight_ && !HasFirstRequest() && now < urgent_at_) {
       offer_limit_until_ = std::max(offer_limit_until_, now) + OfferRenewalInterval(leases_.size());
     }
     pending_renewal_ = MakeRenewal();
@@ -200,7 +211,7 @@ BootTime LeaseManager::SendEarlyAt() const {
   if (offer_in_flight_) {
     const BootTime allowed =
         offer_limit_until_ - (kOfferRenewalBurst - 1) * OfferRenewalInterval(leases_.size());
-    at = std::min(at, urgent_.empty() ? std::max(first_sent_, allowed) : first_sent_);
+    at = std::min(at, HasFirstRequest() ? first_sent_ : std::max(first_sent_, allowed));
   }
   return std::min(at, urgent_at_);
 }
@@ -285,7 +296,7 @@ void LeaseManager::SettleUrgentRequests(const RenewResponse& response, BootTime 
   std::erase_if(urgent_, [this](const auto& request) {
     return Covers(leases_.at(request.first), request.second.cost);
   });
-  if (!urgent_.empty()) {
+  if (HasFirstRequest()) {
     urgent_at_ = std::min(urgent_at_, now + urgent_interval_);
     urgent_interval_ = std::min(2 * urgent_interval_, kUrgentFor);
   }
@@ -385,9 +396,6 @@ void LeaseManager::ApplyOffers(const std::vector<Offer>& offers, BootTime now) {
     lease.acknowledgement_due = true;
     if (offer.epoch == lease.applied.epoch) {
       continue;
-    }
-    if (offer.size.burst < lease.applied.size.burst) {
-      urgent_at_ = now;  // A first request at another agent may be waiting for these tokens.
     }
     lease.applied = offer;
     lease.cut = lease.bucket->Resize(offer, now);

@@ -76,8 +76,8 @@ class LeaseManager {
   // Sets the shadow mode of a pool that has no lease.
   void AssumeShadow(std::string_view pool, bool shadow, BootTime now);
 
-  // Renews without delay until the pool has a burst that covers `cost` (Q13). Unknown pools are
-  // ignored.
+  // Renews early until the pool has a burst that covers `cost` (Q13). Only a pool's first request
+  // is exempt from the limit on early renewals. Unknown pools are ignored.
   void RequestLease(std::string_view pool, MilliTokens cost, BootTime now);
   // Returns whether such a request is still open. It also ends when the service reports the pool as
   // unavailable, and after kUrgentFor.
@@ -125,9 +125,11 @@ class LeaseManager {
   struct UrgentRequest {
     MilliTokens cost = 0;
     BootTime until{};
+    bool first = false;  // No lease was requested for this pool before.
   };
 
   static bool Covers(const Lease& lease, MilliTokens cost);
+  bool HasFirstRequest() const;
   bool IsIdle(const Lease& lease) const;
   std::vector<std::string> ForgetReturnedPools(std::vector<std::string> returned, BootTime now);
   void SettleUrgentRequests(const RenewResponse& response, BootTime now);

@@ -211,8 +211,25 @@ TEST_F(LeaseManagerTest, PendingOffersAreFetchedAtALimitedRateAfterABurst) {
   for (int i = 1; i <= 30; ++i) {
     manager.RenewSoon();
     CompleteRenewal();
-    EXPECT_EQ(clock.time - begin, std::max(i - 20, 0) * Millis(2));
+    EXPECT_EQ(clock.time - begin, std::max(i - 20, 0) * Millis(50));
   }
+}
+
+TEST_F(LeaseManagerTest, TakingTurnsAtASmallPoolRenewsAtALimitedRate) {
+  for (std::uint64_t turn = 1; turn <= 60; ++turn) {
+    manager.RequestLease("api", Tokens(1), clock.time);
+    CompleteRenewal({MakeOffer(2 * turn, {0, Tokens(1)})});
+    CompleteRenewal({MakeOffer(2 * turn + 1, {})});
+  }
+  EXPECT_GE(clock.time - begin, 95 * Millis(50));
+
+  const BootTime limited_at = clock.time;
+  manager.Share("new", Pin::kUntilIdle);
+  manager.RequestLease("new", Tokens(1), clock.time);
+  CompleteRenewal();
+  manager.RenewSoon();
+  CompleteRenewal();
+  EXPECT_EQ(clock.time, limited_at) << "a pool's first request is not limited";
 }
 
 TEST_F(LeaseManagerTest, AFirstRequestAsksForALease) {

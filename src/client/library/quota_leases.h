@@ -107,7 +107,7 @@ class QuotaLeases final : public client::Machine {
   // Schedules an early renewal, because the service has a pending offer.
   void RenewSoon();
 
-  // Reports demand for `cost` at once, and renews without delay until the pool has a lease whose
+  // Reports demand for `cost` at once, and renews early until the pool has a lease whose
   // burst covers that cost (Q13). It also serves a request that was refused with kAboveBurst. A
   // cost of 0 asks for a lease without reporting demand. Calls for one pool share one request. Call
   // Runner::Touch() afterwards.

@@ -268,10 +268,15 @@ void Coordinator::AddTargets(const core::PoolView& view, const std::vector<Agent
                              const std::vector<const core::PoolLeaseView*>& leases,
                              core::OfferQuota& offer) {
   const core::PoolSpec& spec = view.spec;
-  const std::vector<Region> regions = MakeAllocatorRegions(spec);
+  std::vector<Region> regions = MakeAllocatorRegions(spec);
   std::vector<std::size_t> in_region(spec.regions.size());
   for (const Agent& agent : agents) {
     ++in_region[agent.region];
+  }
+  // Only a lease tells every kind of agent about shadow mode, and a lease of size 0 does not exist.
+  // So an agent that waits for its turn (Q14) keeps the smallest possible rate.
+  for (std::size_t i = 0; spec.shadow && i < regions.size(); ++i) {
+    regions[i].floor.rate = std::max<MilliTokens>(regions[i].floor.rate, in_region[i]);
   }
   const MilliTokens reserves = spec.reserve * spec.regions.size();
   const MilliTokens funded = spec.funded ? std::min(reserves, spec.limit.burst) : 0;

@@ -77,6 +77,15 @@ TEST_F(CoordinatorTest, APoolIsNoLongerUnknownOnceItIsCreatedOrReturned) {
   EXPECT_TRUE(coordinator_.GetUnavailablePools("default", "a").empty());
 }
 
+TEST_F(CoordinatorTest, EveryAgentOfASmallShadowPoolGetsALease) {
+  view_.spec.limit = view_.in_force = view_.free = {1'000, 1'000};
+  Report("a", {{.pool = "p", .rate = 5'000, .largest_cost = 1'000, .denied = true}});
+  Report("b", {{.pool = "p", .rate = 5'000, .largest_cost = 1'000, .denied = true}});
+  EXPECT_EQ(RateOf("b"), std::nullopt) << "an enforced pool has room for one agent only";
+  view_.spec.shadow = true;
+  EXPECT_EQ(RateOf("b"), 1U);
+}
+
 TEST_F(CoordinatorTest, ADepartedAgentsDemandIsForgotten) {
   Report("a", {{.pool = "p", .rate = 50'000, .denied = true}});
   Report("b", {{.pool = "p", .rate = 50'000, .denied = true}});

@@ -118,9 +118,9 @@ TEST(Chaos, TracesAreTheRecordedOnes) {
     traces.push_back(RunWithAllFaults(seed).trace);
   }
   EXPECT_THAT(traces, testing::ElementsAre(6984914247414790201U, 13854173510449039312U,
-                                           16439193841452235439U, 17797436981334347986U,
+                                           17394151266169223246U, 17797436981334347986U,
                                            12088529048206169700U, 17847184354892626075U,
-                                           1960605031003889126U, 3493809583151404046U));
+                                           1960605031003889126U, 7544388544900191737U));
 }
 
 #ifdef HOLDFAST_PLANTED_BUGS
