@@ -170,6 +170,12 @@ void LeaseManager::RequestLease(std::string_view pool, MilliTokens cost, BootTim
   }
 }
 
+void LeaseManager::RepeatRenewalNow(BootTime now) {
+  if (pending_renewal_ && now < next_send_) {
+    SendNextAt(now);
+  }
+}
+
 bool LeaseManager::HasFirstRequest() const {
   return std::ranges::any_of(urgent_, [](const auto& request) { return request.second.first; });
 }

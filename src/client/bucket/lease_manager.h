@@ -79,8 +79,11 @@ class LeaseManager {
   // Renews early until the pool has a burst that covers `cost` (Q13). Only a pool's first request
   // is exempt from the limit on early renewals. Unknown pools are ignored.
   void RequestLease(std::string_view pool, MilliTokens cost, BootTime now);
-  // Returns whether such a request is still open. It also ends when the service reports the pool as
-  // unavailable, and after kUrgentFor.
+  // Makes a renewal that has had no response due now. Call it only when no attempt is in flight,
+  // and there is a reason to expect that the next one succeeds.
+  void RepeatRenewalNow(BootTime now);
+  // Returns whether a RequestLease() is still open. It also ends when the service reports the pool
+  // as unavailable, and after kUrgentFor.
   bool IsUrgent(std::string_view pool) const { return urgent_.contains(pool); }
 
   // Returns the renewal to send now, if one is due. The same renewal is returned again until its

@@ -382,6 +382,19 @@ TEST_F(LeaseManagerTest, ShadowModeCanBeAssumedUntilAnOfferArrives) {
   EXPECT_FALSE(pool.shadow());
 }
 
+TEST_F(LeaseManagerTest, OnlyARenewalWithoutAResponseCanBeRepeatedAtOnce) {
+  const std::optional<RenewRequest> failed = manager.Poll(clock.time);
+  ASSERT_TRUE(failed.has_value());
+  ASSERT_FALSE(manager.Poll(clock.time).has_value());
+  manager.RepeatRenewalNow(clock.time);
+  const std::optional<RenewRequest> repeated = manager.Poll(clock.time);
+  ASSERT_TRUE(repeated.has_value());
+  EXPECT_EQ(repeated->seq, failed->seq);
+  Respond(*repeated);
+  manager.RepeatRenewalNow(clock.time);
+  EXPECT_FALSE(manager.Poll(clock.time).has_value());
+}
+
 TEST_F(LeaseManagerTest, TheRetryTimeGrowsWithAnOutage) {
   SentWithin(Seconds(40));
   EXPECT_GE(Take(1).retry_after, Seconds(20));

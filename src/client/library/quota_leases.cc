@@ -118,8 +118,13 @@ void QuotaLeases::RequestFirstLease(const std::string& name, MilliTokens cost,
   bool awaited = false;
   {
     const std::lock_guard lock(manager_mutex_);
-    manager_.RequestLease(name, cost, SystemClock().Now());
+    const BootTime now = SystemClock().Now();
+    manager_.RequestLease(name, cost, now);
     awaited = manager_.IsUrgent(name);
+    if (awaited && sent_.empty()) {
+      // The last renewal may have failed, and its retry would come too late for this request.
+      manager_.RepeatRenewalNow(now);
+    }
   }
   if (awaited) {
     awaited_[name].push_back(std::move(settled));
