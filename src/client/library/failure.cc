@@ -87,7 +87,10 @@ Failure Classify(const WireFailure& failure) {
     case kPermissionDenied:
       return Final(ErrorCode::kPermissionDenied, failure.message);
     case kUnimplemented:
-      return Final(ErrorCode::kUnsupported, failure.message);
+      // A gRPC server sends no message for a method that it does not know.
+      return Final(ErrorCode::kUnsupported, failure.message.empty()
+                                                ? "the server does not have this method"
+                                                : failure.message);
     case kUnauthenticated:
       return Final(ErrorCode::kUnauthenticated, failure.message);
     default:
