@@ -190,14 +190,13 @@ class Modes(agents.TestCase):
         redis.raw(b"".join(command(*words) for words in commands))
         return [redis.reply() for _ in commands]
 
-    def check_throttle(self, redis: Redis, decides_in_order: bool = True) -> None:
-        """Checks the replies of redis-cell. Without `decides_in_order`, a pipeline has one command for each key."""
+    def check_throttle(self, redis: Redis) -> None:
+        """Checks the replies of redis-cell, in one pipeline."""
         keys = ["Ann@example.com", "", b"\xff\x00\r\n", "k" * 300]
         steps = [(4, [1, 3, 3, -1, 0]), (0, [0, 3, 3, -1, 0]), (1, [0, 3, 2, -1, 1000]), (3, [1, 3, 2, 1000, 1000]),
                  (2, [0, 3, 0, -1, 3000]), (1, [1, 3, 0, 1000, 3000]), (0, [0, 3, 0, -1, 3000])]
-        rounds = [[("CL.THROTTLE", key, 2, 1, 1000, quantity) for key in keys] for quantity, _ in steps]
-        replies = [reply for commands in ([sum(rounds, [])] if decides_in_order else rounds)
-                   for reply in self.pipeline(redis, *commands)]
+        replies = self.pipeline(redis, *[("CL.THROTTLE", key, 2, 1, 1000, quantity)
+                                         for quantity, _ in steps for key in keys])
         for reply, expected in zip(replies, [expected for _, expected in steps for _ in keys]):
             self.assertEqual(reply[:3], expected[:3], replies)
             for seconds, most in zip(reply[3:], expected[3:]):
@@ -286,7 +285,7 @@ class Modes(agents.TestCase):
     def test_central_at_an_agent(self) -> None:
         server = self.start_server()
         redis = self.start_agent("--throttle", "central")
-        self.check_throttle(redis, decides_in_order=False)
+        self.check_throttle(redis)
         self.assertEqual(server.call("CL.THROTTLE", "", 2, 1, 1000)[:3], [1, 3, 0], "the server has the same buckets")
         self.check_allow(redis)
         unknown = redis.outcome("HOLDFAST.ALLOW", "none")
@@ -299,7 +298,7 @@ class Modes(agents.TestCase):
         self.start_server()
         self.address = self.agent(self.service.address, "--throttle", "central").address
         redis = self.connect(self.address)
-        self.check_throttle(redis, decides_in_order=False)
+        self.check_throttle(redis)
         self.check_allow(redis)
 
     def test_local_needs_no_service(self) -> None:
