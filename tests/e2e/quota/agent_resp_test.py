@@ -240,6 +240,12 @@ class Modes(agents.TestCase):
         self.check_allow(redis)
         self.assertTrue(redis.call("HOLDFAST.ALLOW", "api", "KEY", "k", "NAMESPACE", "none").startswith("-NOTFOUND"))
 
+    def test_takes_that_wait_for_a_later_turn_need_no_further_input(self) -> None:
+        # These commands are invalid, so no reply of the engine starts the next turn either.
+        replies = self.pipeline(self.start_server(), *[("CL.THROTTLE",)] * 20_000, ("PING",))
+        self.assertEqual(replies.pop(), "PONG")
+        self.assertEqual({reply[:4] for reply in replies}, {"-ERR"})
+
     def test_each_database_has_its_own_buckets_which_survive_a_crash(self) -> None:
         throttle = ("CL.THROTTLE", "k", 9, 1, 1000)
         commands = [throttle, ("SELECT", 3), throttle, throttle, ("SET", "a", "b", "NX", "PX", 100), ("SELECT", 0)]

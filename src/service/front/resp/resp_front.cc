@@ -103,7 +103,9 @@ class RespFront final : public front::FrontHandle {
     while (!loop_.close_wanted() && !(loop_.stopping() && loop_.counters().calls == 0)) {
       poller_.RunOnce();
       loop_.EndTurn();
-      pacer_.EndTurn();
+      if (pacer_.EndTurn()) {
+        poller_.Wake();  // The mailbox does not do this for a post from its own thread.
+      }
       if (loop_.stopping() && !std::exchange(winds_down, true)) {
         listener_.Close();
         poller_.After(grace_, grace_over_);

@@ -18,13 +18,15 @@ void TakePacer::Count(Usage& usage) {
   ++takes_;
 }
 
-void TakePacer::EndTurn() {
+bool TakePacer::EndTurn() {
   share_ = kTakesPerTurn / std::max<std::size_t>(std::exchange(connections_, 0), 1);
   takes_ = 0;
   ++turn_;
-  for (const std::function<void()>& wake : std::exchange(wakes_, {})) {
+  const std::vector<std::function<void()>> wakes = std::exchange(wakes_, {});
+  for (const std::function<void()>& wake : wakes) {
     wake();
   }
+  return !wakes.empty();
 }
 
 }  // namespace holdfast::resp

@@ -29,8 +29,9 @@ class TakePacer {
   void Count(Usage& usage);
   // Runs `wake` when this turn ends. It must stay safe to call if its connection closes before.
   void WakeAfterTurn(const std::function<void()>& wake) { wakes_.push_back(wake); }
-  // Divides the next turn equally among the connections that took in this one.
-  void EndTurn();
+  // Divides the next turn equally among the connections that took in this one. Returns whether a
+  // connection is waiting, in which case the next turn must begin without waiting for input.
+  [[nodiscard]] bool EndTurn();
 
  private:
   std::uint64_t turn_ = 1;

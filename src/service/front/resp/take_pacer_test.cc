@@ -18,7 +18,7 @@ TEST(TakePacer, OneConnectionGetsEveryTurnInFull) {
   TakePacer pacer;
   TakePacer::Usage usage;
   EXPECT_EQ(TakeAll(pacer, usage), TakePacer::kTakesPerTurn);
-  pacer.EndTurn();
+  EXPECT_FALSE(pacer.EndTurn());
   EXPECT_EQ(TakeAll(pacer, usage), TakePacer::kTakesPerTurn);
 }
 
@@ -29,7 +29,7 @@ TEST(TakePacer, ConnectionsShareEquallyFromTheSecondTurn) {
   for (std::size_t index = 1; index < connections.size(); ++index) {
     EXPECT_EQ(TakeAll(pacer, connections[index]), 1U);
   }
-  pacer.EndTurn();
+  EXPECT_FALSE(pacer.EndTurn());
   for (TakePacer::Usage& usage : connections) {
     EXPECT_EQ(TakeAll(pacer, usage), TakePacer::kTakesPerTurn / 4);
   }
@@ -41,7 +41,7 @@ TEST(TakePacer, EveryConnectionAdvancesWhenThereAreMoreConnectionsThanTakes) {
   for (TakePacer::Usage& usage : connections) {
     pacer.Count(usage);
   }
-  pacer.EndTurn();
+  EXPECT_FALSE(pacer.EndTurn());
   for (TakePacer::Usage& usage : connections) {
     ASSERT_EQ(TakeAll(pacer, usage), 1U);
   }
@@ -52,8 +52,8 @@ TEST(TakePacer, WakesOnceWhenTheTurnEnds) {
   int wakes = 0;
   pacer.WakeAfterTurn([&] { ++wakes; });
   EXPECT_EQ(wakes, 0);
-  pacer.EndTurn();
-  pacer.EndTurn();
+  EXPECT_TRUE(pacer.EndTurn());
+  EXPECT_FALSE(pacer.EndTurn());
   EXPECT_EQ(wakes, 1);
 }
 
