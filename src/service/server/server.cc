@@ -7,8 +7,6 @@
 #include <utility>
 #include <vector>
 
-#include <malloc.h>
-
 #include "common/base/log.h"
 #include "common/net/descriptors.h"
 #include "common/net/listen.h"
@@ -17,10 +15,22 @@
 #include "service/server/check_start.h"
 #include "service/server/ttl_advice.h"
 
+// This is jemalloc's. It is null in a program that has another allocator, as under a sanitizer.
+// NOLINTNEXTLINE(readability-identifier-naming)
+extern "C" [[gnu::weak]] int mallctl(const char*, void*, std::size_t*, void*, std::size_t);
+
 namespace holdfast::server {
 namespace {
 
 constexpr timespec kRefreshEvery{10, 0};
+
+// jemalloc returns unused pages to the system only while a thread keeps allocating. Without this
+// call, an idle server would keep the memory of its busiest moment, such as a flood of keys.
+void ReleaseUnusedMemory() {
+  if (mallctl != nullptr) {
+    mallctl("arena.4096.decay", nullptr, nullptr, nullptr, 0);  // 4096 stands for all arenas.
+  }
+}
 
 engine::RunnerOptions RunnerOptionsOf(const Config& config) {
   engine::RunnerOptions options;
@@ -318,20 +328,6 @@ void Server::Refresh() {
   }
 }
 
-// The allocator keeps small blocks for reuse, so one flood of keys would otherwise stay in the
-// server's resident memory. Trimming locks the heap, and is therefore done only when it pays.
-void Server::TrimHeap() {
-  constexpr std::uint64_t kKeysWorthTrimming = 20'000;
-  const std::uint64_t keys = telemetry_->central().keys();
-  most_central_keys_ = std::max(most_central_keys_, keys);
-  const bool have_gone = most_central_keys_ >= 2 * keys + kKeysWorthTrimming;
-  // Keys are freed a little after they have gone, so the next call trims once more.
-  if (std::exchange(trims_again_, have_gone) || have_gone) {
-    malloc_trim(0);
-  }
-  most_central_keys_ = have_gone ? keys : most_central_keys_;
-}
-
 void BlockSignals() {
   const sigset_t signals = HandledSignals();
   pthread_sigmask(SIG_BLOCK, &signals, nullptr);
@@ -343,7 +339,7 @@ void RunUntilSignal(Server& server) {
     const int signal = sigtimedwait(&signals, nullptr, &kRefreshEvery);
     if (signal < 0) {
       server.Refresh();
-      server.TrimHeap();
+      ReleaseUnusedMemory();
       continue;
     }
     if (signal == SIGHUP) {

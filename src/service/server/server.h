@@ -53,9 +53,6 @@ class Server {
   void Reopen();
   // Reads tokens, certificates and node.peers again. By one thread.
   void Refresh();
-  // Returns freed memory to the system after many keys of central pools have gone. By the thread of
-  // Refresh.
-  void TrimHeap();
   // Where Refresh finds node.peers. Without a source they stay. By the thread of Refresh.
   void SetConfigSource(ConfigSource source) { config_source_ = std::move(source); }
 
@@ -90,8 +87,6 @@ class Server {
   std::string http_address_;
   ConfigSource config_source_;
   std::string refresh_problem_;
-  std::uint64_t most_central_keys_ = 0;  // Since the heap was last trimmed.
-  bool trims_again_ = false;
   bool stopped_ = false;
 };
 
