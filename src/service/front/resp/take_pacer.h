@@ -14,7 +14,7 @@ namespace holdfast::resp {
 class TakePacer {
  public:
   // The connections share this many takes in a turn. Each connection also gets its first one.
-  static constexpr std::size_t kTakesPerTurn = 512;
+  static constexpr std::size_t kTakesPerTurn = 128;
 
   // Counts the takes of one connection in its most recent turn.
   struct Usage {
