@@ -123,6 +123,8 @@ class LockProbe {
 
 struct LockRow {
   std::optional<LoadShape> flood;
+  // The flood goes to a second server, which shows the delay from sharing the cores and the disk.
+  bool is_control = false;
   std::uint64_t pairs = 0;  // Of all rounds.
   Samples acquire_p50{};
   Samples acquire_p99{};
@@ -131,7 +133,11 @@ struct LockRow {
   Samples flood_rate{};
   Samples flood_admitted{};
 
-  std::string Name() const { return flood.has_value() ? "flood of " + flood->ToString() : "quiet"; }
+  std::string Name() const {
+    return !flood.has_value()
+               ? "quiet"
+               : "flood of " + flood->ToString() + (is_control ? " at another server" : "");
+  }
 };
 
 // Each measurement has a new server, so that no work of a flood is left over for a quiet round.
@@ -142,6 +148,12 @@ Status MeasureLockRound(const ModesOptions& options, LockRow& row) {
   if (!server.ok()) {
     return server.error();
   }
+  QuotaTestbed other_testbed(options.testbed);
+  const Result<Process> flooded =
+      row.is_control ? StartServerWithPool(other_testbed, {"--rate", "30/min"}) : server;
+  if (!flooded.ok()) {
+    return flooded.error();
+  }
   // A p99 needs more time than a rate does.
   const Duration measured = 2 * options.measured;
   LockProbe probe(server->resp_port, measured);
@@ -149,7 +161,7 @@ Status MeasureLockRound(const ModesOptions& options, LockRow& row) {
   for (int i = 0; i < kLockClients; ++i) {
     clients.push_back(std::async(std::launch::async, &LockProbe::RunClient, &probe, i));
   }
-  DecisionTarget target = PoolTarget(*server);
+  DecisionTarget target = PoolTarget(*flooded);
   target.expected_refusals = {"KEY_LIMIT", "OVERLOADED"};
   KeySequence keys = KeySequence::Distinct();
   const Result<DecisionResult> flood =
@@ -212,8 +224,11 @@ Status MeasureFirstRequest(const ModesOptions& options, Findings& findings) {
 }
 
 Status MeasureLocks(const ModesOptions& options, Findings& findings) {
-  std::vector<LockRow> rows = {
-      {std::nullopt}, {kUnpipelined}, {LoadShape{.connections = 64, .outstanding = 256}}};
+  std::vector<LockRow> rows = {{std::nullopt},
+                               {LoadShape{.connections = 8, .outstanding = 1}},
+                               {kUnpipelined},
+                               {LoadShape{.connections = 64, .outstanding = 256}},
+                               {.flood = kUnpipelined, .is_control = true}};
   if (Status done = RunRounds(options.rounds, rows.size(),
                               [&](std::size_t i) { return MeasureLockRound(options, rows[i]); });
       !done.ok()) {
@@ -226,7 +241,7 @@ Status MeasureLocks(const ModesOptions& options, Findings& findings) {
     fmt::print("| {} | {} | {:.2f} | {} | {:.2f} | {} | {:.0f} | {:.0f} |\n", row.Name(), row.pairs,
                row.acquire_p50.Median(), row.acquire_p99.ToString(), row.round_trip_p99.Median(),
                row.release_p99.ToString(), row.flood_rate.Median(), row.flood_admitted.Median());
-    if (row.flood.has_value()) {
+    if (row.flood.has_value() && !row.is_control) {
       const Samples acquire = row.acquire_p99.DividedBy(rows.front().acquire_p99);
       const Samples release = row.release_p99.DividedBy(rows.front().release_p99);
       findings.push_back({.subject = "locks: p99 during a " + row.Name(),
