@@ -186,7 +186,10 @@ class Decisions(AgentTest):
 
     def test_metrics_and_explain_show_what_happens(self) -> None:
         self.pool(1, 5)
-        agent = self.agent("eu")
+        # Only an agent with rules has the metrics about their reloads.
+        with open(self.path("rules.yaml"), "w") as rules:
+            rules.write("domain: shop\ndescriptors:\n  - key: tenant\n    pool: api\n")
+        agent = self.agent("eu", "--rules", rules.name, "--grpc", f"127.0.0.1:{harness.free_port()}")
         harness.wait_until(agent.admits, "a first token")
         harness.wait_until(lambda: agent.allow(cost=4).status == 429, "a refusal")
 
