@@ -15,8 +15,16 @@ constexpr std::size_t kKeysPerSweepStep = 16;
 constexpr std::size_t kKeysSweptPerBatch = 2048;
 constexpr std::size_t kKeysSweptPerTick = 32'768;
 
-CentralPoolView ViewOfCentralPool(const CentralPool& pool, const std::string& key, Timestamp now,
-                                  WallTime wall) {
+// No key leaves a full pool of token buckets before its next sweep.
+void DelayRetryUntilSweep(const CentralPool& pool, Timestamp now, TakeResult& result) {
+  if (result.verdict == TakeVerdict::kKeyLimit && result.spec.window == WindowKind::kNone &&
+      pool.buckets.size() >= result.spec.max_keys) {
+    result.retry_after = std::max(result.retry_after, pool.sweep_at.value_or(now) - now);
+  }
+}
+
+CentralPoolView ViewOfCentralPool(const CentralPool& pool, const std::string& key,
+                                  std::uint64_t service_keys, Timestamp now, WallTime wall) {
   LimitMeter meter = pool.meter;
   const bool window_has_ended = meter.Advance(now, wall);
   CentralPoolView view{.pool = pool.name,
@@ -25,13 +33,19 @@ CentralPoolView ViewOfCentralPool(const CentralPool& pool, const std::string& ke
                        .on_demand = pool.on_demand,
                        .keys = window_has_ended ? 0 : pool.buckets.size()};
   if (!key.empty() || !meter.spec().per_key) {
-    const FineTokens full_at =
-        window_has_ended ? 0 : pool.buckets.Find(KeyDigest::Of(key)).value_or(0);
+    const std::optional<FineTokens> stored =
+        window_has_ended ? std::nullopt : pool.buckets.Find(KeyDigest::Of(key));
+    const FineTokens full_at = stored.value_or(0);
     // The verdict and the retry time are those of an ordinary request.
     BucketChange check;
     check.Add(TakeAction::kCheck, kOneToken);
-    view.bucket =
-        meter.Describe(full_at, meter.Decide(full_at, !key.empty(), check).verdict, check);
+    TakeVerdict verdict = meter.Decide(full_at, !key.empty(), check).verdict;
+    if (verdict == TakeVerdict::kOk && !key.empty() && !stored.has_value() &&
+        (view.keys >= view.spec.max_keys || service_keys >= kServiceKeysMax)) {
+      verdict = TakeVerdict::kKeyLimit;
+    }
+    view.bucket = meter.Describe(full_at, verdict, check);
+    DelayRetryUntilSweep(pool, now, *view.bucket);
     view.bucket->admitted = view.bucket->verdict == TakeVerdict::kOk ||
                             (meter.spec().shadow && IsWaivedInShadowMode(view.bucket->verdict));
   }
@@ -198,12 +212,7 @@ void CentralQuota::RunGroup(const Context& context, NamespaceId id, WallTime sta
     result.verdict = bucket.decision.verdict;
     if (bucket.pool != nullptr) {
       result = bucket.pool->meter.Describe(bucket.full_at, result.verdict, bucket.change);
-    }
-    if (result.verdict == TakeVerdict::kKeyLimit && result.spec.window == WindowKind::kNone &&
-        bucket.pool->buckets.size() >= result.spec.max_keys) {
-      // No key leaves a full pool before its next sweep.
-      result.retry_after =
-          std::max(result.retry_after, bucket.pool->sweep_at.value_or(context.now) - context.now);
+      DelayRetryUntilSweep(*bucket.pool, context.now, result);
     }
     result.admitted = admitted;
     // Only the first line of a bucket reports it, so that the results can be added up.
@@ -223,8 +232,9 @@ void CentralQuota::OnBatchEnd(Context& context) {
 
 CentralPoolView CentralQuota::Answer(const Look& look, const DescribeCentralPool& query) const {
   const CentralPool* pool = pools_.Find(look.name_space, query.pool);
-  return pool == nullptr ? CentralPoolView{.pool = query.pool}
-                         : ViewOfCentralPool(*pool, query.key, look.as_of, query.wall);
+  return pool == nullptr
+             ? CentralPoolView{.pool = query.pool}
+             : ViewOfCentralPool(*pool, query.key, pools_.keys(), look.as_of, query.wall);
 }
 
 CentralPoolsView CentralQuota::Answer(const Look& look, const ListCentralPools& query) const {
@@ -239,7 +249,7 @@ CentralPoolsView CentralQuota::Answer(const Look& look, const ListCentralPools& 
     }
     view.more = view.pools.size() == page;
     if (!view.more && pool.name != query.after) {
-      view.pools.push_back(ViewOfCentralPool(pool, {}, look.as_of, query.wall));
+      view.pools.push_back(ViewOfCentralPool(pool, {}, pools_.keys(), look.as_of, query.wall));
     }
   }
   return view;

@@ -243,6 +243,9 @@ TEST_F(CentralQuotaTest, AtTheKeyLimitNewKeysAreRefusedAndNoneIsEvicted) {
   EXPECT_EQ(Take(1, "c").verdict, TakeVerdict::kKeyLimit);
   EXPECT_EQ(Take(1, "c").retry_after, Seconds(10));
   EXPECT_EQ(Take(1, "c", TakeAction::kCheck).verdict, TakeVerdict::kKeyLimit);
+  EXPECT_EQ(Describe("p", "c").bucket->verdict, TakeVerdict::kKeyLimit);
+  EXPECT_EQ(Describe("p", "c").bucket->retry_after, Seconds(10));
+  EXPECT_EQ(Describe("p", "a").bucket->verdict, TakeVerdict::kOk);
   EXPECT_EQ(Take(1, "b").verdict, TakeVerdict::kEmpty);
   Pass(Seconds(11));
   EXPECT_TRUE(Take(1, "c").admitted) << "the bucket of a is full, and has been removed";
