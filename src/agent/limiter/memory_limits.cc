@@ -36,9 +36,16 @@ bool StartDecisions(LimitRequest& request) {
   return passes;
 }
 
-// Decides a central price about which the service has said nothing.
+// Decides a central price about which the service has said nothing. The caller's mistakes are found
+// with the definition that the agent saw last.
 limits::Decision DecideWithoutService(const limits::Price& price, const core::LimitSpec& spec,
                                       Outcome outcome) {
+  core::BucketChange change;
+  change.Add(price.action, price.cost);
+  if (const core::TakeVerdict mistake = core::FindMistake(spec, !price.key.empty(), change);
+      mistake != core::TakeVerdict::kOk) {
+    return limits::ToDecision({.verdict = mistake, .spec = spec}, limits::Mode::kCentral);
+  }
   limits::Decision decision{.admitted = CentralTakes::Passes(price.action, spec, outcome),
                             .reason = outcome == Outcome::kOverloaded
                                           ? limits::Reason::kOverloaded
@@ -169,6 +176,7 @@ void MemoryLimits::Finish(LimitRequest& request, const CentralTakes::Completion&
   if (central.outcome == Outcome::kFailed && !central.admitted) {
     return request.done(central.error);
   }
+  bool admitted = central.admitted;
   MilliTokens spent = 0;
   auto result = central.results.begin();
   for (std::size_t i = 0; i < request.prices.size(); ++i) {
@@ -178,6 +186,7 @@ void MemoryLimits::Finish(LimitRequest& request, const CentralTakes::Completion&
     }
     if (central.results.empty()) {
       request.decisions[i] = DecideWithoutService(price, request.routes[i].spec, central.outcome);
+      admitted = admitted && request.decisions[i].admitted;
       continue;
     }
     const bool is_spent =
@@ -186,7 +195,7 @@ void MemoryLimits::Finish(LimitRequest& request, const CentralTakes::Completion&
     spent += is_spent ? price.cost : 0;
     request.decisions[i] = limits::ToDecision(*result++, limits::Mode::kCentral);
   }
-  if (central.admitted && !Decide(request, /*spends=*/true)) {
+  if (admitted && !Decide(request, /*spends=*/true)) {
     stats_.Add({.wasted_central = spent});
   }
   Complete(request);

@@ -84,6 +84,9 @@ class Outages(LimiterTest):
         self.assertEqual(agent.allow("deny").json["reason"], "UNAVAILABLE")
         self.assertEqual(agent.allow("allow", action="charge").status, 200)
         self.assertEqual(agent.metric("dropped_charges_total"), 1)
+        for pool in ("deny", "allow"):
+            self.assertEqual(agent.allow(pool, key="unexpected").json["field"], "key")
+            self.assertEqual(agent.allow(pool, cost=1000).json["field"], "cost")
 
         self.assertEqual(agent.stop(), 0)
         agent.start()

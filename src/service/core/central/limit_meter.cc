@@ -104,6 +104,17 @@ void BucketChange::Add(TakeAction action, MilliTokens cost) {
   }
 }
 
+TakeVerdict FindMistake(const LimitSpec& spec, bool has_key, const BucketChange& change) {
+  if (has_key != spec.per_key) {
+    return has_key ? TakeVerdict::kKeyUnexpected : TakeVerdict::kKeyMissing;
+  }
+  if (change.creates_tokens && !spec.allow_refund && !Planted(Bug::kRefundWithoutPermission)) {
+    return TakeVerdict::kRefundForbidden;
+  }
+  return std::max(change.take, change.check) > spec.Capacity() ? TakeVerdict::kAboveLimit
+                                                               : TakeVerdict::kOk;
+}
+
 void LimitMeter::SetSpec(const LimitSpec& spec, Timestamp now) {
   HF_CHECK(FindImmutableChange(spec_, spec) == nullptr, "an immutable field of a limit changes");
   settled_ = CounterAt(now);
@@ -174,16 +185,11 @@ Duration LimitMeter::TimeUntilFull(FineTokens full_at, Timestamp now) const {
 
 LimitMeter::Decision LimitMeter::Decide(FineTokens full_at, bool has_key,
                                         const BucketChange& change) const {
+  if (const TakeVerdict mistake = FindMistake(spec_, has_key, change);
+      mistake != TakeVerdict::kOk) {
+    return {mistake, full_at};
+  }
   const MilliTokens needed = std::max(change.take, change.check);
-  if (has_key != spec_.per_key) {
-    return {has_key ? TakeVerdict::kKeyUnexpected : TakeVerdict::kKeyMissing, full_at};
-  }
-  if (change.creates_tokens && !spec_.allow_refund && !Planted(Bug::kRefundWithoutPermission)) {
-    return {TakeVerdict::kRefundForbidden, full_at};
-  }
-  if (needed > spec_.Capacity()) {
-    return {TakeVerdict::kAboveLimit, full_at};
-  }
   const FineTokens capacity = Fine(spec_.Capacity());
   FineTokens spent = change.reset ? 0 : Excess(Spent(full_at), Fine(change.refund));
   if (change.needs_tokens && spent + Fine(needed) > capacity) {

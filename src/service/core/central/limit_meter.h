@@ -39,6 +39,9 @@ struct BucketChange {
   void Add(TakeAction action, MilliTokens cost);
 };
 
+// Returns the verdict for a request that no bucket of this limit could admit, or kOk.
+TakeVerdict FindMistake(const LimitSpec& spec, bool has_key, const BucketChange& change);
+
 class LimitMeter {
  public:
   // A clock that stays in an earlier window for this long is believed (C4).
