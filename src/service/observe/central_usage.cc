@@ -74,6 +74,9 @@ void CentralUsage::Count(const std::string& name_space, const core::TakeLine& li
     // The first verdicts are in the order of kResults, and all others are mistakes.
     ++counts.requests[std::min(static_cast<std::size_t>(result.verdict), kResults.size() - 1)];
     counts.let_through += is_refused && result.admitted ? 1 : 0;
+    if (result.verdict >= TakeVerdict::kAboveLimit && !result.admitted) {
+      return;  // The caller gets an error, which is not a refusal.
+    }
     busy_pools_.Add(name_space, line.pool, true, is_refused);
     if (!line.key.empty()) {
       pool_and_key_.assign(line.pool).append(" ").append(line.key);
