@@ -152,6 +152,9 @@ template <typename T>
 T ReadNumber(const std::string& names, const std::string& text, const char* limit) {
   T number{};
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  if (error == std::errc::result_out_of_range) {
+    Reject(names, limit, fmt::format("\"{}\" is out of range", text));
+  }
   if (error != std::errc() || end != text.data() + text.size()) {
     Reject(names, limit, fmt::format("\"{}\" is not {}", text, limit));
   }

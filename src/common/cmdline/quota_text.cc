@@ -290,7 +290,9 @@ Result<std::int64_t> ParseOffset(const std::string& field, std::string_view text
     }
     seconds += *count * unit->seconds;
     if (seconds > kPeriodSecondsMax) {
-      return FieldError(field, text, "less than the length of the window", "is too long");
+      return FieldError(field, text,
+                        "at most " + ShowPeriod(kPeriodSecondsMax) + " in either direction",
+                        "is too long");
     }
     left = Trimmed(left);
   } while (!left.empty());

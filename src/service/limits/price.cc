@@ -146,9 +146,11 @@ Error MistakeError(const Price& price, const Decision& decision) {
     case Reason::kOverloaded:
       break;
   }
+  const std::string most =
+      decision.limit.window == core::WindowKind::kNone ? "the burst of " : "the limit of ";
   return InvalidArgument(
-      "cost", "at most the burst of the pool",
-      "the cost exceeds the burst of " + pool + ", so the request can never be admitted");
+      "cost", "at most " + most + "the pool",
+      "the cost exceeds " + most + pool + ", so the request can never be admitted");
 }
 
 std::int64_t RetryAfterSeconds(Duration retry_after, double jitter) {

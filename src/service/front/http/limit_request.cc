@@ -15,6 +15,9 @@
 namespace holdfast::http {
 namespace {
 
+// An error repeats the name of an unknown field only up to this length.
+constexpr std::size_t kEchoedNameMax = 64;
+
 // The fields of a request as text. An empty one has its default.
 struct LimitFields {
   std::string pool{};
@@ -75,11 +78,11 @@ Status ReadAllowBody(const std::string& body, NamespaceField name_space, LimitRe
       type = "a number";
       has_type = value.is_number();
     } else {
-      return InvalidArgument("body",
-                             has_namespaces
-                                 ? "only the fields pool, key, cost, action and namespace"
-                                 : "only the fields pool, key, cost and action",
-                             "the body has an unknown field");
+      return InvalidArgument(
+          "body",
+          has_namespaces ? "only the fields pool, key, cost, action and namespace"
+                         : "only the fields pool, key, cost and action",
+          "the body has an unknown field" + (name.size() <= kEchoedNameMax ? ": " + name : ""));
     }
     if (!has_type) {
       return InvalidArgument(name, type, "the " + name + " has the wrong type");
