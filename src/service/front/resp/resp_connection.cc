@@ -9,7 +9,6 @@ RespConnection::RespConnection(front::Loop& loop, redis_locks::SharedState& redi
                                Poller& poller, TimeoutMonitor& timeouts, TakePacer& pacer,
                                const front::AcceptedConnection& arrival, const AgentExtras& extras)
     : front::Call(loop),
-      poller_(poller),
       pacer_(pacer),
       extension_(extras.extension),
       on_socket_(arrival.on_socket),

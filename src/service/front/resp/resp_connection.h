@@ -135,7 +135,6 @@ class RespConnection final : public front::Call, private ClientStream::Handler {
 
   RespSession session_;
   std::shared_ptr<RedisClient> redis_;
-  Poller& poller_;
   TakePacer& pacer_;
   TakePacer::Usage take_usage_;
   const std::shared_ptr<CommandExtension> extension_;  // This may be null.
