@@ -113,7 +113,7 @@ class BreakingService : public grpc::CallbackGenericService {
   }
 };
 
-TEST_F(CentralPoolsTest, ARequestThatMayHaveArrivedIsNotSentAgain) {
+TEST_F(CentralPoolsTest, NoTakeIsSentTwice) {
   ClientOptions options;
   options.endpoints = {"unix:" + folder() + "/breaking"};
   BreakingService service;

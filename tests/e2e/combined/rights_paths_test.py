@@ -142,7 +142,8 @@ class Deployment:
         for database, name in enumerate(POLICIES, 1):
             for path in ("direct", "region"):
                 self.wait(path, ("namespace", "alias", f"redis-{database}", f"eu.{name}"))
-        self.wait("direct", ("feature-level", "5"))
+        for path in ("direct", "region"):
+            self.wait(path, ("feature-level", "5"))
         # While this lock is held, DeleteNamespace leaves the namespace alone.
         self.wait("direct", ("acquire", "anchor", "--namespace", "eu.default", "--ttl", "10m"))
 
