@@ -93,7 +93,7 @@ class RespPage(resp_test.RespTest):
         pushing = {"HOLDFAST.WATCH", "HOLDFAST.OBSERVE", "HOLDFAST.UNWATCH"}
         verbs = {entry[0].upper() for entry in one.call("COMMAND")}
         of_redis = {verb for verb in verbs if not verb.startswith("HOLDFAST.")}
-        self.assertLessEqual(of_redis, set(re.findall(r"`([A-Z]+)", text_of("docs/reference/redis.md"))))
+        self.assertLessEqual(of_redis, set(re.findall(r"`([A-Z.]+)", text_of("docs/reference/redis.md"))))
         verbs -= of_redis
         described = self.described()
         self.assertEqual(set(described), verbs | pushing)
