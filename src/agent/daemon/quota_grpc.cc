@@ -236,7 +236,7 @@ void QuotaRules::ApplyRules() {
     local_limits.emplace(name, limit.spec);
   }
   agent_.KeepPools(std::move(pools));
-  agent_.SetLocalLimits(std::move(local_limits));
+  agent_.SetLocalLimits(local_limits);
   const std::lock_guard lock(rules_mutex_);
   rules_ = reloader_->rules();
   counts_ = reloader_->counts();

@@ -31,8 +31,9 @@ class AgentPoolAdmin final : public PoolAdmin {
 
  private:
   template <typename T>
-  void Call(client::RawRequest request, Result<T> (*decode)(std::string_view), Callback<T> done) {
-    agent_.CallService(std::move(request), ThrottlePools::kCallTimeout,
+  void Call(const client::RawRequest& request, Result<T> (*decode)(std::string_view),
+            Callback<T> done) {
+    agent_.CallService(request, ThrottlePools::kCallTimeout,
                        [decode, done = std::move(done)](const Result<std::string>& body) {
                          done(body.ok() ? decode(*body) : Result<T>(body.error()));
                        });
