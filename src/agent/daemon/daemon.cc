@@ -198,6 +198,10 @@ Status Daemon::StartQuota(std::optional<LoadedRules> rules) {
                               .token_source = cli::TokenSourceOf(connection_),
                               .on_fatal = on_fatal_,
                               .pools = settings_.pools};
+  if (!settings_.pool_regions.empty()) {
+    // One pipeline of CL.THROTTLE can create hundreds of pools, whose leases take longer.
+    options.first_lease_wait = Seconds(1);
+  }
   options.first_lease_wait = settings_.first_lease_wait.value_or(options.first_lease_wait);
   options.local_keys_max = settings_.local_keys_max.value_or(options.local_keys_max);
   auto quota = agent::Agent::Start(files_, std::move(options));

@@ -80,7 +80,8 @@ void AddLimitOptions(Verb& verb, agent_daemon::AgentSettings& settings) {
              "Pools to look up and lease at the start. /readyz fails until that is done, and these "
              "pools are never returned as idle")
       .Time("--first-lease-wait", settings.first_lease_wait,
-            "How long the first request for a pool may wait for its lease (250ms)")
+            "How long the first request for a pool may wait for its lease (250ms, or 1s with "
+            "--create-pools)")
       .Text("--throttle", settings.throttle,
             "Mode of the limits of CL.THROTTLE: central for exact limits with any number of keys, "
             "local for limits of this agent alone, or leased for one pool per key (leased)")
