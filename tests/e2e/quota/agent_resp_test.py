@@ -1,6 +1,7 @@
 """Tests HOLDFAST.ALLOW and CL.THROTTLE in every mode, at agents and at servers, with redis-cli and with pipelining
 clients."""
 
+import os
 import shutil
 import signal
 import socket
@@ -319,6 +320,7 @@ class Modes(agents.TestCase):
         for redis in clients:
             self.assertEqual(redis.call("CL.THROTTLE", "k", 15, 30, 60)[0], 0)
         self.service.process.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, self.service.process.pid, os.WSTOPPED)  # Its threads can run on for a moment.
         self.addCleanup(self.service.process.send_signal, signal.SIGCONT)
         for address in (self.address, shared.address):
             gone = Redis(address)

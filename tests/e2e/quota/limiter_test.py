@@ -1,6 +1,7 @@
 """Tests how an agent combines the three modes with a real service: outages, restarts, rights, floods of unknown names
 and shutdown."""
 
+import os
 import signal
 import time
 from typing import Any
@@ -114,6 +115,7 @@ class Outages(LimiterTest):
         agent = self.agent("--throttle", "local")
         self.assertEqual(agent.statuses("api"), [200])
         self.service.process.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, self.service.process.pid, os.WSTOPPED)  # Its threads can run on for a moment.
         self.addCleanup(self.service.kill)
         peer = agent_test.Peer(agent.http)
         self.addCleanup(peer.close)
