@@ -33,7 +33,7 @@ struct LeasedTake {
   std::shared_ptr<client::LeasedPool> pool;
   core::BucketChange change{};
   bucket::Decision decision{};
-  // Whether the bucket has been asked for the cost. It must not be asked again.
+  // Whether the bucket has already decided this cost. It must not decide it twice.
   bool is_attempted = false;
 
   MilliTokens needed() const { return change.take > change.check ? change.take : change.check; }
