@@ -225,9 +225,7 @@ void Dispatcher::OnReply(client::AttemptId attempt, const client::Reply& reply, 
   if (!response.ok()) {
     return waiting_.takes().OnFailure(command.id, response.error(), now);
   }
-  for (const auto& [pool, spec] : response->definitions) {
-    router_.OnDefinition(pool, spec, now);
-  }
+  router_.OnTakeResponse(command.lines, response->definitions, now);
   waiting_.takes().OnResponse(command.id, std::move(response->results), now);
 }
 

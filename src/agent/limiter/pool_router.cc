@@ -3,6 +3,7 @@
 #include "agent/limiter/pool_router.h"
 
 #include <algorithm>
+#include <string_view>
 #include <utility>
 
 #include "common/base/errors.h"
@@ -71,7 +72,8 @@ Status PoolRouter::RoutePrice(const limits::Price& price, LimitRequest& request,
   if (price.definition != nullptr) {
     HF_CHECK(price.definition->mode != Mode::kLeased, "a price cannot define a leased pool");
     route.mode = price.definition->mode;
-    route.spec = price.definition->spec;
+    route.spec =
+        route.mode == Mode::kCentral ? SpecOfOnDemandPool(price, now) : price.definition->spec;
   } else if (auto pool = RouteName(price.pool, request.has_looked_up, now, route)) {
     AddLeasedPrice(price, std::move(pool), request.leased, route);
     return {};
@@ -85,6 +87,17 @@ Status PoolRouter::RoutePrice(const limits::Price& price, LimitRequest& request,
   // The service would reject a whole command, with the takes of other callers, for one bad line.
   return route.mode == Mode::kLocal ? core::Check(route.spec)
                                     : core::Check(limits::ToTakeLine(price));
+}
+
+// An administrator's definition takes precedence over the price's (C9). Denying during an outage is
+// the default of both, so the side that has chosen to allow decides that.
+core::LimitSpec PoolRouter::SpecOfOnDemandPool(const limits::Price& price, BootTime now) const {
+  const core::LimitSpec& own = price.definition->spec;
+  const std::lock_guard lock(mutex_);
+  const core::LimitSpec* const known = directory_.Find(price.pool, now).central;
+  core::LimitSpec spec = known == nullptr ? own : *known;
+  spec.allow_when_unavailable = spec.allow_when_unavailable || own.allow_when_unavailable;
+  return spec;
 }
 
 // Returns the pool if it is being leased.
@@ -198,9 +211,29 @@ void PoolRouter::OnLeasedPoolCreated(const std::string& name, BootTime now) {
   AddLeased(name, shadow, now);
 }
 
-void PoolRouter::OnDefinition(const std::string& name, const core::LimitSpec& spec, BootTime now) {
+// A pool on demand is in the directory only if it needs to be: because an administrator has defined
+// it differently, or because a request without a definition has looked it up.
+void PoolRouter::OnTakeResponse(const std::vector<core::TakeLine>& lines,
+                                const std::map<std::string, core::LimitSpec>& definitions,
+                                BootTime now) {
+  // For each pool that the lines define: whether the service uses one of their definitions.
+  std::map<std::string_view, bool> is_own;
+  for (const core::TakeLine& line : lines) {
+    if (const auto used = definitions.find(line.pool);
+        line.definition.has_value() && used != definitions.end()) {
+      is_own[line.pool] |= used->second == *line.definition;
+    }
+  }
   const std::lock_guard lock(mutex_);
-  NotifyIf(directory_.Find(name, now).central != nullptr && directory_.Remember({name, spec}));
+  for (const auto& [name, spec] : definitions) {
+    const core::LimitSpec* const known = directory_.Find(name, now).central;
+    const auto defined = is_own.find(name);
+    if (defined != is_own.end() && defined->second) {
+      NotifyIf(known != nullptr && *known != spec && directory_.Forget(name));
+    } else if (defined != is_own.end() || known != nullptr) {
+      NotifyIf(directory_.Remember({name, spec}));
+    }
+  }
 }
 
 void PoolRouter::OnPoolGone(const std::string& name, bool has_looked_up, BootTime now) {

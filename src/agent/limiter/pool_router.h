@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -31,8 +32,9 @@ class PoolRouter {
 
   void OnLookup(const std::string& name, const PoolLookup& lookup, BootTime now);
   void OnLeasedPoolCreated(const std::string& name, BootTime now);
-  // Updates the definition of a central pool, unless the directory does not have the pool.
-  void OnDefinition(const std::string& name, const core::LimitSpec& spec, BootTime now);
+  // Records the definitions that the service has reported in its response to these lines.
+  void OnTakeResponse(const std::vector<core::TakeLine>& lines,
+                      const std::map<std::string, core::LimitSpec>& definitions, BootTime now);
   // Reports that a pool no longer exists in the mode that the agent knew. The name may exist in
   // another mode, unless it has just been looked up.
   void OnPoolGone(const std::string& name, bool has_looked_up, BootTime now);
@@ -48,6 +50,7 @@ class PoolRouter {
                                                 BootTime now, PriceRoute& route);
   Status RoutePrice(const limits::Price& price, LimitRequest& request, BootTime now,
                     PriceRoute& route);
+  core::LimitSpec SpecOfOnDemandPool(const limits::Price& price, BootTime now) const;
   std::shared_ptr<client::LeasedPool> AddLeased(const std::string& name, bool shadow, BootTime now);
   void NotifyIf(bool has_changed) const;
 

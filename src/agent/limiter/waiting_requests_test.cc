@@ -266,6 +266,59 @@ TEST_F(WaitingRequestsTest, StopCompletesEveryRequest) {
   EXPECT_EQ(memory.stats().totals().dropped_charges, 1U);
 }
 
+class OnDemandPoolTest : public WaitingRequestsTest {
+ protected:
+  static limits::Price PriceWith(const core::LimitSpec& spec) {
+    return {"auto/api", "", 1000, Action::kTake,
+            std::make_shared<const limits::Definition>(
+                limits::Definition{limits::Mode::kCentral, spec})};
+  }
+  // Sends a take with the definition `own`, to which the service responds that it has used `used`.
+  void Take(const core::LimitSpec& own, const core::LimitSpec& used) {
+    Decide({PriceWith(own)});
+    router.OnTakeResponse(commands.back().lines, {{"auto/api", used}}, clock.time);
+    AnswerTake(core::TakeVerdict::kOk);
+  }
+  bool IsAdmittedWithoutService(const core::LimitSpec& own) {
+    const Response response = Decide({PriceWith(own)});
+    Advance(Seconds(5));
+    return response->at(0).admitted;
+  }
+
+  const core::LimitSpec allowing{
+      .tokens = 1, .period = 1000, .burst = 2000, .allow_when_unavailable = true};
+};
+
+TEST_F(OnDemandPoolTest, AnAdministratorsTimeoutAndPolicyApply) {
+  core::LimitSpec defined = allowing;
+  defined.timeout = Seconds(3);
+  Take(slow, defined);
+  EXPECT_EQ(router.KnownPools().size(), 2U) << "the definition is saved for a restart";
+  const Response response = Decide({PriceWith(slow)});
+  Advance(Millis(2999));
+  EXPECT_TRUE(response->empty());
+  Advance(Millis(1));
+  EXPECT_TRUE(response->at(0).admitted);
+}
+
+TEST_F(OnDemandPoolTest, ARuleThatAllowsDuringAnOutageKeepsDoingSo) {
+  Take(allowing, slow);
+  EXPECT_TRUE(IsAdmittedWithoutService(allowing));
+}
+
+TEST_F(OnDemandPoolTest, TheDefinitionOfADeletedPoolIsForgotten) {
+  Take(slow, allowing);
+  Take(slow, slow);
+  EXPECT_EQ(router.KnownPools().size(), 1U);
+  EXPECT_FALSE(IsAdmittedWithoutService(slow));
+}
+
+TEST_F(OnDemandPoolTest, TheAgentsOwnDefinitionDoesNotOutliveItsRule) {
+  Take(allowing, allowing);
+  EXPECT_EQ(router.KnownPools().size(), 1U);
+  EXPECT_FALSE(IsAdmittedWithoutService(slow));
+}
+
 TEST_F(WaitingRequestsTest, TheSeriesOfDecisionsAreBounded) {
   const auto definition =
       std::make_shared<const limits::Definition>(limits::Definition{limits::Mode::kLocal, slow});
