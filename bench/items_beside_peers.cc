@@ -21,6 +21,7 @@
 #include "exchange_load.h"
 #include "item_store.h"
 #include "postgres_rows.h"
+#include "tools/bench/median.h"
 #include "tools/load/postgres_server.h"
 
 namespace holdfast::bench {
@@ -58,12 +59,7 @@ struct Row {
   std::vector<LoadResult> rounds;
 };
 
-double Median(std::vector<double> values) {
-  std::sort(values.begin(), values.end());
-  return values.empty() ? 0 : values[values.size() / 2];
-}
-
-double Median(const Row& row, const std::function<double(const LoadResult&)>& value) {
+double MedianOf(const Row& row, const std::function<double(const LoadResult&)>& value) {
   std::vector<double> values;
   std::transform(row.rounds.begin(), row.rounds.end(), std::back_inserter(values), value);
   return Median(std::move(values));
@@ -281,7 +277,8 @@ class Bench {
   void Print(const Workload& workload, int clients, const std::vector<Row>& rows) {
     for (const Row& row : rows) {
       const auto cpu = [&](double LoadResult::*percent) {
-        return Median(row, [=](const LoadResult& one) { return one.*percent / 100 * one.seconds; });
+        return MedianOf(row,
+                        [=](const LoadResult& one) { return one.*percent / 100 * one.seconds; });
       };
       const std::string ratio =
           &row == &rows.front()
@@ -291,9 +288,9 @@ class Bench {
                 });
       fmt::print("| {} | {} | {} | {:.0f} | {:.3f} | {:.3f} | {} | {:.2f} | {:.2f} |\n",
                  workload.name, clients, row.contender->system,
-                 Median(row, [](const LoadResult& one) { return one.ops_per_s; }),
-                 Median(row, [](const LoadResult& one) { return one.acquire.p50_ms; }),
-                 Median(row, [](const LoadResult& one) { return one.acquire.p99_ms; }), ratio,
+                 MedianOf(row, [](const LoadResult& one) { return one.ops_per_s; }),
+                 MedianOf(row, [](const LoadResult& one) { return one.acquire.p50_ms; }),
+                 MedianOf(row, [](const LoadResult& one) { return one.acquire.p99_ms; }), ratio,
                  cpu(&LoadResult::server_cpu_percent), cpu(&LoadResult::client_cpu_percent));
     }
     std::fflush(stdout);

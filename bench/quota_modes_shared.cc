@@ -9,6 +9,7 @@
 #include "common/base/errors.h"
 #include "interrupt.h"
 #include "quota_modes.h"
+#include "tools/bench/median.h"
 #include "tools/bench/metrics_text.h"
 
 namespace holdfast::bench {
@@ -50,9 +51,7 @@ Result<std::string> CountKeysAsText(const DecisionTarget& target, const Process*
 
 double Samples::Median() const {
   HF_CHECK(!values.empty(), "a median needs a value");
-  std::vector<double> sorted = values;
-  std::sort(sorted.begin(), sorted.end());
-  return (sorted[(sorted.size() - 1) / 2] + sorted[sorted.size() / 2]) / 2;
+  return bench::Median(values);
 }
 
 Samples Samples::DividedBy(const Samples& other) const {

@@ -5,21 +5,13 @@
 #include <fmt/core.h>
 #include <nlohmann/json.hpp>
 
+#include "tools/bench/median.h"
 #include "tools/bench/peers_bench.h"
 
 namespace holdfast::bench {
 namespace {
 
 using Json = nlohmann::ordered_json;
-
-double Median(std::vector<double> values) {
-  if (values.empty()) {
-    return 0;
-  }
-  std::sort(values.begin(), values.end());
-  const std::size_t middle = values.size() / 2;
-  return values.size() % 2 == 1 ? values[middle] : (values[middle - 1] + values[middle]) / 2;
-}
 
 bool Comparable(const PeerRow& a, const PeerRow& b) {
   return a.concurrency == b.concurrency && a.repetition == b.repetition &&
