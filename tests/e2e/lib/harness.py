@@ -7,6 +7,7 @@ Each test file is a program: `tests/e2e/run tests/e2e/PRODUCT/X_test.py HOLDFAST
 import collections
 import contextlib
 import errno
+import faulthandler
 import json
 import os
 import random
@@ -27,6 +28,9 @@ BINARY = os.environ.get("HOLDFAST_BINARY", "")
 DISK = os.environ.get("TEST_TMPDIR") or tempfile.gettempdir()
 CLAIMS = collections.deque()  # descriptors, of the newest ports
 CLAIMS_MAX = 256
+# ctest ends a test after 900 s (cmake/HoldfastTests.cmake), and cannot say where it was.
+SECONDS_UNTIL_TRACEBACK = 840
+DIFF_ITEMS_MAX = 50
 
 
 def main():
@@ -36,6 +40,8 @@ def main():
     BINARY = os.path.abspath(BINARY)
     if not os.path.isfile(BINARY):
         sys.exit("usage: X_test.py HOLDFAST [unittest arguments]")
+    faulthandler.register(signal.SIGALRM)
+    signal.alarm(SECONDS_UNTIL_TRACEBACK)
     result = unittest.main(module="__main__", exit=False).result
     sys.stdout.flush()
     for case, reason in result.skipped:  # for scripts/skipped_tests.py
@@ -62,6 +68,12 @@ def undone_if_it_fails(undo):
     except BaseException:
         undo()
         raise
+
+
+def pause(process):
+    """Stops a child process with SIGSTOP. Its threads can run on for a moment, so this waits for all of them."""
+    process.send_signal(signal.SIGSTOP)
+    os.waitid(os.P_PID, process.pid, os.WSTOPPED)
 
 
 def free_port():
@@ -291,6 +303,18 @@ class TestCase(unittest.TestCase):
     def setUp(self):
         self.folder = tempfile.mkdtemp(prefix="holdfast-e2e-", dir=DISK if self.ON_DISK else None)
         self.addCleanup(shutil.rmtree, self.folder, ignore_errors=True)
+
+    def assertSequenceEqual(self, seq1, seq2, msg=None, seq_type=None):
+        """assertEqual calls this for lists and tuples. The diff that unittest prints takes cubic time, which is hours
+        for a few thousand similar items, so long sequences are compared only up to their first difference."""
+        if max(len(seq1), len(seq2)) <= DIFF_ITEMS_MAX:
+            super().assertSequenceEqual(seq1, seq2, msg, seq_type)
+            return
+        note = "" if msg is None else f" : {msg}"
+        for index, (first, second) in enumerate(zip(seq1, seq2)):
+            if first != second:
+                self.fail(f"item {index} of {len(seq1)} is {first!r}, and not {second!r}{note}")
+        self.assertEqual(len(seq1), len(seq2), f"the lengths differ{note}")
 
     def path(self, name):
         return os.path.join(self.folder, name)

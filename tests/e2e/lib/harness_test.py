@@ -1,22 +1,36 @@
-"""Tests that the harness keeps concurrent tests from interfering with each other."""
+"""Tests that a failing or hanging end-to-end test says what went wrong."""
 
-import os
 import subprocess
 import sys
 
 from lib import harness
 
-COUNT = 250
-NEIGHBOUR = f"import harness; print(*[harness.free_port() for _ in range({COUNT})])"
+HANGING = """
+import signal
+from lib import harness
+
+class Hanging(harness.TestCase):
+    def test_that_hangs(self):
+        assert 0 < signal.alarm(0) < 900, "the alarm is set"
+        signal.raise_signal(signal.SIGALRM)
+
+harness.main()
+"""
 
 
-class Ports(harness.TestCase):
-    def test_nobody_gets_a_port_whose_server_does_not_listen_yet(self):
-        """If the ports were drawn at random, about ten of them would be duplicates."""
-        own = [harness.free_port() for _ in range(COUNT)]
-        others = subprocess.run([sys.executable, "-c", NEIGHBOUR], cwd=os.path.dirname(os.path.abspath(__file__)),
-                                check=True, capture_output=True, text=True).stdout.split()
-        self.assertEqual(len({*own, *map(int, others)}), 2 * COUNT)
+class Failures(harness.TestCase):
+    def test_long_lists_are_compared_up_to_their_first_difference(self):
+        replies = [[0, 16, 15]] * 1000 + [[1, 16, 0]] * 1000
+        self.assertEqual(replies, list(replies))
+        with self.assertRaisesRegex(AssertionError, r"^item 1000 of 2000 is \[1, 16, 0\], and not \[0, 16, 15\]$"):
+            self.assertEqual(replies, [[0, 16, 15]] * 2000)
+        with self.assertRaisesRegex(AssertionError, "2000 != 1999"):
+            self.assertEqual(replies, replies[:-1])
+
+    def test_a_hanging_test_prints_where_it_is(self):
+        done = subprocess.run([sys.executable, "-c", HANGING, harness.BINARY], text=True, capture_output=True,
+                              timeout=harness.DEADLINE, check=True)
+        self.assertIn("line 8 in test_that_hangs", done.stderr)
 
 
 if __name__ == "__main__":

@@ -60,9 +60,8 @@ def absent():
 
 @contextlib.contextmanager
 def paused(process):
-    process.send_signal(signal.SIGSTOP)
+    harness.pause(process)
     try:
-        os.waitid(os.P_PID, process.pid, os.WSTOPPED)
         yield
     finally:
         process.send_signal(signal.SIGCONT)

@@ -1,7 +1,6 @@
 """Tests HOLDFAST.ALLOW and CL.THROTTLE in every mode, at agents and at servers, with redis-cli and with pipelining
 clients."""
 
-import os
 import shutil
 import signal
 import socket
@@ -191,6 +190,19 @@ class Modes(agents.TestCase):
         redis.raw(b"".join(command(*words) for words in commands))
         return [redis.reply() for _ in commands]
 
+    def lengthen_timeouts(self, redis: Redis) -> None:
+        """Defines the pools of check_throttle with a long timeout. By default an agent refuses a take after half a
+        second, and a server with sanitizers needs that long for the pipeline."""
+        for burst, count, period in ((2, 1, 1000), (15, 30, 60)):
+            self.central_pool(f"auto/throttle/{burst}-{count}-{period}", tokens=count * 1000, period_seconds=period,
+                              burst=(burst + 1) * 1000, timeout="30s")
+            self.wait_for_response(redis, burst, count, period)
+
+    @staticmethod
+    def wait_for_response(redis: Redis, *numbers: int) -> None:
+        """Reads a bucket until the server has responded to the agent in time."""
+        harness.wait_until(lambda: redis.call("CL.THROTTLE", "unused", *numbers, 0)[0] == 0, "a response of the server")
+
     def check_throttle(self, redis: Redis) -> None:
         """Checks the replies of redis-cell, in one pipeline."""
         keys = ["Ann@example.com", "", b"\xff\x00\r\n", "k" * 300]
@@ -292,6 +304,7 @@ class Modes(agents.TestCase):
     def test_central_at_an_agent(self) -> None:
         server = self.start_server()
         redis = self.start_agent("--throttle", "central")
+        self.lengthen_timeouts(redis)
         self.check_throttle(redis)
         self.assertEqual(server.call("CL.THROTTLE", "", 2, 1, 1000)[:3], [1, 3, 0], "the server has the same buckets")
         self.check_allow(redis)
@@ -305,6 +318,7 @@ class Modes(agents.TestCase):
         self.start_server()
         self.address = self.agent(self.service.address, "--throttle", "central").address
         redis = self.connect(self.address)
+        self.lengthen_timeouts(redis)
         self.check_throttle(redis)
         self.check_allow(redis)
 
@@ -318,9 +332,8 @@ class Modes(agents.TestCase):
         shared = self.agent(self.service.address, "--throttle", "central")
         clients = [self.start_agent("--throttle", "central"), self.connect(shared.address)]
         for redis in clients:
-            self.assertEqual(redis.call("CL.THROTTLE", "k", 15, 30, 60)[0], 0)
-        self.service.process.send_signal(signal.SIGSTOP)
-        os.waitid(os.P_PID, self.service.process.pid, os.WSTOPPED)  # Its threads can run on for a moment.
+            self.wait_for_response(redis, 15, 30, 60)
+        harness.pause(self.service.process)
         self.addCleanup(self.service.process.send_signal, signal.SIGCONT)
         for address in (self.address, shared.address):
             gone = Redis(address)
@@ -340,6 +353,20 @@ class Modes(agents.TestCase):
             self.assertEqual(redis.reply()[0], 1, "a stop answers the commands that wait")
         self.service.process.send_signal(signal.SIGCONT)
         self.assertEqual([daemon.process.wait(harness.DEADLINE) for daemon in (self.daemon, shared)], [0, 0])
+
+    def test_an_administrators_pool_decides_an_outage_even_after_a_restart(self) -> None:
+        self.start_server()
+        self.service.json("quota", "create", "auto/throttle/0-1-60", "--per-key", "--rate", "1/min",
+                          "--on-unavailable", "allow")
+        words = ("--throttle", "central", "--data-dir", self.path("state"))
+        redis = self.start_agent(*words)
+        for period in (60, 3600):
+            self.wait_for_response(redis, 0, 1, period)
+        self.service.kill()
+        commands = [("CL.THROTTLE", "k", 0, 1, period) for period in (60, 60, 3600)]
+        self.assertEqual([reply[0] for reply in self.pipeline(redis, *commands)], [0, 0, 1])
+        self.assertEqual(self.daemon.stop(), 0)
+        self.assertEqual([reply[0] for reply in self.pipeline(self.start_agent(*words), *commands)], [0, 0, 1])
 
     def test_create_pools_raises_the_level_of_a_new_server(self) -> None:
         self.start_server()

@@ -1,7 +1,6 @@
 """Tests how an agent combines the three modes with a real service: outages, restarts, rights, floods of unknown names
 and shutdown."""
 
-import os
 import signal
 import time
 from typing import Any
@@ -114,8 +113,7 @@ class Outages(LimiterTest):
         self.create("api", *DAILY, "--decision-timeout", "30s")
         agent = self.agent("--throttle", "local")
         self.assertEqual(agent.statuses("api"), [200])
-        self.service.process.send_signal(signal.SIGSTOP)
-        os.waitid(os.P_PID, self.service.process.pid, os.WSTOPPED)  # Its threads can run on for a moment.
+        harness.pause(self.service.process)
         self.addCleanup(self.service.kill)
         peer = agent_test.Peer(agent.http)
         self.addCleanup(peer.close)

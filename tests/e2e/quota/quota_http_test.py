@@ -3,7 +3,6 @@ a server, to an agent's own listener, and to the listener that an agent shares w
 
 import calendar
 import datetime
-import os
 import select
 import signal
 from typing import Any
@@ -140,10 +139,6 @@ class Waiting(CentralTest):
             self.assertEqual(agent.allow("slow", key="warm").status, 200)
             harness.wait_until(agent.admits, agent.logged)
 
-    def pause_service(self) -> None:
-        self.service.process.send_signal(signal.SIGSTOP)
-        os.waitid(os.P_PID, self.service.process.pid, os.WSTOPPED)  # Its threads can run on for a moment.
-
     def begin_http(self, agent: Agent) -> Peer:
         peer = self.connect(agent.http)
         peer.connection.request("POST", "/v1/allow", '{"pool": "slow", "key": "ann"}', JSON)
@@ -161,7 +156,7 @@ class Waiting(CentralTest):
     def test_a_waiting_request_delays_no_other(self) -> None:
         for agent, grpc in self.started.values():
             allow = self.allow_method(grpc)
-            self.pause_service()
+            harness.pause(self.service.process)
             over_http, leaving = self.begin_http(agent), self.begin_http(agent)
             over_grpc, cancelled = (allow.future(self.request("slow", "ann"), harness.DEADLINE) for _ in range(2))
             self.assertEqual(agent.allow().status, 200)
@@ -177,7 +172,7 @@ class Waiting(CentralTest):
             self.assertEqual(over_http.post("/v1/allow", {"pool": "slow", "key": "ann"}).status, 200)
 
     def test_a_stopping_agent_responds_to_waiting_requests(self) -> None:
-        self.pause_service()
+        harness.pause(self.service.process)
         waiting = []
         for agent, grpc in self.started.values():
             allow = self.allow_method(grpc)
@@ -195,7 +190,7 @@ class Waiting(CentralTest):
             self.assertEqual(agent.process.wait(harness.DEADLINE), 0, agent.logged())
 
     def test_a_call_is_refused_before_its_deadline(self) -> None:
-        self.pause_service()
+        harness.pause(self.service.process)
         for _, grpc in self.started.values():
             allow = self.allow_method(grpc)
 
