@@ -78,7 +78,7 @@ class AgentResp(AgentTest):
         self.assertEqual(self.limit(pool), {"rate": "10", "burst": "5000"})
 
     def test_many_new_keys_in_one_pipeline(self) -> None:
-        _, redis = self.resp("--make-pools", "eu")
+        _, redis = self.resp("--make-pools", "eu", "--first-lease-wait", "20s")
 
         def attempt(number: int) -> list[Value]:
             for i in range(200):
@@ -170,6 +170,9 @@ class Modes(agents.TestCase):
                             "--http", f"127.0.0.1:{harness.free_port()}", *words], "agent is ready")
         self.addCleanup(self.end, self.daemon)
         return self.connect(self.address)
+
+    def start_agent_with_sessions(self) -> agents.Agent:
+        return self.agent(self.service.address, "--throttle", "central", "--http", f"127.0.0.1:{harness.free_port()}")
 
     def connect(self, address: str) -> Redis:
         redis = Redis(address)
@@ -316,7 +319,7 @@ class Modes(agents.TestCase):
 
     def test_central_at_an_agent_with_sessions(self) -> None:
         self.start_server()
-        self.address = self.agent(self.service.address, "--throttle", "central").address
+        self.address = self.start_agent_with_sessions().address
         redis = self.connect(self.address)
         self.lengthen_timeouts(redis)
         self.check_throttle(redis)
@@ -329,7 +332,7 @@ class Modes(agents.TestCase):
 
     def test_commands_wait_together_for_a_stalled_service(self) -> None:
         self.start_server()
-        shared = self.agent(self.service.address, "--throttle", "central")
+        shared = self.start_agent_with_sessions()
         clients = [self.start_agent("--throttle", "central"), self.connect(shared.address)]
         for redis in clients:
             self.wait_for_response(redis, 15, 30, 60)

@@ -151,7 +151,8 @@ class CentralPools(harness.TestCase):
         agent = harness.Daemon(self.path("agent.log"))
         self.addCleanup(agent.kill)
         agent.launch([harness.BINARY, "agent", "--region", "eu", "--endpoints", self.holdfast.address,
-                      "--grpc", address, "--pools", "leased,keyed"], "agent is ready")
+                      "--grpc", address, "--http", f"127.0.0.1:{harness.free_port()}", "--pools", "leased,keyed"],
+                     "agent is ready")
 
         def take(*words: str) -> harness.Answer:
             return harness.run("quota", "take", *words, "--agent", "--endpoints", address, "-o", "json")
