@@ -1,7 +1,6 @@
 """Tests `holdfast redlock` over real Redis masters, and the tokens that Holdfast allots for it."""
 
 import contextlib
-import os
 import shutil
 import signal
 import socket
