@@ -1,9 +1,19 @@
 #include "common/base/lock_name.h"
 
+#include <algorithm>
+#include <array>
+
+#include <openssl/sha.h>
+
 #include "common/base/percent_decode.h"
+#include "common/base/utf8.h"
 
 namespace holdfast {
 namespace {
+
+constexpr std::string_view kHexDigits = "0123456789abcdef";
+// An error message quotes at most this many bytes of a name.
+constexpr std::size_t kQuotedBytesMax = 64;
 
 bool MayStay(std::string_view key, std::size_t at) {
   const char c = key[at];
@@ -24,18 +34,103 @@ bool MayStay(std::string_view key, std::size_t at) {
   return c == '.' || c == '_' || c == ':' || c == '-';
 }
 
+// Returns whether the text is its own key and its own name in every spelling.
+bool IsPlain(std::string_view text) {
+  for (std::size_t at = 0; at < text.size(); ++at) {
+    if (!MayStay(text, at)) {
+      return false;
+    }
+  }
+  return true;
+}
+
+void AppendHex(std::string& text, unsigned char byte) {
+  text += kHexDigits[byte / 16];
+  text += kHexDigits[byte % 16];
+}
+
+void AppendEscape(std::string& text, char byte) {
+  text += '%';
+  AppendHex(text, static_cast<unsigned char>(byte));
+}
+
+// Returns the length of the first character, or 0 if it is a control character or is not UTF-8.
+// U+0080 to U+009F are control characters too.
+std::size_t PrintableLength(std::string_view text) {
+  const auto lead = static_cast<unsigned char>(text.front());
+  const std::size_t size = Utf8Length(text);
+  const bool control = lead < 0x20 || lead == 0x7f ||
+                       (size == 2 && lead == 0xc2 && static_cast<unsigned char>(text[1]) < 0xa0);
+  return control ? 0 : size;
+}
+
+bool IsPrintable(std::string_view text) {
+  while (!text.empty()) {
+    const std::size_t size = PrintableLength(text);
+    if (size == 0) {
+      return false;
+    }
+    text.remove_prefix(size);
+  }
+  return true;
+}
+
+// Returns the error for a name or prefix. `why` follows the quoted text in the message.
+Error InvalidName(const char* field, std::string_view text, const std::string& why) {
+  std::size_t size = std::min(text.size(), kQuotedBytesMax);
+  while (size > 0 && size < text.size() && (static_cast<unsigned char>(text[size]) >> 6U) == 2) {
+    --size;  // The quotation does not end within a character.
+  }
+  return InvalidArgument(field, "1 to 1024 bytes of UTF-8 without control characters",
+                         std::string(field) + " \"" + ReadableLockName(text.substr(0, size)) +
+                             (size < text.size() ? "...\" " : "\" ") + why);
+}
+
+// Returns the bytes that a name or prefix stands for.
+Result<std::string> DecodeInput(std::string_view text, const char* field) {
+  // A text of this length is too long whatever it decodes to, so it is not copied.
+  if (text.size() > kLockNameBytesMax) {
+    return InvalidName(field, text, "is too long");
+  }
+  if (!IsPrintable(text)) {
+    return InvalidName(field, text, IsUtf8(text) ? "has a control character" : "is not UTF-8");
+  }
+  std::string key = KeyOfLockName(text);
+  if (key.size() > kLockKeyBytesMax) {
+    return InvalidName(field, text, "is too long: it has " + std::to_string(key.size()) + " bytes");
+  }
+  return key;
+}
+
+// Escapes the beginning of a longer key. A slash or a dot at its end therefore stays as it is.
+std::string EscapeBeginning(const std::string& beginning) {
+  std::string escaped = LockNameOfKey(beginning + 'x');
+  escaped.pop_back();
+  return escaped;
+}
+
+// Returns whether the text is the beginning of an escaped name. It may end within an escape.
+bool BeginsEscapedName(std::string_view text) {
+  if (text.ends_with('%')) {
+    text.remove_suffix(1);
+  } else if (text.size() >= 2 && text[text.size() - 2] == '%' &&
+             kHexDigits.find(text.back()) != std::string_view::npos) {
+    text.remove_suffix(2);
+  }
+  const std::string key = KeyOfLockName(text);
+  return LockNameOfKey(key) == text || EscapeBeginning(key) == text;
+}
+
 }  // namespace
 
 std::string LockNameOfKey(std::string_view key) {
-  constexpr std::string_view kHex = "0123456789abcdef";
   std::string name;
   name.reserve(key.size());
   for (std::size_t at = 0; at < key.size(); ++at) {
-    const auto byte = static_cast<unsigned char>(key[at]);
     if (MayStay(key, at)) {
       name += key[at];
     } else {
-      name += {'%', kHex[byte / 16], kHex[byte % 16]};
+      AppendEscape(name, key[at]);
     }
   }
   return name;
@@ -43,6 +138,96 @@ std::string LockNameOfKey(std::string_view key) {
 
 std::string KeyOfLockName(std::string_view name) {
   return PercentDecode(name).text;
+}
+
+std::string ReadableNameOfKey(std::string_view key) {
+  std::string name;
+  name.reserve(key.size());
+  while (!key.empty()) {
+    const std::size_t size = key.front() == '%' ? 0 : PrintableLength(key);
+    if (size == 0) {
+      AppendEscape(name, key.front());
+    } else {
+      name += key.substr(0, size);
+    }
+    key.remove_prefix(std::max<std::size_t>(size, 1));
+  }
+  return name;
+}
+
+std::string FenceNameOfKey(std::string_view key) {
+  if (std::string escaped = LockNameOfKey(key); escaped.size() <= kShortLockNameBytesMax) {
+    return escaped;
+  }
+  std::string name = ReadableNameOfKey(key);
+  // HTTP removes the white space at the end of a header's value.
+  if (name.ends_with(' ')) {
+    name.pop_back();
+    AppendEscape(name, ' ');
+  }
+  if (name.size() <= kShortLockNameBytesMax) {
+    return name;
+  }
+  std::array<unsigned char, SHA256_DIGEST_LENGTH> digest{};
+  SHA256(reinterpret_cast<const unsigned char*>(key.data()), key.size(), digest.data());
+  name = "sha256:";
+  for (const unsigned char byte : digest) {
+    AppendHex(name, byte);
+  }
+  return name;
+}
+
+bool IsEscapedLockName(std::string_view name) {
+  if (name.empty() || name.size() > kLockNameBytesMax) {
+    return false;
+  }
+  if (IsPlain(name)) {
+    return name.size() <= kLockKeyBytesMax;
+  }
+  const std::string key = KeyOfLockName(name);
+  return key.size() <= kLockKeyBytesMax && LockNameOfKey(key) == name;
+}
+
+Result<std::string> ParseLockName(std::string_view text, const char* field) {
+  if (text.empty()) {
+    return InvalidName(field, text, "is empty");
+  }
+  if (text.size() <= kLockKeyBytesMax && IsPlain(text)) {
+    return std::string(text);
+  }
+  const Result<std::string> key = DecodeInput(text, field);
+  if (!key.ok()) {
+    return key.error();
+  }
+  return LockNameOfKey(*key);
+}
+
+Result<std::string> ParseLockPrefix(std::string_view text, const char* field) {
+  const Result<std::string> key = DecodeInput(text, field);
+  if (!key.ok()) {
+    return key.error();
+  }
+  return BeginsEscapedName(text) ? std::string(text) : EscapeBeginning(*key);
+}
+
+std::string EscapedLockName(std::string_view name) {
+  Result<std::string> escaped = ParseLockName(name);
+  return escaped.ok() ? std::move(*escaped) : std::string(name);
+}
+
+std::string ReadableLockName(std::string_view name) {
+  return IsPlain(name) ? std::string(name) : ReadableNameOfKey(KeyOfLockName(name));
+}
+
+std::string FenceOfLock(std::uint64_t token, std::string_view name) {
+  std::string fence = std::to_string(token);
+  fence += '@';
+  if (name.size() <= kShortLockNameBytesMax && IsPlain(name)) {
+    fence += name;
+  } else {
+    fence += FenceNameOfKey(KeyOfLockName(name));
+  }
+  return fence;
 }
 
 }  // namespace holdfast
