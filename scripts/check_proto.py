@@ -10,34 +10,11 @@ a commit that says why.
 """
 
 import os
-import subprocess
 import sys
 
+from proto_reader import all_of, one_of, read_descriptor_set
+
 LOCK = os.path.join("proto", "holdfast.v1.lock")
-
-
-def parse_text_format(text):
-    """Text-format protobuf as a list of (name, value); a nested message is again such a list."""
-    stack = [[]]
-    for line in text.splitlines():
-        line = line.strip()
-        if line.endswith("{"):
-            stack.append([])
-            stack[-2].append((line[:-1].strip(), stack[-1]))
-        elif line == "}":
-            stack.pop()
-        elif line:
-            name, value = line.split(": ", 1)
-            stack[-1].append((name, value.strip('"')))
-    return stack[0]
-
-
-def all_of(message, name):
-    return [value for key, value in message if key == name]
-
-
-def one_of(message, name, default=""):
-    return (all_of(message, name) or [default])[0]
 
 
 def type_of(field):
@@ -92,19 +69,7 @@ def list_files(descriptor_set):
 
 
 def read_protos(root):
-    protos = sorted(os.path.relpath(os.path.join(folder, name), os.path.join(root, "proto"))
-                    for folder, _, names in os.walk(os.path.join(root, "proto"))
-                    for name in names if name.endswith(".proto"))
-    if not protos:
-        return [], set()
-    compiled = subprocess.run(
-        ["protoc", "--proto_path=proto", "--descriptor_set_out=/dev/stdout", *protos],
-        cwd=root, check=True, stdout=subprocess.PIPE).stdout
-    decoded = subprocess.run(
-        ["protoc", "--decode=google.protobuf.FileDescriptorSet",
-         "google/protobuf/descriptor.proto"],
-        input=compiled, check=True, stdout=subprocess.PIPE).stdout
-    return list_files(parse_text_format(decoded.decode()))
+    return list_files(read_descriptor_set(root))
 
 
 def compare(locked, current, reserved):
