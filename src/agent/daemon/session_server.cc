@@ -115,7 +115,7 @@ Status SessionServer::StartFronts(SessionServerOptions& options) {
   }
   http.calls.check_health = options.http_api.check_health;
   http.calls.check_ready = options.http_api.check_ready;
-  http.calls.check_host = true;
+  http.calls.own_listener.check_host = true;
   http.limits.max_connections = kConnectionsMax;
   auto http_front = http::HttpFront::Start(*runner_, clock_, *authenticator_, nullptr, http);
   if (!http_front.ok()) {

@@ -182,10 +182,14 @@ void AddConnection(CLI::App& app, Connection& connection) {
           ->type_name("FILE"));
   add(app.add_flag("--tls", connection.tls, "Use TLS with the system's root certificates"));
   add(app.add_option("--ca", connection.ca, "Use TLS and trust these certificates (PEM)")
+          ->envname("HOLDFAST_CA")
           ->type_name("FILE"));
   add(app.add_option("--cert", connection.cert, "Client certificate (PEM), with --key")
+          ->envname("HOLDFAST_CERT")
           ->type_name("FILE"));
-  add(app.add_option("--key", connection.key, "Private key of --cert (PEM)")->type_name("FILE"));
+  add(app.add_option("--key", connection.key, "Private key of --cert (PEM)")
+          ->envname("HOLDFAST_KEY")
+          ->type_name("FILE"));
   add(app.add_option_function<std::string>(
              "--timeout",
              [&connection](const std::string& text) {

@@ -109,8 +109,9 @@ Result<int> GrpcListener::Listen(const std::string& address, grpc::ServerBuilder
   return sockets->front().port;
 }
 
-void GrpcListener::Start() {
+void GrpcListener::Start(ConnectionHandler on_http1) {
   HF_CHECK(acceptor_ != nullptr, "Listen has succeeded");
+  on_http1_ = std::move(on_http1);
   thread_ = std::thread([this] {
     pthread_setname_np(pthread_self(), "grpc accept");
     Run();
@@ -122,28 +123,34 @@ void GrpcListener::Stop() {
     eventfd_write(stop_event_, 1);
     thread_.join();
   }
+  new_connections_.CloseAll();
   for (const int socket : std::exchange(sockets_, {})) {
     close(socket);
   }
 }
 
 void GrpcListener::Run() {
-  std::vector<pollfd> watched = {{stop_event_, POLLIN, 0}};
+  std::vector<pollfd> watched = {{stop_event_, POLLIN, 0},
+                                 {new_connections_.descriptor(), POLLIN, 0}};
   for (const int socket : sockets_) {
     watched.push_back({socket, POLLIN, 0});
   }
   auto next_check = std::chrono::steady_clock::now();
   while (watched.front().revents == 0) {
+    const bool has_deadlines = has_unauthenticated() || !new_connections_.empty();
     const int timeout =
-        has_unauthenticated() ? static_cast<int>(ToMillis(kAuthenticationCheckInterval)) : -1;
+        has_deadlines ? static_cast<int>(ToMillis(kAuthenticationCheckInterval)) : -1;
     // This also fails while the descriptor limit is below the number of watched sockets.
     bool retry_later = poll(watched.data(), watched.size(), timeout) < 0;
-    for (std::size_t i = 1; i < watched.size() && !retry_later; ++i) {
+    if (watched[1].revents != 0) {
+      new_connections_.ProcessInput();
+    }
+    for (std::size_t i = 2; i < watched.size() && !retry_later; ++i) {
       const auto accepted =
           watched[i].revents != 0 ? limiter_.Accept(watched[i].fd) : ConnectionLimiter::Accepted();
       retry_later = accepted.retry_later;
       if (accepted.descriptor >= 0) {
-        HandOver(watched[i].fd, accepted.descriptor);
+        OnAccepted(watched[i].fd, accepted.descriptor);
       }
     }
     if (retry_later) {
@@ -152,15 +159,31 @@ void GrpcListener::Run() {
     if (const auto now = std::chrono::steady_clock::now(); now >= next_check) {
       next_check = now + kAuthenticationCheckInterval;
       CloseUnauthenticated();
+      for (std::size_t late = new_connections_.CloseLate(now); late > 0; --late) {
+        limiter_.RecordTimeout("a request");
+      }
     }
   }
 }
 
-void GrpcListener::HandOver(int listening_socket, int descriptor) {
+void GrpcListener::OnAccepted(int listening_socket, int descriptor) {
+  NewConnection connection{FileDescriptor(descriptor), listening_socket,
+                           std::chrono::steady_clock::now() + options_.handshake_timeout};
+  if (on_http1_) {
+    new_connections_.Add(std::move(connection));
+  } else {
+    HandOver(HttpVersion::kHttp2, std::move(connection));
+  }
+}
+
+void GrpcListener::HandOver(HttpVersion version, NewConnection connection) {
+  if (version == HttpVersion::kHttp1) {
+    return on_http1_(std::move(connection.descriptor));
+  }
+  const int descriptor = connection.descriptor.get();
   std::string peer = PeerOfSocket(descriptor);
   struct stat info {};
   if (peer.empty() || fstat(descriptor, &info) != 0) {
-    close(descriptor);
     return;
   }
   const int on = 1;
@@ -168,16 +191,15 @@ void GrpcListener::HandOver(int listening_socket, int descriptor) {
   setsockopt(descriptor, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
   setsockopt(descriptor, IPPROTO_TCP, TCP_USER_TIMEOUT, &send_timeout, sizeof send_timeout);
   if (options_.requires_authentication) {
-    const auto deadline = std::chrono::steady_clock::now() + options_.handshake_timeout;
     const std::lock_guard lock(mutex_);
-    unauthenticated_.emplace(std::move(peer),
-                             Unauthenticated{descriptor, info.st_dev, info.st_ino, deadline});
+    unauthenticated_.emplace(std::move(peer), Unauthenticated{descriptor, info.st_dev, info.st_ino,
+                                                              connection.deadline});
     has_unauthenticated_ = true;
   }
-  grpc::experimental::ExternalConnectionAcceptor::NewConnectionParameters connection;
-  connection.listener_fd = listening_socket;
-  connection.fd = descriptor;
-  acceptor_->HandleNewConnection(&connection);
+  grpc::experimental::ExternalConnectionAcceptor::NewConnectionParameters parameters;
+  parameters.listener_fd = connection.listening_socket;
+  parameters.fd = connection.descriptor.Release();
+  acceptor_->HandleNewConnection(&parameters);
 }
 
 void GrpcListener::MarkAuthenticated(std::string_view peer) {

@@ -7,6 +7,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -17,7 +18,9 @@
 
 #include <sys/types.h>
 
+#include "common/base/file_descriptor.h"
 #include "common/base/time.h"
+#include "common/grpc/new_connections.h"
 #include "common/net/connection_limiter.h"
 #include "holdfast/result.h"
 
@@ -56,8 +59,12 @@ class GrpcListener {
   Result<int> Listen(const std::string& address, grpc::ServerBuilder& builder,
                      std::shared_ptr<grpc::ServerCredentials> credentials);
 
-  // Begins to accept. The server must have been started.
-  void Start();
+  // Takes over a non-blocking connection. It runs on the listener's thread.
+  using ConnectionHandler = std::function<void(FileDescriptor)>;
+
+  // Begins to accept. The server must have been started. If there is an `on_http1`, it gets the
+  // connections that speak HTTP/1.
+  void Start(ConnectionHandler on_http1 = {});
 
   // Closes the listening sockets. This must precede the server's shutdown. Idempotent.
   void Stop();
@@ -80,7 +87,8 @@ class GrpcListener {
   };
 
   void Run();
-  void HandOver(int listening_socket, int descriptor);
+  void OnAccepted(int listening_socket, int descriptor);
+  void HandOver(HttpVersion version, NewConnection connection);
   void CloseUnauthenticated();
 
   const Options options_;
@@ -88,6 +96,9 @@ class GrpcListener {
   std::vector<int> sockets_;
   int stop_event_ = -1;
   std::unique_ptr<grpc::experimental::ExternalConnectionAcceptor> acceptor_;
+  ConnectionHandler on_http1_;
+  // Only the listener's thread uses this, and only if there is an `on_http1_`.
+  NewConnections new_connections_{std::bind_front(&GrpcListener::HandOver, this)};
 
   std::mutex mutex_;
   // The key is the client's address and port. Guarded by the mutex.

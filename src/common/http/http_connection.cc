@@ -38,7 +38,7 @@ std::string PeerAddressOf(const tcp::socket& socket) {
 class SocketConnection final : public Connection,
                                public std::enable_shared_from_this<SocketConnection> {
  public:
-  SocketConnection(ServerState& server, tcp::socket&& socket, bool is_local,
+  SocketConnection(ServerState& server, tcp::socket&& socket, Origin origin,
                    asio::ssl::context* tls_context);
 
   void Start() override;
@@ -47,7 +47,8 @@ class SocketConnection final : public Connection,
   std::optional<BootTime> idle_since() const override;
 
   HttpRequest& request() override { return request_; }
-  bool from_this_machine() const override { return is_local_; }
+  bool from_this_machine() const override { return origin_.from_this_machine; }
+  bool from_shared_listener() const override { return origin_.from_shared_listener; }
   const ssl_st* tls() override { return tls_ == nullptr ? nullptr : tls_->native_handle(); }
   void MarkAuthenticated() override { authenticate_by_ = BootTime::max(); }
   void DisableTimeouts() override { timeouts_disabled_ = true; }
@@ -96,7 +97,7 @@ class SocketConnection final : public Connection,
   tcp::socket socket_;
   // Wraps the socket; null for plain text.
   const std::unique_ptr<TlsStream> tls_;
-  const bool is_local_;
+  const Origin origin_;
   const std::string peer_address_;
   ConnectionObserver* observer_ = nullptr;
 
@@ -125,12 +126,12 @@ class SocketConnection final : public Connection,
   bool rejected_ = false;
 };
 
-SocketConnection::SocketConnection(ServerState& server, tcp::socket&& socket, bool is_local,
+SocketConnection::SocketConnection(ServerState& server, tcp::socket&& socket, Origin origin,
                                    asio::ssl::context* tls_context)
     : server_(server),
       socket_(std::move(socket)),
       tls_(tls_context == nullptr ? nullptr : std::make_unique<TlsStream>(socket_, *tls_context)),
-      is_local_(is_local),
+      origin_(origin),
       peer_address_(PeerAddressOf(socket_)),
       input_capacity_(server.options.max_head_bytes + kSpareInputBytes),
       input_(new char[input_capacity_]),
@@ -440,9 +441,9 @@ void SocketConnection::Finish() {
 
 }  // namespace
 
-std::shared_ptr<Connection> MakeConnection(ServerState& server, tcp::socket&& socket, bool is_local,
+std::shared_ptr<Connection> MakeConnection(ServerState& server, tcp::socket&& socket, Origin origin,
                                            asio::ssl::context* tls_context) {
-  return std::make_shared<SocketConnection>(server, std::move(socket), is_local, tls_context);
+  return std::make_shared<SocketConnection>(server, std::move(socket), origin, tls_context);
 }
 
 }  // namespace holdfast::http

@@ -40,8 +40,14 @@ class Connection : public Exchange {
   virtual std::optional<BootTime> idle_since() const = 0;
 };
 
-// `is_local` is what from_this_machine returns. `tls_context` is null for plain text.
+// What the methods of Exchange with the same names return.
+struct Origin {
+  bool from_this_machine = false;
+  bool from_shared_listener = false;
+};
+
+// `tls_context` is null for plain text.
 std::shared_ptr<Connection> MakeConnection(ServerState& server, net::TcpSocket&& socket,
-                                           bool is_local, boost::asio::ssl::context* tls_context);
+                                           Origin origin, boost::asio::ssl::context* tls_context);
 
 }  // namespace holdfast::http

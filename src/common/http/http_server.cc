@@ -76,19 +76,16 @@ class HttpServer::Impl {
   }
 
   std::shared_ptr<Exchange> Adopt(FileDescriptor accepted) {
-    const int descriptor = is_stopping() ? -1 : state_.limiter.Admit(accepted.Release());
-    if (descriptor < 0) {
-      return nullptr;
+    tcp::socket socket = Admit(std::move(accepted));
+    return socket.is_open()
+               ? StartConnection(std::move(socket), {.from_this_machine = true}, /*tls=*/nullptr)
+               : nullptr;
+  }
+
+  void ServeShared(FileDescriptor accepted) {
+    if (tcp::socket socket = Admit(std::move(accepted)); socket.is_open()) {
+      OnAccepted(std::move(socket), /*is_shared=*/true);
     }
-    // Asio needs the protocol only to report addresses, so this also works for a Unix socket.
-    tcp::socket socket(loop_.io());
-    error_code error;
-    socket.assign(tcp::v4(), descriptor, error);
-    if (error) {
-      state_.limiter.Refuse(descriptor, error.message());
-      return nullptr;
-    }
-    return StartConnection(std::move(socket), /*is_local=*/true, /*tls=*/nullptr);
   }
 
   void Run(RequestHandler& handler) {
@@ -140,19 +137,36 @@ class HttpServer::Impl {
             .refusal = [this](const std::string& reason) { return SerializeRefusal(reason); }};
   }
 
-  void OnAccepted(tcp::socket&& socket) {
+  // Returns a closed socket if the connection, which was accepted elsewhere, is refused.
+  tcp::socket Admit(FileDescriptor accepted) {
+    tcp::socket socket(loop_.io());
+    const int descriptor = is_stopping() ? -1 : state_.limiter.Admit(accepted.Release());
+    if (descriptor >= 0) {
+      // Asio reads the address family from the socket, so this also works for IPv6 and Unix
+      // sockets.
+      error_code error;
+      socket.assign(tcp::v4(), descriptor, error);
+      if (error) {
+        state_.limiter.Refuse(descriptor, error.message());
+      }
+    }
+    return socket;
+  }
+
+  void OnAccepted(tcp::socket&& socket, bool is_shared) {
     error_code disconnected;
     const tcp::endpoint peer = socket.remote_endpoint(disconnected);
     if (!disconnected) {
       SetSocketOptions(socket.native_handle(), state_.options);
-      StartConnection(std::move(socket), IsLoopbackAddress(peer.address()), tls_.get());
+      StartConnection(std::move(socket), {IsLoopbackAddress(peer.address()), is_shared},
+                      tls_.get());
     }
   }
 
-  std::shared_ptr<Connection> StartConnection(tcp::socket&& socket, bool is_local,
+  std::shared_ptr<Connection> StartConnection(tcp::socket&& socket, Origin origin,
                                               asio::ssl::context* tls) {
     HF_CHECK(state_.handler != nullptr, "connections arrive only after Run has begun");
-    auto connection = MakeConnection(state_, std::move(socket), is_local, tls);
+    auto connection = MakeConnection(state_, std::move(socket), origin, tls);
     connection->Start();
     return connection;
   }
@@ -194,8 +208,9 @@ class HttpServer::Impl {
   // This is declared first, because it must outlive the sockets.
   net::EventLoop loop_;
   ServerState state_;
-  net::Acceptor acceptor_{loop_.io(), state_.limiter,
-                          [this](tcp::socket&& socket) { OnAccepted(std::move(socket)); }};
+  net::Acceptor acceptor_{loop_.io(), state_.limiter, [this](tcp::socket&& socket) {
+                            OnAccepted(std::move(socket), /*is_shared=*/false);
+                          }};
   std::shared_ptr<asio::ssl::context> tls_;
   std::string address_;
   int port_ = 0;
@@ -223,6 +238,13 @@ void HttpServer::UseTls(std::shared_ptr<asio::ssl::context> tls) {
 
 std::shared_ptr<Exchange> HttpServer::Adopt(FileDescriptor descriptor) {
   return impl_->Adopt(std::move(descriptor));
+}
+
+void HttpServer::ServeShared(FileDescriptor descriptor) {
+  // The task owns the connection, which is therefore also closed if the task never runs.
+  Post([this, owned = std::make_shared<FileDescriptor>(std::move(descriptor))] {
+    impl_->ServeShared(std::move(*owned));
+  });
 }
 
 void HttpServer::Run(RequestHandler& handler) {

@@ -55,6 +55,8 @@ class Exchange {
   virtual HttpRequest& request() = 0;
   // Whether the client has a loopback address, or the connection was adopted.
   virtual bool from_this_machine() const = 0;
+  // Whether the connection was passed to HttpServer::ServeShared.
+  virtual bool from_shared_listener() const = 0;
   // The TLS session, which has the client's certificate; null for plain text.
   virtual const ssl_st* tls() = 0;
 
@@ -123,6 +125,10 @@ class HttpServer {
   // Serves a local connection, TCP or Unix, that was accepted elsewhere, in plain text. Returns
   // null if it is refused. Run must have begun.
   std::shared_ptr<Exchange> Adopt(FileDescriptor descriptor);
+
+  // Serves a TCP connection of a listener that is shared with another protocol, in the same way as
+  // one of its own listener. Thread-safe.
+  void ServeShared(FileDescriptor descriptor);
 
   // Serves until the server has been stopped, and its connections have closed or the grace is over.
   void Run(RequestHandler& handler);

@@ -17,13 +17,13 @@ void AddGeneralSettings(SettingsTable& table, Config& config) {
              "The directory for the journal and its snapshots. It is required, and is created with "
              "mode 0700 if it does not exist.");
   table.Text("listen", config.listen,
-             "The HOST:PORT of the gRPC listener. Port 0 selects a free port.");
+             "The HOST:PORT on which the server serves gRPC and HTTP. Port 0 selects a free port.");
   table.Text("resp_listen", config.resp_listen,
              "The HOST:PORT of the RESP (Redis protocol) listener, which does not support TLS. If "
              "it is empty, the listener is off.");
   table.Text("http_listen", config.http_listen,
-             "The HOST:PORT of the HTTP listener, which uses the same TLS files and identities as "
-             "gRPC. If it is empty, the listener is off.");
+             "A second HOST:PORT that serves only HTTP, with the same TLS files and identities. If "
+             "it is empty, HTTP is served only on the address of listen.");
   table.Boolean(
       "insecure", config.insecure,
       "Allows listeners that other machines can reach to run without TLS and without identities.");

@@ -216,7 +216,11 @@ Status Server::OpenFronts() {
     return opened;
   }
   // The last one: its metrics show the others.
-  return config_.http_listen.empty() ? Status() : OpenHttp(options);
+  if (const Status opened = OpenHttp(options); !opened.ok()) {
+    return opened;
+  }
+  front_->StartAccepting(std::bind_front(&http::HttpFront::ServeShared, http_.get()));
+  return {};
 }
 
 Status Server::OpenHttp(const grpc_front::GrpcFrontOptions& grpc) {
@@ -229,7 +233,12 @@ Status Server::OpenHttp(const grpc_front::GrpcFrontOptions& grpc) {
     options.calls.more_metrics = std::bind_front(&gossip::Gossiper::Metrics, gossiper_.get());
   }
   options.calls.max_watches = config_.http_max_watches;
-  options.calls.check_host = http_authenticator_->IsOpen() && net::IsLoopback(config_.http_listen);
+  const auto rules_of = [](const api::Authenticator& authenticator, const std::string& listen) {
+    return http::ListenerRules{.authenticator = &authenticator,
+                               .check_host = authenticator.IsOpen() && net::IsLoopback(listen)};
+  };
+  options.calls.own_listener = rules_of(*http_authenticator_, config_.http_listen);
+  options.calls.shared_listener = rules_of(*authenticator_, config_.listen);
   options.limits = {.max_connections = config_.http_max_connections,
                     .header_bytes = config_.http_header_bytes,
                     .body_bytes = config_.http_body_bytes,
@@ -243,7 +252,9 @@ Status Server::OpenHttp(const grpc_front::GrpcFrontOptions& grpc) {
     return http.error();
   }
   http_ = std::move(*http);
-  http_address_ = net::WithPort(config_.http_listen, http_->port());
+  if (!config_.http_listen.empty()) {
+    http_address_ = net::WithPort(config_.http_listen, http_->port());
+  }
   return {};
 }
 
@@ -264,10 +275,6 @@ Status Server::OpenResp() {
   resp_ = std::move(*front);
   log::Info("listening front={} listen={}", resp_->name(), resp_->address());
   return {};
-}
-
-observe::FrontCounters Server::http_counters() const {
-  return http_ == nullptr ? observe::FrontCounters{} : http_->counters();
 }
 
 std::vector<observe::FrontLoad> Server::loads() const {
@@ -320,7 +327,7 @@ void Server::Refresh() {
     note(authenticator->Reload());
   }
   note(front_->ReloadTls());
-  note(http_ != nullptr ? http_->ReloadTls() : Status());
+  note(http_->ReloadTls());
   note(peers_ != nullptr ? peers_->ReloadTls() : Status());
   note(peers_ != nullptr ? ReloadPeerNames(config_source_, *peers_) : Status());
   if (problem != std::exchange(refresh_problem_, problem) && !problem.empty()) {
@@ -361,7 +368,7 @@ Status RunServer(const Config& config, ConfigSource source) {
   }
   const std::string& http = (*server)->http_address();
   log::Info("holdfast is ready listen={} http={} data_dir={}", (*server)->address(),
-            http.empty() ? "none" : http, config.data_dir);
+            http.empty() ? (*server)->address() : http, config.data_dir);
   (*server)->SetConfigSource(std::move(source));
   RunUntilSignal(**server);
   return {};

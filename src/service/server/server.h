@@ -38,11 +38,11 @@ class Server {
   // HOST:PORT with the real port.
   const std::string& address() const { return address_; }
   engine::Runner& runner() { return *runner_; }
-  // Empty without an HTTP listener.
+  // That of `http_listen`, or empty without it.
   const std::string& http_address() const { return http_address_; }
-  // Of the gRPC front, and of the HTTP front; zeros without one.
+  // Of the gRPC front, and of the HTTP front.
   observe::FrontCounters counters() const { return front_->counters(); }
-  observe::FrontCounters http_counters() const;
+  observe::FrontCounters http_counters() const { return http_->counters(); }
   // Of every front but HTTP.
   std::vector<observe::FrontLoad> loads() const;
 
@@ -82,7 +82,7 @@ class Server {
   std::unique_ptr<gossip::Gossiper> gossiper_;  // null without gossip
   std::unique_ptr<grpc_front::GrpcFront> front_;
   std::unique_ptr<front::FrontHandle> resp_;  // null without one
-  std::unique_ptr<http::HttpFront> http_;     // null without one
+  std::unique_ptr<http::HttpFront> http_;
   std::string address_;
   std::string http_address_;
   ConfigSource config_source_;

@@ -14,6 +14,7 @@
 #include <grpcpp/server_builder.h>
 #include <grpcpp/server_posix.h>
 
+#include "common/base/check.h"
 #include "common/base/errors.h"
 #include "common/base/log.h"
 #include "common/tls/tls_context.h"
@@ -98,10 +99,12 @@ class GrpcFront::Impl {
       services_.Listen(loop_, *queue_.get());
       queue_.SetTurnEnd([this] { EndTurn(); });
     });
-    if (loop_.listener().has_value()) {
-      loop_.listener()->Start();
-    }
     return {};
+  }
+
+  void StartAccepting(net::GrpcListener::ConnectionHandler on_http1) {
+    HF_CHECK(loop_.listener().has_value(), "only the front of a server has a listener");
+    loop_.listener()->Start(std::move(on_http1));
   }
 
   void Stop(Duration grace) {
@@ -200,6 +203,10 @@ GrpcFront::GrpcFront(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 
 GrpcFront::~GrpcFront() {
   Stop(Duration::zero());
+}
+
+void GrpcFront::StartAccepting(std::function<void(FileDescriptor)> on_http1) {
+  impl_->StartAccepting(std::move(on_http1));
 }
 
 Status GrpcFront::ReloadTls() {

@@ -4,10 +4,12 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 
 #include "common/base/clock.h"
+#include "common/base/file_descriptor.h"
 #include "common/base/time.h"
 #include "common/grpc/queue.h"
 #include "common/net/connection_limiter.h"
@@ -51,6 +53,10 @@ class GrpcFront {
   ~GrpcFront();
   GrpcFront(const GrpcFront&) = delete;
   GrpcFront& operator=(const GrpcFront&) = delete;
+
+  // At a server, once: begins to accept connections. Those that speak HTTP/1 go to `on_http1`, on
+  // the listener's thread.
+  void StartAccepting(std::function<void(FileDescriptor)> on_http1);
 
   // Reads the certificate again, for connections that come. After an error the old one stays.
   Status ReloadTls();

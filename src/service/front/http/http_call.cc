@@ -55,6 +55,20 @@ class MetricsVerb final : public HttpVerb {
   v1::GetStatusRequest request_;
 };
 
+// Names the region that served the request, and the leader if this node has forwarded it.
+HttpResponse WithRouting(HttpResponse response, front::Loop& loop, const engine::Reply& reply) {
+  if (loop.agent_hooks() != nullptr) {
+    return response;
+  }
+  if (reply.home != nullptr) {
+    response.AddField("Holdfast-Home", reply.home->domain + "@" + reply.home->region);
+  }
+  if (const std::string leader = loop.runner().LeaderForClients(); !leader.empty()) {
+    response.AddField("Holdfast-Leader", leader);
+  }
+  return response;
+}
+
 HttpResponse WrongMethod(const HttpRoute& route) {
   std::string allowed = route.get ? "GET" : "";
   allowed += route.get && route.post ? ", POST" : (route.post ? "POST" : "");
@@ -65,7 +79,10 @@ HttpResponse WrongMethod(const HttpRoute& route) {
 
 HttpCall::HttpCall(front::Loop& loop, const HttpCallOptions& options,
                    std::shared_ptr<Exchange> exchange)
-    : front::Call(loop), options_(options), exchange_(std::move(exchange)) {
+    : front::Call(loop),
+      options_(options),
+      exchange_(std::move(exchange)),
+      rules_(exchange_->from_shared_listener() ? options.shared_listener : options.own_listener) {
   loop.AddWaiting(*this);
   Expect(closed_step_);
   exchange_->SetObserver(*this);
@@ -92,7 +109,7 @@ void HttpCall::Answer(const HttpRequest& request) {
   }
   // A proxy passes on the Host of its own client. The exception gives a web page nothing to read
   // but the RateLimit headers, since any page can send a GET to loopback anyway.
-  if (options_.check_host && !arrival_.on_socket && request.path() != kCheckPath &&
+  if (rules_.check_host && !arrival_.on_socket && request.path() != kCheckPath &&
       !net::IsLoopbackHost(request.Field("host"))) {
     return Fail(InvalidArgument("host", "localhost or a loopback address",
                                 "this listener serves only local processes, so the Host header "
@@ -156,7 +173,9 @@ Status HttpCall::Welcome(const HttpRequest& request) {
   }
   api::Credentials credentials = certificate_;
   credentials.authorization = request.Field("authorization");
-  auto caller = loop().authenticator().Authenticate(credentials);
+  const api::Authenticator& authenticator =
+      rules_.authenticator != nullptr ? *rules_.authenticator : loop().authenticator();
+  auto caller = authenticator.Authenticate(credentials);
   if (!caller.ok()) {
     loop().Leave();
     loop().AuditDenial("", route_->verb, "", caller.error());
@@ -263,8 +282,9 @@ void HttpCall::OnReply(std::uint32_t /*cookie*/, engine::Reply& reply) {
   if (!body.ok()) {
     return Fail(body.error());
   }
-  Reply(route_->kind == HttpRoute::Kind::kMetrics ? MetricsResponse(std::move(*body))
-                                                  : JsonResponse(std::move(*body)));
+  Reply(route_->kind == HttpRoute::Kind::kMetrics
+            ? MetricsResponse(std::move(*body))
+            : WithRouting(JsonResponse(std::move(*body)), loop(), reply));
 }
 
 void HttpCall::OnWake() {

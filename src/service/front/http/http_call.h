@@ -20,12 +20,20 @@
 
 namespace holdfast::http {
 
-struct HttpCallOptions {
-  observe::FrontLoads other_loads;  // of the other fronts, for the metrics
-  std::size_t max_watches = 500;
+// What differs between the addresses on which a front serves.
+struct ListenerRules {
+  // If this is null, the loop's authenticator applies.
+  const api::Authenticator* authenticator = nullptr;
   // Only requests that name this machine as their host: the listener is on loopback and asks nobody
   // who he is, so a web page whose name leads to 127.0.0.1 must not get in.
   bool check_host = false;
+};
+
+struct HttpCallOptions {
+  observe::FrontLoads other_loads;  // of the other fronts, for the metrics
+  std::size_t max_watches = 500;
+  ListenerRules own_listener;
+  ListenerRules shared_listener;  // That of the server's main address, which gRPC uses too.
   std::function<std::string()> more_metrics;  // may be empty
   // An agent's own handlers by their paths. They take precedence, and have no authentication.
   std::map<std::string, AsyncHandler, std::less<>> other_routes;
@@ -78,6 +86,7 @@ class HttpCall final : public front::Call, public ConnectionObserver {
 
   const HttpCallOptions& options_;
   const std::shared_ptr<Exchange> exchange_;
+  const ListenerRules& rules_;
   // The loop keeps the call until this step has completed.
   Step<HttpCall> closed_step_{*this, &HttpCall::OnDisconnected};
   api::Credentials certificate_;  // what the TLS handshake proved

@@ -59,8 +59,7 @@ class HttpFront::Impl final : public RequestHandler {
       }
       server_.UseTls(std::move(*context));
     }
-    const Status listening =
-        options_.loop.agent_hooks != nullptr ? Status() : server_.Listen(options_.listen);
+    const Status listening = options_.listen.empty() ? Status() : server_.Listen(options_.listen);
     if (!listening.ok()) {
       return listening;
     }
@@ -100,6 +99,8 @@ class HttpFront::Impl final : public RequestHandler {
       }
     });
   }
+
+  void ServeShared(FileDescriptor connection) { server_.ServeShared(std::move(connection)); }
 
   int port() const { return server_.port(); }
   observe::FrontCounters counters() const { return loop_.counters(); }
@@ -162,6 +163,10 @@ Status HttpFront::ReloadTls() {
 
 void HttpFront::Adopt(const front::AcceptedConnection& arrival) {
   impl_->Adopt(arrival);
+}
+
+void HttpFront::ServeShared(FileDescriptor connection) {
+  impl_->ServeShared(std::move(connection));
 }
 
 int HttpFront::port() const {

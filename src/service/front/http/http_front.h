@@ -1,5 +1,5 @@
 // The HTTP front: the verbs of holdfast.v1 as JSON, watches as server-sent events, health and
-// metrics, on one listener with one thread (docs/reference/http.md). What its loop does is in
+// metrics, with one thread (docs/reference/http.md). What its loop does is in
 // loop.h, what a connection does in http_call.h.
 #pragma once
 
@@ -8,6 +8,7 @@
 #include <string>
 
 #include "common/base/clock.h"
+#include "common/base/file_descriptor.h"
 #include "common/base/time.h"
 #include "common/net/connection_limiter.h"
 #include "common/tls/tls_files.h"
@@ -37,7 +38,7 @@ struct HttpLimits {
 };
 
 struct HttpFrontOptions {
-  std::string listen;  // HOST:PORT; port 0 takes a free one. Empty at an agent: see Adopt
+  std::string listen;  // HOST:PORT; port 0 takes a free one. Empty: see Adopt and ServeShared
   // An empty certificate means no TLS, an empty CA no client certificates.
   tls::TlsFiles tls;
   front::LoopOptions loop;
@@ -63,6 +64,8 @@ class HttpFront {
 
   // Of an agent, before Stop.
   void Adopt(const front::AcceptedConnection& arrival);
+  // Serves a connection of the server's main address.
+  void ServeShared(FileDescriptor connection);
 
   int port() const;
   observe::FrontCounters counters() const;
