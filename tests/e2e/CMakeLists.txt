@@ -12,11 +12,20 @@ target_link_libraries(session_herd PRIVATE holdfast_client holdfast_warnings)
 add_executable(api_table combined/api_table.cc)
 target_link_libraries(api_table PRIVATE holdfast_api holdfast_http_front holdfast_redis_locks nlohmann_json::nlohmann_json
                                         holdfast_warnings)
-set_target_properties(api_table hiredis_client session_herd PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
+
+# Runs the C++ library in the conformance suite. It takes far longer to optimize than to run.
+add_executable(conformance_driver "${PROJECT_SOURCE_DIR}/clients/conformance/cpp/driver.cc")
+target_link_libraries(conformance_driver PRIVATE holdfast_connect nlohmann_json::nlohmann_json holdfast_warnings)
+target_compile_options(conformance_driver PRIVATE -O0)
+
+set_target_properties(api_table conformance_driver hiredis_client session_herd
+                      PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
 
 set(needed_by_resp_clients hiredis_client)
 set(needed_by_cluster_sessions session_herd)
 set(needed_by_rights_paths api_table)
+set(needed_by_openapi api_table)
+set(needed_by_conformance_cpp conformance_driver)
 
 file(GLOB programs RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" CONFIGURE_DEPENDS "*/*_test.py")
 foreach(program IN LISTS programs)

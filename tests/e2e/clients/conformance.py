@@ -1,0 +1,100 @@
+"""Turns the scenarios and the planted bugs of clients/conformance into the test cases of one client library."""
+
+import atexit
+import concurrent.futures
+import functools
+import glob
+import os
+import shutil
+import tempfile
+import threading
+import tomllib
+import unittest
+
+from clients import deployments
+from clients import drivers
+from clients.steps import Steps
+from lib import agents
+
+# Scenarios spend most of their time waiting for leases.
+SCENARIOS_AT_ONCE = 4
+
+
+def read_toml(path):
+    with open(path, "rb") as file:
+        return tomllib.load(file)
+
+
+def read_scenarios():
+    paths = sorted(glob.glob(os.path.join(drivers.DRIVERS, "scenarios", "*.toml")))
+    scenarios = [scenario for path in paths for scenario in read_toml(path)["scenario"]]
+    by_name = {scenario["name"]: scenario for scenario in scenarios}
+    assert len(by_name) == len(scenarios) > 0, "each scenario has its own name"
+    return by_name
+
+
+class StepFailed(AssertionError):
+    """The library has violated a scenario, as opposed to a failure to set the scenario up."""
+
+
+class Case(agents.TestCase):
+    def run_scenario(self, scenario, program):
+        deployment = deployments.BY_NAME[scenario.get("deployment", "server")](self)
+        driver = drivers.Driver([*deployment.prefix, *program.words], {**program.env, **deployment.env},
+                                self.path("driver.log"))
+        self.addCleanup(driver.kill)
+        self.assertEqual(driver.take_event(None)["event"], "ready")
+        steps = Steps(deployment, driver)
+        self.addCleanup(steps.rival.threads.shutdown, wait=False)
+        step = None
+        try:
+            for step in scenario["steps"] * scenario.get("repeat", 1):
+                steps.run(step)
+            step = "the checks at the end"
+            steps.check_end()
+        except (AssertionError, TimeoutError) as error:
+            raise StepFailed(f"at {step}: {error}\n{driver.report()}") from None
+
+
+def make_case(language, build):
+    """Returns a class with a test for each scenario and each bug. `build(folder, bug)` returns a drivers.Program."""
+    scenarios, building = read_scenarios(), threading.Lock()
+
+    @functools.cache
+    def correct_program():
+        folder = tempfile.mkdtemp(prefix="holdfast-driver-")
+        atexit.register(shutil.rmtree, folder)
+        return build(folder, None)
+
+    def test_scenario(case, scenario):
+        with building:
+            program = correct_program()
+        case.run_scenario(scenario, program)
+
+    def test_bug(case, bug):
+        with building:
+            program = build(case.folder, bug)
+        with case.assertRaises(StepFailed, msg=bug["name"]) as caught:
+            case.run_scenario(scenarios[bug["scenario"]], program)
+        print(f"planted: {bug['name']} Found {str(caught.exception).splitlines()[0][:200]}")
+
+    tests = {f"test_{name}": functools.partialmethod(test_scenario, each) for name, each in scenarios.items()}
+    for bug in read_toml(os.path.join(drivers.DRIVERS, language, "bugs.toml"))["bug"]:
+        tests[f"test_planted_bug_{bug['scenario']}"] = functools.partialmethod(test_bug, bug)
+    return type("Conformance", (Case,), {name.replace("-", "_"): test for name, test in tests.items()})
+
+
+class ConcurrentSuite(unittest.TestSuite):
+    def run(self, result, debug=False):
+        with concurrent.futures.ThreadPoolExecutor(SCENARIOS_AT_ONCE) as threads:
+            for own in threads.map(lambda case: case.run(unittest.TestResult()), self):
+                result.testsRun += own.testsRun
+                result.failures += own.failures
+                result.errors += own.errors
+                result.skipped += own.skipped
+        return result
+
+
+def load_tests(_loader, suites, _pattern):
+    """unittest calls a function of this name in the module that it runs."""
+    return ConcurrentSuite(case for suite in suites for case in suite)

@@ -1,0 +1,253 @@
+"""The deployments on which conformance scenarios run. Each method that starts with `fault_` is a fault that a scenario
+can name. The suite itself reaches the service directly, and never through the fault proxy."""
+
+import contextlib
+import http.client
+import json
+import os
+import signal
+import ssl
+import struct
+import subprocess
+
+from lib import agents
+from lib import harness
+from lib.cluster import Cluster
+from lib.links import Links
+from lib.regions import World
+
+ADMIN_TOKEN = "the-token-of-the-administrator"
+
+
+class Deployment:
+    """`env` has the variables of the driver, and `prefix` the words before its command."""
+
+    namespace = "default"
+    admin_options = ()
+
+    def __init__(self, case):
+        self.case, self.env, self.prefix = case, {}, []
+
+    def live_servers(self):
+        raise NotImplementedError
+
+    def connect(self, address):
+        return http.client.HTTPConnection(address, timeout=2 * harness.DEADLINE)
+
+    def fetch(self, server, method, path, body=None):
+        with contextlib.closing(self.connect(server.address)) as connection:
+            connection.request(method, path, body, {"Content-Type": "application/json",
+                                                    "Authorization": "Bearer " + ADMIN_TOKEN})
+            response = connection.getresponse()
+            return response.status, response.read().decode()
+
+    def post(self, path, **fields):
+        """Repeats the request until a server has decided it."""
+        body = json.dumps({"namespace": self.namespace, **fields})
+
+        def decided():
+            for server in self.live_servers():
+                with contextlib.suppress(OSError, http.client.HTTPException):
+                    status, text = self.fetch(server, "POST", path, body)
+                    assert status == 200 or status >= 500, text
+                    if status == 200:
+                        return [json.loads(text)]
+            return None
+        return harness.wait_until(decided, f"a response to {path} {body}")[0]
+
+    def count(self, verb):
+        """Returns how many requests of this kind the live servers have responded to."""
+        return sum(int(float(line.split()[-1])) for server in self.live_servers()
+                   for line in self.fetch(server, "GET", "/metrics")[1].splitlines()
+                   if line.startswith(f'holdfast_requests_total{{verb="{verb}"'))
+
+    def cli(self, *words):
+        answer = self.live_servers()[0].run(*words, *self.admin_options)
+        assert answer.code == 0, answer
+
+    def remove_lock_delay(self):
+        """A lock-delay would hide a client that reports a loss too late."""
+        self.cli("namespace", "set", self.namespace, "--lock-delay", "0s")
+
+
+class OneServer(Deployment):
+    """One server, which the client reaches through the fault proxy."""
+
+    def __init__(self, case, *words, env=None):
+        super().__init__(case)
+        self.server = case.server("--set", "failover_grace=0s", *words, env=env)
+        self.links = Links()
+        case.addCleanup(self.links.close)
+        listener = self.links.add(self.server.address)
+        self.link = listener.links[None]
+        self.link.slow_ways = {"in"}
+        self.env["HOLDFAST_ENDPOINTS"] = listener.address
+        self.remove_lock_delay()
+
+    def live_servers(self):
+        return [self.server]
+
+    def fault_drop_responses(self):
+        self.links.deafen(self.link, "in")
+
+    def fault_drop_requests(self):
+        self.links.deafen(self.link, "out")
+
+    def fault_delay_responses(self, seconds):
+        self.links.slow(self.link, seconds)
+
+    def fault_cut(self):
+        self.links.cut(self.link)
+
+    def fault_heal(self):
+        """Connections that have lost bytes are closed."""
+        self.links.heal(self.link)
+
+    def fault_restart_server(self):
+        self.server.restart()
+
+    def fault_backup(self):
+        answer = harness.run("backup", self.server.data_dir, self.case.path("backup"))
+        assert answer.code == 0, answer
+
+    def fault_restore(self):
+        self.server.kill()
+        self.server.data_dir = self.case.path("restored")
+        answer = harness.run("restore", self.case.path("backup"), self.server.data_dir, "--token-floor", "1000")
+        assert answer.code == 0, answer
+        self.server.start()
+
+
+class DeadEndpoints(OneServer):
+    """Nothing listens at the first endpoint, and the second one accepts connections but never responds."""
+
+    def __init__(self, case):
+        super().__init__(case)
+        silent = self.links.add(self.server.address)
+        self.links.silence(silent.links[None], new_ones=True)
+        self.env["HOLDFAST_ENDPOINTS"] = f"127.0.0.1:{harness.free_port()}, {silent.address}, {self.server.address}"
+
+
+class ShiftedWallClock(OneServer):
+    """The wall clock of the server and of the driver can jump. Go reads its clocks without the C library, so for Go
+    only that of the server jumps."""
+
+    def __init__(self, case):
+        shim, self.shift_file = case.path("shim.so"), case.path("shift")
+        source = os.path.join(harness.REPOSITORY, "tests", "e2e", "locks", "wall_clock_shim.c")
+        subprocess.run(["cc", "-shared", "-fPIC", "-O1", "-o", shim, source, "-ldl"], check=True)
+        with open(self.shift_file, "wb") as file:
+            file.write(struct.pack("q", 0))
+        env = {"LD_PRELOAD": shim, "WALL_CLOCK_SHIFT_FILE": self.shift_file}
+        super().__init__(case, env=env)
+        self.env.update(env)
+
+    def fault_shift_wall_clock(self, seconds):
+        with open(self.shift_file, "r+b", buffering=0) as file:
+            file.write(struct.pack("q", seconds))
+
+
+class AfterSuspend(OneServer):
+    """The driver's boot clock is ahead of its monotonic clock, as on a machine that was suspended."""
+
+    SUSPENDED_SECONDS = 1_000_000
+
+    def __init__(self, case):
+        super().__init__(case)
+        self.prefix = ["unshare", "--time", "--boottime", str(self.SUSPENDED_SECONDS), "--fork", "--kill-child"]
+        if subprocess.run([*self.prefix, "true"], capture_output=True, check=False).returncode != 0:
+            case.skipTest("cannot create a time namespace")
+
+
+class Secured(OneServer):
+    """A server with TLS. The client may use only the locks below `jobs/`, and the namespace `team`."""
+
+    def __init__(self, case):
+        self.certificate, key = case.path("server.pem"), case.path("server.key")
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+                        "-keyout", key, "-out", self.certificate, "-subj", "/CN=server", "-days", "2", "-addext",
+                        "subjectAltName=IP:127.0.0.1"], check=True, capture_output=True)
+        self.admin_options = ("--ca", self.certificate, "--token-file", case.write("admin", ADMIN_TOKEN))
+        self.token_file = case.write("worker", "the-first-token-of-the-worker\n")
+        config = case.write("holdfast.toml", f"""
+            tls = {{ cert = '{self.certificate}', key = '{key}' }}
+            identity = [
+              {{ name = 'admin', role = 'admin', token_file = '{case.path("admin")}' }},
+              {{ name = 'worker', token_file = '{self.token_file}', allow = [{{ prefix = 'jobs/', verbs = 'lock' }}] }},
+            ]""")
+        super().__init__(case, "--config", config)
+        self.namespace = "team"
+        self.cli("namespace", "create", self.namespace, "--lock-delay", "0s")
+        self.env.update(HOLDFAST_CA=self.certificate, HOLDFAST_TOKEN_FILE=self.token_file, HOLDFAST_NAMESPACE="team")
+
+    def connect(self, address):
+        return http.client.HTTPSConnection(address, timeout=2 * harness.DEADLINE,
+                                           context=ssl.create_default_context(cafile=self.certificate))
+
+    def fault_replace_token(self):
+        self.case.write("worker", "the-second-token-of-the-worker\n")
+        self.server.restart()
+
+
+class BehindAgent(OneServer):
+    """The client uses the Unix socket of an agent."""
+
+    def __init__(self, case):
+        super().__init__(case)
+        self.agent = agents.Agent(case.path("agent.sock"), self.server.address, "--region", "here", "--http",
+                                  f"127.0.0.1:{harness.free_port()}")
+        case.addCleanup(self.agent.kill)
+        self.env["HOLDFAST_ENDPOINTS"] = self.agent.address
+
+    def fault_restart_agent(self):
+        self.agent.kill()
+        self.agent.start()
+
+    def fault_pause_agent(self):
+        harness.pause(self.agent.process)
+
+    def fault_resume_agent(self):
+        self.agent.process.send_signal(signal.SIGCONT)
+
+
+class OverEtcd(Deployment):
+    """Three nodes over etcd. The leader is the client's first endpoint."""
+
+    def __init__(self, case):
+        super().__init__(case)
+        self.cluster = Cluster()
+        case.addCleanup(self.cluster.close)
+        leader = self.cluster.nodes[self.cluster.wait_leader()]
+        nodes = sorted(self.cluster.nodes, key=lambda node: node is not leader)
+        self.env["HOLDFAST_ENDPOINTS"] = ",".join(node.address for node in nodes)
+        self.remove_lock_delay()
+
+    def live_servers(self):
+        return [node for node in self.cluster.nodes if node.process.poll() is None]
+
+    def fault_kill_leader(self):
+        self.cluster.nodes[self.cluster.wait_leader()].kill()
+
+
+class TwoRegions(Deployment):
+    """Region a serves the namespace `eu.jobs`, and the client knows only the endpoints of region b."""
+
+    namespace = "eu.jobs"
+
+    def __init__(self, case):
+        super().__init__(case)
+        self.world = World(voters=("w",), nodes=1)
+        case.addCleanup(self.world.close)
+        self.world.create("a", self.namespace, "--lock-delay", "0s", "--ttl-max", "10s", "--ttl-default", "10s")
+        self.env.update(HOLDFAST_ENDPOINTS=self.world["b"].endpoints, HOLDFAST_NAMESPACE=self.namespace)
+
+    def live_servers(self):
+        return self.world["a"].nodes
+
+    def fault_move_domain(self):
+        self.world["a"].json("region", "move", "eu", "--to", "b")
+
+
+BY_NAME = {"server": OneServer, "dead-endpoints": DeadEndpoints, "shifted-wall-clock": ShiftedWallClock,
+           "after-suspend": AfterSuspend, "secured": Secured, "agent": BehindAgent, "cluster": OverEtcd,
+           "regions": TwoRegions}
