@@ -85,9 +85,9 @@ void AddServerVerb(CommandLine& line) {
     options->flags.Add(verb, *table.Find(key), flag, help);
   };
   add("--data-dir", "data_dir", "Directory for the journal and its snapshots");
-  add("--listen", "listen", "HOST:PORT of the gRPC listener (127.0.0.1:7420)");
+  add("--listen", "listen", "HOST:PORT for gRPC and HTTP (127.0.0.1:7420)");
   add("--resp", "resp_listen", "HOST:PORT of the RESP (Redis protocol) listener (none)");
-  add("--http", "http_listen", "HOST:PORT of the HTTP listener (none)");
+  add("--http", "http_listen", "A second HOST:PORT that serves only HTTP (none)");
   add("--etcd", "etcd.endpoints",
       "HOST:PORT,... of the etcd cluster that holds the log; makes this server a replicated node "
       "(none)");

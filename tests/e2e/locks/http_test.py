@@ -275,7 +275,7 @@ class Verbs(HttpCase):
         if shutil.which("curl") is None:
             self.skipTest("there is no curl")
         self.start()
-        text = page().replace("127.0.0.1:7422", f"127.0.0.1:{self.port}")
+        text = page().replace("127.0.0.1:7420", f"127.0.0.1:{self.port}")
         steps = [step for step in http_walk.steps_of(text) if not step[0].startswith("holdfast server")]
         self.assertGreater(len(steps), 10)
         os.chdir(self.folder)
@@ -327,7 +327,7 @@ class Problems(HttpCase):
             ("POST", acquire, '{"resource": "a", "ttl": "-5s"}', JSON, 400, "ttl"),
             ("POST", acquire, '{"resource": "a", "ttl": "1000s"}', JSON, 400, "ttl"),
             ("POST", acquire, '{"resource": "a", "wait": "2000000000s"}', JSON, 400, "wait"),
-            ("POST", acquire, '{"resource": "A"}', JSON, 400, "resource"),
+            ("POST", acquire, '{"resource": ""}', JSON, 400, "resource"),
             ("POST", acquire, '{"resource": "a", "namespace": "none"}', JSON, 404, None),
             ("GET", "/v1/locks/describe", None, {}, 400, "resource"),
             ("GET", "/v1/locks/describe?resource=a&resource=b", None, {}, 400, "resource"),
