@@ -10,6 +10,10 @@ import sys
 import changes
 
 
+# clients/python/check gives these to mypy, with the oldest Python that the library supports.
+CLIENT_LIBRARY = ("clients/", "examples/python/")
+
+
 def is_test(path: str) -> bool:
     return path.startswith("tests/") or path.endswith("_test.py")
 
@@ -18,7 +22,7 @@ def main(commit: str) -> int:
     rules: list[str] = []
     if changes.is_known(commit):
         files = changes.new_files_since(commit, "*.py")
-        typed = [path for path in files if not is_test(path)]
+        typed = [path for path in files if not is_test(path) and not path.startswith(CLIENT_LIBRARY)]
     else:
         print(f"python: this clone has no commit {commit}, so nobody knows what is new: "
               "flake8 looks for real mistakes in every file, mypy at none")

@@ -29,7 +29,6 @@ CORE_BANNED = [
 ]
 EVERYWHERE_BANNED = [
     (r"\b(TO" r"DO|FIX" r"ME)\b", "unfinished work: finish it or file an issue"),
-    (r"\t", "a tab"),
     (r"(?<![\w.])/(work/|tmp/w\b|root/)", "a path of one machine"),
 ]
 # docs/internals/decisions/0006-orders-as-coroutines.md
@@ -74,7 +73,7 @@ def module_of(path):
 
 
 def is_test(path):
-    return path.startswith("tests/") or path.endswith(("_test.cc", "_test.py"))
+    return path.startswith("tests/") or path.endswith(("_test.cc", "_test.py", "_test.go", ".test.ts"))
 
 
 class Checker:
@@ -105,6 +104,8 @@ class Checker:
     def run(self):
         for path, text in self.texts.items():
             self.ban(path, text, EVERYWHERE_BANNED)
+            if not path.endswith((".go", "go.mod")):
+                self.ban(path, text, [(r"\t", "a tab")])
             self.check_sizes(path, text)
             if is_test(path) and not path.startswith("tests/support/"):
                 self.ban(path, text, [(SLEEPS.pattern, "a sleep in a test: poll with a deadline")])
@@ -120,7 +121,7 @@ class Checker:
         return sorted(self.findings)
 
     def check_sizes(self, path, text):
-        lines = text.count("\n") if path.endswith((".h", ".cc", ".py", ".sh", ".proto")) else 0
+        lines = text.count("\n") if path.endswith((".h", ".cc", ".py", ".sh", ".proto", ".go", ".ts")) else 0
         limit = TEST_LINES_ERROR if is_test(path) else LINES_ERROR
         if lines > limit:
             self.report(path, lines, f"{lines} lines, the limit is {limit}: this is two things")

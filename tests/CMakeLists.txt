@@ -10,6 +10,10 @@ endforeach()
 holdfast_command_test(lint.check_docs COMMAND scripts/check_docs_test.py)
 holdfast_command_test(lint.faults_page COMMAND Python3::Interpreter tests/faults_page_test.py)
 
+foreach(language IN ITEMS python typescript go)
+  holdfast_command_test(clients.${language} COMMAND clients/${language}/check test)
+endforeach()
+
 holdfast_command_test(model.formal COMMAND Python3::Interpreter scripts/check_models.py)
 set_tests_properties(model.formal PROPERTIES PROCESSORS 2)
 holdfast_command_test(e2e.when_not_to COMMAND Python3::Interpreter tests/when_not_to_test.py)

@@ -9,11 +9,11 @@ endfunction()
 # The slow tier has the tests that start other programs or search for minutes. All others are in the
 # fast tier, and so is one smoke test for each program.
 holdfast_pattern(HOLDFAST_SLOW_TESTS
-  e2e integration_ bench_ model.formal lint.check_models "sim\\..*_[0-9]+$")
+  e2e clients[.] integration_ bench_ model.formal lint.check_models "sim\\..*_[0-9]+$")
 holdfast_pattern(HOLDFAST_SMOKE_TESTS e2e.manual_readme$ e2e.bench_program$ e2e.dynamodb$ e2e.orders_smoke$)
 
 # `./dev test PRODUCT`. A test that matches none of these belongs to the product locks.
-set(HOLDFAST_PRODUCTS locks quota agent regions fencing orders dynamodb)
+set(HOLDFAST_PRODUCTS locks quota agent regions fencing clients orders dynamodb)
 holdfast_pattern(HOLDFAST_TESTS_OF_quota
   quota bucket envoy limits agent_limiter agent_quota agent_resp core[.] check[.] client[.] sim.seeds sim.planted sim.mixed
   e2e.restore e2e.quota_ e2e.agent$ e2e.agent_envoy e2e.agent_resp e2e.agent_rights e2e.reverse_proxies
@@ -23,17 +23,18 @@ holdfast_pattern(HOLDFAST_TESTS_OF_agent agent relay gossip cluster[.] sim.agent
 holdfast_pattern(HOLDFAST_TESTS_OF_regions region core[.] cluster[.] sim.regions sim.mixed e2e.*regions
   e2e.rights_paths)
 holdfast_pattern(HOLDFAST_TESTS_OF_fencing guard redis_locks e2e.guard e2e.redis_ e2e.redlock)
+holdfast_pattern(HOLDFAST_TESTS_OF_clients clients[.] e2e.client_ e2e.conformance_ e2e.openapi e2e.one_address)
 holdfast_pattern(HOLDFAST_TESTS_OF_orders orders aws sim.orders e2e.orders e2e.rotation e2e.shortage_stores)
 holdfast_pattern(HOLDFAST_TESTS_OF_dynamodb values expression keyspace items dynamodb json http[.] e2e.dynamodb
   e2e.shortage_stores)
 # These belong to locks in addition.
 holdfast_pattern(HOLDFAST_TESTS_OF_locks core[.] check[.] client[.] cluster[.] sim.seeds sim.planted redis_locks json http[.]
-  sim.mixed e2e.restore e2e.rights_paths e2e.rotation)
+  sim.mixed e2e.restore e2e.rights_paths e2e.rotation e2e.conformance_cpp e2e.openapi e2e.one_address)
 
 # What `./dev asan` runs by default, and CI. The tests of `cluster` cover the modules
 # region and agent_sessions, and the end-to-end tests cover the fronts.
 holdfast_pattern(HOLDFAST_SANITIZED_TESTS
   "(base|codec|core|storage|journal|journal_testing|storage_testing|engine|replication|redis_locks|scenario|crash)[.]"
   "(agent_limiter|limits)[.]"
-  "(orders_sim|guard|cluster|relay|items|front|grpc_front|http|http_front|resp_front|dynamodb_server|integration_server)[.]"
+  "(orders_sim|guard|cluster|relay|items|front|grpc|grpc_front|http|http_front|resp_front|dynamodb_server|integration_server)[.]"
   "e2e.(agent_resp|agent_sessions|dynamodb|guard_http|http|limiter|orders_api|orders_events|redis_commands|resp)$")
