@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""Generates the wire types of the client libraries from proto/."""
+"""Generates the wire types of the client libraries and the OpenAPI file from proto/."""
 
 import argparse
 import sys
 from pathlib import Path
 
-from wire import languages
+from wire import languages, openapi
 from wire.model import HTTP_TYPES, Api
 
 ROOT = Path(__file__).resolve().parent.parent
@@ -23,6 +23,7 @@ def generate(api: Api) -> dict[str, str]:
         "clients/python/src/holdfast/_wire.py": languages.python_source(types),
         "clients/typescript/src/wire.ts": languages.typescript_source(types),
         "clients/go/internal/wire/wire.go": languages.go_source(types),
+        "docs/reference/holdfast.openapi.yaml": openapi.openapi_source(api),
     }
 
 

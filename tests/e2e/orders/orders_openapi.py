@@ -1,70 +1,24 @@
 """Runs an order service on the embedded store, and checks every response and every accepted request against
-docs/reference/orders.openapi.yaml. It needs jsonschema and yaml: those of Debian 12, or newer ones earlier on the
-path."""
+docs/reference/orders.openapi.yaml."""
 
-import json
 import os
 import re
 import urllib.parse
 
-import jsonschema
-import yaml
-
 from lib import harness
+from lib import openapi
 from lib import orders
 
-FORMATS = jsonschema.FormatChecker(())
 NO_ID = "0" * 48
-
-
-@FORMATS.checks("date-time")
-def is_time(text):
-    return re.fullmatch(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z", str(text))
+FILE = openapi.load("docs/reference/orders.openapi.yaml")
+SCHEMAS = FILE["components"]["schemas"]
+OPERATIONS = openapi.operations_of(FILE)
+validate = openapi.validate
 
 
 def source(name):
     with open(os.path.join(orders.REPOSITORY, name), encoding="utf-8") as file:
         return file.read()
-
-
-def strict_schema(node, root):
-    """Returns the node with its references inlined, and with additional properties forbidden in its objects."""
-    if isinstance(node, list):
-        return [strict_schema(one, root) for one in node]
-    if not isinstance(node, dict):
-        return node
-    if "$ref" in node:
-        _, section, kind, name = node["$ref"].split("/")
-        return strict_schema(root[section][kind][name], root)
-    members = {name: strict_schema(value, root) for name, value in node.items()}
-    return {"additionalProperties": False} | members if "properties" in node else members
-
-
-WRITTEN = yaml.safe_load(source("docs/reference/orders.openapi.yaml"))
-FILE = strict_schema(WRITTEN, WRITTEN)
-SCHEMAS = FILE["components"]["schemas"]
-OPERATIONS = {(method.upper(), path): one | {"parameters": item.get("parameters", []) + one.get("parameters", [])}
-              for path, item in FILE["paths"].items() for method, one in item.items() if method != "parameters"}
-
-
-def require(holds, what):
-    if not holds:
-        raise AssertionError(f"against the OpenAPI file: {what}")
-
-
-def validate(value, schema):
-    faults = [f"{list(error.path)}: {error.message}"
-              for error in jsonschema.Draft202012Validator(schema, format_checker=FORMATS).iter_errors(value)]
-    require(not faults, faults)
-    return value
-
-
-def check_text(name, text, rule):
-    """Checks the text of a header or a parameter against its rule."""
-    if text is None:
-        require(not rule.get("required"), f"{name} is missing")
-    else:
-        validate(text if rule["schema"]["type"] == "string" else json.loads(text), rule["schema"])
 
 
 def find(method, path):
@@ -73,30 +27,6 @@ def find(method, path):
         if its_method == method and (match := re.fullmatch(re.sub(r"{(\w+)}", r"(?P<\1>[^/]+)", template), path)):
             return operation, {name: urllib.parse.unquote(text) for name, text in match.groupdict().items()}
     return {"responses": {"default": FILE["components"]["responses"]["Problem"]}}, {}
-
-
-def check_response(operation, reply):
-    rule = operation["responses"].get(str(reply.status), operation["responses"]["default"])
-    media = reply.headers.get_content_type()
-    require(media in rule["content"], f"{media} in {reply}")
-    validate(reply.json, rule["content"][media].get("schema", {}))
-    if media == "application/problem+json":
-        require(reply.json["status"] == reply.status >= 400, f"the status of {reply}")
-    for name, header in rule.get("headers", {}).items():
-        check_text(name, reply.headers[name], header)
-    for name in ("Location", "Idempotent-Replayed"):
-        require(name not in reply.headers or name in rule.get("headers", {}), f"{name} in {reply}")
-
-
-def check_request(operation, given, body):
-    for rule in operation["parameters"]:
-        check_text(rule["name"], given[rule["in"]].pop(rule["name"], None), rule)
-    require(not given["query"], f"{given['query']} was taken")
-    rule = operation.get("requestBody", {})
-    if body is None:
-        require(not rule.get("required"), "the body is missing")
-    else:
-        validate(json.loads(body) if isinstance(body, bytes) else body, rule["content"]["application/json"]["schema"])
 
 
 class Service(orders.Service):
@@ -108,10 +38,9 @@ class Service(orders.Service):
         reply = super().request(method, path, body, headers, tls)
         path, _, query = path.partition("?")
         operation, in_path = find(method, path)
-        check_response(operation, reply)
+        openapi.check_response(operation, reply, ("Location", "Idempotent-Replayed"))
         if reply.status < 300 or "state" in reply.json:
-            given = {"path": in_path, "query": dict(urllib.parse.parse_qsl(query, True)), "header": dict(headers or {})}
-            check_request(operation, given, body)
+            openapi.check_request(operation, body, query, headers, in_path)
         if reply.status < 300:
             self.succeeded.add(operation["operationId"])
         return reply
