@@ -1,0 +1,171 @@
+package main
+
+import (
+	"context"
+	"errors"
+
+	"example.com/holdfast"
+)
+
+// held is a lock, a set of locks or a leadership.
+type held interface {
+	Held() bool
+	Err() error
+	Context(context.Context) (context.Context, context.CancelFunc)
+	Release(context.Context) error
+}
+
+func (d *driver) execute(ctx context.Context, c command) (fields, error) {
+	switch c.Op {
+	case "lock", "lock_all", "campaign":
+		if c.Session == "" {
+			return d.acquire(ctx, c, holdfast.TTL(c.TTL.duration()))
+		}
+		return use(d, c.Session, func(s *holdfast.Session) (fields, error) { return d.acquire(ctx, c, holdfast.OnSession(s)) })
+	case "cancel":
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		if cancel := d.cancels[c.Handle]; cancel != nil {
+			cancel()
+		}
+		return nil, nil
+	case "check":
+		return use(d, c.Handle, func(h held) (fields, error) { return fields{"held": h.Held()}, nil })
+	case "release":
+		return use(d, c.Handle, func(h held) (fields, error) { return nil, onlyLoss(h.Release(ctx)) })
+	case "proclaim":
+		return use(d, c.Handle, func(l *holdfast.Leadership) (fields, error) { return nil, l.Proclaim(ctx, c.Value) })
+	case "open_session":
+		session, err := d.client.OpenSession(ctx, holdfast.TTL(c.TTL.duration()), holdfast.StopTime(c.StopTime.duration()))
+		if err == nil {
+			d.store(c.Handle, session)
+		}
+		return nil, err
+	case "close_session":
+		return use(d, c.Handle, func(s *holdfast.Session) (fields, error) { return nil, s.Close(ctx) })
+	case "describe":
+		return d.describe(ctx, c)
+	case "leader":
+		leader, err := d.client.Leader(ctx, c.Name)
+		return leaderFields(leader), err
+	case "watch":
+		return nil, d.watch(ctx, c)
+	case "observe":
+		return nil, d.observe(ctx, c)
+	case "allow":
+		return d.allow(ctx, c)
+	case "pause":
+		return use(d, c.Handle, func(h held) (fields, error) { return pause(c.Seconds.duration(), h) })
+	case "block":
+		return use(d, c.Handle, func(h held) (fields, error) { return block(c.Seconds.duration(), h), nil })
+	case "clock":
+		return fields{"now": holdfast.Now().Seconds()}, nil
+	}
+	return nil, errors.New("unknown op " + c.Op)
+}
+
+// onlyLoss drops the error of a release without a response, as WithLock does.
+func onlyLoss(err error) error {
+	if errors.Is(err, holdfast.ErrLost) {
+		return err
+	}
+	return nil
+}
+
+func (d *driver) acquire(ctx context.Context, c command, lifetime holdfast.Option) (fields, error) {
+	options := []holdfast.Option{lifetime, holdfast.MaxWait(c.Wait.duration()), holdfast.StopTime(c.StopTime.duration())}
+	switch c.Op {
+	case "lock":
+		lock, err := d.client.Lock(ctx, c.Name, options...)
+		if err != nil {
+			return nil, err
+		}
+		d.hold(c.Handle, lock)
+		return fields{"token": lock.Token(), "fence": lock.Fence()}, nil
+	case "campaign":
+		term, err := d.client.Campaign(ctx, c.Name, c.Value, options...)
+		if err != nil {
+			return nil, err
+		}
+		d.hold(c.Handle, term)
+		return fields{"token": term.Token(), "fence": term.Fence()}, nil
+	}
+	set, err := d.client.LockAll(ctx, c.Names, options...)
+	if err != nil {
+		return nil, err
+	}
+	d.hold(c.Handle, set)
+	var tokens []uint64
+	for _, name := range c.Names {
+		tokens = append(tokens, set.Get(name).Token())
+	}
+	return fields{"tokens": tokens}, nil
+}
+
+// hold stores a handle, and reports its loss as soon as the context for its work ends.
+func (d *driver) hold(handle string, h held) {
+	d.store(handle, h)
+	ctx, cancel := h.Context(context.Background())
+	go func() {
+		defer cancel()
+		<-ctx.Done()
+		var loss *holdfast.Error
+		if errors.As(onlyLoss(h.Err()), &loss) {
+			d.print(fields{"event": "lost", "handle": handle, "cause": loss.Cause})
+		}
+	}()
+}
+
+func (d *driver) describe(ctx context.Context, c command) (fields, error) {
+	state, err := d.client.Describe(ctx, c.Name)
+	result := fields{"held": state.Holder != nil, "token": 0, "queue_length": state.QueueLength}
+	if state.Holder != nil {
+		result["token"] = state.Holder.Token
+	}
+	return result, err
+}
+
+func (d *driver) allow(ctx context.Context, c command) (fields, error) {
+	options := []holdfast.QuotaOption{holdfast.Key(c.Key)}
+	if c.Cost != nil {
+		options = append(options, holdfast.Cost(*c.Cost))
+	}
+	decision, err := d.client.Allow(ctx, c.Pool, options...)
+	return fields{"allowed": decision.Allowed}, err
+}
+
+func (d *driver) watch(ctx context.Context, c command) error {
+	watcher, err := d.client.Watch(ctx, c.Prefix)
+	if err != nil {
+		return err
+	}
+	go func() {
+		for event, err := watcher.Next(); err == nil; event, err = watcher.Next() {
+			if event.Kind == holdfast.EventGap {
+				d.print(fields{"event": "gap", "handle": c.Handle})
+			} else {
+				d.print(fields{"event": "change", "handle": c.Handle, "kind": event.Kind, "name": event.Name, "token": event.Token})
+			}
+		}
+	}()
+	return nil
+}
+
+func (d *driver) observe(ctx context.Context, c command) error {
+	observer, err := d.client.Observe(ctx, c.Name)
+	if err != nil {
+		return err
+	}
+	go func() {
+		for leader, err := observer.Next(); err == nil; leader, err = observer.Next() {
+			line := leaderFields(leader)
+			line["event"], line["handle"] = "leader", c.Handle
+			d.print(line)
+		}
+	}()
+	return nil
+}
+
+func leaderFields(leader holdfast.Leader) fields {
+	return fields{"vacant": leader.Vacant, "value": leader.Value, "token": leader.Token}
+}

@@ -1,0 +1,7 @@
+module example.com/holdfast-driver
+
+go 1.19
+
+require example.com/holdfast v0.1.0
+
+replace example.com/holdfast => ../../go

@@ -1,0 +1,131 @@
+// Command driver runs the commands of the conformance suite with the Go library. The README in the
+// parent folder describes them.
+package main
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"log"
+	"os"
+	"sync"
+	"time"
+
+	"example.com/holdfast"
+)
+
+// seconds is a time in a command.
+type seconds float64
+
+func (s seconds) duration() time.Duration { return time.Duration(float64(s) * float64(time.Second)) }
+
+type command struct {
+	ID       json.RawMessage `json:"id"`
+	Op       string          `json:"op"`
+	Handle   string          `json:"handle"`
+	Name     string          `json:"name"`
+	Names    []string        `json:"names"`
+	Session  string          `json:"session"`
+	Value    string          `json:"value"`
+	Prefix   string          `json:"prefix"`
+	Pool     string          `json:"pool"`
+	Key      string          `json:"key"`
+	Cost     *float64        `json:"cost"`
+	TTL      seconds         `json:"ttl"`
+	Wait     seconds         `json:"wait"`
+	StopTime seconds         `json:"stop_time"`
+	Seconds  seconds         `json:"seconds"`
+}
+
+// fields is one line of output.
+type fields map[string]any
+
+type driver struct {
+	client *holdfast.Client
+
+	mu      sync.Mutex
+	output  *json.Encoder
+	handles map[string]any
+	cancels map[string]context.CancelFunc
+}
+
+func main() {
+	client, err := holdfast.New(holdfast.Config{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	d := &driver{
+		client:  client,
+		output:  json.NewEncoder(os.Stdout),
+		handles: map[string]any{},
+		cancels: map[string]context.CancelFunc{},
+	}
+	d.print(fields{"event": "ready"})
+
+	lines := bufio.NewScanner(os.Stdin)
+	lines.Buffer(nil, 16<<20)
+	for lines.Scan() {
+		var c command
+		if err := json.Unmarshal(lines.Bytes(), &c); err != nil {
+			log.Fatal(err)
+		}
+		// The context exists before the next line is read, which may cancel it.
+		go d.respond(d.contextOf(c), c)
+	}
+	if err := client.Close(); err != nil {
+		log.Print(err)
+	}
+}
+
+func (d *driver) contextOf(c command) context.Context {
+	switch c.Op {
+	case "lock", "lock_all", "campaign", "open_session", "watch", "observe":
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		var ctx context.Context
+		ctx, d.cancels[c.Handle] = context.WithCancel(context.Background())
+		return ctx
+	}
+	return context.Background()
+}
+
+func (d *driver) respond(ctx context.Context, c command) {
+	result, err := d.execute(ctx, c)
+	var failure *holdfast.Error
+	switch {
+	case errors.As(err, &failure):
+		result = fields{"error": failure.Code, "message": failure.Message}
+	case err != nil:
+		result = fields{"error": "DRIVER", "message": err.Error()}
+	case result == nil:
+		result = fields{}
+	}
+	result["id"] = c.ID
+	d.print(result)
+}
+
+func (d *driver) print(line fields) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if err := d.output.Encode(line); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func (d *driver) store(handle string, value any) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.handles[handle] = value
+}
+
+// use calls action with the value of a handle, which must have the type T.
+func use[T any](d *driver, handle string, action func(T) (fields, error)) (fields, error) {
+	d.mu.Lock()
+	value, ok := d.handles[handle].(T)
+	d.mu.Unlock()
+	if !ok {
+		return nil, errors.New("the handle " + handle + " is unknown or has another type")
+	}
+	return action(value)
+}

@@ -1,0 +1,323 @@
+package holdfast
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"example.com/holdfast/internal/wire"
+)
+
+// A namespace has these settings unless they were changed.
+const (
+	defaultWaitMax = time.Hour
+	defaultTTL     = 30 * time.Second
+)
+
+// acquire obtains a lock or a leadership.
+func (c *Client) acquire(ctx context.Context, name string, o options) (lock *Lock, err *Error) {
+	if err := o.check(c); err != nil {
+		return nil, err
+	}
+	if err := checkUTF8("resource", name); err != nil {
+		return nil, err
+	}
+	if o.campaign != nil {
+		if err := checkUTF8("value", *o.campaign); err != nil {
+			return nil, err
+		}
+	}
+	err = c.run(ctx, func(ctx context.Context) (err *Error) {
+		if o.session == nil {
+			lock, err = c.acquireInRounds(ctx, name, o)
+			return err
+		}
+		sessionCtx, cancel := o.session.context(ctx)
+		defer cancel()
+		o.session.awaitCleanup(sessionCtx, name)
+		lock, err = c.acquireInRounds(sessionCtx, name, o)
+		if ended := o.session.check(); err != nil && ended != nil && ctx.Err() == nil {
+			return sessionEndedError(ended)
+		}
+		return err
+	})
+	return lock, err
+}
+
+func sessionEndedError(ended *Error) *Error {
+	if ended.Cause == causeClientClosed {
+		return errClientClosed()
+	}
+	return &Error{Code: codeSessionEnded, Cause: ended.Cause, Message: ended.Message, refusal: true, wrapped: ended}
+}
+
+// acquireInRounds sends one request after another, each with its own ID. It needs more than one
+// only if the caller waits for longer than the namespace allows, or has set no limit at all.
+func (c *Client) acquireInRounds(ctx context.Context, name string, o options) (*Lock, *Error) {
+	start := c.now()
+	connectBy := start + c.timeout
+	for failures := 0; ; {
+		left := longer(o.maxWait-(c.now()-start).Truncate(time.Millisecond), 0)
+		wait := shorter(left, time.Duration(c.waitMax.Load()))
+		a := c.newAcquisition(name, o, wait)
+		call := a.call()
+		call.connectBy = connectBy
+		lock, err := a.run(ctx, call)
+		if err == nil {
+			return lock, nil
+		}
+		if ended := contextError(ctx); ended != nil {
+			return nil, ended
+		}
+		if call.arrived {
+			connectBy = 0
+		}
+		switch {
+		case err.Code == codeInvalidArgument && err.Field == "wait" && wait > 0:
+			c.waitMax.Store(int64(parseWaitMax(err.Limit, wait)))
+			continue
+		case errors.Is(err, ErrHeld) && wait < left:
+			// The namespace's limit may have been raised in the meantime.
+			c.waitMax.Store(int64(defaultWaitMax))
+			if err.Code == codeWaitTimeout {
+				continue
+			}
+		case o.maxWait == never && o.outlasts(err, connectBy == 0):
+			connectBy = 0
+		default:
+			return nil, err
+		}
+		failures++
+		pause := longer(backoff(failures, 50*time.Millisecond, time.Second), shorter(err.RetryAfter, time.Second))
+		sleep(ctx, shorter(pause, left))
+	}
+}
+
+// outlasts reports whether a caller without a time limit should try again after err.
+func (o options) outlasts(err *Error, hasArrived bool) bool {
+	isCampaign := o.campaign != nil
+	if !err.refusal {
+		return err.transient() && (hasArrived || isCampaign)
+	}
+	switch err.Code {
+	case codeCancelled, codeEnded, codeGrantsBlocked:
+		return true
+	case codeQueueFull, codeTenantLimit, codeStateFull:
+		// These limits shed load, so the caller of a plain lock has to see them.
+		return isCampaign
+	}
+	return false
+}
+
+// parseWaitMax reads a limit such as "0s to 300s". If the text has another form, it returns half of
+// the rejected wait.
+func parseWaitMax(limit string, rejected time.Duration) time.Duration {
+	highest, err := time.ParseDuration(limit[strings.LastIndexByte(limit, ' ')+1:])
+	if err != nil || highest < 0 || highest >= rejected {
+		return (rejected / 2).Truncate(time.Second)
+	}
+	return highest
+}
+
+// acquisition is one acquire or campaign request, from its first attempt to its withdrawal.
+type acquisition struct {
+	client   *Client
+	options  options
+	message  wire.AcquireRequest
+	sequence uint64
+	result   wire.AcquireResponse
+	// revocations is the session's counter from before the request.
+	revocations uint64
+	mayBeQueued bool
+}
+
+func (c *Client) newAcquisition(name string, o options, wait time.Duration) *acquisition {
+	a := &acquisition{client: c, options: o, sequence: c.watermark.begin()}
+	a.message = wire.AcquireRequest{
+		Namespace: c.namespace,
+		Resource:  name,
+		RequestID: randomID(),
+		Owner:     o.owner,
+		TTL:       wire.Duration(o.ttl),
+		Wait:      wire.Duration(wait),
+		Metadata:  o.metadata,
+	}
+	if o.session != nil {
+		a.message.SessionID = o.session.id
+		c.mu.Lock()
+		a.revocations = o.session.revocations
+		c.unlock()
+	}
+	return a
+}
+
+func (a *acquisition) call() *call {
+	c, wait := a.client, time.Duration(a.message.Wait)
+	call := &call{operation: "locks/acquire", ownsLease: true, wait: wait, until: c.now() + wait + c.timeout}
+	if a.options.campaign != nil {
+		call.operation = "elections/campaign"
+	}
+	call.body = func() any {
+		a.message.Client = c.watermark.context(a.sequence)
+		if value := a.options.campaign; value != nil {
+			return wire.CampaignRequest{Acquire: &a.message, Value: *value}
+		}
+		return &a.message
+	}
+	call.read = func(r *response) *Error {
+		err := decode(r, &a.result)
+		switch {
+		case err != nil:
+			// A server that shuts down responds like this to a waiter, which keeps its place.
+			a.mayBeQueued = a.mayBeQueued || wait > 0 && err.Code == codeUnavailable
+			return err
+		case a.result.Granted != nil:
+			return nil
+		case a.result.Refused == nil:
+			return errInvalidResponse()
+		case a.result.Refused.Code == wire.RefusalCodeSuperseded:
+			return newError(codeUnknownOutcome, "a delayed attempt took the place of this one")
+		}
+		return refusalError(a.message.Resource, a.result.Refused)
+	}
+	return call
+}
+
+// run sends the request, and returns a lock that is ready for use.
+func (a *acquisition) run(ctx context.Context, call *call) (*Lock, *Error) {
+	c := a.client
+	err := c.send(ctx, call)
+	if err != nil && !err.refusal && (call.uncertain || a.mayBeQueued) {
+		c.cleanUp(a.options.session, a.message.Resource, longer(a.options.ttl, defaultTTL), a.withdraw)
+		return nil, err
+	}
+	c.watermark.finish(a.sequence)
+	if err != nil {
+		return nil, err
+	}
+
+	lock, grant := a.newLock(), a.result.Granted
+	granted := promise{sent: call.sent, remaining: time.Duration(grant.Remaining), ttl: time.Duration(grant.TTL)}
+	err = checkStopTime(lock.stopTime, granted.ttl)
+	if err == nil && (grant.Provisional || c.now() >= granted.deadline(lock.stopTime)) {
+		var confirmed renewal
+		if confirmed, err = lock.confirm(ctx, granted, lock.stopTime); err == nil {
+			granted = confirmed.promise
+		}
+	}
+	if err == nil {
+		err = c.register(lock, granted)
+	}
+	if err != nil {
+		lock.releaseInBackground(granted.ttl)
+		return nil, err
+	}
+	return lock, nil
+}
+
+// withdraw undoes a request whose outcome is unknown (rule C7).
+func (a *acquisition) withdraw(send func(*call) *Error) {
+	c := a.client
+	defer c.watermark.finish(a.sequence)
+	var result wire.CancelResponse
+	cancel := newCall(c, "locks/cancel", wire.CancelRequest{
+		Namespace: c.namespace,
+		Resource:  a.message.Resource,
+		RequestID: a.message.RequestID,
+		Owner:     a.message.Owner,
+		Client:    c.watermark.context(a.sequence),
+	}, &result)
+	cancel.read = func(r *response) *Error {
+		if err := decode(r, &result); err != nil || result.Outcome != wire.CancelResponseOutcomeMemoryFull {
+			return err
+		}
+		return newError(codeOverloaded, "the service has no room to remember the cancellation")
+	}
+	if send(cancel) != nil || result.Outcome != wire.CancelResponseOutcomeStillGranted {
+		return
+	}
+	// Only the response to the request itself has the lease ID. It does not have to wait now.
+	repeat := a.call()
+	repeat.wait = 0
+	if send(repeat) == nil {
+		send(a.newLock().releaseCall(new(wire.ReleaseResponse)))
+	}
+}
+
+func (a *acquisition) newLock() *Lock {
+	grant := a.result.Granted
+	lock := &Lock{
+		keeper: keeper{
+			client: a.client,
+			kind:   kindLock,
+			name:   readableName(a.result.Name, a.result.Resource),
+			token:  grant.FencingToken,
+			parent: a.options.session,
+			done:   make(chan struct{}),
+		},
+		fence:       grant.Fence,
+		resource:    a.message.Resource,
+		leaseID:     grant.LeaseID,
+		scoped:      a.options.scoped,
+		stopTime:    a.options.stopTime,
+		workEnded:   make(chan struct{}),
+		revocations: a.revocations,
+	}
+	lock.send = lock.renewLease
+	if a.options.campaign != nil {
+		lock.kind = kindLeadership
+	}
+	if lock.fence == "" {
+		lock.fence = strconv.FormatUint(grant.FencingToken, 10) + "@" + a.result.Resource
+	}
+	return lock
+}
+
+// register starts to keep a lock, unless its client or session has ended in the meantime.
+func (c *Client) register(lock *Lock, granted promise) *Error {
+	c.mu.Lock()
+	defer c.unlock()
+	now := c.now()
+	if c.closed {
+		return errClientClosed()
+	}
+	lock.lease = newLease(granted, lock.stopTime, jitter())
+	if lock.parent != nil {
+		if err := lock.parent.attach(now, lock); err != nil {
+			return err
+		}
+	} else {
+		c.locks[lock] = struct{}{}
+		lock.tick(now)
+	}
+	c.tasks.Add(1)
+	return nil
+}
+
+func refusalError(name string, refusal *wire.Refusal) *Error {
+	err := &Error{
+		Code:        string(refusal.Code),
+		Message:     fmt.Sprintf("lock %q was refused", name),
+		Limit:       refusal.Limit,
+		Cause:       optionalCause(refusal.Cause),
+		Holder:      holderOf(refusal.Holder),
+		QueueLength: int(refusal.QueueLength),
+		RetryAfter:  time.Duration(refusal.RetryAfter),
+		refusal:     true,
+	}
+	if refusal.Code == wire.RefusalCodeAcquireCancelled {
+		err.Code = codeCancelled
+	}
+	switch {
+	case err.Holder != nil:
+		err.Message = fmt.Sprintf("lock %q is held by %q", name, err.Holder.Owner)
+	case err.Code == codeDelayed:
+		err.Message = fmt.Sprintf("lock %q is in its lock-delay, because its last holder did not release it", name)
+	case err.Limit != "":
+		err.Message += ": " + err.Limit
+	}
+	return err
+}

@@ -1,0 +1,290 @@
+package holdfast
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"example.com/holdfast/internal/wire"
+)
+
+const (
+	// attemptTimeout limits one attempt, apart from the time that it waits for a lock.
+	attemptTimeout = 3 * time.Second
+	// No valid request is this long. An agent would close the connection after it (rule C17).
+	maxBodyBytes = 32 << 10
+)
+
+// repetition says what it means to send a request twice.
+type repetition int
+
+const (
+	idempotent repetition = iota // The request has at most one effect.
+	readOnly                     // The request has no effect, so its outcome is never unknown.
+	onlyOnce                     // The request must not be written twice (rule C15).
+)
+
+// call is a request with its retries.
+type call struct {
+	operation  string
+	repetition repetition
+	ownsLease  bool
+	// body returns the message of the next attempt.
+	body func() any
+	// read interprets the response of an attempt. It returns a refusal or an error, or nil.
+	read func(*response) *Error
+	// onFailure is told of each failed attempt. It may be nil.
+	onFailure func(*Error)
+
+	until      time.Duration // The call fails at this time.
+	connectBy  time.Duration // If it is set, the call also fails at this time unless it has arrived.
+	wait       time.Duration // How long the server may keep each attempt waiting.
+	timeout    time.Duration // The limit of an attempt beyond wait. The default is attemptTimeout.
+	persistent bool          // Every error is retried, up to the last moment (rule C9).
+
+	sent      time.Duration // When the latest attempt was sent.
+	arrived   bool          // An attempt may have reached a server.
+	uncertain bool          // An attempt may have taken effect without a response that says so.
+}
+
+// newCall returns a call that has the client's timeout, and decodes its response into *result.
+func newCall[T any](c *Client, operation string, message any, result *T) *call {
+	return &call{
+		operation: operation,
+		body:      func() any { return message },
+		read:      func(r *response) *Error { return decode(r, result) },
+		until:     c.now() + c.timeout,
+	}
+}
+
+// send makes attempts until one of them gets a decision, the call's time is over, or ctx ends.
+func (c *Client) send(ctx context.Context, call *call) *Error {
+	last := newError(codeUnavailable, "%s: no time was left for an attempt", call.operation)
+	reauthenticated := false
+	for failures := 0; ; {
+		if err := contextError(ctx); err != nil {
+			return call.interrupted(err)
+		}
+		if c.now() >= call.limit() {
+			return call.failed(last)
+		}
+		err := c.attempt(ctx, call)
+		if err == nil || err.refusal {
+			return err
+		}
+		if ctx.Err() != nil {
+			continue
+		}
+		last = err
+		if call.onFailure != nil {
+			call.onFailure(err)
+		}
+		tokenCanChange := err.Code == codeUnauthenticated && c.tokens.invalidate()
+		switch {
+		case call.repetition == onlyOnce && call.arrived:
+			return call.failed(err)
+		case tokenCanChange && !reauthenticated:
+			reauthenticated = true
+			continue
+		case !err.transient() && !call.persistent:
+			return call.failed(err)
+		}
+		failures++
+		left := call.limit() - c.now()
+		pause := call.pause(failures-len(c.endpoints.all)+1, err.RetryAfter, left)
+		if pause >= left && !call.persistent {
+			return call.failed(err)
+		}
+		sleep(ctx, pause)
+	}
+}
+
+func (call *call) limit() time.Duration {
+	if call.connectBy != 0 && !call.arrived {
+		return shorter(call.until, call.connectBy)
+	}
+	return call.until
+}
+
+// pause returns the time until the next attempt. The failures are counted from the one at the last
+// endpoint, because each endpoint gets one immediate attempt (rule C13).
+func (call *call) pause(failures int, retryAfter, left time.Duration) time.Duration {
+	if failures < 1 {
+		return 0
+	}
+	limit := time.Second
+	if call.timeout != 0 {
+		limit = shorter(limit, call.timeout/2)
+	}
+	pause := longer(backoff(failures, 25*time.Millisecond, limit), retryAfter)
+	if call.persistent {
+		return shorter(pause, longer(left/2, 10*time.Millisecond))
+	}
+	return pause
+}
+
+// failed returns the error of a call whose last attempt failed with err (rule C14).
+func (call *call) failed(err *Error) *Error {
+	switch {
+	case call.repetition == readOnly && err.Code == codeUnknownOutcome:
+		return err.withCode(codeUnavailable)
+	case call.repetition != readOnly && call.uncertain:
+		return err.withCode(codeUnknownOutcome)
+	}
+	return err
+}
+
+// interrupted returns the error of a call whose context ended with err.
+func (call *call) interrupted(err *Error) *Error {
+	if call.repetition == onlyOnce {
+		return call.failed(err)
+	}
+	return err
+}
+
+// attempt sends the request once, to the current endpoint.
+func (c *Client) attempt(ctx context.Context, call *call) *Error {
+	body, jsonErr := json.Marshal(call.body())
+	if jsonErr != nil {
+		return invalidArgument("body", "", "cannot encode the request: %v", jsonErr)
+	}
+	if len(body) > maxBodyBytes {
+		return invalidArgument("body", "32 KiB", "the request has %d bytes, which is too long", len(body))
+	}
+	r := &request{endpoint: c.endpoints.current(), path: "/v1/" + call.operation, body: body, ownsLease: call.ownsLease}
+	sent := c.now()
+	timeout := call.timeout
+	if timeout == 0 {
+		timeout = attemptTimeout
+	}
+	attemptCtx, cancel := context.WithTimeout(ctx, shorter(call.wait+timeout, call.until-sent))
+	defer cancel()
+	if call.wait > probeInterval && len(c.endpoints.all) > 1 {
+		defer c.cancelIfSilent(attemptCtx, r.endpoint, cancel)()
+	}
+
+	var err *Error
+	if r.token, err = c.tokens.get(attemptCtx); err != nil {
+		return err
+	}
+	response, ioErr := c.transport.exchange(attemptCtx, r)
+	if ioErr != nil {
+		err = transportError(r, ioErr)
+	} else {
+		call.sent = sent
+		err = call.read(response)
+	}
+	unknown := err != nil && err.Code == codeUnknownOutcome
+	call.arrived = call.arrived || ioErr == nil || unknown
+	call.uncertain = call.uncertain || unknown
+
+	if ioErr != nil && ctx.Err() != nil {
+		// The caller gave up, which says nothing about the endpoint.
+		err = contextError(ctx)
+	}
+	if err != nil && err.transient() {
+		c.endpoints.markFailed(r.endpoint, c.now())
+	}
+	if ioErr == nil {
+		c.recordRouting(response.header)
+	}
+	c.hooks.reportAttempt(call.operation, r.endpoint, err, c.now()-sent)
+	return err
+}
+
+func (c *Client) recordRouting(header http.Header) {
+	if leader := header.Get("Holdfast-Leader"); leader != "" {
+		c.endpoints.prefer(endpoint(leader), c.now())
+	}
+	if home := header.Get("Holdfast-Home"); home != "" {
+		c.home.Store(&home)
+	}
+}
+
+// transportError describes an attempt that got no complete response.
+func transportError(r *request, cause error) *Error {
+	text := cause.Error()
+	err := &Error{Code: codeUnavailable, wrapped: cause}
+	// These errors belong to the attempt's own context, and must not be taken for the caller's.
+	if errors.Is(cause, context.DeadlineExceeded) || errors.Is(cause, context.Canceled) {
+		text, err.wrapped = "no response in time", nil
+	}
+	err.Message = fmt.Sprintf("%s at %s: %s", strings.TrimPrefix(r.path, "/v1/"), r.endpoint, text)
+	// With TLS 1.3, a client learns only after its first write that its certificate was rejected.
+	rejected := strings.Contains(text, "remote error: tls:") && strings.Contains(text, "certificate")
+	if r.mayHaveArrived() && !rejected && !strings.Contains(text, "malformed HTTP") {
+		err.Code = codeUnknownOutcome
+	}
+	return err
+}
+
+// decode stores the body of a successful response in *result, or returns the response's error.
+func decode[T any](r *response, result *T) *Error {
+	if r.status != http.StatusOK {
+		return responseError(r)
+	}
+	var decoded *T
+	if json.Unmarshal(r.body, &decoded) != nil || decoded == nil {
+		return errInvalidResponse()
+	}
+	*result = *decoded
+	return nil
+}
+
+// errInvalidResponse does not quote the response, which may contain a lease ID.
+func errInvalidResponse() *Error {
+	return newError(codeUnknownOutcome, "the response is not a valid Holdfast message")
+}
+
+var codeOfStatus = map[int]string{
+	http.StatusUnauthorized:       codeUnauthenticated,
+	http.StatusForbidden:          codePermissionDenied,
+	http.StatusNotFound:           codeNotFound,
+	http.StatusRequestTimeout:     codeUnavailable,
+	http.StatusConflict:           codeUnsupported,
+	http.StatusTooManyRequests:    codeOverloaded,
+	http.StatusServiceUnavailable: codeUnavailable,
+}
+
+// responseError returns the error of a response whose status is not 200.
+func responseError(r *response) *Error {
+	var problem wire.Problem
+	if json.Unmarshal(r.body, &problem) != nil || problem.Reason == "" {
+		problem = wire.Problem{Detail: fmt.Sprintf("the response has status %d and is not from Holdfast", r.status)}
+	}
+	problem.Status = int32(r.status)
+	err := problemError(problem)
+	if seconds, parseErr := strconv.ParseUint(r.header.Get("Retry-After"), 10, 31); parseErr == nil && err.RetryAfter == 0 {
+		err.RetryAfter = time.Duration(seconds) * time.Second
+	}
+	return err
+}
+
+func problemError(problem wire.Problem) *Error {
+	status := int(problem.Status)
+	code, known := codeOfStatus[status]
+	switch {
+	case status == http.StatusServiceUnavailable && problem.Reason == "":
+		// A proxy may respond with 503 after it has forwarded the request.
+		code = codeUnknownOutcome
+	case known:
+	case status >= 300 && status < 400:
+		code = codeUnavailable
+	case status >= 400 && status < 500:
+		code = codeInvalidArgument
+	default:
+		code = codeUnknownOutcome
+	}
+	return &Error{
+		Code:       code,
+		Message:    problem.Detail,
+		Field:      problem.Field,
+		Limit:      problem.Limit,
+		RetryAfter: time.Duration(problem.RetryAfter),
+	}
+}

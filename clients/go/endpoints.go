@@ -1,0 +1,127 @@
+package holdfast
+
+import (
+	"net"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	defaultPort = "7420"
+	// The client does not follow a hint to a leader that has failed this recently.
+	failureMemory = 30 * time.Second
+)
+
+// endpoint is the address of a server or an agent, in the form HOST:PORT or unix:PATH.
+type endpoint string
+
+func (e endpoint) socketPath() (path string, ok bool) { return cutPrefix(string(e), "unix:") }
+
+func (e endpoint) isSocket() bool {
+	_, ok := e.socketPath()
+	return ok
+}
+
+// parseEndpoints reads a list in the syntax of the holdfast command. It also reports whether any
+// entry asks for TLS.
+func parseEndpoints(text string) (endpoints []endpoint, https bool, err *Error) {
+	isSeparator := func(r rune) bool { return strings.ContainsRune(", \t\r\n;", r) }
+	for _, word := range strings.FieldsFunc(text, isSeparator) {
+		address, secure := cutPrefix(word, "https://")
+		https = https || secure
+		address = strings.TrimPrefix(strings.TrimPrefix(address, "http://"), "grpc://")
+		parsed, ok := parseAddress(strings.TrimRight(address, "/"))
+		if !ok {
+			return nil, false, invalidArgument("endpoints", "HOST:PORT,...", "%q is not HOST:PORT or unix:PATH", word)
+		}
+		endpoints = append(endpoints, parsed)
+	}
+	return endpoints, https, nil
+}
+
+func parseAddress(address string) (endpoint, bool) {
+	if path, ok := cutPrefix(address, "unix:"); ok {
+		if strings.HasPrefix(path, "///") {
+			path = "/" + strings.TrimLeft(path, "/")
+		}
+		return endpoint("unix:" + path), path != ""
+	}
+	// The holdfast command accepts these target names of gRPC.
+	for _, scheme := range []string{"dns:///", "dns:", "ipv4:", "ipv6:"} {
+		if rest, ok := cutPrefix(address, scheme); ok && !isPort(rest) {
+			address = rest
+			break
+		}
+	}
+	if !strings.Contains(address, ":") || strings.HasSuffix(address, "]") {
+		address += ":" + defaultPort
+	}
+	host, port, err := net.SplitHostPort(address)
+	isForbidden := func(r rune) bool { return r <= ' ' || r >= 0x7f || strings.ContainsRune(`/?#@"'`, r) }
+	if err != nil || host == "" || strings.IndexFunc(host, isForbidden) >= 0 || !isPort(port) {
+		return "", false
+	}
+	return endpoint(address), true
+}
+
+func isPort(text string) bool {
+	port, err := strconv.ParseUint(text, 10, 16)
+	return err == nil && port > 0
+}
+
+func cutPrefix(text, prefix string) (rest string, found bool) {
+	return strings.TrimPrefix(text, prefix), strings.HasPrefix(text, prefix)
+}
+
+// endpointRing chooses the endpoint for all attempts of a client (rule C13).
+type endpointRing struct {
+	all []endpoint
+
+	mu       sync.Mutex
+	index    int
+	failedAt map[endpoint]time.Duration
+}
+
+func newEndpointRing(listed []endpoint) *endpointRing {
+	ring := &endpointRing{failedAt: map[endpoint]time.Duration{}}
+	seen := map[endpoint]bool{}
+	for _, e := range listed {
+		if !seen[e] {
+			seen[e] = true
+			ring.all = append(ring.all, e)
+		}
+	}
+	return ring
+}
+
+func (r *endpointRing) current() endpoint {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.all[r.index]
+}
+
+// markFailed moves on by one endpoint, however many concurrent attempts have failed at e.
+func (r *endpointRing) markFailed(e endpoint, now time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.failedAt[e] = now
+	if r.all[r.index] == e {
+		r.index = (r.index + 1) % len(r.all)
+	}
+}
+
+// prefer moves to the leader that a standby has named.
+func (r *endpointRing) prefer(leader endpoint, now time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if failedAt, ok := r.failedAt[leader]; ok && now-failedAt < failureMemory {
+		return
+	}
+	for i, e := range r.all {
+		if e == leader {
+			r.index = i
+		}
+	}
+}

@@ -1,0 +1,131 @@
+package holdfast
+
+import (
+	"context"
+	"sort"
+	"strconv"
+	"strings"
+)
+
+// LockSet is several locks that were acquired together.
+type LockSet struct {
+	locks  []*Lock
+	byName map[string]*Lock // The keys are decoded names.
+}
+
+// WithLocks is like [Client.WithLock] for several locks, which it acquires as [Client.LockAll]
+// does. The context of work ends when any of them is lost.
+func (c *Client) WithLocks(ctx context.Context, names []string, work func(ctx context.Context, locks *LockSet) error, options ...Option) error {
+	o := c.readOptions(options)
+	o.scoped = true
+	set, err := c.acquireAll(ctx, names, o)
+	if err != nil {
+		return err
+	}
+	return workResult(runWork(ctx, set.locks, func(ctx context.Context) error { return work(ctx, set) }))
+}
+
+// LockAll acquires several locks one after the other. All Holdfast libraries use the same order, so
+// two calls cannot deadlock. A name that is repeated counts once, and [MaxWait] limits the total
+// wait. If one lock cannot be acquired, LockAll releases the others.
+func (c *Client) LockAll(ctx context.Context, names []string, options ...Option) (*LockSet, error) {
+	set, err := c.acquireAll(ctx, names, c.readOptions(options))
+	return set, err.orNil()
+}
+
+// Get returns the lock with this name, or nil if it is not in the set.
+func (s *LockSet) Get(name string) *Lock { return s.byName[decodeName(name)] }
+
+// Locks returns the locks in the order in which they were acquired.
+func (s *LockSet) Locks() []*Lock { return append([]*Lock(nil), s.locks...) }
+
+// Held reports whether all locks are held at this moment.
+func (s *LockSet) Held() bool { return s.check() == nil }
+
+// Err returns the error of the first lock that is not held, or nil.
+func (s *LockSet) Err() error { return s.check().orNil() }
+
+// Context returns a child of parent that also ends when any lock is lost or released.
+func (s *LockSet) Context(parent context.Context) (context.Context, context.CancelFunc) {
+	return withLeases(parent, keepersOf(s.locks)...)
+}
+
+// Release releases all locks as [Lock.Release] does. A loss takes precedence over other errors.
+func (s *LockSet) Release(ctx context.Context) error { return releaseAll(ctx, s.locks).orNil() }
+
+func (s *LockSet) check() *Error { return checkAll(keepersOf(s.locks)...) }
+
+// acquireAll implements rule C8.
+func (c *Client) acquireAll(ctx context.Context, names []string, o options) (*LockSet, *Error) {
+	if len(names) == 0 {
+		return nil, invalidArgument("names", "at least one", "the list of locks is empty")
+	}
+	set := &LockSet{byName: map[string]*Lock{}}
+	start, maxWait := c.now(), o.maxWait
+	for _, name := range sortedNames(names) {
+		if err := set.acquireNext(ctx, c, name, o); err != nil {
+			releaseAfterWork(ctx, set.locks)
+			return nil, err
+		}
+		if maxWait != never {
+			o.maxWait = longer(maxWait-(c.now()-start), 0)
+		}
+	}
+	return set, nil
+}
+
+// acquireNext adds a lock to the set. It stops waiting if one of the earlier locks is lost.
+func (s *LockSet) acquireNext(ctx context.Context, c *Client, name string, o options) *Error {
+	if len(s.locks) > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = s.Context(ctx)
+		defer cancel()
+	}
+	lock, err := c.acquire(ctx, name, o)
+	if err == nil {
+		s.locks, s.byName[decodeName(name)] = append(s.locks, lock), lock
+	}
+	if len(s.locks) > 0 {
+		if lost := s.check(); lost != nil {
+			return lost
+		}
+	}
+	return err
+}
+
+// sortedNames sorts names by their decoded bytes, and keeps one spelling of each.
+func sortedNames(names []string) []string {
+	spellings := map[string]string{}
+	var sorted []string
+	for _, name := range names {
+		key := decodeName(name)
+		if _, seen := spellings[key]; !seen {
+			spellings[key] = name
+			sorted = append(sorted, key)
+		}
+	}
+	sort.Strings(sorted)
+	for i, key := range sorted {
+		sorted[i] = spellings[key]
+	}
+	return sorted
+}
+
+// decodeName replaces each %XX with its byte. It leaves invalid escapes to the service.
+func decodeName(name string) string {
+	if !strings.Contains(name, "%") {
+		return name
+	}
+	var decoded strings.Builder
+	for i := 0; i < len(name); i++ {
+		b := name[i]
+		if b == '%' && i+2 < len(name) {
+			if value, err := strconv.ParseUint(name[i+1:i+3], 16, 8); err == nil {
+				b = byte(value)
+				i += 2
+			}
+		}
+		decoded.WriteByte(b)
+	}
+	return decoded.String()
+}

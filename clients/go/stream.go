@@ -1,0 +1,206 @@
+package holdfast
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/url"
+	"time"
+
+	"example.com/holdfast/internal/wire"
+)
+
+// The server sends a comment every 15 seconds, so a stream that is silent for this long is broken.
+const silenceLimit = 45 * time.Second
+
+// stream reads server-sent events, and reconnects by itself (rule C16). It has no goroutine: the
+// caller of next does the work.
+type stream struct {
+	client    *Client
+	operation string
+	query     func() url.Values // It returns the parameters of the next connection.
+	callerCtx context.Context
+	ctx       context.Context // It also ends with close, and with the client.
+	close     context.CancelFunc
+	silence   time.Duration
+
+	request         *request
+	events          *eventReader // It is nil while there is no connection.
+	disconnect      func()
+	home            endpoint // If it is set, the next connection goes to this node of another region.
+	redirects       int
+	failures        int
+	reauthenticated bool
+	err             *Error // It is set when the stream has ended.
+}
+
+// openStream returns a stream with its first event.
+func (c *Client) openStream(ctx context.Context, operation string, query func() url.Values) (*stream, serverEvent, *Error) {
+	streamCtx, cancel, err := c.untilClosed(ctx)
+	if err != nil {
+		return nil, serverEvent{}, err
+	}
+	s := &stream{client: c, operation: operation, query: query, callerCtx: ctx, ctx: streamCtx, close: cancel}
+	s.silence = attemptTimeout
+	first, err := s.next(c.now() + c.timeout)
+	return s, first, err
+}
+
+// next returns the next event. It gives up if it has no connection at the given time.
+func (s *stream) next(until time.Duration) (serverEvent, *Error) {
+	for s.err == nil {
+		if s.ctx.Err() != nil {
+			if s.err = contextError(s.callerCtx); s.err == nil {
+				s.err = newError(codeClosed, "the stream or its client is closed")
+			}
+			break
+		}
+		event, err := s.read()
+		if err == nil {
+			s.failures, s.reauthenticated, s.silence = 0, false, silenceLimit
+			return event, nil
+		}
+		s.hangUp()
+		if s.ctx.Err() == nil {
+			s.err = s.prepareRetry(err, until)
+		}
+	}
+	s.hangUp()
+	s.close()
+	return serverEvent{}, s.err
+}
+
+func (s *stream) read() (serverEvent, *Error) {
+	if s.events == nil {
+		started := s.client.now()
+		err := s.connect()
+		s.client.hooks.reportAttempt(s.operation, s.request.endpoint, err, s.client.now()-started)
+		if err != nil {
+			return serverEvent{}, err
+		}
+	}
+	event, ioErr := s.events.next()
+	if ioErr != nil {
+		return serverEvent{}, transportError(s.request, ioErr)
+	}
+	if event.name != "problem" {
+		return event, nil
+	}
+	var problem wire.Problem
+	if json.Unmarshal([]byte(event.data), &problem) != nil {
+		return serverEvent{}, errInvalidResponse()
+	}
+	return serverEvent{}, problemError(problem)
+}
+
+func (s *stream) connect() (err *Error) {
+	c := s.client
+	s.request = &request{endpoint: s.home, path: "/v1/" + s.operation, query: s.query()}
+	if s.home == "" {
+		s.request.endpoint = c.endpoints.current()
+	}
+	if c.namespace != "" {
+		s.request.query.Set("namespace", c.namespace)
+	}
+	ctx, cancel := context.WithCancel(s.ctx)
+	timer := time.AfterFunc(attemptTimeout, cancel)
+	defer timer.Stop()
+	s.disconnect = cancel
+	if s.request.token, err = c.tokens.get(ctx); err != nil {
+		return err
+	}
+	message, ioErr := c.transport.open(ctx, s.request)
+	if ioErr == nil && message.StatusCode == http.StatusOK {
+		c.recordRouting(message.Header)
+		s.events = newEventReader(&timedReader{message.Body, timer, &s.silence})
+		s.disconnect = func() {
+			cancel()
+			message.Body.Close()
+		}
+		return nil
+	}
+	response, ioErr := readResponse(message, ioErr)
+	if ioErr != nil {
+		return transportError(s.request, ioErr)
+	}
+	return responseError(response)
+}
+
+func (s *stream) hangUp() {
+	if s.disconnect != nil {
+		s.disconnect()
+	}
+	s.events, s.disconnect = nil, nil
+}
+
+// prepareRetry chooses the next endpoint and waits for it. It returns an error if the stream ends.
+func (s *stream) prepareRetry(err *Error, until time.Duration) *Error {
+	c := s.client
+	if err.Code == codeUnauthenticated && c.tokens.invalidate() && !s.reauthenticated {
+		s.reauthenticated = true
+		return nil
+	}
+	if !err.transient() {
+		return err
+	}
+	wasRedirected := s.home != ""
+	s.home = s.redirect(err)
+	if !wasRedirected && s.home != "" {
+		return nil
+	}
+	if !wasRedirected {
+		c.endpoints.markFailed(s.request.endpoint, c.now())
+	}
+	// Even an untried endpoint gets a short pause, because a stream can fail after each first event.
+	s.failures++
+	pause := 10 * time.Millisecond
+	if repeated := s.failures - len(c.endpoints.all) + 1; repeated > 0 {
+		pause = longer(backoff(repeated, 50*time.Millisecond, 2*time.Second), err.RetryAfter)
+	}
+	if c.now()+pause >= until {
+		return err.withCode(codeUnavailable)
+	}
+	sleep(s.ctx, pause)
+	return nil
+}
+
+// redirect returns one of the endpoints of another region that err names, or "".
+func (s *stream) redirect(err *Error) endpoint {
+	named, _, _ := parseEndpoints(err.Limit)
+	if err.Field != "endpoints" || len(named) == 0 {
+		return ""
+	}
+	next := named[s.redirects%len(named)]
+	s.redirects++
+	if next.isSocket() {
+		return ""
+	}
+	return next
+}
+
+// decodeEvent ends the stream if an event is invalid, because the caller would otherwise miss it
+// without notice.
+func (s *stream) decodeEvent(event serverEvent, result any) *Error {
+	if json.Unmarshal([]byte(event.data), result) == nil {
+		return nil
+	}
+	s.err = errInvalidResponse().withCode(codeUnavailable)
+	s.hangUp()
+	s.close()
+	return s.err
+}
+
+// timedReader runs a timer during each read, so that only the server's silence counts and not the
+// time that the caller takes between events.
+type timedReader struct {
+	reader io.Reader
+	timer  *time.Timer
+	limit  *time.Duration
+}
+
+func (r *timedReader) Read(buffer []byte) (int, error) {
+	r.timer.Reset(*r.limit)
+	defer r.timer.Stop()
+	return r.reader.Read(buffer)
+}
