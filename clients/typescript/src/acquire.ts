@@ -1,0 +1,218 @@
+// Acquires one lock or leadership, and leaves nothing behind if that fails (rules C5 to C7).
+import { clockMs } from "./clock.js";
+import { checkDuration, checkOptionNames, checkType } from "./config.js";
+import { confirm } from "./confirm.js";
+import { formatDuration, parseDuration, toRefusedError } from "./convert.js";
+import { InvalidArgumentError, RefusedError, UnknownOutcomeError } from "./errors.js";
+import { cleanupOptions, Grant, LockLease, type Origin } from "./grant.js";
+import type { LockOptions } from "./options.js";
+import { type CallOptions, isTransient, type Reply } from "./rpc.js";
+import { checkLeaseTimes, SESSION_OPTIONS } from "./session-lease.js";
+import { backoffMs, type Signals, sleep, throwIfAborted, waitAtMost } from "./waiting.js";
+import type * as wire from "./wire.js";
+
+export interface LockRequest {
+  name: string;
+  /** A request with a value is a campaign. */
+  value?: string;
+  options: LockOptions;
+  /** Whether a function is going to run under the lock. */
+  hasWork: boolean;
+}
+
+export const LOCK_OPTIONS = [...SESSION_OPTIONS, "waitMs", "metadata"];
+
+// This is the default of a namespace's `wait_max`.
+const LONGEST_WAIT_MS = 3_600_000;
+const RETRY_PAUSE_MAX_MS = 2000;
+const PERMANENT_REFUSALS = ["FENCING_REQUIRED", "SESSION_ENDED", "ALREADY_HELD", "ALREADY_WAITING"];
+const UNIT_MS: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 1000, ms: 1 };
+
+export function checkLockOptions({ session }: Origin, options: LockOptions): void {
+  checkOptionNames(options, LOCK_OPTIONS);
+  checkLeaseTimes(options);
+  if (options.waitMs !== Infinity) checkDuration("waitMs", options.waitMs ?? 0, 0);
+  if (session === undefined) return;
+  if (options.ttlMs !== undefined) {
+    throw new InvalidArgumentError("ttlMs", "no value on a session", "the lock has its own TTL");
+  }
+  // A longer one could pass between two keepalives, since they are planned for the session's.
+  const longestMs = Math.max(session.state.stopTimeMs, session.state.ttlMs / 2);
+  if ((options.stopTimeMs ?? 0) > longestMs) {
+    const problem = "such a long stop time must be given to the session";
+    throw new InvalidArgumentError("stopTimeMs", `at most ${longestMs}`, problem);
+  }
+}
+
+/** Returns a lease that is held and being renewed. */
+export function acquire(origin: Origin, request: LockRequest): Promise<LockLease> {
+  checkType("name", request.name, "string");
+  checkLockOptions(origin, request.options);
+  const { waitMs = 0 } = request.options;
+  const lease =
+    waitMs === Infinity ? acquireEventually(origin, request) : acquireOnce(origin, request, waitMs);
+  // Closing must wait for the withdrawal, which starts only when this fails.
+  origin.scope.addCleanup(lease);
+  return lease;
+}
+
+/** Makes one request after another, since the namespace limits the wait of each. */
+async function acquireEventually(origin: Origin, request: LockRequest): Promise<LockLease> {
+  const signals = [request.options.signal, origin.scope.signal];
+  let waitMs = LONGEST_WAIT_MS;
+  for (let failures = 0; ;) {
+    try {
+      return await acquireOnce(origin, request, waitMs);
+    } catch (error) {
+      throwIfAborted(signals);
+      const refusal = error instanceof RefusedError ? error : undefined;
+      const allowedMs = longestWaitOf(error);
+      if (allowedMs < waitMs) {
+        waitMs = allowedMs;
+      } else if (refusal?.code === "WAIT_TIMEOUT") {
+        failures = 0;
+      } else if (refusal ? !PERMANENT_REFUSALS.includes(refusal.code) : isTransient(error)) {
+        await sleep(backoffMs(++failures, RETRY_PAUSE_MAX_MS), { signals });
+      } else {
+        throw error;
+      }
+    }
+  }
+}
+
+/** Returns the namespace's `wait_max` if the error names it, in a limit such as "0s to 90s". */
+function longestWaitOf(error: unknown): number {
+  if (!(error instanceof InvalidArgumentError) || error.field !== "wait") return Infinity;
+  const [, amount, unit = ""] = / to (\d+)(h|m|s|ms)$/.exec(error.limit) ?? [];
+  return amount === undefined ? Infinity : Number(amount) * (UNIT_MS[unit] ?? 1);
+}
+
+async function acquireOnce(origin: Origin, request: LockRequest, waitMs: number) {
+  const { scope, session } = origin;
+  const signals = [request.options.signal, scope.signal];
+  const deadline = clockMs() + waitMs + scope.rpc.config.timeoutMs;
+  const cleanup = session?.pendingCleanup(request.name);
+  // Until that has ended, the service would say that the session already holds the lock.
+  if (cleanup !== undefined) await waitAtMost(cleanup, deadline - clockMs(), { signals });
+  session?.check();
+  const revocations = session?.revocations;
+  const reply = await new Acquisition(origin, request, waitMs).run(signals, deadline);
+  const { granted, refused = {} } = reply.body;
+  if (granted === undefined) {
+    if (refused.code === "SESSION_ENDED") session?.lose("SESSION_ENDED");
+    throw toRefusedError(request.name, refused);
+  }
+
+  const grant = new Grant(origin, kindOf(request), request.name, reply.body);
+  const remainingMs = parseDuration(granted.remaining);
+  const ttlMs = session?.state.ttlMs ?? parseDuration(granted.ttl);
+  const stopTimeMs = Math.max(request.options.stopTimeMs ?? 0, session?.state.stopTimeMs ?? 0);
+  try {
+    const state = await confirm(
+      {
+        description: `the ${grant.kind} "${grant.name}"`,
+        terms: { ttlMs, stopTimeMs, revocations },
+        promised: { sentAt: reply.sentAt, remainingMs },
+        provisional: granted.provisional === true,
+        renew: (options) => grant.renew(options),
+      },
+      signals,
+    );
+    session?.check();
+    throwIfAborted(signals);
+    const lease = new LockLease(grant, state);
+    lease.hasWork = request.hasWork;
+    session?.extend(lease);
+    lease.start();
+    return lease;
+  } catch (error) {
+    void grant.release(clockMs() + ttlMs);
+    throw error;
+  }
+}
+
+function kindOf(request: LockRequest): Grant["kind"] {
+  return request.value === undefined ? "lock" : "leadership";
+}
+
+/** One request ID, from its first attempt until it has a response or has been withdrawn. */
+class Acquisition {
+  readonly #origin: Origin;
+  readonly #request: LockRequest;
+  readonly #waitMs: number;
+  readonly #message: wire.AcquireRequest;
+  readonly #finish: () => void;
+  #mayHaveArrived = false;
+
+  constructor(origin: Origin, request: LockRequest, waitMs: number) {
+    const { config } = origin.scope.rpc;
+    const { owner = config.owner, ttlMs, metadata } = request.options;
+    const identity = origin.scope.requestIds.begin();
+    this.#origin = origin;
+    this.#request = request;
+    this.#waitMs = waitMs;
+    this.#finish = identity.finish;
+    this.#message = {
+      namespace: config.namespace,
+      resource: request.name,
+      owner,
+      ttl: ttlMs === undefined ? undefined : formatDuration(ttlMs),
+      session_id: origin.session?.id,
+      wait: formatDuration(waitMs),
+      metadata: metadata && { ...metadata },
+      ...identity.fields,
+    };
+  }
+
+  async run(signals: Signals, deadline: number): Promise<Reply<wire.AcquireResponse>> {
+    try {
+      const reply = await this.#send({
+        signals,
+        waitMs: this.#waitMs,
+        deadline: () => deadline,
+        onFailure: (error) => (this.#mayHaveArrived ||= error instanceof UnknownOutcomeError),
+      });
+      // A delayed earlier attempt has taken this one's place in the queue, and is still waiting.
+      if (reply.body.refused?.code === "SUPERSEDED") this.#withdrawInBackground();
+      else this.#finish();
+      return reply;
+    } catch (error) {
+      if (this.#mayHaveArrived) this.#withdrawInBackground();
+      else this.#finish();
+      throw error;
+    }
+  }
+
+  #send(options: CallOptions): Promise<Reply<wire.AcquireResponse>> {
+    const { rpc } = this.#origin.scope;
+    const { value } = this.#request;
+    return value === undefined
+      ? rpc.call("locks/acquire", this.#message, options)
+      : rpc.call("elections/campaign", { acquire: this.#message, value }, options);
+  }
+
+  #withdrawInBackground(): void {
+    const withdrawal = this.#withdraw().finally(this.#finish);
+    this.#origin.scope.addCleanup(withdrawal);
+    this.#origin.session?.recordCleanup(this.#request.name, withdrawal);
+  }
+
+  async #withdraw(): Promise<void> {
+    const { namespace, resource, request_id, owner, client } = this.#message;
+    const cancel = { namespace, resource, request_id, owner, client };
+    const leaseEnd = clockMs() + (this.#request.options.ttlMs ?? 0);
+    const options = cleanupOptions(this.#origin, leaseEnd);
+    for (let failures = 1; ; failures++) {
+      const { outcome } = (await this.#origin.scope.rpc.call("locks/cancel", cancel, options)).body;
+      if (outcome === "STILL_GRANTED") break;
+      // Otherwise the service has not recorded the cancellation, and a late attempt could win.
+      if (outcome !== "MEMORY_FULL") return;
+      await sleep(backoffMs(failures, RETRY_PAUSE_MAX_MS), options);
+    }
+    // Only the response to the acquire has the lease ID, which a release needs.
+    const { body } = await this.#send(options);
+    if (body.granted === undefined) return;
+    const grant = new Grant(this.#origin, kindOf(this.#request), this.#request.name, body);
+    await grant.release(leaseEnd);
+  }
+}

@@ -1,0 +1,107 @@
+// Combines a client's options with the environment, and checks them.
+import { hostname } from "node:os";
+import type { SecureContext } from "node:tls";
+
+import {
+  certificateSource,
+  fixedToken,
+  tokenFromFile,
+  tokenFromFunction,
+  type TokenSource,
+} from "./credentials.js";
+import { type Endpoint, parseEndpoints } from "./endpoints.js";
+import { InvalidArgumentError } from "./errors.js";
+import type { AttemptEvent, ClientOptions, StateEvent } from "./options.js";
+
+export interface Config {
+  endpoints: Endpoint[];
+  namespace: string;
+  owner: string;
+  tokens: TokenSource;
+  /** Is undefined without TLS. */
+  certificates: (() => SecureContext) | undefined;
+  timeoutMs: number;
+  attemptTimeoutMs: number;
+  onAttempt: (event: AttemptEvent) => void;
+  onStateChange: (event: StateEvent) => void;
+}
+
+type Variables = (name: string) => string | undefined;
+
+const CLIENT_OPTIONS = [
+  ...["endpoints", "namespace", "owner", "token", "tokenFile", "tls"],
+  ...["timeoutMs", "attemptTimeoutMs", "onAttempt", "onStateChange"],
+];
+
+export function resolveConfig(options: ClientOptions, env: NodeJS.ProcessEnv): Config {
+  checkOptionNames(options, CLIENT_OPTIONS);
+  const variable: Variables = (name) => (env[name] === "" ? undefined : env[name]);
+  const list = options.endpoints ?? variable("HOLDFAST_ENDPOINTS") ?? "127.0.0.1:7420";
+  const { endpoints, https } = parseEndpoints([list].flat().join(","));
+  return {
+    endpoints,
+    namespace: options.namespace ?? variable("HOLDFAST_NAMESPACE") ?? "default",
+    owner: options.owner ?? `${hostname().slice(0, 100)}:${process.pid}`,
+    tokens: resolveTokens(options, variable),
+    certificates: resolveTls(options, https, variable),
+    timeoutMs: checkDuration("timeoutMs", options.timeoutMs ?? 10_000, 1),
+    attemptTimeoutMs: checkDuration("attemptTimeoutMs", options.attemptTimeoutMs ?? 3000, 1),
+    onAttempt: isolate(options.onAttempt),
+    onStateChange: isolate(options.onStateChange),
+  };
+}
+
+function resolveTokens({ token, tokenFile }: ClientOptions, variable: Variables): TokenSource {
+  if (token !== undefined && tokenFile !== undefined) {
+    throw new InvalidArgumentError("token", "no value with tokenFile", "there are two tokens");
+  }
+  if (typeof token === "function") return tokenFromFunction(token);
+  const path = token === undefined ? (tokenFile ?? variable("HOLDFAST_TOKEN_FILE")) : undefined;
+  return path === undefined ? fixedToken(token) : tokenFromFile(path);
+}
+
+function resolveTls({ tls }: ClientOptions, https: boolean, variable: Variables) {
+  if (tls === false) {
+    if (!https) return undefined;
+    throw new InvalidArgumentError("tls", "true with https://", "an endpoint needs TLS");
+  }
+  const given = typeof tls === "object" ? tls : {};
+  checkOptionNames(given, ["caFile", "certFile", "keyFile"]);
+  const files = {
+    caFile: given.caFile ?? variable("HOLDFAST_CA"),
+    certFile: given.certFile ?? variable("HOLDFAST_CERT"),
+    keyFile: given.keyFile ?? variable("HOLDFAST_KEY"),
+  };
+  const hasFiles = Object.values(files).some((path) => path !== undefined);
+  return tls !== undefined || https || hasFiles ? certificateSource(files) : undefined;
+}
+
+/** Returns a function that calls the hook, and neither throws nor leaves a rejected promise. */
+function isolate<Event>(hook: ((event: Event) => unknown) | undefined): (event: Event) => void {
+  if (hook === undefined) return () => undefined;
+  return (event) => {
+    new Promise((resolve) => resolve(hook(event))).catch(() => undefined);
+  };
+}
+
+/** Without a type checker, `{ wait: 10 }` would otherwise silently mean not to wait. */
+export function checkOptionNames(options: unknown, known: readonly string[]): void {
+  if (typeof options !== "object" || options === null) {
+    throw new InvalidArgumentError("options", "an object", `the options are a ${typeof options}`);
+  }
+  const unknown = Object.keys(options).find((name) => !known.includes(name));
+  if (unknown !== undefined) {
+    throw new InvalidArgumentError("options", known.join(", "), `there is no option ${unknown}`);
+  }
+}
+
+export function checkDuration(field: string, value: number, leastMs: number): number {
+  if (Number.isFinite(value) && value >= leastMs) return value;
+  const limit = `a number of milliseconds from ${leastMs}`;
+  throw new InvalidArgumentError(field, limit, `${field} is ${String(value)}`);
+}
+
+export function checkType(field: string, value: unknown, type: "string" | "function"): void {
+  if (typeof value === type) return;
+  throw new InvalidArgumentError(field, `a ${type}`, `${field} has the type ${typeof value}`);
+}

@@ -1,0 +1,78 @@
+// Parses endpoints, and chooses the one for the next attempt (rule C13).
+import { InvalidArgumentError } from "./errors.js";
+
+/** A server or an agent. `address` is `HOST:PORT` or `unix:PATH`. */
+export type Endpoint = Readonly<
+  { address: string; host: string; port: number } | { address: string; socketPath: string }
+>;
+
+const DEFAULT_PORT = 7420;
+const SCHEME = /^(?:https?:\/\/|grpc:\/\/|dns:(?:\/\/\/)?|ipv[46]:)/;
+const HOST_AND_PORT = /^(?:\[([\w:.%-]+)\]|([\p{L}\p{N}_.-]+))(?::(\d{1,5}))?\/*$/u;
+const FAILURE_MEMORY_MS = 30_000;
+
+/** Parses a list in the syntax of the command line. One `https://` turns on TLS for all. */
+export function parseEndpoints(text: string): { endpoints: Endpoint[]; https: boolean } {
+  const words = text.split(/[, \t\r\n;]+/).filter((word) => word !== "");
+  if (words.length === 0) throw invalidEndpoints("the list of endpoints is empty");
+  return {
+    endpoints: words.map(parseEndpoint),
+    https: words.some((word) => word.startsWith("https://")),
+  };
+}
+
+function parseEndpoint(word: string): Endpoint {
+  if (word.startsWith("unix:")) {
+    const socketPath = word.replace(/^unix:(?:\/\/(?=\/))?/, "");
+    if (socketPath === "") throw invalidEndpoints(`"${word}" has no path`);
+    return { address: `unix:${socketPath}`, socketPath };
+  }
+  const [, ipv6, name, digits] = HOST_AND_PORT.exec(word.replace(SCHEME, "")) ?? [];
+  const host = ipv6 ?? name;
+  const port = Number(digits ?? DEFAULT_PORT);
+  if (host === undefined || port < 1 || port > 65_535) {
+    throw invalidEndpoints(`"${word}" is not HOST:PORT`);
+  }
+  return { address: `${ipv6 === undefined ? host : `[${host}]`}:${port}`, host, port };
+}
+
+function invalidEndpoints(problem: string): InvalidArgumentError {
+  return new InvalidArgumentError("endpoints", "HOST:PORT,... or unix:PATH", problem);
+}
+
+/** The endpoints of a client. All of its requests use the current one, and fail over together. */
+export class Failover {
+  readonly #endpoints: readonly Endpoint[];
+  readonly #failedAt = new Map<Endpoint, number>();
+  #current: Endpoint;
+
+  constructor(endpoints: readonly Endpoint[]) {
+    if (endpoints[0] === undefined) throw invalidEndpoints("the list of endpoints is empty");
+    this.#endpoints = endpoints;
+    this.#current = endpoints[0];
+  }
+
+  get current(): Endpoint {
+    return this.#current;
+  }
+
+  get count(): number {
+    return this.#endpoints.length;
+  }
+
+  /** Moves to the next endpoint, unless another request has already left this one. */
+  recordFailure(endpoint: Endpoint, now: number): void {
+    this.#failedAt.set(endpoint, now);
+    if (endpoint !== this.#current) return;
+    const next = (this.#endpoints.indexOf(endpoint) + 1) % this.count;
+    this.#current = this.#endpoints[next] ?? endpoint;
+  }
+
+  /** Moves to the leader that a standby has named, which saves a hop for each request. */
+  preferLeader(address: string, now: number): void {
+    const leader = this.#endpoints.find((endpoint) => endpoint.address === address);
+    if (leader === undefined) return;
+    const failedAt = this.#failedAt.get(leader) ?? -Infinity;
+    if (now - failedAt >= FAILURE_MEMORY_MS) this.#current = leader;
+  }
+}

@@ -1,0 +1,178 @@
+// Follows a stream of server-sent events across broken connections and regions (rule C16).
+import type { ClientRequest, IncomingMessage } from "node:http";
+
+import { clockMs } from "./clock.js";
+import { parseObject, toError } from "./convert.js";
+import { type Endpoint, parseEndpoints } from "./endpoints.js";
+import { HoldfastError, messageOf, UnauthenticatedError, UnavailableError } from "./errors.js";
+import { isTransient, retryAfterOf, type Rpc } from "./rpc.js";
+import type { Scope } from "./scope.js";
+import { EventParser, type ServerSentEvent } from "./sse.js";
+import { readResponse } from "./transport.js";
+import { backoffMs, onAbort, type Signals, sleep, throwIfAborted, waitAtMost } from "./waiting.js";
+import type { Problem } from "./wire.js";
+
+export interface StreamRequest {
+  operation: "locks/watch" | "elections/observe";
+  /** Is called for each connection, so that a watch can resume. */
+  query(): Record<string, string>;
+  signal: AbortSignal | undefined;
+}
+
+/** Why a connection of a stream has ended. */
+interface Ending {
+  error: HoldfastError;
+  problem?: Problem;
+  retryAfterMs?: number | undefined;
+}
+
+// The server sends a comment every 15 s.
+const SILENCE_MAX_MS = 45_000;
+const BACKOFF_MAX_MS = 5000;
+
+/** Ends when the client is closed. Throws an abort's reason, or an error that no retry can fix. */
+export async function* followStream(
+  scope: Scope,
+  request: StreamRequest,
+): AsyncGenerator<ServerSentEvent, void> {
+  scope.signal.throwIfAborted();
+  try {
+    yield* reconnect(scope.rpc, request, [request.signal, scope.signal]);
+  } catch (error) {
+    if (!scope.signal.aborted || error !== scope.signal.reason) throw error;
+  }
+}
+
+async function* reconnect(rpc: Rpc, request: StreamRequest, signals: Signals) {
+  let redirect: Endpoint | undefined;
+  let redirects = 0;
+  let failures = 0;
+  let mayRefreshToken = true;
+  for (;;) {
+    const endpoint = redirect ?? rpc.failover.current;
+    const connection = new StreamConnection(rpc, endpoint, request, signals);
+    const { error, problem, retryAfterMs = 0 } = yield* connection.events();
+    if (connection.delivered) [failures, mayRefreshToken] = [0, true];
+    if (
+      error instanceof UnauthenticatedError &&
+      mayRefreshToken &&
+      rpc.config.tokens.invalidate()
+    ) {
+      mayRefreshToken = false;
+      continue;
+    }
+    if (!isTransient(error)) throw error;
+
+    const wasRedirected = redirect !== undefined;
+    redirect = otherRegionOf(problem, redirects);
+    if (redirect !== undefined) redirects++;
+    // A region that has not heard of a move yet redirects back, and then there must be a pause.
+    if (redirect !== undefined && !wasRedirected) continue;
+    if (!wasRedirected) rpc.failover.recordFailure(endpoint, clockMs());
+    if (++failures < rpc.failover.count && !connection.delivered) continue;
+    await sleep(Math.max(backoffMs(failures, BACKOFF_MAX_MS), retryAfterMs), { signals });
+  }
+}
+
+/** Returns one of the endpoints that a problem names, each in its turn. */
+function otherRegionOf(problem: Problem | undefined, turn: number): Endpoint | undefined {
+  if (problem?.field !== "endpoints") return undefined;
+  try {
+    const named = parseEndpoints(problem.limit ?? "").endpoints.filter((one) => "host" in one);
+    return named[turn % named.length];
+  } catch {
+    return undefined; // The region has no known address, so the client's own endpoints must do.
+  }
+}
+
+class StreamConnection {
+  /** Whether an event has arrived, which shows that the endpoint works. */
+  delivered = false;
+  readonly #rpc: Rpc;
+  readonly #endpoint: Endpoint;
+  readonly #request: StreamRequest;
+  readonly #signals: Signals;
+  #http: ClientRequest | undefined;
+
+  constructor(rpc: Rpc, endpoint: Endpoint, request: StreamRequest, signals: Signals) {
+    this.#rpc = rpc;
+    this.#endpoint = endpoint;
+    this.#request = request;
+    this.#signals = signals;
+  }
+
+  async *events(): AsyncGenerator<ServerSentEvent, Ending> {
+    const { address } = this.#endpoint;
+    const startedAt = clockMs();
+    // The consumer may never ask for another event, so an abort must close the connection itself.
+    const stopListening = onAbort(this.#signals, () => this.#http?.destroy());
+    let ending: Ending | undefined;
+    try {
+      ending = yield* this.#read(await this.#open());
+    } catch (cause) {
+      throwIfAborted(this.#signals);
+      const broken = new UnavailableError(`${address}: ${messageOf(cause)}`, { cause });
+      ending = { error: cause instanceof HoldfastError ? cause : broken };
+    } finally {
+      stopListening();
+      this.#http?.destroy();
+      this.#rpc.config.onAttempt({
+        operation: this.#request.operation,
+        endpoint: address,
+        result: ending?.error.code ?? "CANCELLED",
+        durationMs: clockMs() - startedAt,
+        error: ending?.error,
+      });
+    }
+    return ending;
+  }
+
+  async #open(): Promise<IncomingMessage> {
+    const { namespace, attemptTimeoutMs } = this.#rpc.config;
+    const headers = await this.#rpc.authorize(attemptTimeoutMs, { signals: this.#signals });
+    throwIfAborted(this.#signals);
+    // URLSearchParams would write a space as "+".
+    const query = Object.entries({ namespace, ...this.#request.query() })
+      .map(([name, value]) => `${name}=${encodeURIComponent(Buffer.from(value).toString())}`)
+      .join("&");
+    const path = `/v1/${this.#request.operation}?${query}`;
+    const http = this.#rpc.transport.openStream({ endpoint: this.#endpoint, path, headers });
+    this.#http = http;
+    const response = new Promise<IncomingMessage>((resolve, reject) => {
+      http.on("response", resolve).on("error", reject);
+    });
+    return this.#within(response, attemptTimeoutMs);
+  }
+
+  async *#read(response: IncomingMessage): AsyncGenerator<ServerSentEvent, Ending> {
+    this.#rpc.recordRouting(response.headers);
+    if (response.statusCode !== 200) {
+      const { text, status } = await this.#within(readResponse(response), SILENCE_MAX_MS);
+      return this.#endingOf(text, status, response);
+    }
+    const parser = new EventParser();
+    const chunks = response[Symbol.asyncIterator]() as AsyncIterator<Buffer>;
+    for (;;) {
+      const chunk = await this.#within(chunks.next(), SILENCE_MAX_MS);
+      if (chunk.done === true) throw new Error("the stream has ended");
+      for (const event of parser.push(chunk.value)) {
+        throwIfAborted(this.#signals);
+        if (event.type === "problem") return this.#endingOf(event.data, 500, response);
+        this.delivered = true;
+        yield event;
+      }
+    }
+  }
+
+  #endingOf(text: string, status: number, { headers }: IncomingMessage): Ending {
+    const problem: Problem = parseObject(text) ?? {};
+    const error = toError(problem, status, this.#endpoint.address);
+    return { error, problem, retryAfterMs: retryAfterOf(problem, headers) };
+  }
+
+  async #within<T>(promise: Promise<T>, limitMs: number): Promise<T> {
+    const value = await waitAtMost(promise, limitMs, { signals: this.#signals });
+    if (value === undefined) throw new Error(`the stream has been silent for ${limitMs} ms`);
+    return value;
+  }
+}

@@ -1,0 +1,62 @@
+// Passes a lock's fence to the guards for PostgreSQL and HTTP.
+import { InvalidArgumentError } from "./errors.js";
+import type { Lock } from "./lock.js";
+
+/** The part of a `pg` client that `applyFence` uses. */
+export interface PostgresConnection {
+  query(text: string, values: string[]): PromiseLike<{ rows: unknown[] }>;
+}
+
+export interface FenceOptions {
+  /**
+   * Also shows the fence to the guard now, instead of at the first write. Use this if the
+   * transaction reads what it is going to change, so that an old holder cannot write in between.
+   */
+  beforeRead?: boolean | undefined;
+}
+
+/**
+ * Applies the lock's fence to the open transaction of a PostgreSQL connection.
+ *
+ * @throws LostError if the lock is not held.
+ * @throws InvalidArgumentError if no transaction is open.
+ */
+export async function applyFence(
+  connection: PostgresConnection,
+  { fence, check }: Pick<Lock, "fence" | "check">,
+  { beforeRead = false }: FenceOptions = {},
+): Promise<void> {
+  check();
+  await connection.query("SELECT set_config('holdfast.fence', $1, true)", [fence]);
+  // Outside of a transaction, the setting has ended with the statement that made it.
+  const stillSet = "SELECT 1 WHERE current_setting('holdfast.fence', true) = $1";
+  if ((await connection.query(stillSet, [fence])).rows.length === 0) {
+    const limit = "one connection after BEGIN, and not a pool";
+    throw new InvalidArgumentError("connection", limit, "no transaction is open");
+  }
+  if (beforeRead) {
+    const lockName = fence.slice(fence.indexOf("@") + 1);
+    await connection.query("SELECT holdfast.check_fence($1)", [lockName]);
+  }
+  check();
+}
+
+/** Returns whether PostgreSQL has rejected a write because a newer holder has the lock. */
+export function isStaleFence(error: unknown): boolean {
+  const hasState = (value: unknown) =>
+    typeof value === "object" && value !== null && "code" in value && value.code === "LF004";
+  // Query builders wrap the driver's error.
+  return hasState(error) || (error instanceof Error && hasState(error.cause));
+}
+
+/**
+ * Returns the header for a request to `holdfast guard`, for `fetch` or `node:http`.
+ *
+ * @throws LostError if the lock is not held.
+ */
+export function fenceHeaders({ fence, check }: Pick<Lock, "fence" | "check">): {
+  "Holdfast-Fence": string;
+} {
+  check();
+  return { "Holdfast-Fence": fence.replace(/[^ -~]+/gu, encodeURIComponent) };
+}

@@ -1,0 +1,114 @@
+// The requests about one granted lock, and the lease that keeps it.
+import { Alarm } from "./alarm.js";
+import { clockMs } from "./clock.js";
+import type { Renewal } from "./confirm.js";
+import { parseDuration, toName } from "./convert.js";
+import type { LeaseState } from "./lease-state.js";
+import { Lease } from "./lease.js";
+import type { CallOptions, Reply } from "./rpc.js";
+import type { Scope } from "./scope.js";
+import type { SessionLease } from "./session-lease.js";
+import type * as wire from "./wire.js";
+
+/** Where a lock is requested: directly on a client, or on one of its sessions. */
+export interface Origin {
+  scope: Scope;
+  session?: SessionLease;
+}
+
+/**
+ * Returns the options of a request that gives something up. On a session, keepalives would keep a
+ * lock forever, so the request goes on until the session ends (rules C7 and C11).
+ */
+export function cleanupOptions({ scope, session }: Origin, leaseEnd: number): CallOptions {
+  const end = Math.max(leaseEnd, clockMs() + scope.rpc.config.timeoutMs);
+  const deadline = () => {
+    if (session?.closing === true) return -Infinity;
+    return session?.isHeld() === true ? Infinity : end;
+  };
+  return { deadline, background: true, persistent: session !== undefined };
+}
+
+export class Grant {
+  readonly origin: Origin;
+  readonly kind: "lock" | "leadership";
+  readonly name: string;
+  /** The name as the caller has spelled it. */
+  readonly requestedName: string;
+  readonly token: number;
+  readonly fence: string;
+  readonly #target: wire.RenewRequest;
+
+  constructor(origin: Origin, kind: Grant["kind"], name: string, response: wire.AcquireResponse) {
+    const { lease_id, fencing_token = "0", fence = "" } = response.granted ?? {};
+    this.origin = origin;
+    this.kind = kind;
+    this.name = toName(response);
+    this.requestedName = name;
+    this.token = Number(fencing_token);
+    this.fence = fence === "" ? `${fencing_token}@${response.resource ?? name}` : fence;
+    this.#target = { namespace: origin.scope.rpc.config.namespace, resource: name, lease_id };
+  }
+
+  async renew(options: CallOptions): Promise<Renewal> {
+    const { body, sentAt } = await this.origin.scope.rpc.call("locks/renew", this.#target, options);
+    const { renewed, not_renewed: refused } = body;
+    if (renewed === undefined) {
+      const refusal = refused?.cause ?? "CAUSE_UNSPECIFIED";
+      return { sentAt, remainingMs: parseDuration(refused?.remaining), refusal };
+    }
+    const ttlMs = this.origin.session?.state.ttlMs ?? parseDuration(renewed.ttl);
+    return { sentAt, remainingMs: parseDuration(renewed.remaining), ttlMs, refusal: undefined };
+  }
+
+  release(leaseEnd: number): Promise<Reply<wire.ReleaseResponse>> {
+    const { scope, session } = this.origin;
+    const operation = this.kind === "lock" ? "locks/release" : "elections/resign";
+    const reply = scope.rpc.call(operation, this.#target, cleanupOptions(this.origin, leaseEnd));
+    scope.addCleanup(reply);
+    session?.recordCleanup(this.requestedName, reply);
+    return reply;
+  }
+
+  async proclaim(value: string, options: CallOptions): Promise<wire.ProclaimResponse> {
+    const request = { ...this.#target, value };
+    return (await this.origin.scope.rpc.call("elections/proclaim", request, options)).body;
+  }
+}
+
+/** A lock or a leadership. On a session, it shares the session's timer and keepalives. */
+export class LockLease extends Lease {
+  readonly grant: Grant;
+
+  constructor(grant: Grant, state: LeaseState) {
+    const { kind, name, token, origin } = grant;
+    super(origin.scope, { kind, name, token }, state, origin.session?.alarm ?? new Alarm());
+    this.grant = grant;
+  }
+
+  async proclaim(value: string, signal: AbortSignal | undefined): Promise<void> {
+    this.check();
+    const response = await this.grant.proclaim(value, { signals: [signal, this.signal] });
+    if (response.proclaimed === true) return;
+    this.lose(response.cause ?? "CAUSE_UNSPECIFIED");
+    this.check();
+  }
+
+  protected async renew(options: CallOptions): Promise<void> {
+    const revocations = this.grant.origin.session?.revocations;
+    const renewal = await this.grant.renew(options);
+    if (renewal.refusal === undefined) this.state.recordRenewal(clockMs(), renewal, revocations);
+    else this.state.recordRefusal(clockMs(), renewal.refusal, renewal);
+  }
+
+  protected async sendRelease(): Promise<string | undefined> {
+    const { body, repeated } = await this.grant.release(this.state.promisedUntil);
+    // The lease was within its deadline when the work ended, so an expiry came only afterwards.
+    // These causes can end it earlier. A repeated release may find its lease already forgotten.
+    const endedEarly =
+      (body.cause === "BROKEN" && this.state.revocation === undefined) ||
+      (body.cause === "NEVER_HELD" && !repeated) ||
+      body.cause === "NAMESPACE_DELETED";
+    return body.released !== true && endedEarly ? body.cause : undefined;
+  }
+}

@@ -1,0 +1,22 @@
+export { Client } from "./client.js";
+export { clockMs } from "./clock.js";
+export {
+  ClientClosedError,
+  HoldfastError,
+  InvalidArgumentError,
+  LostError,
+  NotFoundError,
+  PermissionDeniedError,
+  RefusedError,
+  UnauthenticatedError,
+  UnavailableError,
+  UnknownOutcomeError,
+  UnsupportedError,
+} from "./errors.js";
+export { applyFence, fenceHeaders, isStaleFence } from "./fencing.js";
+export type { FenceOptions, PostgresConnection } from "./fencing.js";
+export type { Held, Leadership, Lock, LockSet, Releasable } from "./lock.js";
+export type { Locker, Work } from "./locker.js";
+export type * from "./options.js";
+export type { Session } from "./session.js";
+export type * from "./types.js";

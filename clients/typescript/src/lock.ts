@@ -1,0 +1,136 @@
+/// <reference lib="esnext.disposable" preserve="true" />
+// What the caller gets for a lease. Every member still works after destructuring.
+import { checkType } from "./config.js";
+import { LostError } from "./errors.js";
+import type { LockLease } from "./grant.js";
+import { checkOnRead, type Lease } from "./lease.js";
+import type { RequestOptions } from "./options.js";
+import { onAbort } from "./waiting.js";
+
+/** Something that is held until it is lost or released. The functions read a clock, and no I/O. */
+export interface Held {
+  /**
+   * Aborts with a `LostError` before another client can be granted the lock. Inside `withLock`,
+   * `withLocks` and `lead`, it also aborts when the `signal` of their options does.
+   */
+  readonly signal: AbortSignal;
+  /** Returns whether it is still held. */
+  readonly isHeld: () => boolean;
+  /** Throws a `LostError` unless it is still held. */
+  readonly check: () => void;
+  /** Returns the time until it is lost if no further renewal succeeds. */
+  readonly remainingMs: () => number;
+}
+
+export interface Lock extends Held {
+  readonly name: string;
+  /** The fencing token, which is higher than that of every earlier holder. */
+  readonly token: number;
+  /** The token and the lock, such as `42@orders/17`, in the form that guards accept. */
+  readonly fence: string;
+}
+
+export interface Leadership extends Lock {
+  /** Replaces the value that observers see. */
+  readonly proclaim: (value: string, options?: RequestOptions) => Promise<void>;
+}
+
+/** Several locks. The set is lost as soon as one of them is. */
+export interface LockSet<Names extends readonly string[] = readonly string[]> extends Held {
+  /** The lock for each of the given names, in their order. */
+  readonly locks: { readonly [Index in keyof Names]: Lock };
+}
+
+/** What the caller must release, also after a loss. `await using` does so. */
+export interface Releasable extends AsyncDisposable {
+  /**
+   * Releases the lock or resigns, and returns whether it was held until now. Call it only when the
+   * work has stopped. It never fails: if the service does not respond, the lease expires.
+   */
+  readonly release: () => Promise<boolean>;
+}
+
+export function toHeld(lease: Lease): Held {
+  return {
+    signal: lease.signal,
+    isHeld: () => lease.isHeld(),
+    check: () => lease.check(),
+    remainingMs: () => lease.remainingMs(),
+  };
+}
+
+export function toLock(lease: LockLease): Lock {
+  const { name, token, fence } = lease.grant;
+  return { name, token, fence, ...toHeld(lease) };
+}
+
+export function toLeadership(lease: LockLease): Leadership {
+  const proclaim = async (value: string, options?: RequestOptions) => {
+    checkType("value", value, "string");
+    await lease.proclaim(value, options?.signal);
+  };
+  return { ...toLock(lease), proclaim };
+}
+
+export function toLockSet<Names extends readonly string[]>(leases: LockLease[]): LockSet<Names> {
+  const controller = new AbortController();
+  const signals = leases.map((lease) => lease.signal);
+  const isHeld = () => leases.every((lease) => lease.isHeld());
+  onAbort(signals, (reason) => controller.abort(reason));
+  const aborted = signals.find((signal) => signal.aborted);
+  if (aborted !== undefined) controller.abort(aborted.reason);
+  checkOnRead(controller.signal, isHeld);
+  return {
+    locks: leases.map(toLock) as LockSet<Names>["locks"],
+    signal: controller.signal,
+    isHeld,
+    check: () => leases.forEach((lease) => lease.check()),
+    remainingMs: () =>
+      leases.reduce((least, lease) => Math.min(least, lease.remainingMs()), Infinity),
+  };
+}
+
+async function releaseAll(leases: readonly Lease[]): Promise<boolean> {
+  return (await Promise.all(leases.map((lease) => lease.release()))).every(Boolean);
+}
+
+export function toReleasable(leases: readonly Lease[]): Releasable {
+  return {
+    release: () => releaseAll(leases),
+    async [Symbol.asyncDispose]() {
+      await releaseAll(leases);
+    },
+  };
+}
+
+/** Runs the work, and then releases the leases. A loss outranks the work's result (rule C12). */
+export async function runWork<Result>(
+  leases: readonly Lease[],
+  signal: AbortSignal | undefined,
+  work: () => Result | PromiseLike<Result>,
+): Promise<Result> {
+  const stopListening = onAbort([signal], (reason) => {
+    for (const lease of leases) lease.interrupt(reason);
+  });
+  // The work may be waiting for nothing but its signal, which does not keep the process alive.
+  const keepAlive = setInterval(() => undefined, 2 ** 30);
+  let outcome: { result: Result } | { error: unknown };
+  try {
+    signal?.throwIfAborted();
+    for (const lease of leases) lease.check();
+    outcome = { result: await work() };
+  } catch (error) {
+    outcome = { error };
+  }
+  clearInterval(keepAlive);
+  stopListening();
+  await releaseAll(leases);
+
+  const loss = leases.find((lease) => lease.loss !== undefined)?.loss;
+  if (loss === undefined) {
+    if ("error" in outcome) throw outcome.error;
+    return outcome.result;
+  }
+  if ("error" in outcome && !(outcome.error instanceof LostError)) loss.workError = outcome.error;
+  throw loss;
+}

@@ -1,0 +1,48 @@
+// The requests of the HTTP API that the library uses, by their path after /v1/.
+import type * as wire from "./wire.js";
+
+interface Messages {
+  "locks/acquire": [wire.AcquireRequest, wire.AcquireResponse];
+  "locks/renew": [wire.RenewRequest, wire.RenewResponse];
+  "locks/release": [wire.ReleaseRequest, wire.ReleaseResponse];
+  "locks/cancel": [wire.CancelRequest, wire.CancelResponse];
+  "locks/describe": [wire.DescribeRequest, wire.DescribeResponse];
+  "sessions/open": [wire.OpenSessionRequest, wire.OpenSessionResponse];
+  "sessions/keep-alive": [wire.KeepAliveRequest, wire.KeepAliveResponse];
+  "sessions/close": [wire.CloseSessionRequest, wire.CloseSessionResponse];
+  "elections/campaign": [wire.CampaignRequest, wire.AcquireResponse];
+  "elections/proclaim": [wire.ProclaimRequest, wire.ProclaimResponse];
+  "elections/resign": [wire.ReleaseRequest, wire.ReleaseResponse];
+  "elections/leader": [wire.LeaderRequest, wire.LeaderResponse];
+  allow: [wire.AllowRequest, wire.AllowResponse & wire.Problem];
+}
+
+export type Operation = keyof Messages;
+export type RequestOf<Op extends Operation> = Messages[Op][0];
+export type ResponseOf<Op extends Operation> = Messages[Op][1];
+
+interface Traits {
+  /**
+   * A request that `leases` obtains or extends a lease, and one that `spends` tokens is the only
+   * kind that is not safe to repeat.
+   */
+  effect: "none" | "writes" | "leases" | "spends";
+  /** Requests wait only for those of their own lane, so that nothing else delays a renewal. */
+  lane: "request" | "renewal" | "unlimited";
+}
+
+export const OPERATIONS: Readonly<Record<Operation, Traits>> = {
+  "locks/acquire": { effect: "leases", lane: "request" },
+  "locks/renew": { effect: "leases", lane: "renewal" },
+  "locks/release": { effect: "writes", lane: "request" },
+  "locks/cancel": { effect: "writes", lane: "request" },
+  "locks/describe": { effect: "none", lane: "request" },
+  "sessions/open": { effect: "leases", lane: "request" },
+  "sessions/keep-alive": { effect: "leases", lane: "unlimited" },
+  "sessions/close": { effect: "writes", lane: "request" },
+  "elections/campaign": { effect: "leases", lane: "request" },
+  "elections/proclaim": { effect: "writes", lane: "request" },
+  "elections/resign": { effect: "writes", lane: "request" },
+  "elections/leader": { effect: "none", lane: "request" },
+  allow: { effect: "spends", lane: "request" },
+};

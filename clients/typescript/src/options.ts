@@ -1,0 +1,112 @@
+// The options of the public API. All times are milliseconds.
+
+/** Files in PEM format. They are read again for each new connection. */
+export interface TlsOptions {
+  /** The authorities to trust instead of Node's. The default is `HOLDFAST_CA`. */
+  caFile?: string | undefined;
+  /** The client's certificate. The default is `HOLDFAST_CERT`. */
+  certFile?: string | undefined;
+  /** The key of that certificate. The default is `HOLDFAST_KEY`. */
+  keyFile?: string | undefined;
+}
+
+/** One transmission of a request, or one connection of a stream. */
+export interface AttemptEvent {
+  /** The path after `/v1/`, such as `locks/acquire`. */
+  operation: string;
+  endpoint: string;
+  /** `OK` if the service decided the request, also with a refusal. Otherwise an error's code. */
+  result: string;
+  durationMs: number;
+  /** What went wrong, unless the result is `OK` or `CANCELLED`. */
+  error?: Error | undefined;
+}
+
+/** A change in the state of something that this client holds. */
+export interface StateEvent {
+  kind: "lock" | "leadership" | "session";
+  /** The name of the lock or the election. For a session, it is the fingerprint of its ID. */
+  name: string;
+  /** The fencing token, which a session does not have. */
+  token: number | undefined;
+  /** A lease that is `revoking` is still held, but will not be renewed. */
+  state: "held" | "revoking" | "lost" | "released";
+  /** Why the lease is `revoking` or `lost`. */
+  reason: string | undefined;
+}
+
+/** Callbacks for logging and metrics. The library ignores what they return or throw. */
+export interface Hooks {
+  onAttempt?: ((event: AttemptEvent) => unknown) | undefined;
+  onStateChange?: ((event: StateEvent) => unknown) | undefined;
+}
+
+/** The settings of a client. An option overrides its environment variable. */
+export interface ClientOptions extends Hooks {
+  /**
+   * The servers as `HOST:PORT`, or an agent as `unix:PATH`. The default is `HOLDFAST_ENDPOINTS`, or
+   * else `127.0.0.1:7420`.
+   */
+  endpoints?: string | readonly string[] | undefined;
+  /** The default is `HOLDFAST_NAMESPACE`, or else `default`. */
+  namespace?: string | undefined;
+  /** The name under which others see this client's locks. The default is `HOSTNAME:PID`. */
+  owner?: string | undefined;
+  /** A bearer token, or a function that is called for each attempt and should cache its result. */
+  token?: string | (() => string | Promise<string>) | undefined;
+  /** A file with a token, which is read again each second. The default is `HOLDFAST_TOKEN_FILE`. */
+  tokenFile?: string | undefined;
+  /** By default, TLS is on if an endpoint has `https://` or a TLS variable is set. */
+  tls?: boolean | TlsOptions | undefined;
+  /** The time for a request with all its retries, on top of its wait. The default is 10,000. */
+  timeoutMs?: number | undefined;
+  /** The time for one attempt, on top of its wait. The default is 3,000. */
+  attemptTimeoutMs?: number | undefined;
+}
+
+export interface RequestOptions {
+  /** Cancels the operation, which then fails with the signal's reason. */
+  signal?: AbortSignal | undefined;
+}
+
+export interface SessionOptions extends RequestOptions {
+  /** How long the lease lasts after a renewal. The default is the namespace's. */
+  ttlMs?: number | undefined;
+  /** How long your work needs to stop. A loss is reported this much earlier. The default is 0. */
+  stopTimeMs?: number | undefined;
+  /** Overrides the client's `owner`. */
+  owner?: string | undefined;
+}
+
+export interface LockOptions extends SessionOptions {
+  /**
+   * How long to wait in the queue. The default of 0 tries once. `Infinity` waits until the lock is
+   * granted or `signal` aborts, also through outages.
+   */
+  waitMs?: number | undefined;
+  /** Up to 16 entries that others see with the holder. */
+  metadata?: Readonly<Record<string, string>> | undefined;
+}
+
+export interface CampaignOptions extends LockOptions {
+  /** What the winner publishes, such as its address. */
+  value?: string | undefined;
+  /** How long to wait for the leadership. The default is `Infinity`. */
+  waitMs?: number | undefined;
+}
+
+export interface WatchOptions extends RequestOptions {
+  /** Watches only the lock with exactly this name. */
+  exact?: boolean | undefined;
+  /** Starts after this log position, such as the `index` from `describe`. The default is now. */
+  afterIndex?: string | undefined;
+}
+
+export interface AllowOptions extends RequestOptions {
+  /** The bucket of a per-key pool, such as a user's ID. */
+  key?: string | undefined;
+  /** The number of tokens, with up to three decimals. The default is 1. */
+  cost?: number | undefined;
+  /** The default is `take`. */
+  action?: "take" | "check" | "charge" | "refund" | "reset" | undefined;
+}

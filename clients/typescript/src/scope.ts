@@ -1,0 +1,60 @@
+// Tracks what a client or a session has to end when it closes.
+import type { Lease } from "./lease.js";
+import type { RequestIds } from "./request-ids.js";
+import type { Rpc } from "./rpc.js";
+
+export class Scope {
+  readonly rpc: Rpc;
+  readonly requestIds: RequestIds;
+  readonly #controller = new AbortController();
+  /** Aborts when the scope ends, which cancels its pending requests. */
+  readonly signal: AbortSignal = this.#controller.signal;
+  readonly #leases = new Set<Lease>();
+  readonly #cleanups = new Set<Promise<unknown>>();
+  #onChange: (() => void) | undefined;
+
+  constructor(rpc: Rpc, requestIds: RequestIds) {
+    this.rpc = rpc;
+    this.requestIds = requestIds;
+  }
+
+  /** The leases that have not been released, including the lost ones. */
+  get leases(): ReadonlySet<Lease> {
+    return this.#leases;
+  }
+
+  add(lease: Lease): void {
+    this.#leases.add(lease);
+  }
+
+  remove(lease: Lease): void {
+    this.#leases.delete(lease);
+    this.#onChange?.();
+  }
+
+  /** Makes `drain` wait for a task. The task's failure is ignored. */
+  addCleanup(task: Promise<unknown>): void {
+    const finish = () => {
+      this.#cleanups.delete(task);
+      this.#onChange?.();
+    };
+    this.#cleanups.add(task);
+    task.then(finish, finish);
+  }
+
+  /** Fails the pending requests with `error`, and tells all holders that their lease is lost. */
+  end(error: Error, reason: string): void {
+    this.#controller.abort(error);
+    for (const lease of this.#leases) lease.lose(reason);
+  }
+
+  /** Releases each lease once its work has ended, and waits for all cleanups. Call it only once. */
+  async drain(): Promise<void> {
+    for (const lease of this.#leases) {
+      if (!lease.hasWork) void lease.release();
+    }
+    while (this.#leases.size + this.#cleanups.size > 0) {
+      await new Promise<void>((resolve) => (this.#onChange = resolve));
+    }
+  }
+}

@@ -1,0 +1,146 @@
+// Opens a session, and extends all of its locks with one keepalive (rule C10).
+import { Alarm } from "./alarm.js";
+import { clockMs } from "./clock.js";
+import { checkDuration, checkOptionNames } from "./config.js";
+import { checkStopTime, confirm, type Renewal } from "./confirm.js";
+import { formatDuration, parseDuration } from "./convert.js";
+import { LostError, RefusedError } from "./errors.js";
+import type { LeaseState } from "./lease-state.js";
+import { Lease } from "./lease.js";
+import type { SessionOptions } from "./options.js";
+import type { CallOptions, Rpc } from "./rpc.js";
+import { Scope } from "./scope.js";
+import { throwIfAborted } from "./waiting.js";
+import type * as wire from "./wire.js";
+
+export const SESSION_OPTIONS = ["signal", "ttlMs", "stopTimeMs", "owner"];
+
+/** Checks the times that locks and sessions have in common. */
+export function checkLeaseTimes({ ttlMs, stopTimeMs = 0 }: SessionOptions): void {
+  checkDuration("stopTimeMs", stopTimeMs, 0);
+  if (ttlMs !== undefined) checkStopTime(stopTimeMs, checkDuration("ttlMs", ttlMs, 1));
+}
+
+/** A session whose opening fails holds no locks, so it is left to expire. */
+export async function openSession(scope: Scope, options: SessionOptions): Promise<SessionLease> {
+  checkOptionNames(options, SESSION_OPTIONS);
+  checkLeaseTimes(options);
+  const { rpc } = scope;
+  const { namespace } = rpc.config;
+  const { ttlMs, stopTimeMs = 0, owner = rpc.config.owner } = options;
+  const signals = [options.signal, scope.signal];
+  const identity = scope.requestIds.begin();
+  const ttl = ttlMs === undefined ? undefined : formatDuration(ttlMs);
+  const { body, sentAt } = await rpc
+    .call("sessions/open", { namespace, owner, ttl, ...identity.fields }, { signals })
+    .finally(identity.finish);
+  const { opened } = body;
+  if (opened === undefined) {
+    const code = body.refused?.reason?.replace(/^OPEN_/, "") ?? "REFUSED";
+    const limit = body.refused?.limit === "" ? undefined : body.refused?.limit;
+    throw new RefusedError(code, `the session was not opened: ${code}`, { limit });
+  }
+  const target = { namespace, session_id: opened.session_id };
+  const state = await confirm(
+    {
+      description: "the session",
+      terms: { ttlMs: parseDuration(opened.ttl), stopTimeMs },
+      promised: { sentAt, remainingMs: parseDuration(opened.remaining) },
+      provisional: false,
+      renew: (callOptions) => keepAlive(rpc, target, callOptions),
+    },
+    signals,
+  );
+  throwIfAborted(signals);
+  const session = new SessionLease(scope, opened, state);
+  session.start();
+  return session;
+}
+
+async function keepAlive(
+  rpc: Rpc,
+  target: wire.KeepAliveRequest,
+  options: CallOptions,
+): Promise<Renewal & { revocations: number }> {
+  const { body, sentAt } = await rpc.call("sessions/keep-alive", target, options);
+  return {
+    sentAt,
+    remainingMs: parseDuration(body.remaining),
+    refusal: body.alive === true ? undefined : (body.cause ?? "SESSION_EXPIRED"),
+    revocations: Number(body.revocations ?? 0),
+  };
+}
+
+export class SessionLease extends Lease {
+  /** The scope of the locks on this session. */
+  readonly locks: Scope;
+  /** The count from the last keepalive. */
+  revocations = 0;
+  /** Closing the session ends all that is on it, so nothing needs a request of its own. */
+  closing = false;
+  readonly #target: wire.KeepAliveRequest;
+  readonly #cleanups = new Map<string, Promise<unknown>>();
+
+  constructor(scope: Scope, opened: wire.OpenSessionResponseOpened, state: LeaseState) {
+    const name = opened.session_fp ?? "";
+    super(scope, { kind: "session", name, token: undefined }, state, new Alarm());
+    this.locks = new Scope(scope.rpc, scope.requestIds);
+    this.#target = { namespace: scope.rpc.config.namespace, session_id: opened.session_id };
+  }
+
+  get id(): string | undefined {
+    return this.#target.session_id;
+  }
+
+  /** Applies the last keepalive to a lock. */
+  extend(lock: Lease): void {
+    const { promisedUntil, deadline } = this.state;
+    lock.state.recordKeepAlive(clockMs(), {
+      promisedUntil,
+      deadline,
+      revocations: this.revocations,
+    });
+  }
+
+  /** Records that a lock is being released or withdrawn, during which it cannot be requested. */
+  recordCleanup(name: string, task: Promise<unknown>): void {
+    const all = Promise.allSettled([this.#cleanups.get(name), task]).then(() => {
+      if (this.#cleanups.get(name) === all) this.#cleanups.delete(name);
+    });
+    this.#cleanups.set(name, all);
+  }
+
+  pendingCleanup(name: string): Promise<unknown> | undefined {
+    return this.#cleanups.get(name);
+  }
+
+  protected async renew(options: CallOptions): Promise<void> {
+    const renewal = await keepAlive(this.scope.rpc, this.#target, options);
+    if (renewal.refusal !== undefined) {
+      this.state.end(clockMs(), renewal.refusal);
+      return;
+    }
+    this.state.recordRenewal(clockMs(), renewal);
+    if (!this.isHeld()) return;
+    this.revocations = renewal.revocations;
+    for (const lock of this.locks.leases) {
+      this.extend(lock);
+      lock.poll();
+    }
+  }
+
+  protected override onStop(): void {
+    super.onStop();
+    const loss = this.loss ?? new LostError(`the session "${this.subject.name}"`, "SESSION_CLOSED");
+    this.locks.end(loss, loss.reason === "EXPIRED" ? "SESSION_EXPIRED" : loss.reason);
+  }
+
+  protected async sendRelease(): Promise<undefined> {
+    this.closing = true;
+    await this.locks.drain();
+    const end = Math.max(this.state.promisedUntil, clockMs() + this.scope.rpc.config.timeoutMs);
+    const options = { deadline: () => end, background: true };
+    await this.scope.rpc.call("sessions/close", this.#target, options);
+    return undefined;
+  }
+}

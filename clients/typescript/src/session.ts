@@ -1,0 +1,35 @@
+import { type Held, toHeld } from "./lock.js";
+import { Locker } from "./locker.js";
+import type { SessionLease } from "./session-lease.js";
+
+/**
+ * One lease that many locks share, so that one keepalive renews them all. If the session is lost,
+ * so are its locks, and its waiting requests fail. Create one with `Client.openSession`.
+ */
+export class Session extends Locker implements Held, AsyncDisposable {
+  readonly signal: Held["signal"];
+  readonly isHeld: Held["isHeld"];
+  readonly check: Held["check"];
+  readonly remainingMs: Held["remainingMs"];
+  readonly #lease: SessionLease;
+
+  /** @internal */
+  constructor(lease: SessionLease) {
+    super({ scope: lease.locks, session: lease });
+    const held = toHeld(lease);
+    this.signal = held.signal;
+    this.isHeld = held.isHeld;
+    this.check = held.check;
+    this.remainingMs = held.remainingMs;
+    this.#lease = lease;
+  }
+
+  /** Ends the session and releases its locks, in the same way as `Client.close`. It never fails. */
+  async close(): Promise<void> {
+    await this.#lease.release();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}

@@ -1,0 +1,100 @@
+// The results of queries, streams and rate limit requests. A newer server may add values to the
+// fields that are spelled in capitals, so handle unknown ones.
+
+/** The client that holds a lock. */
+export interface Holder {
+  owner: string;
+  /** The authenticated identity. */
+  principal: string;
+  token: number;
+  heldForMs: number;
+  /** The time until the lease ends if it is not renewed. */
+  leaseLeftMs: number;
+  /** The holder has been granted the lock from the queue, and has not confirmed it yet. */
+  provisional: boolean;
+  /** An administrator is breaking the lock. */
+  revoking: boolean;
+  metadata: Record<string, string>;
+}
+
+/** A client in the queue of a lock. */
+export interface Waiter {
+  owner: string;
+  principal: string;
+  waitingForMs: number;
+  /** The waiter has lost its connection, and keeps its place for a short time. */
+  detached: boolean;
+}
+
+/** The grant or the end of a lease. */
+export interface Transition {
+  at: Date;
+  /** Such as `ACQUIRED`, `RELEASED` or `EXPIRED`. */
+  cause: string;
+  token: number;
+  owner: string;
+  /** The administrator's reason for a break. */
+  reason: string;
+}
+
+/** The state of a lock. It can be out of date when it arrives, so it does not replace fencing. */
+export interface LockDescription {
+  name: string;
+  /** Is undefined if the lock is not held. */
+  holder: Holder | undefined;
+  /** The rest of the lock-delay, during which the lock is neither held nor granted. */
+  delayLeftMs: number;
+  queueLength: number;
+  /** The first 100 waiters, in order. */
+  queue: Waiter[];
+  /** The last 16 transitions, newest first. */
+  transitions: Transition[];
+  /** The log position of this state, for a watch's `afterIndex`. */
+  index: string;
+}
+
+/** The winner of an election. */
+export interface Leader {
+  /** What the leader has published. */
+  value: string;
+  token: number;
+  owner: string;
+}
+
+/** A change to a lock. */
+export interface LockChange {
+  type: "change";
+  /** `GRANTED`, `ENDED`, `REVOKED`, `WAITING`, `WAITER_LEFT`, `PROCLAIMED` or `RENEWED_CONFIRMED`. */
+  kind: string;
+  name: string;
+  /** Is 0 for a waiter. */
+  token: number;
+  owner: string;
+  /** Such as `HANDED_OVER` or `EXPIRED`. It is undefined if the kind has no cause. */
+  cause: string | undefined;
+  /** The value of an election. */
+  value: string;
+  /** The administrator's reason for a break. */
+  reason: string;
+  at: Date;
+  /** The log position, which several changes can share. */
+  index: string;
+}
+
+/**
+ * A watch first delivers `started`, and from then on sees every change after `index`. After a
+ * `gap`, changes up to `index` may be missing, so read the current state again.
+ */
+export type WatchEvent =
+  LockChange | { type: "started"; index: string } | { type: "gap"; index: string };
+
+/** The result of a rate limit request. */
+export interface Decision {
+  allowed: boolean;
+  /** Why the request was refused, such as `EMPTY` or `UNAVAILABLE`. */
+  reason: string | undefined;
+  /** The time until a refused request can pass, if that is known. */
+  retryAfterMs: number | undefined;
+  /** The whole tokens that are left, if that is known. */
+  remaining: number | undefined;
+}

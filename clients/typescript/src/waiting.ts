@@ -1,0 +1,119 @@
+// Timers and waits that an abort signal can end.
+
+/** An operation ends as soon as one of its signals aborts. */
+export type Signals = readonly (AbortSignal | undefined)[];
+
+// Node fires a timer with a longer delay at once.
+const TIMER_MAX_MS = 2 ** 31 - 1;
+
+type AbortListener = (reason: unknown) => void;
+
+// All operations on a signal share one listener, since Node warns about more than ten.
+const listenersOf = new WeakMap<AbortSignal, Set<AbortListener>>();
+
+function dispatchAbort(this: AbortSignal): void {
+  for (const listener of listenersOf.get(this) ?? []) listener(this.reason);
+}
+
+/** Calls `listener` when one of the signals aborts later. Returns a function that removes it. */
+export function onAbort(signals: Signals, listener: AbortListener): () => void {
+  const present = signals.filter((signal) => signal !== undefined);
+  for (const signal of present) {
+    let listeners = listenersOf.get(signal);
+    if (listeners === undefined) listenersOf.set(signal, (listeners = new Set()));
+    if (listeners.size === 0) signal.addEventListener("abort", dispatchAbort);
+    listeners.add(listener);
+  }
+  return () => {
+    for (const signal of present) {
+      const listeners = listenersOf.get(signal);
+      if (listeners?.delete(listener) && listeners.size === 0) {
+        signal.removeEventListener("abort", dispatchAbort);
+      }
+    }
+  };
+}
+
+export function throwIfAborted(signals: Signals): void {
+  for (const signal of signals) signal?.throwIfAborted();
+}
+
+/** Is `setTimeout` for any delay. One of more than 24 days ends after that time. */
+export function startTimer(callback: () => void, delayMs: number): NodeJS.Timeout {
+  return setTimeout(callback, Math.min(Math.max(Math.ceil(delayMs), 0), TIMER_MAX_MS));
+}
+
+export interface WaitOptions {
+  signals?: Signals | undefined;
+  /** A wait in the background does not keep the process alive. */
+  background?: boolean | undefined;
+}
+
+/** Returns the promise's value, or undefined after `limitMs`. An abort throws its reason. */
+export async function waitAtMost<T>(
+  promise: Promise<T> | undefined,
+  limitMs: number,
+  { signals = [], background = false }: WaitOptions = {},
+): Promise<T | undefined> {
+  let timer: NodeJS.Timeout | undefined;
+  let stopListening: (() => void) | undefined;
+  try {
+    return await new Promise<T | undefined>((resolve, reject) => {
+      promise?.then(resolve, reject);
+      throwIfAborted(signals);
+      stopListening = onAbort(signals, reject);
+      timer = startTimer(() => resolve(undefined), limitMs);
+      if (background) timer.unref();
+    });
+  } finally {
+    clearTimeout(timer);
+    stopListening?.();
+  }
+}
+
+export async function sleep(delayMs: number, options?: WaitOptions): Promise<void> {
+  await waitAtMost(undefined, delayMs, options);
+}
+
+/** Returns a random delay that doubles with each failure, from at most 50 ms up to `maxMs`. */
+export function backoffMs(failures: number, maxMs: number): number {
+  return Math.min(50 * 2 ** (failures - 1), maxMs) * (0.5 + Math.random() / 2);
+}
+
+/** Limits how many operations run at once. The others wait in order. */
+export class Semaphore {
+  #free: number;
+  readonly #waiters = new Set<(entered: true) => void>();
+
+  constructor(size: number) {
+    this.#free = size;
+  }
+
+  /** Returns false if no place became free within `limitMs`. */
+  async enter(limitMs: number, options: WaitOptions): Promise<boolean> {
+    if (this.#free > 0) {
+      this.#free--;
+      return true;
+    }
+    let waiter!: (entered: true) => void;
+    const turn = new Promise<true>((resolve) => this.#waiters.add((waiter = resolve)));
+    let entered = false;
+    try {
+      entered = (await waitAtMost(turn, limitMs, options)) ?? false;
+      return entered;
+    } finally {
+      // A place that arrived together with the timeout or the abort goes to the next waiter.
+      if (!this.#waiters.delete(waiter) && !entered) this.leave();
+    }
+  }
+
+  leave(): void {
+    const [next] = this.#waiters;
+    if (next === undefined) {
+      this.#free++;
+    } else {
+      this.#waiters.delete(next);
+      next(true);
+    }
+  }
+}
