@@ -5,6 +5,7 @@ The item keeps its highest fence, and the first one decides which lock guards it
 
 import re
 from typing import Any
+from urllib.parse import unquote_to_bytes
 
 CONDITION = "(attribute_not_exists(fence_token) OR (fence_lock = :fence_lock AND fence_token <= :fence_token))"
 UPDATE = "SET fence_lock = :fence_lock, fence_token = :fence_token"
@@ -33,6 +34,10 @@ def update(client: Any, fence: str, table: str, key: dict[str, Any], changes: st
         item = client.get_item(TableName=table, Key=key, ConsistentRead=True)["Item"]
         highest, guarded_by = item["fence_token"]["N"], item["fence_lock"]["S"]
         token, lock = fence.split("@", 1)
-        if lock != guarded_by:
+        # Each %XX in a name stands for one byte, so orders/%41 and orders/A are the same lock.
+        if unquote_to_bytes(lock) != unquote_to_bytes(guarded_by):
             raise Refused(f"FENCE_OTHER_LOCK: this is guarded by the lock {guarded_by}, not by {lock}") from failed
-        raise Refused(f"FENCE_STALE: token {token} of {lock} is below {highest}") from failed
+        if lock == guarded_by or int(token) < int(highest):
+            raise Refused(f"FENCE_STALE: token {token} of {lock} is below {highest}") from failed
+        # A condition cannot decode names, so the update is repeated with the spelling that the item has.
+        update(client, f"{token}@{guarded_by}", table, key, changes, values)

@@ -10,14 +10,72 @@ CREATE TABLE IF NOT EXISTS holdfast_fences (
   token BIGINT NOT NULL
 ) ENGINE = InnoDB;
 
-DROP PROCEDURE IF EXISTS holdfast_check_fence;
-DROP PROCEDURE IF EXISTS holdfast_guard;
-
 DELIMITER //
 
--- Raises an error unless the fence is of the lock `guarded_by`, and not below the highest. The row
--- of that lock stays locked until the transaction ends, so a newer holder waits for it.
-CREATE PROCEDURE holdfast_check_fence(guarded_by TEXT CHARACTER SET utf8mb4)
+-- Earlier releases stored names without decoding them. This waits for their open transactions, and
+-- stops their calls from storing such a name during and after the conversion below.
+DROP TRIGGER IF EXISTS holdfast_fences_decoded //
+CREATE TRIGGER holdfast_fences_decoded BEFORE INSERT ON holdfast_fences FOR EACH ROW
+IF LOCATE('%', NEW.lock_name) > 0 THEN
+  IF CONVERT(NEW.lock_name USING latin1) REGEXP '%[0-9a-fA-F]{2}' THEN
+    SIGNAL SQLSTATE '55000' SET MESSAGE_TEXT = 'the guard is being upgraded; retry, or install mysql.sql again';
+  END IF;
+END IF //
+
+-- Turns a lock's name into its key by decoding each %XX. orders/%41 and orders/A are the same lock.
+DROP PROCEDURE IF EXISTS holdfast_decode //
+CREATE PROCEDURE holdfast_decode(INOUT name BLOB)
+NO SQL
+BEGIN
+  DECLARE place INT DEFAULT LOCATE('%', name);
+  WHILE place > 0 DO
+    IF CONVERT(SUBSTRING(name, place + 1, 2) USING latin1) REGEXP '[0-9a-fA-F]{2}' THEN
+      SET name = CONCAT(LEFT(name, place - 1), UNHEX(SUBSTRING(name, place + 1, 2)), SUBSTRING(name, place + 3));
+    END IF;
+    SET place = LOCATE('%', name, place + 1);
+  END WHILE;
+END //
+
+-- Turns a key into the name of its row in holdfast_fences. That is the key itself, or its digest if
+-- the key is long or would itself be read as escaped.
+DROP PROCEDURE IF EXISTS holdfast_stored_name //
+CREATE PROCEDURE holdfast_stored_name(INOUT name BLOB)
+NO SQL
+IF LENGTH(name) > 255 OR CONVERT(name USING latin1) REGEXP '%[0-9a-fA-F]{2}' THEN
+  SET name = CONCAT('sha256:', SHA2(name, 256));
+END IF //
+
+-- A %XX in a name that an earlier release stored is an escape or a part of the key, so its token
+-- counts for both locks.
+DROP PROCEDURE IF EXISTS holdfast_convert_names //
+CREATE PROCEDURE holdfast_convert_names()
+MODIFIES SQL DATA
+BEGIN
+  DECLARE name, lock_key BLOB;
+  DECLARE moved BIGINT;
+  DECLARE old_rows CURSOR FOR SELECT lock_name, token FROM holdfast_fences
+    WHERE CONVERT(lock_name USING latin1) REGEXP '%[0-9a-fA-F]{2}';
+  DECLARE EXIT HANDLER FOR NOT FOUND COMMIT;
+  START TRANSACTION;
+  OPEN old_rows;
+  LOOP
+    FETCH old_rows INTO name, moved;
+    SET lock_key = name;
+    CALL holdfast_decode(lock_key);
+    CALL holdfast_stored_name(lock_key);
+    INSERT INTO holdfast_fences VALUES (lock_key, moved), (CONCAT('sha256:', SHA2(name, 256)), moved)
+      ON DUPLICATE KEY UPDATE token = GREATEST(token, moved);
+    DELETE FROM holdfast_fences WHERE lock_name = name;
+  END LOOP;
+END //
+CALL holdfast_convert_names() //
+DROP PROCEDURE holdfast_convert_names //
+
+-- Raises an error unless the fence is of the lock with the key `lock_key`, and not below the highest.
+-- The fence may have any spelling of that key, its digest, or exactly the text `verbatim`. The row of
+-- the lock stays locked until the transaction ends, so a newer holder waits for it.
+DROP PROCEDURE IF EXISTS holdfast_check_key //
+CREATE PROCEDURE holdfast_check_key(lock_key BLOB, verbatim TEXT CHARACTER SET utf8mb4)
 MODIFIES SQL DATA
 BEGIN
   DECLARE fence TEXT CHARACTER SET utf8mb4 DEFAULT @holdfast_fence;
@@ -35,31 +93,76 @@ BEGIN
   IF offered IS NULL OR offered > 9007199254740991 THEN
     SIGNAL SQLSTATE 'LF002' SET MESSAGE_TEXT = 'FENCE_MALFORMED: a fence is TOKEN@LOCK, such as 42@orders/17';
   END IF;
-  IF NOT (CAST(shown AS BINARY) <=> CAST(guarded_by AS BINARY)) THEN
-    SET why = LEFT(CONCAT('FENCE_OTHER_LOCK: this is guarded by the lock ', COALESCE(guarded_by, 'NULL'), ', not by ', shown), 128);
-    SIGNAL SQLSTATE 'LF003' SET MESSAGE_TEXT = why;
+  IF NOT (CAST(shown AS BINARY) <=> lock_key) OR LOCATE('%', lock_key) > 0 THEN
+    BEGIN
+      DECLARE shown_key BLOB DEFAULT shown;
+      CALL holdfast_decode(shown_key);
+      IF (shown_key = lock_key OR shown_key = CAST(CONCAT('sha256:', SHA2(lock_key, 256)) AS BINARY)) IS NOT TRUE THEN
+        IF NOT (CAST(shown AS BINARY) <=> CAST(verbatim AS BINARY)) THEN
+          SET why = LEFT(CONCAT('FENCE_OTHER_LOCK: this is guarded by the lock ', COALESCE(verbatim, 'NULL'), ', not by ', shown), 128);
+          SIGNAL SQLSTATE 'LF003' SET MESSAGE_TEXT = why;
+        ELSEIF CAST(shown AS BINARY) <> lock_key THEN
+          -- Both the pattern and a value contain %XX. An earlier release's token counts for the decoded name.
+          CALL holdfast_stored_name(shown_key);
+          SELECT MAX(token) INTO highest FROM holdfast_fences WHERE lock_name = shown_key FOR UPDATE;
+        END IF;
+      END IF;
+      CALL holdfast_stored_name(lock_key);
+    END;
   END IF;
-  INSERT INTO holdfast_fences VALUES (shown, offered) ON DUPLICATE KEY UPDATE token = GREATEST(token, offered);
-  SELECT token INTO highest FROM holdfast_fences WHERE lock_name = CAST(shown AS BINARY) FOR UPDATE;
+  INSERT INTO holdfast_fences VALUES (lock_key, offered) ON DUPLICATE KEY UPDATE token = GREATEST(token, offered);
+  SELECT GREATEST(token, COALESCE(highest, 0)) INTO highest FROM holdfast_fences WHERE lock_name = lock_key FOR UPDATE;
   IF highest > offered THEN
     SET why = CONCAT('FENCE_STALE: token ', offered, ' of ', LEFT(shown, 60), ' is below ', highest);
     SIGNAL SQLSTATE 'LF004' SET MESSAGE_TEXT = why;
   END IF;
 END //
 
+-- Checks a fence of the lock `guarded_by`. The caller may have built both from a value that contains
+-- %XX, as the triggers of earlier releases do. If they are spelled alike, that key is checked too.
+DROP PROCEDURE IF EXISTS holdfast_check_fence //
+CREATE PROCEDURE holdfast_check_fence(guarded_by TEXT CHARACTER SET utf8mb4)
+MODIFIES SQL DATA
+BEGIN
+  DECLARE lock_key BLOB DEFAULT guarded_by;
+  IF LOCATE('%', lock_key) > 0 THEN
+    IF lock_key = CAST(CONVERT(SUBSTRING(@holdfast_fence, LOCATE('@', @holdfast_fence) + 1) USING utf8mb4) AS BINARY) THEN
+      CALL holdfast_check_key(lock_key, guarded_by);
+    END IF;
+    CALL holdfast_decode(lock_key);
+  END IF;
+  CALL holdfast_check_key(lock_key, guarded_by);
+END //
+
 -- The statements that guard a table, since no procedure can make a trigger. In `pattern`, {column}
--- stands for the value in the row; NULL takes the guard away. The first statement fails if there is no such
--- column, and no write comes between the old triggers and the new.
+-- stands for the value in the row, which is never decoded; NULL takes the guard away. The first statement
+-- fails if there is no such column, and no write comes between the old triggers and the new.
+DROP PROCEDURE IF EXISTS holdfast_guard //
 CREATE PROCEDURE holdfast_guard(guarded TEXT CHARACTER SET utf8mb4, pattern TEXT CHARACTER SET utf8mb4)
 READS SQL DATA
 BEGIN
   DECLARE quoted TEXT CHARACTER SET utf8mb4 DEFAULT CONCAT('`', REPLACE(guarded, '`', '``'), '`');
   DECLARE name TEXT CHARACTER SET utf8mb4 DEFAULT CONCAT('holdfast_', UUID_SHORT(), '_');
   DECLARE parts TEXT CHARACTER SET utf8mb4 DEFAULT CONCAT('CONCAT(', REPLACE(QUOTE(pattern), '}', '`, '''), ')');
+  DECLARE rest TEXT CHARACTER SET utf8mb4 DEFAULT pattern;
+  DECLARE key_parts TEXT CHARACTER SET utf8mb4 DEFAULT 'CONCAT(';
+  DECLARE piece BLOB;
   IF NOT EXISTS (SELECT 1 FROM information_schema.tables WHERE table_schema = DATABASE() AND engine = 'InnoDB'
                  AND CAST(table_name AS BINARY) = CAST(guarded AS BINARY)) THEN
     SIGNAL SQLSTATE '42S02' SET MESSAGE_TEXT = 'this database has no InnoDB table of that name';
   END IF;
+  -- The key consists of the decoded text of the pattern and the bytes of the values.
+  pieces: LOOP
+    SET piece = SUBSTRING_INDEX(rest, '{', 1);
+    CALL holdfast_decode(piece);
+    SET key_parts = CONCAT(key_parts, 'x''', HEX(piece), '''');
+    IF (LOCATE('}', rest) > LOCATE('{', rest)) IS NOT TRUE THEN
+      LEAVE pieces;
+    END IF;
+    SET key_parts = CONCAT(key_parts, ', CAST(CONVERT({', SUBSTRING_INDEX(SUBSTRING_INDEX(rest, '}', 1), '{', -1),
+                           '` USING utf8mb4) AS BINARY), ');
+    SET rest = SUBSTRING(rest, LOCATE('}', rest) + 1);
+  END LOOP;
   SELECT statement FROM (
     SELECT -1 AS step, CONCAT('SELECT ', REPLACE(parts, '{', ''', `'), ' FROM ', quoted, ' LIMIT 0; ',
                               'LOCK TABLES ', quoted, ' WRITE;') AS statement
@@ -67,7 +170,8 @@ BEGIN
       WHERE trigger_schema = DATABASE() AND CAST(event_object_table AS BINARY) = CAST(guarded AS BINARY)
       AND trigger_name REGEXP '^holdfast_[0-9]+_[1-4]$'
     UNION SELECT place, CONCAT('CREATE TRIGGER ', name, place, ' AFTER ', verb, ' ON ', quoted,
-        ' FOR EACH ROW CALL holdfast_check_fence(', REPLACE(parts, '{', CONCAT(''', ', side, '.`')), ');')
+        ' FOR EACH ROW CALL holdfast_check_key(', REPLACE(key_parts, '{', CONCAT(side, '.`')), '), ',
+        REPLACE(parts, '{', CONCAT(''', ', side, '.`')), ');')
       FROM (SELECT 1 AS place, 'INSERT' AS verb, 'NEW' AS side UNION SELECT 2, 'UPDATE', 'OLD'
             UNION SELECT 3, 'DELETE', 'OLD' UNION SELECT 4, 'UPDATE', 'NEW') AS needed
       WHERE pattern IS NOT NULL AND (place < 4 OR LOCATE('{', pattern) > 0)

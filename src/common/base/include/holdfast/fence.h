@@ -30,6 +30,28 @@ struct Fence {
     fence.lock.assign(at + 1, end);
     return fence;
   }
+
+  // Returns whether two names are spellings of one lock, such as orders/%41 and orders/A. Each %XX
+  // stands for one byte, and any other % stands for itself.
+  static bool IsSameLock(std::string_view first, std::string_view second) {
+    if (first == second) {
+      return true;
+    }
+    const auto take_byte = [](std::string_view& name) {
+      const char* start = name.data();
+      unsigned char byte = 0;
+      const bool is_escape = name.size() >= 3 && *start == '%' &&
+                             std::from_chars(start + 1, start + 3, byte, 16).ptr == start + 3;
+      name.remove_prefix(is_escape ? 3 : 1);
+      return is_escape ? static_cast<char>(byte) : *start;
+    };
+    while (!first.empty() && !second.empty()) {
+      if (take_byte(first) != take_byte(second)) {
+        return false;
+      }
+    }
+    return first.empty() && second.empty();
+  }
 };
 
 enum class FenceVerdict { kAccepted, kMissing, kMalformed, kOtherLock, kStale };
@@ -51,7 +73,7 @@ struct FenceCheck {
     if (!fence.has_value()) {
       return {offered.empty() ? FenceVerdict::kMissing : FenceVerdict::kMalformed, {}, highest};
     }
-    if (!highest.lock.empty() && highest.lock != fence->lock) {
+    if (!highest.lock.empty() && !Fence::IsSameLock(highest.lock, fence->lock)) {
       return {FenceVerdict::kOtherLock, *fence, highest};
     }
     return {fence->token < highest.token ? FenceVerdict::kStale : FenceVerdict::kAccepted, *fence,

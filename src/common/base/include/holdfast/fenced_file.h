@@ -83,8 +83,10 @@ class FencedFile {
     if (check.verdict != FenceVerdict::kAccepted) {
       return {{}, check};
     }
+    // The name keeps its first spelling, because writers of earlier releases accept no other.
+    std::string line = highest->lock.empty() ? check.offered.Text()
+                                             : Fence{check.offered.token, highest->lock}.Text();
     // In place, within one sector. Also an equal one: who wrote it may have died before its sync.
-    std::string line(fence);
     line.resize(std::max(line.size() + 1, static_cast<std::size_t>(size)), '\n');
     const std::error_code error =
         ErrorUnless((size > 0 || SyncFolder()) && WriteAndSync(lock.number, line));
