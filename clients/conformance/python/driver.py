@@ -1,0 +1,183 @@
+#!/usr/bin/env python3
+"""The conformance driver of the Python library. It uses the blocking API, or the asynchronous one with `--async`."""
+
+from __future__ import annotations
+
+import asyncio
+import ctypes
+import json
+import os
+import signal
+import sys
+import threading
+import traceback
+from typing import Any, Callable
+
+import holdfast
+
+Json = dict[str, Any]
+
+_output = threading.Lock()
+
+
+def emit(message: Json) -> None:
+    with _output:
+        print(json.dumps(message), flush=True)
+
+
+def emit_error(command: Json, error: BaseException) -> None:
+    if isinstance(error, holdfast.HoldfastError):
+        code = error.code
+    elif isinstance(error, asyncio.CancelledError):
+        code = "CANCELLED"
+    else:
+        code = "DRIVER_FAILED"
+        traceback.print_exc()
+    emit({"id": command["id"], "error": code, "message": str(error)})
+
+
+def emit_item(command: Json, item: object) -> None:
+    event: Json
+    if isinstance(item, holdfast.Change):
+        event = {"event": "change", "kind": item.kind, "name": item.name, "token": item.token}
+    elif isinstance(item, holdfast.Gap):
+        event = {"event": "gap"}
+    else:
+        event = {"event": "leader", **format_result(command, item)}
+    emit({**event, "handle": command["handle"]})
+
+
+def format_result(command: Json, result: Any) -> Json:
+    op = command["op"]
+    if op in ("lock", "campaign"):
+        return {"token": result.token, "fence": result.fence}
+    if op == "lock_all":
+        return {"tokens": [result[name].token for name in command["names"]]}
+    if op == "describe":
+        return {"held": result.holder is not None, "token": result.holder.token if result.holder else 0,
+                "queue_length": result.queue_length}
+    if op in ("leader", "observe"):
+        return {"vacant": result is None, "value": result.value if result else "",
+                "token": result.token if result else 0}
+    return {"allowed": result.allowed} if op == "allow" else {}
+
+
+def hold_gil(seconds: float) -> None:
+    """Unlike CDLL, PyDLL keeps the GIL during the call, so no other Python thread can run."""
+    ctypes.PyDLL(None).poll(None, 0, round(seconds * 1000))
+
+
+class Driver:
+    """What both APIs share. Their methods have the same names and options."""
+
+    def __init__(self, client: holdfast.Client | holdfast.AsyncClient) -> None:
+        self.client = client
+        self.handles: dict[str, Any] = {}
+        #: The function that cancels the pending command of each handle.
+        self.cancellers: dict[str, Callable[[], object]] = {}
+
+    def run_local(self, command: Json) -> bool:
+        """Carries out a command that sends no request. Returns False for any other."""
+        op = command["op"]
+        result: Json = {}
+        if op == "clock":
+            result = {"now": holdfast.now()}
+        elif op == "cancel":
+            self.cancellers.get(command["handle"], lambda: None)()
+        elif op in ("check", "pause", "block"):
+            lock = self.handles[command["handle"]]
+            if op == "pause":
+                os.kill(os.getpid(), signal.SIGSTOP)
+            elif op == "block":
+                hold_gil(command["seconds"])
+            result = {"held": lock.held}
+        else:
+            return False
+        emit({"id": command["id"], **result})
+        return True
+
+    def call(self, command: Json, **cancel: Any) -> Any:
+        """Calls the library. With the asynchronous API, the result must be awaited."""
+        op, handle, client = command["op"], command.get("handle", ""), self.client
+        options = {name: command[name] for name in ("ttl", "stop_time") if name in command}
+        options.update(cancel)
+        if op == "open_session":
+            return client.session(**options)
+        if op in ("lock", "lock_all", "campaign"):
+            options["wait"] = command.get("wait", 0)
+            options["session"] = self.handles[command["session"]] if "session" in command else None
+            options["on_lost"] = lambda loss: emit({"event": "lost", "handle": handle, "cause": loss.cause})
+        calls: dict[str, Callable[[], Any]] = {
+            "lock": lambda: client.lock(command["name"], **options),
+            "lock_all": lambda: client.lock_all(command["names"], **options),
+            "campaign": lambda: client.campaign(command["name"], command.get("value", ""), **options),
+            "release": lambda: self.handles[handle].release(),
+            "proclaim": lambda: self.handles[handle].proclaim(command["value"]),
+            "close_session": lambda: self.handles[handle].close(),
+            "describe": lambda: client.describe(command["name"]),
+            "leader": lambda: client.leader(command["name"]),
+            "watch": lambda: client.watch(command.get("prefix", ""), **cancel),
+            "observe": lambda: client.observe(command["name"], **cancel),
+            "allow": lambda: client.allow(command["pool"], command.get("key") or None, cost=command.get("cost", 1)),
+        }
+        return calls[op]()
+
+    def finish(self, command: Json, result: Any) -> bool:
+        """Responds to a command, and returns whether its result is a stream."""
+        is_stream = command["op"] in ("watch", "observe")
+        if result is not None and "handle" in command:
+            self.handles[command["handle"]] = result
+        emit({"id": command["id"], **({} if is_stream else format_result(command, result))})
+        return is_stream
+
+
+def run_blocking() -> None:
+    def run(command: Json, cancel: holdfast.Cancellation) -> None:
+        try:
+            result = driver.call(command, cancel=cancel)
+        except Exception as error:
+            emit_error(command, error)
+            return
+        if driver.finish(command, result):
+            for item in result:
+                emit_item(command, item)
+
+    with holdfast.Client() as client:
+        driver = Driver(client)
+        emit({"event": "ready"})
+        for command in map(json.loads, sys.stdin):
+            if not driver.run_local(command):
+                cancel = holdfast.Cancellation()
+                driver.cancellers[command.get("handle", "")] = cancel.cancel
+                threading.Thread(target=run, args=(command, cancel)).start()
+
+
+async def run_async() -> None:
+    async def run(command: Json) -> None:
+        try:
+            result = await driver.call(command)
+        except (Exception, asyncio.CancelledError) as error:
+            emit_error(command, error)
+            return
+        if driver.finish(command, result):
+            async for item in result:
+                emit_item(command, item)
+
+    tasks = []
+    async with holdfast.AsyncClient() as client:
+        driver = Driver(client)
+        emit({"event": "ready"})
+        while line := await asyncio.to_thread(sys.stdin.readline):
+            command = json.loads(line)
+            if not driver.run_local(command):
+                tasks.append(asyncio.create_task(run(command)))
+                driver.cancellers[command.get("handle", "")] = tasks[-1].cancel
+                await asyncio.sleep(0)  # A task that is cancelled before it has started would not respond.
+    await asyncio.gather(*tasks, return_exceptions=True)
+
+
+if __name__ == "__main__":
+    if sys.argv[1:] == ["--async"]:
+        asyncio.run(run_async())
+    else:
+        run_blocking()

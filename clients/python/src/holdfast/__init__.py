@@ -1,0 +1,35 @@
+"""The client library of Holdfast: locks with fencing tokens, leader election and rate limits.
+
+    with holdfast.Client() as client, client.lock("orders/42", wait=10) as lock:
+        print(lock.token)
+"""
+
+import pkgutil
+
+from ._async_client import AsyncClient
+from ._async_locks import AsyncLeadership, AsyncLock, AsyncLockSet, AsyncSession, AsyncStream, Pending
+from ._cancellation import Cancellation
+from ._client import Client
+from ._errors import (Cancelled, ClientClosed, HoldfastError, InvalidArgument, LockLost, NotFound, PermissionDenied,
+                      Refused, SessionLost, Unauthenticated, Unavailable, UnknownOutcome, Unsupported)
+from ._fencing import fence_headers, fence_transaction, fence_transaction_async, is_stale_fence
+from ._handles import BaseLock
+from ._hooks import Attempt, StateChange
+from ._locks import Leadership, Lock, LockSet, Session
+from ._results import Change, Decision, Description, Gap, Holder, Leader, Waiter
+from ._stream import Stream
+from ._time import now
+
+# Generated gRPC stubs are the namespace package `holdfast.v1`, which this package would otherwise hide.
+__path__ = pkgutil.extend_path(__path__, __name__)
+
+__version__ = "0.1.0"
+
+__all__ = [
+    "AsyncClient", "AsyncLeadership", "AsyncLock", "AsyncLockSet", "AsyncSession", "AsyncStream", "Attempt", "BaseLock",
+    "Cancellation", "Cancelled", "Change", "Client", "ClientClosed", "Decision", "Description", "Gap", "Holder",
+    "HoldfastError", "InvalidArgument", "Leader", "Leadership", "Lock", "LockLost", "LockSet", "NotFound", "Pending",
+    "PermissionDenied", "Refused", "Session", "SessionLost", "StateChange", "Stream", "Unauthenticated", "Unavailable",
+    "UnknownOutcome", "Unsupported", "Waiter", "fence_headers", "fence_transaction", "fence_transaction_async",
+    "is_stale_fence", "now",
+]

@@ -1,0 +1,273 @@
+"""Obtains locks, leaderships and sessions, and leaves nothing behind when that fails (C5 to C8)."""
+
+from __future__ import annotations
+
+import math
+import re
+import secrets
+import urllib.parse
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from typing import Any, Callable
+
+from . import _wire
+from ._cancellation import Cancellation
+from ._cleanup import Cleanup, Steps, send_once
+from ._core import Core
+from ._errors import InvalidArgument, Refused, UnknownOutcome
+from ._hold import LockHold, Renewal, SessionHold, read_keepalive, read_renewal
+from ._hooks import logger
+from ._lease import Lease, Promise, check_stop_time, local_deadline, renewal_timeout
+from ._results import read_refusal
+from ._time import backoff, format_duration, jitter, now, parse_duration
+from ._transport import RETRYABLE, Request, Response
+
+# An endless wait consists of requests that each wait this long, or for the namespace's `wait_max` if that is shorter.
+LONGEST_WAIT = 24 * 3600.0
+# A provisional grant lasts at most this long.
+CONFIRMATION_TIME = 5.0
+# Without a session, an abandoned acquire is withdrawn for its TTL, and at least for this long.
+WITHDRAWAL_TIME = 30.0
+# An endless wait ends at these refusals, because trying again cannot help.
+_PERMANENT_REFUSALS = {"FENCING_REQUIRED", "SESSION_ENDED", "ALREADY_HELD", "ALREADY_WAITING"}
+
+
+@dataclass(frozen=True)
+class LockOptions:
+    """The validated options of an acquire."""
+
+    ttl: float | None
+    wait: float
+    stop_time: float
+    owner: str
+    metadata: Mapping[str, str]
+    session: SessionHold | None
+    #: The value of a campaign, or None for a lock.
+    value: str | None = None
+
+
+def acquire(core: Core, name: str, options: LockOptions, cancel: Cancellation | None,
+            wait: float | None = None) -> LockHold:
+    wait = options.wait if wait is None else wait
+    with core.operation(cancel, options.session.ended if options.session else None) as operation:
+        core.wait_for_cleanup(_check_name(name), operation)
+        if wait == math.inf:
+            return _acquire_eventually(core, name, options, operation)
+        return _Acquire(core, name, options, wait).run(operation)
+
+
+def acquire_all(core: Core, names: Iterable[str], options: LockOptions,
+                cancel: Cancellation | None) -> dict[str, LockHold]:
+    """Returns the lock of each name. Different spellings of a name share one lock."""
+    keys = {} if isinstance(names, str) else {name: urllib.parse.unquote_to_bytes(_check_name(name)) for name in names}
+    if not keys:
+        raise InvalidArgument("names must be a list with at least one name", field="names", limit="a list of names")
+    end = now() + options.wait
+    holds: dict[bytes, LockHold] = {}
+    try:
+        for name in sorted(keys, key=keys.__getitem__):
+            if keys[name] not in holds:
+                holds[keys[name]] = acquire(core, name, options, cancel, max(end - now(), 0))
+        for hold in holds.values():
+            if loss := hold.loss():  # It was lost while a later lock was being awaited.
+                raise loss
+    except BaseException as error:
+        for hold in reversed(holds.values()):
+            hold.release(wait=isinstance(error, Refused))
+        raise
+    return {name: holds[key] for name, key in keys.items()}
+
+
+def open_session(core: Core, ttl: float | None, stop_time: float, owner: str,
+                 cancel: Cancellation | None) -> SessionHold:
+    with core.operation(cancel) as operation:
+        context = core.watermark.begin()
+        request: _wire.OpenSessionRequest = {"namespace": core.config.namespace, "request_id": secrets.token_hex(16),
+                                             "owner": owner, "client": context}
+        if ttl is not None:
+            request["ttl"] = format_duration(ttl)
+        try:
+            # If this fails, the server may have a session without locks, which nobody keeps alive.
+            response = core.transport.call(Request("sessions/open", request), operation, now() + core.config.timeout)
+        finally:
+            core.watermark.finish(context)
+        body: _wire.OpenSessionResponse = response.body
+        if "opened" not in body:
+            refusal = body.get("refused", {})
+            code, limit = str(refusal.get("reason", "")).removeprefix("OPEN_"), refusal.get("limit", "")
+            raise Refused(f"the session was refused: {code} {limit}".strip(), code=code, limit=limit)
+        opened = body["opened"]
+        name, ttl = opened.get("session_fp", ""), parse_duration(opened["ttl"])
+        identity = {"namespace": core.config.namespace, "session_id": opened["session_id"]}
+        renewal = Renewal(Promise(response.sent, parse_duration(opened["remaining"])), "")
+        try:
+            check_stop_time(stop_time, ttl)
+            if now() >= local_deadline(renewal.promise.end, ttl, stop_time):
+                renewal = _confirm(core, Request("sessions/keep-alive", identity), read_keepalive, ttl, stop_time,
+                                   operation)
+            operation._check()
+            session = SessionHold(core, name, Lease(renewal.promise, ttl, stop_time, jitter()), identity)
+            session.start()
+            return session
+        except BaseException:
+            Cleanup(core, name, send_once(Request("sessions/close", identity)), lambda: renewal.promise.end).start()
+            raise
+
+
+def _check_name(name: str) -> str:
+    if not isinstance(name, str) or re.search(r"[\ud800-\udfff]", name):
+        raise InvalidArgument(f"the name {name!r} is not valid text", field="name", limit="a string of UTF-8")
+    return name
+
+
+def _acquire_eventually(core: Core, name: str, options: LockOptions, cancel: Cancellation) -> LockHold:
+    """Waits without a limit, across the namespace's `wait_max` and across outages."""
+    wait, failures = LONGEST_WAIT, 0
+    while True:
+        started = now()
+        try:
+            return _Acquire(core, name, options, wait).run(cancel)
+        except InvalidArgument as error:
+            if error.field != "wait" or wait == 0:
+                raise
+            wait = _shorten_wait(wait, error.limit)
+        except (Refused, *RETRYABLE) as error:
+            if error.code in _PERMANENT_REFUSALS:
+                raise
+            logger.info("still waiting for %r: %s", name, error)
+            if error.code != "WAIT_TIMEOUT" or now() - started < 0.1:
+                failures += 1
+                cancel.wait(backoff(failures))
+            else:
+                failures = 0
+            # On a session, a new request would be refused while the old one is still being withdrawn.
+            while options.session and core.is_cleaning_up(name) and not cancel.cancelled:
+                core.wait_for_cleanup(name, cancel)
+
+
+def _shorten_wait(wait: float, limit: str) -> float:
+    """Returns the longest wait that a limit such as `0s to 3600s` allows, or else a guess."""
+    match = re.search(r" to (\d+)(m?)s$", limit)
+    longest = int(match[1]) / (1000 if match[2] else 1) if match else wait
+    return longest if longest < wait else float(int(wait / 2))
+
+
+def _confirm(core: Core, request: Request, read: Callable[[Response], Renewal], ttl: float, stop_time: float,
+             cancel: Cancellation) -> Renewal:
+    """Renews a new lease until a response leaves time to use it (C6)."""
+    deadline = now() + max(min(ttl, CONFIRMATION_TIME), 2 * renewal_timeout(ttl))
+    cause = ""
+    while not cause and now() < deadline:
+        renewal = read(core.transport.call(request, cancel, deadline, renewal_timeout(ttl)))
+        cause = renewal.refusal
+        if not cause:
+            if now() < local_deadline(renewal.promise.end, ttl, stop_time):
+                return renewal
+            cancel.wait(renewal_timeout(ttl) / 10)
+    error = Refused(f"the lease ended before it could be used: {cause or 'UNCONFIRMED'}", code="ENDED")
+    error.cause = cause or "UNCONFIRMED"
+    raise error
+
+
+class _Acquire:
+    """One acquire or campaign, with one request ID."""
+
+    def __init__(self, core: Core, name: str, options: LockOptions, wait: float) -> None:
+        self._core = core
+        self._name = name
+        self._options = options
+        self._session = options.session
+        self._revocations = self._session.lease.revocations if self._session else 0
+        self._fields: _wire.AcquireRequest = {"namespace": core.config.namespace, "resource": name,
+                                              "request_id": secrets.token_hex(16), "owner": options.owner}
+        if wait:
+            self._fields["wait"] = format_duration(wait)
+        if options.ttl is not None:
+            self._fields["ttl"] = format_duration(options.ttl)
+        if self._session:
+            self._fields["session_id"] = self._session.identity["session_id"]
+        if options.metadata:
+            self._fields["metadata"] = dict(options.metadata)
+        if options.value is None:
+            self._request = Request("locks/acquire", self._fields, wait)
+        else:
+            self._request = Request("elections/campaign", {"acquire": self._fields, "value": options.value}, wait)
+        self._grant: _wire.Grant | None = None
+        self._hold: LockHold | None = None
+
+    def run(self, cancel: Cancellation) -> LockHold:
+        context = self._fields["client"] = self._core.watermark.begin()
+        try:
+            response = self._send(cancel)
+            self._hold = self._make_hold(response, cancel)
+            cancel._check()
+            self._hold.start()
+            self._core.watermark.finish(context)
+            return self._hold
+        except BaseException:  # This includes KeyboardInterrupt.
+            self._abandon()
+            raise
+
+    def _send(self, cancel: Cancellation) -> Response:
+        deadline = now() + self._request.wait + self._core.config.timeout
+        while True:
+            response = self._core.transport.call(self._request, cancel, deadline)
+            body: _wire.AcquireResponse = response.body
+            if "granted" in body:
+                self._grant = body["granted"]
+                return response
+            if "refused" not in body:
+                raise UnknownOutcome("the response is neither a grant nor a refusal")
+            # A delayed earlier attempt can take this one's place in the queue. The next attempt takes it back.
+            if body["refused"].get("code") != "SUPERSEDED":
+                self._request.may_have_arrived = False
+                raise read_refusal(self._name, body["refused"])
+
+    def _make_hold(self, response: Response, cancel: Cancellation) -> LockHold:
+        body: _wire.AcquireResponse = response.body
+        grant, session = body["granted"], self._session
+        ttl = session.lease.ttl if session else parse_duration(grant["ttl"])
+        stop_time = max(self._options.stop_time, session.lease.stop_time if session else 0)
+        check_stop_time(stop_time, ttl)
+        identity = self._identify(grant)
+        promise = Promise(response.sent, parse_duration(grant["remaining"]))
+        if grant.get("provisional") or now() >= local_deadline(promise.end, ttl, stop_time):
+            self._revocations = session.lease.revocations if session else 0
+            promise = _confirm(self._core, Request("locks/renew", identity), read_renewal, ttl, stop_time,
+                               cancel).promise
+        token = int(grant["fencing_token"])
+        with self._core.mutex:
+            lease = Lease(promise, ttl, stop_time, jitter(), session.lease if session else None, self._revocations)
+        return LockHold(self._core, "lock" if self._options.value is None else "leadership",
+                        body.get("name") or body.get("resource") or self._name, lease, identity, token=token,
+                        fence=grant.get("fence") or f"{token}@{body['resource']}", session=session)
+
+    def _identify(self, grant: _wire.Grant) -> dict[str, Any]:
+        return {"namespace": self._core.config.namespace, "resource": self._name, "lease_id": grant["lease_id"]}
+
+    def _abandon(self) -> None:
+        if self._hold is not None and self._hold in self._core.holds:
+            self._hold.release(wait=False)
+        elif self._request.may_have_arrived:
+            limit = now() + max(self._options.ttl or 0, WITHDRAWAL_TIME)
+            give_up_at = self._session.cleanup_limit if self._session else lambda: limit
+            Cleanup(self._core, self._name, self._withdraw(), give_up_at).start()
+            return
+        self._core.watermark.finish(self._fields["client"])
+
+    def _withdraw(self) -> Steps:
+        fields, grant = self._fields, self._grant
+        try:
+            if grant is None:
+                cancel: _wire.CancelRequest = {"namespace": fields["namespace"], "resource": self._name,
+                                               "request_id": fields["request_id"], "owner": fields["owner"],
+                                               "client": fields["client"]}
+                request = Request("locks/cancel", cancel)
+                while (outcome := (yield request).get("outcome")) == "MEMORY_FULL":
+                    pass
+                if outcome == "STILL_GRANTED":
+                    grant = (yield Request(self._request.operation, self._request.body)).get("granted")
+            if grant is not None and "lease_id" in grant:
+                yield Request("locks/release", self._identify(grant))
+        finally:
+            self._core.watermark.finish(fields["client"])

@@ -1,0 +1,238 @@
+"""The locks, sessions and streams of the asynchronous API, and its bridge to the blocking code."""
+
+from __future__ import annotations
+
+import asyncio
+import concurrent.futures
+import contextlib
+import sys
+from collections.abc import AsyncIterator, Coroutine, Generator, Iterator, Mapping
+from types import TracebackType
+from typing import Any, Callable, Generic, Protocol, TypeVar
+
+from ._cancellation import Cancellation
+from ._errors import LockLost
+from ._handles import BaseLock, Handle, OnLost
+from ._hold import LockHold
+from ._hooks import call_hook
+from ._stream import Stream
+from ._threads import Workers
+
+T = TypeVar("T")
+H = TypeVar("H", bound="AsyncHandle")
+
+
+class _ThreadCall(Generic[T]):
+    """A blocking call that runs on one of the library's threads, and not in the event loop's default executor."""
+
+    def __init__(self, workers: Workers, call: Callable[[], T]) -> None:
+        loop = asyncio.get_running_loop()
+        self.outcome: concurrent.futures.Future[T] = concurrent.futures.Future()
+        self.finished = asyncio.Event()
+
+        def run() -> None:
+            try:
+                self.outcome.set_result(call())
+            except BaseException as error:
+                self.outcome.set_exception(error)
+            _call_in_loop(loop, self.finished.set)
+
+        workers.submit(run)
+
+
+async def run_blocking(workers: Workers, call: Callable[[Cancellation], T],
+                       discard: Callable[[T], object] = lambda result: None) -> T:
+    """Runs `call` on a thread. If the task is cancelled, so is the call, and a result that it has goes to `discard`."""
+    cancel = Cancellation()
+    running = _ThreadCall(workers, lambda: call(cancel))
+    try:
+        await running.finished.wait()
+    except BaseException:
+        cancel.cancel()
+        running.outcome.add_done_callback(lambda done: done.exception() or discard(done.result()))
+        raise
+    return running.outcome.result()
+
+
+def _call_in_loop(loop: asyncio.AbstractEventLoop, callback: Callable[..., object], *arguments: object) -> None:
+    with contextlib.suppress(RuntimeError):  # The loop is closed, so nobody is waiting.
+        loop.call_soon_threadsafe(callback, *arguments)
+
+
+class AsyncHandle(Handle):
+    """A loss cancels the body of its `async with` statement, which then raises `LockLost`."""
+
+    _lost: asyncio.Event
+    #: The task that is inside the `async with` statement.
+    _task: asyncio.Task[Any] | None = None
+    _cancelled_task = False
+    _earlier_cancellations = 0
+
+    @property
+    def lost(self) -> asyncio.Event:
+        """An event that is set at the loss. It is not set by a release."""
+        if self._core.inherited:
+            self._lost = asyncio.Event()
+            self._lost.set()
+        return self._lost
+
+    async def __aenter__(self: H) -> H:
+        if self._task is not None:
+            raise RuntimeError("another `async with` statement is already using this object")
+        try:
+            self._enter()
+        except LockLost:
+            await self._release_async()
+            raise
+        self._task = asyncio.current_task()
+        if sys.version_info >= (3, 11) and self._task is not None:
+            self._earlier_cancellations = self._task.cancelling()
+        return self
+
+    async def __aexit__(self, kind: type[BaseException] | None, error: BaseException | None,
+                        traceback: TracebackType | None) -> None:
+        task, self._task = self._task, None
+        only_cancelled_by_loss = self._cancelled_task
+        if sys.version_info >= (3, 11) and task is not None and self._cancelled_task:
+            only_cancelled_by_loss = task.uncancel() <= self._earlier_cancellations
+        await self._release_async()
+        if only_cancelled_by_loss and isinstance(error, asyncio.CancelledError) and (loss := self._loss()):
+            raise loss from error
+        self._raise_loss(error)
+
+    async def _release_async(self) -> None:
+        if not self._core.inherited:
+            self._stop()
+            # The release ignores the cancellation, so it is completed even if this task is cancelled.
+            await run_blocking(self._core.async_calls, lambda cancel: self._release())
+
+    def _listen(self: H, on_lost: OnLost | None) -> H:
+        loop = asyncio.get_running_loop()
+        self._lost = asyncio.Event()
+
+        def report(loss: LockLost) -> None:
+            self._lost.set()
+            if self._task is not None:
+                self._cancelled_task = self._task.cancel()
+            if on_lost is not None:
+                call_hook(on_lost, loss)
+
+        self._on_first_loss(lambda loss: _call_in_loop(loop, report, loss))
+        return self
+
+
+class AsyncLock(BaseLock, AsyncHandle):
+    """A lock that is renewed in the background until it is released or lost, even while the event loop is blocked."""
+
+    async def release(self) -> None:
+        """Releases the lock after the work has ended, even if it was lost. It never fails, and may be repeated."""
+        await self._release_async()
+
+
+class AsyncLeadership(AsyncLock):
+    """One term as the leader of an election."""
+
+    async def proclaim(self, value: str) -> None:
+        """Replaces the value that observers see. Raises `LockLost` if the term has ended."""
+        self.check()
+        await run_blocking(self._core.async_calls, lambda cancel: self._hold.proclaim(value, cancel))
+
+    async def resign(self) -> None:
+        """Ends the term. This is the same as `release`."""
+        await self._release_async()
+
+
+class AsyncLockSet(AsyncHandle):
+    """Several locks, which are lost as soon as one of them is. Index it by name, or iterate over the locks."""
+
+    def __init__(self, holds: Mapping[str, LockHold]) -> None:
+        super().__init__(holds.values())
+        self._locks = {name: AsyncLock(hold)._listen(None) for name, hold in holds.items()}
+
+    def __getitem__(self, name: str) -> AsyncLock:
+        return self._locks[name]
+
+    def __iter__(self) -> Iterator[AsyncLock]:
+        return iter(self._locks.values())
+
+    async def release(self) -> None:
+        """Releases all locks. It never fails, and may be repeated."""
+        await self._release_async()
+
+
+class AsyncSession(AsyncHandle):
+    """One lease for many locks. Pass it as `session` to `AsyncClient.lock`."""
+
+    async def close(self) -> None:
+        """Ends the session and releases its locks. One whose block is running is lost, and released after it."""
+        await self._release_async()
+
+
+class AsyncStream(Generic[T]):
+    """An endless asynchronous iterator that reconnects by itself. It ends when it or its client is closed."""
+
+    def __init__(self, stream: Stream[T]) -> None:
+        self._stream = stream
+        self._read: _ThreadCall[T] | None = None
+
+    def __aiter__(self) -> AsyncIterator[T]:
+        return self
+
+    async def __anext__(self) -> T:
+        self._stream._check_process()
+        # A read outlives a cancelled task, so that a timeout around this method loses no item.
+        read = self._read = self._read or _ThreadCall(self._stream._core.async_waits, self._stream.__next__)
+        await read.finished.wait()
+        if self._read is not read:  # Another task has taken the item.
+            return await self.__anext__()
+        self._read = None
+        if isinstance(read.outcome.exception(), StopIteration):
+            raise StopAsyncIteration
+        return read.outcome.result()
+
+    async def close(self) -> None:
+        """Ends the iteration."""
+        self._stream.close()
+
+    async def __aenter__(self) -> AsyncStream[T]:
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        await self.close()
+
+
+class _Scoped(Protocol):
+    async def __aenter__(self) -> object: ...
+
+    async def __aexit__(self, kind: Any, error: Any, traceback: Any, /) -> None: ...
+
+
+S = TypeVar("S", bound=_Scoped)
+
+
+class Pending(Coroutine[Any, Any, S]):
+    """A call that can be awaited, run as a task, or used directly in an `async with` statement."""
+
+    def __init__(self, call: Coroutine[Any, Any, S]) -> None:
+        self._call = call
+
+    async def __aenter__(self) -> S:
+        self._result = await self._call
+        await self._result.__aenter__()
+        return self._result
+
+    async def __aexit__(self, kind: type[BaseException] | None, error: BaseException | None,
+                        traceback: TracebackType | None) -> None:
+        await self._result.__aexit__(kind, error, traceback)
+
+    def __await__(self) -> Generator[Any, None, S]:
+        return self._call.__await__()
+
+    def send(self, value: Any) -> Any:
+        return self._call.send(value)
+
+    def throw(self, *arguments: Any) -> Any:
+        return self._call.throw(*arguments)
+
+    def close(self) -> None:
+        self._call.close()

@@ -1,0 +1,133 @@
+"""The options and requests that the blocking and the asynchronous client share."""
+
+from __future__ import annotations
+
+import os
+import threading
+from collections.abc import Mapping, Sequence
+from typing import Any, Callable
+
+from ._acquire import LockOptions, open_session
+from ._cancellation import Cancellation
+from ._config import Config, from_environment, select_endpoints, select_tls, select_tokens
+from ._core import Core
+from ._credentials import Path
+from ._cursors import LeaderCursor, WatchCursor
+from ._errors import InvalidArgument, Refused
+from ._handles import Handle
+from ._hold import SessionHold
+from ._hooks import Attempt, StateChange
+from ._lease import check_stop_time
+from ._results import Change, Description, Gap, Leader, read_description, read_leader
+from ._stream import Stream
+from ._time import Seconds, now, to_seconds
+from ._transport import Request
+
+# After a fork, several threads of the child may notice at once that a client needs a new core.
+_replacing_core = threading.Lock()
+
+
+def _reset_after_fork() -> None:
+    global _replacing_core
+    _replacing_core = threading.Lock()
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_reset_after_fork)
+
+
+class BaseClient:
+    def __init__(self, endpoints: str | Sequence[str] | None = None, *, namespace: str | None = None,
+                 owner: str | None = None, token: str | Callable[[], str] | None = None,
+                 token_file: Path | None = None, tls: bool | None = None, ca: Path | None = None,
+                 cert: Path | None = None, key: Path | None = None, timeout: Seconds = 10,
+                 attempt_timeout: Seconds = 3, on_attempt: Callable[[Attempt], object] | None = None,
+                 on_state_change: Callable[[StateChange], object] | None = None) -> None:
+        """Creates a client, which connects when it is first used.
+
+        Args:
+            endpoints: `HOST:PORT` or `unix:PATH`, in a list or separated by commas. The default is
+                `HOLDFAST_ENDPOINTS`, or else `127.0.0.1:7420`.
+            namespace: The default is `HOLDFAST_NAMESPACE`, or else `default`.
+            owner: The name under which others see this client's locks. The default is `HOSTNAME:PID`.
+            token: A bearer token, or a function that returns the current one.
+            token_file: A file with the token. The default is `HOLDFAST_TOKEN_FILE`.
+            tls: Whether to use TLS. By default, `https://`, `ca` or `cert` turns it on.
+            ca: A PEM file of trusted certificates. The default is `HOLDFAST_CA`, or else those of the system.
+            cert: A PEM file with the client's certificate. The default is `HOLDFAST_CERT`.
+            key: A PEM file with the key of that certificate. The default is `HOLDFAST_KEY`.
+            timeout: For how long a call is retried, in addition to its `wait`.
+            attempt_timeout: How long one attempt may take, in addition to its `wait`.
+            on_attempt: This is called after each attempt of a request, on any thread. It must not block.
+            on_state_change: This is called for each new state of a lease, on any thread. It must not block.
+        """
+        addresses, https = select_endpoints(endpoints)
+        self._current_core = Core(Config(
+            endpoints=addresses, namespace=namespace or from_environment("NAMESPACE") or "default", owner=owner,
+            tokens=select_tokens(token, token_file), tls=select_tls(tls, https, ca, cert, key),
+            timeout=to_seconds(timeout, "timeout", allow_zero=False),
+            attempt_timeout=to_seconds(attempt_timeout, "attempt_timeout", allow_zero=False),
+            on_attempt=on_attempt, on_state_change=on_state_change))
+
+    @property
+    def home(self) -> str | None:
+        """`DOMAIN@REGION` of the last response that named the region which serves the namespace."""
+        return self._core.transport.home
+
+    @property
+    def _core(self) -> Core:
+        if self._current_core.inherited:
+            with _replacing_core:
+                if self._current_core.inherited:
+                    core = Core(self._current_core.config)
+                    if self._current_core.closing.cancelled:
+                        core.begin_close()
+                    self._current_core = core
+        return self._current_core
+
+    def _lock_options(self, ttl: Seconds | None, wait: Seconds, stop_time: Seconds, owner: str | None,
+                      metadata: Mapping[str, str] | None, session: Handle | None,
+                      value: str | None = None) -> LockOptions:
+        options = LockOptions(
+            ttl=None if ttl is None else to_seconds(ttl, "ttl", allow_zero=False),
+            wait=to_seconds(wait, "wait", allow_infinite=True), stop_time=to_seconds(stop_time, "stop_time"),
+            owner=self._core.owner if owner is None else owner, metadata=dict(metadata or {}),
+            session=None if session is None else self._own_session(session), value=value)
+        if options.session and options.ttl is not None:
+            raise InvalidArgument("a lock on a session has no TTL of its own", field="ttl", limit="none with a session")
+        if known_ttl := options.session.lease.ttl if options.session else options.ttl:
+            check_stop_time(options.stop_time, known_ttl)
+        return options
+
+    def _own_session(self, session: Handle) -> SessionHold:
+        hold = session._holds[0] if isinstance(session, Handle) else None
+        if hold is not None and hold.core.inherited:
+            raise Refused("the session belongs to the parent process", code="SESSION_ENDED")
+        if not isinstance(hold, SessionHold) or hold.core is not self._core:
+            raise InvalidArgument("the session is not from this client", field="session", limit="one of this client")
+        hold.loss()  # If its deadline has passed, this ends it before a request is sent.
+        return hold
+
+    def _open_session(self, ttl: Seconds | None, stop_time: Seconds, owner: str | None,
+                      cancel: Cancellation | None) -> SessionHold:
+        options = self._lock_options(ttl, 0, stop_time, owner, None, None)
+        return open_session(self._core, options.ttl, options.stop_time, options.owner, cancel)
+
+    def _describe(self, name: str, cancel: Cancellation | None) -> Description:
+        return read_description(self._query("locks/describe", name, cancel))
+
+    def _leader(self, name: str, cancel: Cancellation | None) -> Leader | None:
+        return read_leader(self._query("elections/leader", name, cancel))
+
+    def _query(self, operation: str, name: str, cancel: Cancellation | None) -> Any:
+        core = self._core
+        with core.operation(cancel) as call:
+            request = Request(operation, {"namespace": core.config.namespace, "resource": name})
+            return core.transport.call(request, call, now() + core.config.timeout).body
+
+    def _watch(self, prefix: str, exact: bool, after_index: int, cancel: Cancellation | None) -> Stream[Change | Gap]:
+        query = {"prefix": prefix, "exact": "true"} if exact else {"prefix": prefix}
+        return Stream(self._core, "locks/watch", query, WatchCursor(after_index))._open(cancel)
+
+    def _observe(self, name: str, cancel: Cancellation | None) -> Stream[Leader | None]:
+        return Stream(self._core, "elections/observe", {"resource": name}, LeaderCursor())._open(cancel)

@@ -1,0 +1,145 @@
+"""The blocking client."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Mapping
+from typing import Callable
+
+from ._acquire import acquire, acquire_all
+from ._base_client import BaseClient
+from ._cancellation import Cancellation
+from ._errors import Cancelled, LockLost
+from ._handles import OnLost
+from ._locks import Leadership, Lock, LockSet, Session
+from ._quota import Action, allow
+from ._results import Change, Decision, Description, Gap, Leader
+from ._stream import Stream
+from ._time import Seconds, pause_between_terms
+
+
+class Client(BaseClient):
+    """A client of Holdfast. Threads can share it, and a forked child can go on using it.
+
+    Times are seconds or `timedelta`s. Every call ends with `Cancelled` when its `cancel` is cancelled.
+    """
+
+    def lock(self, name: str, *, wait: Seconds = 0, ttl: Seconds | None = None, stop_time: Seconds = 0,
+             session: Session | None = None, owner: str | None = None, metadata: Mapping[str, str] | None = None,
+             on_lost: OnLost | None = None, cancel: Cancellation | None = None) -> Lock:
+        """Acquires a lock. Use the result in a `with` statement, or call its `release`.
+
+        Args:
+            name: The name of the lock. `%XX` is an escape, so write a literal `%` as `%25`.
+            wait: How long to wait in the lock's queue. 0 tries once, and `math.inf` waits even through outages.
+            ttl: How long the lock outlasts a crash of this process. The default is that of the namespace.
+            stop_time: How long the work needs to stop. A loss is reported this much earlier.
+            session: A session that keeps the lock alive, instead of a TTL and renewals of its own.
+            owner: The name under which others see the holder. The default is that of the client.
+            metadata: Further text about the holder, which `describe` shows.
+            on_lost: This is called once, on another thread, if the lock is lost.
+            cancel: This ends the wait. The request is then withdrawn, as it is after a `KeyboardInterrupt`.
+
+        Raises:
+            Refused: The lock was not granted, for example with the code `HELD` or `WAIT_TIMEOUT`.
+        """
+        options = self._lock_options(ttl, wait, stop_time, owner, metadata, session)
+        return Lock(acquire(self._core, name, options, cancel))._listen(on_lost)
+
+    def lock_all(self, names: Iterable[str], *, wait: Seconds = 0, ttl: Seconds | None = None, stop_time: Seconds = 0,
+                 session: Session | None = None, owner: str | None = None, metadata: Mapping[str, str] | None = None,
+                 on_lost: OnLost | None = None, cancel: Cancellation | None = None) -> LockSet:
+        """Acquires all of the locks within one `wait`, or none. All clients use one order, so they cannot deadlock."""
+        options = self._lock_options(ttl, wait, stop_time, owner, metadata, session)
+        return LockSet(acquire_all(self._core, names, options, cancel))._listen(on_lost)
+
+    def session(self, *, ttl: Seconds | None = None, stop_time: Seconds = 0, owner: str | None = None,
+                on_lost: OnLost | None = None, cancel: Cancellation | None = None) -> Session:
+        """Opens a session, whose one keepalive renews any number of locks."""
+        return Session([self._open_session(ttl, stop_time, owner, cancel)])._listen(on_lost)
+
+    def campaign(self, name: str, value: str = "", *, wait: Seconds = math.inf, ttl: Seconds | None = None,
+                 stop_time: Seconds = 0, session: Session | None = None, owner: str | None = None,
+                 metadata: Mapping[str, str] | None = None, on_lost: OnLost | None = None,
+                 cancel: Cancellation | None = None) -> Leadership:
+        """Waits to become the leader of an election, and publishes `value`. The options are those of `lock`."""
+        options = self._lock_options(ttl, wait, stop_time, owner, metadata, session, value)
+        return Leadership(acquire(self._core, name, options, cancel))._listen(on_lost)
+
+    def lead(self, name: str, work: Callable[[Leadership], object], *, value: str = "", ttl: Seconds | None = None,
+             stop_time: Seconds = 0, session: Session | None = None, owner: str | None = None,
+             metadata: Mapping[str, str] | None = None, cancel: Cancellation | None = None) -> None:
+        """Campaigns again and again, and calls `work` for each term. It resigns only after `work` has returned.
+
+        `work` must return when its term is lost. Cancelling, or closing the client, counts as a loss and makes this
+        method return. An exception that `work` raises while it is the leader ends the loop too.
+        """
+        with self._core.follow(cancel) as stop:
+            while not stop.cancelled:
+                try:
+                    term = self.campaign(name, value, ttl=ttl, stop_time=stop_time, session=session, owner=owner,
+                                         metadata=metadata, cancel=stop)
+                except Cancelled:
+                    return
+                _serve_term(term, work, stop)
+                stop.wait(pause_between_terms())
+
+    def leader(self, name: str, *, cancel: Cancellation | None = None) -> Leader | None:
+        """Returns the current leader of an election, or None if there is none."""
+        return self._leader(name, cancel)
+
+    def observe(self, name: str, *, cancel: Cancellation | None = None) -> Stream[Leader | None]:
+        """Returns a stream of the current leader and then of each new leader or value. None is a vacancy."""
+        return self._observe(name, cancel)
+
+    def watch(self, prefix: str = "", *, exact: bool = False, after_index: int = 0,
+              cancel: Cancellation | None = None) -> Stream[Change | Gap]:
+        """Returns a stream of the changes to the locks whose names begin with `prefix`, or equal it if `exact`.
+
+        The stream has every change after this call has returned, or after the log position `after_index`.
+        """
+        return self._watch(prefix, exact, after_index, cancel)
+
+    def describe(self, name: str, *, cancel: Cancellation | None = None) -> Description:
+        """Returns the holder and the queue of a lock."""
+        return self._describe(name, cancel)
+
+    def allow(self, pool: str, key: str | int | None = None, *, cost: float = 1, action: Action = "take",
+              cancel: Cancellation | None = None) -> Decision:
+        """Asks a rate limit for `cost` tokens. A refusal is a result, and not an exception.
+
+        Raises:
+            UnknownOutcome: The tokens may have been spent. The library never sends the request twice.
+        """
+        return allow(self._core, pool, key, cost, action, cancel)
+
+    def close(self) -> None:
+        """Ends all calls and streams, reports all leases as lost, and releases them after their stop time.
+
+        A lock whose `with` block is still running is released only when that block ends.
+        """
+        self._core.begin_close()
+        self._core.finish_close()
+
+    def __enter__(self) -> Client:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+
+def _serve_term(term: Leadership, work: Callable[[Leadership], object], stop: Cancellation) -> None:
+    hold = term._hold
+
+    def end_term() -> None:
+        # `stop` may be cancelled by a signal handler, which must not touch the lease itself.
+        hold.core.scheduler.call_at(0, lambda: hold.lose("CANCELLED"))
+
+    subscription = stop._subscribe(end_term)
+    try:
+        with term:
+            work(term)
+    except LockLost as loss:
+        term._end_term(loss)
+    finally:
+        stop._unsubscribe(subscription)

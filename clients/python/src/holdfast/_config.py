@@ -1,0 +1,66 @@
+"""Combines a client's options with the environment."""
+
+from __future__ import annotations
+
+import functools
+import os
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Callable
+
+from ._credentials import Path, TlsSource, TokenSource, check_token, read_token_file
+from ._endpoints import DEFAULT_PORT, Endpoint, parse_endpoints
+from ._errors import InvalidArgument
+from ._hooks import Attempt, StateChange
+
+
+@dataclass(frozen=True)
+class Config:
+    """The validated options of a client. They contain no locks, so a forked child can keep using them."""
+
+    endpoints: list[Endpoint]
+    namespace: str
+    owner: str | None
+    tokens: TokenSource | None
+    tls: TlsSource | None
+    timeout: float
+    attempt_timeout: float
+    on_attempt: Callable[[Attempt], object] | None
+    on_state_change: Callable[[StateChange], object] | None
+
+
+def from_environment(name: str) -> str | None:
+    """Returns the value of `HOLDFAST_name`. An empty variable counts as unset."""
+    return os.environ.get(f"HOLDFAST_{name}") or None
+
+
+def select_endpoints(endpoints: str | Sequence[str] | None) -> tuple[list[Endpoint], bool]:
+    if endpoints is None:
+        endpoints = from_environment("ENDPOINTS") or f"127.0.0.1:{DEFAULT_PORT}"
+    return parse_endpoints(endpoints)
+
+
+def select_tokens(token: str | Callable[[], str] | None, token_file: Path | None) -> TokenSource | None:
+    if token is not None and token_file is not None:
+        raise InvalidArgument("pass either a token or a token file", field="token", limit="none with token_file")
+    if callable(token):
+        return TokenSource(token)
+    if token is not None:
+        return TokenSource(functools.partial(str, check_token(token)))
+    path = token_file or from_environment("TOKEN_FILE")
+    if path is None:
+        return None
+    read_token_file(path)  # A wrong path is reported now, and not by the first request.
+    return TokenSource(functools.partial(read_token_file, os.path.abspath(path)))
+
+
+def select_tls(tls: bool | None, https: bool, ca: Path | None, cert: Path | None,
+               key: Path | None) -> TlsSource | None:
+    if tls is False:
+        if https or ca or cert or key:
+            raise InvalidArgument("tls=False contradicts https://, ca, cert and key", field="tls", limit="None or True")
+        return None
+    if not cert:  # The key in the environment belongs to the certificate there.
+        cert, key = from_environment("CERT"), key or from_environment("KEY")
+    files = [os.path.abspath(path) if path else None for path in (ca or from_environment("CA"), cert, key)]
+    return TlsSource(*files) if tls or https or any(files) else None

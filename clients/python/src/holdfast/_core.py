@@ -1,0 +1,193 @@
+"""What the calls and leases of one client share within one process."""
+
+from __future__ import annotations
+
+import atexit
+import contextlib
+import math
+import os
+import secrets
+import socket
+import threading
+import weakref
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Callable
+
+from . import _wire
+from ._cancellation import Cancellation
+from ._config import Config
+from ._endpoints import Endpoint
+from ._errors import ClientClosed
+from ._threads import Scheduler, Workers
+from ._time import now
+from ._transport import Transport
+
+if TYPE_CHECKING:
+    from ._hold import Hold
+
+# An exiting process waits this long for cancellations and releases that are still being sent.
+EXIT_GRACE = 1.0
+
+
+class Watermark:
+    """Numbers the requests that have a request ID, so that the server can forget the finished ones (C5)."""
+
+    def __init__(self) -> None:
+        self._client_id = secrets.token_hex(16)
+        self._mutex = threading.Lock()
+        self._last = 0
+        self._unfinished: dict[str, None] = {}  # It is ordered, so its first key is the lowest.
+
+    def begin(self) -> _wire.ClientContext:
+        with self._mutex:
+            self._last += 1
+            self._unfinished[str(self._last)] = None
+            return {"client_id": self._client_id, "sequence": str(self._last),
+                    "answered_below": next(iter(self._unfinished))}
+
+    def finish(self, context: _wire.ClientContext) -> None:
+        with self._mutex:
+            self._unfinished.pop(context["sequence"], None)
+
+
+class Core:
+    """The connections, threads and leases of a client. A forked child abandons it and gets a new one."""
+
+    def __init__(self, config: Config) -> None:
+        self.config = config
+        self.owner = f"{socket.gethostname()[:100]}:{os.getpid()}" if config.owner is None else config.owner
+        self.transport = Transport(config)
+        self.watermark = Watermark()
+        self.scheduler = Scheduler()
+        # The kinds of work have separate threads, so that none of them can delay another.
+        self.renewals = Workers("renewal", 32)
+        self.cleanups = Workers("cleanup", 8)
+        self.callbacks = Workers("callback", 32)
+        self.async_calls = Workers("call", 64)
+        self.async_waits = Workers("wait", math.inf)
+        #: This guards the state of all leases. It is never held during I/O or a call to the application.
+        self.mutex = threading.RLock()
+        #: The leases and sessions that have not been released. Their timers keep those alive that are held.
+        self.holds: weakref.WeakSet[Hold] = weakref.WeakSet()
+        #: The endpoints that have turned out to be agents, whose rate limit requests have no namespace.
+        self.agents: set[Endpoint] = set()
+        #: This is cancelled when the client is closed.
+        self.closing = Cancellation()
+        #: Whether this is the copy in a forked child, which must not take a mutex or send a request.
+        self.inherited = False
+        self._changed = threading.Condition(self.mutex)
+        # The number of tasks for each lock name. Calls and callbacks have the empty name.
+        self._tasks: dict[str, int] = {}
+        self._stop_time_ends = 0.0
+        self._closed = False
+        weakref.finalize(self, self.transport.pool.close).atexit = False
+        _cores.add(self)
+
+    @contextlib.contextmanager
+    def follow(self, *causes: Cancellation | None) -> Iterator[Cancellation]:
+        """Yields a cancellation that is cancelled with any of `causes`, or when the client is closed."""
+        cancel = Cancellation()
+        subscriptions = [(cause, cause._forward_to(cancel)) for cause in (self.closing, *causes) if cause]
+        try:
+            yield cancel
+        finally:
+            for cause, subscription in subscriptions:
+                cause._unsubscribe(subscription)
+
+    @contextlib.contextmanager
+    def operation(self, *causes: Cancellation | None) -> Iterator[Cancellation]:
+        """Like `follow`, for a call of the application. `close` waits until it has cleaned up."""
+        self.begin_task()
+        try:
+            with self.follow(*causes) as cancel:
+                cancel._check()
+                yield cancel
+        finally:
+            self.end_task()
+
+    def begin_task(self, lock_name: str = "") -> None:
+        """Counts work that `close` waits for. With a name, the next acquire of that lock waits for it too."""
+        with self.mutex:
+            self._tasks[lock_name] = self._tasks.get(lock_name, 0) + 1
+
+    def end_task(self, lock_name: str = "") -> None:
+        if self.inherited:
+            return
+        with self.mutex:
+            self._tasks[lock_name] -= 1
+            if not self._tasks[lock_name]:
+                del self._tasks[lock_name]
+                self._changed.notify_all()
+
+    def is_cleaning_up(self, lock_name: str) -> bool:
+        return bool(lock_name) and lock_name in self._tasks
+
+    def wait_for_cleanup(self, lock_name: str, cancel: Cancellation) -> None:
+        """Keeps an acquire from being refused because of this client's own abandoned request or lease."""
+        end = now() + self.config.attempt_timeout
+        while self.is_cleaning_up(lock_name) and now() < end and not cancel.cancelled:
+            self.wait_until(lambda: not self.is_cleaning_up(lock_name), 0.05)
+
+    def wait_until(self, condition: Callable[[], bool], timeout: float) -> None:
+        """Waits for a condition on the tasks or the holds."""
+        with self._changed:
+            self._changed.wait_for(condition, timeout)
+
+    def wait_for_tasks(self, timeout: float) -> None:
+        self.wait_until(lambda: not self._tasks, timeout)
+
+    def forget(self, hold: Hold) -> None:
+        with self.mutex:
+            self.holds.discard(hold)
+            self._changed.notify_all()
+            self._close_pool_if_unused()
+
+    def begin_close(self) -> None:
+        """Ends all calls, and tells all holders that they have lost their leases. It does not block."""
+        with self.mutex:
+            holds = list(self.holds)
+            self.closing._abort(lambda: ClientClosed("the client is closed"))
+        for hold in holds:
+            if hold.lose("CLIENT_CLOSED"):
+                self._stop_time_ends = max(self._stop_time_ends, now() + hold.lease.stop_time)
+
+    def finish_close(self) -> None:
+        """Releases the leases once their work has had time to stop. A running `with` block releases its own (C11)."""
+        timeout = min(self.config.timeout, self.config.attempt_timeout * len(self.config.endpoints))
+        self.wait_until(lambda: not self.holds, self._stop_time_ends - now())
+        self.wait_until(lambda: "" not in self._tasks, timeout)  # These include the `on_lost` callbacks.
+        with self.mutex:
+            holds = list(self.holds)
+        for hold in holds:
+            hold.release_at_close()
+        self.wait_for_tasks(timeout)
+        with self.mutex:
+            self._closed = True
+            self._close_pool_if_unused()
+
+    def _close_pool_if_unused(self) -> None:
+        # An agent releases a lock when its connection closes, so the connections must outlast all work.
+        if self._closed and not self.holds:
+            self.transport.pool.close()
+
+
+_cores: weakref.WeakSet[Core] = weakref.WeakSet()
+
+
+def _abandon_after_fork() -> None:
+    for core in list(_cores):
+        core.inherited = True
+        core.transport.pool.close_after_fork()
+    _cores.clear()
+
+
+@atexit.register
+def _finish_cleanups_at_exit() -> None:
+    # Leases that are still held are left to expire, because a daemon thread may still be working under them.
+    end = now() + EXIT_GRACE
+    for core in list(_cores):
+        core.wait_until(lambda: not any(core._tasks), end - now())
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_abandon_after_fork)

@@ -1,0 +1,86 @@
+"""Parses the list of endpoints, and chooses the one for the next attempt (C13)."""
+
+from __future__ import annotations
+
+import math
+import re
+import threading
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from ._errors import InvalidArgument
+
+DEFAULT_PORT = 7420
+# A leader that has failed is not preferred for this long, because the client may be unable to reach it.
+AVOID_FAILED_LEADER = 30.0
+
+_WORD = re.compile(r"[^, \t\r\n;]+")
+_ADDRESS = re.compile(r"(?:(?:https?|grpc)://|dns:(?:///)?|ipv[46]:)?"
+                      r"(?:\[(?P<ipv6>[0-9A-Za-z:.%_-]+)\]|(?P<host>[0-9A-Za-z._-]+))(?::(?P<port>[0-9]{1,5}))?/*")
+
+
+class Endpoint(NamedTuple):
+    """A TCP address, or the path of a Unix socket."""
+
+    host: str = ""
+    port: int = 0
+    path: str = ""
+
+    def __str__(self) -> str:
+        if self.path:
+            return f"unix:{self.path}"
+        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
+
+
+def parse_endpoints(source: str | Sequence[str]) -> tuple[list[Endpoint], bool]:
+    """Returns the endpoints without duplicates, and whether one of them asks for TLS with `https://`."""
+    words: list[str] = []
+    for text in [source] if isinstance(source, str) else source:
+        # In a list, the path of a socket may contain separators.
+        words += [text] if text is not source and text.startswith("unix:") else _WORD.findall(text)
+    if not words:
+        raise InvalidArgument("the list of endpoints is empty", field="endpoints", limit="HOST:PORT,...")
+    return list(dict.fromkeys(map(_parse_endpoint, words))), any(word.startswith("https://") for word in words)
+
+
+def _parse_endpoint(word: str) -> Endpoint:
+    if word.startswith("unix:"):
+        path = word.removeprefix("unix:").removeprefix("//").rstrip("/")
+        if path and "\0" not in path:
+            return Endpoint(path=path)
+    elif match := _ADDRESS.fullmatch(word):
+        port = int(match["port"] or DEFAULT_PORT)
+        if 0 < port < 65536:
+            return Endpoint(match["ipv6"] or match["host"], port)
+    raise InvalidArgument(f"the endpoint {word!r} is not HOST:PORT or unix:PATH", field="endpoints",
+                          limit="HOST:PORT,...")
+
+
+class Failover:
+    """The endpoint that all calls of a client currently use."""
+
+    def __init__(self, endpoints: Sequence[Endpoint]) -> None:
+        self.endpoints = list(endpoints)
+        self.current = self.endpoints[0]
+        self._mutex = threading.Lock()
+        self._by_address = {str(endpoint): endpoint for endpoint in endpoints}
+        self._failed_at: dict[Endpoint, float] = {}
+        self._responded_at: dict[Endpoint, float] = {}
+
+    def record_failure(self, endpoint: Endpoint, now: float) -> None:
+        """Moves on to the next endpoint. Concurrent failures of one endpoint move only one step."""
+        with self._mutex:
+            self._failed_at[endpoint] = now
+            if endpoint == self.current:
+                self.current = self.endpoints[(self.endpoints.index(endpoint) + 1) % len(self.endpoints)]
+
+    def record_response(self, endpoint: Endpoint, leader_address: str, now: float) -> None:
+        """Notes that `endpoint` is alive, and switches to the leader that it has named, if any."""
+        with self._mutex:
+            self._responded_at[endpoint] = now
+            leader = self._by_address.get(leader_address)
+            if leader is not None and now - self._failed_at.get(leader, -math.inf) >= AVOID_FAILED_LEADER:
+                self.current = leader
+
+    def last_response(self, endpoint: Endpoint) -> float:
+        return self._responded_at.get(endpoint, -math.inf)

@@ -1,0 +1,116 @@
+"""What the objects that stand for locks and sessions have in common in the blocking and the asynchronous API."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Callable
+
+from ._errors import LockLost
+from ._hold import Hold, LockHold
+from ._hooks import logger
+from ._time import now
+
+OnLost = Callable[[LockLost], object]
+
+
+class Handle:
+    """One or several leases, which count as held while all of them are."""
+
+    def __init__(self, holds: Iterable[Hold]) -> None:
+        self._holds = list(dict.fromkeys(holds))
+        self._core = self._holds[0].core
+
+    @property
+    def held(self) -> bool:
+        """Whether it is safe to go on working. This reads the clock, and sends no request."""
+        return self._loss() is None and not any(hold.lease.released for hold in self._holds)
+
+    @property
+    def time_left(self) -> float:
+        """The seconds until the loss if no renewal succeeds, without the stop time. It is 0 if `held` is false."""
+        return max(min(hold.lease.deadline for hold in self._holds) - now(), 0.0) if self.held else 0.0
+
+    def check(self) -> None:
+        """Raises `LockLost` unless `held` is true. Call it before each step of the work."""
+        if loss := self._loss():
+            raise loss
+        for hold in self._holds:
+            if hold.lease.released:
+                raise hold.error("RELEASED")
+
+    def _loss(self) -> LockLost | None:
+        return next(filter(None, (hold.loss() for hold in self._holds)), None)
+
+    def _on_first_loss(self, listener: OnLost) -> None:
+        """Calls `listener` once, on whichever thread notices the loss."""
+        pending = {"listener": listener}
+
+        def listen(hold: Hold) -> None:
+            def report() -> None:
+                if first := pending.pop("listener", None):
+                    first(hold.error(hold.lease.lost))
+
+            hold.on_loss(report)
+
+        for hold in self._holds:
+            listen(hold)
+
+    def _enter(self) -> None:
+        if not self._core.inherited:
+            with self._core.mutex:
+                for hold in self._holds:
+                    hold.in_block = not hold.lease.released
+        self.check()
+
+    def _stop(self) -> None:
+        for hold in self._holds:
+            hold.stop()
+
+    def _release(self, *, wait: bool = True) -> None:
+        self._stop()
+        try:
+            for hold in reversed(self._holds):
+                hold.release(wait=wait)
+        except BaseException:  # After a KeyboardInterrupt, the other locks must still be released.
+            for hold in self._holds:
+                hold.release(wait=False)
+            raise
+
+    def _raise_loss(self, error: BaseException | None) -> None:
+        """Fails a block whose lease was lost (C12), unless it has reported a loss or the program is ending."""
+        if error is None or (isinstance(error, Exception) and not isinstance(error, LockLost)):
+            if loss := self._loss():
+                raise loss from error
+
+
+class BaseLock(Handle):
+    """A lock or a leadership of either API."""
+
+    def __init__(self, hold: LockHold) -> None:
+        super().__init__([hold])
+        self._hold = hold
+
+    @property
+    def name(self) -> str:
+        """The name of the lock."""
+        return self._hold.name
+
+    @property
+    def token(self) -> int:
+        """The fencing token, which is higher than that of every earlier holder."""
+        return self._hold.token
+
+    @property
+    def fence(self) -> str:
+        """The token and the name in the form that guards accept, such as `42@orders/17`."""
+        return self._hold.fence
+
+    def _end_term(self, loss: LockLost) -> None:
+        """Lets the loop of a leader go on, unless its work has lost some other lock or has forked."""
+        if self._loss() is None or self._core.inherited:
+            raise loss
+        if isinstance(loss.__cause__, Exception):
+            logger.warning("the work of the leader has failed after the loss of %r", self.name, exc_info=loss.__cause__)
+
+    def __repr__(self) -> str:
+        return f"<{type(self).__name__} {self.name!r} token={self.token} held={self.held}>"

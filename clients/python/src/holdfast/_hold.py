@@ -1,0 +1,362 @@
+"""Keeps a confirmed lease or session: renews it, reports its loss, and releases it."""
+
+from __future__ import annotations
+
+import logging
+import math
+from typing import Any, Callable, NamedTuple
+
+from . import _wire
+from ._cancellation import Cancellation
+from ._cleanup import Cleanup, send_once
+from ._core import Core
+from ._errors import HoldfastError, LockLost, Refused, SessionLost
+from ._hooks import Kind, State, StateChange, call_hook, logger
+from ._lease import Lease, Promise, renewal_timeout
+from ._results import read_cause
+from ._threads import Timer
+from ._time import backoff, jitter, now, parse_duration
+from ._transport import Request, Response
+
+
+class Renewal(NamedTuple):
+    """The response to a renewal or a keepalive."""
+
+    promise: Promise
+    #: Why the lease was not renewed. It is empty if it was.
+    refusal: str
+    #: The session's count of revocations, for a keepalive.
+    revocations: int = 0
+
+
+def read_renewal(response: Response) -> Renewal:
+    body: _wire.RenewResponse = response.body
+    if "renewed" in body:
+        return Renewal(Promise(response.sent, parse_duration(body["renewed"].get("remaining"))), "")
+    refusal = body["not_renewed"]
+    return Renewal(Promise(response.sent, parse_duration(refusal.get("remaining"))),
+                   read_cause(refusal.get("cause")) or "EXPIRED")
+
+
+def read_keepalive(response: Response) -> Renewal:
+    body: _wire.KeepAliveResponse = response.body
+    return Renewal(Promise(response.sent, parse_duration(body.get("remaining"))),
+                   "" if body.get("alive") else read_cause(body.get("cause")) or "SESSION_EXPIRED",
+                   int(body.get("revocations", 0)))
+
+
+class Hold:
+    """Connects a `Lease` to the clock, the network and the application."""
+
+    renew_operation: str
+    release_operation: str
+
+    def __init__(self, core: Core, kind: Kind, name: str, lease: Lease, identity: dict[str, Any]) -> None:
+        self.core = core
+        self.kind = kind
+        self.name = name
+        self.lease = lease
+        #: The fields that identify the lease in a request. They are secret.
+        self.identity = identity
+        #: Whether a `with` block is running under this lease.
+        self.in_block = False
+        self._listeners: list[Callable[[], object]] = []
+        self._reported: State | None = None
+        self._timer: Timer | None = None
+        self._failures = 0
+        self._release_started = False
+
+    def start(self) -> None:
+        """Begins to keep the lease, unless the client has been closed."""
+        with self.core.mutex:
+            self.core.closing._check()
+            self._register()
+        self.update()
+
+    def loss(self) -> LockLost | None:
+        """Returns the loss, if the lease was lost before it was released. It needs no timer and no request (C3)."""
+        if self.core.inherited:
+            return self.error("FORKED")
+        with self.core.mutex:
+            self.lease.advance(now())
+        if not self.lease.lost:
+            return None
+        self.update()
+        return self.error(self.lease.lost)
+
+    def error(self, cause: str) -> LockLost:
+        kind = SessionLost if self.kind == "session" else LockLost
+        return kind(f"the {self.kind} {self.name!r} is no longer held: {cause}", name=self.name, cause=cause)
+
+    def on_loss(self, listener: Callable[[], object]) -> None:
+        """Calls `listener` once when the loss is reported, or now if it has been. The listener must not block."""
+        with self.core.mutex:
+            if self._reported != "lost":
+                self._listeners.append(listener)
+                return
+        listener()
+
+    def lose(self, cause: str) -> bool:
+        """Ends the lease locally, and returns whether it was held until now."""
+        with self.core.mutex:
+            held = self.lease.advance(now())
+            self.lease.lose(cause)
+        self.update()
+        return held
+
+    def update(self) -> None:
+        """Does what the state of the lease requires: a renewal, a timer, or a report."""
+        with self.core.mutex:
+            if self.lease.start_renewal(now()):
+                self.core.renewals.submit(self._renew, urgent=self.kind == "session")
+            self._set_timer(self.lease.next_wakeup)
+            state = self._state()
+            if state == self._reported:
+                return
+            self._reported = state
+            listeners = self._listeners
+            if state in ("lost", "released"):
+                self._listeners = []
+        if state == "lost":
+            for listener in listeners:
+                listener()
+        self._report(state)
+
+    def stop(self) -> None:
+        """Declares that the work has ended, which ends the renewals. It does not block."""
+        if not self.core.inherited:
+            with self.core.mutex:
+                self.lease.release(now())
+                self.in_block = False
+            self.update()
+
+    def release(self, *, wait: bool = True) -> None:
+        """Stops and releases the lease. A release that does not succeed promptly continues in the background."""
+        self.stop()
+        if self.core.inherited or not self._begin_release():
+            return
+        request = Request(self.release_operation, self.identity)
+        done = False
+        try:
+            # The holder of a lost lease does not wait, since the service is probably unreachable.
+            if wait and not self.lease.lost:
+                timeout = min(self.core.config.attempt_timeout, self.core.config.timeout)
+                self._record_release(self.core.transport.call(request, Cancellation(), now() + timeout).body)
+                done = True
+        except HoldfastError as error:
+            logger.info("the release of the %s %r continues in the background: %s", self.kind, self.name, error)
+        finally:
+            if not done:
+                Cleanup(self.core, self.name, send_once(request), self._release_limit()).start()
+            self._unregister()
+
+    def release_at_close(self) -> None:
+        if not self.in_block:
+            self.release(wait=False)
+
+    def _state(self) -> State:
+        if self.lease.lost:
+            return "lost"
+        return "released" if self.lease.released else "revoking" if self.lease.revoking else "held"
+
+    def _report(self, state: State) -> None:
+        cause = {"lost": self.lease.lost, "revoking": self.lease.revoking}.get(state, "")
+        level = logging.WARNING if cause else logging.DEBUG
+        logger.log(level, "the %s %r is %s%s", self.kind, self.name, state, cause and f": {cause}")
+        if self.core.config.on_state_change:
+            call_hook(self.core.config.on_state_change, StateChange(self.kind, self.name, state, cause))
+
+    def _set_timer(self, when: float) -> None:
+        if self._timer is not None:
+            if self._timer.when == when:
+                return
+            self._timer.cancel()
+        self._timer = self.core.scheduler.call_at(when, self.update) if when < math.inf else None
+
+    def _renew(self) -> None:
+        """Makes one attempt. The scheduler watches the deadline meanwhile, and starts the next attempt."""
+        with self.core.mutex:
+            if not self.lease.advance(now()):
+                return
+            revocations = self.lease.session.revocations if self.lease.session else 0
+        try:
+            renewal = self._read_renewal(self.core.transport.attempt(
+                Request(self.renew_operation, self.identity), Cancellation(), self.lease.deadline,
+                renewal_timeout(self.lease.ttl)), revocations)
+        except Exception as error:  # Even after a malformed response, the next attempt may succeed (C9).
+            logger.info("a renewal of the %s %r has failed: %s", self.kind, self.name, error)
+            with self.core.mutex:
+                self._failures += 1
+                self.lease.record_failure(now() + self._pause_after(error))
+        else:
+            with self.core.mutex:
+                self._failures = 0
+                if renewal.refusal:
+                    self.lease.record_refusal(renewal.refusal, renewal.promise, now())
+                else:
+                    self.lease.record_renewal(renewal.promise, renewal.revocations, now(), jitter())
+        self._after_renewal()
+
+    def _pause_after(self, error: Exception) -> float:
+        ttl = self.lease.ttl
+        pause = backoff(self._failures - max(len(self.core.config.endpoints) - 1, 1),
+                        first=min(max(ttl / 100, 0.005), 0.2), longest=min(max(ttl / 12, 0.02), 2.0))
+        retry_after = error.retry_after or 0 if isinstance(error, HoldfastError) else 0
+        # Obeying a long Retry-After to the letter would give up the lease without another attempt.
+        return max(pause, min(retry_after, (self.lease.deadline - now()) / 2))
+
+    def _read_renewal(self, response: Response, revocations: int) -> Renewal:
+        return read_renewal(response)._replace(revocations=revocations)
+
+    def _after_renewal(self) -> None:
+        self.update()
+
+    def _begin_release(self) -> bool:
+        """Returns whether the caller is the one who sends the release."""
+        with self.core.mutex:
+            started, self._release_started = self._release_started, True
+        return not started
+
+    def _record_release(self, body: Any) -> None:
+        """Handles the response to a release."""
+
+    def _release_limit(self) -> Callable[[], float]:
+        limit = max(self.lease.promised_until, now() + self.core.config.timeout)
+        return lambda: limit
+
+    def _register(self) -> None:
+        self.core.holds.add(self)
+
+    def _unregister(self) -> None:
+        self.core.forget(self)
+
+
+class LockHold(Hold):
+    """A lock or a leadership."""
+
+    renew_operation = "locks/renew"
+
+    def __init__(self, core: Core, kind: Kind, name: str, lease: Lease, identity: dict[str, Any], *, token: int,
+                 fence: str, session: SessionHold | None) -> None:
+        super().__init__(core, kind, name, lease, identity)
+        self.release_operation = "elections/resign" if kind == "leadership" else "locks/release"
+        self.token = token
+        self.fence = fence
+        self._session = session
+
+    def proclaim(self, value: str, cancel: Cancellation | None) -> None:
+        if error := self.loss() or (self.error("RELEASED") if self.lease.released else None):
+            raise error
+        with self.core.operation(cancel) as operation:
+            request = Request("elections/proclaim", {**self.identity, "value": value})
+            deadline = now() + self.core.config.timeout
+            body: _wire.ProclaimResponse = self.core.transport.call(request, operation, deadline).body
+        if not body.get("proclaimed"):
+            cause = read_cause(body.get("cause")) or "EXPIRED"
+            self.lose(cause)
+            raise self.error(cause)
+
+    def release_at_close(self) -> None:
+        if self._session is None:  # Otherwise, closing the session releases the lock.
+            super().release_at_close()
+
+    def _record_release(self, body: _wire.ReleaseResponse) -> None:
+        # A lock that was broken at once can have ended during the work, although no renewal has shown it (C12).
+        cause = read_cause(body.get("cause"))
+        if not body.get("released") and cause != "SESSION_CLOSED" and now() < self.lease.deadline:
+            with self.core.mutex:
+                self.lease.lost = cause or "EXPIRED"
+            self.update()
+
+    def _release_limit(self) -> Callable[[], float]:
+        return self._session.cleanup_limit if self._session else super()._release_limit()
+
+    def _register(self) -> None:
+        if self._session is not None:
+            self._session.ended._check()
+            self._session.locks.add(self)
+            self.lease.follow_session(now())
+        super()._register()
+
+    def _unregister(self) -> None:
+        if self._session is not None:
+            self._session.remove(self)
+        super()._unregister()
+
+    def forget_with_session(self) -> None:
+        self._release_started = True
+        self.core.forget(self)
+
+
+class SessionHold(Hold):
+    """A session, whose keepalives and timer serve all of its locks."""
+
+    renew_operation = "sessions/keep-alive"
+    release_operation = "sessions/close"
+
+    def __init__(self, core: Core, name: str, lease: Lease, identity: dict[str, Any]) -> None:
+        super().__init__(core, "session", name, lease, identity)
+        #: The locks that have not been released, including lost ones.
+        self.locks: set[LockHold] = set()
+        #: This ends the waiters when the session is lost or closed.
+        self.ended = Cancellation()
+        self._close_deferred = False
+
+    def cleanup_limit(self) -> float:
+        """Returns until when this session could keep an abandoned lock alive. Each keepalive moves that time."""
+        return 0.0 if self._release_started else self.lease.promised_until
+
+    def stop(self) -> None:
+        """Also stops the session's locks. Those with a running `with` block are lost instead."""
+        if not self.core.inherited:
+            with self.core.mutex:
+                for lock in self.locks:
+                    if not lock.in_block:
+                        lock.lease.release(now())
+            super().stop()
+
+    def release(self, *, wait: bool = True) -> None:
+        """Closes the session, which releases its locks. That is deferred until their blocks have ended (C11)."""
+        self.stop()
+        if self.core.inherited:
+            return
+        with self.core.mutex:
+            self._close_deferred = any(lock.in_block for lock in self.locks)
+            if self._close_deferred:
+                return
+            locks, self.locks = self.locks, set()
+            for lock in locks:
+                lock.forget_with_session()
+        for lock in locks:
+            lock.update()
+        super().release(wait=wait)
+
+    def remove(self, lock: LockHold) -> None:
+        with self.core.mutex:
+            self.locks.discard(lock)
+        if self._close_deferred:
+            self.release(wait=False)
+
+    def _report(self, state: State) -> None:
+        if state in ("lost", "released"):
+            cause = self.lease.lost or "SESSION_CLOSED"
+            with self.core.mutex:
+                self.ended._abort(lambda: Refused(f"the session has ended: {cause}", code="SESSION_ENDED"))
+                locks = list(self.locks)
+            for lock in locks:
+                lock.update()
+        super()._report(state)
+
+    def _read_renewal(self, response: Response, revocations: int) -> Renewal:
+        return read_keepalive(response)
+
+    def _after_renewal(self) -> None:
+        self.update()
+        with self.core.mutex:
+            time = now()
+            for lock in self.locks:
+                lock.lease.follow_session(time)
+            # Most locks need nothing else. The others have a renewal or a deadline of their own, or were just lost.
+            special = [lock for lock in self.locks if lock.lease.next_wakeup < math.inf or lock.lease.lost]
+        for lock in special:
+            lock.update()

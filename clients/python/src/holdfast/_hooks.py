@@ -1,0 +1,48 @@
+"""What the library reports for logs and metrics. None of it contains a token, a lease ID or a session ID."""
+
+from __future__ import annotations
+
+import logging
+from dataclasses import dataclass
+from typing import Callable, Literal, TypeVar
+
+logger = logging.getLogger("holdfast")
+logger.addHandler(logging.NullHandler())
+
+T = TypeVar("T")
+Kind = Literal["lock", "leadership", "session"]
+State = Literal["held", "revoking", "lost", "released"]
+
+
+@dataclass(frozen=True)
+class Attempt:
+    """One transmission of a request, as passed to `on_attempt`."""
+
+    #: The request's path without `/v1/`, such as `locks/acquire`.
+    operation: str
+    endpoint: str
+    #: `OK` if the service decided the request, even with a refusal. Otherwise it is the code of the error.
+    result: str
+    #: The duration in seconds, including any wait in the lock's queue.
+    duration: float
+
+
+@dataclass(frozen=True)
+class StateChange:
+    """A new state of a lock, a leadership or a session, as passed to `on_state_change`."""
+
+    kind: Kind
+    #: The name of the lock or election, or the fingerprint of the session.
+    name: str
+    #: A lease that is `revoking` cannot be renewed, and is held until its deadline.
+    state: State
+    #: Why the lease is `revoking` or `lost`.
+    cause: str = ""
+
+
+def call_hook(hook: Callable[[T], object], argument: T) -> None:
+    """Calls a function of the application, whose failure must not break the library."""
+    try:
+        hook(argument)
+    except Exception:
+        logger.exception("the callback %r has failed", hook)

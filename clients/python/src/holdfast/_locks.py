@@ -1,0 +1,109 @@
+"""The locks and sessions of the blocking API."""
+
+from __future__ import annotations
+
+import functools
+import threading
+from collections.abc import Iterator, Mapping
+from types import TracebackType
+from typing import TypeVar
+
+from ._cancellation import Cancellation
+from ._errors import LockLost
+from ._handles import BaseLock, Handle, OnLost
+from ._hold import LockHold
+from ._hooks import call_hook
+
+H = TypeVar("H", bound="BlockingHandle")
+
+
+class BlockingHandle(Handle):
+    """Leaving its `with` block releases it, and raises `LockLost` if it was lost during the block."""
+
+    _lost: threading.Event
+
+    @property
+    def lost(self) -> threading.Event:
+        """An event that is set at the loss. It is not set by a release."""
+        if self._core.inherited:  # Another thread may have been using the parent's event at the fork.
+            self._lost = threading.Event()
+            self._lost.set()
+        return self._lost
+
+    def __enter__(self: H) -> H:
+        try:
+            self._enter()
+        except LockLost:
+            self._release()
+            raise
+        return self
+
+    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None,
+                 traceback: TracebackType | None) -> None:
+        self._release()
+        self._raise_loss(error)
+
+    def _listen(self: H, on_lost: OnLost | None) -> H:
+        core, event = self._core, threading.Event()
+
+        def run_callback(callback: OnLost, loss: LockLost) -> None:
+            try:
+                call_hook(callback, loss)
+            finally:
+                core.end_task()
+
+        def report(loss: LockLost) -> None:
+            event.set()
+            if on_lost is not None:
+                core.begin_task()
+                core.callbacks.submit(functools.partial(run_callback, on_lost, loss))
+
+        self._lost = event
+        self._on_first_loss(report)
+        return self
+
+
+class Lock(BaseLock, BlockingHandle):
+    """A lock that is renewed in the background until it is released or lost."""
+
+    def release(self) -> None:
+        """Releases the lock after the work has ended, even if it was lost. It never fails, and may be repeated."""
+        self._release()
+
+
+class Leadership(Lock):
+    """One term as the leader of an election."""
+
+    def proclaim(self, value: str, *, cancel: Cancellation | None = None) -> None:
+        """Replaces the value that observers see. Raises `LockLost` if the term has ended."""
+        self._hold.proclaim(value, cancel)
+
+    def resign(self) -> None:
+        """Ends the term. This is the same as `release`."""
+        self._release()
+
+
+class LockSet(BlockingHandle):
+    """Several locks, which are lost as soon as one of them is. Index it by name, or iterate over the locks."""
+
+    def __init__(self, holds: Mapping[str, LockHold]) -> None:
+        super().__init__(holds.values())
+        self._locks = {name: Lock(hold)._listen(None) for name, hold in holds.items()}
+
+    def __getitem__(self, name: str) -> Lock:
+        return self._locks[name]
+
+    def __iter__(self) -> Iterator[Lock]:
+        return iter(self._locks.values())
+
+    def release(self) -> None:
+        """Releases all locks. It never fails, and may be repeated."""
+        self._release()
+
+
+class Session(BlockingHandle):
+    """One lease for many locks. Pass it as `session` to `Client.lock`."""
+
+    def close(self) -> None:
+        """Ends the session and releases its locks. One whose block is running is lost, and released after it."""
+        self._release()

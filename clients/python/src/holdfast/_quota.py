@@ -1,0 +1,65 @@
+"""Rate limit decisions, whose requests have no ID and are therefore never repeated (C15)."""
+
+from __future__ import annotations
+
+import re
+
+from . import _wire
+from ._cancellation import Cancellation
+from ._core import Core
+from ._errors import InvalidArgument, Unavailable
+from ._results import Decision
+from ._time import now, parse_duration
+from ._transport import Request, Response, expect_success
+
+Action = _wire.AllowRequestAction
+
+
+def allow(core: Core, pool: str, key: str | int | None, cost: float, action: Action,
+          cancel: Cancellation | None) -> Decision:
+    fields: _wire.AllowRequest = {"pool": pool, "cost": cost, "action": action}
+    if key is not None:
+        fields["key"] = str(key)
+    transport = core.transport
+    deadline = now() + core.config.timeout
+    failures = 0
+    responded = False
+
+    def read(response: Response) -> Decision:
+        nonlocal responded
+        responded = True
+        return _read_decision(response)
+
+    with core.operation(cancel) as operation:
+        while True:
+            endpoint = transport.failover.current
+            with_namespace = core.config.namespace != "default" and endpoint not in core.agents
+            body = fields.copy()
+            if with_namespace:
+                body["namespace"] = core.config.namespace
+            responded = False
+            try:
+                return transport.send(Request("allow", body, core.config.timeout), endpoint, read, operation, deadline)
+            except InvalidArgument as error:
+                # An agent serves the pools of its own namespace. It rejects the field before it takes anything.
+                if not (with_namespace and error.field == "body" and "unknown field: namespace" in str(error)):
+                    raise
+                core.agents.add(endpoint)
+            except Unavailable:
+                failures += 1
+                pause = transport.pause_after(failures)
+                if responded or now() + pause >= deadline:
+                    raise
+                operation.wait(pause)
+
+
+def _read_decision(response: Response) -> Decision:
+    body = response.body
+    # The status 503 is an agent's refusal if it has the type of the RateLimit draft, and otherwise an error.
+    refused = "reason" in body and (response.status == 429 or (
+        response.status == 503 and str(body.get("type")).endswith("#temporary-reduced-capacity")))
+    if not refused:
+        expect_success(response)
+    remaining = re.search(r";r=(\d+)", response.headers.get("RateLimit", ""))
+    return Decision(body.get("allowed") is True, body.get("reason", ""), parse_duration(body.get("retry_after")),
+                    int(remaining[1]) if remaining else None)

@@ -1,0 +1,124 @@
+"""The background threads. They are daemons that start on demand and end when idle, so nothing has to stop them."""
+
+from __future__ import annotations
+
+import collections
+import heapq
+import itertools
+import math
+import threading
+from typing import Callable
+
+from ._hooks import logger
+from ._time import MAX_SLEEP, now
+
+Job = Callable[[], object]
+
+IDLE_TIME = 5.0
+
+
+def _run(job: Job) -> None:
+    try:
+        job()
+    except BaseException:  # A callback's SystemExit must not take a thread of the library with it.
+        logger.exception("a background job has failed")
+
+
+def _start_thread(name: str, target: Job) -> bool:
+    try:
+        threading.Thread(target=target, name=f"holdfast-{name}", daemon=True).start()
+    except RuntimeError as error:  # The process is exiting, or has too many threads.
+        logger.error("cannot start the %s thread: %s", name, error)
+        return False
+    return True
+
+
+class Workers:
+    """Runs jobs on at most `limit` threads."""
+
+    def __init__(self, name: str, limit: float) -> None:
+        self._name = name
+        self._limit = limit
+        self._changed = threading.Condition()
+        self._jobs: collections.deque[Job] = collections.deque()
+        self._threads = 0
+        self._idle = 0
+
+    def submit(self, job: Job, *, urgent: bool = False) -> None:
+        with self._changed:
+            (self._jobs.appendleft if urgent else self._jobs.append)(job)
+            if len(self._jobs) <= self._idle:
+                self._changed.notify()
+            elif self._threads < self._limit and _start_thread(self._name, self._work):
+                self._threads += 1
+
+    def _work(self) -> None:
+        while job := self._take():
+            _run(job)
+            del job  # An idle thread must not keep a client alive.
+
+    def _take(self) -> Job | None:
+        with self._changed:
+            self._idle += 1
+            self._changed.wait_for(lambda: self._jobs, IDLE_TIME)
+            self._idle -= 1
+            if self._jobs:
+                return self._jobs.popleft()
+            self._threads -= 1
+            return None
+
+
+class Timer:
+    def __init__(self, when: float, job: Job) -> None:
+        self.when = when
+        self.job: Job | None = job
+
+    def cancel(self) -> None:
+        self.job = None
+
+
+class Scheduler:
+    """Runs jobs at given times on one thread. The jobs must not block, because they report lost leases."""
+
+    def __init__(self) -> None:
+        self._changed = threading.Condition()
+        self._heap: list[tuple[float, int, Timer]] = []
+        self._order = itertools.count()
+        self._compact_at = 1024
+        self._running = False
+        self._sleeps_until = math.inf
+
+    def call_at(self, when: float, job: Job) -> Timer:
+        timer = Timer(when, job)
+        with self._changed:
+            if len(self._heap) >= self._compact_at:
+                self._heap = sorted(entry for entry in self._heap if entry[2].job is not None)
+                self._compact_at = 2 * len(self._heap) + 1024
+            heapq.heappush(self._heap, (when, next(self._order), timer))
+            if not self._running:
+                self._running = _start_thread("scheduler", self._work)
+            elif when < self._sleeps_until:
+                self._changed.notify()
+        return timer
+
+    def _work(self) -> None:
+        while job := self._take():
+            _run(job)
+            del job  # An idle thread must not keep a client alive.
+
+    def _take(self) -> Job | None:
+        idle_until = now() + IDLE_TIME
+        with self._changed:
+            while self._heap or now() < idle_until:
+                when = math.inf
+                if self._heap:
+                    when, _, timer = self._heap[0]
+                    if timer.job is None or when <= now():
+                        heapq.heappop(self._heap)
+                        if job := timer.job:
+                            return job
+                        continue
+                self._sleeps_until = min(when, now() + MAX_SLEEP)
+                self._changed.wait(self._sleeps_until - now())
+            self._running = False
+            return None

@@ -1,0 +1,253 @@
+"""Sends requests: single attempts, and calls that fail over and retry (C13, C14)."""
+
+from __future__ import annotations
+
+import contextlib
+import http.client
+import json
+import math
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from typing import Any, Callable, NamedTuple, TypeVar
+
+from . import _errors
+from ._cancellation import Cancellation
+from ._config import Config
+from ._connection import NETWORK_ERRORS, Connection, Pool
+from ._endpoints import Endpoint, Failover
+from ._errors import HoldfastError, InvalidArgument, Unauthenticated, Unavailable, UnknownOutcome
+from ._hooks import Attempt, call_hook, logger
+from ._time import backoff, now, parse_duration
+
+T = TypeVar("T")
+
+# The server closes the connection after a longer body, and an agent would then release its locks (C17).
+MAX_BODY_BYTES = 64 << 10
+# A long poll cannot tell a stalled server from a long queue, so it checks an endpoint that is silent for this long.
+PROBE_INTERVAL = 5.0
+RETRYABLE = (Unavailable, UnknownOutcome)
+
+_OBTAIN_OR_EXTEND_LEASE = {"locks/acquire", "locks/renew", "elections/campaign", "sessions/open", "sessions/keep-alive"}
+_READ_ONLY = {"locks/describe", "locks/watch", "elections/leader", "elections/observe"}
+_ERRORS: dict[str, type[HoldfastError]] = {
+    "INVALID_ARGUMENT": InvalidArgument,
+    "UNAUTHENTICATED": Unauthenticated,
+    "PERMISSION_DENIED": _errors.PermissionDenied,
+    "NOT_FOUND": _errors.NotFound,
+    "UNSUPPORTED": _errors.Unsupported,
+    "UNAVAILABLE": Unavailable,
+    "OVERLOADED": Unavailable,
+}
+
+
+@dataclass
+class Request:
+    """A request, which is the same for all of its attempts."""
+
+    #: The path without `/v1/`.
+    operation: str
+    body: Mapping[str, object]
+    #: For how long the server may delay its response on purpose.
+    wait: float = 0.0
+    #: Whether some attempt may have taken effect.
+    may_have_arrived: bool = False
+
+
+class Response(NamedTuple):
+    status: int
+    headers: http.client.HTTPMessage
+    #: The JSON object, which is empty if the body is anything else.
+    body: Any
+    #: When this attempt was sent.
+    sent: float
+
+
+def parse_object(text: str | bytes) -> Any:
+    try:
+        value = json.loads(text)
+    except (ValueError, RecursionError):
+        return {}
+    return value if isinstance(value, dict) else {}
+
+
+def read_error(status: int, problem: Mapping[str, Any], retry_after: str = "") -> HoldfastError:
+    """Returns the exception for an error response."""
+    code = str(problem.get("reason", "")).replace("FAILED_PRECONDITION", "UNSUPPORTED")
+    message = str(problem.get("detail") or f"the response has the status {status}, and is not from Holdfast")
+    if code not in _ERRORS:
+        # A proxy that responds with 5xx may have forwarded the request. One that redirects or rejects it has not.
+        fallback = "UNAVAILABLE" if 300 <= status < 500 else "UNKNOWN_OUTCOME"
+        code = {401: "UNAUTHENTICATED", 403: "PERMISSION_DENIED"}.get(status, fallback)
+    try:
+        pause = min(parse_duration(str(problem.get("retry_after") or retry_after)), 3600.0)
+    except ValueError:
+        pause = 0.0
+    return _ERRORS.get(code, UnknownOutcome)(message, code=code, field=str(problem.get("field", "")),
+                                             limit=str(problem.get("limit", "")), retry_after=pause or None)
+
+
+def expect_success(response: Response) -> Response:
+    if response.status != 200 or not response.body:
+        raise read_error(response.status, response.body, response.headers.get("Retry-After", ""))
+    return response
+
+
+def _encode_body(body: Mapping[str, object]) -> bytes:
+    try:
+        encoded = json.dumps(body, ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode()
+    except (TypeError, ValueError) as error:
+        raise InvalidArgument(f"the request cannot be encoded: {error}", field="body", limit="JSON in UTF-8") from None
+    if len(encoded) > MAX_BODY_BYTES:
+        raise InvalidArgument(f"the request has {len(encoded)} bytes", field="body", limit=f"{MAX_BODY_BYTES} bytes")
+    return encoded
+
+
+class Transport:
+    """The connections of one client in one process. All methods block the calling thread."""
+
+    def __init__(self, config: Config) -> None:
+        self.config = config
+        self.failover = Failover(config.endpoints)
+        self.pool = Pool()
+        #: The last `Holdfast-Home` header.
+        self.home: str | None = None
+
+    def call(self, request: Request, cancel: Cancellation, deadline: float,
+             attempt_timeout: float | None = None) -> Response:
+        """Repeats an idempotent request until the service has decided it, or until `deadline`."""
+        failures = 0
+        while True:
+            try:
+                return self.attempt(request, cancel, deadline, attempt_timeout)
+            except HoldfastError as error:
+                cancel._check()
+                failures += 1
+                pause = max(self.pause_after(failures), error.retry_after or 0)
+                if isinstance(error, RETRYABLE) and now() + pause < deadline:
+                    cancel.wait(pause)
+                    continue
+                if request.may_have_arrived and not isinstance(error, UnknownOutcome):
+                    raise UnknownOutcome(f"an earlier attempt got no response; last error: {error}") from error
+                raise
+
+    def pause_after(self, failures: int) -> float:
+        """Each endpoint gets one immediate attempt before the client backs off."""
+        return backoff(failures - len(self.config.endpoints) + 1)
+
+    def attempt(self, request: Request, cancel: Cancellation, deadline: float = math.inf,
+                timeout: float | None = None) -> Response:
+        """Sends a request to the current endpoint, and once more if it has rejected a token that is out of date."""
+        tokens = self.config.tokens
+        token = tokens.get() if tokens else ""
+        try:
+            return self.send(request, self.failover.current, expect_success, cancel, deadline, timeout)
+        except Unauthenticated:
+            if not tokens or tokens.get() == token:
+                raise
+        return self.send(request, self.failover.current, expect_success, cancel, deadline, timeout)
+
+    def send(self, request: Request, endpoint: Endpoint, read: Callable[[Response], T], cancel: Cancellation,
+             deadline: float = math.inf, timeout: float | None = None) -> T:
+        """Transmits a request exactly once, and returns what `read` makes of the response."""
+        pinned = bool(endpoint.path) and request.operation in _OBTAIN_OR_EXTEND_LEASE
+        message = self.format_request(endpoint, f"/v1/{request.operation}", _encode_body(request.body), pinned)
+        had_arrived = request.may_have_arrived
+        with self.track_attempt(request.operation, endpoint):
+            deadline_to_send = min(deadline, now() + (timeout or self.config.attempt_timeout))
+            written = False
+            try:
+                with self.connect(endpoint, cancel, deadline_to_send, pinned=pinned) as connection:
+                    if request.wait:
+                        connection.on_silence = self._make_probe(endpoint, cancel)
+                    written = request.may_have_arrived = request.operation not in _READ_ONLY
+                    sent = now()
+                    connection.send(message)
+                    connection.deadline = min(deadline, deadline_to_send + request.wait)
+                    head = connection.read_head()
+                    body = connection.read_body(head)
+            except NETWORK_ERRORS as error:
+                cancel._check()
+                raise (UnknownOutcome if written else Unavailable)(f"{endpoint}: {error}") from error
+            self.record_headers(endpoint, head.headers)
+            try:
+                return read(Response(head.status, head.headers, parse_object(body), sent))
+            except UnknownOutcome as error:
+                if written:
+                    raise
+                raise Unavailable(str(error), field=error.field, limit=error.limit) from None
+            except HoldfastError:
+                request.may_have_arrived = had_arrived
+                raise
+
+    def format_request(self, endpoint: Endpoint, target: str, body: bytes | None = None, pinned: bool = False) -> bytes:
+        lines = [f"{'GET' if body is None else 'POST'} {target} HTTP/1.1",
+                 f"Host: {'localhost' if endpoint.path else endpoint}"]
+        if self.config.tokens:
+            lines.append(f"Authorization: Bearer {self.config.tokens.get()}")
+        if pinned:
+            lines.append("Holdfast-Linger: 0")
+        if body is not None:
+            lines += ["Content-Type: application/json", f"Content-Length: {len(body)}"]
+        return "\r\n".join([*lines, "", ""]).encode() + (body or b"")
+
+    @contextlib.contextmanager
+    def connect(self, endpoint: Endpoint, cancel: Cancellation, deadline: float, *, pinned: bool = False,
+                reuse: bool = True) -> Iterator[Connection]:
+        """Lends a connected connection, whose operations `cancel` interrupts."""
+        cancel._check()
+        connection = self.pool.take(endpoint, pinned, reuse)
+        subscription = cancel._subscribe((lambda: None) if pinned else connection.interrupt)
+        try:
+            connection.deadline = deadline
+            connection.on_silence = cancel._check
+            if not connection.is_open:
+                try:
+                    connection.connect(self.config.tls.get() if self.config.tls else None, cancel)
+                except BaseException:
+                    connection.close()
+                    raise
+            yield connection
+        finally:
+            if not cancel._unsubscribe(subscription) and not pinned:
+                connection.close()
+            self.pool.put_back(connection)
+
+    @contextlib.contextmanager
+    def track_attempt(self, operation: str, endpoint: Endpoint) -> Iterator[None]:
+        """Reports the attempt that runs inside, and prepares the next one after a failure."""
+        started = now()
+        result = "CANCELLED"
+        try:
+            yield
+            result = "OK"
+        except HoldfastError as error:
+            result = error.code
+            logger.debug("%s at %s has failed: %s", operation, endpoint, error)
+            if isinstance(error, RETRYABLE):
+                self.failover.record_failure(endpoint, now())
+            elif isinstance(error, Unauthenticated) and self.config.tokens:
+                self.config.tokens.refresh()
+            raise
+        finally:
+            if self.config.on_attempt:
+                call_hook(self.config.on_attempt, Attempt(operation, str(endpoint), result, now() - started))
+
+    def record_headers(self, endpoint: Endpoint, headers: http.client.HTTPMessage) -> None:
+        self.failover.record_response(endpoint, headers.get("Holdfast-Leader", ""), now())
+        self.home = headers.get("Holdfast-Home", self.home)
+
+    def _make_probe(self, endpoint: Endpoint, cancel: Cancellation) -> Callable[[], None]:
+        """Returns a function that fails a long poll if its endpoint has stalled and there is another one."""
+        started = now()
+
+        def probe() -> None:
+            cancel._check()
+            silence = now() - max(started, self.failover.last_response(endpoint))
+            if silence >= PROBE_INTERVAL and len(self.config.endpoints) > 1:
+                with self.connect(endpoint, cancel, now() + self.config.attempt_timeout) as connection:
+                    connection.send(self.format_request(endpoint, "/healthz"))
+                    head = connection.read_head()
+                    connection.read_body(head)
+                self.record_headers(endpoint, head.headers)
+
+        return probe
