@@ -192,6 +192,24 @@ TEST_F(LibraryTest, TwoWhoWantTheSameLocksDoNotBlockEachOther) {
   EXPECT_EQ(done, 10);
 }
 
+TEST_F(LibraryTest, SpellingsOfANameAreOneLockWithOneFence) {
+  Start();
+  const auto client = MakeClient();
+  const auto all =
+      client->AcquireAll({.resources = {"0", "Zoë", "%5ao%C3%AB"}, .acquire = GoalOf("").acquire});
+  ASSERT_NE(all.held, nullptr) << Name(all.failed.state);
+  ASSERT_EQ(all.held->holds().size(), 2U);
+  Hold& hold = *all.held->holds()[0];  // The escaped name begins with %, which sorts before 0.
+  EXPECT_EQ(hold.fence(), std::to_string(hold.fencing_token()) + "@%5ao%c3%ab");
+  EXPECT_EQ(hold.BeginWork().value().fence(), hold.fence());
+
+  const auto refused = client->Acquire(GoalOf("Zoë").acquire);
+  ASSERT_TRUE(refused.ok());
+  EXPECT_EQ(refused->resource, "%5ao%c3%ab");
+  EXPECT_EQ(ReadableName(refused->resource), "Zoë");
+  EXPECT_EQ(refused->fence(), "");
+}
+
 TEST_F(LibraryTest, AcquireAllOnASession) {
   Start();
   const auto client = MakeClient();
@@ -342,7 +360,7 @@ TEST_F(LibraryTest, AnUnknownOutcomeIsCounted) {
   ASSERT_TRUE(client->GetStatus().ok());
   EXPECT_EQ(metrics->Count("GetStatus ANSWERED"), 1);
   EXPECT_EQ(metrics->Endpoints(), std::set<std::string>{server().address()});
-  EXPECT_EQ(client->Renew({.namespace_name = {}, .resource = "BAD", .lease_id = "1"}).error().code,
+  EXPECT_EQ(client->Renew({.namespace_name = {}, .resource = "a\tb", .lease_id = "1"}).error().code,
             ErrorCode::kInvalidArgument);
   EXPECT_EQ(metrics->Count("Renew FAILED"), 1);
   Stop();

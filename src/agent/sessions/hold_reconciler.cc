@@ -160,6 +160,12 @@ void HoldReconciler::OnReleaseResponse(Hold& hold, Response& response) {
     requests_.Respond(waiting, std::move(response.reply));
     return holds_.Finish(hold, hold.end_cause);
   }
+  // A service whose feature level is too low for the lock's name cannot have granted it.
+  if (error != nullptr && error->code == ErrorCode::kUnsupported && error->field == "level" &&
+      !hold.IsGranted()) {
+    requests_.Respond(waiting, std::move(response.reply));
+    return holds_.Finish(hold, hold.end_cause);
+  }
   if (error != nullptr ||
       (cancelled != nullptr && cancelled->result == core::CancelResult::kMemoryFull)) {
     hold.send_after = timers_.now() + kHoldRetryDelay;

@@ -32,7 +32,7 @@ std::vector<std::string> EnvironmentOf(const Command& command, const ToSuperviso
   const std::vector<std::string> added = {
       "HOLDFAST_RESOURCE=" + command.resource,
       "HOLDFAST_FENCING_TOKEN=" + std::to_string(start.fencing_token),
-      "HOLDFAST_FENCE=" + std::to_string(start.fencing_token) + "@" + command.resource,
+      "HOLDFAST_FENCE=" + std::to_string(start.fencing_token) + "@" + command.fence_name,
       std::string("HOLDFAST_LEASE_ID=") + start.lease_id};
   std::vector<std::string> all = added;
   for (char** entry = environ; *entry != nullptr; ++entry) {

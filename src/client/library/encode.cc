@@ -3,6 +3,7 @@
 
 #include "client/library/decode_parts.h"
 #include "client/library/wire.h"
+#include "common/base/lock_name.h"
 #include "holdfast/v1/admin.pb.h"
 #include "holdfast/v1/elections.pb.h"
 #include "holdfast/v1/locks.pb.h"
@@ -29,10 +30,11 @@ void Put(const ClientContext& from, v1::ClientContext& to) {
   to.set_answered_below(from.answered_below);
 }
 
+// Lock names are sent in their escaped form, which servers and agents of every release accept.
 v1::AcquireRequest ToWire(const AcquireRequest& from) {
   v1::AcquireRequest to;
   to.set_namespace_(from.namespace_name);
-  to.set_resource(from.resource);
+  to.set_resource(EscapedLockName(from.resource));
   to.set_request_id(from.request_id);
   to.set_owner(from.owner);
   if (from.ttl.has_value()) {
@@ -57,7 +59,7 @@ Message LeaseMessage(const std::string& namespace_name, const std::string& resou
                      const std::string& lease_id) {
   Message to;
   to.set_namespace_(namespace_name);
-  to.set_resource(resource);
+  to.set_resource(EscapedLockName(resource));
   to.set_lease_id(lease_id);
   return to;
 }
@@ -74,7 +76,7 @@ template <typename Message>
 Message ResourceMessage(const std::string& namespace_name, const std::string& resource) {
   Message to;
   to.set_namespace_(namespace_name);
-  to.set_resource(resource);
+  to.set_resource(EscapedLockName(resource));
   return to;
 }
 
@@ -89,7 +91,7 @@ Message SessionMessage(const std::string& namespace_name, const std::string& ses
 v1::CancelRequest ToWire(const CancelRequest& from) {
   v1::CancelRequest to;
   to.set_namespace_(from.namespace_name);
-  to.set_resource(from.resource);
+  to.set_resource(EscapedLockName(from.resource));
   to.set_request_id(from.request_id);
   to.set_owner(from.owner);
   if (from.context.has_value()) {
@@ -200,7 +202,7 @@ RawRequest EncodeDescribe(const std::string& namespace_name, const std::string& 
 RawRequest EncodeList(const ListRequest& request) {
   v1::ListRequest to;
   to.set_namespace_(request.namespace_name);
-  to.set_prefix(request.prefix);
+  to.set_prefix(EscapedLockPrefix(request.prefix));
   to.set_page_size(request.page_size);
   to.set_page_token(request.page_token);
   return Raw("/holdfast.v1.Locks/List", to);
@@ -230,7 +232,8 @@ RawRequest EncodeBreak(const BreakRequest& request) {
 RawRequest EncodeWatch(const WatchRequest& request) {
   v1::WatchRequest to;
   to.set_namespace_(request.namespace_name);
-  to.set_prefix(request.prefix);
+  to.set_prefix(request.exact ? EscapedLockName(request.prefix)
+                              : EscapedLockPrefix(request.prefix));
   to.set_exact(request.exact);
   to.set_after_index(request.after_index);
   return Raw("/holdfast.v1.Locks/Watch", to);

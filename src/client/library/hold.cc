@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "client/library/hold_impl.h"
+#include "common/base/lock_name.h"
 
 namespace holdfast::client {
 
@@ -49,6 +50,15 @@ bool Hold::Impl::IsHeld() const {
   const LockUpdate update = published.Current();
   const bool held = update.state == LockState::kHeld || update.state == LockState::kRevoking;
   return held && runner.Now() < update.deadline;
+}
+
+std::string Hold::Impl::Fence() const {
+  const LockUpdate update = published.Current();
+  if (!update.grant.has_value()) {
+    return {};
+  }
+  return FenceOfLock(update.grant->fencing_token,
+                     resource_is_key ? LockNameOfKey(resource) : resource);
 }
 
 bool Hold::Impl::BeginWork() {
@@ -120,6 +130,10 @@ std::uint64_t Hold::fencing_token() const {
   return update.grant.has_value() ? update.grant->fencing_token : 0;
 }
 
+std::string Hold::fence() const {
+  return impl_->Fence();
+}
+
 LockUpdate Hold::Current() const {
   return impl_->published.Current();
 }
@@ -173,6 +187,10 @@ bool Work::EnsureHeld() const {
 
 std::uint64_t Work::fencing_token() const {
   return impl_->published.Current().grant->fencing_token;
+}
+
+std::string Work::fence() const {
+  return impl_->Fence();
 }
 
 const std::string& Work::resource() const {

@@ -104,6 +104,8 @@ class Hold::Impl : public std::enable_shared_from_this<Hold::Impl> {
   void Publish(const LockUpdate& update);
   // Whether the lock may be used, whatever its user wants.
   bool IsHeld() const;
+  // Returns the fence of the grant, or an empty string if there is none yet.
+  std::string Fence() const;
 
   // False if it is released already, or not held.
   bool BeginWork();
@@ -113,6 +115,9 @@ class Hold::Impl : public std::enable_shared_from_this<Hold::Impl> {
 
   Runner& runner;
   const std::string resource;
+  // Whether `resource` is a Redis key, in which a % is not an escape. It is set before the hold is
+  // shared between threads.
+  bool resource_is_key = false;
   Published<LockUpdate, LockState> published;
   std::stop_source stop;
   std::weak_ptr<HoldMachine> flow;  // background thread only

@@ -1,9 +1,11 @@
 #include "holdfast/hold_set.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "client/library/acquire_all.h"
+#include "common/base/lock_name.h"
 
 namespace holdfast::client {
 namespace {
@@ -44,14 +46,16 @@ AcquireAllResult AcquireInOrder(const AcquireAllGoal& goal, const std::function<
     return {nullptr,
             Refuse("acquire", "without resource and request_id, which are set for each lock")};
   }
-  std::vector<std::string> names = goal.resources;
-  std::sort(names.begin(), names.end());
-  names.erase(std::unique(names.begin(), names.end()), names.end());
+  // All callers must agree on the order, however they spell the names.
+  std::map<std::string, std::string> by_escaped_name;
+  for (const std::string& name : goal.resources) {
+    by_escaped_name.emplace(EscapedLockName(name), name);
+  }
 
   const BootTime deadline = now() + goal.acquire.wait;
   std::vector<std::unique_ptr<Hold>> holds;
   LockUpdate failed;
-  for (const std::string& name : names) {
+  for (const auto& [escaped, name] : by_escaped_name) {
     LockGoal one{.acquire = goal.acquire, .value = {}, .stop_time = goal.stop_time};
     one.acquire.resource = name;
     one.acquire.wait = std::max(deadline - now(), Duration::zero());

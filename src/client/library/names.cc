@@ -1,6 +1,7 @@
 #include <array>
 #include <cstddef>
 
+#include "common/base/lock_name.h"
 #include "holdfast/metrics.h"
 #include "holdfast/states.h"
 #include "holdfast/types.h"
@@ -105,6 +106,14 @@ const char* Name(AttemptEnd end) {
   static constexpr std::array<const char*, 4> kNames = {"ANSWERED", "NOTHING_DONE", "UNKNOWN",
                                                         "FAILED"};
   return NameIn(kNames, end);
+}
+
+std::string ReadableName(const std::string& resource) {
+  return ReadableLockName(resource);
+}
+
+std::string AcquireResult::fence() const {
+  return granted() == nullptr ? std::string() : FenceOfLock(granted()->fencing_token, resource);
 }
 
 }  // namespace holdfast::client

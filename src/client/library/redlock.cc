@@ -134,6 +134,7 @@ std::unique_ptr<Hold> Redlock::Lock(const LockGoal& goal, LockCallback on_update
   }
   auto hold =
       std::make_shared<Hold::Impl>(impl_->runner, goal.acquire.resource, std::move(on_update));
+  hold->resource_is_key = true;
   impl_->runner.Post([redlock = *impl_, hold, named] { StartRedlockFlow(redlock, hold, named); });
   return std::make_unique<Hold>(std::move(hold));
 }

@@ -9,6 +9,7 @@
 
 #include "common/base/errors.h"
 #include "common/base/id.h"
+#include "common/base/lock_name.h"
 #include "common/base/names.h"
 #include "common/base/text_file.h"
 
@@ -101,6 +102,14 @@ Status CheckIdentity(const Identity& identity) {
   return {};
 }
 
+// Rights are compared with escaped names. A prefix that is not valid stays, and matches no name.
+std::vector<Right> WithEscapedPrefixes(std::vector<Right> rights) {
+  for (Right& right : rights) {
+    right.prefix = EscapedLockPrefix(right.prefix);
+  }
+  return rights;
+}
+
 Result<std::vector<Digest>> DigestsOf(const Identity& identity) {
   std::vector<Digest> digests;
   for (const std::string& path : identity.token_file) {
@@ -157,8 +166,8 @@ Result<std::shared_ptr<const Authenticator::Table>> Authenticator::MakeTable(
       return status.error();
     }
     const auto caller = std::make_shared<const Caller>(
-        Caller{identity.name, identity.role, identity.namespaces, identity.allow, identity.scripts,
-               identity.any_address});
+        Caller{identity.name, identity.role, identity.namespaces,
+               WithEscapedPrefixes(identity.allow), identity.scripts, identity.any_address});
     if (!made->by_name.emplace(identity.name, caller).second) {
       return BadIdentity(identity, "unique names; one identity can have several tokens",
                          "the name is used twice");

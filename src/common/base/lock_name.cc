@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <utility>
 
 #include <openssl/sha.h>
 
@@ -75,15 +76,25 @@ bool IsPrintable(std::string_view text) {
   return true;
 }
 
+// Cuts UTF-8 text that is longer than `bytes_max` between two characters, and appends "...".
+std::string Abbreviate(std::string text, std::size_t bytes_max) {
+  if (text.size() <= bytes_max) {
+    return text;
+  }
+  std::size_t size = bytes_max;
+  while (size > 0 && (static_cast<unsigned char>(text[size]) & 0xc0U) == 0x80U) {
+    --size;
+  }
+  text.resize(size);
+  return text + "...";
+}
+
 // Returns the error for a name or prefix. `why` follows the quoted text in the message.
 Error InvalidName(const char* field, std::string_view text, const std::string& why) {
-  std::size_t size = std::min(text.size(), kQuotedBytesMax);
-  while (size > 0 && size < text.size() && (static_cast<unsigned char>(text[size]) >> 6U) == 2) {
-    --size;  // The quotation does not end within a character.
-  }
+  const std::string quoted =
+      Abbreviate(ReadableLockName(text.substr(0, kLockNameBytesMax)), kQuotedBytesMax);
   return InvalidArgument(field, "1 to 1024 bytes of UTF-8 without control characters",
-                         std::string(field) + " \"" + ReadableLockName(text.substr(0, size)) +
-                             (size < text.size() ? "...\" " : "\" ") + why);
+                         std::string(field) + " \"" + quoted + "\" " + why);
 }
 
 // Returns the bytes that a name or prefix stands for.
@@ -215,8 +226,17 @@ std::string EscapedLockName(std::string_view name) {
   return escaped.ok() ? std::move(*escaped) : std::string(name);
 }
 
+std::string EscapedLockPrefix(std::string_view prefix) {
+  Result<std::string> escaped = ParseLockPrefix(prefix);
+  return escaped.ok() ? std::move(*escaped) : std::string(prefix);
+}
+
 std::string ReadableLockName(std::string_view name) {
   return IsPlain(name) ? std::string(name) : ReadableNameOfKey(KeyOfLockName(name));
+}
+
+std::string AbbreviatedLockName(std::string_view name) {
+  return Abbreviate(ReadableLockName(name), kShortLockNameBytesMax);
 }
 
 std::string FenceOfLock(std::uint64_t token, std::string_view name) {

@@ -50,8 +50,13 @@ Result<std::string> ParseLockPrefix(std::string_view text, const char* field = "
 
 // Returns the escaped name, or the text itself if ParseLockName() rejects it.
 std::string EscapedLockName(std::string_view name);
+// Returns the escaped prefix, or the text itself if ParseLockPrefix() rejects it.
+std::string EscapedLockPrefix(std::string_view prefix);
 // Returns the readable name.
 std::string ReadableLockName(std::string_view name);
+// Returns the readable name for an error message, which must fit into a header. A name of more than
+// 255 bytes is cut and ends with "...".
+std::string AbbreviatedLockName(std::string_view name);
 // Returns the fence of a grant: the token, an @, and the fence name.
 std::string FenceOfLock(std::uint64_t token, std::string_view name);
 

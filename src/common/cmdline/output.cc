@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "common/base/escape.h"
+#include "common/base/lock_name.h"
 #include "common/base/overloaded.h"
 #include "common/cmdline/quota_text.h"
 #include "common/json/writer.h"
@@ -98,16 +99,19 @@ std::string ShowNumber(const Field& field, Number number) {
 std::string LineOf(const Object& object);  // NOLINT(misc-no-recursion)
 
 std::string TextOf(const Field& field) {  // NOLINT(misc-no-recursion)
-  return std::visit(Overloaded{
-                        [](bool flag) -> std::string { return flag ? "yes" : "no"; },
-                        [&](std::int64_t number) { return ShowNumber(field, number); },
-                        [&](std::uint64_t number) { return ShowNumber(field, number); },
-                        [](double number) { return fmt::format("{:.1f}", number); },
-                        [](const std::string& text) { return EscapeLine(text); },
-                        [](const Object& object) { return LineOf(object); },
-                        [](const std::vector<Object>& list) { return std::to_string(list.size()); },
-                    },
-                    field.value.data);
+  return std::visit(
+      Overloaded{
+          [](bool flag) -> std::string { return flag ? "yes" : "no"; },
+          [&](std::int64_t number) { return ShowNumber(field, number); },
+          [&](std::uint64_t number) { return ShowNumber(field, number); },
+          [](double number) { return fmt::format("{:.1f}", number); },
+          [&](const std::string& text) {
+            return EscapeLine(field.key == "resource" ? ReadableLockName(text) : text);
+          },
+          [](const Object& object) { return LineOf(object); },
+          [](const std::vector<Object>& list) { return std::to_string(list.size()); },
+      },
+      field.value.data);
 }
 
 // Flags that say no and texts that say nothing are not worth a place.
@@ -122,7 +126,7 @@ bool IsIdle(const Field& field) {
 std::string LineOf(const Object& object) {  // NOLINT(misc-no-recursion)
   std::string line;
   for (const Field& field : object) {
-    if (!IsIdle(field)) {
+    if (!field.json_only && !IsIdle(field)) {
       line += fmt::format("{}{}={}", line.empty() ? "" : " ", Label(field), TextOf(field));
     }
   }
@@ -163,6 +167,9 @@ std::string TableOf(const std::vector<Object>& list) {
   for (const Object& item : list) {
     std::vector<std::string> row(rows.front().size());
     for (const Field& field : item) {
+      if (field.json_only) {
+        continue;
+      }
       auto& labels = rows.front();
       const auto found = std::find(labels.begin(), labels.end(), Label(field));
       const auto column = static_cast<std::size_t>(found - labels.begin());
@@ -199,6 +206,9 @@ std::string RowsOf(const Object& object, const std::string& indent) {  // NOLINT
   }
   std::string text;
   for (const Field& field : object) {
+    if (field.json_only) {
+      continue;
+    }
     if (const auto* list = std::get_if<std::vector<Object>>(&field.value.data)) {
       text += indent + Label(field) + (list->empty() ? ": none\n" : ":\n" + TableOf(*list));
     } else if (const auto* inner = std::get_if<Object>(&field.value.data)) {

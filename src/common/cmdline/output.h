@@ -45,10 +45,12 @@ struct Value {
 
 // A key that ends in `_ms` holds milliseconds, one that ends in `_milli` thousandths of a token
 // (for one second if it ends in `rate_milli`). Text shows them as people write them, without the
-// suffix.
+// suffix. The key `resource` holds the escaped name of a lock, which text shows in its readable
+// spelling.
 struct Field {
   std::string key;
   Value value;
+  bool json_only = false;  // Text leaves the field out.
 };
 
 // The answer of a verb: JSON, or one row per field and tables for lists.

@@ -6,6 +6,7 @@
 #include <fmt/ranges.h>
 
 #include "common/base/id.h"
+#include "common/base/lock_name.h"
 #include "common/base/overloaded.h"
 #include "common/base/time_text.h"
 
@@ -74,12 +75,20 @@ Object RefusalOf(const client::Refusal& refusal) {
 
 }  // namespace
 
+Field NameField(const std::string& resource) {
+  return {.key = "name", .value = ReadableLockName(resource), .json_only = true};
+}
+
 Object AcquireAnswer(const client::AcquireResult& result) {
   const client::Refusal* refusal = result.refused();
   Object answer = {{"outcome", refusal != nullptr ? Name(refusal->code) : "GRANTED"},
                    {"resource", result.resource},
+                   NameField(result.resource),
                    {"request_id", result.request_id}};
   Append(answer, refusal != nullptr ? RefusalOf(*refusal) : GrantOf(*result.granted()));
+  if (refusal == nullptr) {
+    answer.push_back({"fence", result.fence()});
+  }
   return answer;
 }
 
@@ -91,6 +100,7 @@ Object WithHome(Object answer, const std::optional<client::Home>& home) {
 }
 
 std::string InWords(const std::string& resource, const client::Refusal& refusal) {
+  const std::string name = ReadableLockName(resource);
   const std::string later =
       refusal.retry_after.has_value() ? ShowDuration(*refusal.retry_after) : std::string();
   const bool held = refusal.code == client::RefusalCode::kHeld;
@@ -103,14 +113,14 @@ std::string InWords(const std::string& resource, const client::Refusal& refusal)
                                         : "lease " + holder.lease_fp;
       who += fmt::format(" for {}, token {}", ShowDuration(holder.held_for), holder.fencing_token);
     }
-    return fmt::format("{} is held by {}{}", resource, who,
+    return fmt::format("{} is held by {}{}", name, who,
                        held ? "; use --wait TIME to wait for it" : ", and the wait timed out");
   }
   if (refusal.code == client::RefusalCode::kDelayed) {
     return fmt::format(
         "{} is in its lock-delay for another {}, because its last holder did not release it; use "
         "--wait TIME to wait for it",
-        resource, later);
+        name, later);
   }
   if (refusal.code == client::RefusalCode::kGrantsBlocked) {
     return fmt::format(
@@ -119,10 +129,10 @@ std::string InWords(const std::string& resource, const client::Refusal& refusal)
         later);
   }
   if (refusal.code == client::RefusalCode::kCancelled) {
-    return "the request for " + resource + " was cancelled";
+    return "the request for " + name + " was cancelled";
   }
   if (!refusal.limit.empty()) {
-    return fmt::format("{} cannot accept more requests now: {}", resource, refusal.limit);
+    return fmt::format("{} cannot accept more requests now: {}", name, refusal.limit);
   }
   return ToLine(AcquireAnswer({resource, {}, refusal, {}}));
 }
@@ -163,6 +173,7 @@ Object BreakAnswer(const client::BreakResult& result) {
 
 Object DescribeAnswer(const client::DescribeResult& result) {
   Object answer = {{"resource", result.resource},
+                   NameField(result.resource),
                    {"namespace", result.namespace_name},
                    {"state", Name(result.state)},
                    {"guarantee", Name(result.guarantee)}};
@@ -199,6 +210,7 @@ Object DescribeAnswer(const client::DescribeResult& result) {
 
 Object ListRow(const client::ListItem& item) {
   Object row = {{"resource", item.resource},
+                NameField(item.resource),
                 {"state", Name(item.state)},
                 {"queue_length", item.queue_length}};
   if (item.holder.has_value()) {
@@ -228,7 +240,9 @@ Object WatchLine(const client::WatchItem& item) {
                                    "events are complete"}};
                         },
                         [](const client::WatchEvent& event) -> Object {
-                          Object line = {{"kind", Name(event.kind)}, {"resource", event.resource}};
+                          Object line = {{"kind", Name(event.kind)},
+                                         {"resource", event.resource},
+                                         NameField(event.resource)};
                           if (event.fencing_token != 0) {
                             line.push_back({"fencing_token", Token(event.fencing_token)});
                           }
@@ -267,7 +281,7 @@ Object SessionAnswer(const client::SessionDescription& session) {
 }
 
 Object LeaderAnswer(const std::string& resource, const client::LeaderInfo& leader) {
-  Object answer = {{"resource", resource}, {"vacant", leader.vacant}};
+  Object answer = {{"resource", EscapedLockName(resource)}, {"vacant", leader.vacant}};
   if (!leader.vacant) {
     Append(answer, {{"value", leader.value},
                     {"fencing_token", Token(leader.fencing_token)},

@@ -13,6 +13,8 @@
 
 namespace holdfast::cli {
 
+// Returns the JSON field `name`, the readable spelling that accompanies the field `resource`.
+Field NameField(const std::string& resource);
 Object AcquireAnswer(const client::AcquireResult& result);
 // With domain and region, if the answer was about a namespace of a domain.
 Object WithHome(Object answer, const std::optional<client::Home>& home);

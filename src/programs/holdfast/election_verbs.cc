@@ -10,7 +10,9 @@
 #include "client/connect/service.h"
 #include "client/exec/signals.h"
 #include "client/exec/wrapper.h"
+#include "common/base/lock_name.h"
 #include "programs/holdfast/answers.h"
+#include "programs/holdfast/feature_level.h"
 #include "programs/holdfast/holding_command.h"
 #include "programs/holdfast/ttl_warning.h"
 #include "programs/holdfast/verbs.h"
@@ -156,7 +158,7 @@ client::LockUpdate Campaign(const Invocation& invocation, client::Client& client
 // What every campaign asks for; `wait` is the caller's.
 client::LockGoal GoalOf(const ElectOptions& options) {
   return {.acquire = {.namespace_name = {},
-                      .resource = options.resource,
+                      .resource = EscapedLockName(options.resource),
                       .request_id = client::NewRequestId(),
                       .owner = options.owner.value_or(DefaultOwner()),
                       .ttl = options.ttl,
@@ -200,6 +202,14 @@ int Elect(const Invocation& invocation, const ElectOptions& options) {
     goal.acquire.wait = wait;
     client.SetLinger(goal.stop_time);
     client::LockUpdate end = Campaign(invocation, client, signals, goal);
+    if (end.error.has_value() && NeedsLevel(*end.error) && !signals.came()) {
+      if (const Status raised = RaiseLevelForLongName(invocation, client, *end.error);
+          !raised.ok()) {
+        return Fail(invocation, raised.error());
+      }
+      goal.acquire.request_id = client::NewRequestId();
+      end = Campaign(invocation, client, signals, goal);
+    }
     while (!options.wait.has_value() && !signals.came() && AsksAgain(end, true)) {
       if (end.error.has_value()) {
         std::this_thread::sleep_for(kPauseToAskAgain);
@@ -216,9 +226,9 @@ int Elect(const Invocation& invocation, const ElectOptions& options) {
                         {}},
                   {.request_id = {},
                    .look_first = {},
-                   .instead = end.grant.has_value() ? "release " + options.resource +
+                   .instead = end.grant.has_value() ? "release " + goal.acquire.resource +
                                                           " --lease-id " + end.grant->lease_id
-                                                    : "describe " + options.resource});
+                                                    : "describe " + goal.acquire.resource});
     }
     return end.error.has_value() && end.state == client::LockState::kNotAcquired
                ? Fail(invocation, *end.error)
@@ -323,7 +333,8 @@ int Proclaim(const Invocation& invocation, const ProclaimOptions& options) {
     if (!result.ok()) {
       return Fail(invocation, result.error());
     }
-    Object answer = {{"proclaimed", result->proclaimed}, {"resource", options.resource}};
+    Object answer = {{"proclaimed", result->proclaimed},
+                     {"resource", EscapedLockName(options.resource)}};
     if (!result->proclaimed) {
       answer.push_back({"cause", Name(result->cause)});
     }

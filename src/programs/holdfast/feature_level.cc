@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "client/connect/service.h"
+#include "common/base/lock_name.h"
 #include "programs/holdfast/verbs.h"
 
 namespace holdfast::cli {
@@ -51,6 +52,21 @@ Status RaiseLevel(const Invocation& invocation, client::Client& client, std::uin
   return raised.ok() ? Status() : Status(raised.error());
 }
 
+Status RaiseLevelForLongName(const Invocation& invocation, client::Client& client,
+                             const Error& refusal) {
+  if (const Status raised = RaiseLevel(invocation, client, kLongLockNamesLevel, refusal);
+      !raised.ok()) {
+    return NeedsLevel(raised.error()) ? raised.error()
+                                      : raised.error().WithContext(refusal.message);
+  }
+  PrintNotice(invocation.format,
+              fmt::format("the feature level was raised to {}, which long lock names need: older "
+                          "releases can no longer open this server's data",
+                          kLongLockNamesLevel),
+              {{"feature_level_raised_to", kLongLockNamesLevel}});
+  return {};
+}
+
 void AddFeatureLevelCommand(CommandLine& line) {
   auto level = std::make_shared<std::optional<std::uint64_t>>();
   line.OnService("feature-level", "Administration",
@@ -59,7 +75,8 @@ void AddFeatureLevelCommand(CommandLine& line) {
                  "data afterwards. `holdfast status` shows the current level.")
       .Number("LEVEL", *level,
               "Level to enable. 2: quota; 3: Redis locks and tokens for Redlock; 4: regions; 5: "
-              "central pools, and stricter rules for deleting namespaces and for the IDs of quota "
+              "central pools, long lock names, and stricter rules for deleting namespaces and for "
+              "the IDs of quota "
               "agents")
       .Required()
       .Example("holdfast feature-level 2")

@@ -17,4 +17,9 @@ bool NeedsLevel(const Error& error);
 Status RaiseLevel(const Invocation& invocation, client::Client& client, std::uint32_t level,
                   const Error& refusal);
 
+// Does the same after a lock was refused because of its long name, and reports on standard error
+// that the level was raised.
+Status RaiseLevelForLongName(const Invocation& invocation, client::Client& client,
+                             const Error& refusal);
+
 }  // namespace holdfast::cli

@@ -12,6 +12,7 @@
 
 #include "client/connect/service.h"
 #include "client/exec/wrapper.h"
+#include "common/base/lock_name.h"
 #include "programs/holdfast/answers.h"
 #include "programs/holdfast/feature_level.h"
 #include "programs/holdfast/ttl_warning.h"
@@ -56,6 +57,16 @@ Result<exec::StopTimes> StopTimesOf(const HoldingCommand& holding, Duration ttl)
   return times;
 }
 
+// Returns the escaped name of the lock. A Redlock lock is named by its key, which has no escapes.
+std::string LockNameOf(const HoldingCommand& holding) {
+  const std::string& resource = holding.goal.acquire.resource;
+  return holding.redlock.has_value() ? LockNameOfKey(resource) : resource;
+}
+
+std::string ReadableNameOf(const HoldingCommand& holding) {
+  return ReadableLockName(LockNameOf(holding));
+}
+
 Object EndOf(const HoldingCommand& holding, const char* outcome, int exit_code) {
   return {
       {"outcome", outcome}, {"resource", holding.goal.acquire.resource}, {"exit_code", exit_code}};
@@ -72,13 +83,15 @@ int SayNotAcquired(const Invocation& invocation, const HoldingCommand& holding,
   if (code == kNotAcquired && holding.conflict_exit_code.has_value()) {
     code = static_cast<ExitCode>(*holding.conflict_exit_code);
   }
-  const Object answer = AcquireAnswer({.resource = holding.goal.acquire.resource,
-                                       .request_id = lock.request_id,
-                                       .outcome = refusal,
-                                       .sent_at = {}});
+  Object answer = AcquireAnswer({.resource = LockNameOf(holding),
+                                 .request_id = lock.request_id,
+                                 .outcome = refusal,
+                                 .sent_at = {}});
+  // A repeated key replaces the earlier value. For Redlock, this field is the key as it was given.
+  answer.push_back({"resource", holding.goal.acquire.resource});
   Say(invocation,
       fmt::format("not acquired ({}): {}{}", Name(refusal.code),
-                  InWords(holding.goal.acquire.resource, refusal),
+                  InWords(LockNameOf(holding), refusal),
                   home ? " (domain " + home->domain + ", region " + home->region + ")" : ""),
       WithHome(answer, home));
   return code;
@@ -101,8 +114,8 @@ int SayLost(const Invocation& invocation, const HoldingCommand& holding, const e
     object.push_back({"error", lock.error->message});
   }
   std::string sentence =
-      fmt::format("ownership of {} was lost ({}): the command was {}",
-                  holding.goal.acquire.resource, cause, end.started ? "stopped" : "not started");
+      fmt::format("ownership of {} was lost ({}): the command was {}", ReadableNameOf(holding),
+                  cause, end.started ? "stopped" : "not started");
   for (const std::string& more : {lock.reason, lock.error ? lock.error->message : ""}) {
     sentence += more.empty() ? "" : "; " + more;
   }
@@ -112,7 +125,7 @@ int SayLost(const Invocation& invocation, const HoldingCommand& holding, const e
 
 int SayEnd(const Invocation& invocation, const HoldingCommand& holding, const exec::RunEnd& end,
            const client::Client& client) {
-  const std::string& resource = holding.goal.acquire.resource;
+  const std::string name = ReadableNameOf(holding);
   switch (end.kind) {
     case exec::RunEnd::Kind::kNotAcquired:
       return SayNotAcquired(invocation, holding, end.lock, client.LastHome());
@@ -120,7 +133,7 @@ int SayEnd(const Invocation& invocation, const HoldingCommand& holding, const ex
       const int code = 128 + end.signal;
       Say(invocation,
           fmt::format("received SIG{} before {} was acquired: the command was not run",
-                      sigabbrev_np(end.signal), resource),
+                      sigabbrev_np(end.signal), name),
           EndOf(holding, "INTERRUPTED", code));
       return code;
     }
@@ -141,7 +154,7 @@ int SayEnd(const Invocation& invocation, const HoldingCommand& holding, const ex
   }
   if (!end.released) {
     Say(invocation,
-        fmt::format("{} could not be released; it becomes free when its lease expires", resource),
+        fmt::format("{} could not be released; it becomes free when its lease expires", name),
         EndOf(holding, "NOT_RELEASED", end.exit_code));
   }
   return end.exit_code;
@@ -202,7 +215,7 @@ exec::Notices NoticesOf(const Invocation& invocation, const HoldingCommand& hold
     Say(invocation,
         fmt::format("the command has exited; stopping the processes that it left running before {} "
                     "is released: {} (use --leave-daemons to keep them)",
-                    holding.goal.acquire.resource, leftovers.names),
+                    ReadableNameOf(holding), leftovers.names),
         object);
   };
   notices.suspended = [&](int signal) {
@@ -210,10 +223,16 @@ exec::Notices NoticesOf(const Invocation& invocation, const HoldingCommand& hold
         {"outcome", "SUSPENDED"}, {"resource", holding.goal.acquire.resource}, {"signal", signal}};
     Say(invocation,
         fmt::format("the command is suspended (SIG{}), and {} stays locked while it is",
-                    sigabbrev_np(signal), holding.goal.acquire.resource),
+                    sigabbrev_np(signal), ReadableNameOf(holding)),
         object);
   };
   return notices;
+}
+
+// Returns whether the lock was refused because the feature level of the service is too low.
+bool LacksLevel(const exec::RunEnd& end) {
+  return end.kind == exec::RunEnd::Kind::kNotAcquired && end.lock.error.has_value() &&
+         NeedsLevel(*end.lock.error);
 }
 
 // `typed_signal`: that was typed at the terminal and ended it, or 0.
@@ -237,11 +256,20 @@ int Run(const Invocation& invocation, const HoldingCommand& holding, exec::Wrapp
   goal.stop_time = times->Sum();
   client.SetLinger(goal.stop_time);  // if this process is killed, its command is yet to be stopped
   const exec::Notices notices = NoticesOf(invocation, holding);
-  for (;;) {
+  for (bool raised_level = false;;) {
     goal.acquire.request_id = client::NewRequestId();
     const exec::RunEnd end =
         wrapper.Run(std::bind_front(&client::Client::Lock, &client, goal), *times,
                     invocation.connection.timeout.value_or(Seconds(10)), notices);
+    if (LacksLevel(end) && !std::exchange(raised_level, true)) {
+      Status raised;
+      wrapper.Interruptible(
+          [&] { raised = RaiseLevelForLongName(invocation, client, *end.lock.error); });
+      if (!raised.ok()) {
+        return SayError(invocation, raised.error());
+      }
+      continue;
+    }
     if (holding.wait.has_value() || end.kind != exec::RunEnd::Kind::kNotAcquired ||
         !AsksAgain(end.lock, true)) {
       typed_signal = end.typed_signal;
@@ -269,19 +297,21 @@ int RunByRedlock(const Invocation& invocation, const HoldingCommand& holding,
                        2 * holding.redlock->master_timeout, NoticesOf(invocation, holding));
   };
   exec::RunEnd end = run();
-  if (end.kind == exec::RunEnd::Kind::kNotAcquired && end.lock.error.has_value() &&
-      NeedsLevel(*end.lock.error)) {
+  if (LacksLevel(end)) {
+    const bool is_long = LockNameOf(holding).size() > kShortLockNameBytesMax;
+    const std::uint32_t level = is_long ? kLongLockNamesLevel : core::KeyMessages::kFirstLevel;
     Status raised;
-    wrapper.Interruptible([&] {
-      raised = RaiseLevel(invocation, client, core::KeyMessages::kFirstLevel, *end.lock.error);
-    });
+    wrapper.Interruptible([&] { raised = RaiseLevel(invocation, client, level, *end.lock.error); });
     if (!raised.ok()) {
-      return SayError(invocation,
-                      raised.error().WithContext("tokens for Redlock need feature level 3"));
+      return SayError(invocation, raised.error().WithContext(
+                                      fmt::format("tokens for Redlock{} need feature level {}",
+                                                  is_long ? " with long keys" : "", level)));
     }
     Say(invocation,
-        "the feature level was raised to 3: older releases can no longer open this server's data",
-        {{"feature_level_raised_to", core::KeyMessages::kFirstLevel}});
+        fmt::format("the feature level was raised to {}: older releases can no longer open this "
+                    "server's data",
+                    level),
+        {{"feature_level_raised_to", level}});
     end = run();
   }
   typed_signal = end.typed_signal;
@@ -310,6 +340,7 @@ int RunSupervised(const Invocation& invocation, const HoldingCommand& holding, i
   auto wrapper =
       exec::Wrapper::Create({.words = holding.command,
                              .resource = holding.goal.acquire.resource,
+                             .fence_name = FenceNameOfKey(KeyOfLockName(LockNameOf(holding))),
                              .spares_leftovers = holding.leave_daemons,
                              .when_orphaned = ReleaseAtAgent(invocation.connection, holding)});
   if (!wrapper.ok()) {

@@ -14,7 +14,9 @@
 namespace holdfast::cli {
 
 struct HoldingCommand {
-  client::LockGoal goal;         // but for its wait and stop time
+  // The goal lacks its wait and stop time. Its resource is an escaped name, or a key with
+  // `redlock`.
+  client::LockGoal goal;
   std::optional<Duration> wait;  // absent: without an end
   std::optional<Duration> stop_time;
   std::optional<std::uint64_t> conflict_exit_code;

@@ -8,7 +8,9 @@
 #include "client/exec/signals.h"
 #include "client/exec/wrapper.h"
 #include "common/base/id.h"
+#include "common/base/lock_name.h"
 #include "programs/holdfast/answers.h"
+#include "programs/holdfast/feature_level.h"
 #include "programs/holdfast/holding_command.h"
 #include "programs/holdfast/ttl_warning.h"
 #include "programs/holdfast/verbs.h"
@@ -114,6 +116,10 @@ int Acquire(const Invocation& invocation, const AcquireOptions& options) {
       }
     });
     auto result = client.Acquire(request);
+    if (!result.ok() && NeedsLevel(result.error())) {
+      const Status raised = RaiseLevelForLongName(invocation, client, result.error());
+      result = raised.ok() ? client.Acquire(request) : raised.error();
+    }
     if (!result.ok()) {
       return Fail(invocation, result.error(), repetition);
     }
@@ -144,7 +150,8 @@ void AddAcquire(CommandLine& line) {
           "Acquire an exclusive lock. The lock is a lease, which expires after its TTL unless it "
           "is renewed. Send its fencing token with each write to the protected resource, and have "
           "the resource reject any token below the highest that it has seen.")
-      .Text("NAME", options->resource, "Name of the lock: [a-z0-9][a-z0-9._:/-]{0,254}")
+      .Text("NAME", options->resource,
+            "Name of the lock: up to 1024 bytes of UTF-8, in which %XX stands for that byte")
       .Required()
       .Time("--ttl", options->ttl, "TTL of the lease (the namespace's default, 30s)")
       .Time("--wait", options->wait, "Wait in the queue for at most this long (0s: try once)")
@@ -276,7 +283,9 @@ int Break(const Invocation& invocation, const BreakOptions& options) {
                                       .unsafe = options.unsafe});
     if (!result.ok()) {
       return Fail(invocation, result.error(),
-                  {.request_id = {}, .look_first = "describe " + options.resource, .instead = {}});
+                  {.request_id = {},
+                   .look_first = "describe " + EscapedLockName(options.resource),
+                   .instead = {}});
     }
     Print(invocation.format, BreakAnswer(*result));
     const bool refused = result->outcome == client::BreakOutcome::kUnsafeRefused;
@@ -321,7 +330,7 @@ struct LockOptions {
 int Lock(const Invocation& invocation, const LockOptions& options) {
   return RunHolding(invocation,
                     {.goal = {.acquire = {.namespace_name = {},
-                                          .resource = options.resource,
+                                          .resource = EscapedLockName(options.resource),
                                           .request_id = {},
                                           .owner = options.owner.value_or(DefaultOwner()),
                                           .ttl = options.ttl,
@@ -348,7 +357,8 @@ void AddLock(CommandLine& line) {
                  "are forwarded to the command. Its environment contains HOLDFAST_RESOURCE, "
                  "HOLDFAST_FENCING_TOKEN, HOLDFAST_LEASE_ID and HOLDFAST_FENCE. Send "
                  "HOLDFAST_FENCE to the guard of the protected resource.")
-      .Text("NAME", options->resource, "Name of the lock: [a-z0-9][a-z0-9._:/-]{0,254}")
+      .Text("NAME", options->resource,
+            "Name of the lock: up to 1024 bytes of UTF-8, in which %XX stands for that byte")
       .Required()
       .Command(options->command)
       .Time("--ttl", options->ttl, "TTL of the lease (the namespace's default, 30s)")

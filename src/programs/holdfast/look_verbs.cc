@@ -7,6 +7,7 @@
 
 #include "client/connect/service.h"
 #include "client/exec/signals.h"
+#include "common/base/lock_name.h"
 #include "programs/holdfast/answers.h"
 #include "programs/holdfast/region_output.h"
 #include "programs/holdfast/verbs.h"
@@ -142,7 +143,7 @@ int CheckToken(const Invocation& invocation, const CheckOptions& options) {
     }
     Print(invocation.format, {{"verdict", Name(result->verdict)},
                               {"current", result->current},
-                              {"resource", options.resource},
+                              {"resource", EscapedLockName(options.resource)},
                               {"fencing_token", Token(*options.token)},
                               {"index", result->index}});
     return static_cast<int>(result->current ? kDone : kOwnershipLost);

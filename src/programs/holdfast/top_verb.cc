@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "client/connect/service.h"
+#include "programs/holdfast/answers.h"
 #include "programs/holdfast/refresh.h"
 #include "programs/holdfast/verbs.h"
 
@@ -32,6 +33,7 @@ Object JsonOf(const client::HotResources& hot) {
   for (const client::HotResource& resource : hot.resources) {
     rows.push_back({{"namespace", resource.namespace_name},
                     {"resource", resource.resource},
+                    NameField(resource.resource),
                     {"operations", resource.operations},
                     {"error", resource.error},
                     {"acquires", resource.acquires},

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/lock_name.h"
 #include "holdfast/v1/elections.pb.h"
 #include "holdfast/v1/locks.pb.h"
 #include "service/api/fields.h"
@@ -13,6 +14,7 @@ namespace {
 Result<EngineRequest> ReadAcquireAs(v1::AcquireRequest& request, const std::string& principal,
                                     bool campaign, const std::string& value) {
   SetDefaultNamespace(request);
+  EscapeResource(request);
   SetRequestId(request);
   FieldReader reader;
   core::Acquire acquire;
@@ -79,9 +81,11 @@ Status WriteAcquire(const v1::AcquireRequest& request, engine::Reply& reply,
     return outcome.error();
   }
   response.set_resource(request.resource());
+  response.set_name(ReadableLockName(request.resource()));
   response.set_request_id(request.request_id());
   if (const auto* granted = std::get_if<core::Granted>(*outcome)) {
     WriteGrant(*granted, *response.mutable_granted());
+    response.mutable_granted()->set_fence(FenceOfLock(granted->token, request.resource()));
   } else if (const auto* refused = std::get_if<core::Refused>(*outcome)) {
     WriteRefusal(*refused, *response.mutable_refused());
     WriteHome(reply, *response.mutable_refused());
@@ -98,6 +102,7 @@ Status WriteCampaign(const v1::CampaignRequest& request, engine::Reply& reply,
 
 Result<EngineRequest> ReadRenew(v1::RenewRequest& request, const std::string& principal) {
   SetDefaultNamespace(request);
+  EscapeResource(request);
   FieldReader reader;
   core::Renew renew{.resource = request.resource()};
   reader.ReadId("lease_id", request.lease_id(), renew.lease_id);
@@ -128,6 +133,7 @@ Status WriteRenew(const v1::RenewRequest& request, engine::Reply& reply,
 
 Result<EngineRequest> ReadRelease(v1::ReleaseRequest& request, const std::string& principal) {
   SetDefaultNamespace(request);
+  EscapeResource(request);
   FieldReader reader;
   core::Release release{.resource = request.resource()};
   reader.ReadId("lease_id", request.lease_id(), release.lease_id);
@@ -152,6 +158,7 @@ Status WriteRelease(const v1::ReleaseRequest& request, engine::Reply& reply,
 
 Result<EngineRequest> ReadCancel(v1::CancelRequest& request, const std::string& principal) {
   SetDefaultNamespace(request);
+  EscapeResource(request);
   FieldReader reader;
   core::Cancel cancel{.resource = request.resource(),
                       .request_id = request.request_id(),
@@ -177,6 +184,7 @@ Status WriteCancel(const v1::CancelRequest& request, engine::Reply& reply,
 
 Result<EngineRequest> ReadBreak(v1::BreakRequest& request, const std::string& principal) {
   SetDefaultNamespace(request);
+  EscapeResource(request);
   FieldReader reader;
   core::Break command{.resource = request.resource(),
                       .reason = request.reason(),
@@ -207,6 +215,7 @@ Status WriteBreak(const v1::BreakRequest& request, engine::Reply& reply,
 
 Result<EngineRequest> ReadAllotToken(v1::AllotTokenRequest& request, const std::string& principal) {
   SetDefaultNamespace(request);
+  EscapeResource(request);
   return FieldReader().Finish(
       core::Command{principal, request.namespace_(), core::AllotToken{request.resource()}});
 }

@@ -1,6 +1,7 @@
 // Reading locks: describe, list, check-token, watch, and an election's leader.
 #include <utility>
 
+#include "common/base/lock_name.h"
 #include "holdfast/v1/elections.pb.h"
 #include "holdfast/v1/locks.pb.h"
 #include "service/api/fields.h"
@@ -11,6 +12,7 @@ namespace {
 
 Result<EngineRequest> ReadDescribe(v1::DescribeRequest& request, const std::string& /*principal*/) {
   SetDefaultNamespace(request);
+  EscapeResource(request);
   return FieldReader().Finish(
       core::Query(core::Describe{request.namespace_(), request.resource()}));
 }
@@ -35,6 +37,7 @@ Status WriteDescribe(const v1::DescribeRequest& request, engine::Reply& reply,
     return UnexpectedReply("Describe");
   }
   response.set_resource(request.resource());
+  response.set_name(ReadableLockName(request.resource()));
   response.set_namespace_(request.namespace_());
   response.set_state(static_cast<v1::DescribeResponse::State>(resource->state));
   if (resource->holder != nullptr) {
@@ -69,7 +72,7 @@ Result<EngineRequest> ReadList(v1::ListRequest& request, const std::string& /*pr
                  "page_token", "next_page_token of the previous page",
                  "was not issued by this service");
   return reader.Finish(core::Query(core::List{.name_space = request.namespace_(),
-                                              .prefix = request.prefix(),
+                                              .prefix = EscapedLockPrefix(request.prefix()),
                                               .page_size = request.page_size(),
                                               .after = request.page_token()}));
 }
@@ -88,6 +91,7 @@ Status WriteList(const v1::ListRequest& request, engine::Reply& reply, v1::ListR
   }
   for (core::ResourceView& item : list->items) {
     v1::ListResponse::Item& out = *response.add_items();
+    out.set_name(ReadableLockName(item.resource));
     out.set_resource(std::move(item.resource));
     out.set_state(static_cast<v1::DescribeResponse::State>(item.state));
     if (item.holder != nullptr) {
@@ -101,6 +105,7 @@ Status WriteList(const v1::ListRequest& request, engine::Reply& reply, v1::ListR
 Result<EngineRequest> ReadCheckToken(v1::CheckTokenRequest& request,
                                      const std::string& /*principal*/) {
   SetDefaultNamespace(request);
+  EscapeResource(request);
   return FieldReader().Finish(core::Query(
       core::CheckToken{request.namespace_(), request.resource(), request.fencing_token()}));
 }
@@ -123,6 +128,7 @@ Status WriteCheckToken(const v1::CheckTokenRequest& request, engine::Reply& repl
 
 Result<EngineRequest> ReadLeader(v1::LeaderRequest& request, const std::string& /*principal*/) {
   SetDefaultNamespace(request);
+  EscapeResource(request);
   return FieldReader().Finish(core::Query(core::Leader{request.namespace_(), request.resource()}));
 }
 
@@ -162,11 +168,13 @@ constinit const Verb<v1::LeaderRequest, v1::LeaderResponse> kLeader{"Leader", Ac
 Result<WatchStart> ReadWatch(v1::WatchRequest& request) {
   SetDefaultNamespace(request);
   if (request.exact()) {
-    const Status resource = core::ValidateLockName(request.prefix());
+    const Result<std::string> resource = ParseLockName(request.prefix(), "prefix");
     if (!resource.ok()) {
-      return InvalidArgument("prefix", resource.error().limit,
-                             "prefix is not a valid resource name");
+      return resource.error();
     }
+    request.set_prefix(*resource);
+  } else {
+    request.set_prefix(EscapedLockPrefix(request.prefix()));
   }
   // A prefix of a watch obeys the rules of a prefix of a list.
   const Status status = core::Validate(core::Query(core::List{.name_space = request.namespace_(),
@@ -193,6 +201,7 @@ void WriteWatchItem(const engine::WatchItem& item, v1::WatchResponse& response) 
   out.set_index(watched.index);
   out.set_kind(static_cast<v1::WatchEvent::Kind>(event.kind));
   out.set_resource(event.resource);
+  out.set_name(ReadableLockName(event.resource));
   out.set_fencing_token(event.token);
   out.set_owner(event.owner);
   out.set_cause(static_cast<v1::Cause>(event.cause));

@@ -125,6 +125,7 @@ Status WriteDescribeSession(const v1::DescribeSessionRequest& request, engine::R
 
 Result<EngineRequest> ReadProclaim(v1::ProclaimRequest& request, const std::string& principal) {
   SetDefaultNamespace(request);
+  EscapeResource(request);
   FieldReader reader;
   core::Proclaim proclaim{.resource = request.resource(), .lease_id = {}, .value = request.value()};
   reader.ReadId("lease_id", request.lease_id(), proclaim.lease_id);

@@ -81,9 +81,7 @@ void AddMetadata(v1::AcquireRequest& request, int entries, std::size_t bytes) {
 
 const std::vector<BadAcquire> kBadAcquires{
     {"ResourceEmpty", "resource", [](auto& r) { r.clear_resource(); }},
-    {"ResourceUpperCase", "resource", [](auto& r) { r.set_resource("Jobs"); }},
-    {"ResourceTooLong", "resource", [](auto& r) { r.set_resource(std::string(256, 'a')); }},
-    {"ResourceDots", "resource", [](auto& r) { r.set_resource("a/../b"); }},
+    {"ResourceTooLong", "resource", [](auto& r) { r.set_resource(std::string(1025, 'a')); }},
     {"ResourceControlByte", "resource", [](auto& r) { r.set_resource("a\nb"); }},
     {"NamespaceCharset", "namespace", [](auto& r) { r.set_namespace_("no_underscore"); }},
     {"NamespaceTooLong", "namespace", [](auto& r) { r.set_namespace_(std::string(64, 'a')); }},
@@ -234,7 +232,7 @@ TEST(ConvertTest, RefusesBadLists) {
   EXPECT_EQ(RefusedField(kList, request), "page_token");
   request.set_page_token("jobs/1");
   EXPECT_EQ(RefusedField(kList, request), "accepted");
-  request.set_prefix(std::string(256, 'p'));
+  request.set_prefix(std::string(1025, 'p'));
   EXPECT_EQ(RefusedField(kList, request), "prefix");
 }
 

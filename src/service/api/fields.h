@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "common/base/id.h"
+#include "common/base/lock_name.h"
 #include "common/base/time.h"
 #include "holdfast/result.h"
 #include "service/api/convert.h"
@@ -94,6 +95,14 @@ template <typename Request>
 void SetDefaultNamespace(Request& request) {
   if (request.namespace_().empty()) {
     request.set_namespace_("default");
+  }
+}
+// Replaces the lock name of a request by its escaped form. An invalid name is left as it is, for
+// core::Validate to reject.
+template <typename Request>
+void EscapeResource(Request& request) {
+  if (!IsEscapedLockName(request.resource())) {
+    request.set_resource(EscapedLockName(request.resource()));
   }
 }
 template <typename Request>

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/lock_name.h"
 #include "service/api/plain_call.h"
 #include "service/api/resp_call.h"
 #include "service/core/limits.h"
@@ -35,7 +36,7 @@ template <bool kCampaign>
 Result<RespRequest> ReadRespAcquire(ArgumentReader& reader, const std::string& principal) {
   RespRequest call;
   core::Acquire acquire;
-  acquire.resource = std::string(reader.Text("resource"));
+  acquire.resource = EscapedLockName(reader.Text("resource"));
   acquire.campaign = kCampaign;
   std::string name_space = reader.Options([&] {
     if (reader.Take("ASYNC")) {
@@ -70,7 +71,7 @@ Result<RespRequest> ReadRespAcquire(ArgumentReader& reader, const std::string& p
 template <typename Body>
 Result<engine::Request> ReadLease(ArgumentReader& reader, const std::string& principal) {
   Body body;
-  body.resource = std::string(reader.Text("resource"));
+  body.resource = EscapedLockName(reader.Text("resource"));
   body.lease_id = reader.Id("lease_id");
   const std::string name_space = reader.Options();
   return reader.Finish(core::Command{principal, name_space, std::move(body)});
@@ -78,7 +79,7 @@ Result<engine::Request> ReadLease(ArgumentReader& reader, const std::string& pri
 
 Result<engine::Request> ReadRespProclaim(ArgumentReader& reader, const std::string& principal) {
   core::Proclaim proclaim;
-  proclaim.resource = std::string(reader.Text("resource"));
+  proclaim.resource = EscapedLockName(reader.Text("resource"));
   proclaim.lease_id = reader.Id("lease_id");
   proclaim.value = std::string(reader.Text("value"));
   const std::string name_space = reader.Options();
@@ -87,7 +88,7 @@ Result<engine::Request> ReadRespProclaim(ArgumentReader& reader, const std::stri
 
 Result<engine::Request> ReadRespCancel(ArgumentReader& reader, const std::string& principal) {
   core::Cancel cancel;
-  cancel.resource = std::string(reader.Text("resource"));
+  cancel.resource = EscapedLockName(reader.Text("resource"));
   cancel.request_id = std::string(reader.Text("request_id"));
   const std::string name_space = reader.Options([&] {
     if (reader.Take("OWNER")) {
@@ -104,7 +105,7 @@ Result<engine::Request> ReadRespCancel(ArgumentReader& reader, const std::string
 
 Result<engine::Request> ReadRespBreak(ArgumentReader& reader, const std::string& principal) {
   core::Break command;
-  command.resource = std::string(reader.Text("resource"));
+  command.resource = EscapedLockName(reader.Text("resource"));
   const std::string name_space = reader.Options([&] {
     if (reader.Take("REASON")) {
       command.reason = std::string(reader.Text("reason"));
@@ -126,7 +127,7 @@ Result<engine::Request> ReadRespList(ArgumentReader& reader, const std::string& 
   core::List list;
   const std::string name_space = reader.Options([&] {
     if (reader.Take("PREFIX")) {
-      list.prefix = std::string(reader.Text("prefix"));
+      list.prefix = EscapedLockPrefix(reader.Text("prefix"));
     } else if (reader.Take("LIMIT")) {
       const std::uint64_t limit = reader.Number("limit");
       if (limit > core::kListPageMax) {
@@ -136,7 +137,8 @@ Result<engine::Request> ReadRespList(ArgumentReader& reader, const std::string& 
       list.page_size =
           static_cast<std::uint32_t>(std::min<std::uint64_t>(limit, core::kListPageMax));
     } else if (reader.Take("AFTER")) {
-      list.after = std::string(reader.Text("after"));
+      // The position need not be a whole name, so it is escaped like a prefix.
+      list.after = EscapedLockPrefix(reader.Text("after"));
     } else {
       return false;
     }
@@ -149,20 +151,20 @@ Result<engine::Request> ReadRespList(ArgumentReader& reader, const std::string& 
 // `Query` is Describe or Leader.
 template <typename Query>
 Result<engine::Request> ReadLook(ArgumentReader& reader, const std::string& /*principal*/) {
-  const std::string resource(reader.Text("resource"));
+  const std::string resource = EscapedLockName(reader.Text("resource"));
   const std::string name_space = reader.Options();
   return reader.Finish(core::Query(Query{name_space, resource}));
 }
 
 Result<engine::Request> ReadCheck(ArgumentReader& reader, const std::string& /*principal*/) {
-  const std::string resource(reader.Text("resource"));
+  const std::string resource = EscapedLockName(reader.Text("resource"));
   const std::uint64_t token = reader.Number("fencing_token");
   const std::string name_space = reader.Options();
   return reader.Finish(core::Query(core::CheckToken{name_space, resource, token}));
 }
 
 Result<engine::Request> ReadAllot(ArgumentReader& reader, const std::string& principal) {
-  const std::string resource(reader.Text("resource"));
+  const std::string resource = EscapedLockName(reader.Text("resource"));
   const std::string name_space = reader.Options();
   return reader.Finish(core::Command{principal, name_space, core::AllotToken{resource}});
 }

@@ -102,10 +102,15 @@ Status CheckClient(const ClientContext& client) {
 }
 
 Status ValidateLockName(std::string_view resource) {
-  const bool of_key = resource.size() <= kResourceBytesMax &&
-                      resource.find('%') != std::string_view::npos &&
-                      LockNameOfKey(KeyOfLockName(resource)) == resource;
-  return of_key ? Status() : ValidateResource(resource);
+  if (IsEscapedLockName(resource)) {
+    return {};
+  }
+  // The fronts escape every valid name and leave any other as it is, so this is the user's error.
+  if (const Result<std::string> parsed = ParseLockName(resource); !parsed.ok()) {
+    return parsed.error();
+  }
+  return InvalidArgument("resource", "the escaped form of a lock name",
+                         "resource " + Quoted(resource) + " is not escaped");
 }
 
 Status ValidateRequestId(std::string_view request_id) {

@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <variant>
 
+#include "common/base/lock_name.h"
 #include "service/core/command.h"
 #include "service/core/outcome.h"
 #include "service/core/view.h"
@@ -19,6 +20,18 @@ constexpr auto kFacts = FactsIn(Messages::Commands{});
 
 bool IsOfDomain(const std::string* name_space) {
   return name_space != nullptr && !DomainOf(*name_space).empty();
+}
+
+// Returns whether the command may store a lock name that earlier feature levels do not allow. A
+// step that only checks a key stores nothing, and every release applies it in the same way.
+bool HasLongLockName(const Command& command) {
+  if (const auto* change = std::get_if<ChangeKeys>(&command.body)) {
+    return std::any_of(change->steps.begin(), change->steps.end(), [](const KeyStep& step) {
+      return step.action != KeyAction::kKeep && step.resource.size() > kShortLockNameBytesMax;
+    });
+  }
+  const std::string* subject = SubjectOf(command);
+  return subject != nullptr && subject->size() > kShortLockNameBytesMax;
 }
 
 }  // namespace
@@ -40,7 +53,8 @@ const char* NameOf(const Command& command) {
 }
 
 std::uint32_t LevelOf(const Command& command) {
-  return std::max(Messages::kCommandLevels[command.body.index()], FactsOf(command).first_level);
+  return std::max({Messages::kCommandLevels[command.body.index()], FactsOf(command).first_level,
+                   HasLongLockName(command) ? kLongLockNamesLevel : 0});
 }
 
 std::uint32_t LevelOf(const Query& query) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/base/check.h"
+#include "common/base/lock_name.h"
 #include "common/base/planted.h"
 #include "service/core/hash.h"
 #include "service/core/limits.h"
@@ -226,10 +227,13 @@ Status Machine::Admit(const Command& command) const {
     return valid;
   }
   if (LevelOf(command) > feature_level_) {
+    const std::string* subject = SubjectOf(command);
+    const bool is_long = subject != nullptr && subject->size() > kShortLockNameBytesMax;
     return Error{ErrorCode::kUnsupported,
-                 std::string(NameOf(command)) + " needs feature level " +
-                     std::to_string(LevelOf(command)) + ", but the service is at " +
-                     std::to_string(feature_level_),
+                 std::string(is_long ? "a lock name whose escaped form has more than 255 bytes"
+                                     : NameOf(command)) +
+                     " needs feature level " + std::to_string(LevelOf(command)) +
+                     ", but the service is at " + std::to_string(feature_level_),
                  "level",
                  {}};
   }

@@ -268,9 +268,9 @@ TEST(Validate, Queries) {
   EXPECT_EQ(Verdict(Validate(Query(Describe{"", "a"}))), "namespace");
   EXPECT_EQ(Verdict(Validate(Query(Describe{"default", "A"}))), "resource");
   EXPECT_EQ(Verdict(Validate(Query(List{"default", "", 1000, ""}))), "ok");
-  EXPECT_EQ(Verdict(Validate(Query(List{"default", Repeated(256), 0, ""}))), "prefix");
+  EXPECT_EQ(Verdict(Validate(Query(List{"default", Repeated(1025), 0, ""}))), "prefix");
   EXPECT_EQ(Verdict(Validate(Query(List{"default", "", 1001, ""}))), "page_size");
-  EXPECT_EQ(Verdict(Validate(Query(List{"default", "", 0, Repeated(256)}))), "page_token");
+  EXPECT_EQ(Verdict(Validate(Query(List{"default", "", 0, Repeated(3073)}))), "page_token");
   EXPECT_EQ(Verdict(Validate(Query(CheckToken{"default", "a", kTokenMax + 1}))), "fencing_token");
   EXPECT_EQ(Verdict(Validate(Query(Leader{"default", ""}))), "resource");
   EXPECT_EQ(Verdict(Validate(Query(DescribeSession{"d d", {}}))), "namespace");

@@ -6,6 +6,7 @@
 
 #include <fmt/core.h>
 
+#include "common/base/lock_name.h"
 #include "common/base/text.h"
 #include "service/core/limits.h"
 
@@ -27,10 +28,7 @@ Value UnconditionalSetError() {
 
 Failure ValidateKeyAndValue(Key key, std::string_view value) {
   if (key == WorkingSet::kNoLock) {
-    return Value::Error(
-        fmt::format("ERR a lock key must have 1 to {} bytes, where each byte other than a-z 0-9 . "
-                    "_ : - / counts as three",
-                    core::kResourceBytesMax));
+    return Value::Error(fmt::format("ERR a lock key must have 1 to {} bytes", kLockKeyBytesMax));
   }
   if (value.size() > core::kKeyValueBytesMax) {
     return Value::Error(
@@ -143,7 +141,10 @@ Value ValueOrToken(WorkingSet& working_set, std::string_view name) {
   if (const Key key = working_set.Find(name); working_set.Exists(key)) {
     return Value::Bytes(working_set.ValueOf(key));
   }
-  for (std::size_t at = name.find('#'); at <= core::kResourceBytesMax;
+  // Each place that is tried counts towards the number of keys that one command may use.
+  constexpr std::size_t kSeparatorsMax = 86;
+  std::size_t separators = 0;
+  for (std::size_t at = name.find('#'); at <= kLockKeyBytesMax && ++separators <= kSeparatorsMax;
        at = name.find('#', at + 1)) {
     const Key key = working_set.Find(name.substr(0, at));
     const std::string_view value = name.substr(at + 1);

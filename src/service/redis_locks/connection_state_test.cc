@@ -1,6 +1,7 @@
 // Tests Redis commands against the core state machine with its invariant checker, in virtual time.
 #include "service/redis_locks/connection_state.h"
 
+#include <algorithm>
 #include <random>
 
 #include <gmock/gmock.h>
@@ -49,6 +50,13 @@ class RedisLocks : public ::testing::Test {
 
   engine::Reply Serve(engine::Request request) {
     if (const auto* query = std::get_if<core::Query>(&request)) {
+      if (const auto* read = std::get_if<core::ReadKeys>(query);
+          read != nullptr && rejects_long_names &&
+          std::any_of(read->resources.begin(), read->resources.end(), [](const std::string& name) {
+            return name.size() > kShortLockNameBytesMax;
+          })) {
+        return {0, InvalidArgument("resource", "at most 255 bytes", "resource is too long")};
+      }
       return {0, checked.machine().Answer(*query, checked.machine().now())};
     }
     auto& command = std::get<core::Command>(request);
@@ -94,8 +102,35 @@ class RedisLocks : public ::testing::Test {
   // This runs once, between a read and the next change.
   std::function<void()> before_next_change = [] {};
   int lost_replies = 0;
+  bool rejects_long_names = false;  // Servers of earlier releases do.
   std::string expected_violation;
 };
+
+TEST_F(RedisLocks, OnlyAKeyWithALongNameRaisesTheLevelToFive) {
+  ASSERT_EQ(Lock(std::string(85, 'A')), "OK");
+  EXPECT_EQ(checked.machine().feature_level(), 3U);
+  shared.is_standalone = false;
+  EXPECT_THAT(Lock(std::string(86, 'A')), HasSubstr("long keys need feature level 5"));
+  shared.is_standalone = true;
+  ASSERT_EQ(Lock(std::string(1024, 'A')), "OK");
+  EXPECT_EQ(checked.machine().feature_level(), 5U);
+  EXPECT_EQ(Execute({"GET", std::string(1024, 'A') + "#v"}), "2");
+}
+
+// KEY#VALUE is first looked up as a key of its own, and that key has a long name.
+TEST_F(RedisLocks, TheTokenOfALockWithALongValueNeedsNoHigherLevel) {
+  const std::string value(100, 'V');
+  const std::string script =
+      "local token = redis.call('get', KEYS[1] .. '#' .. ARGV[1]) "
+      "redis.call('del', KEYS[1]) return token";
+  for (const bool is_old_server : {false, true}) {
+    rejects_long_names = is_old_server;
+    ASSERT_EQ(Lock("a", value), "OK");
+    EXPECT_EQ(Execute({"EVAL", script, "1", "a", value}), is_old_server ? "2" : "1");
+    EXPECT_EQ(Execute({"EXISTS", "a"}), "0");
+    EXPECT_EQ(checked.machine().feature_level(), 3U);
+  }
+}
 
 TEST_F(RedisLocks, AKeyExpiresWithoutLockDelayAndARefusalIsNotJournaled) {
   EXPECT_EQ(Lock("k"), "OK");

@@ -174,8 +174,7 @@ engine::Request JobExecutor::BuildRequest() const {
     case RequestType::kStoreScript:
       return core::Command{client.principal, "", *scripts_.to_store()};
     case RequestType::kSetFeatureLevel:
-      return core::Command{client.principal, "",
-                           core::SetFeatureLevel{core::KeyMessages::kFirstLevel}};
+      return core::Command{client.principal, "", core::SetFeatureLevel{RequiredLevel()}};
     case RequestType::kCreateNamespace:
       break;
   }
@@ -230,9 +229,14 @@ JobExecutor::Next JobExecutor::OnOutcome(const core::Outcome& outcome) {
   } else if (request_type_ == RequestType::kSetFeatureLevel) {
     tried_level_ = true;
     log::Warning(
-        "a Redis lock raised the feature level to 3; older releases can no longer open this data");
+        "a Redis lock raised the feature level to {}; older releases can no longer open this data",
+        RequiredLevel());
   }
   return Evaluate();
+}
+
+std::uint32_t JobExecutor::RequiredLevel() const {
+  return core::LevelOf(core::Command{{}, {}, core::ChangeKeys{working_set_.BuildSteps(), {}, {}}});
 }
 
 JobExecutor::Next JobExecutor::OnError(const Error& error, BootTime now) {
@@ -245,6 +249,10 @@ JobExecutor::Next JobExecutor::OnError(const Error& error, BootTime now) {
     request_type_ =
         request_type_ == RequestType::kCreateNamespace ? RequestType::kChangeKeys : request_type_;
     return now - *failing_since_ < kRetryTimeout ? Next::kRetryAfterDelay : Fail(error);
+  }
+  if (request_type_ == RequestType::kReadKeys && error.code == ErrorCode::kInvalidArgument &&
+      working_set_.AssumeLongKeysAbsent()) {
+    return StartRequest(RequestType::kReadKeys);
   }
   if (request_type_ == RequestType::kChangeKeys && error.code == ErrorCode::kNotFound &&
       !tried_namespace_) {
@@ -264,13 +272,18 @@ JobExecutor::Next JobExecutor::Fail(const Error& error) {
         "UNKNOWNOUTCOME the leader was lost: the command may or may not have taken effect"));
   }
   if (error.code == ErrorCode::kUnsupported) {
+    const std::uint32_t level = RequiredLevel();
+    const char* which = level == core::KeyMessages::kFirstLevel ? "" : " with long keys";
     // This is logged because some libraries treat any error as "the lock is held".
-    if (!std::exchange(shared_.logged_feature_level, true)) {
-      log::Warning("Redis lock commands are refused until you run `holdfast feature-level 3`");
+    if (shared_.logged_feature_level < level) {
+      shared_.logged_feature_level = level;
+      log::Warning("Redis lock commands{} are refused until you run `holdfast feature-level {}`",
+                   which, level);
     }
     return Finish(
-        Value::Error("ERR Redis locks need feature level 3; when all nodes run this release, run "
-                     "`holdfast feature-level 3`"));
+        Value::Error(fmt::format("ERR Redis locks{0} need feature level {1}; when all nodes run "
+                                 "this release, run `holdfast feature-level {1}`",
+                                 which, level)));
   }
   return Finish(Value::Error(fmt::format("{} {}{}{}", RedisErrorCode(error.code), error.message,
                                          error.limit.empty() ? "" : "; limit: ", error.limit)));

@@ -29,7 +29,7 @@ struct SharedState {
   // These are the sequence numbers of the changes in flight. The engine may forget the results of
   // all that are lower than the lowest one.
   absl::btree_set<std::uint64_t> pending_sequences;
-  bool logged_feature_level = false;
+  std::uint32_t logged_feature_level = 0;  // The highest level that a warning has asked for.
 };
 
 // Returns the namespace that stands for a database of SELECT.
@@ -124,6 +124,8 @@ class JobExecutor {
   Next Evaluate();
   Value RunJob();
   Next OnOutcome(const core::Outcome& outcome);
+  // Returns the feature level that the changes of the last run need.
+  std::uint32_t RequiredLevel() const;
   Next OnError(const Error& error, BootTime now);
   Next StartRequest(RequestType type);
   Next Finish(Value value);

@@ -7,6 +7,7 @@
 #include <lua.hpp>
 
 #include "common/base/check.h"
+#include "common/base/lock_name.h"
 #include "service/core/keys/messages.h"
 
 namespace holdfast::redis_locks {
@@ -15,8 +16,9 @@ namespace {
 constexpr int kStepsMax = 10'000;
 constexpr int kStepsPerHook = 100;
 constexpr std::size_t kBytesMax = std::size_t{1} << 20U;
-// One instruction can compare two strings or copy the stack, so these limits bound its time.
-constexpr std::size_t kStringBytesMax = core::kKeyValueBytesMax + 512;
+// One instruction can compare two strings or copy the stack, so these limits bound its time. The
+// longest string has room for KEY#VALUE.
+constexpr std::size_t kStringBytesMax = kLockKeyBytesMax + core::kKeyValueBytesMax + 256;
 constexpr std::size_t kBlockBytesMax = std::size_t{64} << 10U;
 constexpr int kStartupSteps = 20;
 constexpr std::size_t kBytesPerStep = 512;

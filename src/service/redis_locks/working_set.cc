@@ -1,8 +1,10 @@
 // Tracks the reads and changes of one Redis command, and decides which keys the client may change.
 #include "service/redis_locks/working_set.h"
 
+#include <algorithm>
+#include <utility>
+
 #include "common/base/lock_name.h"
-#include "service/core/limits.h"
 
 namespace holdfast::redis_locks {
 
@@ -14,10 +16,10 @@ WorkingSet::Key WorkingSet::Find(std::string_view key) {
       key.find('%') == std::string_view::npos) {
     return 0;
   }
-  std::string resource = LockNameOfKey(key.substr(0, core::kResourceBytesMax + 1));
-  if (resource.empty() || resource.size() > core::kResourceBytesMax) {
+  if (key.empty() || key.size() > kLockKeyBytesMax) {
     return kNoLock;
   }
+  std::string resource = LockNameOfKey(key);
   for (Key known = 0; known < entries_.size(); ++known) {
     if (entries_[known].resource == resource) {
       return known;
@@ -149,11 +151,24 @@ void WorkingSet::BeginRun() {
   }
 }
 
+bool WorkingSet::IsAssumedAbsent(const Entry& entry) const {
+  return long_keys_are_absent_ && entry.resource.size() > kShortLockNameBytesMax;
+}
+
+bool WorkingSet::AssumeLongKeysAbsent() {
+  return !std::exchange(long_keys_are_absent_, true) &&
+         std::any_of(entries_.begin(), entries_.end(),
+                     [this](const Entry& entry) { return IsAssumedAbsent(entry); });
+}
+
 std::vector<std::string> WorkingSet::Resources() const {
   std::vector<std::string> resources;
   resources.reserve(entries_.size());
   for (const Entry& entry : entries_) {
-    resources.push_back(entry.resource);
+    // No lock name contains a '#'. The beginning is kept, because rights are checked by prefix.
+    resources.push_back(IsAssumedAbsent(entry)
+                            ? entry.resource.substr(0, kShortLockNameBytesMax - 1) + '#'
+                            : entry.resource);
   }
   return resources;
 }
@@ -169,8 +184,11 @@ std::vector<core::KeyStep> WorkingSet::BuildSteps() const {
   std::vector<core::KeyStep> steps;
   for (Key key = 0; key < entries_.size() && !changes_.empty(); ++key) {
     const core::KeyState& state = entries_[key].state;
-    core::KeyStep& step = steps.emplace_back(core::KeyStep{entries_[key].resource, state.version});
     const Change* change = LastChange(key);
+    if (change == nullptr && IsAssumedAbsent(entries_[key])) {
+      continue;
+    }
+    core::KeyStep& step = steps.emplace_back(core::KeyStep{entries_[key].resource, state.version});
     const bool held = state.status != KeyStatus::kFree;
     if (change == nullptr || !change->value.has_value()) {
       step.action = change != nullptr && held ? core::KeyAction::kEnd : core::KeyAction::kKeep;

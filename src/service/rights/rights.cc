@@ -4,6 +4,8 @@
 #include <string>
 #include <utility>
 
+#include "common/base/lock_name.h"
+
 namespace holdfast::auth {
 namespace {
 
@@ -114,7 +116,7 @@ Status CheckResource(const Caller& caller, std::string_view resource, bool chang
   }
   return DenialFor(caller,
                    (changes ? "may not lock " : "may not read ") +
-                       (resource.empty() ? "all resources" : std::string(resource)),
+                       (resource.empty() ? "all resources" : AbbreviatedLockName(resource)),
                    "resource");
 }
 

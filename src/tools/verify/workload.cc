@@ -9,6 +9,7 @@
 #include <fmt/core.h>
 
 #include "common/base/id.h"
+#include "common/base/lock_name.h"
 #include "tools/verify/recorded_client.h"
 #include "tools/verify/recorder.h"
 #include "tools/verify/worker.h"
@@ -250,7 +251,7 @@ Result<WorkloadResult> RunWorkload(const WorkloadOptions& options) {
     return possible.error();
   }
   // Another run with this prefix may have left leases behind.
-  Run run(options, options.prefix + "/" + ToHex(RandomId()).substr(0, 8));
+  Run run(options, EscapedLockName(options.prefix + "/" + ToHex(RandomId()).substr(0, 8)));
   return run.Go();
 }
 

@@ -52,7 +52,7 @@ class Audit(harness.TestCase):
 
     def test_no_capability_in_audit_and_log(self):
         self.use_every_verb()
-        self.holdfast.run("acquire", "BAD NAME", "--request-id", "secret-request-6")
+        self.holdfast.run("acquire", "bad\tname", "--request-id", "secret-request-6")
         self.secrets.append("secret-request-6")
         self.holdfast.restart()
         self.assertEqual(self.holdfast.stop(), 0)

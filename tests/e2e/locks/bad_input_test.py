@@ -2,7 +2,7 @@
 
 from lib import harness
 
-LONG = "a" * 256
+LONG = "a" * 1025
 RESOURCE = "resource"
 
 
@@ -20,15 +20,14 @@ class BadInput(harness.TestCase):
         self.assert_error(answer, code, field, contains)
 
     def test_text_is_one_line_on_standard_error(self):
-        for words, field in ((("acquire", "BAD"), "resource"), (("acquire", "a", "--ttl", "30"), "ttl"),
+        for words, field in ((("acquire", "a\tb"), "resource"), (("acquire", "a", "--ttl", "30"), "ttl"),
                              (("namespace", "set", "default", "--ttl-max", "25h"), "ttl_max")):
             text = self.holdfast.run(*words)
             self.assertEqual((text.code, text.out), (64, ""), text)
             self.assertRegex(text.err, rf"^holdfast: [^\n]+ \(field={field}, limit=[^\n]+\)\n$")
 
     def test_resource_names(self):
-        names = ["", "A", "a b", "-a", ".a", "/a", "a/", "a//b", "a/./b", "a/../b", "ä", "a\n", "a\t",
-                 "a\x7f", "a\x1b[31m", "*", LONG]
+        names = ["", "a\n", "a\t", "a\x7f", "a\x85", "a\x1b[31m", LONG]
         for name in names:
             with self.subTest(name=name[:20]):
                 self.refused("acquire", "--", name, field=RESOURCE)
@@ -37,9 +36,9 @@ class BadInput(harness.TestCase):
                       ("cancel", "--request-id", "r"), ("proclaim", "--lease-id", "1" * 32, "--value",
                                                            "v")):
             with self.subTest(verb=words[0]):
-                self.refused(*words, "--", "A", field=RESOURCE)
-        self.refused("check-token", "A", "1", field=RESOURCE)
-        self.assertEqual(self.holdfast.run("describe", "a" * 255).code, 0)
+                self.refused(*words, "--", "a\t", field=RESOURCE)
+        self.refused("check-token", "a\t", "1", field=RESOURCE)
+        self.assertEqual(self.holdfast.run("describe", "a" * 1024).code, 0)
 
     def test_ids(self):
         for lease in ("", "x", "0" * 32, "F" * 32, "f" * 31, "f" * 33, "g" * 32):

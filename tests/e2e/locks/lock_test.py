@@ -197,7 +197,7 @@ class Commands(LockTestCase):
 
     def test_bad_input(self):
         for words, field in ((("lock", "a"), "command"), (("lock", "a", "--"), "command"),
-                             (("lock", "A", "--", "true"), "resource"),
+                             (("lock", "a\tb", "--", "true"), "resource"),
                              (("lock", "a", "--conflict-exit-code", "256", "--", "true"), "conflict_exit_code"),
                              (("lock", "a", "--ttl", "10s", "--stop-time", "5s", "--", "true"), "stop_time"),
                              (("lock", "a", "--ttl", "10ms", "--stop-time", "0s", "--", "true"), "stop_time")):

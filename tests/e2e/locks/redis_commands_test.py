@@ -63,8 +63,8 @@ class Locks(ServerCase):
         self.assertIsNone(self.call("GET job:MyTask#v"))
 
     def test_a_key_that_cannot_be_a_lock_is_absent(self):
-        for key in ("", "a" * 256, "A" * 86, "#" * 300):
-            self.refused(self.call.lock(key), "^ERR .*255 bytes")
+        for key in ("", "a" * 1025, "#" * 1025):
+            self.refused(self.call.lock(key), "^ERR .*1024 bytes")
             self.assertEqual([self.call(name, key) for name in ("GET", "EXISTS", "PTTL", "DEL")], [None, 0, -2, 0])
 
     def test_a_step_has_up_to_100_keys_all_or_none(self):

@@ -1,6 +1,7 @@
 """Tests `holdfast redlock` over real Redis masters, and the tokens that Holdfast allots for it."""
 
 import contextlib
+import hashlib
 import shutil
 import signal
 import socket
@@ -179,6 +180,12 @@ class Locks(RedlockTest):
         self.assertGreater(int(answer.out), first)
         self.refused(self.start(command=(self.path("absent"),)), 127)
         self.assertLess(self.keys(), 2)
+
+    def test_the_fence_names_the_key_in_a_spelling_that_fits(self):
+        for self.name, fence in (("Pay%41", "%50ay%2541"), ("я" * 100, "я" * 100),
+                                 ("я" * 512, "sha256:" + hashlib.sha256("я".encode() * 512).hexdigest())):
+            started = self.start(command=("printenv", "HOLDFAST_RESOURCE", "HOLDFAST_FENCE"))
+            self.assertRegex(self.ends(started, 0).out, f"^{self.name}\n[0-9]+@{fence}\n$")
 
     def test_a_plain_client_keeps_it_out(self):
         for master in MASTERS[:2]:

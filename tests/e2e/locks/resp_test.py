@@ -195,7 +195,7 @@ class Limits(RespTest):
         self.resp_server()
         one = self.connect()
         for words, code, part in (
-                (("HOLDFAST.ACQUIRE", "BAD NAME"), "INVALIDARG", "field resource"),
+                (("HOLDFAST.ACQUIRE", "bad\tname"), "INVALIDARG", "field resource"),
                 (("HOLDFAST.ACQUIRE", "a", "TTL", "1"), "INVALIDARG", "field ttl"),
                 (("HOLDFAST.ACQUIRE", "a", "OWNER", "x" * 2000), "INVALIDARG", "field owner"),
                 (("HOLDFAST.ACQUIRE", "a", "NAMESPACE", "none"), "NOTFOUND", "namespace"),

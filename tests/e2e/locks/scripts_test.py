@@ -264,11 +264,11 @@ class Mistakes(TerminalCase):
                 self.assertEqual(self.call(f"holdfast acquire x --ttl '{text}'").code, 64)
 
     def test_names(self) -> None:
-        for name, why in (("Orders", "has a capital letter"), ("orders/", "ends with a slash"), ("a b", "has a space")):
+        for name, why in (("", '"" is empty'), ("a\tb", '"a%09b" has a control character')):
             with self.subTest(name=name):
                 answer = self.call(f"holdfast acquire '{name}'")
                 self.assertEqual(answer.code, 64, answer)
-                self.assertIn(f'"{name}" {why}', answer.err)
+                self.assertIn(why, answer.err)
                 self.assertNotIn("[a-z", answer.err)
 
     def test_bytes_that_are_no_text_are_refused_at_once(self) -> None:

@@ -1,6 +1,7 @@
 // Validates the commands and queries for Redis keys.
 #include "service/core/keys/messages.h"
 
+#include "common/base/lock_name.h"
 #include "service/core/checks.h"
 #include "service/core/limits.h"
 
@@ -47,7 +48,7 @@ Status Check(const AllotToken& command) {
 
 Status Check(const ReadKeys& query) {
   for (const std::string& resource : query.resources) {
-    if (Status valid = CheckLength(resource, kResourceBytesMax, "resource"); !valid.ok()) {
+    if (Status valid = CheckLength(resource, kLockNameBytesMax, "resource"); !valid.ok()) {
       return valid;
     }
   }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/base/lock_name.h"
 #include "service/core/checks.h"
 #include "service/core/hash.h"
 #include "service/core/limits.h"
@@ -148,9 +149,10 @@ Status Check(const Describe& query) {
 }
 
 Status Check(const List& query) {
-  return First({CheckText(query.prefix, kResourceBytesMax, "prefix"),
+  const Result<std::string> prefix = ParseLockPrefix(query.prefix);
+  return First({prefix.ok() ? Status() : Status(prefix.error()),
                 CheckRange(query.page_size, 0, kListPageMax, "page_size"),
-                CheckText(query.after, kResourceBytesMax, "page_token")});
+                CheckText(query.after, kLockNameBytesMax, "page_token")});
 }
 
 Status Check(const CheckToken& query) {

@@ -86,7 +86,10 @@ ResourceView Locks::Answer(const Look& look, const Describe& query) const {
 // Resources without holder, delay or waiters are only remembered for their history; a list does not
 // show them.
 ListView Locks::Answer(const Look& look, const List& query) const {
+  // With long names, a page ends early so that it stays within the 4 MiB that gRPC clients accept.
+  constexpr std::size_t kNameBytesPerPage = std::size_t{512} << 10U;
   ListView view;
+  std::size_t name_bytes = 0;
   const std::size_t page =
       query.page_size == 0 ? 100 : std::min<std::size_t>(query.page_size, kListPageMax);
   const std::string& start = std::max(query.prefix, query.after);
@@ -101,13 +104,15 @@ ListView Locks::Answer(const Look& look, const List& query) const {
       continue;
     }
     // Bounds the work of one query; the page may be short, but never stops without `more`.
-    if (view.items.size() == page || ++seen > 10 * kListPageMax) {
+    if (view.items.size() == page || name_bytes >= kNameBytesPerPage ||
+        ++seen > 10 * kListPageMax) {
       view.more = true;
       view.last = std::prev(at)->first.second;
       return view;
     }
     ResourceView item = ViewShort(look.floors, resources_[at->second], look.as_of);
     if (item.state != ResourceState::kFree || item.queue_length > 0) {
+      name_bytes += name.size();
       view.items.push_back(std::move(item));
     }
   }

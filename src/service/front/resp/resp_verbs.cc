@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "common/base/lock_name.h"
 #include "service/api/arguments.h"
 #include "service/api/table.h"
 #include "service/core/validate.h"
@@ -69,9 +70,9 @@ Result<WatchCall> ReadWatchCall(const std::vector<std::string_view>& arguments) 
   WatchCall call;
   call.filter.name_space = reader.Options([&] {
     if (reader.Take("PREFIX")) {
-      call.filter.prefix = std::string(reader.Text("prefix"));
+      call.filter.prefix = EscapedLockPrefix(reader.Text("prefix"));
     } else if (reader.Take("EXACT")) {
-      call.filter.prefix = std::string(reader.Text("resource"));
+      call.filter.prefix = EscapedLockName(reader.Text("resource"));
       call.filter.exact = true;
     } else if (reader.Take("AFTER")) {
       call.after_index = reader.Number("after_index");

@@ -100,7 +100,7 @@ struct Refusal {
 TEST(RespVerbs, RefusesWithFieldAndLimit) {
   const Refusal refusals[] = {
       {"HOLDFAST.ACQUIRE", {}, "arguments"},
-      {"HOLDFAST.ACQUIRE", {"UPPER"}, "resource"},
+      {"HOLDFAST.ACQUIRE", {"a\tb"}, "resource"},
       {"HOLDFAST.ACQUIRE", {"a", "TTL"}, "ttl"},
       {"HOLDFAST.ACQUIRE", {"a", "TTL", "0"}, "ttl"},
       {"HOLDFAST.ACQUIRE", {"a", "TTL", "-5"}, "ttl"},

@@ -22,6 +22,8 @@ class HOLDFAST_API Leadership {
 
   // To be sent with everything that the leader does; greater than that of every leader before.
   std::uint64_t fencing_token() const { return work_.fencing_token(); }
+  // Returns TOKEN@LOCK, which a guard checks.
+  std::string fence() const { return work_.fence(); }
   // Gate for each step.
   bool EnsureHeld() const { return work_.EnsureHeld(); }
   // The work must return when stop is requested: the candidate was stopped, or the local deadline

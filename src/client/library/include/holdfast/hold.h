@@ -11,6 +11,7 @@
 #include <memory>
 #include <optional>
 #include <stop_token>
+#include <string>
 
 #include "holdfast/export.h"
 #include "holdfast/states.h"
@@ -33,6 +34,8 @@ class HOLDFAST_API Hold {
   bool EnsureHeld() const;
   // To be sent with everything that is done under the lock; 0 before it is granted.
   std::uint64_t fencing_token() const;
+  // Returns TOKEN@LOCK, which a guard checks. It is empty before the lock is granted.
+  std::string fence() const;
   LockUpdate Current() const;
 
   // For work that must not be cut off by a Release in another thread: nothing if EnsureHeld() says
@@ -65,6 +68,8 @@ class HOLDFAST_API Work {
   // Gate for each further step: false at or after the local deadline. A Release does not change it.
   bool EnsureHeld() const;
   std::uint64_t fencing_token() const;
+  // As Hold::fence.
+  std::string fence() const;
   const std::string& resource() const;
   // As Hold::stop_token.
   std::stop_token stop_token() const;

@@ -1,5 +1,5 @@
-// Several locks at once. Not atomic: they are taken one after another, in the order of their names,
-// so that two callers who want the same locks cannot block each other for ever.
+// Several locks at once. Not atomic: they are taken one after another, in the order of their
+// escaped names, so that two callers who want the same locks cannot block each other for ever.
 #pragma once
 
 #include <memory>

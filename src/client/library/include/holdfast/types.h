@@ -68,6 +68,8 @@ struct ClientContext {
 
 struct AcquireRequest {
   std::string namespace_name;
+  // The name of the lock: 1 to 1024 bytes of UTF-8 without control characters, in which %XX stands
+  // for that byte. The `resource` of a result is the escaped form of the name.
   std::string resource;
   // Empty: the client makes one and acknowledges it by watermark. Give one (NewRequestId()) to be
   // able to ask again from elsewhere.
@@ -120,6 +122,10 @@ struct Refusal {
   std::string limit;
 };
 
+// Returns the spelling of a lock's name for people. It accepts the `resource` of any result, and
+// what it returns names the same lock in any request.
+HOLDFAST_API std::string ReadableName(const std::string& resource);
+
 struct AcquireResult {
   std::string resource;
   std::string request_id;
@@ -129,6 +135,8 @@ struct AcquireResult {
 
   const Grant* granted() const { return std::get_if<Grant>(&outcome); }
   const Refusal* refused() const { return std::get_if<Refusal>(&outcome); }
+  // Returns TOKEN@LOCK, which a guard checks. It is empty if the lock was refused.
+  HOLDFAST_API std::string fence() const;
 };
 
 struct RenewRequest {
