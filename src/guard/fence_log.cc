@@ -6,9 +6,11 @@
 #include "common/base/check.h"
 #include "common/base/crc32c.h"
 #include "common/base/errors.h"
+#include "common/base/lock_name.h"
 #include "common/base/log.h"
 #include "common/base/text.h"
 #include "common/storage/replace_file.h"
+#include "guard/guarded_lock.h"
 
 namespace holdfast::guard {
 namespace {
@@ -28,6 +30,19 @@ std::string FormatLine(Duration drain_time) {
                                 std::chrono::ceil<std::chrono::milliseconds>(drain_time).count()));
 }
 
+// Earlier releases stored names without decoding them. A %XX in such a name is an escape or a part
+// of the key, so its token counts for both locks. Every other name is its own stored name.
+void RecoverToken(const Fence& fence, Tokens& tokens) {
+  const auto raise = [&](const std::string& key) {
+    std::uint64_t& token = tokens[StoredNameOfKey(key)];
+    token = std::max(token, fence.token);
+  };
+  raise(fence.lock);
+  if (fence.lock.find('%') != std::string::npos) {
+    raise(KeyOfLockName(fence.lock));
+  }
+}
+
 bool ParseLine(std::string_view line, RecoveredState& recovered) {
   if (line.size() < kChecksumDigits ||
       !line.starts_with(fmt::format("{:08x}", Crc32c(line.substr(kChecksumDigits))))) {
@@ -36,8 +51,7 @@ bool ParseLine(std::string_view line, RecoveredState& recovered) {
   for (CutAt(line, '\t'); !line.empty();) {
     const std::string_view field = CutAt(line, '\t');
     if (const std::optional<Fence> fence = Fence::Parse(field)) {
-      std::uint64_t& token = recovered.tokens[fence->lock];
-      token = std::max(token, fence->token);
+      RecoverToken(*fence, recovered.tokens);
     } else if (std::int32_t millis = 0; field.starts_with(kDrainTimeField)) {
       std::from_chars(field.begin() + kDrainTimeField.size(), field.end(), millis);
       recovered.drain_time = Millis(millis);

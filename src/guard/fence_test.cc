@@ -11,6 +11,7 @@
 #include "common/base/text_file.h"
 #include "common/storage/testing/simulated_file_system.h"
 #include "guard/fence_log.h"
+#include "guard/guarded_lock.h"
 #include "holdfast/fenced_file.h"
 
 namespace holdfast::guard {
@@ -147,6 +148,20 @@ TEST(FenceLog, StaysSmallAndDetectsCorruption) {
   EXPECT_EQ(FenceLog(disk, "guard").Open(Seconds(1)).error().code, ErrorCode::kCorrupt);
 }
 
+TEST(FenceLog, MergesTheSpellingsThatAnEarlierReleaseStored) {
+  storage::SimulatedFileSystem disk;
+  {
+    FenceLog log(disk, "guard");
+    ASSERT_TRUE(log.Open(Seconds(1)).ok());
+    ASSERT_TRUE(log.Add({{7, "a/J"}, {9, "a/%4a"}, {8, "a/%4A"}, {5, "50%"}, {3, "a%09"}}).ok());
+  }
+  const Tokens expected = {{"a/J", 9}, {StoredNameOfKey("a/%4a"), 9}, {StoredNameOfKey("a/%4A"), 8},
+                           {"50%", 5}, {StoredNameOfKey("a\t"), 3},   {StoredNameOfKey("a%09"), 3}};
+  for (int start = 0; start < 3; ++start) {
+    EXPECT_EQ(FenceLog(disk, "guard").Open(Seconds(1))->tokens, expected) << start;
+  }
+}
+
 TEST(FenceLog, SurvivesAFullDiskButNotAFailedSync) {
   storage::SimulatedFileSystem disk;
   FenceLog log(disk, "guard");
@@ -195,6 +210,14 @@ TEST_F(FencedFiles, KeepTheContractAndTheMode) {
   EXPECT_EQ(file.Append("43@b", "other").check.verdict, FenceVerdict::kOtherLock);
   EXPECT_EQ(*ReadTextFile(path), "bc");
   EXPECT_EQ(std::filesystem::status(path).permissions(), std::filesystem::perms{0600});
+}
+
+TEST_F(FencedFiles, HaveOneTokenForAllSpellingsAndKeepTheFirst) {
+  EXPECT_TRUE(file.Append("41@a/%4a", "x").written());
+  EXPECT_TRUE(file.Append("100@a/J", "y").written());
+  EXPECT_EQ(file.Append("99@a/%4A", "late").check.verdict, FenceVerdict::kStale);
+  EXPECT_EQ(file.Append("101@a/%254a", "other").check.verdict, FenceVerdict::kOtherLock);
+  EXPECT_EQ(*ReadTextFile(path + ".token"), "100@a/%4a\n");
 }
 
 TEST_F(FencedFiles, ReturnErrors) {

@@ -15,6 +15,7 @@
 #include "common/net/listen.h"
 #include "common/storage/posix_file_system.h"
 #include "guard/fence_log.h"
+#include "guard/guarded_lock.h"
 #include "guard/proxy_connection.h"
 #include "guard/required_lock.h"
 #include "guard/routes.h"
@@ -313,15 +314,16 @@ void Guard::ApplyDecisions() {
 
 Task<Admission> Guard::Admit(const std::string& method, const std::string& target,
                              const MessageHead& head, AsyncSocket& client) {
-  Result<std::string> lock = RequiredLock(routes_, method, target, head);
-  if (!lock.ok()) {
-    co_return Refuse(RoutingProblem(lock.error()));
+  const Result<GuardedLock> required = RequiredLock(routes_, method, target, head);
+  if (!required.ok()) {
+    co_return Refuse(RoutingProblem(required.error()));
   }
-  if (lock->empty()) {
+  if (required->key.empty()) {
     co_return Admission();
   }
   FenceCheck check =
-      FenceCheck::Of(head.Field(options_.header), {sequencer_.HighestToken(*lock), *lock});
+      CheckFenceHeader(head.Field(options_.header), *required,
+                       [this](const std::string& name) { return sequencer_.HighestToken(name); });
   if (check.verdict != FenceVerdict::kAccepted) {
     co_return Refuse(check);
   }
@@ -331,8 +333,9 @@ Task<Admission> Guard::Admit(const std::string& method, const std::string& targe
         Problem{503, "UNAVAILABLE",
                 UnavailableReason("the guard has reached its limit of locks: raise --max-locks")});
   }
-  if (!sequencer_.Submit(++last_write_id_, check.offered, EventLoop::Now())) {
-    waiting_[last_write_id_] = {{}, *lock, &client, EventLoop::Now() + kDisconnectCheckInterval};
+  std::string lock = StoredNameOfKey(required->key);
+  if (!sequencer_.Submit(++last_write_id_, {check.offered.token, lock}, EventLoop::Now())) {
+    waiting_[last_write_id_] = {{}, lock, &client, EventLoop::Now() + kDisconnectCheckInterval};
     const Task<WaitResult> decision = waiting_[last_write_id_].result.Wait();
     ApplyDecisions();
     const WaitResult result = co_await decision;
@@ -343,12 +346,12 @@ Task<Admission> Guard::Admit(const std::string& method, const std::string& targe
     }
     if (result == WaitResult::kSuperseded) {
       check.verdict = FenceVerdict::kStale;
-      check.highest.token = sequencer_.HighestToken(*lock);
+      check.highest.token = sequencer_.HighestToken(lock);
       co_return Refuse(check);
     }
   }
   ++writes_["ACCEPTED"];
-  co_return Admission{.lock = std::move(*lock)};
+  co_return Admission{.lock = std::move(lock)};
 }
 
 Admission Guard::Refuse(const FenceCheck& check) {
@@ -363,7 +366,8 @@ Admission Guard::Refuse(const FenceCheck& check) {
   } else if (check.verdict == FenceVerdict::kStale && EventLoop::Now() >= next_warning_at_) {
     next_warning_at_ = EventLoop::Now() + Seconds(1);
     log::Warning("refused a write with a stale token token={} highest={} lock={}",
-                 check.offered.token, check.highest.token, LockNameOfKey(check.offered.lock));
+                 check.offered.token, check.highest.token,
+                 LockNameOfKey(KeyOfLockName(check.offered.lock)));
   }
   return Refuse(Problem{kStatuses.at(static_cast<std::size_t>(check.verdict)),
                         FenceVerdictName(check.verdict), detail, check});

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <initializer_list>
+#include <map>
 #include <set>
 #include <string_view>
 #include <vector>
@@ -15,6 +16,7 @@ namespace holdfast::guard {
 namespace {
 
 using Names = std::initializer_list<std::string_view>;
+using LocksByKey = std::map<std::string, GuardedLock>;
 
 // A path that the request can change.
 struct WrittenPath {
@@ -95,8 +97,8 @@ std::string PathOfUrl(std::string_view url) {
 }
 
 // Adds the lock of the path to `locks`, unless it has none.
-Status AddLockOf(const Routes& routes, const WrittenPath& written, std::set<std::string>& locks) {
-  const Result<std::string> lock = routes.FindLock(written.path);
+Status AddLockOf(const Routes& routes, const WrittenPath& written, LocksByKey& locks) {
+  const Result<GuardedLock> lock = routes.FindLock(written.path);
   if (!lock.ok()) {
     return lock.error();
   }
@@ -104,14 +106,14 @@ Status AddLockOf(const Routes& routes, const WrittenPath& written, std::set<std:
     return PermissionDeniedError(
         "paths below this one are guarded by other locks; change them one at a time");
   }
-  if (!lock->empty()) {
-    locks.insert(*lock);
+  if (!lock->key.empty()) {
+    locks.emplace(lock->key, *lock);
   }
   return {};
 }
 
 // Like AddLockOf, but also for a service that takes the first segment of "//a/b" for a host.
-Status AddLocksOf(const Routes& routes, const WrittenPath& written, std::set<std::string>& locks) {
+Status AddLocksOf(const Routes& routes, const WrittenPath& written, LocksByKey& locks) {
   Status added = AddLockOf(routes, written, locks);
   if (!added.ok() || !written.path.starts_with("//") || routes.empty()) {
     return added;
@@ -122,8 +124,7 @@ Status AddLocksOf(const Routes& routes, const WrittenPath& written, std::set<std
 
 // Like AddLocksOf, for a header that may have nothing to do with what the service writes. Its value
 // counts only if it is a path that a route guards.
-Status AddRoutedLocksOf(const Routes& routes, const WrittenPath& written,
-                        std::set<std::string>& locks) {
+Status AddRoutedLocksOf(const Routes& routes, const WrittenPath& written, LocksByKey& locks) {
   if (routes.empty()) {
     return {};
   }
@@ -133,18 +134,18 @@ Status AddRoutedLocksOf(const Routes& routes, const WrittenPath& written,
 
 }  // namespace
 
-Result<std::string> RequiredLock(const Routes& routes, const std::string& method,
+Result<GuardedLock> RequiredLock(const Routes& routes, const std::string& method,
                                  const std::string& target, const MessageHead& head) {
   const std::set<std::string> methods = WriteMethods(method, target, head);
   if (methods.empty()) {
-    return std::string();
+    return GuardedLock();
   }
   if (!HeaderValues(head, {"x-amz-rename-source", "x-ms-rename-source"}).empty()) {
     return InvalidArgument(
         "header", "",
         "the guard cannot tell which path a rename removes; copy and then delete instead");
   }
-  std::set<std::string> locks;
+  LocksByKey locks;
   const bool has_destination = methods.contains("copy") || methods.contains("move");
   for (const std::string& url : HeaderValues(head, {"destination"})) {
     // Whatever is at the destination is deleted first (RFC 4918, 9.8.4 and 9.9.3).
@@ -156,9 +157,9 @@ Result<std::string> RequiredLock(const Routes& routes, const std::string& method
     }
   }
   // COPY only reads its source, so the fence is that of the destination if a lock guards that.
-  std::set<std::string> source_locks;
+  LocksByKey source_locks;
   const bool only_reads_source = methods == std::set<std::string>{"copy"} && !locks.empty();
-  std::set<std::string>& target_locks = only_reads_source ? source_locks : locks;
+  LocksByKey& target_locks = only_reads_source ? source_locks : locks;
   const bool is_recursive = IsRecursive(methods, head);
   if (const Status added = AddLocksOf(routes, {target, is_recursive}, target_locks); !added.ok()) {
     return added.error();
@@ -171,10 +172,11 @@ Result<std::string> RequiredLock(const Routes& routes, const std::string& method
   }
   if (locks.size() > 1) {
     return PermissionDeniedError("the request changes paths that are guarded by the locks " +
-                                 *locks.begin() + " and " + *locks.rbegin() +
+                                 ReadableNameOfKey(locks.begin()->first) + " and " +
+                                 ReadableNameOfKey(locks.rbegin()->first) +
                                  ", but a fence covers only one lock");
   }
-  return locks.empty() ? std::string() : *locks.begin();
+  return locks.empty() ? GuardedLock() : std::move(locks.begin()->second);
 }
 
 }  // namespace holdfast::guard

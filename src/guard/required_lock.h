@@ -10,10 +10,10 @@
 
 namespace holdfast::guard {
 
-// Returns the lock's name, which is empty if the request only reads or if no lock guards what it
+// Returns the lock, whose key is empty if the request only reads or if no lock guards what it
 // writes. The errors are those of Routes::FindLock, and kPermissionDenied if the request can change
 // the paths of more than one lock, which one fence cannot cover.
-Result<std::string> RequiredLock(const Routes& routes, const std::string& method,
+Result<GuardedLock> RequiredLock(const Routes& routes, const std::string& method,
                                  const std::string& target, const MessageHead& head);
 
 }  // namespace holdfast::guard

@@ -15,8 +15,8 @@ std::string LockFor(const std::string& method, const std::string& target,
       Routes::Parse({"/docs/{id}=docs/{id}", "/docs=", "/spool=", "/shop/cart=shop", "/shop=shop"});
   MessageHead head;
   head.fields = headers;
-  const Result<std::string> lock = RequiredLock(*routes, method, target, head);
-  return lock.ok() ? *lock : ErrorCodeName(lock.error().code);
+  const Result<GuardedLock> lock = RequiredLock(*routes, method, target, head);
+  return lock.ok() ? lock->key : ErrorCodeName(lock.error().code);
 }
 
 TEST(RequiredLock, IsThatOfTheDestination) {
@@ -88,12 +88,21 @@ TEST(RequiredLock, IgnoresHeadersThatNameNoGuardedPath) {
       EXPECT_EQ(LockFor("POST", "/docs/1", {{name, value}}), "docs/1") << name << ": " << value;
       MessageHead head;
       head.fields.emplace_back(name, value);
-      const Result<std::string> lock = RequiredLock(*no_routes, "POST", "/docs/1", head);
-      EXPECT_EQ(lock.ok() ? *lock : lock.error().message, "docs/1") << name << ": " << value;
+      const Result<GuardedLock> lock = RequiredLock(*no_routes, "POST", "/docs/1", head);
+      EXPECT_EQ(lock.ok() ? lock->key : lock.error().message, "docs/1") << name << ": " << value;
     }
     EXPECT_EQ(LockFor("POST", "/docs/1", {{name, "/docs/2"}}), "PERMISSION_DENIED") << name;
   }
   EXPECT_EQ(LockFor("POST", "/docs/1?_method=MOVE", {{"Destination", "2"}}), "INVALID_ARGUMENT");
+}
+
+TEST(RequiredLock, IsOneLockForRoutesThatSpellItDifferently) {
+  const Result<Routes> routes = Routes::Parse({"/a/below=%53hop", "/a=Shop"});
+  const Result<GuardedLock> lock = RequiredLock(*routes, "DELETE", "/a", {});
+  EXPECT_EQ(lock.ok() ? lock->key : lock.error().message, "Shop");
+  MessageHead head;
+  head.fields.emplace_back("Destination", "/a/below");
+  EXPECT_TRUE(RequiredLock(*routes, "MOVE", "/a/other", head).ok());
 }
 
 TEST(RequiredLock, IgnoresPathsThatAreOnlyRead) {

@@ -39,19 +39,27 @@ bool PrefixMatches(const Segments& pattern, const Segments& path) {
 
 // Replaces the pattern's variables in `lock`. Braces around anything else are kept, as in a Redis
 // hash tag.
-std::string ExpandLockName(std::string_view lock, const Segments& pattern, const Segments& path) {
+GuardedLock ExpandLock(std::string_view lock, const Segments& pattern, const Segments& path) {
   HF_CHECK(pattern.size() <= path.size(), "the path has a segment for each variable");
-  std::string name;
+  GuardedLock expanded;
   while (!lock.empty()) {
     const auto variable =
         std::find_if(pattern.begin(), pattern.end(), [&](const std::string& segment) {
           return IsVariable(segment) && lock.starts_with(segment);
         });
-    name += variable == pattern.end() ? lock.substr(0, 1)
-                                      : *(path.begin() + (variable - pattern.begin()));
-    lock.remove_prefix(variable == pattern.end() ? 1 : variable->size());
+    if (variable != pattern.end()) {
+      const std::string& value = *(path.begin() + (variable - pattern.begin()));
+      expanded.key += value;
+      expanded.verbatim += value;
+      lock.remove_prefix(variable->size());
+    } else {
+      const std::string_view text = lock.substr(0, lock.find('{', 1));
+      expanded.key += KeyOfLockName(text);
+      expanded.verbatim += text;
+      lock.remove_prefix(text.size());
+    }
   }
-  return name;
+  return expanded;
 }
 
 }  // namespace
@@ -75,7 +83,7 @@ Result<Routes> Routes::Parse(const std::vector<std::string>& texts) {
   return routes;
 }
 
-Result<std::string> Routes::FindLock(std::string_view target) const {
+Result<GuardedLock> Routes::FindLock(std::string_view target) const {
   if (!target.starts_with('/') || target.find('#') != std::string_view::npos) {
     return InvalidArgument("path", "",
                            "the path of a write must begin with / and must not contain #");
@@ -91,18 +99,19 @@ Result<std::string> Routes::FindLock(std::string_view target) const {
     }
   }
   if (routes_.empty() && !path.empty()) {
-    return fmt::format("{}", fmt::join(path, "/"));
+    const std::string key = fmt::format("{}", fmt::join(path, "/"));
+    return GuardedLock{key, key};
   }
   for (const Route& route : routes_) {
     if (route.path.size() <= path.size() && PrefixMatches(route.path, path)) {
-      return ExpandLockName(route.lock, route.path, path);
+      return ExpandLock(route.lock, route.path, path);
     }
   }
   return NotFoundError("this path matches no --route of the guard");
 }
 
 bool Routes::HasOtherLocksBelow(std::string_view target) const {
-  const Result<std::string> own = FindLock(target);
+  const Result<GuardedLock> own = FindLock(target);
   HF_CHECK(own.ok(), "the target has a route");
   const Segments path = SplitPath(CutAt(target, '?'));
   for (const Route& route : routes_) {
@@ -114,7 +123,7 @@ bool Routes::HasOtherLocksBelow(std::string_view target) const {
     }
     Segments below = route.path;
     std::copy(path.begin(), path.end(), below.begin());
-    if (!route.lock.empty() && ExpandLockName(route.lock, route.path, below) != *own) {
+    if (!route.lock.empty() && ExpandLock(route.lock, route.path, below).key != own->key) {
       return true;
     }
   }

@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "guard/guarded_lock.h"
 #include "holdfast/result.h"
 
 namespace holdfast::guard {
@@ -16,10 +17,10 @@ class Routes {
   // lock.
   static Result<Routes> Parse(const std::vector<std::string>& texts);
 
-  // Returns the lock's name, which is empty if the route leaves the path unguarded. Returns
+  // Returns the lock, whose key is empty if the route leaves the path unguarded. Returns
   // kNotFound if no route matches, and kInvalidArgument if a service might interpret the path as a
   // different one.
-  Result<std::string> FindLock(std::string_view target) const;
+  Result<GuardedLock> FindLock(std::string_view target) const;
 
   // Returns whether a route maps a path below the target to a different lock than the target's.
   // FindLock must have succeeded for the target.
