@@ -18,6 +18,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from lib import harness
 from lib import shortages
+from guard.guard_contract import digest, escaped
 
 NGINX_CONF = pathlib.Path(__file__).resolve().parents[3] / "guards" / "nginx.conf"
 LIMIT = 0.6
@@ -272,6 +273,10 @@ class Verdicts(GuardTest):
         for line, field in (("COPY /b", "Destination: http://shop/a"), ("GET /a", "X-HTTP-Method-Override: PUT")):
             late = self.request(f"{line} HTTP/1.1", "Host: shop", "Holdfast-Fence: 41@a", field)
             self.assertEqual(late.verdict(), (403, "FENCE_STALE"), line)
+        self.passes("42@%41-1", "/A-1")
+        for fence in ("41@A-1", "41@%41-1", "41@" + digest("A-1")):
+            self.assertEqual(self.put(fence, path="/%41-1").verdict(), (403, "FENCE_STALE"), fence)
+        self.passes("43@" + digest("я" * 512), "/" + escaped("я" * 512))
         self.request("GET /a HTTP/1.1", "Host: shop")
         self.accept().respond()
         self.kill()

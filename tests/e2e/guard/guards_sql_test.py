@@ -1,10 +1,11 @@
 """Tests guards/postgresql.sql and guards/mysql.sql in real servers."""
 
+import itertools
 import queue
 
 from lib import harness
-from guard.guard_contract import REASONS, Contract
-from guard.guard_stores import MariaDb, PostgreSql, Refused, call, documented
+from guard.guard_contract import REASONS, PatternContract, digest, escaped
+from guard.guard_stores import GUARDS, MariaDb, PostgreSql, Refused, call, documented
 
 COLUMNS = "(id int PRIMARY KEY, state text)"
 
@@ -13,17 +14,19 @@ def literal(text):
     return "NULL" if text is None else "'" + text.replace("'", "''") + "'"
 
 
-class InSql(Contract):
-    """The tests for both databases. Table `items` has one lock per row. Every other table belongs to one test."""
+class InSql(PatternContract):
+    """The tests for both databases. Table `items` has one lock per row. Every other table belongs to one test.
+    `downgrade` makes the database store names without decoding them, as release 98848d7 does."""
 
     codes = "LF001", "LF002", "LF003", "LF004"
+    pattern = "items/{id}"
 
     @classmethod
     def setUpClass(cls):
         cls.store = cls.product(cls)
         cls.store.install()
         with cls.store.connect() as sql:
-            sql(f"CREATE TABLE items {COLUMNS}")
+            sql("CREATE TABLE items (id varchar(700) PRIMARY KEY, state text)")
             cls.guard_by(sql, "items", "items/{id}")
 
     def setUp(self):
@@ -57,17 +60,32 @@ class InSql(Contract):
             self.idle.put(sql)
 
     def upsert(self, data):
-        return f"INSERT INTO items VALUES ({self.key}, '{data}') {self.on_conflict} state = '{data}'"
+        return f"INSERT INTO items VALUES ({literal(self.value)}, '{data}') {self.on_conflict} state = '{data}'"
 
     def put(self, fence, data):
         self.fenced(fence, self.upsert(data))
 
     def get(self):
-        return self.sql(f"SELECT state FROM items WHERE id = {self.key}")
+        return self.sql(f"SELECT state FROM items WHERE id = {literal(self.value)}")
 
     def crash(self):
         self.store.restart()
         self.connect()
+
+    def use_escaped_pattern(self):
+        self.guard("items", "%49tems/{id}")
+        self.pattern = "%49tems/{id}"
+        self.addCleanup(self.guard, "items", "items/{id}")
+
+    def insert_released(self, fence):
+        token, name = fence.split("@", 1)
+        return f"INSERT INTO {self.fences} VALUES ({literal(name)}, {token})"
+
+    def store_released(self, *fences):
+        self.guard("items", None)
+        self.sql(self.upsert("old"), self.downgrade, *map(self.insert_released, fences))
+        self.store.install()
+        self.guard("items", self.pattern)
 
     def waiting(self, *task):
         """Starts a task, and returns its future once the task waits for a lock in the server."""
@@ -163,6 +181,63 @@ class InSql(Contract):
         self.guard("items", "items/{id}")
         self.assert_stale(41, 42, "B")
 
+    def test_open_check_makes_another_spelling_wait(self):
+        for before in None, 40:
+            for form in escaped, digest:
+                self.next_resource("A")
+                if before:
+                    self.write(before, "before")
+                self.sql("BEGIN", self.set_fence(f"42@{form(self.lock)}"), f"{self.check}('{self.lock}')")
+                late = self.waiting(self.write, 41, "late")
+                self.sql("COMMIT")
+                with self.refused("FENCE_STALE"):
+                    late.result()
+
+    def test_check_takes_a_name_in_any_spelling(self):
+        self.next_resource("A")
+        names = self.lock, escaped(self.lock)
+        for token, (name, shown) in enumerate(itertools.product(names, (*names, digest(self.lock))), 42):
+            self.fenced(f"{token}@{shown}", f"{self.check}('{name}')")
+            with self.refused("FENCE_STALE"):
+                self.write(token - 1, "late")
+        with self.refused("FENCE_OTHER_LOCK"):
+            self.fenced(f"60@{escaped(names[1])}", f"{self.check}('{names[1]}')")
+
+    def test_key_that_is_not_text(self):
+        self.fenced(f"42@{self.lock}%ff%00", f"{self.check}('{self.lock}%FF%00')")
+        with self.refused("FENCE_STALE"):
+            self.fenced(f"41@{self.lock}%Ff%00", f"{self.check}('{self.lock}%ff%00')")
+
+    def test_released_trigger_and_new_trigger_share_the_token_of_a_literal_escape(self):
+        self.next_resource("%41")
+        released_trigger = f"{self.check}('{self.lock}')"
+        self.fenced(f"42@{self.lock}", released_trigger)
+        self.assert_one_lock(42, escaped(self.lock), escaped(self.lock))
+        with self.refused("FENCE_STALE"):
+            self.fenced(f"42@{self.lock}", released_trigger)
+
+    def test_installing_waits_for_an_open_released_transaction(self):
+        self.next_resource("A")
+        self.sql(self.downgrade, "BEGIN", self.insert_released(f"42@{escaped(self.lock)}"))
+        installed = self.threads.submit(self.store.install)
+        with self.store.connect() as sql:
+            harness.wait_until(lambda: sql(self.table_waits) == "1", "a wait for the table")
+        self.sql("COMMIT")
+        installed.result()
+        self.assert_one_lock(42, self.lock, escaped(self.lock))
+
+    def test_installing_again_does_not_mix_a_key_with_its_decoding(self):
+        self.fenced(f"50@{self.lock}%2541", f"{self.check}('{self.lock}%2541')")
+        self.store.install()
+        self.fenced(f"42@{self.lock}A", f"{self.check}('{self.lock}A')")
+
+    def test_percent_sign_of_a_pattern_does_not_join_a_value(self):
+        self.sql(f"CREATE TABLE rates (id int, {self.quoted('in %41')} int)")
+        self.guard("rates", "%{id}/%4{in %41}/%7b%7d")
+        self.assert_guarded("%2541/%2541/{}", "INSERT INTO rates VALUES (41, 1)", "UPDATE rates SET id = 41")
+        with self.refused("FENCE_OTHER_LOCK"):
+            self.fenced("50@A/A/{}", "DELETE FROM rates")
+
     def test_guard_is_changed_and_taken_away(self):
         self.table("bins", "bins/{id}")
         self.guard("bins", "bins")
@@ -195,6 +270,13 @@ class InPostgreSql(InSql, harness.TestCase):
     check = "SELECT holdfast.check_fence"
     on_conflict = "ON CONFLICT (id) DO UPDATE SET"
     lock_waits = "SELECT count(*) FROM pg_locks WHERE NOT granted"
+    table_waits = lock_waits
+    fences = "holdfast.fences"
+    downgrade = """DROP TRIGGER IF EXISTS convert_name ON holdfast.fences;
+        CREATE OR REPLACE FUNCTION holdfast.check_fence(guarded_by text, fence text DEFAULT '') RETURNS bigint
+        LANGUAGE sql AS $$
+          INSERT INTO holdfast.fences AS seen VALUES (guarded_by, split_part(fence, '@', 1)::bigint)
+          ON CONFLICT (lock) DO UPDATE SET token = greatest(seen.token, excluded.token) RETURNING token $$"""
     repeatable_read = "SET default_transaction_isolation = 'repeatable read'"
 
     @staticmethod
@@ -215,6 +297,34 @@ class InPostgreSql(InSql, harness.TestCase):
         self.sql(f"SELECT holdfast.check_fence('{self.lock}', '42@{self.lock}')")
         with self.refused("FENCE_STALE"):
             self.sql("BEGIN", self.set_fence(f"41@{self.lock}"), self.upsert("late"))
+
+    def test_released_check_that_outlasts_the_installation_shares_the_token(self):
+        self.next_resource("A")
+        self.store_released(f"42@{self.lock}")
+        raise_token = " ON CONFLICT (lock) DO UPDATE SET token = greatest(fences.token, excluded.token) RETURNING token"
+        for token, highest in (41, "42"), (43, "43"):
+            self.assertEqual(self.sql(self.insert_released(f"{token}@{escaped(self.lock)}") + raise_token), highest)
+        self.assert_stale(42, 43, "old")
+
+    def test_trigger_for_released_checks_can_be_dropped(self):
+        self.next_resource("A")
+        self.store_released(f"42@{escaped(self.lock)}")
+        self.sql("DROP TRIGGER convert_name ON holdfast.fences")
+        self.store.install()
+        self.assertEqual(self.sql("SELECT count(*) FROM pg_trigger WHERE tgname = 'convert_name'"), "0")
+        self.assert_one_lock(42, self.lock, escaped(self.lock))
+
+    def test_upgrade_with_a_snapshot_is_refused(self):
+        self.sql(self.downgrade)
+        self.addCleanup(self.store.install)
+        self.assertRaisesRegex(Refused, "READ COMMITTED", call, *self.store.client, "-v", "ON_ERROR_STOP=1", "-1",
+                               "-c", "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ", "-f", GUARDS / "postgresql.sql")
+
+    def test_column_with_a_nondeterministic_collation(self):
+        self.sql("CREATE COLLATION any_case (provider = icu, locale = 'und-u-ks-level2', deterministic = false)",
+                 "CREATE TABLE people (name text COLLATE any_case)")
+        self.guard("people", "people/{name}")
+        self.assert_guarded("people/%41nn", "INSERT INTO people VALUES ('Ann')", "UPDATE people SET name = 'Ann'")
 
     def test_truncate_and_merge(self):
         self.table("cart", "cart")
@@ -290,6 +400,9 @@ class InMariaDb(InSql, harness.TestCase):
     check = "CALL holdfast_check_fence"
     on_conflict = "ON DUPLICATE KEY UPDATE"
     lock_waits = "SHOW GLOBAL STATUS LIKE 'Innodb_row_lock_current_waits'"
+    table_waits = "SELECT count(*) FROM information_schema.processlist WHERE state LIKE 'Waiting for%metadata lock'"
+    fences = "holdfast_fences"
+    downgrade = "DROP TRIGGER holdfast_fences_decoded"
     repeatable_read = "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ"
 
     @staticmethod
@@ -307,6 +420,9 @@ class InMariaDb(InSql, harness.TestCase):
         self.sql("BEGIN", self.set_fence(f"42@{self.lock}"), "COMMIT", self.upsert("B"), self.set_fence(None))
         with self.refused("FENCE_MISSING", "1644"):
             self.sql(self.upsert("without"))
+
+    def test_released_check_that_outlasts_the_installation_fails(self):
+        self.assertRaisesRegex(Refused, "being upgraded", self.sql, self.insert_released(f"41@{self.lock}%41"))
 
     def test_only_truncate_goes_around(self):
         self.table("cart", "cart")

@@ -10,18 +10,19 @@ import signal
 import subprocess
 import tempfile
 import unittest.mock
+import urllib.parse
 
 import boto3
 
 from lib import dynamodb
 from lib import harness
-from guard.guard_contract import REASONS, Contract
+from guard.guard_contract import REASONS, FirstFenceContract, PatternContract, escaped
 from guard.guard_stores import GUARDS, ROOT, Daemon, Objects, Redis, Refused, call, documented
 
 LUA = (GUARDS / "redis.lua").read_text("utf-8")
 
 
-class InRedis(Contract):
+class InRedis(FirstFenceContract):
     codes = 1, 1, 1, 1  # exit codes of redis-cli
     rounds = 20
 
@@ -43,6 +44,12 @@ class InRedis(Contract):
 
     def crash(self):
         self.store.restart()
+
+    def store_released(self, fence):
+        self.redis("MSET", f"fence:{self.key}", fence, self.key, "old")
+
+    def stored(self):
+        return self.redis("GET", f"fence:{self.key}")
 
     def test_promoted_replica(self):
         primary = self.store
@@ -93,7 +100,7 @@ class RedisFunction(InRedis, harness.TestCase):
         self.assertEqual(documented("Redis", self.store.client), "holdfast\n1\n7")
 
 
-class DynamoDb(Contract, harness.TestCase):
+class DynamoDb(FirstFenceContract, harness.TestCase):
     guard = runpy.run_path(str(GUARDS / "fenced_dynamodb.py"))
 
     @classmethod
@@ -122,6 +129,15 @@ class DynamoDb(Contract, harness.TestCase):
         self.store.kill()
         self.store.start()
 
+    def store_released(self, fence):
+        token, lock = fence.split("@", 1)
+        self.client.put_item(TableName="items", Item={"id": {"S": self.lock}, "v": {"S": "old"},
+                                                      "fence_token": {"N": token}, "fence_lock": {"S": lock}})
+
+    def stored(self):
+        item = self.client.get_item(TableName="items", Key={"id": {"S": self.lock}}, ConsistentRead=True)["Item"]
+        return item["fence_token"]["N"] + "@" + item["fence_lock"]["S"]
+
     def test_empty_write_before_a_read(self):
         self.write(41, "A")
         self.guard["update"](self.client, f"42@{self.lock}", "items", {"id": {"S": self.lock}}, "", {})
@@ -132,7 +148,7 @@ class DynamoDb(Contract, harness.TestCase):
             self.assertIn(self.guard[name], (ROOT / "docs/guides/guards.md").read_text("utf-8"))
 
 
-class Files(Contract, harness.TestCase):
+class Files(FirstFenceContract, harness.TestCase):
     codes = 64, 64, 64, 76
     rounds = 12
 
@@ -148,6 +164,13 @@ class Files(Contract, harness.TestCase):
 
     def get(self):
         return self.file.read_text()
+
+    def store_released(self, fence):
+        self.file.write_text("old")
+        self.file.with_suffix(".token").write_text(fence + "\n", "utf-8")
+
+    def stored(self):
+        return self.file.with_suffix(".token").read_text("utf-8").strip()
 
     def begin(self, token, script='echo; read -r line; printf A > "$0"'):
         """Starts a guarded command and waits for its first line. The command continues when its input is closed."""
@@ -203,7 +226,7 @@ class Files(Contract, harness.TestCase):
         self.assertRegex(pathlib.Path(self.folder, "report.csv.token").read_text(), r"^\d+@reports\n$")
 
 
-class ObjectStore(Contract, harness.TestCase):
+class ObjectStore(FirstFenceContract, harness.TestCase):
     codes = 64, 64, 64, 76
     rounds = 12
 
@@ -215,16 +238,22 @@ class ObjectStore(Contract, harness.TestCase):
     def command(self, fence, data):
         with tempfile.NamedTemporaryFile("w", dir=self.folder, delete=False) as file:
             file.write(data)
-        return [GUARDS / "put_object.sh", fence, file.name, f"{self.store.url}/{self.lock}"]
+        return [GUARDS / "put_object.sh", fence, file.name, f"{self.store.url}/{self.key}"]
 
     def put(self, fence, data):
         call(*self.command(fence, data))
 
     def get(self):
-        return self.store.content[f"/{self.lock}"].decode().split("\n", 1)[1]
+        return self.store.content[f"/{self.key}"].decode().split("\n", 1)[1]
+
+    def store_released(self, fence):
+        self.store.content[f"/{self.key}"] = f"{fence}\nold".encode()
+
+    def stored(self):
+        return self.store.content[f"/{self.key}"].decode().split("\n", 1)[0]
 
     def before_put(self, action):
-        self.store.before_put[f"/{self.lock}"] = action
+        self.store.before_put[f"/{self.key}"] = action
 
     def crash(self):
         """Kills the script during a write. The durability of objects is the store's concern."""
@@ -239,6 +268,12 @@ class ObjectStore(Contract, harness.TestCase):
             self.before_put(lambda: self.write(token + 1, "same"))
             self.assert_stale(token, token + 1, "same")
 
+    def test_another_spelling_is_stored_between_read_and_write(self):
+        self.next_resource("A")
+        self.before_put(lambda: self.put(f"41@{escaped(self.lock)}", "A"))
+        self.write(42, "B")
+        self.assertEqual((self.stored(), self.get()), (f"42@{escaped(self.lock)}", "B"))
+
     def test_conflict_is_tried_again(self):
         for conflict in lambda: self.write(41, "A"), lambda: 409:
             self.before_put(conflict)
@@ -247,11 +282,11 @@ class ObjectStore(Contract, harness.TestCase):
 
     def test_exit_codes(self):
         for content, status, code in (None, 403, 69), (None, 500, 74), (b"a,b\n", 200, 65), (b"", 200, 65):
-            self.store.content[f"/{self.lock}"] = content
+            self.store.content[f"/{self.key}"] = content
             self.before_put(lambda: status)
             with self.assertRaises(Refused) as raised:
                 self.write(42, "B")
-            self.assertEqual((raised.exception.code, self.store.content[f"/{self.lock}"]), (code, content))
+            self.assertEqual((raised.exception.code, self.store.content[f"/{self.key}"]), (code, content))
 
     def test_documented_command(self):
         os.symlink(GUARDS, self.path("guards"))
@@ -260,26 +295,59 @@ class ObjectStore(Contract, harness.TestCase):
         self.assertEqual(self.store.content["/report"], b"42@reports\na,b\n")
 
 
-class HttpService(Contract, harness.TestCase):
+def crc32c(data):
+    crc = 0xffffffff
+    for byte in data:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ (0x82f63b78 if crc & 1 else 0)
+    return crc ^ 0xffffffff
+
+
+class HttpService(PatternContract, harness.TestCase):
     codes = 428, 400, 403, 409
+    collection = "items"
 
     @classmethod
     def setUpClass(cls):
         cls.store, cls.guard = Objects(cls), Daemon(cls)
-        cls.guard.start(harness.BINARY, "guard", "--upstream", cls.store.url, "--listen", f"127.0.0.1:{cls.guard.port}")
+        cls.guard.start(harness.BINARY, "guard", "--upstream", cls.store.url, "--listen", f"127.0.0.1:{cls.guard.port}",
+                        "--route", "/items/{id}=items/{id}", "--route", "/escaped/{id}=%49tems/{id}")
+
+    @property
+    def target(self):
+        return f"/{self.collection}/{urllib.parse.quote(self.value)}"
+
+    def use_escaped_pattern(self):
+        self.collection = "escaped"
 
     def put(self, fence, data):
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.guard.port, harness.DEADLINE)) as client:
-            client.request("PUT", f"/{self.lock}", data, {"Holdfast-Fence": fence.encode()} if fence else {})
+            client.request("PUT", self.target, data, {"Holdfast-Fence": fence.encode()} if fence else {})
             answer = client.getresponse()
             if answer.status != 200:
                 raise Refused(answer.read().decode(), answer.status)
 
     def get(self):
-        return self.store.content[f"/{self.lock}"].decode()
+        return self.store.content[self.target].decode()
 
     def crash(self):
         self.guard.restart()
+
+    def store_released(self, *fences):
+        self.guard.kill()
+        self.store.content[self.target] = b"old"
+        fields = "".join(f"\t{field}" for field in (*fences, "unanswered_ms=0")).encode()
+        with open(self.guard.folder / "holdfast-guard/fences", "ab") as log:
+            log.write(b"%08x%s\n" % (crc32c(fields), fields))
+        self.guard.restart()
+
+    def test_name_is_limited_after_decoding(self):
+        self.next_resource("я" * 120)
+        self.put(f"42@{escaped(self.lock)}", "first")
+        self.assert_one_lock(42, escaped(self.lock), self.lock)
+        with self.refused("FENCE_MALFORMED"):
+            self.put("50@" + "%41" * 256, "wrong")
 
 
 if __name__ == "__main__":
