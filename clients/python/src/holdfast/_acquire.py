@@ -15,7 +15,7 @@ from ._cancellation import Cancellation
 from ._cleanup import Cleanup, Steps, send_once
 from ._core import Core
 from ._errors import InvalidArgument, Refused, UnknownOutcome
-from ._hold import LockHold, Renewal, SessionHold, read_keepalive, read_renewal
+from ._hold import LockHold, Renewal, SessionHold, read_keepalive, read_renewal, release_all
 from ._hooks import logger
 from ._lease import Lease, Promise, check_stop_time, local_deadline, renewal_timeout
 from ._results import read_refusal
@@ -62,20 +62,20 @@ def acquire_all(core: Core, names: Iterable[str], options: LockOptions,
     keys = {} if isinstance(names, str) else {name: urllib.parse.unquote_to_bytes(_check_name(name)) for name in names}
     if not keys:
         raise InvalidArgument("names must be a list with at least one name", field="names", limit="a list of names")
+    ordered = sorted(keys, key=keys.__getitem__)
     end = now() + options.wait
     holds: dict[bytes, LockHold] = {}
     try:
-        for name in sorted(keys, key=keys.__getitem__):
+        for name in ordered:
             if keys[name] not in holds:
                 holds[keys[name]] = acquire(core, name, options, cancel, max(end - now(), 0))
         for hold in holds.values():
             if loss := hold.loss():  # It was lost while a later lock was being awaited.
                 raise loss
     except BaseException as error:
-        for hold in reversed(holds.values()):
-            hold.release(wait=isinstance(error, Refused))
+        release_all(list(holds.values()), wait=isinstance(error, Refused))
         raise
-    return {name: holds[key] for name, key in keys.items()}
+    return {name: holds[keys[name]] for name in ordered}
 
 
 def open_session(core: Core, ttl: float | None, stop_time: float, owner: str,

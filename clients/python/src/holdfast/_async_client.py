@@ -13,7 +13,7 @@ from ._base_client import BaseClient
 from ._cancellation import Cancellation
 from ._errors import ClientClosed, LockLost
 from ._handles import OnLost
-from ._hold import Hold, LockHold
+from ._hold import Hold, LockHold, release_all
 from ._quota import Action, allow
 from ._results import Change, Decision, Description, Gap, Leader
 from ._stream import Stream
@@ -117,12 +117,11 @@ class AsyncClient(BaseClient):
 
         A lock whose `async with` block is still running is released only when that block ends.
         """
-        core = self._core
-        core.begin_close()
+        finish_close = self._core.begin_close()
         try:
             await asyncio.sleep(0)  # This delivers the losses before anything is released.
         finally:
-            await run_blocking(core.async_waits, lambda cancel: core.finish_close())
+            await run_blocking(self._core.async_waits, lambda cancel: finish_close())
 
     async def __aenter__(self) -> AsyncClient:
         return self
@@ -150,5 +149,4 @@ def _discard(hold: Hold) -> None:
 
 
 def _discard_all(holds: dict[str, LockHold]) -> None:
-    for hold in holds.values():
-        _discard(hold)
+    release_all(list(holds.values()), wait=False)

@@ -118,8 +118,8 @@ class Client(BaseClient):
 
         A lock whose `with` block is still running is released only when that block ends.
         """
-        self._core.begin_close()
-        self._core.finish_close()
+        finish_close = self._core.begin_close()
+        finish_close()
 
     def __enter__(self) -> Client:
         return self
@@ -133,7 +133,8 @@ def _serve_term(term: Leadership, work: Callable[[Leadership], object], stop: Ca
 
     def end_term() -> None:
         # `stop` may be cancelled by a signal handler, which must not touch the lease itself.
-        hold.core.scheduler.call_at(0, lambda: hold.lose("CANCELLED"))
+        if not hold.core.inherited:
+            hold.core.scheduler.call_at(0, lambda: hold.lose("CANCELLED"))
 
     subscription = stop._subscribe(end_term)
     try:

@@ -178,6 +178,9 @@ class _Reader(io.RawIOBase):
     def makefile(self, mode: str) -> io.BufferedReader:
         return io.BufferedReader(self)
 
+    def close(self) -> None:
+        """Stays open, because the garbage collector may close this before a response that still flushes it."""
+
     def readable(self) -> bool:
         return True
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import atexit
 import contextlib
+import functools
 import math
 import os
 import secrets
@@ -78,7 +79,6 @@ class Core:
         self._changed = threading.Condition(self.mutex)
         # The number of tasks for each lock name. Calls and callbacks have the empty name.
         self._tasks: dict[str, int] = {}
-        self._stop_time_ends = 0.0
         self._closed = False
         weakref.finalize(self, self.transport.pool.close).atexit = False
         _cores.add(self)
@@ -133,34 +133,28 @@ class Core:
         with self._changed:
             self._changed.wait_for(condition, timeout)
 
-    def wait_for_tasks(self, timeout: float) -> None:
-        self.wait_until(lambda: not self._tasks, timeout)
-
     def forget(self, hold: Hold) -> None:
         with self.mutex:
             self.holds.discard(hold)
             self._changed.notify_all()
             self._close_pool_if_unused()
 
-    def begin_close(self) -> None:
-        """Ends all calls, and tells all holders that they have lost their leases. It does not block."""
+    def begin_close(self) -> Callable[[], None]:
+        """Ends all calls and reports all leases as lost, without blocking. Returns the blocking rest of the close."""
         with self.mutex:
             holds = list(self.holds)
             self.closing._abort(lambda: ClientClosed("the client is closed"))
-        for hold in holds:
-            if hold.lose("CLIENT_CLOSED"):
-                self._stop_time_ends = max(self._stop_time_ends, now() + hold.lease.stop_time)
+        stop_times = [hold.lease.stop_time for hold in holds if hold.lose("CLIENT_CLOSED")]
+        return functools.partial(self._finish_close, holds, now() + max(stop_times, default=0))
 
-    def finish_close(self) -> None:
+    def _finish_close(self, holds: list[Hold], stop_time_ends: float) -> None:
         """Releases the leases once their work has had time to stop. A running `with` block releases its own (C11)."""
         timeout = min(self.config.timeout, self.config.attempt_timeout * len(self.config.endpoints))
-        self.wait_until(lambda: not self.holds, self._stop_time_ends - now())
+        self.wait_until(lambda: not self.holds, stop_time_ends - now())
         self.wait_until(lambda: "" not in self._tasks, timeout)  # These include the `on_lost` callbacks.
-        with self.mutex:
-            holds = list(self.holds)
         for hold in holds:
             hold.release_at_close()
-        self.wait_for_tasks(timeout)
+        self.wait_until(lambda: not self._tasks, timeout)
         with self.mutex:
             self._closed = True
             self._close_pool_if_unused()

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from typing import Callable
 
 from ._errors import LockLost
-from ._hold import Hold, LockHold
+from ._hold import Hold, LockHold, release_all
 from ._hooks import logger
 from ._time import now
 
@@ -66,15 +66,8 @@ class Handle:
         for hold in self._holds:
             hold.stop()
 
-    def _release(self, *, wait: bool = True) -> None:
-        self._stop()
-        try:
-            for hold in reversed(self._holds):
-                hold.release(wait=wait)
-        except BaseException:  # After a KeyboardInterrupt, the other locks must still be released.
-            for hold in self._holds:
-                hold.release(wait=False)
-            raise
+    def _release(self) -> None:
+        release_all(self._holds, wait=True)
 
     def _raise_loss(self, error: BaseException | None) -> None:
         """Fails a block whose lease was lost (C12), unless it has reported a loss or the program is ending."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import math
+from collections.abc import Sequence
 from typing import Any, Callable, NamedTuple
 
 from . import _wire
@@ -360,3 +361,17 @@ class SessionHold(Hold):
             special = [lock for lock in self.locks if lock.lease.next_wakeup < math.inf or lock.lease.lost]
         for lock in special:
             lock.update()
+
+
+def release_all(holds: Sequence[Hold], *, wait: bool) -> None:
+    """Releases leases in reverse order. If that takes long or is interrupted, the rest goes on in the background."""
+    for hold in holds:
+        hold.stop()
+    started, pending = now(), list(holds)
+    try:
+        while wait and pending and now() - started < pending[-1].core.config.attempt_timeout:
+            pending[-1].release()
+            pending.pop()
+    finally:
+        for hold in reversed(pending):
+            hold.release(wait=False)

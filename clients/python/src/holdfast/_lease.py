@@ -83,7 +83,7 @@ class Lease:
     def advance(self, now: float) -> bool:
         """Applies the passage of time, and returns whether the lease is held (C3)."""
         if self.session is not None and not self.session.advance(now):
-            self.lose(self.session.lost or "SESSION_CLOSED")
+            self.lose("SESSION_EXPIRED" if self.session.lost == "EXPIRED" else self.session.lost or "SESSION_CLOSED")
         elif now >= self.deadline:
             self.lose(_LAST_PROMISE.get(self.revoking, "EXPIRED"))
         return self.active

@@ -1,0 +1,68 @@
+"""Tests forks, the exit of a process, garbage collection, and the package beside generated gRPC stubs."""
+
+import os
+import pathlib
+import subprocess
+import sys
+import textwrap
+
+import holdfast
+from fake_server import DEADLINE, TestCase, wait_until
+
+
+class Processes(TestCase):
+    def run_program(self, text):
+        library = pathlib.Path(holdfast.__file__).parents[1]
+        environment = {**os.environ, "HOLDFAST_ENDPOINTS": self.server.address, "PYTHONPATH": str(library)}
+        done = subprocess.run([sys.executable, "-W", "error::ResourceWarning", "-W", "ignore::DeprecationWarning", "-c",
+                               textwrap.dedent(text)], env=environment, cwd=self.folder, text=True,
+                              capture_output=True, timeout=DEADLINE)
+        self.assertEqual((done.returncode, done.stderr), (0, ""))
+        return done.stdout.split()
+
+    def test_a_child_has_its_own_identity_and_leaves_the_locks_of_its_parent_alone(self):
+        output = self.run_program("""
+            import os, sys, threading, holdfast
+
+            def hold_mutex():
+                with client._core.mutex:
+                    locked.set()
+                    forked.wait()
+
+            locked, forked = threading.Event(), threading.Event()
+            with holdfast.Client() as client, client.session() as session, client.lock("parent") as lock:
+                threading.Thread(target=hold_mutex).start()
+                locked.wait()
+                if os.fork() == 0:
+                    print(lock.held, lock.lost.is_set(), session.held)
+                    try:
+                        client.lock("child", session=session)
+                    except holdfast.Refused as refusal:
+                        print(refusal.code)
+                    client.lock("child").release()
+                    sys.exit()
+                forked.set()
+                print(os.wait()[1], lock.held)
+            """)
+        self.assertEqual(output, ["False", "True", "False", "SESSION_ENDED", "0", "True"])
+        self.assertEqual([(request.operation, request.connection) for request in self.server.received], [
+            ("sessions/open", 0), ("locks/acquire", 0), ("locks/acquire", 1), ("locks/release", 1),
+            ("locks/release", 0), ("sessions/close", 0)])
+        parent, child = (request.body for request in self.server.requests("locks/acquire"))
+        self.assertNotEqual(parent["client"]["client_id"], child["client"]["client_id"])
+        self.assertNotEqual(parent["owner"], child["owner"])
+
+    def test_an_open_client_neither_delays_the_exit_nor_releases_its_locks(self):
+        self.assertEqual(self.run_program("import holdfast; print(holdfast.Client().lock('a').token)"), ["42"])
+        self.assertEqual(self.server.requests("locks/release"), [])
+
+    def test_a_dropped_client_closes_its_connections(self):
+        holdfast.Client(self.server.address).describe("a")
+        wait_until(lambda: self.server.ended, "the end of the connection")
+
+    def test_generated_stubs_stay_importable(self):
+        stubs = pathlib.Path(self.folder, "holdfast", "v1")
+        stubs.mkdir(parents=True)
+        (stubs / "locks_pb2.py").write_text("NAME = 'stub'")
+        self.assertEqual(self.run_program("import holdfast.v1.locks_pb2 as m, holdfast; print(m.NAME, holdfast.Client"
+                                          ".__name__)"), ["stub", "Client"])
