@@ -1,0 +1,312 @@
+"""Tests the Python library as its users get it: the packages, the README, the examples, and the fence helpers.
+
+The programs run on Debian's Python, which has the build tools and the PostgreSQL drivers.
+"""
+
+import http.server
+import pathlib
+import re
+import shutil
+import signal
+import tarfile
+import tempfile
+import textwrap
+import threading
+import unittest
+
+from guard import guard_stores
+from lib import agents
+from lib import harness
+
+PYTHON = "/usr/bin/python3"
+ROOT = pathlib.Path(harness.REPOSITORY)
+LIBRARY = ROOT / "clients/python"
+EXAMPLES = ROOT / "examples/python"
+FOLDER = pathlib.Path()
+call = guard_stores.call
+
+
+def code_blocks(page, language):
+    return re.findall(rf"```{language}\n(.*?)```", (page / "README.md").read_text("utf-8"), re.S)
+
+
+def install(source, name):
+    call(PYTHON, "-m", "pip", "--isolated", "install", "--no-index", "--no-build-isolation", "--no-cache-dir",
+         "--no-compile", "--target", FOLDER / name, source, cwd=FOLDER)
+    return FOLDER / name
+
+
+def setUpModule():
+    """Builds the packages from a copy of the working tree. The wheel is built from the sdist, and so tests it too."""
+    global FOLDER
+    FOLDER = pathlib.Path(unittest.enterModuleContext(tempfile.TemporaryDirectory(prefix="holdfast-python-")))
+    leftovers = shutil.ignore_patterns("build", "dist", "*.egg-info", "__pycache__", ".mypy_cache")
+    source = shutil.copytree(LIBRARY, FOLDER / "repository/clients/python", ignore=leftovers)
+    git = ["git", "-C", FOLDER / "repository", "-c", "user.name=Test", "-c", "user.email=test@example.com",
+           "-c", "commit.gpgsign=false"]
+    for words in (["init"], ["add", "."], ["commit", "-m", "Add the library"]):
+        call(*git, *words)
+    call(PYTHON, "-m", "build", "--no-isolation", "--outdir", FOLDER / "dist", source, cwd=FOLDER)
+    install(FOLDER / "dist/holdfast_client-0.1.0-py3-none-any.whl", "wheel")
+
+
+class Case(agents.TestCase):
+    def setUp(self):
+        super().setUp()
+        self.service = self.server()
+        self.service.json("namespace", "set", "default", "--lock-delay", "0s")
+        self.env = {"PYTHONPATH": str(FOLDER / "wheel"), "HOLDFAST_ENDPOINTS": self.service.address}
+
+    def run_program(self, text, *arguments, **env):
+        return call(PYTHON, "-c", textwrap.dedent(text), *arguments, env={**self.env, **env}, cwd=self.folder)
+
+    def start_example(self, name, *arguments):
+        # A shell's background job inherits an ignored SIGINT, and Python would then never raise KeyboardInterrupt.
+        words = ["--default-signal=INT", PYTHON, str(EXAMPLES / name), *arguments]
+        example = harness.Background(words, self.env, program="env")
+        self.addCleanup(example.close)
+        return example
+
+    def start_queue(self, lock, first_line, name, *arguments):
+        """Starts three processes of an example, which get the lock in this order."""
+        examples = []
+        for waiters in range(3):
+            examples.append(self.start_example(name, *arguments))
+            self.wait_for(examples[0], first_line)
+            harness.wait_until(lambda: self.service.json("describe", lock)["queue_length"] == waiters, "a waiter")
+        return examples
+
+    def wait_for(self, example, start):
+        return example.wait_line(lambda line: line.startswith(start), start)
+
+    def interrupt(self, example, code):
+        example.send(signal.SIGINT)
+        result = example.wait()
+        self.assertEqual((result.code, result.err), (code, ""), result)
+
+
+class Packages(Case):
+    def test_the_first_example_runs_from_the_wheel_and_from_git(self):
+        from_git = install(f"git+file://{FOLDER}/repository#subdirectory=clients/python", "git")
+        for token, folder in enumerate([FOLDER / "wheel", from_git], 1):
+            self.assertEqual(self.run_program(code_blocks(LIBRARY, "python")[0], PYTHONPATH=str(folder)),
+                             f"working with token {token}")
+            self.assertTrue((folder / "holdfast/py.typed").exists())
+        with tarfile.open(*(FOLDER / "dist").glob("*.tar.gz")) as sdist:
+            self.assertIn("README.md", [pathlib.Path(name).name for name in sdist.getnames()])
+
+    def test_the_other_examples_of_the_readme_have_correct_types(self):
+        program = "import asyncio, typing, urllib.request\nimport holdfast\n"
+        for number, block in enumerate(code_blocks(LIBRARY, "python")[1:]):
+            program += f"def example_{number}(client: holdfast.Client, connection: typing.Any) -> None:\n"
+            program += textwrap.indent(block, "    ")
+        self.assertIn("Success", call(PYTHON, "-m", "mypy", "--strict", "--cache-dir=/dev/null", "-c", program,
+                                      env=self.env, cwd=self.folder))
+
+
+class Features(Case):
+    FORK = """
+        import multiprocessing, os, threading, holdfast
+
+        def child():
+            assert not lock.held
+            lock.release()
+            with client.lock("child") as own:
+                print(own.token, flush=True)
+            client.close()
+
+        renewed = threading.Event()
+        with holdfast.Client(on_attempt=lambda each: each.operation == "locks/renew" and renewed.set()) as client:
+            with client.lock("parent", ttl=6) as lock:
+                process = multiprocessing.get_context("fork").Process(target=child)
+                process.start()
+                process.join()
+                renewed.clear()
+                renewed.wait()
+                print(process.exitcode, client.describe("parent").holder.token)
+        """
+
+    def start_agent(self, *words):
+        agent = agents.Agent(self.path("agent.sock"), self.service.address, *words)
+        self.addCleanup(agent.kill)
+        return agent
+
+    def test_a_forked_child_leaves_the_lock_of_its_parent_alone(self):
+        self.assertEqual(self.run_program(self.FORK).split(), ["2", "0", "1"])
+        self.assertEqual(self.run_program(self.FORK, HOLDFAST_ENDPOINTS=self.start_agent().address).split(),
+                         ["4", "0", "3"])
+
+    def test_rate_limits_of_a_namespace_work_at_a_server_and_at_an_agent(self):
+        self.service.json("namespace", "create", "shop")
+        self.service.json("quota", "create", "api", "--namespace", "shop", "--mode", "central", "--per-key", "--rate",
+                          "1/d", "--burst", "3", "--timeout", "10s")
+        agent = self.start_agent("--namespace", "shop", "--pools", "api", "--http", f"127.0.0.1:{harness.free_port()}")
+        harness.wait_until(lambda: "200" in call("curl", "-so/dev/null", "-w%{http_code}", "--noproxy", "*",
+                                                 "--unix-socket", agent.path, "http://localhost/readyz"), "the pool")
+        for key, address in (("ann", self.service.address), ("bob", agent.address)):
+            output = self.run_program("""
+                import sys, holdfast
+                with holdfast.Client(namespace="shop") as client:
+                    for _ in range(2):
+                        decision = client.allow("api", sys.argv[1], cost=2)
+                        print(decision.allowed, decision.reason, decision.remaining, decision.retry_after > 0)
+                """, key, HOLDFAST_ENDPOINTS=address)
+            self.assertEqual(output.splitlines(), ["True  1 False", "False EMPTY 1 True"])
+
+    def test_the_http_guard_accepts_the_current_fence_and_rejects_an_old_one(self):
+        class Upstream(http.server.BaseHTTPRequestHandler):
+            def do_DELETE(self):
+                self.send_response(204)
+                self.end_headers()
+
+            def log_message(self, *_):
+                pass
+
+        upstream = self.enterContext(http.server.HTTPServer(("127.0.0.1", harness.free_port()), Upstream))
+        threading.Thread(target=upstream.serve_forever, daemon=True).start()
+        self.addCleanup(upstream.shutdown)
+        guard, address = harness.Daemon(self.path("guard.log")), f"127.0.0.1:{harness.free_port()}"
+        guard.launch([harness.BINARY, "guard", "--listen", address, "--data-dir", self.path("guard"), "--upstream",
+                      f"http://127.0.0.1:{upstream.server_port}", "--route", "/orders/{id}=orders/{id}"], "ready")
+        self.addCleanup(guard.kill)
+        output = self.run_program("""
+            import http.client, sys, holdfast
+            with holdfast.Client() as client:
+                with client.lock("orders/7") as lock:
+                    old = holdfast.fence_headers(lock)
+                with client.lock("orders/7") as lock:
+                    for headers in (holdfast.fence_headers(lock), old):
+                        connection = http.client.HTTPConnection(sys.argv[1])
+                        connection.request("DELETE", "/orders/7", headers=headers)
+                        print(connection.getresponse().status)
+            """, address)
+        self.assertEqual(output.split(), ["204", "409"])
+
+
+class Examples(Case):
+    def test_the_cron_job_takes_effect_once_despite_crashes(self):
+        reports = pathlib.Path(self.path("reports"))
+        reports.mkdir()
+        options = [str(reports), "--period", str(10**10)]
+        first, second, third = self.start_queue("cron/report", "running", "cron.py", *options, "--work", "600")
+        self.interrupt(third, 130)
+        self.interrupt(first, 130)
+        self.wait_for(second, "running")
+        others = [self.start_example("cron.py", *options, "--work", "0") for _ in range(2)]
+        second.send(signal.SIGKILL)
+        self.assertCountEqual([example.wait().out for example in others], ["running\ndone", "already done"])
+        self.assertEqual([path.read_text() for path in reports.iterdir()], ["written with token 3\n"])
+
+    def test_the_leadership_passes_on_after_ctrl_c_and_after_a_crash(self):
+        first, second, third = self.start_queue("scheduler", "leading", "leader.py", "host:1")
+        self.interrupt(first, 0)
+        self.assertEqual(first.lines[-1], "stopped leading")
+        self.wait_for(second, "leading with token 2")
+        self.assertEqual(third.lines, [])
+        second.send(signal.SIGKILL)
+        self.wait_for(third, "leading with token 3")
+        self.interrupt(third, 0)
+        self.assertIsNone(self.service.json("describe", "scheduler").get("holder"))
+
+
+class PostgreSql(Case):
+    # Each driver writes with a current fence, with an old one, and in autocommit mode.
+    DRIVERS = """
+        import asyncio, contextlib, sys, asyncpg, holdfast, psycopg, psycopg2, sqlalchemy, sqlalchemy.orm
+        from sqlalchemy.ext.asyncio import create_async_engine
+
+        URL, WRITE = sys.argv[1], "UPDATE stock SET value = value + 1"
+
+        def blocking(connection, lock, check, write):
+            with contextlib.closing(connection):
+                holdfast.fence_transaction(connection, lock, check=check)
+                write(connection)
+                connection.commit()
+
+        async def with_psycopg2(lock, autocommit, check):
+            connection = psycopg2.connect(URL)
+            connection.autocommit = autocommit
+            blocking(connection, lock, check, lambda connection: connection.cursor().execute(WRITE))
+
+        async def with_psycopg(lock, autocommit, check):
+            connection = psycopg.connect(URL, autocommit=autocommit, row_factory=psycopg.rows.dict_row)
+            blocking(connection, lock, check, lambda connection: connection.execute(WRITE))
+
+        async def with_sqlalchemy(lock, autocommit, check):
+            engine = sqlalchemy.create_engine(URL, isolation_level="AUTOCOMMIT" if autocommit else "READ COMMITTED")
+            blocking(sqlalchemy.orm.Session(engine), lock, check, lambda orm: orm.execute(sqlalchemy.text(WRITE)))
+
+        async def with_async_psycopg(lock, autocommit, check):
+            async with await psycopg.AsyncConnection.connect(URL, autocommit=autocommit) as connection:
+                await holdfast.fence_transaction_async(connection, lock, check=check)
+                await connection.execute(WRITE)
+
+        async def with_asyncpg(lock, autocommit, check):
+            async with asyncpg.create_pool(URL, min_size=1) as pool, pool.acquire() as connection:
+                async with contextlib.nullcontext() if autocommit else connection.transaction():
+                    await holdfast.fence_transaction_async(connection, lock, check=check)
+                    await connection.execute(WRITE)
+
+        async def with_async_sqlalchemy(lock, autocommit, check):
+            engine = create_async_engine(URL.replace(":", "+asyncpg:", 1), poolclass=sqlalchemy.pool.NullPool,
+                                         isolation_level="AUTOCOMMIT" if autocommit else "READ COMMITTED")
+            async with engine.begin() as connection:
+                await holdfast.fence_transaction_async(connection, lock, check=check)
+                await connection.execute(sqlalchemy.text(WRITE))
+
+        async def outcome(write):
+            try:
+                await write
+            except Exception as error:
+                return "STALE" if holdfast.is_stale_fence(error) else getattr(error, "code", repr(error))
+            return "OK"
+
+        async def main():
+            # A lock of the same name in another namespace stands for a holder that has not noticed its loss.
+            async with holdfast.AsyncClient(namespace="other") as other, holdfast.AsyncClient() as client:
+                old, released = await other.lock("stock"), await client.lock("stock")
+                await released.release()
+                new = await client.lock("stock")
+                cases = [(new, False, False), (new, False, True), (old, False, False), (old, False, True),
+                         (new, True, False), (released, False, False)]
+                for driver in (with_psycopg2, with_psycopg, with_sqlalchemy, with_async_psycopg, with_asyncpg,
+                               with_async_sqlalchemy):
+                    print(*[await outcome(driver(*case)) for case in cases])
+
+        asyncio.run(main())
+        """
+
+    @classmethod
+    def setUpClass(cls):
+        cls.database = guard_stores.PostgreSql(cls)
+        call("bash", "-ec", code_blocks(EXAMPLES, "sh")[2], cwd=EXAMPLES, env={"DATABASE_URL": cls.database.url})
+
+    def query(self, statement):
+        return call(*self.database.client, "-c", statement)
+
+    def test_each_driver_applies_the_fence(self):
+        self.query("CREATE TABLE stock AS SELECT 0 AS value; SELECT holdfast.guard('stock', 'stock')")
+        self.service.json("namespace", "create", "other")
+        self.assertEqual(self.run_program(self.DRIVERS, self.database.url).splitlines(),
+                         ["OK OK STALE STALE INVALID_ARGUMENT LOST"] * 6)
+        self.assertEqual(self.query("TABLE stock"), "12")
+
+    def test_the_workers_lose_no_update_after_ctrl_c_a_pause_and_a_crash(self):
+        first, second, third = self.start_queue("counter", "wrote", "worker.py", self.database.url)
+        self.interrupt(first, 130)
+        self.wait_for(second, "wrote")
+        harness.pause(second.process)
+        self.wait_for(third, "wrote")
+        second.send(signal.SIGCONT)
+        self.assertRegex(second.wait().err, "no longer held|a newer holder has written")
+        fourth = self.start_example("worker.py", self.database.url)
+        third.send(signal.SIGKILL)
+        self.wait_for(fourth, "wrote")
+        self.interrupt(fourth, 130)
+        values = [int(line.split()[1]) for worker in (first, second, third, fourth) for line in worker.lines]
+        self.assertEqual(values, sorted(set(values)))
+        self.assertGreaterEqual(int(self.query("TABLE counter")), values[-1])
+
+
+if __name__ == "__main__":
+    harness.main()
