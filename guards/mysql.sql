@@ -97,14 +97,16 @@ BEGIN
     BEGIN
       DECLARE shown_key BLOB DEFAULT shown;
       CALL holdfast_decode(shown_key);
-      IF (shown_key = lock_key OR shown_key = CAST(CONCAT('sha256:', SHA2(lock_key, 256)) AS BINARY)) IS NOT TRUE THEN
-        IF NOT (CAST(shown AS BINARY) <=> CAST(verbatim AS BINARY)) THEN
+      IF NOT (shown_key <=> lock_key) THEN
+        IF (CAST(shown AS BINARY) = CAST(verbatim AS BINARY)
+            OR shown_key = CAST(CONCAT('sha256:', SHA2(lock_key, 256)) AS BINARY)) IS NOT TRUE THEN
           SET why = LEFT(CONCAT('FENCE_OTHER_LOCK: this is guarded by the lock ', COALESCE(verbatim, 'NULL'), ', not by ', shown), 128);
           SIGNAL SQLSTATE 'LF003' SET MESSAGE_TEXT = why;
         ELSEIF CAST(shown AS BINARY) <> lock_key THEN
-          -- Both the pattern and a value contain %XX. An earlier release's token counts for the decoded name.
+          -- A check that knew only this name and not the key may have stored a token in another row.
           CALL holdfast_stored_name(shown_key);
-          SELECT MAX(token) INTO highest FROM holdfast_fences WHERE lock_name = shown_key FOR UPDATE;
+          INSERT INTO holdfast_fences VALUES (shown_key, offered) ON DUPLICATE KEY UPDATE token = GREATEST(token, offered);
+          SELECT token INTO highest FROM holdfast_fences WHERE lock_name = shown_key FOR UPDATE;
         END IF;
       END IF;
       CALL holdfast_stored_name(lock_key);

@@ -203,6 +203,15 @@ class InSql(PatternContract):
         with self.refused("FENCE_OTHER_LOCK"):
             self.fenced(f"60@{escaped(names[1])}", f"{self.check}('{names[1]}')")
 
+    def test_check_with_the_name_from_the_fence_stops_the_previous_holder(self):
+        for suffix, form in ("A", escaped), ("я" * 507, digest), ("%" * 100, digest):
+            self.next_resource(suffix)
+            name = form(self.lock)
+            self.put(f"41@{name}", "A")
+            self.fenced(f"42@{name}", f"{self.check}('{name}')")
+            with self.refused("FENCE_STALE"):
+                self.put(f"41@{name}", "late")
+
     def test_key_that_is_not_text(self):
         self.fenced(f"42@{self.lock}%ff%00", f"{self.check}('{self.lock}%FF%00')")
         with self.refused("FENCE_STALE"):
