@@ -6,10 +6,13 @@ import (
 	"time"
 )
 
-const probeInterval = 5 * time.Second
+// probeInterval is the time between two health checks, and also the time that each may take.
+const probeInterval = 4 * time.Second
 
 // probeCache lets all long polls at an endpoint share one health check.
 type probeCache struct {
+	interval time.Duration
+
 	mu       sync.Mutex
 	endpoint endpoint
 	at       time.Time
@@ -19,9 +22,9 @@ type probeCache struct {
 // cancelIfSilent cancels a long poll when its endpoint stops responding to health checks. TCP
 // keepalive does not detect a server that hangs, and the waiter would stay there for up to an hour.
 func (c *Client) cancelIfSilent(ctx context.Context, e endpoint, cancel func()) (stop func()) {
-	timer := time.AfterFunc(probeInterval, func() {
+	timer := time.AfterFunc(c.probes.interval, func() {
 		for c.responds(e) {
-			if !sleep(ctx, probeInterval) {
+			if !sleep(ctx, c.probes.interval) {
 				return
 			}
 		}
@@ -34,8 +37,8 @@ func (c *Client) responds(e endpoint) bool {
 	cache := &c.probes
 	cache.mu.Lock()
 	defer cache.mu.Unlock()
-	if cache.endpoint != e || time.Since(cache.at) > probeInterval/2 {
-		ctx, cancel := context.WithTimeout(c.background, attemptTimeout)
+	if cache.endpoint != e || time.Since(cache.at) > cache.interval/2 {
+		ctx, cancel := context.WithTimeout(c.background, cache.interval)
 		defer cancel()
 		// Only silence counts. A server that rejects new connections may still serve the old ones.
 		_, err := c.transport.exchange(ctx, &request{endpoint: e, path: "/healthz"})

@@ -11,8 +11,11 @@ import (
 	"example.com/holdfast/internal/wire"
 )
 
-// The server sends a comment every 15 seconds, so a stream that is silent for this long is broken.
-const silenceLimit = 45 * time.Second
+const (
+	// The server sends a comment every 15 seconds, so a stream that is silent for this long is broken.
+	silenceLimit = 45 * time.Second
+	streamPause  = 50 * time.Millisecond
+)
 
 // stream reads server-sent events, and reconnects by itself (rule C16). It has no goroutine: the
 // caller of next does the work.
@@ -30,6 +33,7 @@ type stream struct {
 	disconnect      func()
 	home            endpoint // If it is set, the next connection goes to this node of another region.
 	redirects       int
+	worked          bool // The latest connection has delivered an event.
 	failures        int
 	reauthenticated bool
 	err             *Error // It is set when the stream has ended.
@@ -58,7 +62,7 @@ func (s *stream) next(until time.Duration) (serverEvent, *Error) {
 		}
 		event, err := s.read()
 		if err == nil {
-			s.failures, s.reauthenticated, s.silence = 0, false, silenceLimit
+			s.worked, s.reauthenticated, s.silence = true, false, silenceLimit
 			return event, nil
 		}
 		s.hangUp()
@@ -152,11 +156,13 @@ func (s *stream) prepareRetry(err *Error, until time.Duration) *Error {
 	if !wasRedirected {
 		c.endpoints.markFailed(s.request.endpoint, c.now())
 	}
-	// Even an untried endpoint gets a short pause, because a stream can fail after each first event.
+	var pause time.Duration
 	s.failures++
-	pause := 10 * time.Millisecond
-	if repeated := s.failures - len(c.endpoints.all) + 1; repeated > 0 {
-		pause = longer(backoff(repeated, 50*time.Millisecond, 2*time.Second), err.RetryAfter)
+	if s.worked {
+		// The short pause limits the rate if every connection fails after its first event.
+		s.worked, s.failures, pause = false, 0, backoff(1, streamPause, streamPause)
+	} else if repeated := s.failures - len(c.endpoints.all) + 1; repeated > 0 {
+		pause = longer(backoff(repeated, streamPause, 2*time.Second), err.RetryAfter)
 	}
 	if c.now()+pause >= until {
 		return err.withCode(codeUnavailable)

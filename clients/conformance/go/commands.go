@@ -19,9 +19,9 @@ func (d *driver) execute(ctx context.Context, c command) (fields, error) {
 	switch c.Op {
 	case "lock", "lock_all", "campaign":
 		if c.Session == "" {
-			return d.acquire(ctx, c, holdfast.TTL(c.TTL.duration()))
+			return d.acquire(ctx, c, nil)
 		}
-		return use(d, c.Session, func(s *holdfast.Session) (fields, error) { return d.acquire(ctx, c, holdfast.OnSession(s)) })
+		return use(d, c.Session, func(s *holdfast.Session) (fields, error) { return d.acquire(ctx, c, s) })
 	case "cancel":
 		d.mu.Lock()
 		defer d.mu.Unlock()
@@ -72,29 +72,34 @@ func onlyLoss(err error) error {
 	return nil
 }
 
-func (d *driver) acquire(ctx context.Context, c command, lifetime holdfast.Option) (fields, error) {
-	options := []holdfast.Option{lifetime, holdfast.MaxWait(c.Wait.duration()), holdfast.StopTime(c.StopTime.duration())}
+func (d *driver) acquire(ctx context.Context, c command, session *holdfast.Session) (fields, error) {
+	options := []holdfast.Option{
+		holdfast.TTL(c.TTL.duration()),
+		holdfast.OnSession(session),
+		holdfast.MaxWait(c.Wait.duration()),
+		holdfast.StopTime(c.StopTime.duration()),
+	}
 	switch c.Op {
 	case "lock":
 		lock, err := d.client.Lock(ctx, c.Name, options...)
 		if err != nil {
 			return nil, err
 		}
-		d.hold(c.Handle, lock)
+		d.hold(c.Handle, lock, session)
 		return fields{"token": lock.Token(), "fence": lock.Fence()}, nil
 	case "campaign":
 		term, err := d.client.Campaign(ctx, c.Name, c.Value, options...)
 		if err != nil {
 			return nil, err
 		}
-		d.hold(c.Handle, term)
+		d.hold(c.Handle, term, session)
 		return fields{"token": term.Token(), "fence": term.Fence()}, nil
 	}
 	set, err := d.client.LockAll(ctx, c.Names, options...)
 	if err != nil {
 		return nil, err
 	}
-	d.hold(c.Handle, set)
+	d.hold(c.Handle, set, session)
 	var tokens []uint64
 	for _, name := range c.Names {
 		tokens = append(tokens, set.Get(name).Token())
@@ -103,14 +108,19 @@ func (d *driver) acquire(ctx context.Context, c command, lifetime holdfast.Optio
 }
 
 // hold stores a handle, and reports its loss as soon as the context for its work ends.
-func (d *driver) hold(handle string, h held) {
+func (d *driver) hold(handle string, h held, session *holdfast.Session) {
 	d.store(handle, h)
 	ctx, cancel := h.Context(context.Background())
 	go func() {
 		defer cancel()
 		<-ctx.Done()
 		var loss *holdfast.Error
-		if errors.As(onlyLoss(h.Err()), &loss) {
+		if !errors.As(onlyLoss(h.Err()), &loss) {
+			return
+		}
+		// The library also tells a holder when the program itself closes the session or the client.
+		// The suite expects no event for that.
+		if loss.Cause != "CLIENT_CLOSED" && (session == nil || !errors.Is(session.Err(), holdfast.ErrClosed)) {
 			d.print(fields{"event": "lost", "handle": handle, "cause": loss.Cause})
 		}
 	}()

@@ -1,0 +1,220 @@
+package holdfast
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"math"
+	"os"
+	"testing"
+	"time"
+)
+
+func describe(client *Client) error {
+	_, err := client.Describe(ctx, "job")
+	return err
+}
+
+func TestFailoverMovesAllLaterAttempts(t *testing.T) {
+	standby, leader := newMock(t), newMock(t)
+	standby.on("locks/describe", unavailable)
+	client := leader.client(Config{Endpoints: []string{deadAddress(t), standby.address, leader.address}})
+	must(t, describe(client))
+	must(t, describe(client))
+	equal(t, standby.count("locks/describe"), 1)
+}
+
+func TestLeaderHintAndHome(t *testing.T) {
+	standby, leader := newMock(t), newMock(t)
+	standby.on("locks/describe", func(e *exchange) {
+		e.writer.Header().Set("Holdfast-Leader", leader.address)
+		e.writer.Header().Set("Holdfast-Home", "shop@west")
+		e.reply("{}")
+	})
+	leader.on("locks/describe", unavailable, replying("{}"))
+	client := leader.client(Config{Endpoints: []string{standby.address, leader.address}})
+	for i := 0; i < 3; i++ {
+		must(t, describe(client))
+	}
+	equal(t, client.Home(), "shop@west")
+	equal(t, leader.count("locks/describe"), 1)
+	leader.advance(failureMemory)
+	must(t, describe(client))
+	must(t, describe(client))
+	equal(t, leader.count("locks/describe"), 2)
+}
+
+func TestErrorsAreKeptApart(t *testing.T) {
+	problem := func(status int, reason string) func(*exchange) {
+		return func(e *exchange) { e.fail(status, `{"reason": "`+reason+`"}`) }
+	}
+	for _, c := range []struct {
+		handler  func(*exchange)
+		code     string
+		sentinel error
+	}{
+		{problem(400, "INVALID_ARGUMENT"), "INVALID_ARGUMENT", ErrInvalidArgument},
+		{problem(401, "UNAUTHENTICATED"), "UNAUTHENTICATED", ErrUnauthenticated},
+		{problem(403, "PERMISSION_DENIED"), "PERMISSION_DENIED", ErrPermissionDenied},
+		{problem(404, "NOT_FOUND"), "NOT_FOUND", ErrNotFound},
+		{problem(409, "FAILED_PRECONDITION"), "UNSUPPORTED", ErrUnsupported},
+		{problem(429, "OVERLOADED"), "OVERLOADED", ErrUnavailable},
+		{problem(500, "INTERNAL"), "UNKNOWN_OUTCOME", ErrUnknownOutcome},
+		{unavailable, "UNAVAILABLE", ErrUnavailable},
+		{func(e *exchange) { e.fail(503, "<html>") }, "UNKNOWN_OUTCOME", ErrUnknownOutcome},
+		{func(e *exchange) { e.writer.Header().Set("Location", "/elsewhere"); e.fail(307, "") }, "UNAVAILABLE", ErrUnavailable},
+		{replying("null"), "UNKNOWN_OUTCOME", ErrUnknownOutcome},
+		{(*exchange).drop, "UNKNOWN_OUTCOME", ErrUnknownOutcome},
+		{refusing("A_FUTURE_CODE"), "A_FUTURE_CODE", ErrRefused},
+	} {
+		m := newMock(t)
+		m.on("locks/acquire", c.handler)
+		client := m.impatientClient(Config{})
+		_, err := client.Lock(ctx, "job", NoWait())
+		failsWith(t, err, c.code, c.sentinel)
+		equal(t, errors.Is(err, ErrRefused), c.sentinel == ErrRefused)
+		must(t, client.Close())
+		equal(t, m.count("locks/cancel") == 1, c.sentinel == ErrUnknownOutcome)
+	}
+}
+
+func TestOneUnknownAttemptMakesTheOutcomeUnknown(t *testing.T) {
+	m := newMock(t)
+	m.on("locks/acquire", (*exchange).drop, func(e *exchange) { m.advance(time.Minute); unavailable(e) })
+	m.on("locks/describe", func(e *exchange) { m.advance(time.Minute); e.drop() })
+	client := m.client(Config{})
+	_, err := client.Lock(ctx, "job", NoWait())
+	failsWith(t, err, "UNKNOWN_OUTCOME")
+	equal(t, errors.Is(err, ErrUnavailable), false)
+	failsWith(t, describe(client), "UNAVAILABLE")
+}
+
+func TestPauses(t *testing.T) {
+	equal(t, (&call{}).pause(0, time.Minute, time.Hour), 0)
+	equal(t, (&call{}).pause(1, time.Minute, time.Hour), time.Minute)
+	equal(t, (&call{persistent: true}).pause(1, time.Minute, 2*second), second)
+	if pause := (&call{}).pause(1000, 0, time.Hour); pause < second/2 || pause > second {
+		t.Errorf("the longest pause is %v", pause)
+	}
+}
+
+func TestAllowDecisions(t *testing.T) {
+	m := newMock(t)
+	m.on("allow",
+		func(e *exchange) {
+			e.writer.Header().Set("RateLimit", `"rate";r=4;t=10`)
+			e.reply(`{"allowed": true}`)
+		},
+		func(e *exchange) { e.fail(429, `{"reason": "EMPTY", "retry_after": "10s"}`) },
+		func(e *exchange) {
+			e.writer.Header().Set("Retry-After", "2")
+			e.fail(503, `{"reason": "UNAVAILABLE", "type": "x#temporary-reduced-capacity"}`)
+		})
+	client := m.client(Config{})
+	for _, want := range []Decision{
+		{Allowed: true, Remaining: 4},
+		{Reason: "EMPTY", RetryAfter: 10 * second, Remaining: -1},
+		{Reason: "UNAVAILABLE", RetryAfter: 2 * second, Remaining: -1},
+	} {
+		decision, err := client.Allow(ctx, "api", Key("ann"), Cost(0), Action(Check))
+		must(t, err)
+		equal(t, decision, want)
+	}
+	equal(t, fmt.Sprint(m.await("allow", 1).fields), "map[action:check cost:0 key:ann pool:api]")
+	_, err := client.Allow(ctx, "api", Cost(math.NaN()))
+	equal(t, failsWith(t, err, "INVALID_ARGUMENT").Field, "cost")
+}
+
+func TestAllowIsNeverWrittenTwice(t *testing.T) {
+	m := newMock(t)
+	callCtx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	m.on("allow", replying(`{"allowed": true}`), (*exchange).drop, unavailable, func(e *exchange) { cancel(); e.hang() })
+	client := m.client(Config{Endpoints: []string{deadAddress(t), m.address}})
+	_, err := client.Allow(callCtx, "api")
+	must(t, err)
+	for _, code := range []string{"UNKNOWN_OUTCOME", "UNAVAILABLE", "UNKNOWN_OUTCOME"} {
+		_, err = client.Allow(callCtx, "api")
+		failsWith(t, err, code)
+	}
+	equal(t, errors.Is(err, context.Canceled), true)
+	equal(t, m.count("allow"), 4)
+}
+
+func TestAllowOmitsTheNamespaceForAnAgent(t *testing.T) {
+	m := newMock(t)
+	m.on("allow", func(e *exchange) {
+		if e.fields["namespace"] == nil {
+			e.reply(`{"allowed": true}`)
+			return
+		}
+		e.fail(400, `{"reason": "INVALID_ARGUMENT", "field": "body", "detail": "the body has an unknown field: namespace"}`)
+	})
+	client := m.client(Config{Namespace: "shop"})
+	for i := 0; i < 2; i++ {
+		_, err := client.Allow(ctx, "api")
+		must(t, err)
+	}
+	equal(t, m.count("allow"), 3)
+}
+
+func TestConnectionsToAnAgentStayOpen(t *testing.T) {
+	m := newAgentMock(t)
+	withdrawn := make(chan struct{})
+	m.on("locks/acquire", granting, func(e *exchange) { <-withdrawn; refusing("ACQUIRE_CANCELLED")(e) })
+	m.on("locks/cancel", func(e *exchange) { close(withdrawn); e.reply(`{"outcome": "WAITER_REMOVED"}`) })
+	client := m.client(Config{})
+	lock := mustLock(t, client, "held")
+	waitCtx, cancel := context.WithCancel(ctx)
+	waiter := startLock(waitCtx, client)
+	m.await("locks/acquire", 2)
+	cancel()
+	failsWith(t, receive(t, waiter), "CANCELLED")
+	m.advance(10 * second)
+	equal(t, m.await("locks/renew", 1).Header.Get("Holdfast-Linger"), "0")
+	equal(t, m.await("locks/acquire", 1).Header.Get("Holdfast-Linger"), "0")
+	client.transport.owning.CloseIdleConnections()
+	must(t, describe(client))
+	equal(t, m.closed.Load(), 0)
+
+	must(t, lock.Release(ctx))
+	must(t, client.Close())
+	eventually(t, "the end of all connections", func() bool { return m.closed.Load() == m.opened.Load() })
+}
+
+func TestWaiterLeavesAServerThatHangs(t *testing.T) {
+	hanging, healthy := newMock(t), newMock(t)
+	hanging.on("locks/acquire", (*exchange).hang)
+	hanging.on("/healthz", replying("ok"), (*exchange).hang)
+	client := healthy.client(Config{Endpoints: []string{hanging.address, healthy.address}})
+	client.probes.interval = 100 * time.Millisecond
+	mustLock(t, client, "job")
+	equal(t, fmt.Sprint(healthy.await("locks/acquire", 1).fields), fmt.Sprint(hanging.await("locks/acquire", 1).fields))
+}
+
+func TestHooksReportInOrderAndCannotBreakTheClient(t *testing.T) {
+	log.SetOutput(io.Discard)
+	defer log.SetOutput(os.Stderr)
+	m := newMock(t)
+	m.on("locks/acquire", unavailable, granting)
+	var seen []string
+	unblock := make(chan struct{})
+	client := m.client(Config{Hooks: Hooks{
+		OnAttempt: func(a Attempt) {
+			<-unblock
+			equal(t, a.Endpoint, m.address)
+			seen = append(seen, a.Operation+" "+a.Result)
+			panic("bug")
+		},
+		OnStateChange: func(c StateChange) { seen = append(seen, fmt.Sprint(c)) },
+	}})
+	lock := mustLock(t, client, "job")
+	m.advance(time.Minute)
+	failsWith(t, lock.Release(ctx), "LOST")
+	close(unblock)
+	must(t, client.Close())
+	equal(t, fmt.Sprint(seen[:5]),
+		"[locks/acquire UNAVAILABLE locks/acquire OK {lock job 2 HELD } {lock job 2 LOST EXPIRED} locks/release OK]")
+}
