@@ -11,6 +11,7 @@ const { Client, clockMs, LostError } = createRequire(import.meta.url)(
 const client = new Client();
 const handles = new Map();
 const controllers = new Map();
+const closedSessions = new Set();
 
 function print(line) {
   process.stdout.write(`${JSON.stringify(line)}\n`);
@@ -42,8 +43,13 @@ function locker({ session }) {
   return session === undefined ? client : handles.get(session);
 }
 
-function hold(handle, held) {
-  const report = () => print({ event: "lost", handle, cause: held.signal.reason.reason });
+function hold({ handle, session }, held) {
+  const report = () => {
+    // The library also tells the holders of a session that it closes, which the suite counts as a
+    // release and not as a loss.
+    if (closedSessions.has(session)) return;
+    print({ event: "lost", handle, cause: held.signal.reason.reason });
+  };
   handles.set(handle, held);
   if (held.signal.aborted) report();
   else held.signal.addEventListener("abort", report);
@@ -75,16 +81,16 @@ function checkAfterBlocking(handle, end) {
 
 const operations = {
   async lock(command) {
-    return hold(command.handle, await locker(command).acquire(command.name, lockOptions(command)));
+    return hold(command, await locker(command).acquire(command.name, lockOptions(command)));
   },
   async lock_all(command) {
     const set = await locker(command).acquireAll(command.names, lockOptions(command));
-    hold(command.handle, set);
+    hold(command, set);
     return { tokens: set.locks.map((lock) => lock.token) };
   },
   async campaign(command) {
     const options = { ...lockOptions(command), value: command.value };
-    return hold(command.handle, await locker(command).campaign(command.name, options));
+    return hold(command, await locker(command).campaign(command.name, options));
   },
   cancel({ handle }) {
     controllers.get(handle).abort();
@@ -102,6 +108,7 @@ const operations = {
     handles.set(command.handle, await client.openSession(sessionOptions(command)));
   },
   async close_session({ handle }) {
+    closedSessions.add(handle);
     await handles.get(handle).close();
   },
   async describe({ name }) {

@@ -63,14 +63,14 @@ export function toError(problem: wire.Problem, status: number, endpoint: string)
   return new HoldfastError(problem.reason, message);
 }
 
-export function toCause(cause: wire.Cause | undefined): string | undefined {
+function toCause(cause: wire.Cause | undefined): string | undefined {
   return cause === "CAUSE_UNSPECIFIED" ? undefined : cause;
 }
 
 export function toRefusedError(name: string, refusal: wire.Refusal): RefusedError {
   const code = refusal.code === "ACQUIRE_CANCELLED" ? "CANCELLED" : (refusal.code ?? "REFUSED");
   const holder = refusal.holder && toHolder(refusal.holder);
-  const reason = toCause(refusal.cause);
+  const reason = code === "ENDED" ? toCause(refusal.cause) : undefined;
   const limit = refusal.limit === "" ? undefined : refusal.limit;
   const details = [code, holder && `held by "${holder.owner}"`, reason, limit];
   const message = `the lock "${name}" was not acquired: ${details.filter(Boolean).join(", ")}`;

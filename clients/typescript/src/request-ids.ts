@@ -7,7 +7,7 @@ export interface RequestIdentity {
   /** The fields that every attempt of the request carries. */
   fields: { request_id: string; client: wire.ClientContext };
   /** Declares that the request will never be sent again. */
-  finish(): void;
+  finish: () => void;
 }
 
 export class RequestIds {

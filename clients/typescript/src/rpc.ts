@@ -116,7 +116,7 @@ export class Rpc {
       const outcome = await this.#attemptInLane(call);
       if (outcome === undefined) break;
       if ("body" in outcome) {
-        return { ...outcome, body: outcome.body as ResponseOf<Op>, repeated: mayHaveEffect };
+        return { ...outcome, repeated: mayHaveEffect };
       }
       error = outcome.error;
       mayHaveEffect ||= error instanceof UnknownOutcomeError && effect !== "none";

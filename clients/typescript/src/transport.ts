@@ -68,21 +68,24 @@ export class Exchange {
   written = false;
   readonly #keepsConnection: boolean;
   #request: http.ClientRequest | undefined;
-  #reject!: (error: Error) => void;
-  #abandoned = false;
+  #fail!: (error: Error) => void;
+  #failed = false;
 
   constructor(start: () => http.ClientRequest, keepsConnection: boolean) {
     this.#keepsConnection = keepsConnection;
     this.response = new Promise((resolve, reject) => {
-      this.#reject = reject;
+      this.#fail = (error) => {
+        this.#failed = true;
+        reject(error);
+      };
       this.#send(start, resolve);
     });
   }
 
-  /** Stops waiting for the response. */
+  /** Stops waiting for the response, unless the exchange has already failed. */
   abandon(why: string): void {
-    this.#abandoned = true;
-    this.#reject(new Error(why));
+    if (this.#failed) return;
+    this.#fail(new Error(why));
     if (this.#keepsConnection) {
       // The request runs on, and its connection returns to the pool after the response.
       this.written = true;
@@ -95,7 +98,7 @@ export class Exchange {
   #send(start: () => http.ClientRequest, resolve: (response: HttpResponse) => void): void {
     const request = (this.#request = start());
     request.on("socket", (socket: Socket) => {
-      if (this.#abandoned) socket.unref();
+      if (this.#failed) socket.unref();
       if (request.reusedSocket) {
         this.written ||= socket.writable && !socket.readableEnded;
       } else {
@@ -104,16 +107,16 @@ export class Exchange {
       }
     });
     request.on("response", (message) => {
-      readResponse(message).then(resolve, this.#reject);
+      readResponse(message).then(resolve, this.#fail);
     });
     request.on("error", (error: NodeJS.ErrnoException) => {
-      if (request.reusedSocket && !this.written && !this.#abandoned) {
+      if (request.reusedSocket && !this.written && !this.#failed) {
         // The server had closed this idle connection, which says nothing about its health.
         this.#send(start, resolve);
         return;
       }
       if (REJECTED_CERTIFICATE.test(error.code ?? "")) this.written = false;
-      this.#reject(error);
+      this.#fail(error);
     });
   }
 }

@@ -1,0 +1,40 @@
+// `check lint` runs ESLint in the repository's root, so that it also sees the driver and examples.
+import js from "@eslint/js";
+import { defineConfig } from "eslint/config";
+import { fileURLToPath } from "node:url";
+import typescript from "typescript-eslint";
+
+const nodeGlobals = ["AbortController", "console", "performance", "process", "URL"];
+
+export default defineConfig(
+  js.configs.recommended,
+  {
+    rules: {
+      eqeqeq: "error",
+      "max-lines": ["error", 500],
+      "max-lines-per-function": ["error", 70],
+    },
+  },
+  {
+    files: ["**/*.mjs"],
+    languageOptions: { globals: Object.fromEntries(nodeGlobals.map((name) => [name, "readonly"])) },
+  },
+  {
+    files: ["**/*.ts"],
+    extends: [typescript.configs.strictTypeChecked],
+    languageOptions: {
+      parserOptions: {
+        project: "test/tsconfig.json",
+        tsconfigRootDir: fileURLToPath(new URL(".", import.meta.url)),
+      },
+    },
+    rules: {
+      "@typescript-eslint/no-confusing-void-expression": ["error", { ignoreArrowShorthand: true }],
+      "@typescript-eslint/no-floating-promises": [
+        "error",
+        { allowForKnownSafeCalls: [{ from: "package", package: "node:test", name: "test" }] },
+      ],
+      "@typescript-eslint/restrict-template-expressions": ["error", { allowNumber: true }],
+    },
+  },
+);

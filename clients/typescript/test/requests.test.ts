@@ -1,0 +1,196 @@
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { test } from "node:test";
+
+import { resolveConfig } from "../src/config.js";
+import * as holdfast from "../src/index.js";
+import { Semaphore } from "../src/waiting.js";
+import {
+  disconnect,
+  type Handler,
+  hang,
+  MockServer,
+  problem,
+  skipSeconds,
+  temporaryPath,
+} from "./support.js";
+
+/** Responds as `handler` does, after the client's timeout has passed. */
+function tooLate(handler: Handler): Handler {
+  return (request) => {
+    skipSeconds(61);
+    return handler(request);
+  };
+}
+
+test("options override the environment, in which an empty variable is unset", () => {
+  const env = { HOLDFAST_ENDPOINTS: "a", HOLDFAST_NAMESPACE: "", HOLDFAST_TOKEN_FILE: "missing" };
+  const config = resolveConfig({ token: "t" }, env);
+  assert.deepEqual([config.endpoints[0]?.address, config.namespace], ["a:7420", "default"]);
+  assert.equal(config.certificates, undefined);
+  assert.ok(resolveConfig({ endpoints: ["https://b"] }, {}).certificates);
+  assert.throws(() => resolveConfig({}, env), /cannot read missing/);
+  assert.throws(() => resolveConfig({}, { HOLDFAST_CERT: "c" }), /needs its key/);
+  assert.throws(() => resolveConfig({}, { HOLDFAST_CA: __filename + "x" }), /cannot read/);
+  assert.throws(() => resolveConfig({ endpoints: "https://a", tls: false }, {}), { field: "tls" });
+  assert.throws(() => resolveConfig({ token: "secret\n" }, {}), { message: /^(?!.*secret)/ });
+});
+
+test("a token file is parsed as by the command line, and read again after a denial", async (t) => {
+  const server = await MockServer.start(t);
+  const tokenFile = temporaryPath(t, "token");
+  writeFileSync(tokenFile, "\uFEFF# comment\r\n\r\n \t#old \r\nsecond\r\n");
+  server.on("locks/describe", (request) => {
+    writeFileSync(tokenFile, "new");
+    return problem(401, "UNAUTHENTICATED")(request);
+  });
+  await assert.rejects(server.client({ tokenFile }).describe("a"), holdfast.UnauthenticatedError);
+  const sent = server.requests.map(({ headers }) => headers.authorization);
+  assert.deepEqual(sent, ["Bearer #old", "Bearer new"]);
+});
+
+test("a token function that fails or hangs fails the request", async (t) => {
+  const server = await MockServer.start(t);
+  const failing = server.client({ token: () => Promise.reject(new Error("no vault")) });
+  await assert.rejects(failing.describe("a"), { code: "UNAUTHENTICATED" });
+  const hanging = server.client({ token: () => new Promise(() => undefined), timeoutMs: 20 });
+  await assert.rejects(hanging.describe("a"), { code: "UNAVAILABLE" });
+});
+
+test("each problem has its class", async (t) => {
+  const server = await MockServer.start(t);
+  const cases = [
+    [400, "INVALID_ARGUMENT", holdfast.InvalidArgumentError],
+    [403, "PERMISSION_DENIED", holdfast.PermissionDeniedError],
+    [404, "NOT_FOUND", holdfast.NotFoundError],
+    [409, "FAILED_PRECONDITION", holdfast.UnsupportedError],
+    [418, "OF_A_NEWER_SERVER", holdfast.HoldfastError],
+    [429, "OVERLOADED", holdfast.UnavailableError],
+    [500, "INTERNAL", holdfast.UnknownOutcomeError],
+  ] as const;
+  for (const [status, reason, { name }] of cases) {
+    server.on("locks/acquire", tooLate(problem(status, reason)));
+    await assert.rejects(server.client().acquire("a"), { name });
+  }
+});
+
+test("a write is unavailable only if no attempt can have arrived", async (t) => {
+  const server = await MockServer.start(t);
+  const client = server.client();
+  server.on("locks/acquire", disconnect, tooLate(problem(503, "UNAVAILABLE")));
+  await assert.rejects(client.acquire("a"), { code: "UNKNOWN_OUTCOME" });
+  await server.received("locks/cancel");
+  await assert.rejects(client.acquire("a"), { code: "UNAVAILABLE" });
+  server.on("locks/describe", tooLate(disconnect));
+  await assert.rejects(client.describe("a"), { code: "UNAVAILABLE" });
+});
+
+test("a redirect is not followed, and failing hooks do no harm", async (t) => {
+  const [first, second] = [await MockServer.start(t), await MockServer.start(t)];
+  first.on("locks/acquire", ({ reply }) => reply({}, 307, { location: "/elsewhere" }));
+  const attempts: string[][] = [];
+  const client = second.client({
+    endpoints: [first.address, second.address],
+    onAttempt: ({ endpoint, result }) => {
+      attempts.push([endpoint, result]);
+      throw new Error("from a hook");
+    },
+    onStateChange: () => Promise.reject(new Error("from a hook")),
+  });
+  await client.withLock("a", () => undefined);
+  assert.deepEqual(first.operations, ["locks/acquire"]);
+  assert.deepEqual(attempts, [
+    [first.address, "UNAVAILABLE"],
+    [second.address, "OK"],
+    [second.address, "OK"],
+  ]);
+});
+
+test("the client moves to the leader, and remembers the home region", async (t) => {
+  const [standby, leader] = [await MockServer.start(t), await MockServer.start(t)];
+  const headers = { "holdfast-leader": leader.address, "holdfast-home": "shop@eu" };
+  standby.on("locks/describe", ({ reply }) => reply({}, 200, headers));
+  const client = standby.client({ endpoints: [standby.address, leader.address] });
+  await client.describe("a");
+  await client.describe("a");
+  assert.deepEqual([standby.requests.length, leader.requests.length], [1, 1]);
+  assert.equal(client.home, "shop@eu");
+});
+
+test("a waiter leaves a frozen server long before its wait ends", async (t) => {
+  const [frozen, healthy] = [await MockServer.start(t), await MockServer.start(t)];
+  frozen.on("locks/acquire", hang);
+  healthy.on("healthz", () => ({}));
+  healthy.on("locks/acquire", () => ({ refused: { code: "QUEUE_FULL" } }));
+  const endpoints = [frozen.address, healthy.address];
+  const client = healthy.client({ endpoints, attemptTimeoutMs: 100 });
+  await assert.rejects(client.acquire("a", { waitMs: 3e6 }), { code: "QUEUE_FULL" });
+});
+
+test("a rate limit refusal is a result", async (t) => {
+  const server = await MockServer.start(t);
+  const body = { reason: "EMPTY", retry_after: "2.5s" };
+  server.on("allow", ({ reply }) => reply(body, 429, { ratelimit: '"rate";r=3;t=10' }));
+  const decision = await server.client().allow("api", { key: "ann", cost: 4 });
+  assert.deepEqual(decision, { allowed: false, reason: "EMPTY", retryAfterMs: 2500, remaining: 3 });
+  assert.deepEqual(server.requests[0]?.body, { pool: "api", key: "ann", cost: 4 });
+});
+
+test("a take fails over only if it was not written", async (t) => {
+  const first = await MockServer.start(t, temporaryPath(t, "first.sock"));
+  const second = await MockServer.start(t);
+  const client = second.client({ endpoints: [first.address, second.address] });
+  await client.allow("api");
+  first.stop();
+  assert.ok((await client.allow("api")).allowed);
+  second.on("allow", disconnect);
+  await assert.rejects(client.allow("api"), { code: "UNKNOWN_OUTCOME" });
+  assert.deepEqual([first.requests.length, second.requests.length], [1, 2]);
+});
+
+test("a take does not go to a pooled connection that the server has closed", async (t) => {
+  const server = await MockServer.start(t);
+  const client = server.client();
+  for (let round = 0; round < 20; round++) {
+    assert.ok((await client.allow("api")).allowed);
+    for (const socket of server.sockets) socket.destroy();
+  }
+  assert.equal(server.requests.length, 20);
+});
+
+test("the namespace is left out once an agent has rejected it", async (t) => {
+  const server = await MockServer.start(t);
+  const detail = "the body has an unknown field: namespace";
+  server.on("allow", problem(400, "INVALID_ARGUMENT", { field: "body", detail }), () => ({}));
+  const client = server.client({ namespace: "jobs" });
+  await client.allow("api");
+  await client.allow("api");
+  const sent = server.requests.map(({ body }) => body.namespace);
+  assert.deepEqual(sent, ["jobs", undefined, undefined]);
+});
+
+test("a semaphore loses no place when a waiter gives up", async () => {
+  const semaphore = new Semaphore(1);
+  const controller = new AbortController();
+  assert.ok(await semaphore.enter(0, {}));
+  assert.equal(await semaphore.enter(0, {}), false);
+  const cancelled = semaphore.enter(Infinity, { signals: [controller.signal] });
+  const next = semaphore.enter(Infinity, {});
+  controller.abort();
+  semaphore.leave();
+  await assert.rejects(cancelled, { name: "AbortError" });
+  assert.ok(await next);
+});
+
+test("the fence helpers encode the fence, and refuse a lock that is not held", async (t) => {
+  const lock = await (await MockServer.start(t)).client().acquire("a b%25é😀");
+  const encoded = "7@a b%25%C3%A9%F0%9F%98%80";
+  assert.deepEqual(holdfast.fenceHeaders(lock), { "Holdfast-Fence": encoded });
+  const autocommit = { query: () => Promise.resolve({ rows: [] }) };
+  await assert.rejects(holdfast.applyFence(autocommit, lock), /no transaction is open/);
+  await lock.release();
+  assert.throws(() => holdfast.fenceHeaders(lock), { code: "LOST", reason: "RELEASED" });
+  await assert.rejects(holdfast.applyFence(autocommit, lock), { code: "LOST" });
+  assert.ok(holdfast.isStaleFence(new Error("wrapped", { cause: { code: "LF004" } })));
+  assert.ok(!holdfast.isStaleFence({ code: "LF001" }) && !holdfast.isStaleFence(null));
+});

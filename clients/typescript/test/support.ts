@@ -1,0 +1,195 @@
+// A scripted server and other tools that the tests share.
+import assert from "node:assert/strict";
+import { randomInt } from "node:crypto";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import http from "node:http";
+import type { Socket } from "node:net";
+import os from "node:os";
+import { join } from "node:path";
+import type { TestContext } from "node:test";
+import { setTimeout } from "node:timers/promises";
+
+import { Client, type ClientOptions } from "../src/index.js";
+
+for (const name of Object.keys(process.env)) {
+  if (name.startsWith("HOLDFAST_")) process.env[name] = "";
+}
+
+export interface Received {
+  operation: string;
+  query: string;
+  body: Record<string, unknown>;
+  headers: http.IncomingHttpHeaders;
+  socket: Socket;
+  response: http.ServerResponse;
+  reply: (body: object, status?: number, headers?: http.OutgoingHttpHeaders) => void;
+}
+
+/** Returns the body of the response, or nothing if it responds in another way or not at all. */
+export type Handler = (request: Received) => unknown;
+
+export const hang: Handler = () => undefined;
+
+export const disconnect: Handler = ({ socket }) => void socket.destroy();
+
+export function problem(status: number, reason: string, members: object = {}): Handler {
+  return ({ reply }) => reply({ reason, detail: "as scripted", ...members }, status);
+}
+
+export function grant(fields: object = {}): Handler {
+  return ({ body }) => ({
+    resource: ((body.acquire ?? body) as { resource: string }).resource,
+    granted: { lease_id: "secret", fencing_token: "7", ttl: "600s", remaining: "600s", ...fields },
+  });
+}
+
+const DEFAULT_HANDLERS: Record<string, Handler> = {
+  "locks/acquire": grant(),
+  "locks/renew": () => ({ renewed: { ttl: "600s", remaining: "600s" } }),
+  "locks/release": () => ({ released: true }),
+  "locks/cancel": () => ({ outcome: "WAITER_REMOVED" }),
+  "locks/describe": () => ({ resource: "a" }),
+  "elections/campaign": grant(),
+  "elections/resign": () => ({ released: true }),
+  "sessions/open": () => ({ opened: { session_id: "secret", ttl: "600s", remaining: "600s" } }),
+  "sessions/keep-alive": () => ({ alive: true, remaining: "600s", revocations: "0" }),
+  "sessions/close": () => ({ closed: true }),
+  allow: () => ({ allowed: true }),
+};
+
+/** Returns the endpoint. The port is below those of the end-to-end tests and of clients. */
+async function listen(server: http.Server, path: string | undefined): Promise<string> {
+  for (;;) {
+    const port = randomInt(10_000, 18_000);
+    try {
+      await once(server.listen(path ?? { host: "127.0.0.1", port }), "listening");
+      return path === undefined ? `127.0.0.1:${port}` : `unix:${path}`;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "EADDRINUSE") throw error;
+    }
+  }
+}
+
+export class MockServer {
+  address = "";
+  readonly requests: Received[] = [];
+  readonly sockets = new Set<Socket>();
+  readonly #scripts = new Map<string, Handler[]>();
+  readonly #clients: Client[] = [];
+  readonly #server = http.createServer({ keepAliveTimeout: 0 }, (request, response) => {
+    const chunks: Buffer[] = [];
+    request.on("data", (chunk: Buffer) => chunks.push(chunk));
+    request.on("end", () => this.#handle(request, response, Buffer.concat(chunks).toString()));
+  });
+
+  /** The server and its clients end with the test. */
+  static async start(t: TestContext, socketPath?: string): Promise<MockServer> {
+    const mock = new MockServer();
+    const server = mock.#server;
+    server.on("connection", (socket) => {
+      mock.sockets.add(socket);
+      socket.on("close", () => mock.sockets.delete(socket));
+    });
+    mock.address = await listen(server, socketPath);
+    t.after(async () => {
+      mock.#scripts.clear();
+      await Promise.all(mock.#clients.map((client) => client.close()));
+      mock.stop();
+    });
+    return mock;
+  }
+
+  /** The handlers serve one request each, and the last one serves all later requests too. */
+  on(operation: string, ...handlers: Handler[]): void {
+    this.#scripts.set(operation, handlers);
+  }
+
+  /** The timeouts are long, so that a busy machine causes no extra attempts. */
+  client(options: ClientOptions = {}): Client {
+    const timeouts = { timeoutMs: 60_000, attemptTimeoutMs: 30_000 };
+    const client = new Client({ endpoints: this.address, ...timeouts, ...options });
+    this.#clients.push(client);
+    return client;
+  }
+
+  get operations(): string[] {
+    return this.requests.map((request) => request.operation);
+  }
+
+  all(operation: string): Received[] {
+    return this.requests.filter((request) => request.operation === operation);
+  }
+
+  /** Waits for the nth request of an operation. */
+  received(operation: string, nth = 1): Promise<Received> {
+    return until(() => this.all(operation)[nth - 1], `request ${nth} of ${operation}`);
+  }
+
+  stop(): void {
+    this.#server.close();
+    for (const socket of this.sockets) socket.destroy();
+  }
+
+  #handle(
+    { url = "", headers, socket }: http.IncomingMessage,
+    response: http.ServerResponse,
+    text: string,
+  ) {
+    const [operation = "", query = ""] = url.replace(/^\/(v1\/)?/, "").split("?");
+    const reply: Received["reply"] = (body, status = 200, extra = {}) => {
+      response.writeHead(status, extra).end(JSON.stringify(body));
+    };
+    const body = JSON.parse(text || "{}") as Received["body"];
+    const received = { operation, query, body, headers, socket, response, reply };
+    this.requests.push(received);
+    const script = this.#scripts.get(operation) ?? [];
+    const handler = (script.length > 1 ? script.shift() : script[0]) ?? DEFAULT_HANDLERS[operation];
+    const result = handler?.(received);
+    if (typeof result === "object" && result !== null) reply(result);
+  }
+}
+
+/** Polls until the condition returns something other than false or undefined. */
+export async function until<T>(condition: () => T | false | undefined, what: string): Promise<T> {
+  for (const end = Date.now() + 30_000; Date.now() < end;) {
+    const value = condition();
+    if (value !== false && value !== undefined) return value;
+    await setTimeout(2);
+  }
+  assert.fail(`still waiting for ${what}`);
+}
+
+export async function aborted(signal: AbortSignal): Promise<void> {
+  await until(() => signal.aborted, "the abort");
+}
+
+let skippedSeconds = 0;
+const realHrtime = process.hrtime.bind(process);
+const realUptime = os.uptime;
+const hrtime = () => {
+  const [seconds, nanoseconds] = realHrtime();
+  return [seconds + skippedSeconds, nanoseconds];
+};
+Object.assign(process, { hrtime: Object.assign(hrtime, process.hrtime) });
+os.uptime = () => realUptime() + skippedSeconds;
+
+/** Moves the library's clock ahead without running any timer, as a blocked event loop would. */
+export function skipSeconds(seconds: number): void {
+  skippedSeconds += seconds;
+}
+
+export function temporaryPath(t: TestContext, name: string): string {
+  const folder = mkdtempSync(join(os.tmpdir(), "holdfast-"));
+  t.after(() => rmSync(folder, { recursive: true }));
+  return join(folder, name);
+}
+
+/** Returns a function that draws integers below its argument, in the same order for each seed. */
+export function seededRandom(seed: number): (below: number) => number {
+  let state = seed;
+  return (below) => {
+    state = (Math.imul(state, 1664525) + 1013904223) >>> 0;
+    return Math.floor((state / 2 ** 32) * below);
+  };
+}
