@@ -101,7 +101,7 @@ TEST_F(StreamTest, EveryOperationHasItsResult) {
   cancel.set_resource("a");
   cancel.set_request_id("not-yet");
   add(9);                                                 // nothing is set
-  add(10).mutable_renew()->set_resource("NO");            // a bad name
+  add(10).mutable_renew()->set_resource("\n");            // a bad name
   add(11).mutable_describe()->set_namespace_("nowhere");  // and a bad name
   frame.mutable_operations(9)->mutable_describe()->set_resource("a");
   ASSERT_TRUE(client.Send(frame));

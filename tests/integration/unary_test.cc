@@ -311,7 +311,7 @@ TEST_F(UnaryTest, ErrorsNameFieldAndLimit) {
   EXPECT_EQ(problem.code(), v1::Problem::NOT_FOUND);
   EXPECT_EQ(problem.field(), "namespace");
   request.set_namespace_("");
-  request.set_resource("NOT A NAME");
+  request.set_resource("not\ta name");
   EXPECT_EQ(problem_of(grpc::StatusCode::INVALID_ARGUMENT).field(), "resource");
   ExpectNothingOpen();
 }

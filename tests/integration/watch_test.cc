@@ -101,7 +101,7 @@ TEST_F(WatchTest, BadWatchesAreRefused) {
   const grpc::Status status = unknown.Finish();
   EXPECT_EQ(status.error_code(), grpc::StatusCode::NOT_FOUND);
   EXPECT_EQ(ProblemOf(status).field(), "namespace");
-  request = WatchOf("NOT A NAME");
+  request = WatchOf("not\ta name");
   request.set_exact(true);
   Watcher bad(channel(), request);
   EXPECT_EQ(ProblemOf(bad.Finish()).field(), "prefix");

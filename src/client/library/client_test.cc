@@ -482,7 +482,7 @@ TEST_F(ClientTest, AWatchGoesOnWhereItBroke) {
 TEST_F(ClientTest, AWatchStopsOnRequestAndReportsARefusal) {
   locks.watch = [&](const v1::WatchRequest& request,
                     grpc::ServerWriter<v1::WatchResponse>& writer) {
-    if (request.prefix() == "Bad") {
+    if (request.prefix() == "bad") {
       return ProblemStatus(grpc::StatusCode::INVALID_ARGUMENT, v1::Problem::INVALID_ARGUMENT,
                            "prefix", "[a-z]");
     }
@@ -495,7 +495,7 @@ TEST_F(ClientTest, AWatchStopsOnRequestAndReportsARefusal) {
   Serve();
   const auto client = Connect(Quick());
   WatchRequest bad;
-  bad.prefix = "Bad";
+  bad.prefix = "bad";
   const Status refused = client->Watch(bad, [](const WatchItem&) { return true; });
   ASSERT_FALSE(refused.ok());
   EXPECT_EQ(refused.error().field, "prefix");

@@ -166,7 +166,7 @@ const std::vector<BadOperation> kBadOperations{
        o.mutable_release()->set_lease_id(kId);
      }},
     {"CancelWithoutId", "request_id", [](auto& o) { o.mutable_cancel()->set_resource("a"); }},
-    {"DescribeResource", "resource", [](auto& o) { o.mutable_describe()->set_resource("a//b"); }},
+    {"DescribeResource", "resource", [](auto& o) { o.mutable_describe()->set_resource("a\tb"); }},
     {"CheckTokenTooLarge", "fencing_token",
      [](auto& o) {
        o.mutable_check_token()->set_resource("a");
@@ -190,7 +190,7 @@ const std::vector<BadOperation> kBadOperations{
        o.mutable_proclaim()->set_value("a\tb");
      }},
     {"ProclaimLease", "lease_id", [](auto& o) { o.mutable_proclaim()->set_resource("a"); }},
-    {"LeaderResource", "resource", [](auto& o) { o.mutable_leader()->set_resource("."); }},
+    {"LeaderResource", "resource", [](auto& o) { o.mutable_leader()->set_resource("\n"); }},
 };
 
 INSTANTIATE_TEST_SUITE_P(Fields, BadOperationTest, testing::ValuesIn(kBadOperations),

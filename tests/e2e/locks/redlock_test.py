@@ -185,7 +185,7 @@ class Locks(RedlockTest):
         for self.name, fence in (("Pay%41", "%50ay%2541"), ("я" * 100, "я" * 100),
                                  ("я" * 512, "sha256:" + hashlib.sha256("я".encode() * 512).hexdigest())):
             started = self.start(command=("printenv", "HOLDFAST_RESOURCE", "HOLDFAST_FENCE"))
-            self.assertRegex(self.ends(started, 0).out, f"^{self.name}\n[0-9]+@{fence}\n$")
+            self.assertRegex(self.ends(started, 0).out, f"^{self.name}\n[0-9]+@{fence}$")
 
     def test_a_plain_client_keeps_it_out(self):
         for master in MASTERS[:2]:

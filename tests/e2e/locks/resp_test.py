@@ -201,7 +201,7 @@ class Limits(RespTest):
                 (("HOLDFAST.ACQUIRE", "a", "NAMESPACE", "none"), "NOTFOUND", "namespace"),
                 (("HOLDFAST.ACQUIRE",), "INVALIDARG", "usage"),
                 (("HGET", "a", "b"), "ERR", "unknown command"),
-                (("HOLDFAST.WATCH", "EXACT", "B"), "INVALIDARG", "field")):
+                (("HOLDFAST.WATCH", "EXACT", "\t"), "INVALIDARG", "field")):
             error = str(one.call(*words))
             self.assertTrue(error.startswith(code + " "), error)
             self.assertIn(part, error)

@@ -8,7 +8,7 @@ from datetime import datetime
 from lib import harness
 
 GRANT_KEYS = {"outcome", "resource", "request_id", "lease_id", "lease_fp", "fencing_token", "ttl_ms",
-              "remaining_ms", "guarantee", "expires_at"}
+              "remaining_ms", "guarantee", "expires_at", "name", "fence"}
 HOLDER_KEYS = {"owner", "principal", "fencing_token", "lease_fp", "held_for_ms", "lease_left_ms",
                "since", "provisional", "revoking", "session_fp", "metadata"}
 

@@ -93,7 +93,7 @@ class Verify(harness.TestCase):
         server = self.server()
         for words, field in ((("--clients", "0"), "clients"), (("--resources", "10001"), "resources"),
                              (("--duration", "10ms"), "duration"), (("--ttl", "150ms"), "ttl"),
-                             (("--max-operations", "1"), "max-operations"), (("--prefix", "UP"), "resource"),
+                             (("--max-operations", "1"), "max-operations"), (("--prefix", "\t"), "resource"),
                              (("--prefix", "x" * 300), "prefix")):
             answer = server.run("verify", *words, "-o", "json")
             self.assert_error(answer, 64)
