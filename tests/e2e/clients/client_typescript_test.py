@@ -1,0 +1,315 @@
+"""Installs the TypeScript library as its README says, and runs the README's code and the examples with it."""
+
+import json
+import pathlib
+import re
+import shutil
+import signal
+import subprocess
+import tempfile
+import unittest
+
+from guard import guard_stores
+from lib import agents
+from lib import harness
+from lib import node
+
+LIBRARY = pathlib.Path(harness.REPOSITORY, "clients", "typescript")
+EXAMPLES = pathlib.Path(harness.REPOSITORY, "examples", "node")
+README = (LIBRARY / "README.md").read_text("utf-8")
+NPM_SETTINGS = {"npm_config_audit": "false", "npm_config_fund": "false", "npm_config_prefer_offline": "true"}
+# The README's TypeScript blocks assume these names.
+DECLARATIONS = """
+import { applyFence, Client, fenceHeaders, isStaleFence, RefusedError } from "holdfast-client";
+declare const client: Client;
+declare const signal: AbortSignal;
+declare const db: { query(text: string, values?: unknown[]): Promise<{ rows: unknown[] }> };
+declare function ship(signal: AbortSignal): Promise<void>;
+declare function schedule(signal: AbortSignal): Promise<void>;
+"""
+PRELUDE = """
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { applyFence, Client, fenceHeaders, isStaleFence } from "holdfast-client";
+const client = new Client();
+"""
+
+
+def blocks(language):
+    return re.findall(rf"```{language}\n(.*?)```", README, re.S)
+
+
+def run(*words, cwd, **env):
+    """Returns the output of a program, which must succeed."""
+    done = subprocess.run(words, cwd=cwd, env={**harness.clean_environment(), **NPM_SETTINGS, **env}, text=True,
+                          stdin=subprocess.DEVNULL, capture_output=True, timeout=600, check=False)
+    assert done.returncode == 0, f"{words}: exit {done.returncode}\n{done.stdout}\n{done.stderr}"
+    return done.stdout
+
+
+class Workspace:
+    """A Git repository with the library's current files, and projects that install it from there."""
+
+    def __init__(self, folder):
+        self.folder = pathlib.Path(folder)
+        self.checkout = self.folder / "checkout"
+        shutil.copytree(LIBRARY, self.checkout / "clients" / "typescript",
+                        ignore=shutil.ignore_patterns("node_modules", "dist", "*.tgz"))
+        self.tools = pathlib.Path(node.install(str(LIBRARY)), "node_modules")
+        for words in ["init", "-q"], ["add", "."], ["commit", "-qm", "Add the library"]:
+            run("git", "-c", "user.name=Test", "-c", "user.email=test@example.com", *words, cwd=self.checkout)
+        self.project = self.install("project", blocks("sh")[0])
+        (self.project / "node_modules" / "pg").symlink_to(pathlib.Path(node.install(str(EXAMPLES)), "node_modules/pg"))
+        for example in EXAMPLES.glob("*.mjs"):
+            shutil.copy(example, self.project)
+
+    def install(self, name, commands):
+        project = self.folder / name
+        project.mkdir()
+        (project / "package.json").write_text("{}")
+        run("bash", "-euc", commands, cwd=project, HOLDFAST_CHECKOUT=str(self.checkout))
+        return project
+
+
+workspace = None
+
+
+def setUpModule():
+    global workspace
+    workspace = Workspace(unittest.enterModuleContext(tempfile.TemporaryDirectory(prefix="holdfast-node-")))
+
+
+class TestCase(agents.TestCase):
+    def setUp(self):
+        super().setUp()
+        self.service = self.server()
+        self.service.json("namespace", "set", "default", "--lock-delay", "0s")
+
+    def script(self, text, **env):
+        """Runs a program that never closes its client, and must still exit by itself."""
+        return run("node", "--input-type=module", "--eval", PRELUDE + text, cwd=workspace.project,
+                   **{"HOLDFAST_ENDPOINTS": self.service.address, **env})
+
+    def start(self, example, *words):
+        program = harness.Background([str(workspace.project / example), *words], program="node",
+                                     env={"HOLDFAST_ENDPOINTS": self.service.address})
+        self.addCleanup(program.close)
+        return program
+
+    def start_waiter(self, lock, example, *words):
+        program = self.start(example, *words)
+        harness.wait_until(lambda: self.describe(lock)["queue_length"] == 1, f"a waiter for {lock}")
+        return program
+
+    def describe(self, lock):
+        return json.loads(self.service.run("describe", lock, "-o", "json").out)
+
+    def printed(self, program, pattern):
+        return re.search(pattern, program.wait_line(lambda line: re.search(pattern, line), pattern))
+
+    def interrupt(self, program, code):
+        program.send(signal.SIGINT)
+        answer = program.wait()
+        self.assertEqual(answer.code, code, answer)
+        return answer
+
+
+class Package(TestCase):
+    def run_first_example(self, project):
+        (project / "first.mjs").write_text(blocks("js")[0])
+        output = run("node", "first.mjs", cwd=project, HOLDFAST_ENDPOINTS=self.service.address)
+        self.assertEqual(output, "working with token 1\n")
+
+    def test_the_first_example_runs_from_the_tarball(self):
+        self.run_first_example(workspace.project)
+
+    def test_the_first_example_runs_from_git(self):
+        self.run_first_example(workspace.install("from-git", blocks("sh")[1]))
+
+    def test_the_readme_has_correct_types_as_esm_and_as_commonjs(self):
+        self.assertGreater(len(blocks("ts")), 5)
+        functions = [f"export async function block{n}() {{\n{text}}}\n" for n, text in enumerate(blocks("ts"))]
+        for name in "readme.mts", "readme.cts":
+            (workspace.project / name).write_text(DECLARATIONS + "".join(functions))
+        run(workspace.tools / ".bin" / "tsc", "--noEmit", "--strict", "--module", "node16", "--target", "es2022",
+            "--lib", "es2022", "--typeRoots", workspace.tools / "@types", "--types", "node", "readme.mts", "readme.cts",
+            cwd=workspace.project)
+
+    def test_import_and_require_give_the_same_classes(self):
+        self.script("""
+            const required = (await import("node:module")).createRequire(`${process.cwd()}/`)("holdfast-client");
+            assert.equal(required.Client, Client);
+            await client.acquire("a");
+            await assert.rejects(client.acquire("a"), required.RefusedError);""")
+
+    def test_work_that_waits_only_for_its_signal_keeps_the_process_alive(self):
+        output = self.script("""
+            const stop = new AbortController();
+            await client.withLock("a", { signal: stop.signal }, async ({ signal }) => {
+              setTimeout(() => stop.abort("enough"), 100).unref();
+              await once(signal, "abort");
+              console.log(signal.reason);
+            });""")
+        self.assertEqual(output, "enough\n")
+
+    def test_a_campaign_outlasts_the_longest_wait_of_its_namespace(self):
+        self.service.json("namespace", "create", "brief", "--wait-max", "100ms")
+        self.script("""
+            const first = await client.campaign("e");
+            const events = client.watch("e");
+            await events.next();
+            const second = client.campaign("e", { value: "second" });
+            for await (const { kind } of events) if (kind === "WAITER_LEFT") break;
+            await first.release();
+            await second;
+            assert.equal((await client.leader("e")).value, "second");""", HOLDFAST_NAMESPACE="brief")
+
+    def test_rate_limits_work_in_a_namespace_at_a_server_and_an_agent(self):
+        self.service.json("feature-level", "5")
+        self.service.json("namespace", "create", "jobs")
+        self.service.json("quota", "create", "api", "--namespace", "jobs", "--mode", "central", "--per-key",
+                          "--rate", "1/h", "--burst", "3", "--decision-timeout", "5s")
+        agent = self.agent(self.service.address, "--namespace", "jobs", "--pools", "api",
+                           "--http", f"127.0.0.1:{harness.free_port()}")
+        for endpoint in self.service.address, agent.address:
+            self.script("""
+                const take = () => client.allow("api", { key: process.env.HOLDFAST_ENDPOINTS, cost: 2 });
+                assert.deepEqual(await take(),
+                                 { allowed: true, reason: undefined, retryAfterMs: undefined, remaining: 1 });
+                const { allowed, reason, retryAfterMs } = await take();
+                assert.deepEqual([allowed, reason, retryAfterMs > 3e6], [false, "EMPTY", true]);""",
+                        HOLDFAST_ENDPOINTS=endpoint, HOLDFAST_NAMESPACE="jobs")
+
+    def test_a_replaced_client_certificate_is_used_for_the_next_connection(self):
+        for name in "trusted", "other":
+            run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days",
+                "2", "-subj", f"/CN={name}", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", f"{name}.key",
+                "-out", f"{name}.pem", cwd=self.folder)
+        trusted, other = self.path("trusted"), self.path("other")
+        server = self.server("--set", f"tls.cert={trusted}.pem", "--set", f"tls.key={trusted}.key",
+                             "--set", f"tls.client_ca={trusted}.pem", name="secure")
+        self.script("""
+            const { copyFileSync } = await import("node:fs");
+            const { HOLDFAST_CA, HOLDFAST_CERT, HOLDFAST_KEY, TRUSTED_KEY } = process.env;
+            const suspicious = new Client({ tls: { caFile: HOLDFAST_CERT } });
+            await assert.rejects(suspicious.allow("api"), { code: "UNAVAILABLE", message: /certificate/ });
+            await assert.rejects(client.allow("api"), ({ code }) => /UNAVAILABLE|UNKNOWN_OUTCOME/.test(code));
+            copyFileSync(HOLDFAST_CA, HOLDFAST_CERT);
+            copyFileSync(TRUSTED_KEY, HOLDFAST_KEY);
+            assert.equal(await client.withLock("a", ({ token }) => token), 1);""",
+                    HOLDFAST_ENDPOINTS=server.address, HOLDFAST_CA=f"{trusted}.pem", HOLDFAST_CERT=f"{other}.pem",
+                    HOLDFAST_KEY=f"{other}.key", TRUSTED_KEY=f"{trusted}.key")
+
+
+class Examples(TestCase):
+    def test_the_cron_job_completes_once_although_two_holders_die(self):
+        lock, job = "jobs/daily-report", ("cron.mjs", self.folder)
+        for number, code in (signal.SIGINT, 1), (signal.SIGKILL, -signal.SIGKILL):
+            holder = self.start(*job)
+            self.printed(holder, "writing")
+            holder.send(number)
+            self.assertEqual(holder.wait().code, code)
+        answers = [program.wait() for program in [self.start(*job) for _ in range(3)]]
+        self.assertEqual([answer.code for answer in answers], [0, 0, 0], answers)
+        self.assertEqual(sorted(answer.out.splitlines()[-1] for answer in answers), ["already done"] * 2 + ["done"])
+        self.assertEqual(len(list(pathlib.Path(self.folder).glob("report-*"))), 1)
+        self.assertEqual(self.describe(lock)["state"], "FREE")
+
+    def test_the_leadership_passes_on_after_ctrl_c_and_after_a_kill(self):
+        ann = self.start("leader.mjs", "ann")
+        self.printed(ann, "ann leads with token 1")
+        bob = self.start_waiter("scheduler", "leader.mjs", "bob")
+        self.assertEqual(bob.lines, [])
+        self.assertIn("ann no longer leads", self.interrupt(ann, 0).out)
+        self.printed(bob, "bob leads with token 2")
+        self.interrupt(self.start_waiter("scheduler", "leader.mjs", "impatient"), 0)
+        self.assertEqual(self.describe("scheduler")["queue_length"], 0)
+        eve = self.start_waiter("scheduler", "leader.mjs", "eve")
+        bob.send(signal.SIGKILL)
+        self.printed(eve, "eve leads with token 3")
+
+
+class Fencing(TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.database = guard_stores.PostgreSql(cls)
+        cls.database.install()
+
+    def setUp(self):
+        super().setUp()
+        self.sql("-c", "DROP TABLE IF EXISTS counters; TRUNCATE holdfast.fences", "-f", EXAMPLES / "counters.sql")
+
+    def sql(self, *words):
+        return guard_stores.call(*self.database.client, "-v", "ON_ERROR_STOP=1", *words)
+
+    def test_workers_take_over_without_losing_an_increment(self):
+        worker = ("worker.mjs", self.database.url)
+        first = self.start(*worker)
+        self.printed(first, "wrote 1 with token 1")
+        second = self.start_waiter("counters/1", *worker)
+        first.send(signal.SIGKILL)
+        self.printed(second, "with token 2")
+        third = self.start_waiter("counters/1", *worker)
+        self.interrupt(second, 0)
+        self.printed(third, "with token 3")
+        self.sql("-c", "UPDATE holdfast.fences SET token = 99")  # A newer holder has written.
+        answer = third.wait()
+        self.assertEqual(answer.code, 1, answer)
+        self.assertIn("lost the lock: FENCE_STALE", answer.err)
+        written = [int(line.split()[1]) for program in (first, second, third) for line in program.lines]
+        self.assertEqual(written, sorted(set(written)))
+        self.assertEqual(self.sql("-c", "SELECT value FROM counters"), str(written[-1]))
+
+    def test_postgresql_rejects_an_old_holder_and_the_helper_rejects_autocommit(self):
+        self.script("""
+            const { default: pg } = await import("pg");
+            const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL });
+            const db = await pool.connect();
+            const write = async (lock, options) => {
+              await db.query("BEGIN");
+              try {
+                await applyFence(db, lock, options);
+                if (options === undefined) await db.query("UPDATE counters SET value = value + 1");
+              } finally {
+                await db.query("COMMIT");
+              }
+            };
+            const old = await client.acquire("counters/1");
+            await write(old);
+            await old.release();
+            const current = await client.acquire("counters/1");
+            await write(current, { beforeRead: true });
+            await assert.rejects(write(old), { code: "LOST" });
+            await assert.rejects(write({ fence: old.fence, check() {} }), isStaleFence);
+            await assert.rejects(applyFence(db, current), /no transaction is open/);
+            await assert.rejects(applyFence(pool, current), /no transaction is open/);
+            await write(current);
+            db.release();
+            await pool.end();""", DATABASE_URL=self.database.url)
+        self.assertEqual(self.sql("-c", "SELECT value FROM counters"), "2")
+
+    def test_the_http_guard_rejects_an_old_holder(self):
+        self.service.json("feature-level", "5")  # The longest of the names needs it.
+        upstream, address = harness.free_port(), f"127.0.0.1:{harness.free_port()}"
+        guard = harness.Daemon(self.path("guard.log"))
+        guard.launch([harness.BINARY, "guard", "--listen", address, "--upstream", f"http://127.0.0.1:{upstream}",
+                      "--data-dir", self.path("guard")], "guard is ready")
+        self.addCleanup(guard.kill)
+        self.script("""
+            const { createServer, request } = await import("node:http");
+            const service = createServer((_, response) => response.end()).unref();
+            await once(service.listen(process.env.UPSTREAM, "127.0.0.1"), "listening");
+            service.on("connection", (socket) => socket.unref());
+            for (const name of ["orders/17", "Заказы/A b+c", "長".repeat(100)]) {
+              const url = new URL(name, process.env.GUARD);
+              const old = await client.withLock(name, fenceHeaders);
+              await client.withLock(name, async (lock) => {
+                assert.equal((await fetch(url, { method: "PUT", headers: fenceHeaders(lock) })).status, 200);
+              });
+              const [response] = await once(request(url, { method: "PUT", headers: old }).end(), "response");
+              assert.equal(response.resume().statusCode, 409);
+            }""", UPSTREAM=str(upstream), GUARD=f"http://{address}/")
+
+
+if __name__ == "__main__":
+    harness.main()
