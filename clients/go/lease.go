@@ -120,5 +120,7 @@ func (l *lease) planRenewal(p promise, jitter float64) {
 	interval := shorter(p.remaining, p.ttl) / 3
 	// With a long stop time, a third of the promise would already be too close to the deadline.
 	interval = shorter(interval, (l.deadline()-p.sent)/2)
+	// An agent that is cut off gives ever shorter promises, which must not cause a busy loop.
+	interval = longer(interval, 5*time.Millisecond)
 	l.renewAt = p.sent + interval - time.Duration(jitter*float64(interval/10))
 }
