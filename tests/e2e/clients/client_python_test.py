@@ -136,6 +136,55 @@ class Features(Case):
         self.assertEqual(self.run_program(self.FORK, HOLDFAST_ENDPOINTS=self.start_agent().address).split(),
                          ["4", "0", "3"])
 
+    def test_a_campaign_waits_for_longer_than_the_namespace_allows(self):
+        self.service.json("namespace", "set", "default", "--wait-max", "200ms")
+        output = self.run_program("""
+            import holdfast
+            results = []
+
+            def release_after_two_timeouts(attempt):
+                if attempt.operation == "elections/campaign":
+                    results.append(attempt.result)
+                    if results.count("OK") == 2:
+                        rival.release()
+
+            with holdfast.Client(on_attempt=release_after_two_timeouts) as client:
+                rival = client.lock("primary")
+                print(client.campaign("primary").token, *results)
+            """)
+        self.assertEqual(output, "2 INVALID_ARGUMENT OK OK OK")
+
+    def test_certificates_are_verified_and_read_again(self):
+        for name in ("server", "client", "stranger"):
+            call("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout",
+                 f"{name}.key", "-out", f"{name}.pem", "-subj", f"/CN={name}", "-addext", "subjectAltName=IP:127.0.0.1",
+                 cwd=self.folder)
+        secured = self.server("--set", f"tls.cert={self.path('server.pem')}", "--set",
+                              f"tls.key={self.path('server.key')}", "--set", f"tls.client_ca={self.path('client.pem')}",
+                              name="secured")
+        env = {"HOLDFAST_ENDPOINTS": secured.address, "HOLDFAST_CA": "server.pem", "HOLDFAST_CERT": "stranger.pem",
+               "HOLDFAST_KEY": "stranger.key"}
+        output = self.run_program("""
+            import os, threading, holdfast
+
+            def attempt(call):
+                try:
+                    print(call().name)
+                except holdfast.HoldfastError as error:
+                    print(error.code)
+
+            attempt(lambda: holdfast.Client(ca="stranger.pem", timeout=0.2).describe("a"))
+            with holdfast.Client(timeout=2) as client:
+                attempt(lambda: client.describe("a"))
+                os.replace("client.pem", "stranger.pem")
+                os.replace("client.key", "stranger.key")
+                attempt(lambda: client.lock("a"))
+                cancel, watch = holdfast.Cancellation(), client.watch("a")
+                threading.Thread(target=lambda: next(watch) and cancel.cancel()).start()
+                attempt(lambda: client.lock("a", wait=600, cancel=cancel))
+            """, **env)
+        self.assertEqual(output.split(), ["UNAVAILABLE", "UNAVAILABLE", "a", "CANCELLED"])
+
     def test_rate_limits_of_a_namespace_work_at_a_server_and_at_an_agent(self):
         self.service.json("namespace", "create", "shop")
         self.service.json("quota", "create", "api", "--namespace", "shop", "--mode", "central", "--per-key", "--rate",
@@ -172,12 +221,12 @@ class Features(Case):
         output = self.run_program("""
             import http.client, sys, holdfast
             with holdfast.Client() as client:
-                with client.lock("orders/7") as lock:
+                with client.lock("orders/Zoë") as lock:
                     old = holdfast.fence_headers(lock)
-                with client.lock("orders/7") as lock:
+                with client.lock("orders/Zoë") as lock:
                     for headers in (holdfast.fence_headers(lock), old):
                         connection = http.client.HTTPConnection(sys.argv[1])
-                        connection.request("DELETE", "/orders/7", headers=headers)
+                        connection.request("DELETE", "/orders/Zo%C3%AB", headers=headers)
                         print(connection.getresponse().status)
             """, address)
         self.assertEqual(output.split(), ["204", "409"])
@@ -215,7 +264,7 @@ class PostgreSql(Case):
         import asyncio, contextlib, sys, asyncpg, holdfast, psycopg, psycopg2, sqlalchemy, sqlalchemy.orm
         from sqlalchemy.ext.asyncio import create_async_engine
 
-        URL, WRITE = sys.argv[1], "UPDATE stock SET value = value + 1"
+        URL, NAME, WRITE = *sys.argv[1:], "UPDATE stock SET value = value + 1"
 
         def blocking(connection, lock, check, write):
             with contextlib.closing(connection):
@@ -264,9 +313,9 @@ class PostgreSql(Case):
         async def main():
             # A lock of the same name in another namespace stands for a holder that has not noticed its loss.
             async with holdfast.AsyncClient(namespace="other") as other, holdfast.AsyncClient() as client:
-                old, released = await other.lock("stock"), await client.lock("stock")
+                old, released = await other.lock(NAME), await client.lock(NAME)
                 await released.release()
-                new = await client.lock("stock")
+                new = await client.lock(NAME)
                 cases = [(new, False, False), (new, False, True), (old, False, False), (old, False, True),
                          (new, True, False), (released, False, False)]
                 for driver in (with_psycopg2, with_psycopg, with_sqlalchemy, with_async_psycopg, with_asyncpg,
@@ -285,9 +334,11 @@ class PostgreSql(Case):
         return call(*self.database.client, "-c", statement)
 
     def test_each_driver_applies_the_fence(self):
-        self.query("CREATE TABLE stock AS SELECT 0 AS value; SELECT holdfast.guard('stock', 'stock')")
+        name = "Stock:" + "在庫" * 100  # The fence of such a long name has a shortened form.
+        self.query(f"CREATE TABLE stock AS SELECT 0 AS value; SELECT holdfast.guard('stock', '{name}')")
+        self.service.json("feature-level", "5")
         self.service.json("namespace", "create", "other")
-        self.assertEqual(self.run_program(self.DRIVERS, self.database.url).splitlines(),
+        self.assertEqual(self.run_program(self.DRIVERS, self.database.url, name).splitlines(),
                          ["OK OK STALE STALE INVALID_ARGUMENT LOST"] * 6)
         self.assertEqual(self.query("TABLE stock"), "12")
 

@@ -35,7 +35,7 @@ class Watermark:
 
     def __init__(self) -> None:
         self._client_id = secrets.token_hex(16)
-        self._mutex = threading.Lock()
+        self._mutex = threading.RLock()
         self._last = 0
         self._unfinished: dict[str, None] = {}  # It is ordered, so its first key is the lowest.
 

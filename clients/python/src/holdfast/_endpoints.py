@@ -62,7 +62,7 @@ class Failover:
     def __init__(self, endpoints: Sequence[Endpoint]) -> None:
         self.endpoints = list(endpoints)
         self.current = self.endpoints[0]
-        self._mutex = threading.Lock()
+        self._mutex = threading.RLock()
         self._by_address = {str(endpoint): endpoint for endpoint in endpoints}
         self._failed_at: dict[Endpoint, float] = {}
         self._responded_at: dict[Endpoint, float] = {}
