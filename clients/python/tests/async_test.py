@@ -95,6 +95,38 @@ class AsyncApi(TestCase):
         self.assertTrue(waiter.cancelled())
 
     @with_client
+    async def test_a_new_acquire_follows_the_withdrawal_of_a_cancelled_one(self, client):
+        agent = self.start_server(f"{self.folder}/agent.sock")
+        agent.hold_back("locks/acquire")
+        async with holdfast.AsyncClient(agent.address) as client, client.session() as session:
+            waiter = asyncio.create_task(client.lock("a", wait=60, session=session))
+            await asyncio.to_thread(agent.wait_for, "locks/acquire")
+            waiter.cancel()
+            await asyncio.wait([waiter])
+            await client.lock("a", session=session)
+            self.assertEqual([request.operation for request in agent.received[1:]],
+                             ["locks/acquire", "locks/cancel", "locks/acquire"])
+
+    @with_client
+    async def test_closing_waits_for_the_release_of_a_cancelled_task(self, client):
+        gate = self.server.hold_back("locks/release")
+        releasing = asyncio.create_task((await client.lock("a")).release())
+        await self.received("locks/release")
+        releasing.cancel()
+        await asyncio.wait([releasing])
+        self.assertTrue(client._core.is_cleaning_up("a"))
+        gate.set()
+        await client.close()
+        self.assertFalse(client._core.is_cleaning_up("a"))
+
+    @with_client
+    async def test_on_lost_may_be_a_coroutine_function(self, client):
+        losses = asyncio.Queue()
+        await client.lock("a", on_lost=losses.put)
+        self.skip_time(29)
+        self.assertEqual((await asyncio.wait_for(losses.get(), DEADLINE)).cause, "EXPIRED")
+
+    @with_client
     async def test_renewals_go_on_while_the_loop_is_blocked(self, client):
         async with client.lock("a", ttl=300) as lock:
             self.skip_time(100)

@@ -3,8 +3,11 @@
 import math
 import queue
 import signal
+import sys
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 import holdfast
 from fake_server import DEADLINE, Reply, TestCase, problem, refusal, wait_until
@@ -76,6 +79,37 @@ class Acquiring(TestCase):
                          ["acquire", "cancel", "cancel", "cancel", "acquire", "release"])
         self.assertEqual(len({request.body["request_id"] for request in self.server.received[:-1]}), 1)
 
+    def test_a_keyboard_interrupt_leaves_no_mutex_of_the_background_threads_locked(self):
+        def interrupt(frame, event, argument):
+            # The interpreter delivers signals when a Python function begins.
+            if frame.f_code is threading.Condition.__exit__.__code__ and "_threads.py" in str(frame.f_back):
+                raise KeyboardInterrupt
+
+        client = self.client()
+        lock = client.lock("a", ttl=300)
+        self.addCleanup(sys.settrace, sys.gettrace())
+        sys.settrace(interrupt)
+        try:
+            client.lock("b")
+        except KeyboardInterrupt:
+            pass
+        self.skip_time(300)
+        self.assertTrue(lock.lost.wait(DEADLINE))
+
+    def test_a_lock_whose_deadline_no_thread_can_watch_is_not_granted(self):
+        client = self.client(timeout=0.1)
+        with mock.patch("holdfast._threads._start_thread", return_value=False):
+            self.assertRaisesRegex(holdfast.HoldfastError, "thread", client.lock, "a")
+
+    def test_an_acquire_waits_for_the_release_of_the_same_name_in_any_spelling(self):
+        grant = {"lease_id": "secret", "fencing_token": "1", "ttl": "30s", "remaining": "30s"}
+        self.server.script("locks/acquire", Reply({"resource": "A", "granted": grant}))
+        self.server.script("locks/release", problem(503, "UNAVAILABLE", retry_after="60s"))
+        gate, client = self.server.hold_back("locks/release"), self.client()
+        client.lock("%41").release()
+        self.assertEqual([client._core.is_cleaning_up(name) for name in ("%41", "A", "a")], [True, True, False])
+        gate.set()
+
     def test_several_locks_are_taken_in_the_order_of_their_bytes(self):
         with self.client().lock_all(["é", "%62", "a", "b", "Z"]) as locks:
             self.assertEqual(locks["b"].name, "%62")
@@ -91,9 +125,15 @@ class Acquiring(TestCase):
         client = self.client()
         for call in (lambda: client.lock_all("ab"), lambda: client.lock_all([]), lambda: client.lock("\ud800"),
                      lambda: client.lock(7), lambda: client.lock("a", ttl=1, stop_time=1),
-                     lambda: client.lock("a", session="s"), lambda: client.allow("a", cost=math.nan)):
+                     lambda: client.lock("a", session="s"), lambda: client.allow("a", cost=math.nan),
+                     lambda: client.lock("a", cancel=threading.Event())):
             self.assertRaises(holdfast.InvalidArgument, call)
         self.assertEqual(self.server.received, [])
+
+    def test_messages_name_the_cause_and_no_password(self):
+        self.server.script("locks/acquire", problem(400, "INVALID_ARGUMENT", field="ttl", limit="1s to 60s"))
+        self.assertRaisesRegex(holdfast.InvalidArgument, "1s to 60s", self.client().lock, "a", ttl=15000)
+        self.assertRaisesRegex(holdfast.InvalidArgument, "//ann:...@host", self.client, "https://ann:secret@host")
 
 
 class Holding(TestCase):
@@ -157,6 +197,44 @@ class Holding(TestCase):
                               ["locks/cancel", "locks/release"])
         self.assertRaises(holdfast.ClientClosed, client.describe, "a")
 
+    def test_closing_gives_the_work_of_a_lost_lock_its_stop_time(self):
+        client = self.client()
+        session = client.session(ttl=300)
+        client.lock("a", session=session, stop_time=60)
+        session._holds[0].lose("CLIENT_CLOSED")  # A close may reach the session before its locks.
+        with mock.patch.object(client._core, "wait_until") as wait:
+            client._core.begin_close()()
+        self.assertGreater(wait.call_args_list[0].args[1], 30)
+
+    def test_a_callback_that_closes_the_client_does_not_wait_for_itself(self):
+        client, closed = holdfast.Client(self.server.address, timeout=600, attempt_timeout=600), threading.Event()
+        lock = client.lock("a", on_lost=lambda _: (client.close(), closed.set()))
+        self.skip_time(29)
+        self.assertTrue(closed.wait(DEADLINE))
+        self.assertFalse(lock.held)
+        self.assertEqual(len(self.server.requests("locks/release")), 1)
+
+    def test_a_signal_handler_that_closes_the_client_does_not_wait_for_the_interrupted_call(self):
+        client = self.client(timeout=2 * DEADLINE, attempt_timeout=2 * DEADLINE)
+        self.server.hold_back("locks/acquire")
+        self.addCleanup(signal.signal, signal.SIGUSR1, signal.signal(signal.SIGUSR1, lambda *_: client.close()))
+
+        def interrupt():
+            self.server.wait_for("locks/acquire")
+            signal.pthread_kill(threading.main_thread().ident, signal.SIGUSR1)
+
+        threading.Thread(target=interrupt).start()
+        started = time.monotonic()
+        self.assertRaises(holdfast.ClientClosed, client.lock, "a", wait=60)
+        self.assertLess(time.monotonic() - started, DEADLINE)
+        self.server.wait_for("locks/cancel")
+
+    def test_a_second_block_cannot_release_the_lock_of_the_first(self):
+        with self.client().lock("a") as lock:
+            with self.assertRaises(RuntimeError), lock:
+                pass
+            self.assertTrue(lock.held)
+
     def test_the_header_encodes_what_is_not_printable_ascii(self):
         self.assertEqual(holdfast.fence_headers(self.client().lock("a%41+@é ")),
                          {"Holdfast-Fence": "42@a%41+@%C3%A9%20"})
@@ -177,6 +255,13 @@ class Sessions(TestCase):
             wait_until(lambda: sum(lock.lost.is_set() for lock in locks) == 1, "the loss")
         self.assertEqual([lock.held for lock in locks], [False] * 3)
         self.assertEqual(self.server.received[-1].operation, "sessions/close")
+
+    def test_keepalives_come_before_the_deadline_of_a_lock_with_a_long_stop_time(self):
+        client = self.client()
+        with client.session(ttl=300) as session, client.lock("a", session=session, stop_time=225) as lock:
+            for _ in range(3):
+                self.skip_time(35)
+                wait_until(lambda: lock.time_left > 40, "a keepalive")
 
     def test_its_loss_ends_locks_and_waiters(self):
         client = self.client()

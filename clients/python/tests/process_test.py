@@ -56,6 +56,24 @@ class Processes(TestCase):
         self.assertEqual(self.run_program("import holdfast; print(holdfast.Client().lock('a').token)"), ["42"])
         self.assertEqual(self.server.requests("locks/release"), [])
 
+    def test_the_exit_waits_for_the_withdrawal_of_a_cancelled_task(self):
+        self.server = self.start_server(f"{self.folder}/agent.sock")
+        self.server.hold_back("locks/acquire")
+        self.run_program("""
+            import asyncio, threading, holdfast
+            from holdfast._connection import Connection
+
+            client, sent, read_head = holdfast.AsyncClient(), threading.Event(), Connection.read_head
+            Connection.read_head = lambda connection: sent.set() or read_head(connection)
+
+            async def main():
+                waiter = asyncio.create_task(client.lock("a", wait=60))
+                await asyncio.to_thread(sent.wait)
+
+            asyncio.run(main())
+            """)
+        self.assertEqual(len(self.server.requests("locks/cancel")), 1)
+
     def test_a_dropped_client_closes_its_connections(self):
         holdfast.Client(self.server.address).describe("a")
         wait_until(lambda: self.server.ended, "the end of the connection")

@@ -152,7 +152,7 @@ class RateLimits(TestCase):
         wait_until(lambda: self.server.ended, "the end of the connection")
         self.assertTrue(client.allow("api"))
 
-    def test_an_agent_gets_no_namespace_after_it_has_rejected_one(self):
+    def test_an_old_agent_gets_no_namespace_after_it_has_rejected_one(self):
         self.server.script("allow", problem(400, "INVALID_ARGUMENT", field="body",
                                             detail="the body has an unknown field: namespace"))
         client = self.client(namespace="jobs")

@@ -51,6 +51,8 @@ def acquire(core: Core, name: str, options: LockOptions, cancel: Cancellation | 
     wait = options.wait if wait is None else wait
     with core.operation(cancel, options.session.ended if options.session else None) as operation:
         core.wait_for_cleanup(_check_name(name), operation)
+        if options.session and options.stop_time:
+            options.session.allow_stop_time(options.stop_time)
         if wait == math.inf:
             return _acquire_eventually(core, name, options, operation)
         return _Acquire(core, name, options, wait).run(operation)

@@ -27,7 +27,7 @@ L = TypeVar("L", bound=AsyncLock)
 class AsyncClient(BaseClient):
     """The asyncio form of `Client`, which documents the methods and their options.
 
-    Cancel a task to cancel its call. `on_lost` is called in the event loop.
+    Cancel a task to cancel its call. `on_lost` is called in the event loop, and may be a coroutine function.
     """
 
     def lock(self, name: str, *, wait: Seconds = 0, ttl: Seconds | None = None, stop_time: Seconds = 0,
@@ -42,10 +42,13 @@ class AsyncClient(BaseClient):
                  metadata: Mapping[str, str] | None = None, on_lost: OnLost | None = None) -> Pending[AsyncLockSet]:
         """Acquires all of the locks within one `wait`, or none. All clients use one order, so they cannot deadlock."""
         options = self._lock_options(ttl, wait, stop_time, owner, metadata, session)
+        names = names if isinstance(names, str) else list(names)
 
         async def run() -> AsyncLockSet:
+            core = self._core
             holds = await run_blocking(self._workers_for(options),
-                                       lambda cancel: acquire_all(self._core, names, options, cancel), _discard_all)
+                                       lambda cancel: acquire_all(core, names, options, cancel), _discard_all,
+                                       lambda: core.begin_cleanup(names))
             return AsyncLockSet(holds)._listen(on_lost)
 
         return Pending(run())
@@ -135,8 +138,9 @@ class AsyncClient(BaseClient):
 
     async def _acquire(self, make: Callable[[LockHold], L], name: str, options: LockOptions,
                        on_lost: OnLost | None) -> L:
-        hold = await run_blocking(self._workers_for(options), lambda cancel: acquire(self._core, name, options, cancel),
-                                  _discard)
+        core = self._core
+        hold = await run_blocking(self._workers_for(options), lambda cancel: acquire(core, name, options, cancel),
+                                  _discard, lambda: core.begin_cleanup([name]))
         return make(hold)._listen(on_lost)
 
     async def _open_stream(self, call: Callable[[Cancellation], Stream[T]]) -> AsyncStream[T]:

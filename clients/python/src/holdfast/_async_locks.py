@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import concurrent.futures
 import contextlib
+import functools
+import inspect
 import sys
 from collections.abc import AsyncIterator, Coroutine, Generator, Iterator, Mapping
 from types import TracebackType
@@ -41,8 +43,13 @@ class _ThreadCall(Generic[T]):
 
 
 async def run_blocking(workers: Workers, call: Callable[[Cancellation], T],
-                       discard: Callable[[T], object] = lambda result: None) -> T:
-    """Runs `call` on a thread. If the task is cancelled, so is the call, and a result that it has goes to `discard`."""
+                       discard: Callable[[T], object] = lambda result: None,
+                       begin_cleanup: Callable[[], Callable[[], None]] | None = None) -> T:
+    """Runs `call` on a thread. If the task is cancelled, so is the call, and a result that it has goes to `discard`.
+
+    A cancelled task goes on before its thread has cleaned up. It first calls `begin_cleanup`, whose result is called
+    when the thread is done.
+    """
     cancel = Cancellation()
     running = _ThreadCall(workers, lambda: call(cancel))
     try:
@@ -50,6 +57,9 @@ async def run_blocking(workers: Workers, call: Callable[[Cancellation], T],
     except BaseException:
         cancel.cancel()
         running.outcome.add_done_callback(lambda done: done.exception() or discard(done.result()))
+        if begin_cleanup is not None:
+            end_cleanup = begin_cleanup()
+            running.outcome.add_done_callback(lambda done: end_cleanup())
         raise
     return running.outcome.result()
 
@@ -57,6 +67,19 @@ async def run_blocking(workers: Workers, call: Callable[[Cancellation], T],
 def _call_in_loop(loop: asyncio.AbstractEventLoop, callback: Callable[..., object], *arguments: object) -> None:
     with contextlib.suppress(RuntimeError):  # The loop is closed, so nobody is waiting.
         loop.call_soon_threadsafe(callback, *arguments)
+
+
+# The event loop refers to its tasks only weakly.
+_callback_tasks: set[asyncio.Task[object]] = set()
+
+
+def _start_callback(on_lost: OnLost, loss: LockLost) -> None:
+    """Calls `on_lost`, and runs it as a task if it is a coroutine function."""
+    result = on_lost(loss)
+    if inspect.iscoroutine(result):
+        task = asyncio.create_task(result)
+        _callback_tasks.add(task)
+        task.add_done_callback(_callback_tasks.discard)
 
 
 class AsyncHandle(Handle):
@@ -77,8 +100,6 @@ class AsyncHandle(Handle):
         return self._lost
 
     async def __aenter__(self: H) -> H:
-        if self._task is not None:
-            raise RuntimeError("another `async with` statement is already using this object")
         try:
             self._enter()
         except LockLost:
@@ -104,7 +125,8 @@ class AsyncHandle(Handle):
         if not self._core.inherited:
             self._stop()
             # The release ignores the cancellation, so it is completed even if this task is cancelled.
-            await run_blocking(self._core.async_calls, lambda cancel: self._release())
+            await run_blocking(self._core.async_calls, lambda cancel: self._release(),
+                               begin_cleanup=lambda: self._core.begin_cleanup([hold.name for hold in self._holds]))
 
     def _listen(self: H, on_lost: OnLost | None) -> H:
         loop = asyncio.get_running_loop()
@@ -115,7 +137,7 @@ class AsyncHandle(Handle):
             if self._task is not None:
                 self._cancelled_task = self._task.cancel()
             if on_lost is not None:
-                call_hook(on_lost, loss)
+                call_hook(functools.partial(_start_callback, on_lost), loss)
 
         self._on_first_loss(lambda loss: _call_in_loop(loop, report, loss))
         return self

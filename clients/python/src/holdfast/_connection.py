@@ -77,7 +77,12 @@ class Connection:
             self._socket = tls.wrap_socket(plain, server_hostname=self.endpoint.host, do_handshake_on_connect=False)
             cancel._check()
             self._socket.settimeout(self._time_left())
-            self._socket.do_handshake()
+            try:
+                self._socket.do_handshake()
+            except ssl.SSLError as error:
+                if error.reason == "WRONG_VERSION_NUMBER":
+                    raise ConnectionError("the client uses TLS, but the server does not") from error
+                raise
 
     def _connect_to(self, family: int, address: Any, timeout: float, cancel: Cancellation) -> socket.socket:
         self._socket = socket.socket(family, socket.SOCK_STREAM)

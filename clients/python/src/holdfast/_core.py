@@ -10,15 +10,16 @@ import os
 import secrets
 import socket
 import threading
+import urllib.parse
 import weakref
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Callable
 
 from . import _wire
 from ._cancellation import Cancellation
 from ._config import Config
 from ._endpoints import Endpoint
-from ._errors import ClientClosed
+from ._errors import ClientClosed, InvalidArgument
 from ._threads import Scheduler, Workers
 from ._time import now
 from ._transport import Transport
@@ -51,6 +52,16 @@ class Watermark:
             self._unfinished.pop(context["sequence"], None)
 
 
+class _ThreadState(threading.local):
+    #: The number of calls and callbacks that this thread is inside of.
+    tasks = 0
+
+
+def _task_key(lock_name: str) -> str:
+    """Returns the same text for all spellings of a name."""
+    return urllib.parse.unquote(lock_name)
+
+
 class Core:
     """The connections, threads and leases of a client. A forked child abandons it and gets a new one."""
 
@@ -70,8 +81,8 @@ class Core:
         self.mutex = threading.RLock()
         #: The leases and sessions that have not been released. Their timers keep those alive that are held.
         self.holds: weakref.WeakSet[Hold] = weakref.WeakSet()
-        #: The endpoints that have turned out to be agents, whose rate limit requests have no namespace.
-        self.agents: set[Endpoint] = set()
+        #: The endpoints that have turned out to be agents of earlier releases, which accept no namespace in `allow`.
+        self.old_agents: set[Endpoint] = set()
         #: This is cancelled when the client is closed.
         self.closing = Cancellation()
         #: Whether this is the copy in a forked child, which must not take a mutex or send a request.
@@ -79,6 +90,7 @@ class Core:
         self._changed = threading.Condition(self.mutex)
         # The number of tasks for each lock name. Calls and callbacks have the empty name.
         self._tasks: dict[str, int] = {}
+        self._thread = _ThreadState()
         self._closed = False
         weakref.finalize(self, self.transport.pool.close).atexit = False
         _cores.add(self)
@@ -86,6 +98,8 @@ class Core:
     @contextlib.contextmanager
     def follow(self, *causes: Cancellation | None) -> Iterator[Cancellation]:
         """Yields a cancellation that is cancelled with any of `causes`, or when the client is closed."""
+        if not all(cause is None or isinstance(cause, Cancellation) for cause in causes):
+            raise InvalidArgument("cancel must be a holdfast.Cancellation", field="cancel", limit="a Cancellation")
         cancel = Cancellation()
         subscriptions = [(cause, cause._forward_to(cancel)) for cause in (self.closing, *causes) if cause]
         try:
@@ -98,29 +112,51 @@ class Core:
     def operation(self, *causes: Cancellation | None) -> Iterator[Cancellation]:
         """Like `follow`, for a call of the application. `close` waits until it has cleaned up."""
         self.begin_task()
+        with self.run_task(), self.follow(*causes) as cancel:
+            cancel._check()
+            yield cancel
+
+    @contextlib.contextmanager
+    def run_task(self) -> Iterator[None]:
+        """Runs a task without a name on this thread, and ends it. The task must have been begun."""
+        self._thread.tasks += 1
         try:
-            with self.follow(*causes) as cancel:
-                cancel._check()
-                yield cancel
+            yield
         finally:
+            self._thread.tasks -= 1
             self.end_task()
 
     def begin_task(self, lock_name: str = "") -> None:
         """Counts work that `close` waits for. With a name, the next acquire of that lock waits for it too."""
-        with self.mutex:
-            self._tasks[lock_name] = self._tasks.get(lock_name, 0) + 1
+        self._count_tasks(lock_name, 1)
 
     def end_task(self, lock_name: str = "") -> None:
+        self._count_tasks(lock_name, -1)
+
+    def _count_tasks(self, lock_name: str, change: int) -> None:
         if self.inherited:
             return
+        key = _task_key(lock_name)
         with self.mutex:
-            self._tasks[lock_name] -= 1
-            if not self._tasks[lock_name]:
-                del self._tasks[lock_name]
+            self._tasks[key] = self._tasks.get(key, 0) + change
+            if not self._tasks[key]:
+                del self._tasks[key]
                 self._changed.notify_all()
 
+    def begin_cleanup(self, lock_names: Iterable[object]) -> Callable[[], None]:
+        """Begins a task for each name that is a string, and returns the function that ends them."""
+        names = [name for name in lock_names if isinstance(name, str)]
+        for name in names:
+            self.begin_task(name)
+
+        def end() -> None:
+            for name in names:
+                self.end_task(name)
+
+        return end
+
     def is_cleaning_up(self, lock_name: str) -> bool:
-        return bool(lock_name) and lock_name in self._tasks
+        return bool(lock_name) and _task_key(lock_name) in self._tasks
 
     def wait_for_cleanup(self, lock_name: str, cancel: Cancellation) -> None:
         """Keeps an acquire from being refused because of this client's own abandoned request or lease."""
@@ -130,7 +166,7 @@ class Core:
 
     def wait_until(self, condition: Callable[[], bool], timeout: float) -> None:
         """Waits for a condition on the tasks or the holds."""
-        with self._changed:
+        with self.mutex:
             self._changed.wait_for(condition, timeout)
 
     def forget(self, hold: Hold) -> None:
@@ -144,17 +180,25 @@ class Core:
         with self.mutex:
             holds = list(self.holds)
             self.closing._abort(lambda: ClientClosed("the client is closed"))
-        stop_times = [hold.lease.stop_time for hold in holds if hold.lose("CLIENT_CLOSED")]
-        return functools.partial(self._finish_close, holds, now() + max(stop_times, default=0))
+        for hold in holds:
+            hold.lose("CLIENT_CLOSED")
+        return functools.partial(self._finish_close, holds)
 
-    def _finish_close(self, holds: list[Hold], stop_time_ends: float) -> None:
+    def _finish_close(self, holds: list[Hold]) -> None:
         """Releases the leases once their work has had time to stop. A running `with` block releases its own (C11)."""
         timeout = min(self.config.timeout, self.config.attempt_timeout * len(self.config.endpoints))
-        self.wait_until(lambda: not self.holds, stop_time_ends - now())
-        self.wait_until(lambda: "" not in self._tasks, timeout)  # These include the `on_lost` callbacks.
-        for hold in holds:
-            hold.release_at_close()
-        self.wait_until(lambda: not self._tasks, timeout)
+        stop_time_ends = max((hold.stop_time_ends for hold in holds if not hold.lease.released), default=0)
+        # A callback or a signal handler that closes the client cannot wait for the tasks of its own thread.
+        own_tasks = self._thread.tasks
+        self._count_tasks("", -own_tasks)
+        try:
+            self.wait_until(lambda: not self.holds, stop_time_ends - now())
+            self.wait_until(lambda: "" not in self._tasks, timeout)  # These include the `on_lost` callbacks.
+            for hold in holds:
+                hold.release_at_close()
+            self.wait_until(lambda: not self._tasks, timeout)
+        finally:
+            self._count_tasks("", own_tasks)
         with self.mutex:
             self._closed = True
             self._close_pool_if_unused()

@@ -52,6 +52,7 @@ def _parse_endpoint(word: str) -> Endpoint:
         port = int(match["port"] or DEFAULT_PORT)
         if 0 < port < 65536:
             return Endpoint(match["ipv6"] or match["host"], port)
+    word = re.sub(r":(?!//).*@", ":...@", word)  # A URL can contain a password.
     raise InvalidArgument(f"the endpoint {word!r} is not HOST:PORT or unix:PATH", field="endpoints",
                           limit="HOST:PORT,...")
 

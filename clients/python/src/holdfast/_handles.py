@@ -58,6 +58,8 @@ class Handle:
     def _enter(self) -> None:
         if not self._core.inherited:
             with self._core.mutex:
+                if any(hold.in_block for hold in self._holds):
+                    raise RuntimeError("another `with` statement is already using this object")
                 for hold in self._holds:
                     hold.in_block = not hold.lease.released
         self.check()

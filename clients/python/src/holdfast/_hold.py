@@ -61,6 +61,8 @@ class Hold:
         self.identity = identity
         #: Whether a `with` block is running under this lease.
         self.in_block = False
+        #: When the work has had its stop time, after a loss has been reported.
+        self.stop_time_ends = 0.0
         self._listeners: list[Callable[[], object]] = []
         self._reported: State | None = None
         self._timer: Timer | None = None
@@ -73,6 +75,9 @@ class Hold:
             self.core.closing._check()
             self._register()
         self.update()
+        if self._timer is not None and not self.core.scheduler.running:
+            self.release(wait=False)
+            raise HoldfastError(f"cannot start the thread that keeps the {self.kind} {self.name!r}")
 
     def loss(self) -> LockLost | None:
         """Returns the loss, if the lease was lost before it was released. It needs no timer and no request (C3)."""
@@ -97,13 +102,12 @@ class Hold:
                 return
         listener()
 
-    def lose(self, cause: str) -> bool:
-        """Ends the lease locally, and returns whether it was held until now."""
+    def lose(self, cause: str) -> None:
+        """Ends the lease locally."""
         with self.core.mutex:
-            held = self.lease.advance(now())
+            self.lease.advance(now())
             self.lease.lose(cause)
         self.update()
-        return held
 
     def update(self) -> None:
         """Does what the state of the lease requires: a renewal, a timer, or a report."""
@@ -118,6 +122,7 @@ class Hold:
             listeners = self._listeners
             if state in ("lost", "released"):
                 self._listeners = []
+                self.stop_time_ends = now() + self.lease.stop_time
         if state == "lost":
             for listener in listeners:
                 listener()
@@ -302,6 +307,12 @@ class SessionHold(Hold):
         #: This ends the waiters when the session is lost or closed.
         self.ended = Cancellation()
         self._close_deferred = False
+
+    def allow_stop_time(self, stop_time: float) -> None:
+        """Sends the keepalives early enough for a lock with this stop time."""
+        with self.core.mutex:
+            self.lease.allow_stop_time(stop_time)
+        self.update()
 
     def cleanup_limit(self) -> float:
         """Returns until when this session could keep an abandoned lock alive. Each keepalive moves that time."""

@@ -59,6 +59,7 @@ class Lease:
         self.lost = ""
         self.released = False
         self._renewing = False
+        self._longest_stop_time = stop_time
         self._plan_renewal(promise, jitter)
 
     @property
@@ -135,11 +136,20 @@ class Lease:
         elif not self._renewing:
             self.renew_at = min(self.renew_at, now)
 
+    def allow_stop_time(self, stop_time: float) -> None:
+        """Makes a session renew before the deadline of a lock whose stop time is longer than its own."""
+        if stop_time > self._longest_stop_time:
+            self._longest_stop_time = stop_time
+            if not self._renewing:
+                self._plan_renewal(self._last_promise, 1)
+
     def _plan_renewal(self, promise: Promise, jitter: float) -> None:
+        self._last_promise = promise
         if self.session is not None:
             self.renew_at = math.inf
             self.follow_session(promise.sent)
             return
         # With a long stop time, the deadline can come before a third of the promise has passed.
-        interval = min(min(promise.remaining, self.ttl) / 3, (self.deadline - promise.sent) / 2)
+        deadline = local_deadline(self.promised_until, self.ttl, self._longest_stop_time)
+        interval = min(min(promise.remaining, self.ttl) / 3, (deadline - promise.sent) / 2)
         self.renew_at = promise.sent + interval * (1 - jitter / 10)

@@ -47,10 +47,8 @@ class BlockingHandle(Handle):
         core, event = self._core, threading.Event()
 
         def run_callback(callback: OnLost, loss: LockLost) -> None:
-            try:
+            with core.run_task():
                 call_hook(callback, loss)
-            finally:
-                core.end_task()
 
         def report(loss: LockLost) -> None:
             event.set()

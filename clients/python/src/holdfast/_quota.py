@@ -33,7 +33,7 @@ def allow(core: Core, pool: str, key: str | int | None, cost: float, action: Act
     with core.operation(cancel) as operation:
         while True:
             endpoint = transport.failover.current
-            with_namespace = core.config.namespace != "default" and endpoint not in core.agents
+            with_namespace = core.config.namespace != "default" and endpoint not in core.old_agents
             body = fields.copy()
             if with_namespace:
                 body["namespace"] = core.config.namespace
@@ -41,10 +41,10 @@ def allow(core: Core, pool: str, key: str | int | None, cost: float, action: Act
             try:
                 return transport.send(Request("allow", body, core.config.timeout), endpoint, read, operation, deadline)
             except InvalidArgument as error:
-                # An agent serves the pools of its own namespace. It rejects the field before it takes anything.
+                # An agent of an earlier release does not know the field, and rejects it before it takes anything.
                 if not (with_namespace and error.field == "body" and "unknown field: namespace" in str(error)):
                     raise
-                core.agents.add(endpoint)
+                core.old_agents.add(endpoint)
             except Unavailable:
                 failures += 1
                 pause = transport.pause_after(failures)

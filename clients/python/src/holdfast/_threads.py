@@ -1,4 +1,8 @@
-"""The background threads. They are daemons that start on demand and end when idle, so nothing has to stop them."""
+"""The background threads. They are daemons that start on demand and end when idle, so nothing has to stop them.
+
+The code locks a mutex itself, and never through its `Condition`. The `with` methods of that class are written in
+Python, so a `KeyboardInterrupt` inside them would leave the mutex locked.
+"""
 
 from __future__ import annotations
 
@@ -39,13 +43,14 @@ class Workers:
     def __init__(self, name: str, limit: float) -> None:
         self._name = name
         self._limit = limit
-        self._changed = threading.Condition()
+        self._mutex = threading.RLock()
+        self._changed = threading.Condition(self._mutex)
         self._jobs: collections.deque[Job] = collections.deque()
         self._threads = 0
         self._idle = 0
 
     def submit(self, job: Job, *, urgent: bool = False) -> None:
-        with self._changed:
+        with self._mutex:
             (self._jobs.appendleft if urgent else self._jobs.append)(job)
             if len(self._jobs) <= self._idle:
                 self._changed.notify()
@@ -58,7 +63,7 @@ class Workers:
             del job  # An idle thread must not keep a client alive.
 
     def _take(self) -> Job | None:
-        with self._changed:
+        with self._mutex:
             self._idle += 1
             self._changed.wait_for(lambda: self._jobs, IDLE_TIME)
             self._idle -= 1
@@ -81,22 +86,24 @@ class Scheduler:
     """Runs jobs at given times on one thread. The jobs must not block, because they report lost leases."""
 
     def __init__(self) -> None:
-        self._changed = threading.Condition()
+        self._mutex = threading.RLock()
+        self._changed = threading.Condition(self._mutex)
         self._heap: list[tuple[float, int, Timer]] = []
         self._order = itertools.count()
         self._compact_at = 1024
-        self._running = False
+        #: Whether the thread exists. After `call_at`, this is false only if it could not be started.
+        self.running = False
         self._sleeps_until = math.inf
 
     def call_at(self, when: float, job: Job) -> Timer:
         timer = Timer(when, job)
-        with self._changed:
+        with self._mutex:
             if len(self._heap) >= self._compact_at:
                 self._heap = sorted(entry for entry in self._heap if entry[2].job is not None)
                 self._compact_at = 2 * len(self._heap) + 1024
             heapq.heappush(self._heap, (when, next(self._order), timer))
-            if not self._running:
-                self._running = _start_thread("scheduler", self._work)
+            if not self.running:
+                self.running = _start_thread("scheduler", self._work)
             elif when < self._sleeps_until:
                 self._changed.notify()
         return timer
@@ -108,7 +115,7 @@ class Scheduler:
 
     def _take(self) -> Job | None:
         idle_until = now() + IDLE_TIME
-        with self._changed:
+        with self._mutex:
             while self._heap or now() < idle_until:
                 when = math.inf
                 if self._heap:
@@ -120,5 +127,5 @@ class Scheduler:
                         continue
                 self._sleeps_until = min(when, now() + MAX_SLEEP)
                 self._changed.wait(self._sleeps_until - now())
-            self._running = False
+            self.running = False
             return None

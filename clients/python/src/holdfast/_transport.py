@@ -78,6 +78,8 @@ def read_error(status: int, problem: Mapping[str, Any], retry_after: str = "") -
         # A proxy that responds with 5xx may have forwarded the request. One that redirects or rejects it has not.
         fallback = "UNAVAILABLE" if 300 <= status < 500 else "UNKNOWN_OUTCOME"
         code = {401: "UNAUTHENTICATED", 403: "PERMISSION_DENIED"}.get(status, fallback)
+    if code == "INVALID_ARGUMENT" and problem.get("limit"):
+        message += f" (allowed: {problem['limit']})"
     try:
         pause = min(parse_duration(str(problem.get("retry_after") or retry_after)), 3600.0)
     except ValueError:
