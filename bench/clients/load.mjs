@@ -24,7 +24,9 @@ const loads = {
     const [holder, waiter] = [0, 1].map(() => new Client({ endpoints: address }));
     return async () => {
       const lock = await holder.acquire("hand-over", { ttlMs });
-      const acquired = waiter.withLock("hand-over", { ttlMs, waitMs: ttlMs }, () => performance.now());
+      const acquired = waiter.withLock("hand-over", { ttlMs, waitMs: ttlMs }, () =>
+        performance.now(),
+      );
       while ((await holder.describe("hand-over")).queueLength === 0);
       const start = performance.now();
       await lock.release();

@@ -1,4 +1,4 @@
-// `check lint` runs ESLint in the repository's root, so that it also sees the driver and examples.
+// `check lint` runs ESLint in the repository's root, so that it also sees the programs elsewhere.
 import js from "@eslint/js";
 import { defineConfig } from "eslint/config";
 import { fileURLToPath } from "node:url";

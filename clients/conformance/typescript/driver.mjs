@@ -11,7 +11,6 @@ const { Client, clockMs, LostError } = createRequire(import.meta.url)(
 const client = new Client();
 const handles = new Map();
 const controllers = new Map();
-const closedSessions = new Set();
 
 function print(line) {
   process.stdout.write(`${JSON.stringify(line)}\n`);
@@ -43,13 +42,8 @@ function locker({ session }) {
   return session === undefined ? client : handles.get(session);
 }
 
-function hold({ handle, session }, held) {
-  const report = () => {
-    // The library also tells the holders of a session that it closes, which the suite counts as a
-    // release and not as a loss.
-    if (closedSessions.has(session)) return;
-    print({ event: "lost", handle, cause: held.signal.reason.reason });
-  };
+function hold({ handle }, held) {
+  const report = () => print({ event: "lost", handle, cause: held.signal.reason.reason });
   handles.set(handle, held);
   if (held.signal.aborted) report();
   else held.signal.addEventListener("abort", report);
@@ -108,7 +102,6 @@ const operations = {
     handles.set(command.handle, await client.openSession(sessionOptions(command)));
   },
   async close_session({ handle }) {
-    closedSessions.add(handle);
     await handles.get(handle).close();
   },
   async describe({ name }) {

@@ -34,7 +34,7 @@ export function checkLockOptions({ session }: Origin, options: LockOptions): voi
   if (options.waitMs !== Infinity) checkDuration("waitMs", options.waitMs ?? 0, 0);
   if (session === undefined) return;
   if (options.ttlMs !== undefined) {
-    throw new InvalidArgumentError("ttlMs", "no value on a session", "the lock has its own TTL");
+    throw new InvalidArgumentError("ttlMs", "no value on a session", "the session sets the TTL");
   }
   // A longer one could pass between two keepalives, since they are planned for the session's.
   const longestMs = Math.max(session.state.stopTimeMs, session.state.ttlMs / 2);
@@ -126,9 +126,14 @@ async function acquireOnce(origin: Origin, request: LockRequest, waitMs: number)
     lease.start();
     return lease;
   } catch (error) {
-    void grant.release(clockMs() + ttlMs);
+    delayExit(origin, grant.release(clockMs() + ttlMs));
     throw error;
   }
+}
+
+/** Gives a cleanup the time of one attempt, in case the process has nothing else left to do. */
+function delayExit({ scope }: Origin, cleanup: Promise<unknown>): void {
+  waitAtMost(cleanup, scope.rpc.config.attemptTimeoutMs).catch(() => undefined);
 }
 
 function kindOf(request: LockRequest): Grant["kind"] {
@@ -195,13 +200,21 @@ class Acquisition {
     const withdrawal = this.#withdraw().finally(this.#finish);
     this.#origin.scope.addCleanup(withdrawal);
     this.#origin.session?.recordCleanup(this.#request.name, withdrawal);
+    delayExit(this.#origin, withdrawal);
   }
 
   async #withdraw(): Promise<void> {
     const { namespace, resource, request_id, owner, client } = this.#message;
     const cancel = { namespace, resource, request_id, owner, client };
     const leaseEnd = clockMs() + (this.#request.options.ttlMs ?? 0);
-    const options = cleanupOptions(this.#origin, leaseEnd);
+    const options: CallOptions = {
+      ...cleanupOptions(this.#origin, leaseEnd),
+      onFailure(error) {
+        // The acquire was just as invalid. A session would otherwise repeat this until it ends.
+        const field = error instanceof InvalidArgumentError ? error.field : "";
+        if (["resource", "owner", "body"].includes(field)) throw error;
+      },
+    };
     for (let failures = 1; ; failures++) {
       const { outcome } = (await this.#origin.scope.rpc.call("locks/cancel", cancel, options)).body;
       if (outcome === "STILL_GRANTED") break;

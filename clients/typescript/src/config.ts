@@ -1,6 +1,7 @@
 // Combines a client's options with the environment, and checks them.
 import { hostname } from "node:os";
 import type { SecureContext } from "node:tls";
+import { inspect } from "node:util";
 
 import {
   certificateSource,
@@ -87,18 +88,22 @@ function isolate<Event>(hook: ((event: Event) => unknown) | undefined): (event: 
 /** Without a type checker, `{ wait: 10 }` would otherwise silently mean not to wait. */
 export function checkOptionNames(options: unknown, known: readonly string[]): void {
   if (typeof options !== "object" || options === null) {
-    throw new InvalidArgumentError("options", "an object", `the options are a ${typeof options}`);
+    throw new InvalidArgumentError("options", "an object", "the options are not an object");
   }
   const unknown = Object.keys(options).find((name) => !known.includes(name));
   if (unknown !== undefined) {
     throw new InvalidArgumentError("options", known.join(", "), `there is no option ${unknown}`);
+  }
+  const { signal } = options as { signal?: Partial<AbortSignal> };
+  if (signal && signal.throwIfAborted === undefined) {
+    throw new InvalidArgumentError("signal", "an AbortSignal", "signal has another type");
   }
 }
 
 export function checkDuration(field: string, value: number, leastMs: number): number {
   if (Number.isFinite(value) && value >= leastMs) return value;
   const limit = `a number of milliseconds from ${leastMs}`;
-  throw new InvalidArgumentError(field, limit, `${field} is ${String(value)}`);
+  throw new InvalidArgumentError(field, limit, `${field} is ${inspect(value)}`);
 }
 
 export function checkType(field: string, value: unknown, type: "string" | "function"): void {

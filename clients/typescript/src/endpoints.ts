@@ -27,6 +27,7 @@ function parseEndpoint(word: string): Endpoint {
     if (socketPath === "") throw invalidEndpoints(`"${word}" has no path`);
     return { address: `unix:${socketPath}`, socketPath };
   }
+  if (word.includes("@")) throw invalidEndpoints("an endpoint cannot have a user or a password");
   const [, ipv6, name, digits] = HOST_AND_PORT.exec(word.replace(SCHEME, "")) ?? [];
   const host = ipv6 ?? name;
   const port = Number(digits ?? DEFAULT_PORT);

@@ -127,5 +127,8 @@ export function messageOf(error: unknown): string {
   if (error instanceof AggregateError && error.message === "") {
     return error.errors.map(messageOf).join("; ");
   }
-  return error instanceof Error ? error.message.trim() : String(error);
+  const message = error instanceof Error ? error.message.trim() : String(error);
+  // This is what OpenSSL makes of a response in plain text.
+  const isPlainText = /SSL routines:.*:(?:wrong version number|packet length too long)/;
+  return isPlainText.test(message) ? "TLS is on, but the endpoint does not use TLS" : message;
 }

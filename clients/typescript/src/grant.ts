@@ -103,12 +103,14 @@ export class LockLease extends Lease {
 
   protected async sendRelease(): Promise<string | undefined> {
     const { body, repeated } = await this.grant.release(this.state.promisedUntil);
-    // The lease was within its deadline when the work ended, so an expiry came only afterwards.
-    // These causes can end it earlier. A repeated release may find its lease already forgotten.
+    if (body.released === true) return undefined;
+    // A repeated release may find its lease already forgotten.
+    if (body.cause === "NEVER_HELD") return repeated ? undefined : body.cause;
+    // After the deadline, the lease may have run out while the release was on its way.
     const endedEarly =
+      clockMs() < this.state.deadline ||
       (body.cause === "BROKEN" && this.state.revocation === undefined) ||
-      (body.cause === "NEVER_HELD" && !repeated) ||
       body.cause === "NAMESPACE_DELETED";
-    return body.released !== true && endedEarly ? body.cause : undefined;
+    return endedEarly ? body.cause : undefined;
   }
 }

@@ -28,7 +28,7 @@ export class Quota {
     try {
       return await this.#send({ ...request, namespace: this.#scope.rpc.config.namespace }, signal);
     } catch (error) {
-      // An agent serves the pools of its own namespace. It rejects the field, and spends nothing.
+      // An agent of an earlier release rejects the field, and spends nothing.
       const rejected = error instanceof InvalidArgumentError && error.field === "body";
       if (!rejected || !error.message.includes("unknown field: namespace")) throw error;
       this.#sendsNamespace = false;

@@ -35,7 +35,10 @@ export interface CallOptions extends WaitOptions {
   waitMs?: number;
   /** Repeats the request until the deadline, whatever the error is. */
   persistent?: boolean;
-  /** Is called after each failed attempt. An `UnknownOutcomeError` may have had an effect. */
+  /**
+   * Is called after each failed attempt, and ends the call if it throws. An `UnknownOutcomeError`
+   * may have had an effect.
+   */
   onFailure?: (error: HoldfastError) => void;
 }
 
@@ -52,6 +55,8 @@ export interface Reply<Body> {
 interface Failure {
   error: HoldfastError;
   retryAfterMs?: number | undefined;
+  /** Whether the request was written to a connection. */
+  written?: boolean;
 }
 
 type Outcome = Omit<Reply<object>, "repeated"> | Failure;
@@ -128,7 +133,7 @@ export class Rpc {
         continue;
       }
       if (!isTransient(error) && options.persistent !== true) break;
-      if (effect === "spends" && (mayHaveEffect || failures >= this.failover.count)) break;
+      if (effect === "spends" && (outcome.written || failures >= this.failover.count)) break;
       if (!(await this.#pause(call, failures, outcome.retryAfterMs ?? 0))) break;
     }
     throw finalError(operation, error, mayHaveEffect);
@@ -245,11 +250,11 @@ export class Rpc {
       this.failover.recordFailure(endpoint, clockMs());
     }
     report(failure.error.code, failure.error);
-    return failure;
+    return { ...failure, written: exchange.written };
   }
 
   async #awaitResponse(call: Call, endpoint: Endpoint, exchange: Exchange): Promise<HttpResponse> {
-    const { waitMs = 0, signals } = call.options;
+    const { waitMs = 0 } = call.options;
     const limitMs = Math.min(waitMs + call.attemptTimeoutMs, call.deadline() - clockMs());
     // Silence is normal during a long poll, so it takes a second request to detect a frozen server.
     const checkEndpoint = async () => {
@@ -260,7 +265,7 @@ export class Rpc {
     const checks =
       waitMs > 0 ? setInterval(() => void checkEndpoint(), call.attemptTimeoutMs) : undefined;
     try {
-      const response = await waitAtMost(exchange.response, limitMs, { signals });
+      const response = await waitAtMost(exchange.response, limitMs, call.options);
       if (response !== undefined) return response;
       exchange.abandon(`no response within ${Math.ceil(limitMs)} ms`);
       return await exchange.response;

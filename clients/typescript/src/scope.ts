@@ -48,11 +48,16 @@ export class Scope {
     for (const lease of this.#leases) lease.lose(reason);
   }
 
-  /** Releases each lease once its work has ended, and waits for all cleanups. Call it only once. */
-  async drain(): Promise<void> {
+  /** Releases the leases under which no function runs. */
+  releaseIdle(): void {
     for (const lease of this.#leases) {
       if (!lease.hasWork) void lease.release();
     }
+  }
+
+  /** Releases each lease once its work has ended, and waits for all cleanups. Call it only once. */
+  async drain(): Promise<void> {
+    this.releaseIdle();
     while (this.#leases.size + this.#cleanups.size > 0) {
       await new Promise<void>((resolve) => (this.#onChange = resolve));
     }

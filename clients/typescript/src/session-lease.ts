@@ -131,6 +131,11 @@ export class SessionLease extends Lease {
 
   protected override onStop(): void {
     super.onStop();
+    if (this.loss === undefined) {
+      // The caller is closing the session. That is a loss only for the work that is still running.
+      this.closing = true;
+      this.locks.releaseIdle();
+    }
     const loss = this.loss ?? new LostError(`the session "${this.subject.name}"`, "SESSION_CLOSED");
     this.locks.end(loss, loss.reason === "EXPIRED" ? "SESSION_EXPIRED" : loss.reason);
   }

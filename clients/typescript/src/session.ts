@@ -24,7 +24,11 @@ export class Session extends Locker implements Held, AsyncDisposable {
     this.#lease = lease;
   }
 
-  /** Ends the session and releases its locks, in the same way as `Client.close`. It never fails. */
+  /**
+   * Ends the session and releases its locks. A function that still runs under one of them is told
+   * that its lock is lost, and the session ends after that function has. This waits for at most
+   * `timeoutMs`, and never fails.
+   */
   async close(): Promise<void> {
     await this.#lease.release();
   }

@@ -61,7 +61,7 @@ export function readResponse(message: http.IncomingMessage): Promise<HttpRespons
   });
 }
 
-/** One request and its response. */
+/** One request and its response. Only the caller's timer keeps the process alive meanwhile. */
 export class Exchange {
   readonly response: Promise<HttpResponse>;
   /** Whether the server may have received the request. */
@@ -89,7 +89,6 @@ export class Exchange {
     if (this.#keepsConnection) {
       // The request runs on, and its connection returns to the pool after the response.
       this.written = true;
-      this.#request?.socket?.unref();
     } else {
       this.#request?.destroy();
     }
@@ -98,7 +97,7 @@ export class Exchange {
   #send(start: () => http.ClientRequest, resolve: (response: HttpResponse) => void): void {
     const request = (this.#request = start());
     request.on("socket", (socket: Socket) => {
-      if (this.#failed) socket.unref();
+      socket.unref();
       if (request.reusedSocket) {
         this.written ||= socket.writable && !socket.readableEnded;
       } else {

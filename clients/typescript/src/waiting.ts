@@ -17,7 +17,7 @@ function dispatchAbort(this: AbortSignal): void {
 
 /** Calls `listener` when one of the signals aborts later. Returns a function that removes it. */
 export function onAbort(signals: Signals, listener: AbortListener): () => void {
-  const present = signals.filter((signal) => signal !== undefined);
+  const present = signals.flatMap((signal) => signal ?? []);
   for (const signal of present) {
     let listeners = listenersOf.get(signal);
     if (listeners === undefined) listenersOf.set(signal, (listeners = new Set()));

@@ -21,6 +21,8 @@ const refuse =
   (code: string): Handler =>
   () => ({ refused: { code, holder: { owner: "ann" }, retry_after: "1.5s" } });
 
+const ended = (cause: string) => () => ({ released: false, cause });
+
 test("a lock takes two requests on one connection, and survives destructuring", async (t) => {
   const server = await MockServer.start(t);
   const result = await server.client().withLock("a", ({ token, fence, isHeld, check }) => {
@@ -62,6 +64,7 @@ test("invalid options fail before any request", async (t) => {
     [{ ttlMs: NaN }, "ttlMs"],
     [{ ttlMs: "5s" }, "ttlMs"],
     [{ waitMs: -1 }, "waitMs"],
+    [{ signal: new AbortController() }, "signal"],
     [{ ttlMs: 1000, stopTimeMs: 950 }, "stopTimeMs"],
     [{ metadata: { a: "x".repeat(70_000) } }, "body"],
   ];
@@ -152,12 +155,28 @@ test("a renewal is repeated whatever the error, and a lost lock outranks the res
 
 test("a release reports a break that no renewal has seen, but not a later expiry", async (t) => {
   const server = await MockServer.start(t);
-  const ended = (cause: string) => () => ({ released: false, cause });
-  server.on("locks/release", ended("BROKEN"), ended("EXPIRED"), problem(403, "PERMISSION_DENIED"));
+  const expiredLater = () => {
+    skipSeconds(601);
+    return ended("EXPIRED")();
+  };
+  server.on("locks/release", ended("BROKEN"), expiredLater, problem(403, "PERMISSION_DENIED"));
   const run = () => server.client().withLock("a", () => "done");
   await assert.rejects(run(), { code: "LOST", reason: "BROKEN" });
   assert.equal(await run(), "done");
   assert.equal(await run(), "done");
+});
+
+test("a release reports a lock that ended before its promise did", async (t) => {
+  const server = await MockServer.start(t);
+  server.on("locks/renew", () => ({ not_renewed: { cause: "REVOKING", remaining: "399s" } }));
+  server.on("locks/release", ended("BROKEN"));
+  const states: string[] = [];
+  const client = server.client({ onStateChange: ({ state }) => states.push(state) });
+  const work = client.withLock("a", async () => {
+    skipSeconds(201);
+    await until(() => states.includes("revoking"), "the revocation");
+  });
+  await assert.rejects(work, { code: "LOST", reason: "BROKEN" });
 });
 
 test("the caller's signal reaches the work, which keeps its lock until it ends", async (t) => {
@@ -293,7 +312,7 @@ test("1,000 locks on a session share keepalives, connections and one listener", 
   await until(() => locks.every((lock) => lock.remainingMs() > 500_000), "the keepalive");
   await session.close();
   assert.deepEqual(server.operations.slice(1001), ["sessions/keep-alive", "sessions/close"]);
-  assert.ok(locks.every((lock) => lock.signal.aborted));
+  assert.ok(locks.every((lock) => !lock.isHeld()));
 });
 
 test("a revocation on a session ends only the affected lock", async (t) => {

@@ -36,6 +36,26 @@ test("options override the environment, in which an empty variable is unset", ()
   assert.throws(() => resolveConfig({ token: "secret\n" }, {}), { message: /^(?!.*secret)/ });
 });
 
+test("errors name the mistake, and do not repeat a password", async (t) => {
+  const server = await MockServer.start(t);
+  const failures: string[] = [];
+  const controller = new AbortController();
+  const client = server.client({
+    tls: true,
+    onAttempt: ({ error }) => controller.abort(failures.push(String(error))),
+  });
+  await assert.rejects(client.describe("a", { signal: controller.signal }));
+  assert.match(failures[0] ?? "", /does not use TLS/);
+  assert.throws(() => resolveConfig({ timeoutMs: "5000" as never }, {}), /timeoutMs is '5000'/);
+  const endpoints = "https://ann:secret@a";
+  assert.throws(() => resolveConfig({ endpoints }, {}), { message: /^(?!.*secret).*password/ });
+});
+
+test("a signal of null is no signal, as for fetch", async (t) => {
+  const server = await MockServer.start(t);
+  assert.ok((await server.client().allow("api", { signal: null as never })).allowed);
+});
+
 test("a token file is parsed as by the command line, and read again after a denial", async (t) => {
   const server = await MockServer.start(t);
   const tokenFile = temporaryPath(t, "token");
@@ -148,6 +168,14 @@ test("a take fails over only if it was not written", async (t) => {
   assert.deepEqual([first.requests.length, second.requests.length], [1, 2]);
 });
 
+test("a take that a proxy has failed is not sent to another endpoint", async (t) => {
+  const [first, second] = [await MockServer.start(t), await MockServer.start(t)];
+  first.on("allow", ({ reply }) => reply({}, 408));
+  const client = second.client({ endpoints: [first.address, second.address] });
+  await assert.rejects(client.allow("api"), /408/);
+  assert.deepEqual(second.operations, []);
+});
+
 test("a take does not go to a pooled connection that the server has closed", async (t) => {
   const server = await MockServer.start(t);
   const client = server.client();
@@ -158,7 +186,7 @@ test("a take does not go to a pooled connection that the server has closed", asy
   assert.equal(server.requests.length, 20);
 });
 
-test("the namespace is left out once an agent has rejected it", async (t) => {
+test("the namespace is left out once an agent of an earlier release has rejected it", async (t) => {
   const server = await MockServer.start(t);
   const detail = "the body has an unknown field: namespace";
   server.on("allow", problem(400, "INVALID_ARGUMENT", { field: "body", detail }), () => ({}));
@@ -167,6 +195,13 @@ test("the namespace is left out once an agent has rejected it", async (t) => {
   await client.allow("api");
   const sent = server.requests.map(({ body }) => body.namespace);
   assert.deepEqual(sent, ["jobs", undefined, undefined]);
+});
+
+test("an agent's rejection of another namespace reaches the caller", async (t) => {
+  const server = await MockServer.start(t);
+  server.on("allow", problem(400, "INVALID_ARGUMENT", { field: "namespace" }));
+  await assert.rejects(server.client({ namespace: "jobs" }).allow("api"), { field: "namespace" });
+  assert.equal(server.requests.length, 1);
 });
 
 test("a semaphore loses no place when a waiter gives up", async () => {

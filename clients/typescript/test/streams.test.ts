@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 
 import type { WatchEvent } from "../src/index.js";
+import { EventParser } from "../src/sse.js";
 import { LeaderFilter } from "../src/watch.js";
 import { type Handler, MockServer, problem, until } from "./support.js";
 
@@ -47,6 +49,38 @@ test("a watch resumes inside a log position without a repetition", async (t) => 
   assert.deepEqual(positions, ["0", "4", "4", "5", "9"]);
   assert.match(server.requests[0]?.query ?? "", /prefix=x%2By%20z&/);
   await until(() => server.sockets.size === 0, "the end of the connection");
+});
+
+test("a stream reconnects after 45 s of silence, and a comment breaks the silence", async (t) => {
+  const server = await MockServer.start(t);
+  server.on("locks/watch", sends(started(3)), sends(started(3), change("a", 4)));
+  const endings: string[] = [];
+  const client = server.client({ onAttempt: ({ error }) => endings.push(String(error)) });
+  const chunks = t.mock.method(EventParser.prototype, "push").mock;
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const advance = async (milliseconds: number) => {
+    await setImmediate();
+    t.mock.timers.tick(milliseconds);
+    await setImmediate();
+  };
+  const events = client.watch("");
+  await events.next();
+  const rest = take(events, 1);
+
+  await advance(44_999);
+  chunks.resetCalls();
+  server.requests[0]?.response.write(": keepalive\n\n");
+  while (chunks.callCount() + endings.length === 0) await setImmediate();
+  await advance(44_999);
+  assert.equal(endings.length, 0);
+  await advance(1);
+  assert.match(endings[0] ?? "", /silent for 45000 ms/);
+
+  await advance(50); // This is the longest first backoff.
+  t.mock.timers.reset();
+  assert.deepEqual(await rest, ["a"]);
+  assert.match(server.requests[1]?.query ?? "", /after_index=3$/);
+  await until(() => server.sockets.size === 0, "the end of both connections");
 });
 
 test("a stream moves to the region that an error names", async (t) => {
