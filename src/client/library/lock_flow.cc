@@ -167,11 +167,12 @@ void LockFlow::OnAcquireAnswer(const AcquireResult& result, const ReplyTiming& t
   }
   hold_.emplace(shared_, options, *result.granted(), timing, now);
   phase_ = Phase::kHolding;
-  if (session_ != nullptr) {
-    session_->Inform(*this, now);
-  }
+  // This comes first, because the session makes the flow report its state.
   if (unwanted_) {
     hold_->Release(now);
+  }
+  if (session_ != nullptr) {
+    session_->Inform(*this, now);
   }
   ReportHold(now);
 }

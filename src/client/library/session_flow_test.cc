@@ -47,6 +47,12 @@ struct SessionTest : ::testing::Test {
   }
   // Safe, with one hold, and the session on the stage.
   void OpenWithHold(Duration stop_time = {}) {
+    OpenWithFlow(stop_time);
+    flow->OnReply(AdvanceFlow().at(0).attempt.id, Granted(), stage.now);
+    EXPECT_EQ(flow->current().state, LockState::kHeld);
+  }
+  // The same, before the acquire is sent.
+  void OpenWithFlow(Duration stop_time) {
     Open();
     stage.Reply(Opened());
     LockGoal goal;
@@ -61,10 +67,6 @@ struct SessionTest : ::testing::Test {
           }
         },
         stage.now);
-    std::vector<Outgoing> out;
-    flow->Advance(stage.now, out);
-    flow->OnReply(out.at(0).attempt.id, Granted(), stage.now);
-    EXPECT_EQ(flow->current().state, LockState::kHeld);
   }
   std::vector<Outgoing> AdvanceFlow() {
     std::vector<Outgoing> out;
@@ -312,6 +314,15 @@ TEST_F(SessionTest, AnAcquireThatWasGivenUpIsWithdrawnUntilThatIsAnsweredOrItIsA
     EXPECT_EQ(flow->current().state, LockState::kNotAcquired);
     flow.reset();
   }
+}
+
+TEST_F(SessionTest, AGrantThatArrivesAfterACancelIsNeverReportedAsHeld) {
+  OpenWithFlow({});
+  const AttemptId acquire = AdvanceFlow().at(0).attempt.id;
+  flow->Release(stage.now);
+  flow->OnReply(acquire, Granted(), stage.now);
+  EXPECT_EQ(lock_states, std::vector{LockState::kReleasing});
+  EXPECT_TRUE(std::holds_alternative<ReleaseRequest>(AdvanceFlow().at(0).request));
 }
 
 TEST_F(SessionTest, AStopTimeThatLeavesNothingOfTheTtlIsRefused) {
