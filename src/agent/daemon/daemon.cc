@@ -327,7 +327,8 @@ agent::HttpApi Daemon::MakeHttpApi() const {
           return UnavailableError("the agent cannot reach the service");
         }
         return quota_ != nullptr ? quota_->CheckReady() : Status();
-      }};
+      },
+      .name_space = service_.namespace_name.empty() ? "default" : service_.namespace_name};
 }
 
 std::string Daemon::Metrics() const {

@@ -18,24 +18,29 @@ namespace {
 // An HTTP request has no deadline. This one exceeds the timeout of any pool, which thus decides.
 constexpr Duration kHttpDecisionTimeout = Seconds(60);
 
-void DecideLimit(limits::Limiter* limiter, const http::HttpRequest& request,
-                 http::Responder respond) {
-  auto parsed = http::ParseLimitRequest(request, http::NamespaceField::kUnknown);
+void DecideLimit(const HttpApi& api, const http::HttpRequest& request, http::Responder respond) {
+  auto parsed = http::ParseLimitRequest(request);
   if (auto* rejection = std::get_if<http::HttpResponse>(&parsed)) {
     return respond(std::move(*rejection));
   }
-  if (limiter == nullptr) {
+  if (api.limiter == nullptr) {
     return respond(http::ProblemResponse(InvalidArgument(
         "region", "--region", "this agent does not serve quota: restart it with --region")));
   }
   auto& limit = std::get<http::LimitRequest>(parsed);
+  // Released agents ignore the namespace in the query of a proxy, so only a body is checked.
+  if (!limit.from_proxy && !limit.name_space.empty() && limit.name_space != api.name_space) {
+    return respond(http::ProblemResponse(
+        InvalidArgument("namespace", api.name_space,
+                        "an agent serves quota only in the namespace that it was started with")));
+  }
   std::vector<limits::Price> prices{limit.price};
-  limiter->Decide(std::move(prices), BootNow() + kHttpDecisionTimeout,
-                  [limit = std::move(limit), respond = std::move(respond)](
-                      const Result<std::vector<limits::Decision>>& decisions) {
-                    respond(decisions.ok() ? http::MakeLimitResponse(limit, decisions->front())
-                                           : http::MakeLimitResponse(limit, decisions.error()));
-                  });
+  api.limiter->Decide(std::move(prices), BootNow() + kHttpDecisionTimeout,
+                      [limit = std::move(limit), respond = std::move(respond)](
+                          const Result<std::vector<limits::Decision>>& decisions) {
+                        respond(decisions.ok() ? http::MakeLimitResponse(limit, decisions->front())
+                                               : http::MakeLimitResponse(limit, decisions.error()));
+                      });
 }
 
 http::HttpResponse Monitor(const HttpApi& api, const http::HttpRequest& request) {
@@ -59,7 +64,7 @@ http::HttpResponse Monitor(const HttpApi& api, const http::HttpRequest& request)
 http::AsyncHandler MakeHttpHandler(HttpApi api) {
   return [api = std::move(api)](const http::HttpRequest& request, http::Responder respond) {
     if (request.path() == http::kAllowPath || request.path() == http::kCheckPath) {
-      DecideLimit(api.limiter, request, std::move(respond));
+      DecideLimit(api, request, std::move(respond));
     } else {
       respond(Monitor(api, request));
     }

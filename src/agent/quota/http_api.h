@@ -21,6 +21,8 @@ struct HttpApi {
   std::function<std::string()> metrics;
   std::function<Status()> check_health;
   std::function<Status()> check_ready;
+  // The namespace of the limiter's pools.
+  std::string name_space = "default";
 };
 
 http::AsyncHandler MakeHttpHandler(HttpApi api);

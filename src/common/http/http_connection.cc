@@ -145,6 +145,7 @@ SocketConnection::SocketConnection(ServerState& server, tcp::socket&& socket, Or
 
 void SocketConnection::Start() {
   server_.connections.insert(shared_from_this());
+  server_.shared_connections += origin_.from_shared_listener ? 1 : 0;
   if (tls_ == nullptr) {
     return OnEstablished();
   }
@@ -170,6 +171,7 @@ void SocketConnection::Close() {
   socket_.close(ignored);
   const std::shared_ptr<Connection> self = shared_from_this();
   server_.connections.erase(self);
+  server_.shared_connections -= origin_.from_shared_listener ? 1 : 0;
   if (observer_ != nullptr) {
     std::exchange(observer_, nullptr)->OnClosed();
   }

@@ -23,6 +23,8 @@ struct ServerState {
   RequestHandler* handler = nullptr;
   // The open connections. Each inserts and removes itself.
   std::unordered_set<std::shared_ptr<Connection>> connections = {};
+  // How many of them came from a shared listener.
+  std::size_t shared_connections = 0;
   // The value of the Date field, which is refreshed at each check of the timeouts.
   std::string date = {};
   // Empty until the server begins to stop.

@@ -76,14 +76,15 @@ class HttpServer::Impl {
   }
 
   std::shared_ptr<Exchange> Adopt(FileDescriptor accepted) {
-    tcp::socket socket = Admit(std::move(accepted));
+    tcp::socket socket = MakeSocket(is_stopping() ? -1 : state_.limiter.Admit(accepted.Release()));
     return socket.is_open()
                ? StartConnection(std::move(socket), {.from_this_machine = true}, /*tls=*/nullptr)
                : nullptr;
   }
 
   void ServeShared(FileDescriptor accepted) {
-    if (tcp::socket socket = Admit(std::move(accepted)); socket.is_open()) {
+    if (tcp::socket socket = MakeSocket(is_stopping() ? -1 : accepted.Release());
+        socket.is_open()) {
       OnAccepted(std::move(socket), /*is_shared=*/true);
     }
   }
@@ -132,15 +133,14 @@ class HttpServer::Impl {
     return {.listener = "http",
             .priority = options.priority,
             .max_connections = options.max_connections,
-            .count_open = [this] { return connections(); },
+            .count_open = [this] { return connections() - state_.shared_connections; },
             .close_idle = [this] { return state_.options.evict_idle && CloseOldestIdle(); },
             .refusal = [this](const std::string& reason) { return SerializeRefusal(reason); }};
   }
 
-  // Returns a closed socket if the connection, which was accepted elsewhere, is refused.
-  tcp::socket Admit(FileDescriptor accepted) {
+  // Takes over a connection that was accepted elsewhere. Returns a closed socket for -1.
+  tcp::socket MakeSocket(int descriptor) {
     tcp::socket socket(loop_.io());
-    const int descriptor = is_stopping() ? -1 : state_.limiter.Admit(accepted.Release());
     if (descriptor >= 0) {
       // Asio reads the address family from the socket, so this also works for IPv6 and Unix
       // sockets.

@@ -126,8 +126,9 @@ class HttpServer {
   // null if it is refused. Run must have begun.
   std::shared_ptr<Exchange> Adopt(FileDescriptor descriptor);
 
-  // Serves a TCP connection of a listener that is shared with another protocol, in the same way as
-  // one of its own listener. Thread-safe.
+  // Serves a TCP connection of a listener that is shared with another protocol, with this server's
+  // TLS and timeouts. That listener has admitted it, so it does not count against
+  // `max_connections`. Thread-safe.
   void ServeShared(FileDescriptor descriptor);
 
   // Serves until the server has been stopped, and its connections have closed or the grace is over.

@@ -74,8 +74,8 @@ struct Config {
   std::string gossip_key_file;
   Duration keepalive_time = Seconds(10);
   Duration keepalive_timeout = Seconds(5);
-  std::uint64_t http_max_connections = 10'000;
-  std::uint64_t http_max_watches = 5000;
+  std::uint64_t http_max_connections = 1000;
+  std::uint64_t http_max_watches = 500;
   std::uint64_t http_header_bytes = std::uint64_t{16} << 10U;
   std::uint64_t http_body_bytes = std::uint64_t{64} << 10U;
   Duration http_idle_timeout = Seconds(60);

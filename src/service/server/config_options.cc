@@ -170,9 +170,10 @@ void AddTimeoutsAndLimits(SettingsTable& table, Config& config) {
              "The server closes a connection that does not reply to a ping within this time, and "
              "marks its waiters as detached.");
   table.Count("http.max_connections", config.http_max_connections, 1, 1'000'000,
-              "The number of HTTP connections that can be open at once.");
-  table.Count("http.max_watches", config.http_max_watches, 0, 10'000,
-              "The number of HTTP event streams that can be open at once.");
+              "The number of connections that can be open at once on the address of http_listen.");
+  table.Count(
+      "http.max_watches", config.http_max_watches, 0, 10'000,
+      "The number of event streams that can be open at once on the address of http_listen.");
   table.Bytes("http.header_bytes", config.http_header_bytes, kKiB, 1024 * kKiB,
               "The size limit of a request line together with its headers.");
   table.Bytes("http.body_bytes", config.http_body_bytes, kKiB, 4 * kKiB * kKiB,

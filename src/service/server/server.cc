@@ -232,13 +232,14 @@ Status Server::OpenHttp(const grpc_front::GrpcFrontOptions& grpc) {
   if (gossiper_ != nullptr) {
     options.calls.more_metrics = std::bind_front(&gossip::Gossiper::Metrics, gossiper_.get());
   }
-  options.calls.max_watches = config_.http_max_watches;
   const auto rules_of = [](const api::Authenticator& authenticator, const std::string& listen) {
     return http::ListenerRules{.authenticator = &authenticator,
                                .check_host = authenticator.IsOpen() && net::IsLoopback(listen)};
   };
   options.calls.own_listener = rules_of(*http_authenticator_, config_.http_listen);
   options.calls.shared_listener = rules_of(*authenticator_, config_.listen);
+  options.calls.own_listener.max_watches = config_.http_max_watches;
+  options.calls.shared_listener.max_watches = engine::WatchHub::kWatchersMax;  // As for gRPC.
   options.limits = {.max_connections = config_.http_max_connections,
                     .header_bytes = config_.http_header_bytes,
                     .body_bytes = config_.http_body_bytes,

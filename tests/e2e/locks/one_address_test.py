@@ -66,6 +66,17 @@ class PlainText(harness.TestCase):
         self.assertEqual(request(plain(f"127.0.0.1:{port}"), *create).status, 403)
         self.assertEqual(request(plain(server.address), *create).status, 200)
 
+    def test_clients_of_the_main_address_leave_the_limits_of_the_second_one_alone(self):
+        second = f"127.0.0.1:{harness.free_port()}"
+        server = self.server("--http", second, "--set", "http.max_connections=2", "--set", "http.max_watches=1")
+        statuses = []
+        for address in [server.address] * 3 + [second] * 2:
+            connection = plain(address)
+            connection.request("GET", "/v1/locks/watch")
+            statuses.append(self.enterContext(connection.getresponse()).status)
+            self.addCleanup(connection.close)
+        self.assertEqual(statuses, [200, 200, 200, 200, 429])
+
     def test_a_standby_names_the_leader(self):
         cluster = Cluster(size=2)
         self.addCleanup(cluster.close)

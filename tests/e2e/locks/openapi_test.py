@@ -205,7 +205,9 @@ class Operations(OpenApiCase):
 
 class Errors(OpenApiCase):
     def test_invalid_requests_and_overload(self):
-        self.start("--set", "http.max_watches=1")
+        port = harness.free_port()
+        self.start("--http", f"127.0.0.1:{port}", "--set", "http.max_watches=1")
+        self.port = port
         self.assertEqual("ttl", self.post("/v1/locks/acquire", 400, resource="a", ttl="soon")["field"])
         self.post("/v1/locks/acquire", 404, resource="a", namespace="missing")
         self.post("/v1/allow", 409, pool="api")

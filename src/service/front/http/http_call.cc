@@ -77,12 +77,14 @@ HttpResponse WrongMethod(const HttpRoute& route) {
 
 }  // namespace
 
-HttpCall::HttpCall(front::Loop& loop, const HttpCallOptions& options,
+HttpCall::HttpCall(front::Loop& loop, const HttpCallOptions& options, WatchCounts& watches,
                    std::shared_ptr<Exchange> exchange)
     : front::Call(loop),
       options_(options),
       exchange_(std::move(exchange)),
-      rules_(exchange_->from_shared_listener() ? options.shared_listener : options.own_listener) {
+      rules_(exchange_->from_shared_listener() ? options.shared_listener : options.own_listener),
+      listener_watches_(exchange_->from_shared_listener() ? watches.shared_listener
+                                                          : watches.own_listener) {
   loop.AddWaiting(*this);
   Expect(closed_step_);
   exchange_->SetObserver(*this);
@@ -239,21 +241,25 @@ void HttpCall::Begin(const HttpRequest& request) {
 }
 
 void HttpCall::BeginFeed(const HttpRequest& request, const std::string& json) {
-  if (loop().watches() >= options_.max_watches) {
+  if (listener_watches_ >= rules_.max_watches) {
     return Fail({ErrorCode::kOverloaded,
-                 "too many watches, the limit is " + std::to_string(options_.max_watches), "", ""});
+                 "too many watches, the limit is " + std::to_string(rules_.max_watches), "", ""});
   }
   ++loop().watches();
+  ++listener_watches_;
   feed_ = route_->make_feed(*this, Waker());
   Ask(feed_->Read(json, std::string(request.Field("last-event-id")), caller_->principal));
 }
 
 void HttpCall::BeginLimit(const HttpRequest& request) {
-  auto parsed = ParseLimitRequest(request, NamespaceField::kAccepted);
+  auto parsed = ParseLimitRequest(request);
   if (auto* rejection = std::get_if<HttpResponse>(&parsed)) {
     return Reply(std::move(*rejection));
   }
   limit_ = std::move(std::get<LimitRequest>(parsed));
+  if (limit_->name_space.empty()) {
+    limit_->name_space = "default";
+  }
   Ask(MakeTakeCommand(*limit_, caller_->principal));
 }
 
@@ -394,6 +400,7 @@ void HttpCall::Leave() {
   if (feed_ != nullptr) {
     feed_.reset();
     --loop().watches();
+    --listener_watches_;
   }
   if (caller_ != nullptr) {
     caller_.reset();

@@ -27,11 +27,11 @@ struct ListenerRules {
   // Only requests that name this machine as their host: the listener is on loopback and asks nobody
   // who he is, so a web page whose name leads to 127.0.0.1 must not get in.
   bool check_host = false;
+  std::size_t max_watches = 500;
 };
 
 struct HttpCallOptions {
   observe::FrontLoads other_loads;  // of the other fronts, for the metrics
-  std::size_t max_watches = 500;
   ListenerRules own_listener;
   ListenerRules shared_listener;  // That of the server's main address, which gRPC uses too.
   std::function<std::string()> more_metrics;  // may be empty
@@ -42,11 +42,18 @@ struct HttpCallOptions {
   std::function<Status()> check_ready;
 };
 
+// The number of open event streams on each listener of a front.
+struct WatchCounts {
+  std::size_t own_listener = 0;
+  std::size_t shared_listener = 0;
+};
+
 // It owns itself, and is deleted at the end of the turn in which its connection closes.
 class HttpCall final : public front::Call, public ConnectionObserver {
  public:
-  // Becomes the observer of the connection. `options` must outlive the call.
-  HttpCall(front::Loop& loop, const HttpCallOptions& options, std::shared_ptr<Exchange> exchange);
+  // Becomes the observer of the connection. `options` and `watches` must outlive the call.
+  HttpCall(front::Loop& loop, const HttpCallOptions& options, WatchCounts& watches,
+           std::shared_ptr<Exchange> exchange);
   ~HttpCall() override;
 
   // At an agent, before the first request.
@@ -87,6 +94,7 @@ class HttpCall final : public front::Call, public ConnectionObserver {
   const HttpCallOptions& options_;
   const std::shared_ptr<Exchange> exchange_;
   const ListenerRules& rules_;
+  std::size_t& listener_watches_;
   // The loop keeps the call until this step has completed.
   Step<HttpCall> closed_step_{*this, &HttpCall::OnDisconnected};
   api::Credentials certificate_;  // what the TLS handshake proved

@@ -107,7 +107,7 @@ class HttpFront::Impl final : public RequestHandler {
   const observe::RequestMeter& meter() const { return loop_.meter(); }
 
   void OnConnection(const std::shared_ptr<Exchange>& exchange) override {
-    new HttpCall(loop_, options_.calls, exchange);  // It owns itself.
+    new HttpCall(loop_, options_.calls, watches_, exchange);  // It owns itself.
   }
   void OnRequest(std::shared_ptr<Exchange> exchange) override {
     CallOf(*exchange).Answer(exchange->request());
@@ -134,6 +134,7 @@ class HttpFront::Impl final : public RequestHandler {
 
   const HttpFrontOptions options_;
   std::shared_ptr<front::Mailbox> mailbox_;
+  WatchCounts watches_;
   HttpServer server_;
   front::Loop loop_;
   std::thread thread_;

@@ -45,18 +45,15 @@ Status ReadLimitFields(const LimitFields& fields, LimitRequest& request) {
   request.price = std::move(*price);
   request.price.cost = *cost;
   request.price.action = *action;
-  if (!fields.name_space.empty()) {
-    request.name_space = fields.name_space;
-  }
+  request.name_space = fields.name_space;
   return {};
 }
 
-Status ReadAllowBody(const std::string& body, NamespaceField name_space, LimitRequest& request) {
+Status ReadAllowBody(const std::string& body, LimitRequest& request) {
   const nlohmann::json json = nlohmann::json::parse(body, nullptr, /*allow_exceptions=*/false);
   if (!json.is_object()) {
     return InvalidArgument("body", "a JSON object", "the body is not a JSON object");
   }
-  const bool has_namespaces = name_space == NamespaceField::kAccepted;
   LimitFields fields;
   for (const auto& [name, value] : json.items()) {
     const char* type = "a string";
@@ -66,7 +63,7 @@ Status ReadAllowBody(const std::string& body, NamespaceField name_space, LimitRe
       field = &fields.pool;
     } else if (name == "action") {
       field = &fields.action;
-    } else if (name == "namespace" && has_namespaces) {
+    } else if (name == "namespace") {
       field = &fields.name_space;
     } else if (name == "key") {
       // The parser rounds any other number, so two keys could end up in one bucket.
@@ -79,9 +76,7 @@ Status ReadAllowBody(const std::string& body, NamespaceField name_space, LimitRe
       has_type = value.is_number();
     } else {
       return InvalidArgument(
-          "body",
-          has_namespaces ? "only the fields pool, key, cost, action and namespace"
-                         : "only the fields pool, key, cost and action",
+          "body", "only the fields pool, key, cost, action and namespace",
           "the body has an unknown field" + (name.size() <= kEchoedNameMax ? ": " + name : ""));
     }
     if (!has_type) {
@@ -133,7 +128,7 @@ Result<std::string> KeyOfQuery(const HttpRequest& request, const nlohmann::json&
   return query.value("key", "");
 }
 
-Status ReadCheckRequest(const HttpRequest& http, NamespaceField name_space, LimitRequest& request) {
+Status ReadCheckRequest(const HttpRequest& http, LimitRequest& request) {
   const Result<std::string> text = QueryToJson(http.target);
   if (!text.ok()) {
     return text.error();
@@ -158,19 +153,17 @@ Status ReadCheckRequest(const HttpRequest& http, NamespaceField name_space, Limi
                             .cost = std::string(http.Field("x-holdfast-cost"))},
                            request);
   }
-  return ReadLimitFields(
-      {.pool = query["pool"],
-       .key = *key,
-       .cost = query.value("cost", ""),
-       .action = query.value("action", ""),
-       .name_space = name_space == NamespaceField::kAccepted ? query.value("namespace", "") : ""},
-      request);
+  return ReadLimitFields({.pool = query["pool"],
+                          .key = *key,
+                          .cost = query.value("cost", ""),
+                          .action = query.value("action", ""),
+                          .name_space = query.value("namespace", "")},
+                         request);
 }
 
 }  // namespace
 
-std::variant<LimitRequest, HttpResponse> ParseLimitRequest(const HttpRequest& request,
-                                                           NamespaceField name_space) {
+std::variant<LimitRequest, HttpResponse> ParseLimitRequest(const HttpRequest& request) {
   HF_CHECK(request.path() == kAllowPath || request.path() == kCheckPath,
            "the request is for a rate limit route");
   LimitRequest parsed{.from_proxy = request.path() == kCheckPath};
@@ -181,8 +174,8 @@ std::variant<LimitRequest, HttpResponse> ParseLimitRequest(const HttpRequest& re
   if (!parsed.from_proxy && !IsJson(request.Field("content-type"))) {
     return NotJsonResponse();
   }
-  const Status read = parsed.from_proxy ? ReadCheckRequest(request, name_space, parsed)
-                                        : ReadAllowBody(request.body, name_space, parsed);
+  const Status read =
+      parsed.from_proxy ? ReadCheckRequest(request, parsed) : ReadAllowBody(request.body, parsed);
   if (!read.ok()) {
     return MakeLimitResponse(parsed, read.error());
   }

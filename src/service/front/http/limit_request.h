@@ -8,7 +8,6 @@
 // docs/reference/agent-api.md lists the parameters.
 #pragma once
 
-#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -25,18 +24,15 @@ inline constexpr std::string_view kCheckPath = "/v1/check";
 
 struct LimitRequest {
   limits::Price price{};
-  std::string name_space = "default";
+  // Empty if the request names none.
+  std::string name_space{};
   // Whether the request is for /v1/check, whose decisions have no body.
   bool from_proxy = false;
   // The status that the proxy has chosen for refusals.
   std::optional<int> refusal_status{};
 };
 
-// An agent has only one namespace, so only a server accepts that field.
-enum class NamespaceField : std::uint8_t { kUnknown, kAccepted };
-
 // Parses a request for one of the two paths. For an invalid one it returns the response to send.
-std::variant<LimitRequest, HttpResponse> ParseLimitRequest(const HttpRequest& request,
-                                                           NamespaceField name_space);
+std::variant<LimitRequest, HttpResponse> ParseLimitRequest(const HttpRequest& request);
 
 }  // namespace holdfast::http

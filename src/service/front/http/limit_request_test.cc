@@ -15,8 +15,8 @@ namespace {
 using HeaderList = std::vector<std::pair<std::string, std::string>>;
 
 // Describes the parsed request, or the status and field of its rejection.
-std::string Parsed(const HttpRequest& http, NamespaceField name_space) {
-  const auto parsed = ParseLimitRequest(http, name_space);
+std::string Parsed(const HttpRequest& http) {
+  const auto parsed = ParseLimitRequest(http);
   if (const auto* rejection = std::get_if<HttpResponse>(&parsed)) {
     return fmt::format("{} {}", rejection->status,
                        nlohmann::json::parse(rejection->body).value("field", ""));
@@ -26,26 +26,24 @@ std::string Parsed(const HttpRequest& http, NamespaceField name_space) {
                      request.price.cost, request.name_space, request.price.pool, request.price.key);
 }
 
-std::string ParsedAllow(const std::string& body,
-                        NamespaceField name_space = NamespaceField::kUnknown) {
-  return Parsed({"POST", "/v1/allow", {{"content-type", "application/json"}}, body}, name_space);
+std::string ParsedAllow(const std::string& body) {
+  return Parsed({"POST", "/v1/allow", {{"content-type", "application/json"}}, body});
 }
 
-std::string ParsedCheck(const std::string& query, const HeaderList& headers = {},
-                        NamespaceField name_space = NamespaceField::kUnknown) {
-  return Parsed({"GET", "/v1/check" + query, headers, "", true, "127.0.0.1"}, name_space);
+std::string ParsedCheck(const std::string& query, const HeaderList& headers = {}) {
+  return Parsed({"GET", "/v1/check" + query, headers, "", true, "127.0.0.1"});
 }
 
 TEST(LimitRequest, ReadsABody) {
-  EXPECT_EQ(ParsedAllow(R"({"pool":"api"})"), "take 1000 of default/api[]");
-  EXPECT_EQ(ParsedAllow(R"({"pool":"api","cost":0})"), "take 0 of default/api[]");
+  EXPECT_EQ(ParsedAllow(R"({"pool":"api"})"), "take 1000 of /api[]");
+  EXPECT_EQ(ParsedAllow(R"({"pool":"api","cost":0})"), "take 0 of /api[]");
   EXPECT_EQ(ParsedAllow(R"({"pool":"api","key":"Ann","cost":0.5,"action":"refund"})"),
-            "refund 500 of default/api[Ann]");
+            "refund 500 of /api[Ann]");
   EXPECT_EQ(ParsedAllow(R"({"pool":"api","key":18446744073709551615})"),
-            "take 1000 of default/api[18446744073709551615]");
+            "take 1000 of /api[18446744073709551615]");
   const std::string long_key(300, 'k');
   EXPECT_EQ(ParsedAllow(R"({"pool":"api","key":")" + long_key + "\"}"),
-            "take 1000 of default/api[" + core::NormalizeLimitKey(long_key) + "]");
+            "take 1000 of /api[" + core::NormalizeLimitKey(long_key) + "]");
 }
 
 TEST(LimitRequest, NamesTheFieldOfABadBody) {
@@ -71,45 +69,40 @@ TEST(LimitRequest, NamesTheFieldOfABadBody) {
 }
 
 TEST(LimitRequest, RejectsOtherMethodsAndContentTypes) {
-  const auto unknown = NamespaceField::kUnknown;
-  EXPECT_EQ(Parsed({"GET", "/v1/allow", {}, ""}, unknown), "405 method");
-  EXPECT_EQ(Parsed({"POST", "/v1/check?pool=api", {}, ""}, unknown), "405 method");
-  EXPECT_EQ(Parsed({"POST", "/v1/allow", {{"content-type", "text/plain"}}, "{}"}, unknown),
+  EXPECT_EQ(Parsed({"GET", "/v1/allow", {}, ""}), "405 method");
+  EXPECT_EQ(Parsed({"POST", "/v1/check?pool=api", {}, ""}), "405 method");
+  EXPECT_EQ(Parsed({"POST", "/v1/allow", {{"content-type", "text/plain"}}, "{}"}),
             "415 content-type");
 }
 
-TEST(LimitRequest, OnlyAServerHasNamespaces) {
+TEST(LimitRequest, ReadsTheNamespace) {
   const std::string body = R"({"pool":"api","namespace":"shop"})";
-  EXPECT_EQ(ParsedAllow(body, NamespaceField::kAccepted), "take 1000 of shop/api[]");
-  EXPECT_EQ(ParsedAllow(body), "400 body");
-  EXPECT_EQ(ParsedCheck("?pool=api&namespace=shop", {}, NamespaceField::kAccepted),
-            "take 1000 of shop/api[]");
+  EXPECT_EQ(ParsedAllow(body), "take 1000 of shop/api[]");
+  EXPECT_EQ(ParsedCheck("?pool=api&namespace=shop"), "take 1000 of shop/api[]");
 }
 
 TEST(LimitRequest, TakesTheKeyFromWhereTheQuerySays) {
   const HeaderList headers = {{"x-api-key", "k1"}, {"x-forwarded-for", "192.0.2.9, 192.0.2.1"}};
-  EXPECT_EQ(ParsedCheck("?pool=api&key=a%26b&cost=2", headers), "take 2000 of default/api[a&b]");
-  EXPECT_EQ(ParsedCheck("?pool=api&key_header=X-API-Key", headers), "take 1000 of default/api[k1]");
-  EXPECT_EQ(ParsedCheck("?pool=api&key_from=address", headers),
-            "take 1000 of default/api[192.0.2.1]");
+  EXPECT_EQ(ParsedCheck("?pool=api&key=a%26b&cost=2", headers), "take 2000 of /api[a&b]");
+  EXPECT_EQ(ParsedCheck("?pool=api&key_header=X-API-Key", headers), "take 1000 of /api[k1]");
+  EXPECT_EQ(ParsedCheck("?pool=api&key_from=address", headers), "take 1000 of /api[192.0.2.1]");
   EXPECT_EQ(ParsedCheck("?pool=api&key_from=address&proxies=2", headers),
-            "take 1000 of default/api[192.0.2.9]");
+            "take 1000 of /api[192.0.2.9]");
   EXPECT_EQ(ParsedCheck("?pool=api&key_from=address&proxies=0", headers),
-            "take 1000 of default/api[127.0.0.1]");
+            "take 1000 of /api[127.0.0.1]");
 }
 
 TEST(LimitRequest, NeverMixesTheQueryWithTheHeaders) {
   const HeaderList headers = {
       {"x-holdfast-pool", "site"}, {"x-holdfast-key", "ann"}, {"x-holdfast-cost", "3"}};
-  EXPECT_EQ(ParsedCheck("?pool=api", headers), "take 1000 of default/api[]");
-  EXPECT_EQ(ParsedCheck("?key=bob&cost=0&action=check&namespace=shop", headers,
-                        NamespaceField::kAccepted),
-            "take 3000 of default/site[ann]");
+  EXPECT_EQ(ParsedCheck("?pool=api", headers), "take 1000 of /api[]");
+  EXPECT_EQ(ParsedCheck("?key=bob&cost=0&action=check&namespace=shop", headers),
+            "take 3000 of /site[ann]");
 }
 
 TEST(LimitRequest, AGetCreatesNoTokens) {
-  EXPECT_EQ(ParsedCheck("?pool=api&action=check"), "check 1000 of default/api[]");
-  EXPECT_EQ(ParsedCheck("?pool=api&action=charge&cost=7"), "charge 7000 of default/api[]");
+  EXPECT_EQ(ParsedCheck("?pool=api&action=check"), "check 1000 of /api[]");
+  EXPECT_EQ(ParsedCheck("?pool=api&action=charge&cost=7"), "charge 7000 of /api[]");
   EXPECT_EQ(ParsedCheck("?pool=api&action=refund"), "400 action");
   EXPECT_EQ(ParsedCheck("?pool=api&action=RESET"), "400 action");
 }
