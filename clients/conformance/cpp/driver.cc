@@ -30,6 +30,11 @@ void Print(const Json& message) {
   std::cout << message.dump() << '\n' << std::flush;
 }
 
+std::string Variable(const char* name) {
+  const char* value = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): nothing sets any.
+  return value != nullptr ? value : "";
+}
+
 Duration TimeOf(const Json& command, const char* field) {
   return std::chrono::duration_cast<Duration>(
       std::chrono::duration<double>(command.value(field, 0.0)));
@@ -231,9 +236,11 @@ class Driver {
   }
 
   Json Allow(const Json& command) {
-    const auto result = client_.Take({{.pool = command["pool"],
-                                       .key = command["key"],
-                                       .cost = command["cost"].get<std::uint64_t>() * 1000}});
+    const std::vector<Price> prices = {{.pool = command["pool"],
+                                        .key = command["key"],
+                                        .cost = command["cost"].get<std::uint64_t>() * 1000}};
+    const auto result = Variable("HOLDFAST_ENDPOINTS").starts_with("unix:") ? client_.Allow(prices)
+                                                                            : client_.Take(prices);
     return result.ok() ? Json{{"allowed", result->admitted}} : Failure(result.error());
   }
 
@@ -314,11 +321,6 @@ class Driver {
   Handles<HoldSet> sets_;
   std::list<std::jthread> streams_;  // Only the main thread changes this list.
 };
-
-std::string Variable(const char* name) {
-  const char* value = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): nothing sets any.
-  return value != nullptr ? value : "";
-}
 
 int Run(bool plant_bug) {
   cli::Connection connection;

@@ -38,6 +38,9 @@ class StepFailed(AssertionError):
 
 
 class Case(agents.TestCase):
+    def shortDescription(self):
+        return None  # It would be the docstring of functools.partial.
+
     def run_scenario(self, scenario, program):
         deployment = deployments.BY_NAME[scenario.get("deployment", "server")](self)
         driver = drivers.Driver([*deployment.prefix, *program.words], {**program.env, **deployment.env},

@@ -94,6 +94,13 @@ class Steps:
         assert loss["received"] < granted, f"the loss was reported {loss['received'] - granted:.3f} s after the grant"
         self.step_call("check", handle=handle, expect={"held": False})
 
+    def step_follows(self, handle, name):
+        def delivered():
+            self.rival.acquire(name)
+            self.rival.release(name)
+            return any(event["handle"] == handle and event.get("name") == name for event in self.driver.events_left())
+        harness.wait_until(delivered, f"the watch {handle} delivers a change of {name}")
+
     def step_rival(self, action, name):
         getattr(self.rival, action)(name)
 
