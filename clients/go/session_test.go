@@ -94,11 +94,11 @@ func TestLostSessionEndsItsLocksAndWaiters(t *testing.T) {
 	m.on("sessions/keep-alive", unavailable)
 	m.on("locks/acquire", func(e *exchange) { m.advance(5 * second); e.grant(false) }, (*exchange).hang)
 	client := m.client(Config{})
-	session := mustOpen(t, client, StopTime(2*second))
+	session := mustOpen(t, client, StopTime(100*time.Millisecond))
 	lock := mustLock(t, client, "held", OnSession(session))
 	waiter := startLock(ctx, client, OnSession(session))
 	m.await("locks/acquire", 2)
-	m.advance(21500 * time.Millisecond)
+	m.advance(23400 * time.Millisecond)
 
 	equal(t, failsWith(t, lock.Err(), "LOST").Cause, "SESSION_EXPIRED")
 	failsWith(t, session.Err(), "LOST")
