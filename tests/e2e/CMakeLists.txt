@@ -14,7 +14,7 @@ target_link_libraries(api_table PRIVATE holdfast_api holdfast_http_front holdfas
                                         holdfast_warnings)
 
 # Runs the C++ library in the conformance suite. It takes far longer to optimize than to run.
-add_executable(conformance_driver "${PROJECT_SOURCE_DIR}/clients/conformance/cpp/driver.cc")
+add_executable(conformance_driver ../../clients/conformance/cpp/driver.cc)
 target_link_libraries(conformance_driver PRIVATE holdfast_connect nlohmann_json::nlohmann_json holdfast_warnings)
 target_compile_options(conformance_driver PRIVATE -O0)
 
