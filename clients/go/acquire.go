@@ -93,6 +93,9 @@ func (c *Client) acquireInRounds(ctx context.Context, name string, o options) (*
 		failures++
 		pause := longer(backoff(failures, 50*time.Millisecond, time.Second), shorter(err.RetryAfter, time.Second))
 		sleep(ctx, shorter(pause, left))
+		if o.session != nil {
+			o.session.awaitCleanup(ctx, name)
+		}
 	}
 }
 
@@ -202,9 +205,15 @@ func (a *acquisition) run(ctx context.Context, call *call) (*Lock, *Error) {
 	lock, grant := a.newLock(), a.result.Granted
 	granted := promise{sent: call.sent, remaining: time.Duration(grant.Remaining), ttl: time.Duration(grant.TTL)}
 	err = checkStopTime(lock.stopTime, granted.ttl)
-	if err == nil && (grant.Provisional || c.now() >= granted.deadline(lock.stopTime)) {
+	margin := lock.stopTime
+	if lock.parent != nil && lock.stopTime > lock.parent.stopTime {
+		// The session has not planned its keepalives for this stop time, so the lock has to last
+		// until an early one has succeeded.
+		margin += (usableTime(granted.ttl) - lock.stopTime) / 4
+	}
+	if err == nil && (grant.Provisional || c.now() >= granted.deadline(margin)) {
 		var confirmed renewal
-		if confirmed, err = lock.confirm(ctx, granted, lock.stopTime); err == nil {
+		if confirmed, err = lock.confirm(ctx, granted, margin); err == nil {
 			granted = confirmed.promise
 		}
 	}

@@ -2,6 +2,7 @@ package holdfast
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -180,7 +181,7 @@ func (c *Client) attempt(ctx context.Context, call *call) *Error {
 		err = call.read(response)
 	}
 	unknown := err != nil && err.Code == codeUnknownOutcome
-	call.arrived = call.arrived || ioErr == nil || unknown
+	call.arrived = call.arrived || ioErr == nil || unknown || call.repetition == onlyOnce && r.mayHaveArrived()
 	call.uncertain = call.uncertain || unknown
 
 	if ioErr != nil && ctx.Err() != nil {
@@ -213,6 +214,9 @@ func transportError(r *request, cause error) *Error {
 	// These errors belong to the attempt's own context, and must not be taken for the caller's.
 	if errors.Is(cause, context.DeadlineExceeded) || errors.Is(cause, context.Canceled) {
 		text, err.wrapped = "no response in time", nil
+	}
+	if errors.As(cause, new(tls.RecordHeaderError)) {
+		text += " (the server may not use TLS, which https:// and the certificate settings enable)"
 	}
 	err.Message = fmt.Sprintf("%s at %s: %s", strings.TrimPrefix(r.path, "/v1/"), r.endpoint, text)
 	// With TLS 1.3, a client learns only after its first write that its certificate was rejected.

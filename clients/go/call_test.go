@@ -7,6 +7,7 @@ import (
 	"io"
 	"log"
 	"math"
+	"net/http"
 	"os"
 	"testing"
 	"time"
@@ -143,7 +144,7 @@ func TestAllowIsNeverWrittenTwice(t *testing.T) {
 	equal(t, m.count("allow"), 4)
 }
 
-func TestAllowOmitsTheNamespaceForAnAgent(t *testing.T) {
+func TestAllowOmitsTheNamespaceForAnEarlierAgent(t *testing.T) {
 	m := newMock(t)
 	m.on("allow", func(e *exchange) {
 		if e.fields["namespace"] == nil {
@@ -217,4 +218,23 @@ func TestHooksReportInOrderAndCannotBreakTheClient(t *testing.T) {
 	must(t, client.Close())
 	equal(t, fmt.Sprint(seen[:5]),
 		"[locks/acquire UNAVAILABLE locks/acquire OK {lock job 2 HELD } {lock job 2 LOST EXPIRED} locks/release OK]")
+}
+
+func TestAllowIsNotResentAfterAForeignResponse(t *testing.T) {
+	handlers := []func(*exchange){func(e *exchange) {
+		conn, _, _ := e.writer.(http.Hijacker).Hijack()
+		io.WriteString(conn, "garbage\r\n\r\n")
+		conn.Close()
+	}}
+	for _, status := range []int{307, 401, 408, 429} {
+		status := status
+		handlers = append(handlers, func(e *exchange) { e.fail(status, "<html>") })
+	}
+	for _, handler := range handlers {
+		proxy, other := newMock(t), newMock(t)
+		proxy.on("allow", handler)
+		_, err := proxy.client(Config{Endpoints: []string{proxy.address, other.address}}).Allow(ctx, "api")
+		equal(t, err != nil, true)
+		equal(t, proxy.count("allow")+other.count("allow"), 1)
+	}
 }

@@ -24,6 +24,16 @@ func (c *Client) cleanUp(session *Session, name string, ttl time.Duration, reque
 		defer finish()
 		requests(func(call *call) *Error {
 			call.until, call.persistent = until, onSession
+			read := call.read
+			call.read = func(r *response) *Error {
+				err := read(r)
+				// The service never accepts this request, so it cannot have accepted the acquire
+				// either. A proxy's error names no field, and is retried.
+				if err != nil && err.Code == codeInvalidArgument && err.Field != "" {
+					err.refusal = true
+				}
+				return err
+			}
 			return c.send(ctx, call)
 		})
 	}()

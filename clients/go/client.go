@@ -106,7 +106,8 @@ func (c *Client) Home() string {
 // lock after the lock's [StopTime], so stop the work under such a lock before you call Close.
 //
 // Close waits for at most [Config.Timeout]. It then returns an error, and whatever has not been
-// released by then expires.
+// released by then expires. Close also waits for the hooks, so a hook or a function that runs under
+// a lock should call it on a new goroutine.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	if !c.closed {

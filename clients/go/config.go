@@ -74,8 +74,8 @@ func (c Config) withDefaults(getenv func(string) string) (Config, *Error) {
 	}
 
 	switch {
-	case c.Timeout < 0:
-		return c, invalidArgument("timeout", "positive", "the timeout is %v", c.Timeout)
+	case c.Timeout < time.Millisecond:
+		return c, errTooShort("timeout", c.Timeout)
 	case c.Token != "" && c.TokenFile != "", c.TokenFunc != nil && c.Token+c.TokenFile != "":
 		return c, invalidArgument("token", "one source", "set only one of Token, TokenFile and TokenFunc")
 	case (c.CertFile == "") != (c.KeyFile == ""):

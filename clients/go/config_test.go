@@ -34,7 +34,7 @@ func TestParseEndpoints(t *testing.T) {
 		must(t, err.orNil())
 		equal(t, fmt.Sprint(endpoints, https), want)
 	}
-	for _, text := range []string{"a:", ":1", "a:0", "a:65536", "a:+1", "::1", "[::1", "a/b", "u@a", "ftp://a", "unix:", "http://"} {
+	for _, text := range []string{"a:", ":1", "a:0", "a:65536", "a:+1", "::1", "[::1", "a/b", "ftp://a", "unix:", "http://"} {
 		_, _, err := parseEndpoints(text)
 		equal(t, strings.Contains(failsWith(t, err.orNil(), "INVALID_ARGUMENT").Message, text), true)
 	}
@@ -84,6 +84,7 @@ func TestInvalidSettingsNameTheirField(t *testing.T) {
 	}{
 		{"endpoints", Config{Endpoints: []string{"a:b"}}},
 		{"timeout", Config{Timeout: -1}},
+		{"timeout", Config{Timeout: 10}},
 		{"token", Config{Token: "secret\n"}},
 		{"token", Config{Token: "secret", TokenFile: empty}},
 		{"token_file", Config{TokenFile: empty}},
@@ -162,4 +163,19 @@ func TestTLS(t *testing.T) {
 	writeFile(t, keyFile, "")
 	_, err = client.transport.dialTLS(ctx, "tcp", m.address)
 	equal(t, err != nil && strings.Contains(err.Error(), keyFile), true)
+}
+
+func TestPasswordInAnEndpointIsNotQuoted(t *testing.T) {
+	for _, text := range []string{"https://ann:secret@a:1", "ann:secret,more@a", "a:1/?token=secret"} {
+		_, _, err := parseEndpoints(text)
+		failsWith(t, err.orNil(), "INVALID_ARGUMENT")
+	}
+	_, _, err := parseEndpoints("unix:/run/agent@1.sock")
+	must(t, err.orNil())
+}
+
+func TestTLSAgainstPlainTextNamesTheCause(t *testing.T) {
+	m := newMock(t)
+	err := describe(m.impatientClient(Config{Endpoints: []string{"https://" + m.address}}))
+	equal(t, strings.Contains(failsWith(t, err, "UNAVAILABLE").Message, "may not use TLS"), true)
 }

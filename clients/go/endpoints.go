@@ -28,7 +28,15 @@ func (e endpoint) isSocket() bool {
 // entry asks for TLS.
 func parseEndpoints(text string) (endpoints []endpoint, https bool, err *Error) {
 	isSeparator := func(r rune) bool { return strings.ContainsRune(", \t\r\n;", r) }
-	for _, word := range strings.FieldsFunc(text, isSeparator) {
+	words := strings.FieldsFunc(text, isSeparator)
+	// This check comes first and quotes nothing, because a password can contain a separator.
+	for _, word := range words {
+		if strings.ContainsAny(word, "@?") && !strings.HasPrefix(word, "unix:") {
+			return nil, false, invalidArgument("endpoints", "HOST:PORT,...",
+				"an endpoint cannot contain a user, a password or a query; use Token or TokenFile for credentials")
+		}
+	}
+	for _, word := range words {
 		address, secure := cutPrefix(word, "https://")
 		https = https || secure
 		address = strings.TrimPrefix(strings.TrimPrefix(address, "http://"), "grpc://")

@@ -208,7 +208,7 @@ func (k *keeper) confirm(ctx context.Context, granted promise, stopTime time.Dur
 		message := fmt.Sprintf("%s %q was granted, but ended before it could be used: %s", k.kind, k.name, why)
 		return &Error{Code: codeEnded, Cause: cause, Message: message, refusal: true}
 	}
-	for {
+	for first := true; ; first = false {
 		r, err := k.send(ctx, granted.ttl, until)
 		switch {
 		case ctx.Err() != nil:
@@ -220,6 +220,12 @@ func (k *keeper) confirm(ctx context.Context, granted promise, stopTime time.Dur
 		case c.now() < r.promise.deadline(stopTime):
 			return r, nil
 		}
-		sleep(ctx, renewalTimeout(granted.ttl)/4)
+		if k.parent == nil || !first {
+			sleep(ctx, renewalTimeout(granted.ttl)/4)
+		}
+		if k.parent != nil {
+			// Only a keepalive extends a lock on a session. The next renewal shows its effect.
+			_, _ = k.parent.keepAlive(ctx, granted.ttl, until)
+		}
 	}
 }

@@ -62,6 +62,10 @@ func TestInvalidOptionsNeedNoRequest(t *testing.T) {
 		_, err := client.Lock(ctx, "job", options...)
 		equal(t, failsWith(t, err, "INVALID_ARGUMENT", ErrInvalidArgument).Field, field)
 	}
+	for _, withoutUnit := range []Option{TTL(30), StopTime(5)} {
+		_, err := client.Lock(ctx, "job", withoutUnit)
+		equal(t, strings.Contains(failsWith(t, err, "INVALID_ARGUMENT").Message, "time.Second"), true)
+	}
 	_, err = client.Lock(ctx, "\xff")
 	equal(t, failsWith(t, err, "INVALID_ARGUMENT").Field, "resource")
 	equal(t, m.count("locks/acquire"), 0)
@@ -340,4 +344,34 @@ func TestCampaignOutlastsAnOutage(t *testing.T) {
 	must(t, err)
 	m.await("locks/cancel", 1)
 	must(t, term.Resign(ctx))
+}
+
+func TestWithLockFailsIfARevokedLockEndedEarly(t *testing.T) {
+	m := newMock(t)
+	m.on("locks/renew", replying(`{"not_renewed": {"cause": "REVOKING", "remaining": "25s"}}`))
+	m.on("locks/release", replying(`{"cause": "BROKEN"}`))
+	err := m.client(Config{}).WithLock(ctx, "job", func(_ context.Context, lock *Lock) error {
+		m.advance(10 * second)
+		eventually(t, "the revocation", func() bool { return lock.Remaining() == 23500*time.Millisecond })
+		return nil
+	})
+	equal(t, failsWith(t, err, "LOST").Cause, "BROKEN")
+}
+
+func TestCloseGivesALostLockItsStopTime(t *testing.T) {
+	const stopTime = 100 * time.Millisecond
+	for _, onSession := range []bool{false, true} {
+		m := newMock(t)
+		client := m.client(Config{})
+		var session *Session
+		if onSession {
+			session = mustOpen(t, client)
+		}
+		lock := mustLock(t, client, "job", OnSession(session), StopTime(stopTime))
+		m.advance(lock.Remaining())
+		equal(t, lock.Held(), false)
+		begin := time.Now()
+		must(t, client.Close())
+		equal(t, time.Since(begin) >= stopTime, true)
+	}
 }

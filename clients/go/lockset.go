@@ -62,35 +62,37 @@ func (c *Client) acquireAll(ctx context.Context, names []string, o options) (*Lo
 	}
 	set := &LockSet{byName: map[string]*Lock{}}
 	start, maxWait := c.now(), o.maxWait
+	// The loss of an earlier lock ends the wait. All locks share one context, because a new context
+	// of the whole set for each lock would take quadratic time.
+	waitCtx, cancel := withCancelCause(ctx)
+	defer cancel(nil)
+	var err *Error
 	for _, name := range sortedNames(names) {
-		if err := set.acquireNext(ctx, c, name, o); err != nil {
-			releaseAfterWork(ctx, set.locks)
-			return nil, err
+		var lock *Lock
+		if lock, err = c.acquire(waitCtx, name, o); err != nil {
+			break
+		}
+		set.locks, set.byName[decodeName(name)] = append(set.locks, lock), lock
+		c.mu.Lock()
+		lock.contexts.add(&cancel)
+		c.unlock()
+		if !lock.Held() {
+			break
 		}
 		if maxWait != never {
 			o.maxWait = longer(maxWait-(c.now()-start), 0)
 		}
 	}
-	return set, nil
-}
-
-// acquireNext adds a lock to the set. It stops waiting if one of the earlier locks is lost.
-func (s *LockSet) acquireNext(ctx context.Context, c *Client, name string, o options) *Error {
-	if len(s.locks) > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = s.Context(ctx)
-		defer cancel()
-	}
-	lock, err := c.acquire(ctx, name, o)
-	if err == nil {
-		s.locks, s.byName[decodeName(name)] = append(s.locks, lock), lock
-	}
-	if len(s.locks) > 0 {
-		if lost := s.check(); lost != nil {
-			return lost
+	if len(set.locks) > 0 {
+		if lost := set.check(); lost != nil {
+			err = lost
 		}
 	}
-	return err
+	if err != nil {
+		releaseAfterWork(ctx, set.locks)
+		return nil, err
+	}
+	return set, nil
 }
 
 // sortedNames sorts names by their decoded bytes, and keeps one spelling of each.

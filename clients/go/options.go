@@ -69,10 +69,10 @@ func (c *Client) readOptions(list []Option) options {
 // check finds the mistakes that need no request. The service checks the rest.
 func (o options) check(c *Client) *Error {
 	switch {
-	case o.ttl < 0:
-		return invalidArgument("ttl", "positive", "the TTL is %v", o.ttl)
-	case o.stopTime < 0:
-		return invalidArgument("stop_time", "not negative", "the stop time is %v", o.stopTime)
+	case o.ttl != 0 && o.ttl < time.Millisecond:
+		return errTooShort("ttl", o.ttl)
+	case o.stopTime != 0 && o.stopTime < time.Millisecond:
+		return errTooShort("stop_time", o.stopTime)
 	case o.session != nil && o.session.client != c:
 		return invalidArgument("session", "a session of this client", "the session belongs to another client")
 	case o.session != nil && o.ttl != 0:
@@ -81,6 +81,11 @@ func (o options) check(c *Client) *Error {
 		return checkStopTime(o.stopTime, o.ttl)
 	}
 	return nil
+}
+
+// errTooShort explains the usual cause, which is a number without a unit.
+func errTooShort(field string, d time.Duration) *Error {
+	return invalidArgument(field, "at least 1ms", "%s is %v, which is too short; write a duration such as 5*time.Second", field, d)
 }
 
 func checkStopTime(stopTime, ttl time.Duration) *Error {

@@ -60,7 +60,8 @@ func Action(action QuotaAction) QuotaOption {
 //
 // Allow never sends a request twice. After [ErrUnknownOutcome], the tokens may have been spent.
 //
-// An agent decides for the pools of its own namespace, whatever [Config.Namespace] says.
+// An agent decides for the pools of its own namespace. If [Config.Namespace] names another one than
+// that or "default", Allow fails with [ErrInvalidArgument]. Agents of earlier releases do not check.
 func (c *Client) Allow(ctx context.Context, pool string, options ...QuotaOption) (Decision, error) {
 	o := quotaOptions{message: wire.AllowRequest{Pool: pool}}
 	for _, apply := range options {
@@ -78,7 +79,8 @@ func (c *Client) Allow(ctx context.Context, pool string, options ...QuotaOption)
 	var decision Decision
 	err := c.run(ctx, func(ctx context.Context) (err *Error) {
 		decision, err = c.decide(ctx, o.message)
-		// An agent rejects the field before it takes anything, so a second request is safe.
+		// An agent of an earlier release does not know the field. It rejects the request before it
+		// takes anything, so a second request is safe.
 		if err != nil && o.message.Namespace != "" && err.Code == codeInvalidArgument &&
 			err.Field == "body" && strings.HasSuffix(err.Message, "namespace") {
 			c.omitQuotaNamespace.Store(true)

@@ -138,9 +138,10 @@ func (s *Session) Done() <-chan struct{} {
 
 // Close ends the session with all of its locks and waiters. Call it also for a lost session.
 //
-// Locks that are still held are reported as lost, and Close waits for their work as [Client.Close]
-// does. If ctx or [Config.Timeout] ends first, Close returns an error and continues in the
-// background.
+// Close releases the locks of [Client.Lock], [Client.LockAll] and [Client.Campaign], so stop their
+// work first. A lock whose function is still running, as in [Client.WithLock], is lost instead.
+// Close waits for the work under lost locks as [Client.Close] does. If ctx or [Config.Timeout] ends
+// first, Close returns an error and continues in the background.
 func (s *Session) Close(ctx context.Context) error {
 	c := s.client
 	c.mu.Lock()
@@ -166,6 +167,12 @@ func (s *Session) beginClose(now time.Duration) {
 	}
 	c := s.client
 	s.closed = make(chan struct{})
+	for lock := range s.locks {
+		// This is a release, and a loss only for a lock whose function is still running (rule C12).
+		if lock.refresh(now); !lock.scoped && !lock.lease.ended() && lock.endWork(now) {
+			c.tasks.Done()
+		}
+	}
 	s.lease.release(now)
 	s.refresh(now)
 	delete(c.sessions, s)

@@ -156,3 +156,77 @@ func TestOpenSessionErrors(t *testing.T) {
 	_, err = client.OpenSession(ctx)
 	failsWith(t, err, "GRANTS_BLOCKED", ErrRefused)
 }
+
+func TestSessionCloseReleasesIdleLocksWithoutALoss(t *testing.T) {
+	m := newMock(t)
+	var states []State
+	client := m.client(Config{Hooks: Hooks{OnStateChange: func(c StateChange) { states = append(states, c.State) }}})
+	session := mustOpen(t, client)
+	lock := mustLock(t, client, "job", OnSession(session), StopTime(second))
+	lockCtx, cancel := lock.Context(ctx)
+	defer cancel()
+	must(t, session.Close(ctx))
+	receive(t, lockCtx.Done())
+	failsWith(t, lock.Err(), "RELEASED", ErrReleased)
+	must(t, lock.Release(ctx))
+	must(t, client.Close())
+	equal(t, fmt.Sprint(states), "[HELD HELD RELEASED RELEASED]")
+	equal(t, m.count("locks/release"), 0)
+}
+
+func TestInvalidCancelOnASessionIsNotRepeated(t *testing.T) {
+	m := newMock(t)
+	m.on("locks/acquire", (*exchange).hang)
+	m.on("locks/cancel",
+		func(e *exchange) { e.fail(400, "<html>") },
+		func(e *exchange) { e.fail(400, `{"reason": "INVALID_ARGUMENT", "field": "resource"}`) })
+	client := m.client(Config{})
+	waitCtx, cancel := context.WithCancel(ctx)
+	waiter := startLock(waitCtx, client, OnSession(mustOpen(t, client)))
+	m.await("locks/acquire", 1)
+	cancel()
+	failsWith(t, receive(t, waiter), "CANCELLED")
+	eventually(t, "the end of the cleanup", func() bool {
+		return client.watermark.context(0).AnsweredBelow == 3 || m.count("locks/cancel") > 2
+	})
+	equal(t, m.count("locks/cancel"), 2)
+}
+
+func TestLongStopTimeGetsAnEarlyKeepalive(t *testing.T) {
+	// With a stop time of 25 s, the first grant leaves no time for work, and the second only 1 ms.
+	for _, remaining := range []string{"22s", "26.501s"} {
+		m := newMock(t)
+		m.on("locks/acquire", replying(`{"granted": {"ttl": "30s", "remaining": "`+remaining+`"}}`))
+		m.on("locks/renew", func(e *exchange) {
+			if m.count("sessions/keep-alive") > 0 {
+				e.reply(renewedBody)
+				return
+			}
+			if e.number > 1 {
+				m.advance(time.Minute)
+			}
+			e.reply(`{"renewed": {"ttl": "30s", "remaining": "` + remaining + `"}}`)
+		})
+		client := m.client(Config{})
+		lock := mustLock(t, client, "job", OnSession(mustOpen(t, client)), StopTime(25*second))
+		equal(t, lock.Remaining(), 3500*time.Millisecond)
+		m.advance(2 * second)
+		eventually(t, "the next keepalive", func() bool { return lock.Remaining() == 3500*time.Millisecond })
+		must(t, lock.Release(ctx))
+	}
+}
+
+func TestNextRoundOnASessionWaitsForTheCleanup(t *testing.T) {
+	m := newMock(t)
+	m.on("locks/renew", replying(`{"not_renewed": {"cause": "REVOKING", "remaining": "4s"}}`))
+	m.on("locks/release", unavailable, unavailable, unavailable, unavailable, replying(`{"released": true}`))
+	m.on("locks/acquire", func(e *exchange) { e.grant(true) }, func(e *exchange) {
+		if m.count("locks/release") < 5 {
+			refusing("ALREADY_HELD")(e)
+		} else {
+			e.grant(false)
+		}
+	})
+	client := m.client(Config{})
+	mustLock(t, client, "job", OnSession(mustOpen(t, client)))
+}

@@ -85,21 +85,21 @@ func (d *driver) acquire(ctx context.Context, c command, session *holdfast.Sessi
 		if err != nil {
 			return nil, err
 		}
-		d.hold(c.Handle, lock, session)
+		d.hold(c.Handle, lock)
 		return fields{"token": lock.Token(), "fence": lock.Fence()}, nil
 	case "campaign":
 		term, err := d.client.Campaign(ctx, c.Name, c.Value, options...)
 		if err != nil {
 			return nil, err
 		}
-		d.hold(c.Handle, term, session)
+		d.hold(c.Handle, term)
 		return fields{"token": term.Token(), "fence": term.Fence()}, nil
 	}
 	set, err := d.client.LockAll(ctx, c.Names, options...)
 	if err != nil {
 		return nil, err
 	}
-	d.hold(c.Handle, set, session)
+	d.hold(c.Handle, set)
 	var tokens []uint64
 	for _, name := range c.Names {
 		tokens = append(tokens, set.Get(name).Token())
@@ -108,19 +108,14 @@ func (d *driver) acquire(ctx context.Context, c command, session *holdfast.Sessi
 }
 
 // hold stores a handle, and reports its loss as soon as the context for its work ends.
-func (d *driver) hold(handle string, h held, session *holdfast.Session) {
+func (d *driver) hold(handle string, h held) {
 	d.store(handle, h)
 	ctx, cancel := h.Context(context.Background())
 	go func() {
 		defer cancel()
 		<-ctx.Done()
 		var loss *holdfast.Error
-		if !errors.As(onlyLoss(h.Err()), &loss) {
-			return
-		}
-		// The library also tells a holder when the program itself closes the session or the client.
-		// The suite expects no event for that.
-		if loss.Cause != "CLIENT_CLOSED" && (session == nil || !errors.Is(session.Err(), holdfast.ErrClosed)) {
+		if errors.As(onlyLoss(h.Err()), &loss) {
 			d.print(fields{"event": "lost", "handle": handle, "cause": loss.Cause})
 		}
 	}()
