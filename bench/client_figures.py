@@ -24,7 +24,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 SOURCES = os.path.join(ROOT, "bench", "clients")
 sys.path.insert(0, os.path.join(ROOT, "tests", "e2e"))
 
-from clients import drivers  # type: ignore[import]  # noqa: E402
+from clients import drivers  # type: ignore[attr-defined]  # noqa: E402
 from lib import cluster, harness, node  # type: ignore[import]  # noqa: E402
 
 

@@ -11,7 +11,7 @@ import changes
 
 
 # clients/python/check gives these to mypy, with the oldest Python that the library supports.
-CLIENT_LIBRARY = ("clients/", "examples/python/")
+CLIENT_LIBRARY = ("clients/", "examples/python/", "bench/clients/")
 
 
 def is_test(path: str) -> bool:

@@ -2,6 +2,7 @@
 
 import asyncio
 import concurrent.futures
+import functools
 import sys
 import time
 from collections.abc import Callable, Iterator
@@ -58,7 +59,7 @@ def measure(load: str, address: str, count: int) -> list[float]:
     if load == "holdfast-hand-over":
         return list(time_hand_overs(address, count))
     peer = {"etcd": etcd3.client, "redis": redis.Redis}[load](host, int(port))
-    return list(time_pairs(lambda: peer.lock("pairs", 30), count))
+    return list(time_pairs(functools.partial(peer.lock, "pairs", 30), count))
 
 
 if __name__ == "__main__":
