@@ -288,11 +288,11 @@ func TestCloseSignalsTheLossAndWaitsForTheWork(t *testing.T) {
 	failsWith(t, receive(t, startLock(ctx, client)), "CLOSED")
 }
 
-func TestLockAllUsesTheOrderOfDecodedNames(t *testing.T) {
+func TestLockAllUsesTheOrderOfEscapedNames(t *testing.T) {
 	m := newMock(t)
 	err := m.client(Config{}).WithLocks(ctx, []string{"c", "%62", "a", "b", "%", "é"}, func(_ context.Context, set *LockSet) error {
-		equal(t, fmt.Sprint(set.Locks()), "[1@% 2@a 3@%62 4@c 5@é]")
-		equal(t, set.Get("b").Token(), 3)
+		equal(t, fmt.Sprint(set.Locks()), "[1@% 2@é 3@a 4@%62 5@c]")
+		equal(t, set.Get("b").Token(), 4)
 		equal(t, set.Held(), true)
 		return nil
 	})

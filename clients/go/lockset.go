@@ -2,6 +2,7 @@ package holdfast
 
 import (
 	"context"
+	"fmt"
 	"sort"
 	"strconv"
 	"strings"
@@ -95,12 +96,12 @@ func (c *Client) acquireAll(ctx context.Context, names []string, o options) (*Lo
 	return set, nil
 }
 
-// sortedNames sorts names by their decoded bytes, and keeps one spelling of each.
+// sortedNames sorts names by their escaped form, and keeps one spelling of each.
 func sortedNames(names []string) []string {
 	spellings := map[string]string{}
 	var sorted []string
 	for _, name := range names {
-		key := decodeName(name)
+		key := escapeName(name)
 		if _, seen := spellings[key]; !seen {
 			spellings[key] = name
 			sorted = append(sorted, key)
@@ -111,6 +112,36 @@ func sortedNames(names []string) []string {
 		sorted[i] = spellings[key]
 	}
 	return sorted
+}
+
+// escapeName returns the form in which the service stores a name.
+func escapeName(name string) string {
+	key := decodeName(name)
+	var escaped strings.Builder
+	for i := 0; i < len(key); i++ {
+		if isUnescaped(key, i) {
+			escaped.WriteByte(key[i])
+		} else {
+			fmt.Fprintf(&escaped, "%%%02x", key[i])
+		}
+	}
+	return escaped.String()
+}
+
+func isUnescaped(key string, i int) bool {
+	switch b := key[i]; {
+	case 'a' <= b && b <= 'z', '0' <= b && b <= '9':
+		return true
+	case i == 0:
+		return false
+	case b == '/':
+		return key[i-1] != '/' && i+1 < len(key)
+	case b == '.' && key[i-1] == '/':
+		segment, _, _ := strings.Cut(key[i:], "/")
+		return segment != "." && segment != ".."
+	default:
+		return strings.IndexByte("._:-", b) >= 0
+	}
 }
 
 // decodeName replaces each %XX with its byte. It leaves invalid escapes to the service.

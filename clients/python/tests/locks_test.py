@@ -110,11 +110,11 @@ class Acquiring(TestCase):
         self.assertEqual([client._core.is_cleaning_up(name) for name in ("%41", "A", "a")], [True, True, False])
         gate.set()
 
-    def test_several_locks_are_taken_in_the_order_of_their_bytes(self):
+    def test_several_locks_are_taken_in_the_order_of_their_escaped_forms(self):
         with self.client().lock_all(["é", "%62", "a", "b", "Z"]) as locks:
             self.assertEqual(locks["b"].name, "%62")
         self.assertEqual([request.body["resource"] for request in self.server.received],
-                         ["Z", "a", "%62", "é", "é", "%62", "a", "Z"])
+                         ["Z", "é", "a", "%62", "%62", "a", "é", "Z"])
 
     def test_a_refusal_releases_the_other_locks(self):
         self.server.script("locks/acquire", Reply(), refusal("HELD"))

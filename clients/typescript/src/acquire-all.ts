@@ -7,12 +7,17 @@ import type { LockLease, Origin } from "./grant.js";
 import type { LockOptions } from "./options.js";
 import { onAbort } from "./waiting.js";
 
-/** Returns the bytes that identify a lock, one in each character, so that they sort as bytes. */
+// The service escapes other characters, a first one that is no letter or digit, and the segments
+// "", "." and "..".
+const ESCAPED_BYTE = /[^a-z0-9._:/-]|^[^a-z0-9]|(?<=\/)\/|\/$|(?<=\/)\.(?=\.?(?:\/|$))/g;
+
+/** Returns the form in which the service stores a name, and by which all clients sort names. */
 export function keyOf(name: string): string {
   checkType("name", name, "string");
   return Buffer.from(name)
     .toString("latin1")
-    .replace(/%([0-9a-f]{2})/gi, (_, hex: string) => String.fromCharCode(parseInt(hex, 16)));
+    .replace(/%([0-9a-f]{2})/gi, (_, hex: string) => String.fromCharCode(parseInt(hex, 16)))
+    .replace(ESCAPED_BYTE, (byte) => `%${byte.charCodeAt(0).toString(16).padStart(2, "0")}`);
 }
 
 /** Returns a lease for each name, in the order of `names`. Duplicates share a lease. */

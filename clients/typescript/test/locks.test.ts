@@ -229,12 +229,12 @@ test("await using releases a lock", async (t) => {
   assert.deepEqual(server.operations, ["locks/acquire", "locks/release"]);
 });
 
-test("several locks are acquired in the order of their bytes, and all or none", async (t) => {
+test("several locks are acquired in the order of their escaped forms, and all or none", async (t) => {
   const server = await MockServer.start(t);
   const client = server.client();
   const { locks } = await client.acquireAll(["😀", "%7a", "\uFF5E", "b", "%62"]);
   const requested = server.requests.map(({ body }) => body.resource);
-  assert.deepEqual(requested, ["%62", "%7a", "\uFF5E", "😀"]);
+  assert.deepEqual(requested, ["\uFF5E", "😀", "%62", "%7a"]);
   assert.deepEqual([locks[0].name, locks[3].name, locks[4].name], ["😀", "%62", "%62"]);
 
   server.on("locks/acquire", grant(), refuse("HELD"));
