@@ -272,8 +272,8 @@ class Top(MetricsCase):
         self.acquire("busy/1", wait="0.1s")
         top = holdfast.json("top")
         self.assertEqual(set(top), {"window_ms", "operations", "error_max", "resources"})
-        self.assertEqual(top["resources"][0], {"namespace": "default", "resource": "busy/1", "operations": 11,
-                                               "error": 0, "acquires": 2, "waits": 1})
+        self.assertEqual(top["resources"][0], {"namespace": "default", "resource": "busy/1", "name": "busy/1",
+                                               "operations": 11, "error": 0, "acquires": 2, "waits": 1})
         self.assertEqual([row["resource"] for row in top["resources"]], ["busy/1", "quiet"])
         self.assertEqual(top["operations"], 12)
         self.assertGreater(top["window_ms"], 0)
