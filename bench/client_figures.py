@@ -95,7 +95,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("holdfast")
     parser.add_argument("languages", nargs="*", default=list(LANGUAGES), metavar="language")
-    parser.add_argument("--count", type=int, default=2000, help="operations in each run")
+    parser.add_argument("--count", type=int, default=1000, help="operations in each run")
     parser.add_argument("--repetitions", type=int, default=5)
     parser.add_argument("--work-dir", default=harness.DISK)
     options = parser.parse_args()
