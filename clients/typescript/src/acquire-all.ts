@@ -12,7 +12,7 @@ import { onAbort } from "./waiting.js";
 const ESCAPED_BYTE = /[^a-z0-9._:/-]|^[^a-z0-9]|(?<=\/)\/|\/$|(?<=\/)\.(?=\.?(?:\/|$))/g;
 
 /** Returns the form in which the service stores a name, and by which all clients sort names. */
-export function keyOf(name: string): string {
+function keyOf(name: string): string {
   checkType("name", name, "string");
   return Buffer.from(name)
     .toString("latin1")

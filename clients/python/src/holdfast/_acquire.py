@@ -5,7 +5,6 @@ from __future__ import annotations
 import math
 import re
 import secrets
-import urllib.parse
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, Callable
@@ -18,6 +17,7 @@ from ._errors import InvalidArgument, Refused, UnknownOutcome
 from ._hold import LockHold, Renewal, SessionHold, read_keepalive, read_renewal, release_all
 from ._hooks import logger
 from ._lease import Lease, Promise, check_stop_time, local_deadline, renewal_timeout
+from ._names import escape_name
 from ._results import read_refusal
 from ._time import backoff, format_duration, jitter, now, parse_duration
 from ._transport import RETRYABLE, Request, Response
@@ -28,8 +28,6 @@ LONGEST_WAIT = 24 * 3600.0
 CONFIRMATION_TIME = 5.0
 # Without a session, an abandoned acquire is withdrawn for its TTL, and at least for this long.
 WITHDRAWAL_TIME = 30.0
-# The service escapes other characters, a first one that is no letter or digit, and the segments "", "." and "..".
-_ESCAPED_BYTE = re.compile(rb"[^a-z0-9._:/-]|\A[^a-z0-9]|(?<=/)/|/\Z|(?<=/)\.(?=\.?(?:/|\Z))")
 # An endless wait ends at these refusals, because trying again cannot help.
 _PERMANENT_REFUSALS = {"FENCING_REQUIRED", "SESSION_ENDED", "ALREADY_HELD", "ALREADY_WAITING"}
 
@@ -63,7 +61,7 @@ def acquire(core: Core, name: str, options: LockOptions, cancel: Cancellation | 
 def acquire_all(core: Core, names: Iterable[str], options: LockOptions,
                 cancel: Cancellation | None) -> dict[str, LockHold]:
     """Returns the lock of each name. Different spellings of a name share one lock."""
-    keys = {} if isinstance(names, str) else {name: _escape_name(_check_name(name)) for name in names}
+    keys = {} if isinstance(names, str) else {name: escape_name(_check_name(name)) for name in names}
     if not keys:
         raise InvalidArgument("names must be a list with at least one name", field="names", limit="a list of names")
     ordered = sorted(keys, key=keys.__getitem__)
@@ -122,11 +120,6 @@ def _check_name(name: str) -> str:
     if not isinstance(name, str) or re.search(r"[\ud800-\udfff]", name):
         raise InvalidArgument(f"the name {name!r} is not valid text", field="name", limit="a string of UTF-8")
     return name
-
-
-def _escape_name(name: str) -> bytes:
-    """Returns the form in which the service stores a name, and by which all clients sort names (C8)."""
-    return _ESCAPED_BYTE.sub(lambda byte: b"%%%02x" % byte[0][0], urllib.parse.unquote_to_bytes(name))
 
 
 def _acquire_eventually(core: Core, name: str, options: LockOptions, cancel: Cancellation) -> LockHold:

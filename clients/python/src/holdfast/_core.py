@@ -10,7 +10,6 @@ import os
 import secrets
 import socket
 import threading
-import urllib.parse
 import weakref
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Callable
@@ -20,6 +19,7 @@ from ._cancellation import Cancellation
 from ._config import Config
 from ._endpoints import Endpoint
 from ._errors import ClientClosed, InvalidArgument
+from ._names import escape_name
 from ._threads import Scheduler, Workers
 from ._time import now
 from ._transport import Transport
@@ -57,11 +57,6 @@ class _ThreadState(threading.local):
     tasks = 0
 
 
-def _task_key(lock_name: str) -> str:
-    """Returns the same text for all spellings of a name."""
-    return urllib.parse.unquote(lock_name)
-
-
 class Core:
     """The connections, threads and leases of a client. A forked child abandons it and gets a new one."""
 
@@ -89,7 +84,7 @@ class Core:
         self.inherited = False
         self._changed = threading.Condition(self.mutex)
         # The number of tasks for each lock name. Calls and callbacks have the empty name.
-        self._tasks: dict[str, int] = {}
+        self._tasks: dict[bytes, int] = {}
         self._thread = _ThreadState()
         self._closed = False
         weakref.finalize(self, self.transport.pool.close).atexit = False
@@ -136,7 +131,7 @@ class Core:
     def _count_tasks(self, lock_name: str, change: int) -> None:
         if self.inherited:
             return
-        key = _task_key(lock_name)
+        key = escape_name(lock_name)
         with self.mutex:
             self._tasks[key] = self._tasks.get(key, 0) + change
             if not self._tasks[key]:
@@ -156,7 +151,7 @@ class Core:
         return end
 
     def is_cleaning_up(self, lock_name: str) -> bool:
-        return bool(lock_name) and _task_key(lock_name) in self._tasks
+        return bool(lock_name) and escape_name(lock_name) in self._tasks
 
     def wait_for_cleanup(self, lock_name: str, cancel: Cancellation) -> None:
         """Keeps an acquire from being refused because of this client's own abandoned request or lease."""
@@ -193,7 +188,7 @@ class Core:
         self._count_tasks("", -own_tasks)
         try:
             self.wait_until(lambda: not self.holds, stop_time_ends - now())
-            self.wait_until(lambda: "" not in self._tasks, timeout)  # These include the `on_lost` callbacks.
+            self.wait_until(lambda: b"" not in self._tasks, timeout)  # These include the `on_lost` callbacks.
             for hold in holds:
                 hold.release_at_close()
             self.wait_until(lambda: not self._tasks, timeout)
