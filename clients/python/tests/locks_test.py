@@ -206,6 +206,26 @@ class Holding(TestCase):
             client._core.begin_close()()
         self.assertGreater(wait.call_args_list[0].args[1], 30)
 
+    def test_close_releases_a_lock_only_after_its_callback_has_returned(self):
+        client = holdfast.Client(self.server.address, timeout=600, attempt_timeout=600)
+        close_waits, released, wait = threading.Event(), [], client._core.wait_until
+
+        def report_wait(condition, timeout):
+            if timeout > 0:
+                close_waits.set()
+            wait(condition, timeout)
+
+        def on_lost(_):
+            close_waits.wait(DEADLINE)
+            released.append(hold.lease.released)
+
+        client.lock("a", on_lost=on_lost)
+        (hold,) = client._core.holds
+        with mock.patch.object(client._core, "wait_until", report_wait):
+            client.close()
+        self.assertEqual(released, [False])
+        self.server.wait_for("locks/release")
+
     def test_a_callback_that_closes_the_client_does_not_wait_for_itself(self):
         client, closed = holdfast.Client(self.server.address, timeout=600, attempt_timeout=600), threading.Event()
         lock = client.lock("a", on_lost=lambda _: (client.close(), closed.set()))
