@@ -2,11 +2,7 @@
 #include "guard/guarded_lock.h"
 
 #include <algorithm>
-#include <array>
 #include <optional>
-
-#include <fmt/format.h>
-#include <openssl/sha.h>
 
 #include "common/base/lock_name.h"
 
@@ -16,12 +12,6 @@ namespace {
 bool HasControlCharacter(std::string_view text) {
   return std::any_of(text.begin(), text.end(),
                      [](unsigned char c) { return c < 0x20 || c == 0x7f; });
-}
-
-std::string DigestFormOf(std::string_view key) {
-  std::array<unsigned char, SHA256_DIGEST_LENGTH> digest{};
-  SHA256(reinterpret_cast<const unsigned char*>(key.data()), key.size(), digest.data());
-  return fmt::format("sha256:{:02x}", fmt::join(digest, ""));
 }
 
 // Like Fence::Parse, but the limit applies to the decoded name, because HTTP libraries need the
@@ -47,7 +37,7 @@ std::optional<Fence> ParseFenceHeader(std::string_view header) {
 
 bool NamesKey(const std::string& name, const std::string& key) {
   const std::string decoded = KeyOfLockName(name);
-  return decoded == key || (decoded.starts_with("sha256:") && decoded == DigestFormOf(key));
+  return decoded == key || (decoded.starts_with("sha256:") && decoded == DigestNameOfKey(key));
 }
 
 }  // namespace
@@ -56,7 +46,7 @@ std::string StoredNameOfKey(std::string_view key) {
   const bool is_its_own_name =
       key.size() <= kShortLockNameBytesMax && !HasControlCharacter(key) &&
       (key.find('%') == std::string_view::npos || KeyOfLockName(key) == key);
-  return is_its_own_name ? std::string(key) : DigestFormOf(key);
+  return is_its_own_name ? std::string(key) : DigestNameOfKey(key);
 }
 
 FenceCheck CheckFenceHeader(std::string_view header, const GuardedLock& lock,

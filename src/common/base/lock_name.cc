@@ -55,27 +55,6 @@ void AppendEscape(std::string& text, char byte) {
   AppendHex(text, static_cast<unsigned char>(byte));
 }
 
-// Returns the length of the first character, or 0 if it is a control character or is not UTF-8.
-// U+0080 to U+009F are control characters too.
-std::size_t PrintableLength(std::string_view text) {
-  const auto lead = static_cast<unsigned char>(text.front());
-  const std::size_t size = Utf8Length(text);
-  const bool control = lead < 0x20 || lead == 0x7f ||
-                       (size == 2 && lead == 0xc2 && static_cast<unsigned char>(text[1]) < 0xa0);
-  return control ? 0 : size;
-}
-
-bool IsPrintable(std::string_view text) {
-  while (!text.empty()) {
-    const std::size_t size = PrintableLength(text);
-    if (size == 0) {
-      return false;
-    }
-    text.remove_prefix(size);
-  }
-  return true;
-}
-
 // Cuts UTF-8 text that is longer than `bytes_max` between two characters, and appends "...".
 std::string Abbreviate(std::string text, std::size_t bytes_max) {
   if (text.size() <= bytes_max) {
@@ -176,12 +155,13 @@ std::string FenceNameOfKey(std::string_view key) {
     name.pop_back();
     AppendEscape(name, ' ');
   }
-  if (name.size() <= kShortLockNameBytesMax) {
-    return name;
-  }
+  return name.size() <= kShortLockNameBytesMax ? name : DigestNameOfKey(key);
+}
+
+std::string DigestNameOfKey(std::string_view key) {
   std::array<unsigned char, SHA256_DIGEST_LENGTH> digest{};
   SHA256(reinterpret_cast<const unsigned char*>(key.data()), key.size(), digest.data());
-  name = "sha256:";
+  std::string name = "sha256:";
   for (const unsigned char byte : digest) {
     AppendHex(name, byte);
   }

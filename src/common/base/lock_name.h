@@ -32,8 +32,10 @@ std::string KeyOfLockName(std::string_view name);
 // Returns the key with each %, control character and byte that is not UTF-8 written as %xx.
 std::string ReadableNameOfKey(std::string_view key);
 // Returns the first of these that has at most 255 bytes: the escaped name, the readable name with
-// a trailing space escaped, and "sha256:" followed by the hexadecimal SHA-256 of the key.
+// a trailing space escaped, and the result of DigestNameOfKey().
 std::string FenceNameOfKey(std::string_view key);
+// Returns "sha256:" followed by the hexadecimal SHA-256 of the key.
+std::string DigestNameOfKey(std::string_view key);
 
 // Returns whether `name` is the escaped name of a key of 1 to kLockKeyBytesMax bytes.
 bool IsEscapedLockName(std::string_view name);

@@ -53,4 +53,23 @@ bool IsUtf8(std::string_view text) {
   return true;
 }
 
+std::size_t PrintableLength(std::string_view text) {
+  const auto lead = static_cast<unsigned char>(text.front());
+  const std::size_t size = Utf8Length(text);
+  const bool control = lead < 0x20 || lead == 0x7f ||
+                       (size == 2 && lead == 0xc2 && static_cast<unsigned char>(text[1]) < 0xa0);
+  return control ? 0 : size;
+}
+
+bool IsPrintable(std::string_view text) {
+  while (!text.empty()) {
+    const std::size_t size = PrintableLength(text);
+    if (size == 0) {
+      return false;
+    }
+    text.remove_prefix(size);
+  }
+  return true;
+}
+
 }  // namespace holdfast

@@ -47,19 +47,10 @@ Status CheckText(std::string_view text, std::size_t max, const char* field) {
   if (Status length = CheckLength(text, max, field); !length.ok()) {
     return length;
   }
-  for (std::string_view rest = text; !rest.empty();) {
-    const auto lead = static_cast<unsigned char>(rest.front());
-    const std::size_t size = Utf8Length(rest);
-    // U+0080 to U+009F are controls too: terminals take U+009B for the beginning of an escape
-    // sequence.
-    const bool control = lead < 0x20 || lead == 0x7f ||
-                         (size == 2 && lead == 0xc2 && static_cast<unsigned char>(rest[1]) < 0xa0);
-    if (size == 0 || control) {
-      return InvalidArgument(
-          field, "UTF-8 without control characters",
-          std::string(field) + " " + Quoted(text) + " contains a byte that is not allowed");
-    }
-    rest.remove_prefix(size);
+  if (!IsPrintable(text)) {
+    return InvalidArgument(
+        field, "UTF-8 without control characters",
+        std::string(field) + " " + Quoted(text) + " contains a byte that is not allowed");
   }
   return {};
 }
