@@ -5,6 +5,12 @@
 #include "common/base/check.h"
 
 namespace holdfast::client {
+namespace {
+
+// How long a retry waits, at most, before it asks an empty budget again.
+constexpr Duration kBudgetPollInterval = Millis(500);
+
+}  // namespace
 
 Call::Call(CallShared& shared, const CallOptions& options, BootTime now)
     : shared_(shared), options_(options), next_send_(now) {}
@@ -19,6 +25,10 @@ std::optional<AttemptOrder> Call::Poll(BootTime now) {
     return std::nullopt;
   }
   if (now < next_send_) {
+    return std::nullopt;
+  }
+  if (failures_ > 0 && WaitsForBudget() && !shared_.budget.TryTake(now)) {
+    ScheduleRetry(now + DrawBetween(shared_.random, kBudgetPollInterval / 2, kBudgetPollInterval));
     return std::nullopt;
   }
   const Sent attempt{AttemptId{++shared_.attempts_made}, now};
@@ -75,22 +85,20 @@ void Call::OnFailure(AttemptId attempt, const Failure& failure, BootTime now) {
     return;
   }
   shared_.endpoints.Failed(endpoint_, now);
-  const BootTime paused = now + std::max(Pause(), failure.retry_after);
-  const bool reserved = !options_.urgent && !options_.keeps_place;
-  if (!reserved) {
+  if (!WaitsForBudget()) {
     shared_.budget.Spend(now);
-    next_send_ = paused;
-  } else {
-    next_send_ = std::max(paused, shared_.budget.Reserve(now));
   }
+  ScheduleRetry(now + std::max(Pause(), failure.retry_after));
+}
+
+void Call::ScheduleRetry(BootTime at) {
+  HF_CHECK(last_failure_.has_value(), "a retry follows a failure");
+  next_send_ = at;
   // An attempt that has hardly any time left tells nothing, and without one there is nothing to
   // wait for.
   if (next_send_ + std::min<Duration>(options_.attempt_timeout / 10, Millis(100)) >=
       options_.deadline) {
-    if (reserved) {
-      shared_.budget.GiveBack();
-    }
-    Finish(failure.error);
+    Finish(*last_failure_);
   }
 }
 

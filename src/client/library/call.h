@@ -70,8 +70,9 @@ struct CallOptions {
   Duration backoff_first = Millis(50);
   Duration backoff_max = Seconds(2);
   bool urgent = false;  // renewals: the first retry is immediate, and none waits for the budget
-  // None waits for the budget: a wait that comes back late has lost its place in the queue.
-  bool keeps_place = false;
+  // False where a late retry does harm. A wait would lose its place in the queue. A lock or session
+  // that is being released or closed would block others until it expires.
+  bool waits_for_budget = true;
   BootTime deadline = kNever;
 };
 
@@ -115,7 +116,10 @@ class Call {
     BootTime at{};
   };
 
+  bool WaitsForBudget() const { return options_.waits_for_budget && !options_.urgent; }
   Duration Pause();
+  // Ends the call with its last failure if `at` is too close to the deadline.
+  void ScheduleRetry(BootTime at);
   void Finish(const Error& why);
 
   CallShared& shared_;

@@ -174,12 +174,48 @@ TEST_F(CallTest, AWaitComesBackWithoutWaitingForTheBudget) {
   for (int i = 0; i < 1000; ++i) {
     shared.budget.Spend(kStart);
   }
-  Call call = Make({.keeps_place = true, .deadline = kStart + Seconds(60)});
+  Call call = Make({.waits_for_budget = false, .deadline = kStart + Seconds(60)});
   for (int i = 0; i < 10; ++i) {
     const BootTime at = std::max(call.NextWake(), kStart);
     call.OnFailure(call.Poll(at)->id, Unknown(), at);
     EXPECT_LE(call.NextWake(), at + Seconds(2)) << "else its place in the queue is gone";
   }
+}
+
+TEST_F(CallTest, DelayedRetriesAreSentOnceOtherCallsHaveSucceeded) {
+  constexpr int kCalls = 400;
+  std::vector<Call> calls;
+  for (int i = 0; i < kCalls; ++i) {
+    Call& call = calls.emplace_back(Make({.deadline = kStart + Seconds(10)}));
+    call.OnFailure(call.Poll(kStart)->id, Unknown(), kStart);
+  }
+  // The next endpoint answers 500 other calls a second. The refill alone would take over a minute.
+  int answered = 0;
+  for (BootTime now = kStart; now < kStart + Seconds(5); now += Millis(2)) {
+    shared.budget.Succeeded();
+    for (Call& call : calls) {
+      if (const auto order = call.Poll(now)) {
+        call.OnReply(order->id, now);
+        ++answered;
+      }
+    }
+  }
+  EXPECT_EQ(answered, kCalls);
+}
+
+TEST_F(CallTest, ARetryThatTheBudgetNeverAllowsEndsWithTheLastFailure) {
+  for (int i = 0; i < 1000; ++i) {
+    shared.budget.Reserve(kStart);
+  }
+  Call call = Make({.deadline = kStart + Seconds(10)});
+  call.OnFailure(call.Poll(kStart)->id, Unknown(), kStart);
+  for (int wakes = 0; call.running(); ++wakes) {
+    ASSERT_LT(wakes, 50);
+    ASSERT_LE(call.NextWake(), kStart + Seconds(10));
+    ASSERT_FALSE(call.Poll(call.NextWake()).has_value());
+  }
+  EXPECT_EQ(call.error()->code, ErrorCode::kUnknownOutcome);
+  EXPECT_EQ(call.error()->message, "no answer");
 }
 
 TEST_F(CallTest, CallsThatEndInsteadOfTryingAgainLeaveNoDebt) {

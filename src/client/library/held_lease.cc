@@ -231,6 +231,7 @@ void HeldLease::StartRelease(BootTime now) {
   release_.emplace(shared_,
                    CallOptions{.repeat = Repeat::kIdempotent,
                                .attempt_timeout = options_.attempt_timeout,
+                               .waits_for_budget = false,
                                .deadline = std::max(promise_.until, now + options_.timeout)},
                    now);
 }

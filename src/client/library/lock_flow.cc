@@ -360,7 +360,7 @@ Request LockFlow::MakeAcquire() const {
 CallOptions LockFlow::OptionsOf(Duration wait, BootTime now) const {
   return CallOptions{.repeat = Repeat::kIdempotent,
                      .attempt_timeout = wait + options_.attempt_timeout,
-                     .keeps_place = wait > Duration::zero(),
+                     .waits_for_budget = wait <= Duration::zero(),
                      .deadline = now + wait + options_.timeout};
 }
 

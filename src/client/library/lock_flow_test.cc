@@ -179,6 +179,16 @@ TEST_F(HoldTest, NothingIsRenewedAfterRelease) {
                                             LockState::kReleased}));
 }
 
+TEST_F(HoldTest, AReleaseDoesNotWaitForTheRetryBudget) {
+  StartHeld();
+  stage.ExhaustRetryBudget();
+  flow->Release(stage.now);
+  stage.Advance();
+  stage.Fail(Unknown());
+  stage.Pass(Millis(50));
+  EXPECT_NE(stage.Peek<ReleaseRequest>(), nullptr);
+}
+
 TEST_F(HoldTest, AReleaseOfALeaseThatWasOverSaysSo) {
   StartHeld();
   flow->Release(stage.now);

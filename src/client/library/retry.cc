@@ -9,6 +9,15 @@ constexpr std::int64_t kNanosPerSecond = 1'000'000'000;
 
 }  // namespace
 
+bool RetryBudget::TryTake(BootTime now) {
+  Refill(now);
+  if (credit_ < kRetry) {
+    return false;
+  }
+  credit_ -= kRetry;
+  return true;
+}
+
 BootTime RetryBudget::Reserve(BootTime now) {
   Refill(now);
   credit_ -= kRetry;
@@ -16,10 +25,6 @@ BootTime RetryBudget::Reserve(BootTime now) {
     return now;
   }
   return now + Duration(-credit_ * (kNanosPerSecond / (kRefillPerSecond * kRetry)));
-}
-
-void RetryBudget::GiveBack() {
-  credit_ = std::min(credit_ + kRetry, kCapacity * kRetry);
 }
 
 void RetryBudget::Spend(BootTime now) {

@@ -42,18 +42,19 @@ class EndpointSet {
 };
 
 // Retries are paid for: each call that succeeds earns a fifth of one, and five a second come by
-// themselves so that the end of an outage is noticed. A retry without cover is put off, one after
-// the other, and never dropped.
+// themselves so that the end of an outage is noticed. A retry without cover is put off.
 class RetryBudget {
  public:
   static constexpr std::int64_t kCapacity = 50;
   static constexpr std::int64_t kRefillPerSecond = 5;
 
-  // Takes one retry and says when it may be sent: `now`, or later.
+  // Takes one retry if the budget has one. A call that gets none asks again soon, so that it
+  // benefits from the calls that succeed in the meantime.
+  bool TryTake(BootTime now);
+  // Takes one retry and says when it may be sent: `now`, or later. Successes do not bring that time
+  // forward, so this is only for streams, which have no deadline.
   BootTime Reserve(BootTime now);
-  // Of a retry that was reserved and is not sent.
-  void GiveBack();
-  // Takes one retry that cannot wait (a renewal, a place in a queue); the others pay for it.
+  // Takes one retry that cannot wait (CallOptions::waits_for_budget); the others pay for it.
   void Spend(BootTime now);
   void Succeeded();
 

@@ -222,7 +222,9 @@ void SessionFlow::Close(BootTime now) {
 void SessionFlow::StartClose(BootTime now) {
   renewal_.Stop();
   orphans_.clear();  // they go with the session
-  close_.emplace(shared_, OptionsOf(std::max(promise_.until, now + options_.timeout)), now);
+  CallOptions options = OptionsOf(std::max(promise_.until, now + options_.timeout));
+  options.waits_for_budget = false;
+  close_.emplace(shared_, options, now);
   Become(SessionState::kClosing);
   for (LockFlow* flow : holds_) {
     flow->OnSessionClosing(now);

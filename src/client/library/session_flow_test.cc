@@ -396,6 +396,16 @@ TEST_F(SessionTest, CloseEndsItsHoldsAsReleased) {
   EXPECT_TRUE(stage.sent.empty());
 }
 
+TEST_F(SessionTest, CloseDoesNotWaitForTheRetryBudget) {
+  OpenWithHold();
+  stage.ExhaustRetryBudget();
+  session->Close(stage.now);
+  stage.Advance();
+  stage.Fail(Unknown());
+  stage.Pass(Millis(50));
+  EXPECT_NE(stage.Peek<CloseSessionRequest>(), nullptr);
+}
+
 TEST_F(SessionTest, OpeningRetriesWithTheSameRequestId) {
   Open();
   const std::string id = stage.Peek<OpenSessionRequest>()->request_id;

@@ -70,6 +70,13 @@ class Stage {
     Advance();
   }
 
+  // Puts the retry budget so far into debt that it has no retry for minutes.
+  void ExhaustRetryBudget() {
+    for (int i = 0; i < 1000; ++i) {
+      shared.budget.Reserve(now);
+    }
+  }
+
   SeededRandom random{1};
   CallShared shared;
   BootTime now{Seconds(1000)};

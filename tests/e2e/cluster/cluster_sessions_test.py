@@ -24,11 +24,19 @@ def resident_mb(pid):
         return int(file.read().split()[1]) * os.sysconf("SC_PAGE_SIZE") / 1e6
 
 
+def endpoints_that_stay_at_a_standby(cluster):
+    """A client moves to the leader only if its list has the leader's own address, so this list has another name."""
+    leader = cluster.nodes[cluster.wait_leader()]
+    standbys = [node.address for node in cluster.nodes if node is not leader]
+    return ",".join([*standbys, leader.address.replace("127.0.0.1", "localhost")])
+
+
 class Herd:
     def __init__(self, cluster):
         program = os.path.join(os.path.dirname(harness.BINARY), "session_herd")
         self.process = subprocess.Popen(
-            [program, cluster.endpoints, str(SESSIONS), str(CLIENTS), str(TTL_MS)],
+            [program, cluster.endpoints, endpoints_that_stay_at_a_standby(cluster),
+             str(SESSIONS), str(CLIENTS), str(TTL_MS)],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self._expect("open")
 
@@ -121,6 +129,7 @@ class SessionsTest(unittest.TestCase):
         self.all_safe("the new sessions are safe", reports)
         reports += self.watch(TTL_MS / 1000 + 10)
         print(json.dumps(reports))
+        self.assertGreater(reports[0]["failed"], 0, "one client has to leave the stopped standbys")
         self.check(reports)
         harness.wait_until(lambda: int(self.cluster.leader_status()["sessions"]) == SESSIONS,
                            "the old sessions are closed")

@@ -1,6 +1,6 @@
 // Thousands of sessions of the client library, driven by lines on standard input:
 //
-//   session_herd ENDPOINTS SESSIONS CLIENTS TTL_MS
+//   session_herd ENDPOINTS FIRST_CLIENTS_ENDPOINTS SESSIONS CLIENTS TTL_MS
 //
 //   report      one JSON line: states, and the attempts since the last report
 //   reopen MS   closes every session and opens another one in its place, spread over MS
@@ -36,6 +36,10 @@ class Counts : public holdfast::client::Metrics {
     ++ends_[static_cast<std::size_t>(attempt.end)];
     if (attempt.end == AttemptEnd::kAnswered) {
       took_.push_back(attempt.took);
+    } else if (first_failure_.empty()) {
+      first_failure_ = std::string(attempt.verb) + " at " + std::string(attempt.endpoint) + ": " +
+                       holdfast::ErrorCodeName(attempt.error) + " after " +
+                       std::to_string(holdfast::ToMillis(attempt.took)) + " ms";
     }
   }
   void OnUnknownOutcome(std::string_view) override { ++unknown_; }
@@ -46,7 +50,7 @@ class Counts : public holdfast::client::Metrics {
     expired_ += update.state == SessionState::kExpired ? 1 : 0;
     if (update.state == SessionState::kNotOpened || update.state == SessionState::kExpired) {
       not_opened_ += update.state == SessionState::kNotOpened ? 1 : 0;
-      why_ = update.error ? update.error->message : "refused";
+      why_ = update.error ? update.error->message : Name(update.cause);
     }
   }
 
@@ -62,6 +66,7 @@ class Counts : public holdfast::client::Metrics {
     std::ostringstream out;
     out << "{\"safe\": " << safe << ", \"jeopardy\": " << jeopardy_ << ", \"expired\": " << expired_
         << ", \"not_opened\": " << not_opened_ << ", \"why\": \"" << why_ << "\""
+        << ", \"first_failure\": \"" << first_failure_ << "\""
         << ", \"unknown\": " << unknown_ << ", \"answered\": " << ends_[0]
         << ", \"failed\": " << ends_[1] + ends_[2] + ends_[3] << ", \"p50_ms\": " << quantile(500)
         << ", \"p99_ms\": " << quantile(990) << ", \"max_ms\": " << quantile(1000) << "}";
@@ -79,6 +84,7 @@ class Counts : public holdfast::client::Metrics {
   std::uint64_t expired_ = 0;
   std::uint64_t not_opened_ = 0;
   std::string why_;  // the newest of those that are over
+  std::string first_failure_;
 };
 
 std::vector<std::string> Split(const std::string& list) {
@@ -92,12 +98,12 @@ std::vector<std::string> Split(const std::string& list) {
 
 class Herd {
  public:
-  Herd(std::vector<std::string> endpoints, std::size_t sessions, std::size_t clients,
-       std::int64_t ttl_ms)
+  Herd(std::vector<std::string> endpoints, const std::vector<std::string>& first_clients_endpoints,
+       std::size_t sessions, std::size_t clients, std::int64_t ttl_ms)
       : sessions_(sessions), ttl_(holdfast::Millis(ttl_ms)) {
     for (std::size_t i = 0; i < clients; ++i) {
       holdfast::client::ClientOptions options;
-      options.endpoints = endpoints;
+      options.endpoints = i == 0 ? first_clients_endpoints : endpoints;
       options.timeout = holdfast::Seconds(60);
       options.metrics = counts_;
       // Different clients begin at different nodes.
@@ -154,12 +160,12 @@ class Herd {
 }  // namespace
 
 int main(int argc, char** argv) {
-  if (argc != 5) {
-    std::cerr << "usage: session_herd ENDPOINTS SESSIONS CLIENTS TTL_MS\n";
+  if (argc != 6) {
+    std::cerr << "usage: session_herd ENDPOINTS FIRST_CLIENTS_ENDPOINTS SESSIONS CLIENTS TTL_MS\n";
     return 64;
   }
-  Herd herd(Split(argv[1]), std::strtoul(argv[2], nullptr, 10), std::strtoul(argv[3], nullptr, 10),
-            std::strtol(argv[4], nullptr, 10));
+  Herd herd(Split(argv[1]), Split(argv[2]), std::strtoul(argv[3], nullptr, 10),
+            std::strtoul(argv[4], nullptr, 10), std::strtol(argv[5], nullptr, 10));
   herd.OpenAll();
   std::cout << "open" << std::endl;
   for (std::string line; std::getline(std::cin, line);) {
