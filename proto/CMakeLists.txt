@@ -5,7 +5,7 @@ endif()
 holdfast_proto_module(proto
   ROOT "${PROJECT_SOURCE_DIR}/proto"
   PROTOS holdfast/v1/admin.proto holdfast/v1/agent.proto holdfast/v1/central_quota.proto
-         holdfast/v1/elections.proto holdfast/v1/gossip.proto holdfast/v1/locks.proto
+         holdfast/v1/elections.proto holdfast/v1/gossip.proto holdfast/v1/inspection.proto holdfast/v1/locks.proto
          holdfast/v1/quota.proto holdfast/v1/regions.proto holdfast/v1/sessions.proto holdfast/v1/types.proto
          ${server_protos})
 

@@ -34,8 +34,8 @@ ARROWS: dict[str, str] = {
     "tools/demo/orders": "common orders tools/demo tools/load",
 
     "programs/holdfast": "common client guard service/core service/codec service/journal service/engine "
-                         "service/replication service/server service/limits agent/daemon tools/demo tools/verify "
-                         "tools/quota_sim",
+                         "service/replication service/server service/limits service/console agent/daemon tools/demo "
+                         "tools/verify tools/quota_sim",
     "programs/bench": "common tools/bench tools/load programs/holdfast",
     "programs/dynamodb": "common dynamodb",
     "programs/orders": "common orders tools/demo tools/load tools/orders_bench",
@@ -65,6 +65,7 @@ NARROW_ARROWS: dict[str, str] = {
     "service/redis_locks": "service/core service/engine",
     "service/relay": "common/auth service/core service/codec service/engine service/rights",
     "service/limits": "service/core",
+    "service/console": "common/http",
     "service/observe": "common proto service/core service/engine",
     "service/api": "common proto service/core service/engine service/rights service/observe service/quota",
     "orders/core": "common/json dynamodb/values",

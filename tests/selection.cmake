@@ -13,7 +13,7 @@ holdfast_pattern(HOLDFAST_SLOW_TESTS
 holdfast_pattern(HOLDFAST_SMOKE_TESTS e2e.manual_readme$ e2e.bench_program$ e2e.dynamodb$ e2e.orders_smoke$)
 
 # `./dev test PRODUCT`. A test that matches none of these belongs to the product locks.
-set(HOLDFAST_PRODUCTS locks quota agent regions fencing clients orders dynamodb)
+set(HOLDFAST_PRODUCTS locks quota agent regions fencing clients orders dynamodb console)
 holdfast_pattern(HOLDFAST_TESTS_OF_quota
   quota bucket envoy limits agent_limiter agent_quota agent_resp core[.] check[.] client[.] sim.seeds sim.planted sim.mixed
   e2e.restore e2e.quota_ e2e.agent$ e2e.agent_envoy e2e.agent_resp e2e.agent_rights e2e.reverse_proxies
@@ -28,6 +28,7 @@ holdfast_pattern(HOLDFAST_TESTS_OF_orders orders aws csv sim.orders e2e.orders e
   e2e.manual_webhooks e2e.rotation e2e.shortage_stores)
 holdfast_pattern(HOLDFAST_TESTS_OF_dynamodb values expression keyspace items dynamodb json http[.] e2e.dynamodb
   e2e.shortage_stores)
+holdfast_pattern(HOLDFAST_TESTS_OF_console console[.] e2e.console e2e.inspection)
 # These belong to locks in addition.
 holdfast_pattern(HOLDFAST_TESTS_OF_locks core[.] check[.] client[.] cluster[.] sim.seeds sim.planted redis_locks json http[.]
   sim.mixed e2e.restore e2e.rights_paths e2e.rotation e2e.conformance_cpp e2e.openapi e2e.one_address)
@@ -36,6 +37,6 @@ holdfast_pattern(HOLDFAST_TESTS_OF_locks core[.] check[.] client[.] cluster[.] s
 # region and agent_sessions, and the end-to-end tests cover the fronts.
 holdfast_pattern(HOLDFAST_SANITIZED_TESTS
   "(base|codec|core|storage|journal|journal_testing|storage_testing|engine|replication|redis_locks|scenario|crash)[.]"
-  "(agent_limiter|limits)[.]"
+  "(agent_limiter|console|limits)[.]"
   "(orders_sim|guard|cluster|relay|items|front|grpc|grpc_front|http|http_front|resp_front|dynamodb_server|integration_server)[.]"
   "e2e.(agent_resp|agent_sessions|dynamodb|guard_http|http|limiter|orders_api|orders_events|redis_commands|resp)$")

@@ -3,12 +3,13 @@ FROM debian:bookworm-slim AS build
 RUN apt-get update && apt-get install -y --no-install-recommends \
       cmake dpkg-dev file g++ libabsl-dev libbenchmark-dev libboost1.81-dev libcli11-dev libcurl4-openssl-dev libfmt-dev \
       libgrpc++-dev libjemalloc-dev liblua5.4-dev libpq-dev libprotobuf-dev librocksdb-dev libsimdjson-dev libspdlog-dev libssl-dev \
-      libtomlplusplus-dev libyaml-cpp-dev ninja-build nlohmann-json3-dev pkg-config prometheus-cpp-dev \
+      libtomlplusplus-dev libyaml-cpp-dev ninja-build nlohmann-json3-dev nodejs npm pkg-config prometheus-cpp-dev \
       protobuf-compiler protobuf-compiler-grpc zlib1g-dev
 WORKDIR /src
 COPY CMakeLists.txt CMakePresets.json README.md ./
 COPY bench bench
 COPY cmake cmake
+COPY console console
 COPY deploy deploy
 COPY docs docs
 COPY guards guards

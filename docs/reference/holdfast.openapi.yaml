@@ -1434,12 +1434,21 @@ components:
         bucket: {$ref: "#/components/schemas/TakeResult"}
         rates: {$ref: "#/components/schemas/RequestRates"}
         busiest_keys: {type: array, items: {$ref: "#/components/schemas/CentralPoolBusyKey"}}
+        decisions: {$ref: "#/components/schemas/CentralPoolDecisions"}
     CentralPoolBusyKey:
       type: object
       required: [key]
       properties:
         key: {type: string, description: Selects the bucket of a per-key pool. Any other pool rejects a key.}
         rates: {$ref: "#/components/schemas/RequestRates"}
+    CentralPoolDecisions:
+      type: object
+      required: [paid, empty, key_limit, invalid]
+      properties:
+        paid: {$ref: "#/components/schemas/Uint64"}
+        empty: {$ref: "#/components/schemas/Uint64"}
+        key_limit: {$ref: "#/components/schemas/Uint64"}
+        invalid: {$ref: "#/components/schemas/Uint64"}
     CheckTokenRequest:
       type: object
       required: [resource]
@@ -1642,6 +1651,7 @@ components:
           type: object
           additionalProperties: {type: string}
           description: "Labels of the lease. There are at most 16, with 1,024 bytes in total."
+        process: {$ref: "#/components/schemas/Process"}
     Int64: {description: A signed 64-bit integer., type: string, pattern: "^-?[0-9]+$", examples: ["-42"]}
     KeepAliveRequest:
       type: object
@@ -1903,6 +1913,14 @@ components:
           type: array
           items: {type: string}
           description: The policies of the RateLimit-Policy header that refused the request.
+    Process:
+      type: object
+      required: [host, uid, pid, program]
+      properties:
+        host: {type: string}
+        uid: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
+        pid: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
+        program: {type: string}
     ProclaimRequest:
       type: object
       required: [resource, lease_id]
@@ -2076,6 +2094,7 @@ components:
         namespace: {type: string, description: "The namespace. The default is `default`."}
         pool: {type: string, description: The name of the pool.}
         spec: {$ref: "#/components/schemas/LimitSpec"}
+        reason: {type: string}
     SetCentralPoolResponse:
       type: object
       required: [accepted, limit]
@@ -2087,6 +2106,7 @@ components:
         namespace: {type: string, description: "The namespace. The default is `default`."}
         pool: {type: string, description: The name of the pool.}
         spec: {$ref: "#/components/schemas/PoolSpec"}
+        reason: {type: string}
     SetPoolResponse:
       type: object
       required: [accepted, limit]
@@ -2172,6 +2192,7 @@ components:
         waiting_for: {$ref: "#/components/schemas/Duration"}
         wait_left: {$ref: "#/components/schemas/Duration"}
         detached: {type: boolean}
+        process: {$ref: "#/components/schemas/Process"}
     WatchEvent:
       type: object
       required: [index, kind, resource, fencing_token, owner, cause, value, reason]

@@ -22,7 +22,7 @@ with_line(messages.h "#include \"service/core/sessions/messages.h\"\n"
           "#include \"service/core/sessions/messages.h\"\n#include \"tests/trial_part/messages.h\"\n")
 with_line(fields.h "#include \"service/core/sessions/fields.h\"\n"
           "#include \"service/core/sessions/fields.h\"\n#include \"tests/trial_part/fields.h\"\n")
-with_line(messages.h " CentralMessages>" " CentralMessages, TallyMessages>")
+with_line(messages.h " InspectionMessages>" " InspectionMessages, TallyMessages>")
 with_line(parts.h "#include \"service/core/sessions/sessions.h\"\n"
           "#include \"service/core/sessions/sessions.h\"\n#include \"tests/trial_part/tallies.h\"\n")
 with_line(parts.h "  CentralQuota central{namespaces, central_pools, quota};\n"

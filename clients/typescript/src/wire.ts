@@ -54,6 +54,13 @@ export type RefusalCode =
   | "SUPERSEDED"
   | "STATE_FULL";
 
+export interface Process {
+  host?: string;
+  uid?: number;
+  pid?: number;
+  program?: string;
+}
+
 export interface Holder {
   owner?: string;
   principal?: string;
@@ -66,6 +73,7 @@ export interface Holder {
   revoking?: boolean;
   on_session_fp?: string;
   metadata?: Record<string, string>;
+  process?: Process;
 }
 
 export type Cause =
@@ -182,6 +190,7 @@ export interface Waiter {
   waiting_for?: string;
   wait_left?: string;
   detached?: boolean;
+  process?: Process;
 }
 
 export interface Transition {

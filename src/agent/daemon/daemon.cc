@@ -229,7 +229,7 @@ Status Daemon::StartSessions(AgentSocket socket) {
   const auto shared = [&](const std::string& address) { return IsShared(address) ? address : ""; };
   SessionServerOptions options;
   options.proxy.endpoints = service.endpoints;
-  options.proxy.owner = "agent@" + cli::DefaultOwner();
+  options.proxy.owner = std::string(core::kAgentOwnerPrefix) + cli::DefaultOwner();
   options.proxy.session_ttl = settings_.session_ttl.value_or(options.proxy.session_ttl);
   options.proxy.grace = settings_.grace.value_or(options.proxy.grace);
   options.proxy.caches_leaders = settings_.cache_leaders;

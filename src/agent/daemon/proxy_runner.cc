@@ -193,9 +193,10 @@ void ProxyRunner::Abandon(engine::FrontId front, std::vector<std::uint64_t>&& ta
   });
 }
 
-void ProxyRunner::OnConnectionOpened(engine::ConnectionId connection) {
+void ProxyRunner::OnConnectionOpened(engine::ConnectionId connection,
+                                     std::optional<core::Process> process) {
   const std::lock_guard lock(mutex_);
-  proxy_.OnConnectionOpened(connection);
+  proxy_.OnConnectionOpened(connection, std::move(process));
 }
 
 void ProxyRunner::OnConnectionClosed(engine::ConnectionId connection) {

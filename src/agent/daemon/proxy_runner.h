@@ -63,7 +63,7 @@ class ProxyRunner final : public engine::Runner {
   void Stop() override;
 
   // A connection must be reported before its first request. Its close releases the locks it owns.
-  void OnConnectionOpened(engine::ConnectionId connection);
+  void OnConnectionOpened(engine::ConnectionId connection, std::optional<core::Process> process);
   void OnConnectionClosed(engine::ConnectionId connection);
   // Call this when the agent shuts down. Connections that close afterwards release nothing.
   void IgnoreCloses();

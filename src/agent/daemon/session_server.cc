@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "agent/daemon/peer_process.h"
 #include "common/base/log.h"
 #include "common/http/monitoring.h"
 #include "common/net/listen.h"
@@ -129,7 +130,9 @@ Status SessionServer::StartFronts(SessionServerOptions& options) {
 }
 
 void SessionServer::OnAccepted(Protocol protocol, const front::AcceptedConnection& accepted) {
-  runner_->OnConnectionOpened(accepted.connection);
+  runner_->OnConnectionOpened(accepted.connection, accepted.on_socket
+                                                       ? FindPeerProcess(accepted.descriptor)
+                                                       : std::nullopt);
   switch (protocol) {
     case Protocol::kGrpc:
       return grpc_->Adopt(accepted);

@@ -71,7 +71,9 @@ Disposition AcquireHandler::HandleFirstAttempt(const RequestContext& context,
   if (session == nullptr && !shared->CanManageTtl(ttl)) {
     return pass_through_.ForwardAcquire(context, command);
   }
-  return SendAcquire(context, holds_.Create(shared, command, ttl));
+  return SendAcquire(context,
+                     holds_.Create(shared, command, ttl,
+                                   connections_.FindProcess(context.pending.sender->connection)));
 }
 
 // Answers a request id that the agent knows with the current state of its hold.

@@ -22,9 +22,16 @@ void ConnectionTable::RecentMax::Record(Duration delay, BootTime now) {
   }
 }
 
-void ConnectionTable::Open(ConnectionId id) {
-  const bool is_new = connections_.try_emplace(id).second;
+void ConnectionTable::Open(ConnectionId id, std::optional<core::Process> process) {
+  const auto [added, is_new] = connections_.try_emplace(id);
   HF_CHECK(is_new, "connection ids are not reused");
+  added->second.process = std::move(process);
+}
+
+const core::Process* ConnectionTable::FindProcess(ConnectionId id) const {
+  const auto found = connections_.find(id);
+  return found != connections_.end() && found->second.process.has_value() ? &*found->second.process
+                                                                          : nullptr;
 }
 
 ClosedConnection ConnectionTable::Close(ConnectionId id, BootTime now) {

@@ -9,11 +9,13 @@
 
 #include <cstddef>
 #include <map>
+#include <optional>
 #include <set>
 #include <unordered_map>
 
 #include "common/base/id.h"
 #include "common/base/time.h"
+#include "service/core/locks/process.h"
 #include "service/engine/front.h"
 
 namespace holdfast::sessions {
@@ -30,8 +32,10 @@ struct ClosedConnection {
 
 class ConnectionTable {
  public:
-  // Adds a connection. Ids must not be reused.
-  void Open(ConnectionId id);
+  // Adds a connection, with the process at its other end if that is known. Ids must not be reused.
+  void Open(ConnectionId id, std::optional<core::Process> process = {});
+  // Returns null if the connection has closed or its process is not known.
+  const core::Process* FindProcess(ConnectionId id) const;
   // Removes a connection. An unknown id gives an empty result.
   ClosedConnection Close(ConnectionId id, BootTime now);
 
@@ -62,6 +66,7 @@ class ConnectionTable {
   };
 
   struct Connection {
+    std::optional<core::Process> process;
     std::map<Id128, Duration> owned_leases;
     std::multiset<BootTime> unanswered;  // The arrival times of its open requests.
     RecentMax latency;

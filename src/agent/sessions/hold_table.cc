@@ -82,10 +82,14 @@ Hold& HoldTable::Insert(const std::shared_ptr<SharedSession>& shared,
 }
 
 Hold& HoldTable::Create(const std::shared_ptr<SharedSession>& shared, const core::Acquire& command,
-                        Duration ttl) {
+                        Duration ttl, const core::Process* process) {
   HF_CHECK(shared->IsSafe(), "a hold starts on a safe shared session");
   const core::Policy& policy = shared->policy();
   Hold& hold = Insert(shared, command);
+  // The hold's fingerprint does not include the process, so another one may retry the request.
+  if (process != nullptr) {
+    core::AddProcess(*process, hold.acquire.metadata);
+  }
   hold.local_session = command.session;
   hold.ttl = ttl;
   hold.revocations = shared->revocations;

@@ -48,8 +48,9 @@ class HoldTable {
   void Restore(std::map<Id128, Hold> saved);
   // Creates a hold and saves it. It is saved before the acquire is sent, so that after a restart
   // the shared session has no lock that the agent does not know. `shared` must be safe.
+  // `process` is reported to the service as the one that asked, unless it is null.
   Hold& Create(const std::shared_ptr<SharedSession>& shared, const core::Acquire& command,
-               Duration ttl);
+               Duration ttl, const core::Process* process = nullptr);
   // Creates a finished hold for an acquire that the agent refuses itself, so that a retry gets the
   // same refusal.
   Hold& CreateRefused(const std::shared_ptr<SharedSession>& shared, const core::Acquire& command,

@@ -76,7 +76,9 @@ class SessionProxy {
   ~SessionProxy() = default;
 
   // A process has connected. This must come before the first request of that connection.
-  void OnConnectionOpened(ConnectionId connection) { connections_.Open(connection); }
+  void OnConnectionOpened(ConnectionId connection, std::optional<core::Process> process = {}) {
+    connections_.Open(connection, std::move(process));
+  }
   // A process has disconnected, which releases the locks that it owned.
   void OnConnectionClosed(ConnectionId connection);
   // Takes a request of a process. The proposal must have a sender.

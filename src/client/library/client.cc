@@ -14,6 +14,7 @@
 #include "client/library/single_call.h"
 #include "client/library/wire.h"
 #include "client/library/wire_central.h"
+#include "client/library/wire_inspection.h"
 
 namespace holdfast::client {
 
@@ -373,7 +374,41 @@ Result<FeatureLevelResult> Client::SetFeatureLevel(std::uint32_t level) {
 }
 
 Result<bool> Client::StepDown() {
-  return impl_->Ask<bool>(Repeat::kOnce, EncodeStepDown(), DecodeStepDown);
+  return StepDownWithReason({});
+}
+
+Result<bool> Client::StepDownWithReason(const std::string& reason) {
+  return impl_->Ask<bool>(Repeat::kOnce, EncodeStepDown(reason), DecodeStepDown);
+}
+
+Result<CallerInfo> Client::WhoAmI() {
+  return impl_->Ask(Repeat::kRead, EncodeWhoAmI(), DecodeCaller);
+}
+
+Result<SearchPage<FoundLock>> Client::SearchLocks(const LockSearch& search) {
+  return impl_->Ask(Repeat::kRead, EncodeSearchLocks(search), DecodeFoundLocks);
+}
+
+Result<SearchPage<FoundWait>> Client::ListWaits(const Search& search) {
+  return impl_->Ask(Repeat::kRead, EncodeListWaits(search), DecodeFoundWaits);
+}
+
+Result<SearchPage<FoundSession>> Client::ListSessions(const SessionSearch& search) {
+  return impl_->Ask(Repeat::kRead, EncodeListSessions(search), DecodeFoundSessions);
+}
+
+Result<std::vector<LeaderChange>> Client::ListLeaderChanges() {
+  return impl_->Ask(Repeat::kRead, EncodeListLeaderChanges(), DecodeLeaderChanges);
+}
+
+Result<DetailedDescription> Client::DescribeInDetail(const std::string& resource,
+                                                     const std::string& namespace_name) {
+  return impl_->Ask(Repeat::kRead, EncodeDescribe(impl_->NamespaceOr(namespace_name), resource),
+                    DecodeDetailedDescription);
+}
+
+Result<StatusWithAlarms> Client::GetStatusWithAlarms() {
+  return impl_->Ask(Repeat::kRead, EncodeGetStatus(), DecodeStatusWithAlarms);
 }
 
 Result<std::string> Client::RemoveNode(const std::string& name) {
@@ -420,8 +455,17 @@ Result<DetailedRegionsStatus> Client::DescribeRegionsInDetail(Duration timeout) 
 }
 
 Result<SteerResult> Client::SteerRegions(const SteerRequest& request) {
-  return impl_->Ask<SteerResult>(Repeat::kIdempotent, EncodeSteerRegions(request),
+  return SteerRegionsWithReason(request, {});
+}
+
+Result<SteerResult> Client::SteerRegionsWithReason(const SteerRequest& request,
+                                                   const std::string& reason) {
+  return impl_->Ask<SteerResult>(Repeat::kIdempotent, EncodeSteerRegions(request, reason),
                                  DecodeSteerRegions);
+}
+
+Result<MovePlan> Client::PlanMove(const std::string& domain, const std::string& region) {
+  return impl_->Ask(Repeat::kRead, EncodePlanMove(domain, region), DecodeMovePlan);
 }
 
 Result<NamespaceResult> Client::AliasNamespace(const std::string& name, const std::string& target) {

@@ -22,18 +22,11 @@ WallTime From(const google::protobuf::Timestamp& from) {
   return WallTime(From(since_epoch));
 }
 
-// The enumerators have the numbers of the API; a number that this build does not know is
-// unspecified.
-template <typename Enum>
-Enum As(int number, Enum last) {
-  return number >= 0 && number <= static_cast<int>(last) ? static_cast<Enum>(number) : Enum{};
-}
-
 Cause From(v1::Cause cause) {
-  return As(cause, Cause::kRevoking);
+  return EnumOrUnspecified(cause, Cause::kRevoking);
 }
 Guarantee From(v1::Guarantee guarantee) {
-  return As(guarantee, Guarantee::kFenced);
+  return EnumOrUnspecified(guarantee, Guarantee::kFenced);
 }
 
 template <typename Map>
@@ -67,7 +60,7 @@ Grant From(const v1::Grant& from) {
 }
 
 Refusal From(const v1::Refusal& from) {
-  Refusal to{.code = As(from.code(), RefusalCode::kStateFull),
+  Refusal to{.code = EnumOrUnspecified(from.code(), RefusalCode::kStateFull),
              .holder = {},
              .queue_length = from.queue_length(),
              .retry_after = {},
@@ -84,7 +77,7 @@ Refusal From(const v1::Refusal& from) {
 
 WatchEvent From(const v1::WatchEvent& from) {
   return WatchEvent{.index = from.index(),
-                    .kind = As(from.kind(), WatchKind::kConfirmed),
+                    .kind = EnumOrUnspecified(from.kind(), WatchKind::kConfirmed),
                     .resource = from.resource(),
                     .fencing_token = from.fencing_token(),
                     .owner = from.owner(),
@@ -97,7 +90,7 @@ WatchEvent From(const v1::WatchEvent& from) {
 NamespaceResult From(const v1::NamespaceResponse& from) {
   const v1::Policy& policy = from.policy();
   return NamespaceResult{
-      .outcome = As(from.outcome(), NamespaceOutcome::kLimit),
+      .outcome = EnumOrUnspecified(from.outcome(), NamespaceOutcome::kLimit),
       .name = from.name(),
       .policy = Policy{.protection = From(policy.protection()),
                        .strict = policy.strict(),
@@ -117,6 +110,19 @@ NamespaceResult From(const v1::NamespaceResponse& from) {
 }
 
 }  // namespace
+
+WallTime TimeOf(const google::protobuf::Timestamp& from) {
+  return From(from);
+}
+
+Holder HolderOf(const v1::Holder& from) {
+  return From(from);
+}
+
+Waiter WaiterOf(const v1::Waiter& from) {
+  return {from.owner(), from.principal(), From(from.waiting_for()), From(from.wait_left()),
+          from.detached()};
+}
 
 Duration DurationOf(const google::protobuf::Duration& from) {
   constexpr std::int64_t kSecondsMax = std::numeric_limits<std::int64_t>::max() / 4'000'000'000;
@@ -186,7 +192,7 @@ Result<CancelResult> DecodeCancel(std::string_view body) {
     return Unreadable("cancel");
   }
   return CancelResult{.resource = from.resource(),
-                      .outcome = As(from.outcome(), CancelOutcome::kMemoryFull)};
+                      .outcome = EnumOrUnspecified(from.outcome(), CancelOutcome::kMemoryFull)};
 }
 
 Result<DescribeResult> DecodeDescribe(std::string_view body) {
@@ -197,17 +203,13 @@ Result<DescribeResult> DecodeDescribe(std::string_view body) {
   DescribeResult to;
   to.resource = from.resource();
   to.namespace_name = from.namespace_();
-  to.state = As(from.state(), ResourceState::kInDelay);
+  to.state = EnumOrUnspecified(from.state(), ResourceState::kInDelay);
   if (from.has_holder()) {
     to.holder = From(from.holder());
   }
   to.delay_left = From(from.delay_left());
   for (const v1::Waiter& waiter : from.queue()) {
-    to.queue.push_back(Waiter{.owner = waiter.owner(),
-                              .principal = waiter.principal(),
-                              .waiting_for = From(waiter.waiting_for()),
-                              .wait_left = From(waiter.wait_left()),
-                              .detached = waiter.detached()});
+    to.queue.push_back(WaiterOf(waiter));
   }
   to.queue_length = from.queue_length();
   for (const v1::Transition& transition : from.transitions()) {
@@ -233,7 +235,7 @@ Result<ListResult> DecodeList(std::string_view body) {
   for (const v1::ListResponse::Item& item : from.items()) {
     ListItem& added = to.items.emplace_back();
     added.resource = item.resource();
-    added.state = As(item.state(), ResourceState::kInDelay);
+    added.state = EnumOrUnspecified(item.state(), ResourceState::kInDelay);
     added.queue_length = item.queue_length();
     if (item.has_holder()) {
       added.holder = From(item.holder());
@@ -248,7 +250,7 @@ Result<CheckTokenResult> DecodeCheckToken(std::string_view body) {
   if (!Parse(body, from)) {
     return Unreadable("check-token");
   }
-  return CheckTokenResult{.verdict = As(from.verdict(), TokenVerdict::kNeverIssued),
+  return CheckTokenResult{.verdict = EnumOrUnspecified(from.verdict(), TokenVerdict::kNeverIssued),
                           .current = from.current(),
                           .index = from.index()};
 }
@@ -268,7 +270,7 @@ Result<BreakResult> DecodeBreak(std::string_view body) {
     return Unreadable("break");
   }
   BreakResult to{.resource = from.resource(),
-                 .outcome = As(from.outcome(), BreakOutcome::kUnsafeRefused),
+                 .outcome = EnumOrUnspecified(from.outcome(), BreakOutcome::kUnsafeRefused),
                  .holder = {},
                  .next_owner = from.next_owner()};
   if (from.has_holder()) {
@@ -313,9 +315,9 @@ Result<OpenSessionResult> DecodeOpenSession(std::string_view body) {
                                  .remaining = From(from.opened().remaining())};
       return to;
     case v1::OpenSessionResponse::kRefused:
-      to.outcome =
-          SessionRefused{.reason = As(from.refused().reason(), SessionRefusal::kGrantsBlocked),
-                         .limit = from.refused().limit()};
+      to.outcome = SessionRefused{
+          .reason = EnumOrUnspecified(from.refused().reason(), SessionRefusal::kGrantsBlocked),
+          .limit = from.refused().limit()};
       return to;
     case v1::OpenSessionResponse::OUTCOME_NOT_SET:
       break;

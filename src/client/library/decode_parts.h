@@ -7,16 +7,33 @@
 #include "client/library/machine.h"
 #include "holdfast/result.h"
 #include "holdfast/time.h"
+#include "holdfast/types.h"
 
 namespace google::protobuf {
 class Duration;
+class Timestamp;
 }  // namespace google::protobuf
+
+namespace holdfast::v1 {
+class Holder;
+class Waiter;
+}  // namespace holdfast::v1
 
 namespace holdfast::client {
 
 // Saturates, so that no response of a faulty service can cause an overflow.
 Duration DurationOf(const google::protobuf::Duration& from);
 void WriteDuration(Duration from, google::protobuf::Duration& to);
+WallTime TimeOf(const google::protobuf::Timestamp& from);
+Holder HolderOf(const v1::Holder& from);
+Waiter WaiterOf(const v1::Waiter& from);
+
+// The enumerators have the numbers of the API. A newer server may send one that this build does not
+// know, which becomes the unspecified one.
+template <typename Enum>
+Enum EnumOrUnspecified(int number, Enum last) {
+  return number >= 0 && number <= static_cast<int>(last) ? static_cast<Enum>(number) : Enum{};
+}
 
 Error Unreadable(const char* what);
 

@@ -346,8 +346,10 @@ RawRequest EncodeRemoveNode(const std::string& name) {
   return Raw("/holdfast.v1.Admin/RemoveNode", request);
 }
 
-RawRequest EncodeStepDown() {
-  return Raw("/holdfast.v1.Admin/StepDown", v1::StepDownRequest());
+RawRequest EncodeStepDown(const std::string& reason) {
+  v1::StepDownRequest request;
+  request.set_reason(reason);
+  return Raw("/holdfast.v1.Admin/StepDown", request);
 }
 
 RawRequest EncodeGetStatus() {

@@ -38,7 +38,7 @@ RawRequest EncodeDeleteNamespace(const std::string& name);
 RawRequest EncodeListNamespaces();
 RawRequest EncodeSetFeatureLevel(std::uint32_t level);
 RawRequest EncodeGetStatus();
-RawRequest EncodeStepDown();
+RawRequest EncodeStepDown(const std::string& reason);
 RawRequest EncodeRemoveNode(const std::string& name);
 RawRequest EncodeListHotResources(const std::string& name_space, std::uint32_t limit);
 RawRequest EncodeSetPool(const std::string& namespace_name, const std::string& pool,
@@ -51,7 +51,8 @@ RawRequest EncodeDescribeRegions();
 RawRequest EncodeListMembers();
 RawRequest EncodeListBlocks();
 RawRequest EncodeLiftBlock(const std::optional<std::string>& name_space, const std::string& reason);
-RawRequest EncodeSteerRegions(const SteerRequest& request);
+RawRequest EncodeSteerRegions(const SteerRequest& request, const std::string& reason);
+RawRequest EncodePlanMove(const std::string& domain, const std::string& region);
 RawRequest EncodeAliasNamespace(const std::string& name, const std::string& target);
 
 // An answer that cannot be read, or has no outcome that this build knows, is kInternal.
@@ -88,6 +89,7 @@ Result<DetailedRegionsStatus> DecodeDetailedRegions(std::string_view body);
 Result<Members> DecodeMembers(std::string_view body);
 Result<Blocks> DecodeBlocks(std::string_view body);
 Result<Block> DecodeLiftedBlock(std::string_view body);
+Result<MovePlan> DecodeMovePlan(std::string_view body);
 Result<SteerResult> DecodeSteerRegions(std::string_view body);
 
 // The answer to `request`, which tells its type.

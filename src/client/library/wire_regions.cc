@@ -8,19 +8,6 @@
 namespace holdfast::client {
 namespace {
 
-// A newer server may send a value that this build does not know, which becomes the unspecified one.
-template <typename Enum>
-Enum EnumOrUnspecified(int number, Enum last) {
-  return number >= 0 && number <= static_cast<int>(last) ? static_cast<Enum>(number) : Enum{};
-}
-
-WallTime TimeOf(const google::protobuf::Timestamp& from) {
-  google::protobuf::Duration since_epoch;
-  since_epoch.set_seconds(from.seconds());
-  since_epoch.set_nanos(from.nanos());
-  return WallTime(DurationOf(since_epoch));
-}
-
 DomainStatus DomainFrom(const v1::DomainStatus& from) {
   DomainStatus to{.name = from.name(),
                   .region = from.region(),
@@ -80,14 +67,22 @@ RawRequest EncodeDescribeRegions() {
   return Raw("/holdfast.v1.Regions/DescribeRegions", v1::DescribeRegionsRequest());
 }
 
-RawRequest EncodeSteerRegions(const SteerRequest& request) {
+RawRequest EncodeSteerRegions(const SteerRequest& request, const std::string& reason) {
   v1::SteerRegionsRequest to;
+  to.set_reason(reason);
   to.set_verb(static_cast<v1::SteerRegionsRequest::Verb>(request.verb));
   to.set_domain(request.domain);
   to.set_region(request.region);
   to.set_force(request.force);
   to.mutable_without()->Assign(request.without.begin(), request.without.end());
   return Raw("/holdfast.v1.Regions/SteerRegions", to);
+}
+
+RawRequest EncodePlanMove(const std::string& domain, const std::string& region) {
+  v1::PlanMoveRequest to;
+  to.set_domain(domain);
+  to.set_region(region);
+  return Raw("/holdfast.v1.Regions/PlanMove", to);
 }
 
 RawRequest EncodeAliasNamespace(const std::string& name, const std::string& target) {
@@ -112,7 +107,12 @@ Result<DetailedRegionsStatus> DecodeDetailedRegions(std::string_view body) {
   }
   DetailedRegionsStatus to{RegionsFrom(from), {}, {}};
   for (const v1::RegionAlarm& alarm : from.alarm_details()) {
-    to.alarms.push_back({alarm.code(), alarm.subject(), alarm.message(), TimeOf(alarm.since())});
+    to.alarms.push_back(
+        {alarm.code(), alarm.subject(), alarm.message(), TimeOf(alarm.since()), alarm.next_step()});
+  }
+  for (const v1::Voter& voter : from.voters()) {
+    to.voters.push_back(
+        {voter.endpoint(), voter.answers(), voter.leads(), voter.version(), voter.problem()});
   }
   // An older server sends only the messages of its alarms.
   if (to.alarms.empty()) {
@@ -125,6 +125,19 @@ Result<DetailedRegionsStatus> DecodeDetailedRegions(std::string_view body) {
                         move.to_region(), TimeOf(move.at())});
   }
   return to;
+}
+
+Result<MovePlan> DecodeMovePlan(std::string_view body) {
+  v1::PlanMoveResponse from;
+  if (!Parse(body, from)) {
+    return Unreadable("PlanMove");
+  }
+  MovePlan plan{from.from_region(), from.refusal(), {}};
+  for (const v1::PlanMoveResponse::Namespace& entry : from.namespaces()) {
+    plan.namespaces.push_back(
+        {entry.name(), entry.locks(), entry.waiters(), entry.sessions(), entry.drains()});
+  }
+  return plan;
 }
 
 Result<SteerResult> DecodeSteerRegions(std::string_view body) {

@@ -101,6 +101,7 @@ enum class Bug {
   kPotRefillsAtFullRate,       // the pot refills at the whole rate, including what is leased
   kPotRefillsDuringBlock,      // the pot refills while a recovery blocks its namespace
   kResizeForgivesDebt,         // a new size of a lease ends the debt of its bucket
+  kProclaimSkipsIndex,         // a new value does not reach the index of elections
 };
 
 #ifdef HOLDFAST_PLANTED_BUGS

@@ -45,7 +45,8 @@ std::string SerializeHead(const HttpResponse& response, std::string_view date, F
     head.append("\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n");
   }
   head.append(response.fields);
-  if (framing == Framing::kContentLength) {
+  // A 304 never has a body, and a length in it would describe the client's copy.
+  if (framing == Framing::kContentLength && response.status != 304) {
     head.append("Content-Length: ").append(std::to_string(response.body.size())).append("\r\n");
   }
   const bool closes = response.close || framing == Framing::kUntilClose;

@@ -89,6 +89,25 @@ void CheckNode(const client::DetailedStatus& status, const std::string& endpoint
   }
 }
 
+// The alarms that no other check covers. The endpoint serves in spite of them, so they do not
+// change the exit code.
+void AddWarnings(const std::vector<client::Alarm>& alarms, const std::string& endpoint,
+                 std::vector<Check>& checks) {
+  for (const client::Alarm& alarm : alarms) {
+    if (alarm.code != "NOT_SERVING" && alarm.code != "ETCD_MEMBER_DOWN") {
+      checks.push_back({endpoint, "warning " + alarm.code, true, alarm.message, alarm.next_step});
+    }
+  }
+}
+
+// An agent and an older release cannot say who the caller is.
+void AddIdentity(client::Client& client, const std::string& endpoint, std::vector<Check>& checks) {
+  if (const auto caller = client.WhoAmI(); caller.ok()) {
+    checks.push_back(
+        {endpoint, "identity", true, caller->principal + " with the role " + caller->role, {}});
+  }
+}
+
 // An agent passes a status request on to its service, but refuses this request by itself.
 bool IsAgent(client::Client& client) {
   const auto answer = client.ListHotResources({}, 1);
@@ -127,7 +146,9 @@ void CheckRegion(client::Client& client, const Connection& connection, const std
                       : "check the etcd cluster named by global.etcd, and the region's alarms"});
   for (const client::RegionAlarm& alarm : regions->alarms) {
     checks.push_back({endpoint, alarm.code.empty() ? "alarm" : "alarm " + alarm.code, false,
-                      alarm.message, "see the alarms in docs/operating/regions.md"});
+                      alarm.message,
+                      alarm.next_step.empty() ? "see the alarms in docs/operating/regions.md"
+                                              : alarm.next_step});
   }
 }
 
@@ -166,13 +187,16 @@ void CheckEndpoint(const Invocation& invocation, const std::string& endpoint,
     checks.push_back(CheckService(endpoint, client.error()));
     return;
   }
-  const auto status = (*client)->GetDetailedStatus();
-  if (!status.ok()) {
-    checks.push_back(CheckFailedStatus(**client, endpoint, status.error()));
+  const auto response = (*client)->GetStatusWithAlarms();
+  if (!response.ok()) {
+    checks.push_back(CheckFailedStatus(**client, endpoint, response.error()));
     return;
   }
+  const client::DetailedStatus* status = &response->detailed;
   checks.push_back({endpoint, "version", true, status->status.version + " " + status->build, {}});
   CheckNode(*status, endpoint, checks);
+  AddWarnings(response->alarms, endpoint, checks);
+  AddIdentity(**client, endpoint, checks);
   if (status->wall != WallTime{}) {
     const Duration apart = std::chrono::abs(std::chrono::system_clock::now().time_since_epoch() -
                                             status->wall.time_since_epoch());
@@ -213,7 +237,7 @@ int Doctor(const Invocation& invocation) {
 void AddDoctorCommand(CommandLine& line) {
   line.OnService("doctor", "Inspection",
                  "Diagnose connection and configuration problems. For each endpoint, it checks the "
-                 "address, TLS, token, permissions, clock, etcd and the region's alarms from this "
+                 "address, TLS, token, permissions, clock, etcd and the alarms from this "
                  "machine, and suggests the next step. It changes nothing.")
       .Example("holdfast doctor")
       .Exits({})

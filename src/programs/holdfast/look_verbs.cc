@@ -9,6 +9,7 @@
 #include "client/exec/signals.h"
 #include "common/base/lock_name.h"
 #include "programs/holdfast/answers.h"
+#include "programs/holdfast/inspection_output.h"
 #include "programs/holdfast/region_output.h"
 #include "programs/holdfast/verbs.h"
 
@@ -19,11 +20,13 @@ constexpr const char* kChapter = "Inspection";
 
 int Describe(const Invocation& invocation, const std::string& resource) {
   return WithClient(invocation, [&](client::Client& client) {
-    const auto result = client.Describe(resource);
+    const auto result = client.DescribeInDetail(resource);
     if (!result.ok()) {
       return Fail(invocation, result.error());
     }
-    Print(invocation.format, WithHome(DescribeAnswer(*result), client.LastHome()));
+    Object answer = DescribeAnswer(result->lock);
+    AppendProcess(result->holder_process, answer);
+    Print(invocation.format, WithHome(std::move(answer), client.LastHome()));
     return static_cast<int>(kDone);
   });
 }
@@ -178,17 +181,29 @@ void AppendRegion(const Result<client::DetailedRegionsStatus>& regions, Object& 
   }
 }
 
+// Adds nothing if the node runs a release that keeps no history.
+void AppendLastLeaderChange(client::Client& client, Object& answer) {
+  if (const auto changes = client.ListLeaderChanges(); changes.ok() && !changes->empty()) {
+    answer.push_back({"last_leader_change", LeaderChangeRow(changes->front())});
+  }
+}
+
 int ShowStatus(const Invocation& invocation) {
   constexpr std::uint32_t kLevelOfRegions = 4;
   return WithClient(invocation, [&](client::Client& client) {
     const auto started = std::chrono::steady_clock::now();
-    const auto result = client.GetDetailedStatus();
+    const auto result = client.GetStatusWithAlarms();
     if (!result.ok()) {
       return Fail(invocation, result.error());
     }
-    Object answer = StatusAnswer(*result);
-    if (result->status.node.has_value() && result->problem.empty() &&
-        result->status.feature_level >= kLevelOfRegions) {
+    const client::DetailedStatus& detailed = result->detailed;
+    Object answer = StatusAnswer(detailed);
+    answer.push_back({"node_alarms", NodeAlarmRows(result->alarms)});
+    if (detailed.status.node.has_value()) {
+      AppendLastLeaderChange(client, answer);
+    }
+    if (detailed.status.node.has_value() && detailed.problem.empty() &&
+        detailed.status.feature_level >= kLevelOfRegions) {
       AppendRegion(ProbeRegion(client, invocation.connection, started), answer);
     }
     Print(invocation.format, answer);
@@ -196,9 +211,9 @@ int ShowStatus(const Invocation& invocation) {
   });
 }
 
-int StepDown(const Invocation& invocation) {
+int StepDown(const Invocation& invocation, const std::string& reason) {
   return WithClient(invocation, [&](client::Client& client) {
-    const auto result = client.StepDown();
+    const auto result = client.StepDownWithReason(reason);
     if (!result.ok()) {
       return Fail(invocation, result.error());
     }
@@ -208,20 +223,22 @@ int StepDown(const Invocation& invocation) {
 }
 
 void AddStepDown(CommandLine& line) {
+  auto reason = std::make_shared<std::string>();
   line.OnService("step-down", "Servers and agents",
                  "Hand a cluster's leadership over to another node. Set --endpoints to the current "
                  "leader. It commits its queued requests, and another node takes over immediately. "
                  "Any other node responds that it is not the leader.")
+      .Text("--reason", *reason, "Why; it goes into the audit log and `holdfast node history`")
       .Example("holdfast step-down --endpoints NODE:7420")
       .Exits({kNotAcquired})
-      .Run(StepDown);
+      .Run([reason](const Invocation& invocation) { return StepDown(invocation, *reason); });
 }
 
 void AddStatus(CommandLine& line) {
   line.OnService("status", kChapter,
                  "Show the status of the service. It includes the log position, the newest fencing "
-                 "token, the number of locks, whether writes are accepted, and the expiry lag. In "
-                 "a region it also includes the alarms.")
+                 "token, the number of locks, whether writes are accepted, the expiry lag, and "
+                 "the alarms. In a cluster it also says why the leader last changed.")
       .Example("holdfast status -o json")
       .Exits({})
       .Run(ShowStatus);

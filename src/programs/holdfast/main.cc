@@ -38,6 +38,7 @@ int main(int argc, char** argv) {
   DescribeBench(line);
   AddJournalVerbs(line);
   AddClusterCommands(line);
+  AddInspectionCommands(line);
   AddAuditCommand(line);
   AddCompletionCommand(line);
   return line.Run(argc, argv);

@@ -38,6 +38,19 @@ std::vector<Object> DomainRows(const client::RegionsStatus& status) {
   return rows;
 }
 
+std::vector<Object> VoterRows(const client::DetailedRegionsStatus& regions) {
+  std::vector<Object> rows;
+  rows.reserve(regions.voters.size());
+  for (const client::Voter& voter : regions.voters) {
+    rows.push_back({{"voter", voter.endpoint},
+                    {"answers", voter.answers},
+                    {"leads", voter.leads},
+                    {"version", voter.version},
+                    {"problem", voter.problem}});
+  }
+  return rows;
+}
+
 int ShowRegionStatus(const Invocation& invocation) {
   return WithClient(invocation, [&](client::Client& client) {
     const auto detailed = client.DescribeRegionsInDetail();
@@ -60,6 +73,7 @@ int ShowRegionStatus(const Invocation& invocation) {
                               {"validity_ms", ToMillis(status->validity)},
                               {"regions", std::move(regions)},
                               {"domains", DomainRows(*status)},
+                              {"voters", VoterRows(*detailed)},
                               {"alarms", AlarmRows(*detailed)}});
     return static_cast<int>(kDone);
   });
@@ -114,13 +128,43 @@ int ShowDomainMoves(const Invocation& invocation) {
 struct SteerOptions {
   client::SteerRequest request;
   std::optional<Duration> wait;
+  std::string reason;
   bool off = false;
+  bool dry_run = false;
 };
 
 constexpr const char* kRiskOfForce =
     "if the old region is still running, it serves the domain until its validity ends, so two "
     "regions grant locks for some seconds. Resources that check fencing tokens reject the old "
     "region's holders. In advisory namespaces, the block may end too early by the same time";
+
+int ShowMovePlan(const Invocation& invocation, const client::SteerRequest& request) {
+  return WithClient(invocation, [&](client::Client& client) {
+    const auto plan = client.PlanMove(request.domain, request.region);
+    if (!plan.ok()) {
+      return Fail(invocation, plan.error());
+    }
+    std::vector<Object> namespaces;
+    std::uint64_t locks = 0;
+    for (const client::MovePlan::Namespace& entry : plan->namespaces) {
+      locks += entry.locks;
+      namespaces.push_back({{"namespace", entry.name},
+                            {"locks", entry.locks},
+                            {"waiters", entry.waiters},
+                            {"sessions", entry.sessions},
+                            {"drains", entry.drains}});
+    }
+    const bool is_refused = !plan->refusal.empty();
+    Print(invocation.format,
+          {{"outcome", is_refused ? "REFUSED" : "WOULD_MOVE"},
+           {"message", is_refused
+                           ? plan->refusal
+                           : fmt::format("the move from {} to {} ends {} {}", plan->from,
+                                         request.region, locks, locks == 1 ? "lock" : "locks")},
+           {"namespaces", std::move(namespaces)}});
+    return static_cast<int>(is_refused ? kNotAcquired : kDone);
+  });
+}
 
 // Sends the command, and repeats it while the service responds with PENDING.
 int Steer(const Invocation& invocation, const SteerOptions& options) {
@@ -129,8 +173,9 @@ int Steer(const Invocation& invocation, const SteerOptions& options) {
   const auto end = std::chrono::steady_clock::now() + options.wait.value_or(kWaitDefault);
   return WithClient(invocation, [&](client::Client& client) {
     std::string last_message;
+    std::string reason = options.reason;  // Only the first request has it, so it is audited once.
     while (true) {
-      const auto result = client.SteerRegions(request);
+      const auto result = client.SteerRegionsWithReason(request, std::exchange(reason, {}));
       if (!result.ok()) {
         return Fail(invocation, result.error());
       }
@@ -162,12 +207,15 @@ void AddSteerCommand(CommandLine& line, client::SteerVerb verb, const char* path
   options->request.verb = verb;
   Verb command = line.OnService(path, "", purpose);
   add(command, *options);
-  command
+  command.Text("--reason", options->reason, "Why; it goes into the audit log")
       .Time("--wait", options->wait,
             "How long to wait while the command is pending (15m); a move continues after that")
       .Example(example)
       .Exits({kOutcomeUnknown, kNotAcquired})
-      .Run([options](const Invocation& invocation) { return Steer(invocation, *options); });
+      .Run([options](const Invocation& invocation) {
+        return options->dry_run ? ShowMovePlan(invocation, options->request)
+                                : Steer(invocation, *options);
+      });
 }
 
 void AddOwnershipCommands(CommandLine& line) {
@@ -181,7 +229,8 @@ void AddOwnershipCommands(CommandLine& line) {
         verb.Text("DOMAIN", options.request.domain, "Name of the domain")
             .Required()
             .Text("--to", options.request.region, "Region to move the domain to")
-            .Required();
+            .Required()
+            .Flag("--dry-run", options.dry_run, "Show what the move would end, and change nothing");
       });
   AddSteerCommand(line, SteerVerb::kPromote, "region promote",
                   "Take over a domain from an unresponsive region. The takeover happens as soon as "
@@ -237,7 +286,8 @@ void AddRegionCommands(CommandLine& line) {
                      "a namespace's name, such as eu in eu.equities.");
   line.OnService("region status", "",
                  "Show the status of the region that you connect to. It includes the region's "
-                 "renewals in the global tier, the other regions, the domains, and the alarms.")
+                 "renewals in the global tier, the other regions, the domains, the voters, and the "
+                 "alarms.")
       .Example("holdfast region status")
       .Exits({})
       .Run(ShowRegionStatus);

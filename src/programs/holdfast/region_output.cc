@@ -17,7 +17,8 @@ std::vector<Object> AlarmRows(const client::DetailedRegionsStatus& regions) {
     rows.push_back({{"code", alarm.code},
                     {"subject", alarm.subject},
                     {"since", alarm.since == WallTime{} ? "" : FormatRfc3339(alarm.since)},
-                    {"alarm", alarm.message}});
+                    {"alarm", alarm.message},
+                    {"next", alarm.next_step}});
   }
   return rows;
 }

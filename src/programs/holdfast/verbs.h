@@ -14,6 +14,7 @@ void AddDoctorCommand(CommandLine& line);
 void AddBlockCommands(CommandLine& line);
 void AddFeatureLevelCommand(CommandLine& line);
 void AddGuardCommands(CommandLine& line);
+void AddInspectionCommands(CommandLine& line);
 void AddMembersCommand(CommandLine& line);
 void AddRedlockCommand(CommandLine& line);
 void AddNamespaceTransfer(CommandLine& line);

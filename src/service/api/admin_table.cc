@@ -9,11 +9,6 @@ constexpr const char* kNoResp = "administration is available only over gRPC and 
 
 }  // namespace
 
-bool IsAboutNode(std::string_view verb) {
-  return verb == kStepDown.name || verb == kRemoveNode.name || verb == kListHotResources.name ||
-         verb == "Listen";
-}
-
 std::vector<Row> AdminTable() {
   return {
       {AnyVerbOf<kCreateNamespace>(), "holdfast.v1.Admin.CreateNamespace", "/v1/namespaces/create",

@@ -31,6 +31,15 @@ AnyVerb AnyVerbOf() {
     };
   }
   if constexpr (requires(const Surroundings& server, const Caller& caller, const Request& request,
+                         EngineRequest& engine_request) {
+                  Prepare(server, caller, request, engine_request);
+                }) {
+    verb.prepare = [](const Surroundings& server, const Caller& caller, const Message& request,
+                      EngineRequest& engine_request) {
+      Prepare(server, caller, static_cast<const Request&>(request), engine_request);
+    };
+  }
+  if constexpr (requires(const Surroundings& server, const Caller& caller, const Request& request,
                          Response& response) { Complete(server, caller, request, response); }) {
     verb.complete = [](const Surroundings& server, const Caller& caller, const Message& request,
                        Message& response) {

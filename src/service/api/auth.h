@@ -30,7 +30,7 @@ using auth::Role;
 // Returns the method of the API under which the audit log records a denial of this request. The
 // name follows from the request, so it is the same on every front and through an agent.
 //
-// Some methods, such as StepDown, send only a general query to the engine. For those it returns
+// Some methods, such as RemoveNode, send only a general query to the engine. For those it returns
 // `called`, the method that the client called, unless that is empty.
 std::string AuditedMethodOf(const engine::Request& request, std::string_view called);
 

@@ -7,6 +7,7 @@
 #include "holdfast/v1/central_quota.pb.h"
 #include "service/api/any_verb.h"
 #include "service/api/fields.h"
+#include "service/observe/audit.h"
 #include "service/observe/telemetry.h"
 
 namespace holdfast::api {
@@ -38,8 +39,20 @@ Result<EngineRequest> ReadSetCentralPool(v1::SetCentralPoolRequest& request,
   if (!spec.ok()) {
     return spec.error();
   }
-  return FieldReader().Finish(
+  FieldReader reader;
+  reader.CheckReason(request.reason());
+  return reader.Finish(
       core::Command{principal, request.namespace_(), core::SetCentralPool{request.pool(), *spec}});
+}
+
+void AuditCentralPoolReason(const Surroundings& server, const Caller& caller,
+                            const google::protobuf::Message& request,
+                            EngineRequest& /*engine_request*/) {
+  const auto& set = dynamic_cast<const v1::SetCentralPoolRequest&>(request);
+  if (!set.reason().empty()) {
+    server.audit_reason(
+        {caller.principal, "SET_CENTRAL_POOL", set.namespace_(), set.pool(), set.reason()});
+  }
 }
 
 Status WriteSetCentralPool(const v1::SetCentralPoolRequest& request, engine::Reply& reply,
@@ -143,6 +156,11 @@ void AddUsageOfPool(const Surroundings& server, const Caller& /*caller*/,
   }
   const observe::CentralUsage& usage = server.telemetry.central();
   AddPoolRates(usage.BusiestPools(name_space), pool);
+  const observe::CentralUsage::Decisions decisions = usage.DecisionsOf(name_space, pool.pool());
+  pool.mutable_decisions()->set_paid(decisions.paid);
+  pool.mutable_decisions()->set_empty(decisions.empty);
+  pool.mutable_decisions()->set_key_limit(decisions.key_limit);
+  pool.mutable_decisions()->set_invalid(decisions.invalid);
   for (const auto& key : usage.BusiestKeys(name_space, pool.pool(), kBusiestKeysShown)) {
     v1::CentralPool::BusyKey& busy = *pool.add_busiest_keys();
     busy.set_key(key.name);
@@ -301,6 +319,8 @@ core::TakeResult ReadTakeResult(const v1::TakeResult& result) {
 
 std::vector<Row> CentralQuotaTable() {
   constexpr const char* kOnlyGrpcAndHttp = "pools are managed only over gRPC and HTTP";
+  AnyVerb set = AnyVerbOf<kSetCentralPool>();
+  set.prepare = AuditCentralPoolReason;
   AnyVerb describe = AnyVerbOf<kDescribeCentralPool>();
   describe.complete = AddUsageOfPool;
   AnyVerb list = AnyVerbOf<kListCentralPools>();
@@ -308,8 +328,8 @@ std::vector<Row> CentralQuotaTable() {
   return {
       {AnyVerbOf<kTake>(), "holdfast.v1.CentralQuota.Take", "/v1/quota/take", Http::kPost, nullptr,
        "HOLDFAST.ALLOW and CL.THROTTLE have replies of their own, which agents give too"},
-      {AnyVerbOf<kSetCentralPool>(), "holdfast.v1.CentralQuota.SetCentralPool",
-       "/v1/quota/central/set", Http::kPost, nullptr, kOnlyGrpcAndHttp},
+      {set, "holdfast.v1.CentralQuota.SetCentralPool", "/v1/quota/central/set", Http::kPost,
+       nullptr, kOnlyGrpcAndHttp},
       {AnyVerbOf<kDropCentralPool>(), "holdfast.v1.CentralQuota.DropCentralPool",
        "/v1/quota/central/drop", Http::kPost, nullptr, kOnlyGrpcAndHttp},
       {describe, "holdfast.v1.CentralQuota.DescribeCentralPool", "/v1/quota/central/describe",

@@ -26,6 +26,7 @@ class Runner;
 }  // namespace holdfast::engine
 
 namespace holdfast::observe {
+struct AdminReason;
 class Telemetry;
 }  // namespace holdfast::observe
 
@@ -152,14 +153,18 @@ struct Surroundings {
   // Writes an audit line for a part of a request that the caller had no right to.
   std::function<void(const Caller&, const char* verb, std::string_view name_space, const Error&)>
       audit_denial = {};
+  // Writes an administrator's reason to the audit log and the server's log.
+  std::function<void(const observe::AdminReason&)> audit_reason = {};
 };
+// An overload of Prepare runs after a verb's request has been permitted, and before it goes to the
+// engine.
+void Prepare(const Surroundings& server, const Caller& caller, const v1::StepDownRequest& request,
+             EngineRequest& engine_request);
 // Verbs whose answer is more than the state: `response` has what the state knows.
 void Complete(const Surroundings& server, const Caller& caller,
               const v1::ListNamespacesRequest& request, v1::ListNamespacesResponse& response);
 void Complete(const Surroundings& server, const Caller& caller, const v1::GetStatusRequest& request,
               v1::GetStatusResponse& response);
-void Complete(const Surroundings& server, const Caller& caller, const v1::StepDownRequest& request,
-              v1::StepDownResponse& response);
 void Complete(const Surroundings& server, const Caller& caller,
               const v1::RemoveNodeRequest& request, v1::RemoveNodeResponse& response);
 void Complete(const Surroundings& server, const Caller& caller,

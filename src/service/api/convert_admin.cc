@@ -4,9 +4,11 @@
 
 #include "common/base/clock.h"
 #include "holdfast/v1/admin.pb.h"
+#include "service/api/alarms.h"
 #include "service/api/build_id.h"
 #include "service/api/fields.h"
 #include "service/engine/runner.h"
+#include "service/observe/audit.h"
 #include "service/observe/telemetry.h"
 
 namespace holdfast::api {
@@ -189,12 +191,12 @@ Result<EngineRequest> ReadStatus(v1::GetStatusRequest& /*request*/,
   return EngineRequest(core::Query(core::GetCounts{}));
 }
 
-// What it is about is not the state: Complete does the rest.
-Result<EngineRequest> ReadStepDown(v1::StepDownRequest& /*request*/,
-                                   const std::string& /*principal*/) {
-  return EngineRequest(core::Query(core::GetCounts{}));
+Result<EngineRequest> ReadStepDown(v1::StepDownRequest& request, const std::string& principal) {
+  return FieldReader().Finish(
+      core::Query(core::StepDown{request.epoch(), principal, request.reason()}));
 }
 
+// What it is about is not the state: Complete does the rest.
 Result<EngineRequest> ReadRemoveNode(v1::RemoveNodeRequest& request,
                                      const std::string& /*principal*/) {
   FieldReader reader;
@@ -209,9 +211,13 @@ Status WriteRemoveNode(const v1::RemoveNodeRequest& /*request*/, engine::Reply& 
 }
 
 Status WriteStepDown(const v1::StepDownRequest& /*request*/, engine::Reply& reply,
-                     v1::StepDownResponse& /*response*/) {
-  const auto view = ViewIn(reply, "");
-  return view.ok() ? Status() : Status(view.error());
+                     v1::StepDownResponse& response) {
+  const auto view = ViewOf<core::StepDownView>(reply, "", "StepDown");
+  if (!view.ok()) {
+    return view.error();
+  }
+  response.set_stepping_down((*view)->stepping_down);
+  return {};
 }
 
 Status WriteStatus(const v1::GetStatusRequest& /*request*/, engine::Reply& reply,
@@ -332,11 +338,10 @@ void Complete(const Surroundings& /*server*/, const Caller& caller,
               items.end());
 }
 
-void Complete(const Surroundings& server, const Caller& /*caller*/,
-              const v1::StepDownRequest& /*request*/, v1::StepDownResponse& response) {
-  const auto member = server.runner.Stats().member;
-  response.set_stepping_down(member.has_value() && member->role == engine::Role::kLeading &&
-                             server.runner.StepDown());
+// A step-down is not a command, so it gets its line in the audit log even without a reason.
+void Prepare(const Surroundings& server, const Caller& caller, const v1::StepDownRequest& request,
+             EngineRequest& /*engine_request*/) {
+  server.audit_reason({caller.principal, "STEP_DOWN", {}, {}, request.reason()});
 }
 
 void Complete(const Surroundings& server, const Caller& /*caller*/,
@@ -429,10 +434,11 @@ void Complete(const Surroundings& server, const Caller& /*caller*/,
   response.set_operations(stats.engine.commands + stats.engine.reads);
   // Read at different moments: the shadow may be ahead of what the engine said.
   if (stats.member.has_value()) {
-    WriteNode(*stats.member, response);
-    return;  // it has no shadow
+    WriteNode(*stats.member, response);  // it has no shadow
+  } else {
+    response.set_shadow_lag(stats.engine.index - std::min(stats.engine.index, stats.shadow.index));
   }
-  response.set_shadow_lag(stats.engine.index - std::min(stats.engine.index, stats.shadow.index));
+  AddAlarms(response);
 }
 
 }  // namespace holdfast::api

@@ -7,6 +7,7 @@
 #include "service/api/fields.h"
 #include "service/api/quota.h"
 #include "service/core/checks.h"
+#include "service/observe/audit.h"
 #include "service/quota/coordinator_thread.h"
 
 namespace holdfast::api {
@@ -62,6 +63,7 @@ void WriteLease(const core::QuotaLease& lease, v1::QuotaLease& out) {
 Result<EngineRequest> ReadSetPool(v1::SetPoolRequest& request, const std::string& principal) {
   SetDefaultNamespace(request);
   FieldReader reader;
+  reader.CheckReason(request.reason());
   core::SetPool command{request.pool(), ReadSpec(reader, request.spec())};
   return reader.Finish(core::Command{principal, request.namespace_(), std::move(command)});
 }
@@ -121,11 +123,18 @@ Result<EngineRequest> ReadDescribePool(v1::DescribePoolRequest& request,
                                        const std::string& /*principal*/) {
   SetDefaultNamespace(request);
   return FieldReader().Finish(
-      core::Query(core::DescribePool{request.namespace_(), request.pool()}));
+      core::Query(core::DescribePool{request.namespace_(), request.pool(), /*with_usage=*/true}));
 }
 
 Status WriteDescribePool(const v1::DescribePoolRequest& request, engine::Reply& reply,
                          v1::PoolDescription& response) {
+  if (auto* forwarded = std::get_if<core::PoolUsageView>(std::get_if<core::View>(&reply.answer))) {
+    if (!response.ParseFromString(forwarded->encoded_usage)) {
+      return UnexpectedReply("DescribePool");
+    }
+    WritePool(forwarded->pool, response);
+    return {};
+  }
   const auto pool = ViewOf<core::PoolView>(reply, request.namespace_(), "DescribePool");
   if (!pool.ok()) {
     return pool.error();
@@ -296,9 +305,27 @@ void RefuseForbiddenPools(const Surroundings& server, const Caller& caller,
 
 }  // namespace
 
+void Prepare(const Surroundings& server, const Caller& caller, const v1::SetPoolRequest& request,
+             EngineRequest& /*engine_request*/) {
+  if (!request.reason().empty()) {
+    server.audit_reason(
+        {caller.principal, "SET_POOL", request.namespace_(), request.pool(), request.reason()});
+  }
+}
+
+void AddPoolUsage(quota::CoordinatorThread& coordinator, engine::Reply& reply) {
+  if (auto* view = std::get_if<core::PoolUsageView>(std::get_if<core::View>(&reply.answer))) {
+    v1::PoolDescription usage;
+    WriteUsage(coordinator.GetUsage(view->name_space, view->pool.pool), usage);
+    view->encoded_usage = usage.SerializeAsString();
+  }
+}
+
 void Complete(const Surroundings& server, const Caller& /*caller*/,
               const v1::DescribePoolRequest& request, v1::PoolDescription& response) {
-  WriteUsage(server.quota.GetUsage(request.namespace_(), response.pool()), response);
+  if (response.usage().empty()) {  // Otherwise the leader has added it.
+    WriteUsage(server.quota.GetUsage(request.namespace_(), response.pool()), response);
+  }
 }
 
 void Complete(const Surroundings& server, const Caller& /*caller*/,

@@ -46,13 +46,8 @@ Status WriteDescribe(const v1::DescribeRequest& request, engine::Reply& reply,
   if (resource->state == core::ResourceState::kDelayed) {
     WriteDuration(resource->delay_left, *response.mutable_delay_left());
   }
-  for (core::WaiterView& waiter : resource->queue) {
-    v1::Waiter& out = *response.add_queue();
-    out.set_owner(std::move(waiter.owner));
-    out.set_principal(std::move(waiter.principal));
-    WriteDuration(waiter.waiting_for, *out.mutable_waiting_for());
-    WriteDuration(waiter.wait_left, *out.mutable_wait_left());
-    out.set_detached(waiter.detached);
+  for (const core::WaiterView& waiter : resource->queue) {
+    WriteWaiter(waiter, *response.add_queue());
   }
   response.set_queue_length(resource->queue_length);
   for (core::TransitionView& transition : resource->transitions) {

@@ -4,8 +4,10 @@
 #include <utility>
 
 #include "holdfast/v1/regions.pb.h"
+#include "service/api/alarms.h"
 #include "service/api/fields.h"
 #include "service/api/regions.h"
+#include "service/observe/audit.h"
 
 namespace holdfast::api {
 namespace {
@@ -56,6 +58,15 @@ void WriteRegionsDetails(const core::RegionsDetails& details, v1::DescribeRegion
     row.set_subject(alarm.subject);
     row.set_message(alarm.message);
     WriteTime(alarm.since, *row.mutable_since());
+    row.set_next_step(NextStepForRegionAlarm(alarm.code));
+  }
+  for (const core::VoterView& voter : details.voters) {
+    v1::Voter& row = *out.add_voters();
+    row.set_endpoint(voter.endpoint);
+    row.set_answers(voter.reachable);
+    row.set_leads(voter.leads);
+    row.set_version(voter.version);
+    row.set_problem(voter.problem);
   }
   for (const core::DomainMove& move : details.moves) {
     v1::DomainMove& row = *out.add_moves();
@@ -110,6 +121,7 @@ Result<EngineRequest> ReadSteer(v1::SteerRegionsRequest& request, const std::str
                      v1::SteerRegionsRequest::Verb_IsValid(request.verb());
   reader.Require(known, "verb", "MOVE, PROMOTE, FREEZE, THAW, RECOVER or REMOVE",
                  "is not a known operation");
+  reader.CheckReason(request.reason());
   core::SteerRegions steer;
   steer.verb = known ? static_cast<core::SteerVerb>(request.verb()) : steer.verb;
   steer.domain = request.domain();
@@ -134,6 +146,29 @@ Status WriteSteer(const v1::SteerRegionsRequest& /*request*/, engine::Reply& rep
   return {};
 }
 
+Result<EngineRequest> ReadPlanMove(v1::PlanMoveRequest& request, const std::string& /*principal*/) {
+  return FieldReader().Finish(core::Query(core::PlanMove{{}, request.domain(), request.region()}));
+}
+
+Status WritePlanMove(const v1::PlanMoveRequest& /*request*/, engine::Reply& reply,
+                     v1::PlanMoveResponse& response) {
+  const auto plan = ViewOf<core::MovePlanView>(reply, "", "PlanMove");
+  if (!plan.ok()) {
+    return plan.error();
+  }
+  response.set_from_region((*plan)->from);
+  response.set_refusal((*plan)->refusal);
+  for (const core::NamespaceUsageView& usage : (*plan)->namespaces) {
+    v1::PlanMoveResponse::Namespace& row = *response.add_namespaces();
+    row.set_name(usage.name);
+    row.set_locks(usage.holds);
+    row.set_waiters(usage.waiters);
+    row.set_sessions(usage.sessions);
+    row.set_drains(usage.drains);
+  }
+  return {};
+}
+
 Result<EngineRequest> ReadAlias(v1::AliasNamespaceRequest& request, const std::string& principal) {
   FieldReader reader;
   reader.Require(!request.target().empty(), "target", "DOMAIN.NAME", "is empty");
@@ -155,6 +190,14 @@ Status WriteAlias(const v1::AliasNamespaceRequest& request, engine::Reply& reply
 
 }  // namespace
 
+void Prepare(const Surroundings& server, const Caller& caller,
+             const v1::SteerRegionsRequest& request, EngineRequest& /*engine_request*/) {
+  if (!request.reason().empty()) {
+    const std::string& subject = request.domain().empty() ? request.region() : request.domain();
+    server.audit_reason({caller.principal, "STEER_REGIONS", {}, subject, request.reason()});
+  }
+}
+
 void Complete(const Surroundings& /*server*/, const Caller& caller,
               const v1::DescribeRegionsRequest& /*request*/,
               v1::DescribeRegionsResponse& response) {
@@ -174,6 +217,8 @@ constinit const Verb<v1::DescribeRegionsRequest, v1::DescribeRegionsResponse> kD
     "DescribeRegions", Access::kUser, ReadRegions, WriteRegions};
 constinit const Verb<v1::SteerRegionsRequest, v1::SteerRegionsResponse> kSteerRegions{
     "SteerRegions", Access::kAdmin, ReadSteer, WriteSteer};
+constinit const Verb<v1::PlanMoveRequest, v1::PlanMoveResponse> kPlanMove{
+    "PlanMove", Access::kAdmin, ReadPlanMove, WritePlanMove};
 constinit const Verb<v1::AliasNamespaceRequest, v1::NamespaceResponse> kAliasNamespace{
     "AliasNamespace", Access::kAdmin, ReadAlias, WriteAlias};
 

@@ -7,7 +7,10 @@
 #include <google/protobuf/timestamp.pb.h>
 
 #include "common/base/errors.h"
+#include "holdfast/v1/locks.pb.h"
 #include "holdfast/v1/types.pb.h"
+#include "service/core/checks.h"
+#include "service/core/limits.h"
 #include "service/core/validate.h"
 
 namespace holdfast::api {
@@ -17,6 +20,12 @@ constexpr std::int64_t kSecondsMax = std::int64_t{30} * 365 * 24 * 3600;
 constexpr std::int32_t kNanosMax = 999'999'999;
 
 }  // namespace
+
+void FieldReader::CheckReason(std::string_view reason) {
+  if (status_.ok()) {
+    status_ = core::CheckText(reason, core::kReasonBytesMax, "reason");
+  }
+}
 
 void FieldReader::Require(bool condition, const char* field, const char* limit,
                           const char* message) {
@@ -100,8 +109,27 @@ void WriteHolder(const core::HolderView& holder, v1::Holder& out) {
     out.set_on_session_fp(Fingerprint(holder.session));
   }
   for (const core::MetadataEntry& entry : holder.metadata) {
-    (*out.mutable_metadata())[entry.key] = entry.value;
+    if (const auto process = core::ProcessIn(entry)) {
+      WriteProcess(*process, *out.mutable_process());
+    } else {
+      (*out.mutable_metadata())[entry.key] = entry.value;
+    }
   }
+}
+
+void WriteWaiter(const core::WaiterView& waiter, v1::Waiter& out) {
+  out.set_owner(waiter.owner);
+  out.set_principal(waiter.principal);
+  WriteDuration(waiter.waiting_for, *out.mutable_waiting_for());
+  WriteDuration(waiter.wait_left, *out.mutable_wait_left());
+  out.set_detached(waiter.detached);
+}
+
+void WriteProcess(const core::Process& process, v1::Process& out) {
+  out.set_host(process.host);
+  out.set_uid(process.uid);
+  out.set_pid(process.pid);
+  out.set_program(process.program);
 }
 
 Error NoNamespace(std::string_view name_space) {

@@ -11,6 +11,7 @@
 #include "holdfast/result.h"
 #include "service/api/convert.h"
 #include "service/core/command.h"
+#include "service/core/locks/process.h"
 #include "service/core/outcome.h"
 
 namespace google::protobuf {
@@ -21,6 +22,8 @@ class Timestamp;
 namespace holdfast::v1 {
 class ClientContext;
 class Holder;
+class Process;
+class Waiter;
 }  // namespace holdfast::v1
 
 namespace holdfast::api {
@@ -36,6 +39,8 @@ class FieldReader {
                             Duration& out);
   // 32 lower-case hexadecimal digits, not all zero.
   void ReadId(const char* field, std::string_view text, Id128& out);
+  // Checks the optional reason of an administrator's request.
+  void CheckReason(std::string_view reason);
   void Require(bool condition, const char* field, const char* limit, const char* message);
 
   // The command or query if no field failed and core::Validate accepts it.
@@ -53,6 +58,9 @@ core::ClientContext ReadClient(const v1::ClientContext& client);
 void WriteDuration(Duration value, google::protobuf::Duration& out);
 void WriteTime(WallTime value, google::protobuf::Timestamp& out);
 void WriteHolder(const core::HolderView& holder, v1::Holder& out);
+// Writes everything but the process, which only some views have.
+void WriteWaiter(const core::WaiterView& waiter, v1::Waiter& out);
+void WriteProcess(const core::Process& process, v1::Process& out);
 void WriteNamespace(const std::string& name, core::NamespaceResult result,
                     const core::Policy& policy, v1::NamespaceResponse& out);
 template <typename Message>

@@ -32,6 +32,13 @@ extern const Verb<v1::LeaveQuotaRequest, v1::LeaveQuotaResponse> kLeaveQuota;
 // namespace exists.
 Result<EngineRequest> ReadListen(v1::ListenRequest& request);
 
+// Audits the reason, if the request has one.
+void Prepare(const Surroundings& server, const Caller& caller, const v1::SetPoolRequest& request,
+             EngineRequest& engine_request);
+
+// If the reply describes a pool to a standby, this adds the demand that only the leader knows.
+void AddPoolUsage(quota::CoordinatorThread& coordinator, engine::Reply& reply);
+
 // These add the agents' latest demand reports to the response.
 void Complete(const Surroundings& server, const Caller& caller,
               const v1::DescribePoolRequest& request, v1::PoolDescription& response);

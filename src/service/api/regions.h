@@ -8,6 +8,8 @@ namespace holdfast::v1 {
 class AliasNamespaceRequest;
 class DescribeRegionsRequest;
 class DescribeRegionsResponse;
+class PlanMoveRequest;
+class PlanMoveResponse;
 class SteerRegionsRequest;
 class SteerRegionsResponse;
 }  // namespace holdfast::v1
@@ -16,7 +18,12 @@ namespace holdfast::api {
 
 extern const Verb<v1::DescribeRegionsRequest, v1::DescribeRegionsResponse> kDescribeRegions;
 extern const Verb<v1::SteerRegionsRequest, v1::SteerRegionsResponse> kSteerRegions;
+extern const Verb<v1::PlanMoveRequest, v1::PlanMoveResponse> kPlanMove;
 extern const Verb<v1::AliasNamespaceRequest, v1::NamespaceResponse> kAliasNamespace;
+
+// Audits the reason, if the request has one.
+void Prepare(const Surroundings& server, const Caller& caller,
+             const v1::SteerRegionsRequest& request, EngineRequest& engine_request);
 
 // Removes the namespaces and aliases that the caller may not use from the response.
 void Complete(const Surroundings& server, const Caller& caller,

@@ -1,5 +1,7 @@
 #include "service/api/table.h"
 
+#include <algorithm>
+#include <array>
 #include <iterator>
 #include <utility>
 
@@ -18,6 +20,7 @@ const std::vector<Row>& Table() {
              RegionTable(),
              GossipTable(),
              RecoveryTable(),
+             InspectionTable(),
          }) {
       rows.insert(rows.end(), std::make_move_iterator(part.begin()),
                   std::make_move_iterator(part.end()));
@@ -25,6 +28,13 @@ const std::vector<Row>& Table() {
     return rows;
   }();
   return table;
+}
+
+bool IsAboutNode(std::string_view verb) {
+  static constexpr std::array<std::string_view, 10> kVerbs{
+      "StepDown",    "RemoveNode", "ListHotResources", "Listen",      "WhoAmI",
+      "SearchLocks", "ListWaits",  "ListSessions",     "GetActivity", "ListLeaderChanges"};
+  return std::find(kVerbs.begin(), kVerbs.end(), verb) != kVerbs.end();
 }
 
 }  // namespace holdfast::api

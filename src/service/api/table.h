@@ -33,6 +33,10 @@ struct AnyVerb {
                   google::protobuf::Message& response) = nullptr;
   // Whether the response may take as long as the caller is willing to wait. Null means never.
   bool (*may_wait)(const google::protobuf::Message& request) = nullptr;
+  // Runs after the request has been permitted, and may adapt it to the caller. It may be null.
+  void (*prepare)(const Surroundings& server, const Caller& caller,
+                  const google::protobuf::Message& request,
+                  EngineRequest& engine_request) = nullptr;
   // Adds to the response what the replicated state does not know. It may be null.
   void (*complete)(const Surroundings& server, const Caller& caller,
                    const google::protobuf::Message& request,
@@ -69,5 +73,6 @@ std::vector<Row> CentralQuotaTable();
 std::vector<Row> RegionTable();
 std::vector<Row> GossipTable();
 std::vector<Row> RecoveryTable();
+std::vector<Row> InspectionTable();
 
 }  // namespace holdfast::api

@@ -72,7 +72,7 @@ TEST(ApiTable, EveryCommandAndQueryHasAVerb) {
      ...);
   }(core::Messages::Commands{});
   [&]<typename... Any>(core::Types<Any...> /*queries*/) {
-    (expect(Any::kFacts.name), ...);
+    ((Any::kFacts.nodes_only ? void() : expect(Any::kFacts.name)), ...);
   }(core::Messages::Queries{});
   for (const char* name : {"campaign", "create_namespace", "set_namespace", "delete_namespace"}) {
     expect(name);
@@ -126,7 +126,7 @@ TEST(ApiTable, EveryMethodOfTheProtoFilesIsServed) {
     served.insert(row.rpc);
   }
   for (const char* name : {"Locks", "Sessions", "Elections", "Admin", "Operations", "Quota",
-                           "CentralQuota", "Regions"}) {
+                           "CentralQuota", "Regions", "Inspection"}) {
     const auto* service = pool.FindServiceByName(std::string("holdfast.v1.") + name);
     ASSERT_NE(service, nullptr) << name;
     for (int i = 0; i < service->method_count(); ++i) {

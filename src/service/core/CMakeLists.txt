@@ -2,8 +2,10 @@ holdfast_module(core
   SOURCES checks.cc event.cc facts.cc grace.cc machine.cc machine_snapshot.cc one_of.cc terms.cc validate.cc
           central/bucket_table.cc central/central_pools.cc central/central_quota.cc central/limit_meter.cc
           central/limit_spec.cc central/messages.cc
-          domains/domains.cc domains/messages.cc keys/keys.cc keys/messages.cc locks/acquire.cc locks/as_keys.cc
-          locks/changes.cc locks/locks.cc locks/messages.cc locks/reads.cc locks/domain_support.cc locks/snapshot.cc
+          domains/domains.cc domains/messages.cc inspection/inspection.cc inspection/messages.cc
+          inspection/search_scope.cc keys/keys.cc keys/messages.cc locks/acquire.cc locks/as_keys.cc
+          locks/changes.cc locks/indexes.cc locks/locks.cc locks/messages.cc locks/process.cc locks/reads.cc
+          locks/domain_support.cc locks/snapshot.cc
           log/messages.cc namespaces/messages.cc namespaces/namespaces.cc namespaces/policy.cc quota/agents.cc
           quota/acknowledge_offer.cc
           quota/messages.cc quota/quota.cc quota/snapshot.cc recovery/messages.cc recovery/promises.cc

@@ -57,8 +57,12 @@ std::uint32_t LevelOf(const Command& command) {
                    HasLongLockName(command) ? kLongLockNamesLevel : 0});
 }
 
+QueryFacts FactsOf(const Query& query) {
+  return std::visit([]<typename Any>(const Any& /*query*/) { return Any::kFacts; }, query);
+}
+
 std::uint32_t LevelOf(const Query& query) {
-  return Messages::kQueryLevels[query.index()];
+  return std::max(Messages::kQueryLevels[query.index()], FactsOf(query).first_level);
 }
 
 bool TakesSpace(const Command& command) {
@@ -95,7 +99,8 @@ bool NeedsRegions(const Command& command) {
 }
 
 bool NeedsRegions(const Query& query) {
-  return std::holds_alternative<DescribeRegions>(query) || IsOfDomain(ScopeOf(query));
+  return Messages::kQueryNumbers[query.index()] >> 8U == DomainMessages::kPart ||
+         IsOfDomain(ScopeOf(query));
 }
 
 bool Succeeded(const Outcome& outcome) {
@@ -103,7 +108,7 @@ bool Succeeded(const Outcome& outcome) {
 }
 
 const char* NameOf(const Query& query) {
-  return std::visit([]<typename Any>(const Any& /*query*/) { return Any::kFacts.name; }, query);
+  return FactsOf(query).name;
 }
 
 const std::string* SubjectOf(const Query& query) {

@@ -35,6 +35,11 @@ struct CommandFacts {
 struct QueryFacts {
   const char* name = "";
   bool in_namespace = true;
+  // Any node responds from its own state, which may be old, and does not forward the query.
+  bool local = false;
+  bool nodes_only = false;  // Nodes send it to each other, and no front does.
+  // The feature level of the first release that can decode it, if that is above its part's.
+  std::uint32_t first_level = 0;
 };
 
 template <typename... T>

@@ -20,6 +20,7 @@
 
 #include "service/core/central/fields.h"
 #include "service/core/domains/fields.h"
+#include "service/core/inspection/fields.h"
 #include "service/core/keys/fields.h"
 #include "service/core/locks/fields.h"
 #include "service/core/log/fields.h"

@@ -163,7 +163,7 @@ View Machine::Answer(const Query& query, Timestamp as_of) const {
           }
         }
         return Parts::Give(parts(), [&](const auto&... part) {
-          return AnswerBy(look, any, *this, parts().recovery, part...);
+          return AnswerBy(look, any, *this, parts().recovery, parts().inspection, part...);
         });
       },
       query);
@@ -213,6 +213,11 @@ CountsView Machine::Answer(const Look& look, const GetCounts& /*query*/) const {
         std::max(counts.grants_blocked_for, locks.blocked_until() - look.as_of);
   }
   return counts;
+}
+
+// Only the router of a cluster's node can step down, and it does not pass the query on to here.
+StepDownView Machine::Answer(const Look& /*look*/, const StepDown& /*query*/) {
+  return {};
 }
 
 bool Machine::HasBacklog() const {

@@ -97,6 +97,7 @@ class Machine {
   Done Run(Context& context, const Origin& from, const RecoverState& command);
   Done Run(Context& context, const Origin& from, const BeginRecovery& command);
   CountsView Answer(const Look& look, const GetCounts& query) const;
+  static StepDownView Answer(const Look& look, const StepDown& query);
   void Trace(const Applied& out);
 
   // Each finds the part that takes a message, while the program is built: one that no part takes

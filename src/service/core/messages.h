@@ -4,6 +4,7 @@
 
 #include "service/core/central/messages.h"
 #include "service/core/domains/messages.h"
+#include "service/core/inspection/messages.h"
 #include "service/core/keys/messages.h"
 #include "service/core/locks/messages.h"
 #include "service/core/log/messages.h"
@@ -45,7 +46,8 @@ struct AllOf {
 };
 
 // A new part must be added at the end.
-using Messages = AllOf<LockMessages, SessionMessages, NamespaceMessages, LogMessages, QuotaMessages,
-                       KeyMessages, DomainMessages, RecoveryMessages, CentralMessages>;
+using Messages =
+    AllOf<LockMessages, SessionMessages, NamespaceMessages, LogMessages, QuotaMessages, KeyMessages,
+          DomainMessages, RecoveryMessages, CentralMessages, InspectionMessages>;
 
 }  // namespace holdfast::core

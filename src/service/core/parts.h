@@ -6,6 +6,7 @@
 
 #include "service/core/central/central_quota.h"
 #include "service/core/domains/domains.h"
+#include "service/core/inspection/inspection.h"
 #include "service/core/keys/keys.h"
 #include "service/core/locks/locks.h"
 #include "service/core/namespaces/namespaces.h"
@@ -27,6 +28,8 @@ struct Parts {
   Keys keys{namespaces, requests, locks};
   Domains domains{namespaces, sessions, locks};
   CentralQuota central{namespaces, central_pools, quota};
+  // It has no state, and so no place in the snapshot.
+  Inspection inspection{namespaces, sessions, locks};
 
   // Calls `use` with all parts, in the order of their dependencies, which is also their order in
   // the snapshot. A new part must be added at the end.

@@ -1,6 +1,6 @@
 // Objects in chunks, addressed by small integers ("slots"), so that growing never moves or copies
 // what is there: a table of a million entries must not stop the engine while it doubles. Slots are
-// reused and never observable from outside.
+// reused and differ between replicas, so nothing that is replicated may depend on them.
 #pragma once
 
 #include <array>
@@ -42,6 +42,8 @@ class Slab {
   [[gnu::always_inline]] const T& operator[](Slot slot) const {
     return (*chunks_[slot / kChunk])[slot % kChunk];
   }
+  // Whether the slot may be read. It may have been freed, and then holds a default object.
+  bool IsValid(Slot slot) const { return slot != kNoSlot && slot <= used_; }
   std::size_t size() const { return used_ - free_.size(); }
 
  private:

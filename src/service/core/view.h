@@ -20,6 +20,7 @@ struct ViewList : Messages::Views {
 };
 using View = OneOf<ViewList>;
 
+QueryFacts FactsOf(const Query& query);
 const char* NameOf(const Query& query);
 // The first feature level whose builds know it.
 std::uint32_t LevelOf(const Query& query);

@@ -62,8 +62,6 @@ class Runner {
   virtual void AddObserver(Observer& observer) = 0;
 
   virtual bool Replicated() const { return false; }
-  // Lets another node lead for now. False if nobody else ever can.
-  virtual bool StepDown() { return false; }
   // Forgets a node of the cluster that is gone for good. Says why not; empty: it will be done.
   virtual std::string RemoveNode(const std::string& /*name*/) {
     return "this server is not part of a cluster";

@@ -52,6 +52,23 @@ struct NodeRecord {
   std::uint64_t state_trace = 0;
 };
 
+// Why the leader changed. The causes are stored as text, so that a release can read those of a
+// later one. They are the names of LeaderChange.Cause in proto/holdfast/v1/inspection.proto.
+struct ChangeCause {
+  std::string name = {};
+  std::string principal = {};  // The administrator who asked for it, if any.
+  std::string reason = {};
+};
+
+// The beginning of one epoch.
+struct LeaderChange {
+  std::uint64_t epoch = 0;
+  WallTime at{};
+  std::string from = {};
+  std::string to = {};
+  ChangeCause cause = {};
+};
+
 }  // namespace holdfast::journal::etcd
 
 namespace holdfast::engine {
@@ -92,6 +109,7 @@ struct MemberStatus {
   std::uint64_t store_quota_bytes = 0;
   bool store_full = false;  // etcd is close to its quota, so nothing new is granted.
   std::vector<PeerState> peers;
+  std::vector<journal::etcd::LeaderChange> leader_changes;  // The newest first.
 };
 
 // Only the leader knows the global tier and the validity. On a standby these fields are zero.

@@ -3,8 +3,10 @@
 #include <utility>
 
 #include "common/base/errors.h"
+#include "common/base/log.h"
 #include "service/api/table.h"
 #include "service/observe/audit.h"
+#include "service/observe/telemetry.h"
 
 namespace holdfast::front {
 
@@ -36,9 +38,16 @@ Loop::Loop(engine::Runner& runner, Clock& clock, const api::Authenticator& authe
       audit_(audit),
       mailbox_(std::move(mailbox)),
       options_(options),
-      front_(runner.Attach(*this)) {}
+      front_(runner.Attach(*this)) {
+  if (options_.telemetry != nullptr) {
+    options_.telemetry->AddMeter(meter_);
+  }
+}
 
 Loop::~Loop() {
+  if (options_.telemetry != nullptr) {
+    options_.telemetry->RemoveMeter(meter_);
+  }
   runner_.Detach(front_);
 }
 
@@ -244,16 +253,26 @@ void Loop::Forget(Call& call) {
 }
 
 api::Surroundings Loop::surroundings() {
-  return {.runner = runner_,
-          .clock = clock_,
-          .telemetry = *options_.telemetry,
-          .quota = *options_.quota,
-          .members = options_.members,
-          .is_agent = options_.agent_hooks != nullptr,
-          .audit_denial = [this](const api::Caller& caller, const char* verb,
-                                 std::string_view name_space, const Error& error) {
-            AuditDenial(caller.principal, verb, name_space, error);
-          }};
+  return {
+      .runner = runner_,
+      .clock = clock_,
+      .telemetry = *options_.telemetry,
+      .quota = *options_.quota,
+      .members = options_.members,
+      .is_agent = options_.agent_hooks != nullptr,
+      .audit_denial =
+          [this](const api::Caller& caller, const char* verb, std::string_view name_space,
+                 const Error& error) { AuditDenial(caller.principal, verb, name_space, error); },
+      .audit_reason = [this](const observe::AdminReason& reason) { AuditReason(reason); }};
+}
+
+// The server's log gets the reason too, because the audit log is optional.
+void Loop::AuditReason(const observe::AdminReason& reason) {
+  log::Info("an administrator requests a change verb={} subject={} principal={} reason=\"{}\"",
+            reason.verb, reason.resource, reason.principal, reason.reason);
+  if (audit_ != nullptr) {
+    audit_->AddReason(reason);
+  }
 }
 
 Status Loop::Permit(const api::Caller& caller, api::Access access, const char* verb,

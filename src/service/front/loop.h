@@ -121,6 +121,7 @@ class Loop : public engine::Front {
  private:
   friend class Call;
   void Forget(Call& call);
+  void AuditReason(const observe::AdminReason& reason);
   std::shared_ptr<const engine::AliasAuthorizer> AliasAuthorizerFor(
       const engine::Request& request) const;
   void Deliver(std::vector<engine::Reply>&& replies);

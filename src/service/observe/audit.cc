@@ -56,6 +56,8 @@ const char* KindName(AuditRecord::Kind kind) {
       return "command";
     case AuditRecord::Kind::kEvent:
       return "event";
+    case AuditRecord::Kind::kReason:
+      return "reason";
     case AuditRecord::Kind::kDenied:
       break;
   }
@@ -291,6 +293,19 @@ void AuditLog::Denied(std::string_view principal, const char* verb, std::string_
   record.reason = error.message;
   std::vector<AuditRecord> records;
   records.push_back(std::move(record));
+  Append(std::move(records));
+}
+
+void AuditLog::AddReason(const AdminReason& reason) {
+  std::vector<AuditRecord> records(1);
+  AuditRecord& record = records.front();
+  record.kind = AuditRecord::Kind::kReason;
+  record.at = clock_.Wall();
+  record.principal = reason.principal;
+  record.name_space = reason.name_space;
+  record.resource = reason.resource;
+  record.verb = reason.verb;
+  record.reason = reason.reason;
   Append(std::move(records));
 }
 

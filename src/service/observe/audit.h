@@ -32,10 +32,10 @@ struct AuditOptions {
 
 // One line to be. Capabilities become fingerprints when it is written.
 struct AuditRecord {
-  enum class Kind : std::uint8_t { kCommand, kEvent, kDenied };
+  enum class Kind : std::uint8_t { kCommand, kEvent, kDenied, kReason };
   Kind kind = Kind::kCommand;
   WallTime at{};
-  std::uint64_t index = 0;  // of the log; 0 for denials
+  std::uint64_t index = 0;  // of the log; 0 for denials and reasons
   std::uint64_t token = 0;  // 0: none
   std::string principal;
   std::string name_space;
@@ -48,6 +48,15 @@ struct AuditRecord {
   Id128 lease{};
   Id128 session{};
   std::string request_id;
+};
+
+// An administrator's reason for a request whose command has no field for one.
+struct AdminReason {
+  std::string principal;
+  const char* verb = "";  // As in the line of the command, such as "SET_POOL".
+  std::string name_space;
+  std::string resource;
+  std::string reason;
 };
 
 // The line, with its newline.
@@ -67,6 +76,10 @@ class AuditLog : public engine::Observer {
   // A call that was refused as unauthenticated or not permitted. Thread-safe.
   void Denied(std::string_view principal, const char* verb, std::string_view name_space,
               const Error& error);
+
+  // Records the reason before the request is carried out, whatever its outcome will be.
+  // Thread-safe.
+  void AddReason(const AdminReason& reason);
 
   // Writes what is queued, then goes on in a file newly opened at the same path: for rotation.
   // Returns at once; if the file cannot be opened, the old one stays in use and the log says so.

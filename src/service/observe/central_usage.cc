@@ -2,7 +2,6 @@
 #include "service/observe/central_usage.h"
 
 #include <algorithm>
-#include <chrono>
 #include <variant>
 
 #include "common/metrics/metric_families.h"
@@ -13,13 +12,11 @@ namespace {
 // A sketch overstates the count of an entry that has replaced another. Only what it has seen since
 // then is reported, so that a flood of distinct keys does not make each of them look busy.
 std::vector<CentralUsage::Rates> RatesOf(const HotResourcesView& view, std::size_t prefix_bytes) {
-  const double seconds = std::chrono::duration<double>(std::max(view.window, Seconds(1))).count();
   std::vector<CentralUsage::Rates> rates;
   for (const HotResource& entry : view.resources) {
     if (entry.acquires > 0) {
-      rates.push_back({entry.resource.substr(prefix_bytes),
-                       static_cast<double>(entry.acquires) / seconds,
-                       static_cast<double>(entry.waits) / seconds});
+      rates.push_back({entry.resource.substr(prefix_bytes), view.PerSecond(entry.acquires),
+                       view.PerSecond(entry.waits)});
     }
   }
   std::stable_sort(rates.begin(), rates.end(),
@@ -88,6 +85,17 @@ void CentralUsage::Count(const std::string& name_space, const core::TakeLine& li
     ++counts.refunds;
   }
   counts.capped += static_cast<double>(result.capped) / kOneToken;
+}
+
+CentralUsage::Decisions CentralUsage::DecisionsOf(const std::string& name_space,
+                                                  const std::string& pool) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = counts_.find({name_space, pool});
+  if (found == counts_.end()) {
+    return {};
+  }
+  const auto& [paid, empty, key_limit, invalid] = found->second.requests;
+  return {paid, empty, key_limit, invalid};
 }
 
 std::vector<CentralUsage::Rates> CentralUsage::BusiestPools(std::string_view name_space) const {

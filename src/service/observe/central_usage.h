@@ -34,8 +34,17 @@ class CentralUsage {
     double refused = 0;
   };
 
+  // The requests of a pool by their result, since the process was started.
+  struct Decisions {
+    std::uint64_t paid = 0;
+    std::uint64_t empty = 0;
+    std::uint64_t key_limit = 0;
+    std::uint64_t invalid = 0;
+  };
+
   void OnApplied(const core::Batch& batch, const core::Applied& applied);
 
+  Decisions DecisionsOf(const std::string& name_space, const std::string& pool) const;
   // These return the busiest first. Pools and keys with little traffic may be missing.
   std::vector<Rates> BusiestPools(std::string_view name_space) const;
   std::vector<Rates> BusiestKeys(std::string_view name_space, std::string_view pool,

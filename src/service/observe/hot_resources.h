@@ -7,6 +7,8 @@
 // what is shown are about the last one to two such periods.
 #pragma once
 
+#include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -33,6 +35,11 @@ struct HotResourcesView {
   std::uint64_t error_max = 0;         // no count is too high by more than this
   // Over how long the counts were gathered, in effect: count / window is a rate.
   Duration window{};
+
+  double PerSecond(std::uint64_t count) const {
+    return static_cast<double>(count) /
+           std::chrono::duration<double>(std::max(window, Seconds(1))).count();
+  }
 };
 
 // Not thread-safe.

@@ -13,7 +13,8 @@ constexpr std::size_t kCommands = core::CommandBody::kSize;
 template <typename... Body, typename... Any>
 constexpr auto NamesOf(core::Types<Body...> /*commands*/, core::Types<Any...> /*queries*/) {
   return std::array<const char*, sizeof...(Body) + 1 + sizeof...(Any)>{
-      (Body::kFacts.engine_only ? nullptr : Body::kFacts.name)..., "campaign", Any::kFacts.name...};
+      (Body::kFacts.engine_only ? nullptr : Body::kFacts.name)..., "campaign",
+      (Any::kFacts.nodes_only ? nullptr : Any::kFacts.name)...};
 }
 constexpr auto kVerbNames = NamesOf(core::Messages::Commands{}, core::Messages::Queries{});
 
@@ -121,6 +122,16 @@ void RequestMeter::Record(MeterVerb verb, const engine::Reply& reply, Duration t
       Histogram::Bump(token_checks_[static_cast<std::size_t>(token->verdict)], std::uint64_t{1});
     }
   }
+}
+
+HistogramData RequestMeter::SumCommandLatencies(const std::vector<const RequestMeter*>& meters) {
+  HistogramData sum = Histogram().Read();
+  for (const RequestMeter* meter : meters) {
+    for (std::size_t verb = 0; verb <= kCommands; ++verb) {  // The last one is the campaign.
+      Add(meter->latencies_[verb].Read(), sum);
+    }
+  }
+  return sum;
 }
 
 RequestCounts RequestMeter::Sum(const std::vector<const RequestMeter*>& meters) {

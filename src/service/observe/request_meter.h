@@ -54,6 +54,8 @@ class RequestMeter {
   std::uint64_t denied() const { return denied_.load(std::memory_order_relaxed); }
   std::uint64_t turned_away() const { return turned_away_.load(std::memory_order_relaxed); }
   static RequestCounts Sum(const std::vector<const RequestMeter*>& meters);
+  // Returns one histogram of all commands that did not wait in a lock's queue.
+  static HistogramData SumCommandLatencies(const std::vector<const RequestMeter*>& meters);
 
  private:
   // The kinds of commands, campaigns, and the kinds of queries.

@@ -46,6 +46,23 @@ void Telemetry::OnApplied(const core::Batch& batch, const core::Applied& applied
   }
   CountHot(batch, applied);
   central_.OnApplied(batch, applied);
+  throttled_.OnApplied(batch, applied);
+  Histogram::Bump(commands_, std::uint64_t{batch.commands.size()});
+}
+
+void Telemetry::AddMeter(const RequestMeter& meter) {
+  const std::lock_guard lock(meters_mutex_);
+  meters_.push_back(&meter);
+}
+
+void Telemetry::RemoveMeter(const RequestMeter& meter) {
+  const std::lock_guard lock(meters_mutex_);
+  std::erase(meters_, &meter);
+}
+
+HistogramData Telemetry::CommandLatencies() const {
+  const std::lock_guard lock(meters_mutex_);
+  return RequestMeter::SumCommandLatencies(meters_);
 }
 
 void Telemetry::OnEvent(const core::Event& event) {
@@ -157,6 +174,7 @@ TelemetryCounts Telemetry::Counts() const {
   counts.sessions_ended = Read(sessions_ended_);
   counts.renewals_failed = Read(renewals_failed_);
   counts.keepalives_failed = Read(keepalives_failed_);
+  counts.commands = commands_.load(std::memory_order_relaxed);
   counts.waits = waits_.load(std::memory_order_relaxed);
   counts.sessions_opened = sessions_opened_.load(std::memory_order_relaxed);
   counts.revocations = revocations_.load(std::memory_order_relaxed);

@@ -19,6 +19,8 @@
 #include "service/engine/observer.h"
 #include "service/observe/central_usage.h"
 #include "service/observe/hot_resources.h"
+#include "service/observe/request_meter.h"
+#include "service/observe/throttled_tenants.h"
 
 namespace holdfast::observe {
 
@@ -39,6 +41,7 @@ struct TelemetryCounts {
   CauseCounts sessions_ended{};
   CauseCounts renewals_failed{};
   CauseCounts keepalives_failed{};
+  std::uint64_t commands = 0;
   std::uint64_t waits = 0;
   std::uint64_t sessions_opened = 0;
   std::uint64_t revocations = 0;
@@ -58,6 +61,12 @@ class Telemetry : public engine::Observer {
   Duration recommended_ttl_min() const { return options_.recommended_ttl_min; }
   const TelemetryOptions& options() const { return options_; }
   const CentralUsage& central() const { return central_; }
+  const ThrottledTenants& throttled() const { return throttled_; }
+  // Each front adds its meter, and removes it before that is destroyed.
+  void AddMeter(const RequestMeter& meter);
+  void RemoveMeter(const RequestMeter& meter);
+  // Returns how long the fronts took to respond to commands.
+  HistogramData CommandLatencies() const;
   // At most `limit` resources that `may_see`, busiest first.
   template <typename MaySee>
   HotResourcesView Hot(std::size_t limit, const MaySee& may_see) const {
@@ -89,6 +98,7 @@ class Telemetry : public engine::Observer {
   Causes sessions_ended_{};
   Causes renewals_failed_{};
   Causes keepalives_failed_{};
+  Counter commands_{0};
   Counter waits_{0};
   Counter sessions_opened_{0};
   Counter revocations_{0};
@@ -108,6 +118,10 @@ class Telemetry : public engine::Observer {
   HotResources hot_;
 
   CentralUsage central_;
+  ThrottledTenants throttled_;
+
+  mutable std::mutex meters_mutex_;
+  std::vector<const RequestMeter*> meters_;
 };
 
 }  // namespace holdfast::observe

@@ -350,6 +350,10 @@ void RegionController::Describe(core::RegionsView& view, BootTime now) const {
   }
   if (view.details.has_value()) {
     view.details = {std::move(alarms), tier_.last_read().RecentMoves()};
+    for (const etcd::EndpointHealth& voter : process_.voters) {
+      view.details->voters.push_back(
+          {voter.endpoint, voter.answers, voter.leads, voter.version, voter.problem});
+    }
   }
   for (core::ActiveDomainView& domain : view.active_domains) {
     validity_.Describe(domain, now);
@@ -360,6 +364,12 @@ void RegionController::Describe(core::RegionsView& view, BootTime now) const {
       view.controller.peers.push_back({region.name, peer->reachable, peer->round_trip,
                                        tier_.RegionUnchangedFor(region.name, now)});
     }
+  }
+}
+
+void RegionController::Describe(core::MovePlanView& plan, BootTime now) const {
+  if (plan.refusal.empty()) {
+    plan.refusal = steering_.WhyNotMoveTo(plan.to, now);
   }
 }
 

@@ -82,6 +82,7 @@ class RegionController {
   const AliasRestorer& alias_restorer() const { return alias_restorer_; }
   // These add what only the leader knows to a status response and to the metrics.
   void Describe(core::RegionsView& view, BootTime now) const;
+  void Describe(core::MovePlanView& plan, BootTime now) const;
   void Describe(engine::RegionStats& stats, BootTime now) const;
 
  private:

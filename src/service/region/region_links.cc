@@ -35,12 +35,34 @@ void RegionLinks::Forward(const core::Region& to, engine::EngineInput&& input,
   if (channel.link == 0) {
     channel.addresses = to.addresses;
   }
-  channel.forwarder.Accept(std::move(input), output);
+  Queue(channel, std::move(input), output);
+}
+
+void RegionLinks::Queue(Channel& channel, engine::EngineInput&& input,
+                        engine::EngineOutput& output) {
+  const std::uint32_t level = engine::LevelToDecode(input.proposal.request);
+  const bool is_known = channel.link != 0 && !channel.handshake.pending();
+  if (level <= core::DomainMessages::kFirstLevel || (is_known && level <= channel.peer_level)) {
+    channel.forwarder.Accept(std::move(input), output);
+  } else if (is_known) {
+    const Error too_old{ErrorCode::kUnsupported,
+                        "the region that owns the domain runs a release that does not support this "
+                        "request",
+                        "level",
+                        {}};
+    output.replies.emplace_back(input.front, engine::Reply{input.proposal.tag, too_old});
+  } else {
+    channel.awaiting_level.push_back(std::move(input));
+  }
 }
 
 void RegionLinks::Abandon(const engine::EngineInput& input, engine::EngineOutput& output) {
   for (auto& [region, channel] : channels_) {
     channel.forwarder.Accept({input.kind, input.front, {input.proposal.tag, {}}}, output);
+    std::erase_if(channel.awaiting_level, [&](const engine::EngineInput& waiting) {
+      return waiting.front == input.front && (input.kind == engine::EngineInput::Kind::kFrontGone ||
+                                              waiting.proposal.tag == input.proposal.tag);
+    });
   }
 }
 
@@ -49,7 +71,7 @@ void RegionLinks::Flush(BootTime now, engine::EngineOutput& output) {
     if (channel.handshake.TimedOut(now.time_since_epoch())) {
       Disconnect(region, output);
     }
-    if (channel.link == 0 && channel.forwarder.open() > 0) {
+    if (channel.link == 0 && (channel.forwarder.open() > 0 || !channel.awaiting_level.empty())) {
       HF_CHECK(!channel.addresses.empty(), "requests are queued only for a region with addresses");
       channel.link = ++last_link_;
       transport_.OpenLink(
@@ -83,10 +105,17 @@ RegionLinks::Channels::iterator RegionLinks::FindLink(std::uint64_t link) {
 void RegionLinks::OnFrame(std::uint64_t link, const std::string& frame, BootTime now,
                           engine::EngineOutput& output) {
   const auto found = FindLink(link);
-  if (found == channels_.end() || found->second.handshake.TakeAnswer()) {
+  if (found == channels_.end()) {
     return;
   }
   Channel& channel = found->second;
+  if (channel.handshake.TakeAnswer()) {
+    channel.peer_level = engine::LinkHandshake::LevelIn(frame);
+    for (engine::EngineInput& input : std::exchange(channel.awaiting_level, {})) {
+      Queue(channel, std::move(input), output);
+    }
+    return;
+  }
   const auto before = std::ssize(output.replies);
   const bool damaged = !channel.forwarder.OnFrame(frame, output).ok();
   const bool node_failed =
@@ -101,8 +130,13 @@ void RegionLinks::OnFrame(std::uint64_t link, const std::string& frame, BootTime
 
 void RegionLinks::OnLinkBroken(std::uint64_t link, engine::EngineOutput& output) {
   if (const auto found = FindLink(link); found != channels_.end()) {
-    found->second.link = 0;
-    found->second.forwarder.OnBroken(output);
+    Channel& channel = found->second;
+    channel.link = 0;
+    // The forwarder fails these like its other requests that were never sent.
+    for (engine::EngineInput& input : std::exchange(channel.awaiting_level, {})) {
+      channel.forwarder.Accept(std::move(input), output);
+    }
+    channel.forwarder.OnBroken(output);
   }
 }
 

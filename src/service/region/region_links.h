@@ -22,7 +22,9 @@ class RegionLinks {
   RegionLinks(Transport& transport, std::size_t first_address)
       : transport_(transport), first_address_(first_address) {}
 
-  // Queues a request for a region. The next Flush sends it.
+  // Queues a request for a region. The next Flush sends it. A request that older releases cannot
+  // decode waits for the link's handshake, and fails with kUnsupported if the other node is too
+  // old.
   void Forward(const core::Region& to, engine::EngineInput&& input, engine::EngineOutput& output);
   // Tells all regions that a request was abandoned, or that its front is gone.
   void Abandon(const engine::EngineInput& input, engine::EngineOutput& output);
@@ -43,9 +45,12 @@ class RegionLinks {
     std::size_t attempts = 0;
     std::uint64_t link = 0;  // Zero while no link is open.
     BootTime keep_node_until{};
+    std::uint32_t peer_level = 0;  // What the handshake of the open link has reported.
+    std::vector<engine::EngineInput> awaiting_level;
   };
   using Channels = std::map<std::string, Channel>;
   Channels::iterator FindLink(std::uint64_t link);
+  static void Queue(Channel& channel, engine::EngineInput&& input, engine::EngineOutput& output);
 
   Transport& transport_;
   const std::size_t first_address_;

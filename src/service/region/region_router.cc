@@ -313,9 +313,13 @@ void RegionRouter::RouteUnknownDomainRequest(EngineInput&& input, Source source,
 }
 
 // Routes a request about the regions themselves. A promotion goes to the region that gets the
-// domain, and a move goes to the region that owns it.
+// domain. A move and its dry run go to the region that owns it.
 void RegionRouter::RouteRegionRequest(EngineInput&& input, Source source) {
   engine::Request& request = input.proposal.request;
+  if (const auto* plan = std::get_if<core::PlanMove>(std::get_if<core::Query>(&request))) {
+    const std::string domain = plan->domain;
+    return RouteDomainRequest(std::move(input), source, domain);
+  }
   if (const auto* steer = CommandIn<core::SteerRegions>(request);
       steer != nullptr && source == Source::kClient) {
     const core::Domain* domain = domains().topology().FindDomain(steer->domain);
@@ -489,6 +493,8 @@ void RegionRouter::CheckReply(const OpenRequest& open, engine::Reply& reply, Boo
     reply.index += IndexBase(home.epoch);
     if (auto* outcome = std::get_if<core::Outcome>(&reply.answer)) {
       ExplainLostLease(member_.machine(), controller_->tier().last_read(), home.domain, *outcome);
+    } else if (auto* plan = std::get_if<core::MovePlanView>(&std::get<core::View>(reply.answer))) {
+      controller_->Describe(*plan, now);
     }
     return;
   }

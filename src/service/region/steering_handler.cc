@@ -56,6 +56,14 @@ Steered SteeringHandler::DescribeOwnDomain(const core::Domain& domain, BootTime 
              : Steered::Pending(where + ", and " + validity_.WhyNotServed(domain.name));
 }
 
+std::string SteeringHandler::WhyNotMoveTo(const std::string& region, BootTime now) const {
+  if (region != local_.name() && tier_.latest().FindRegion(region) != nullptr &&
+      tier_.RegionUnchangedFor(region, now) > tier_.validity() / 2) {
+    return "region " + region + " is not renewing in the global tier, so it may be down";
+  }
+  return {};
+}
+
 // This only starts the drain, or cancels it if `to` is this region. DomainHandover does the rest.
 // The router sends a move to the domain's current owner, so the new owner gives the final response.
 std::optional<Steered> SteeringHandler::Move(AdminRequest& request, const core::Domain& domain,
@@ -69,14 +77,12 @@ std::optional<Steered> SteeringHandler::Move(AdminRequest& request, const core::
     return successor.empty() ? DescribeOwnDomain(domain, now)
                              : Steered::Pending("domain " + domain.name + " is draining");
   }
-  if (!successor.empty() && tier_.latest().FindRegion(to) != nullptr) {
-    if (tier_.RegionUnchangedFor(to, now) > tier_.validity() / 2) {
-      return Steered::Refused("region " + to +
-                              " is not renewing in the global tier, so it may be down");
-    }
-    if (!tier_.latest().IsKnownToAllRegions(to)) {
-      return Steered::Pending("not every region has seen yet that " + to + " has joined");
-    }
+  if (std::string why_not = WhyNotMoveTo(to, now); !why_not.empty()) {
+    return Steered::Refused(std::move(why_not));
+  }
+  if (!successor.empty() && tier_.latest().FindRegion(to) != nullptr &&
+      !tier_.latest().IsKnownToAllRegions(to)) {
+    return Steered::Pending("not every region has seen yet that " + to + " has joined");
   }
   const core::DrainDomain drain{{}, {domain.name, domain.epoch}, successor};
   client_.Propose({request.command.principal, {}, drain},

@@ -25,6 +25,9 @@ class SteeringHandler {
   // Returns nothing if it must be called again. The region must be a member of the tier.
   std::optional<core::Steered> Run(AdminRequest& request, TierTxn& txn, BootTime now) const;
 
+  // Returns why a move to this region would be refused now, or an empty string.
+  std::string WhyNotMoveTo(const std::string& region, BootTime now) const;
+
  private:
   std::optional<core::Steered> Move(AdminRequest& request, const core::Domain& domain,
                                     const std::string& to, BootTime now) const;

@@ -36,6 +36,25 @@ std::int64_t RequiredSpareEntries(const EpochRecord& record) {
                                       : record.spare_entries;
 }
 
+std::vector<LeaderChange> ChangesAfterTakeover(const EpochRecord& previous, const std::string& node,
+                                               WallTime at) {
+  LeaderChange change{.epoch = previous.epoch + 1, .at = at, .from = previous.node, .to = node};
+  if (previous.node.empty()) {
+    change.cause = {"FIRST_LEADER"};
+  } else if (previous.node == kRecoveryNode) {
+    change.from.clear();
+    change.cause = {"RECOVERY"};
+  } else if (!previous.vacant) {
+    change.cause = {previous.node == node ? "RESTART" : "LEADER_SILENT"};
+  } else {
+    change.cause = previous.hand_over.name.empty() ? ChangeCause{"HAND_OVER"} : previous.hand_over;
+  }
+  std::vector<LeaderChange> changes{std::move(change)};
+  changes.insert(changes.end(), previous.changes.begin(), previous.changes.end());
+  changes.resize(std::min(changes.size(), kLeaderChangesKept));
+  return changes;
+}
+
 std::string Seal(std::string bytes) {
   std::array<char, kCrcBytes> crc{};
   FixedWriter(crc.data()).U32(Crc32c(bytes));

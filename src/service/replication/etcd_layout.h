@@ -15,6 +15,7 @@
 #include <limits>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "common/base/archive.h"
 #include "common/base/id.h"
@@ -71,7 +72,17 @@ struct EpochRecord {
   // No more than etcd had when this was written (EndpointHealth::spare_entries): an etcd that has
   // fewer was restored from a backup. The least of all numbers: not known.
   std::int64_t spare_entries = kNoSpareEntries;
+  // The remaining fields are only for people. Older releases ignore them, and drop them when they
+  // write the record.
+  ChangeCause hand_over = {};              // Why the leader has gone, if the record is vacant.
+  std::vector<LeaderChange> changes = {};  // The newest first, beginning with this epoch.
 };
+
+inline constexpr std::size_t kLeaderChangesKept = 16;
+
+// Returns the history of the record with which `node` takes over from `previous`.
+std::vector<LeaderChange> ChangesAfterTakeover(const EpochRecord& previous, const std::string& node,
+                                               WallTime at);
 
 // The node name in the epoch records that `recover`, `restore` and `migrate` write.
 inline constexpr const char* kRecoveryNode = "recover";
@@ -97,9 +108,18 @@ void Archive(A& a, ClusterRecord& r) {
   a.Later(r.stopped, r.token);
 }
 template <typename A>
+void Archive(A& a, ChangeCause& c) {
+  a(c.name, c.principal, c.reason);
+}
+template <typename A>
+void Archive(A& a, LeaderChange& c) {
+  a(c.epoch, c.at, c.from, c.to, c.cause);
+}
+template <typename A>
 void Archive(A& a, EpochRecord& r) {
   a(r.epoch, r.node, r.address, r.attempt, r.vacant);
   a.Later(r.spare_entries);
+  a.Later(r.hand_over, r.changes);
 }
 template <typename A>
 void Archive(A& a, TrimRecord& r) {

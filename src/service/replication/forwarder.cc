@@ -31,6 +31,16 @@ Status ValidateForwarded(const codec::ForwardRequest& request) {
 
 }  // namespace
 
+std::uint32_t LevelToDecode(const Request& request) {
+  // LiftBlock works at every level of the log, but came with the release of level 5.
+  if (const auto* command = std::get_if<core::Command>(&request)) {
+    return std::holds_alternative<core::LiftBlock>(command->body)
+               ? core::ListBlocks::kFacts.first_level
+               : core::LevelOf(*command);
+  }
+  return core::LevelOf(std::get<core::Query>(request));
+}
+
 void Forwarder::Accept(EngineInput&& input, EngineOutput& output) {
   const std::pair<FrontId, std::uint64_t> request{input.front, input.proposal.tag};
   if (input.kind == EngineInput::Kind::kPropose) {

@@ -19,6 +19,10 @@
 
 namespace holdfast::engine {
 
+// Returns the feature level that a node must support in order to decode the request. An older node
+// would close the link, and so fail the other requests on it.
+std::uint32_t LevelToDecode(const Request& request);
+
 // The standby's end. Not thread-safe.
 class Forwarder {
  public:

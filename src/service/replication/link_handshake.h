@@ -24,10 +24,19 @@ class LinkHandshake {
   std::string Begin(Duration now) {
     pending_ = true;
     begun_ = now;
-    Forwarder probe;
-    EngineOutput unused;
-    probe.Accept({EngineInput::Kind::kPropose, 0, {0, core::Query(core::GetCounts{})}}, unused);
-    return probe.TakeFrame();
+    return MakeProbe().TakeFrame();
+  }
+
+  // Returns the highest feature level that the other node supports, given its answer. Releases
+  // below level 5 do not say, and count as 0.
+  static std::uint32_t LevelIn(const std::string& answer) {
+    EngineOutput output;
+    if (!MakeProbe().OnFrame(answer, output).ok() || output.replies.empty()) {
+      return 0;
+    }
+    const auto* counts = std::get_if<core::CountsView>(
+        std::get_if<core::View>(&output.replies.front().second.answer));
+    return counts == nullptr ? 0 : counts->feature_level_max;
   }
 
   // To be called for each frame that arrives. Returns true if it is the answer to the handshake,
@@ -40,6 +49,13 @@ class LinkHandshake {
   bool TimedOut(Duration now) const { return pending_ && now - begun_ >= kTimeout; }
 
  private:
+  static Forwarder MakeProbe() {
+    Forwarder probe;
+    EngineOutput unused;
+    probe.Accept({EngineInput::Kind::kPropose, 0, {0, core::Query(core::GetCounts{})}}, unused);
+    return probe;
+  }
+
   Duration begun_{};
   bool pending_ = false;
 };

@@ -556,6 +556,7 @@ MemberStatus Member::Look() const {
   status.problem = WhyNotServing();
   status.store_quota_bytes = store_.quota_bytes;
   status.store_full = store_.full;
+  status.leader_changes = known_.epoch.changes;
   for (const auto& [name, peer] : peers_) {
     status.peers.push_back(peer);
   }

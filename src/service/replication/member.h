@@ -147,8 +147,9 @@ class Member {
 
   // Forgets a node that is gone for good. If it comes back it belongs to the cluster again.
   void RemoveNode(const std::string& name);
-  // As leader: commits what is queued, then lets another node lead at once.
-  void StepDown(StepDownFor how);
+  // As leader: commits what is queued, then lets another node lead at once. `principal` and
+  // `reason` go into the history of leader changes.
+  void StepDown(StepDownFor how, const std::string& principal = {}, const std::string& reason = {});
   bool SteppedDown() const {
     return leaving_ && role_ != Role::kLeading && role_ != Role::kTakingOver &&
            main_.step != Step::kTakeover;
@@ -161,6 +162,7 @@ class Member {
   Role role() const { return role_; }
   // The newest that it knows: its own while it leads.
   std::uint64_t epoch() const { return known_.epoch.epoch; }
+  std::uint32_t feature_level_max() const { return options_.feature_level_max; }
   const Error& error() const { return error_; }
   const Id128& log_id() const { return log_id_; }
   // As leader: when the last batch was sealed, and how large it was.

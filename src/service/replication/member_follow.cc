@@ -76,6 +76,7 @@ etcd::Txn Member::TxnOf(Step step) const {
     case Step::kHandOver: {
       etcd::EpochRecord vacant = known_.epoch;
       vacant.vacant = true;
+      vacant.hand_over = leading_->hand_over;
       txn.guards = {leading_->appender->guard()};
       txn.then = {etcd::Put{layout_.Epoch(), etcd::EncodeRecord(vacant)}};
       break;
@@ -461,8 +462,13 @@ void Member::OnProbe(const etcd::Answer& answer) {
 }
 
 void Member::TakeOver() {
-  const etcd::EpochRecord mine{known_.epoch.epoch + 1, options_.name, options_.address,
-                               clock_.NewId(),         false,         SpareEntriesForEpoch()};
+  const etcd::EpochRecord mine{
+      .epoch = known_.epoch.epoch + 1,
+      .node = options_.name,
+      .address = options_.address,
+      .attempt = clock_.NewId(),
+      .spare_entries = SpareEntriesForEpoch(),
+      .changes = etcd::ChangesAfterTakeover(known_.epoch, options_.name, clock_.Wall())};
   bid_.emplace(Bid{mine, etcd::Takeover(layout_, mine, known_.epoch_revision)});
   Begin(Step::kTakeover);
 }

@@ -266,10 +266,10 @@ void Member::Resign(const char* why) {
   WakeAt(now_);
 }
 
-void Member::StepDown(StepDownFor how) {
+void Member::StepDown(StepDownFor how, const std::string& principal, const std::string& reason) {
   leaving_ = leaving_ || how == StepDownFor::kGood;
-  if (leading_) {
-    leading_->stepping_down = true;
+  if (leading_ && !std::exchange(leading_->stepping_down, true)) {
+    leading_->hand_over = {how == StepDownFor::kGood ? "SHUTDOWN" : "STEP_DOWN", principal, reason};
   }
   now_ = clock_.Now();
   takeover_pace_.not_before = std::max(takeover_pace_.not_before, now_ + options_.stand_back);

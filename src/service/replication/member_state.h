@@ -100,6 +100,7 @@ struct Leading {
   std::uint64_t reserving = 0;  // The token floor that is being reserved.
   std::optional<TrimPlan> trim_plan;
   bool stepping_down = false;
+  etcd::ChangeCause hand_over;  // Why it steps down.
 };
 
 // How requests arrive and how long a commit takes. This decides how long a batch waits for more

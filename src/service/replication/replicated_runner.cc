@@ -574,11 +574,6 @@ std::string ReplicatedRunner::LeaderForClients() const {
   return stats_.member->leader_client_address;
 }
 
-bool ReplicatedRunner::StepDown() {
-  Post([this] { member_->StepDown(StepDownFor::kNow); });
-  return true;
-}
-
 std::string ReplicatedRunner::RemoveNode(const std::string& name) {
   {
     const std::lock_guard lock(stats_mutex_);

@@ -77,7 +77,6 @@ class ReplicatedRunner : public Runner, private MemberHost, private PortSink {
   RunnerStats Stats() const override;
   // Hands over first if it leads.
   void Stop() override;
-  bool StepDown() override;
   bool Replicated() const override { return true; }
   std::string RemoveNode(const std::string& name) override;
   std::string LeaderForClients() const override;

@@ -15,28 +15,49 @@ void Refuse(const EngineInput& input, std::string why, EngineOutput& output) {
   }
 }
 
-// The feature level that a node must know in order to decode the request. Those about blocks work
-// at every level of the log, but came with the release of level 5.
-std::uint32_t LevelToDecode(const Request& request) {
-  constexpr std::uint32_t kLevelOfBlocks = 5;
-  if (const auto* command = std::get_if<core::Command>(&request)) {
-    return std::holds_alternative<core::LiftBlock>(command->body) ? kLevelOfBlocks
-                                                                  : core::LevelOf(*command);
+// Makes a query ask for as much as the leader's release can tell.
+void AdaptToLeader(core::Query& query, const Member& member) {
+  if (auto* regions = std::get_if<core::DescribeRegions>(&query)) {
+    regions->detailed =
+        regions->detailed && member.LeaderKnows(core::DescribeRegions::kDetailsLevel);
+  } else if (const auto* pool = std::get_if<core::DescribePool>(&query);
+             pool != nullptr && pool->with_usage &&
+             member.LeaderKnows(core::DescribePoolUsage::kFacts.first_level)) {
+    query = core::DescribePoolUsage{pool->name_space, pool->pool};
   }
-  const auto& query = std::get<core::Query>(request);
-  return std::holds_alternative<core::ListBlocks>(query) ? kLevelOfBlocks : core::LevelOf(query);
 }
 
 }  // namespace
 
+// Returns nothing for a query that must go through the log or to the leader.
+std::optional<core::View> Router::AnswerLocally(const core::Query& query, bool from_peer) {
+  if (const auto* step_down = std::get_if<core::StepDown>(&query)) {
+    if (step_down->epoch != 0 && !from_peer && member_.RouteOf() == Route::kLeader) {
+      return std::nullopt;
+    }
+    const bool applies = member_.role() == Role::kLeading &&
+                         (step_down->epoch == 0 || step_down->epoch == member_.epoch());
+    if (applies) {
+      member_.StepDown(StepDownFor::kNow, step_down->principal, step_down->reason);
+    }
+    return core::StepDownView{applies};
+  }
+  if (!core::FactsOf(query).local) {
+    return std::nullopt;
+  }
+  // These are asked above all when something is wrong, so they do not depend on a leader.
+  core::View view = member_.machine().Answer(query, member_.machine().now());
+  if (auto* counts = std::get_if<core::CountsView>(&view); counts != nullptr && from_peer) {
+    counts->feature_level_max = member_.feature_level_max();
+  }
+  return view;
+}
+
 void Router::Take(EngineInput&& input, bool from_peer, EngineOutput& output) {
-  if (const auto* query = std::get_if<core::Query>(&input.proposal.request);
-      query != nullptr && std::holds_alternative<core::GetCounts>(*query)) {
-    // What this node has, whoever leads: asked above all when something is wrong.
-    const core::Machine& machine = member_.machine();
+  auto* query = std::get_if<core::Query>(&input.proposal.request);
+  if (auto view = query != nullptr ? AnswerLocally(*query, from_peer) : std::nullopt) {
     output.replies.emplace_back(
-        input.front,
-        Reply{input.proposal.tag, machine.Answer(*query, machine.now()), machine.index()});
+        input.front, Reply{input.proposal.tag, std::move(*view), member_.machine().index()});
     return;
   }
   if (input.kind != EngineInput::Kind::kPropose && member_.role() == Role::kLeading) {
@@ -61,10 +82,8 @@ void Router::Take(EngineInput&& input, bool from_peer, EngineOutput& output) {
                         {}},
                   0});
       } else {
-        if (auto* regions = std::get_if<core::DescribeRegions>(
-                std::get_if<core::Query>(&input.proposal.request))) {
-          regions->detailed =
-              regions->detailed && member_.LeaderKnows(core::DescribeRegions::kDetailsLevel);
+        if (query != nullptr) {
+          AdaptToLeader(*query, member_);
         }
         forwarder_.Accept(std::move(input), output);
       }

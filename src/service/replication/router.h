@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "service/replication/forwarder.h"
@@ -27,6 +28,7 @@ class Router {
   void OnBroken(std::uint64_t link, EngineOutput& output);
 
  private:
+  std::optional<core::View> AnswerLocally(const core::Query& query, bool from_peer);
   void Break(EngineOutput& output);
 
   Member& member_;

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <string>
+#include <type_traits>
 #include <utility>
 
+#include "common/base/check.h"
 #include "common/base/lock_name.h"
 
 namespace holdfast::auth {
@@ -22,6 +24,22 @@ bool HasBodyOf(const core::Command& command, core::Types<Body...> /*bodies*/) {
 
 Error DenialFor(const Caller& caller, const std::string& what, std::string field = {}) {
   return {ErrorCode::kPermissionDenied, caller.principal + " " + what, std::move(field), {}};
+}
+
+Status CheckNamespace(const Caller& caller, std::string_view name_space) {
+  return MayUse(caller, name_space)
+             ? Status()
+             : DenialFor(caller, "may not use the namespace " + std::string(name_space),
+                         "namespace");
+}
+
+// Returns null unless the query is a search across namespaces. The result is const if the query is.
+template <typename Query>
+auto* SearchIn(Query& query) {
+  using Search = std::conditional_t<std::is_const_v<Query>, const core::Search, core::Search>;
+  Search* search = std::get_if<core::SearchLocks>(&query);
+  search = search != nullptr ? search : std::get_if<core::ListWaits>(&query);
+  return search != nullptr ? search : std::get_if<core::ListSessions>(&query);
 }
 
 Status CheckScripts(const Caller& caller) {
@@ -81,6 +99,10 @@ Status CheckRights(const Caller& caller, const core::Query& query) {
     }
     return {};
   }
+  if (const core::Search* search = SearchIn(query);
+      search != nullptr && !search->only_namespace.empty()) {
+    return CheckNamespace(caller, search->only_namespace);
+  }
   if (std::holds_alternative<core::FindScript>(query)) {
     return CheckScripts(caller);
   }
@@ -90,8 +112,24 @@ Status CheckRights(const Caller& caller, const core::Query& query) {
 }  // namespace
 
 Access AccessOf(const Request& request) {
-  const auto* command = std::get_if<core::Command>(&request);
-  return command == nullptr || HasBodyOf(*command, UserCommands{}) ? Access::kUser : Access::kAdmin;
+  if (const auto* command = std::get_if<core::Command>(&request)) {
+    return HasBodyOf(*command, UserCommands{}) ? Access::kUser : Access::kAdmin;
+  }
+  const auto& query = std::get<core::Query>(request);
+  return std::holds_alternative<core::StepDown>(query) ||
+                 std::holds_alternative<core::PlanMove>(query)
+             ? Access::kAdmin
+             : Access::kUser;
+}
+
+void LimitSearch(const Caller& caller, Request& request) {
+  core::Search* search = SearchIn(std::get<core::Query>(request));
+  HF_CHECK(search != nullptr, "only a search can be limited");
+  core::Visibility& visibility =
+      search->visibility.emplace(core::Visibility{caller.principal, caller.namespaces});
+  for (const Right& right : caller.allow) {
+    visibility.prefixes.push_back(right.prefix);
+  }
 }
 
 std::optional<std::string_view> NamespaceOf(const Request& request) {
@@ -129,8 +167,9 @@ Status Authorize(const Caller& caller, Access access, const Request& request) {
   if (needs_admin && !name_space.has_value() && !caller.namespaces.empty()) {
     return DenialFor(caller, "is an administrator of only some namespaces");
   }
-  if (name_space.has_value() && !MayUse(caller, *name_space)) {
-    return DenialFor(caller, "may not use the namespace " + std::string(*name_space), "namespace");
+  if (Status allowed = name_space.has_value() ? CheckNamespace(caller, *name_space) : Status();
+      !allowed.ok()) {
+    return allowed;
   }
   return std::visit([&](const auto& any) { return CheckRights(caller, any); }, request);
 }

@@ -28,9 +28,12 @@ Access AccessOf(const Request& request);
 std::optional<std::string_view> NamespaceOf(const Request& request);
 
 // Returns kPermissionDenied unless `caller` may make the request. `access` can only add to what
-// the request itself needs: a method such as StepDown is for administrators although its request
+// the request itself needs: a method such as RemoveNode is for administrators although its request
 // is a harmless query.
 Status Authorize(const Caller& caller, Access access, const Request& request);
+
+// Lets a search of core/inspection see what the caller may read. Without this it finds nothing.
+void LimitSearch(const Caller& caller, Request& request);
 
 // These two filter answers and events that cover several namespaces or resources.
 bool MayUse(const Caller& caller, std::string_view name_space);

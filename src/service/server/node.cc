@@ -253,7 +253,8 @@ Status ReloadPeerNames(const ConfigSource& source, peers::PeerServer& peers) {
 }
 
 Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, Clock& clock,
-                       const Config& config, const engine::EngineOptions& engine) {
+                       const Config& config, const engine::EngineOptions& engine,
+                       peers::ReplyCompleter complete_reply) {
   const Result<etcd::ClientOptions> etcd_options = EtcdOptionsOf(config);
   if (!etcd_options.ok()) {
     return etcd_options.error();
@@ -304,8 +305,8 @@ Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, Clock& clo
     return runner.error();
   }
   node.runner = std::move(*runner);
-  Result<std::unique_ptr<peers::PeerServer>> peers =
-      peers::PeerServer::Start(*node.runner, queue, config.node_listen, *tls);
+  Result<std::unique_ptr<peers::PeerServer>> peers = peers::PeerServer::Start(
+      *node.runner, queue, config.node_listen, *tls, std::move(complete_reply));
   if (!peers.ok()) {
     return peers.error();
   }

@@ -36,7 +36,8 @@ Status ReloadPeerNames(const ConfigSource& source, peers::PeerServer& peers);
 // entries, kUnavailable when it cannot listen. An etcd that does not answer yet is waited for in
 // the background. `queue` must outlive the node.
 Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, Clock& clock,
-                       const Config& config, const engine::EngineOptions& engine);
+                       const Config& config, const engine::EngineOptions& engine,
+                       peers::ReplyCompleter complete_reply);
 
 // Of the cluster whose etcd `config` names, from a node's directory: see
 // service/replication/saved_state.h.

@@ -11,6 +11,8 @@
 #include "common/net/descriptors.h"
 #include "common/net/listen.h"
 #include "common/storage/posix_file_system.h"
+#include "service/api/quota.h"
+#include "service/console/files.h"
 #include "service/front/resp/resp_front.h"
 #include "service/server/check_start.h"
 #include "service/server/ttl_advice.h"
@@ -50,6 +52,20 @@ std::size_t DescriptorReserveOf(const Config& config) {
   constexpr std::size_t kBase = 256;
   return kBase +
          (config.etcd_endpoints.empty() ? 2 * config.snapshot_bytes / config.segment_bytes : 0);
+}
+
+void LogConsoleAddress(const Config& config, std::string address) {
+  if (!console::IsBuiltIn()) {
+    log::Info("this build has no web console; it was configured with HOLDFAST_CONSOLE=OFF");
+    return;
+  }
+  for (const std::string_view wildcard : {"0.0.0.0:", "[::]:"}) {
+    if (address.starts_with(wildcard)) {
+      address.replace(0, wildcard.size(), "localhost:");
+    }
+  }
+  log::Info("the web console is at {}://{}/ui", config.tls_cert.empty() ? "http" : "https",
+            address);
 }
 
 sigset_t HandledSignals() {
@@ -167,7 +183,8 @@ Status Server::StartRunner() {
     runner_ = std::move(*runner);
     return {};
   }
-  Result<Node> node = StartNode(*files_, queue_, clock_, config_, RunnerOptionsOf(config_).engine);
+  Result<Node> node = StartNode(*files_, queue_, clock_, config_, RunnerOptionsOf(config_).engine,
+                                [this](engine::Reply& reply) { api::AddPoolUsage(quota_, reply); });
   if (!node.ok()) {
     return node.error();
   }
@@ -228,6 +245,7 @@ Status Server::OpenHttp(const grpc_front::GrpcFrontOptions& grpc) {
   options.listen = config_.http_listen;
   options.tls = grpc.tls;
   options.loop = grpc.loop;
+  options.calls.serves_console = true;
   options.calls.other_loads = [this] { return loads(); };
   if (gossiper_ != nullptr) {
     options.calls.more_metrics = std::bind_front(&gossip::Gossiper::Metrics, gossiper_.get());
@@ -368,6 +386,7 @@ Status RunServer(const Config& config, ConfigSource source) {
     return server.error();
   }
   const std::string& http = (*server)->http_address();
+  LogConsoleAddress(config, http.empty() ? (*server)->address() : http);
   log::Info("holdfast is ready listen={} http={} data_dir={}", (*server)->address(),
             http.empty() ? (*server)->address() : http, config.data_dir);
   (*server)->SetConfigSource(std::move(source));

@@ -15,14 +15,6 @@
 namespace holdfast::demo {
 namespace {
 
-// The child processes must use the demo's own servers, whichever service the shell is set up for.
-// No other thread exists yet.
-void ClearServiceEnvironment() {
-  for (const char* name : {"HOLDFAST_ENDPOINTS", "HOLDFAST_NAMESPACE", "HOLDFAST_TOKEN_FILE"}) {
-    unsetenv(name);  // NOLINT(concurrency-mt-unsafe)
-  }
-}
-
 // The check leaves no new file behind, and does not change an existing one.
 Status CheckWritable(const std::string& path) {
   std::error_code ignored;
@@ -69,6 +61,12 @@ Status PublishResults(cli::Format format, const OutputFiles& files, const DemoSc
 }
 
 }  // namespace
+
+void ClearServiceEnvironment() {
+  for (const char* name : {"HOLDFAST_ENDPOINTS", "HOLDFAST_NAMESPACE", "HOLDFAST_TOKEN_FILE"}) {
+    unsetenv(name);  // NOLINT(concurrency-mt-unsafe)
+  }
+}
 
 int RunDemo(const cli::Invocation& invocation, const OutputFiles& files, const DemoScript& script) {
   HF_CHECK(files.plot.empty() || script.plot, "a demo that offers --plot can draw one");

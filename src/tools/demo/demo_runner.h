@@ -38,6 +38,10 @@ struct DemoScript {
 // because it changes the signal mask and the environment.
 int RunDemo(const cli::Invocation& invocation, const OutputFiles& files, const DemoScript& script);
 
+// Keeps the user's settings for a real service from reaching a demo's child processes. Call it
+// before any other thread is started.
+void ClearServiceEnvironment();
+
 // Evaluates `condition` every `interval` until it holds, the timeout has passed or a stop is
 // requested. Returns the last result.
 bool PollUntil(const std::function<bool()>& condition, Duration timeout, Duration interval,

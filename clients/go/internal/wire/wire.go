@@ -64,6 +64,13 @@ const (
 	RefusalCodeStateFull        RefusalCode = "STATE_FULL"
 )
 
+type Process struct {
+	Host    string `json:"host,omitempty"`
+	Uid     uint32 `json:"uid,omitempty"`
+	Pid     uint32 `json:"pid,omitempty"`
+	Program string `json:"program,omitempty"`
+}
+
 type Holder struct {
 	Owner        string            `json:"owner,omitempty"`
 	Principal    string            `json:"principal,omitempty"`
@@ -76,6 +83,7 @@ type Holder struct {
 	Revoking     bool              `json:"revoking,omitempty"`
 	OnSessionFP  string            `json:"on_session_fp,omitempty"`
 	Metadata     map[string]string `json:"metadata,omitempty"`
+	Process      *Process          `json:"process,omitempty"`
 }
 
 type Cause string
@@ -201,6 +209,7 @@ type Waiter struct {
 	WaitingFor Duration `json:"waiting_for,omitempty"`
 	WaitLeft   Duration `json:"wait_left,omitempty"`
 	Detached   bool     `json:"detached,omitempty"`
+	Process    *Process `json:"process,omitempty"`
 }
 
 type Transition struct {

@@ -61,6 +61,13 @@ RefusalCode = Literal[
 ]
 
 
+class Process(TypedDict, total=False):
+    host: str
+    uid: int
+    pid: int
+    program: str
+
+
 class Holder(TypedDict, total=False):
     owner: str
     principal: str
@@ -73,6 +80,7 @@ class Holder(TypedDict, total=False):
     revoking: bool
     on_session_fp: str
     metadata: dict[str, str]
+    process: Process
 
 
 Cause = Literal[
@@ -195,6 +203,7 @@ class Waiter(TypedDict, total=False):
     waiting_for: str
     wait_left: str
     detached: bool
+    process: Process
 
 
 class Transition(TypedDict, total=False):

@@ -334,6 +334,24 @@ Duration Domains::LongestLockTime(std::string_view name, Timestamp now) const {
                    TimeUntil(entry.tenure.delayed_until, now), BlockedFor(name, now)});
 }
 
+MovePlanView Domains::Answer(const Look& /*look*/, const PlanMove& query) const {
+  MovePlanView plan{.from = region_, .to = query.region};
+  const Domain* domain = topology_.FindDomain(query.domain);
+  if (domain == nullptr || topology_.FindRegion(query.region) == nullptr) {
+    plan.refusal = domain == nullptr ? "there is no domain " + query.domain
+                                     : "there is no region " + query.region;
+  } else if (query.region != region_) {
+    for (const DomainNamespace& entry : domain->namespaces) {
+      if (const NamespaceId id = namespaces_.Find(entry.name); id != 0) {
+        const Namespace& usage = namespaces_.At(id);
+        plan.namespaces.push_back({entry.name, usage.holds, usage.waiters, usage.sessions,
+                                   entry.promotion_block > Duration{}});
+      }
+    }
+  }
+  return plan;
+}
+
 RegionsView Domains::Answer(const Look& look, const DescribeRegions& query) const {
   RegionsView view{.region = region_};
   if (query.detailed) {

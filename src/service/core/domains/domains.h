@@ -54,6 +54,7 @@ class Domains final : public Part {
   NamespaceChanged Run(Context& context, const Origin& from, const SetAlias& command);
   static Steered Run(Context& context, const Origin& from, const SteerRegions& command);
   RegionsView Answer(const Look& look, const DescribeRegions& query) const;
+  MovePlanView Answer(const Look& look, const PlanMove& query) const;
 
   // A recovery needs no block for domains: the global tier knows their promotion blocks, and
   // applies them when a domain begins again.

@@ -159,8 +159,12 @@ void Archive(A& a, AlarmView& v) {
   a(v.code, v.subject, v.message, v.since);
 }
 template <typename A>
+void Archive(A& a, VoterView& v) {
+  a(v.endpoint, v.reachable, v.leads, v.version, v.problem);
+}
+template <typename A>
 void Archive(A& a, RegionsDetails& v) {
-  a(v.alarms, v.moves);
+  a(v.alarms, v.moves, v.voters);
 }
 // Older releases refuse trailing bytes, so a view without details must end before that field.
 template <typename A>
@@ -175,6 +179,29 @@ void Show(S& s, const RegionsView& v) {
   s("region", v.region);
   s.List("regions", v.topology.regions);
   s.List("domains", v.topology.domains);
+}
+
+template <typename A>
+void Archive(A& a, PlanMove& q) {
+  a(q.domain, q.region);
+}
+template <typename A>
+void Archive(A& a, NamespaceUsageView& v) {
+  a(v.name, v.holds, v.waiters, v.sessions, v.drains);
+}
+template <typename S>
+void Show(S& s, const NamespaceUsageView& v) {
+  s("namespace", v.name);
+  s("holds", v.holds);
+}
+template <typename A>
+void Archive(A& a, MovePlanView& v) {
+  a(v.from, v.to, v.refusal, v.namespaces);
+}
+template <typename S>
+void Show(S& s, const MovePlanView& v) {
+  s.IfAny("refusal", v.refusal);
+  s.List("namespaces", v.namespaces);
 }
 
 }  // namespace holdfast::core

@@ -142,6 +142,10 @@ Status Check(const SteerRegions& command) {
        CheckTokenRange(command.floor, "floor")});
 }
 
+Status Check(const PlanMove& query) {
+  return Check(SteerRegions{{}, SteerVerb::kMove, query.domain, query.region, false, {}, 0});
+}
+
 Status Check(const DescribeRegions& /*query*/) {
   return {};
 }

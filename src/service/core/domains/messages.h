@@ -214,9 +214,19 @@ struct AlarmView {
   WallTime since{};
 };
 
+// A member of the global tier, as the leader last saw it.
+struct VoterView {
+  std::string endpoint = {};
+  bool reachable = false;
+  bool leads = false;
+  std::string version = {};
+  std::string problem = {};
+};
+
 struct RegionsDetails {
   std::vector<AlarmView> alarms = {};
   std::vector<DomainMove> moves = {};  // The latest moves of each domain, oldest first.
+  std::vector<VoterView> voters = {};
 };
 
 // The result of DescribeRegions. The core fills in what the log knows, and the leader's region
@@ -230,6 +240,29 @@ struct RegionsView {
   std::optional<RegionsDetails> details = {};  // Set only if the query asked for it.
 };
 
+// The dry run of a move. It goes to the region that owns the domain.
+struct PlanMove : AboutRegions {
+  static constexpr QueryFacts kFacts{.name = "plan_move", .in_namespace = false, .first_level = 5};
+  std::string domain;
+  std::string region;  // The region that would get the domain.
+};
+
+// What a move would end in one namespace.
+struct NamespaceUsageView {
+  std::string name = {};
+  std::uint64_t holds = 0;
+  std::uint64_t waiters = 0;
+  std::uint64_t sessions = 0;
+  bool drains = false;  // Whether the move revokes its locks and waits for them to end.
+};
+
+struct MovePlanView {
+  std::string from = {};
+  std::string to = {};
+  std::string refusal = {};  // Why the move would be refused, or empty.
+  std::vector<NamespaceUsageView> namespaces = {};
+};
+
 // These validate names, ranges and counts before a message is journaled.
 Status CheckTopology(const Topology& topology);
 Status Check(const LearnTopology& command);
@@ -240,6 +273,7 @@ Status Check(const NoteLapse& command);
 Status Check(const SetAlias& command);
 Status Check(const SteerRegions& command);
 Status Check(const DescribeRegions& query);
+Status Check(const PlanMove& query);
 
 // Registers the messages above as one part of the core.
 struct DomainMessages {
@@ -248,8 +282,8 @@ struct DomainMessages {
   using Commands = Types<LearnTopology, NoPromote, DrainDomain, ReleaseDomain, NoteLapse, SetAlias,
                          SteerRegions>;
   using Outcomes = Types<Promised, Steered>;
-  using Queries = Types<DescribeRegions>;
-  using Views = Types<RegionsView>;
+  using Queries = Types<DescribeRegions, PlanMove>;
+  using Views = Types<RegionsView, MovePlanView>;
 
   // The events for a domain that becomes active or ends. Their namespace field holds the domain,
   // and their value holds its epoch.

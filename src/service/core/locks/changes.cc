@@ -122,6 +122,9 @@ Proclaimed Locks::Run(Context& context, const Origin& from, const Proclaim& comm
     return Proclaimed{false, Cause::kSessionExpired};
   }
   resource.value = command.value;
+  if (!Planted(Bug::kProclaimSkipsIndex)) {
+    indexes_.OnValueChanged(slot);
+  }
   Emit(context, resource, EventKind::kProclaimed, Cause::kNone, resource.lease.tenant,
        resource.lease.owner);
   return Proclaimed{true, Cause::kNone};

@@ -116,6 +116,7 @@ Granted Locks::Begin(Context& context, Slot slot, const Claim& claim, Cause caus
   resource.held = true;
   resource.last_token = lease.token;
   resource.value = *claim.value;
+  indexes_.AddHeld(slot);
 
   ++holds_;
   ++namespaces_.TenantAt(claim.tenant).holds;
@@ -164,6 +165,7 @@ void Locks::End(Context& context, Slot slot, const LeaseEnd& end) {
     context.out.events.back().reason = lease.reason;
   }
   namespaces_.Unreference(lease.tenant);
+  indexes_.RemoveHeld(slot);
   resource.held = false;
   // Keeps the capacity of the strings for the next lease.
   lease.owner.clear();

@@ -19,6 +19,7 @@
 #include "absl/container/flat_hash_map.h"
 #include "service/core/context.h"
 #include "service/core/locks/history.h"
+#include "service/core/locks/indexes.h"
 #include "service/core/locks/resource.h"
 #include "service/core/namespaces/namespaces.h"
 #include "service/core/part.h"
@@ -102,12 +103,7 @@ class Locks final : public Part {
   std::string FindInconsistency(const Timers& timers, const EpochFloors& floors) const override;
 
  private:
-  using ResourceKey = std::pair<NamespaceId, std::string>;
-  using ResourceKeyView = std::pair<NamespaceId, std::string_view>;
-  struct LessKey {
-    using is_transparent = void;
-    bool operator()(const ResourceKeyView& a, const ResourceKeyView& b) const { return a < b; }
-  };
+  friend class Inspection;  // It only reads.
 
   // What a lease is begun from: an acquire that is granted at once, or a waiter.
   struct Claim {
@@ -218,6 +214,7 @@ class Locks final : public Part {
 
   // reads.cc
   HolderView ViewHolder(const EpochFloors& floors, const Resource& resource, Timestamp as_of) const;
+  WaiterView ViewWaiter(const Waiter& waiter, Timestamp as_of) const;
   ResourceView ViewShort(const EpochFloors& floors, const Resource& resource,
                          Timestamp as_of) const;
 
@@ -240,8 +237,9 @@ class Locks final : public Part {
   Requests& requests_;
   const Recovery& recovery_;
   Slab<Resource> resources_;
-  SlotIndex<Resource> index_{resources_};                // look-up
-  absl::btree_map<ResourceKey, Slot, LessKey> ordered_;  // lists and snapshots
+  SlotIndex<Resource> index_{resources_};  // look-up
+  ResourcesByName ordered_;                // lists and snapshots
+  LockIndexes indexes_{resources_};
   Slab<Waiter> waiters_;
   absl::btree_map<WaiterId, Slot> waiter_by_id_;
   History history_;

@@ -8,7 +8,6 @@
 #include "service/core/limits.h"
 
 namespace holdfast::core {
-namespace {
 
 Status CheckMetadata(const std::vector<MetadataEntry>& metadata) {
   std::size_t bytes = 0;
@@ -39,7 +38,7 @@ Status CheckMetadata(const std::vector<MetadataEntry>& metadata) {
   return {};
 }
 
-}  // namespace
+namespace {}  // namespace
 
 const char* CancelResultName(CancelResult result) {
   switch (result) {

@@ -323,6 +323,7 @@ struct LeaderView {
 };
 
 // These validate a message without the state. kInvalidArgument names the field and its limit.
+Status CheckMetadata(const std::vector<MetadataEntry>& metadata);
 Status Check(const Acquire& command);
 Status Check(const Renew& command);
 Status Check(const Release& command);

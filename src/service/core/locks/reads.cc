@@ -27,6 +27,11 @@ HolderView Locks::ViewHolder(const EpochFloors& floors, const Resource& resource
   return view;
 }
 
+WaiterView Locks::ViewWaiter(const Waiter& waiter, Timestamp as_of) const {
+  return {waiter.owner, namespaces_.TenantAt(waiter.tenant).principal, as_of - waiter.queued_at,
+          std::max(waiter.deadline - as_of, Duration{}), !waiter.attached};
+}
+
 ResourceView Locks::ViewShort(const EpochFloors& floors, const Resource& resource,
                               Timestamp as_of) const {
   ResourceView view;
@@ -66,10 +71,7 @@ ResourceView Locks::Answer(const Look& look, const Describe& query) const {
     for (Slot waiter_slot = resource.queue->all.first;
          waiter_slot != kNoSlot && view.queue.size() < kWaitersShown;
          waiter_slot = waiters_[waiter_slot].in_queue.next) {
-      const Waiter& waiter = waiters_[waiter_slot];
-      view.queue.push_back(WaiterView{
-          waiter.owner, namespaces_.TenantAt(waiter.tenant).principal, as_of - waiter.queued_at,
-          std::max(waiter.deadline - as_of, Duration{}), !waiter.attached});
+      view.queue.push_back(ViewWaiter(waiters_[waiter_slot], as_of));
     }
   }
   for (std::uint64_t position = resource.last_transition;
@@ -105,7 +107,7 @@ ListView Locks::Answer(const Look& look, const List& query) const {
     }
     // Bounds the work of one query; the page may be short, but never stops without `more`.
     if (view.items.size() == page || name_bytes >= kNameBytesPerPage ||
-        ++seen > 10 * kListPageMax) {
+        ++seen > kEntriesExaminedMax) {
       view.more = true;
       view.last = std::prev(at)->first.second;
       return view;

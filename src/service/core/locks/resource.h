@@ -4,9 +4,11 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
+#include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
 #include "common/base/id.h"
 #include "service/core/namespaces/namespaces.h"
@@ -77,6 +79,15 @@ struct alignas(64) Resource {  // of a cache line, since each look-up fetches it
   std::uint64_t last_transition = 0;  // position in History; 0: none
   std::uint32_t transitions = 0;      // how many History still holds
   SlotLink on_session;
+  SlotLink by_age;  // Among the held resources; see LockIndexes.
 };
+
+using ResourceKey = std::pair<NamespaceId, std::string>;
+using ResourceKeyView = std::pair<NamespaceId, std::string_view>;
+struct LessResourceKey {
+  using is_transparent = void;
+  bool operator()(const ResourceKeyView& a, const ResourceKeyView& b) const { return a < b; }
+};
+using ResourcesByName = absl::btree_map<ResourceKey, Slot, LessResourceKey>;
 
 }  // namespace holdfast::core

@@ -95,6 +95,9 @@ void Locks::Load(ArchiveReader& reader, Timers& timers) {
   }
   LoadHistory(reader, slots);
   LoadSessionLists(reader, slots);
+  if (reader.ok()) {
+    indexes_.Build(ordered_);
+  }
 }
 
 Slot Locks::LoadResource(ArchiveReader& reader, Timers& timers) {
@@ -334,7 +337,7 @@ std::string Locks::FindInconsistency(const Timers& timers, const EpochFloors& fl
       index_.size() != resources_.size()) {
     return "holds, waiters, transitions or resources are miscounted";
   }
-  return {};
+  return indexes_.FindInconsistency(ordered_);
 }
 
 }  // namespace holdfast::core

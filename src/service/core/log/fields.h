@@ -53,12 +53,29 @@ void Show(S& s, const NoSuchNamespace& /*o*/) {
 }
 
 template <typename A>
+void Archive(A& a, StepDown& q) {
+  a(q.epoch, q.principal, q.reason);
+}
+template <typename A>
+void Archive(A& a, StepDownView& v) {
+  a(v.stepping_down);
+}
+template <typename S>
+void Show(S& s, const StepDownView& v) {
+  s("stepping_down", v.stepping_down);
+}
+
+template <typename A>
 void Archive(A& /*a*/, GetCounts& /*q*/) {}
 
 template <typename A>
 void Archive(A& a, CountsView& v) {
   a(v.resources, v.holds, v.waiters, v.sessions, v.request_ids, v.last_token, v.time,
     v.feature_level, v.expiry_lag, v.grants_blocked_for);
+  // Released agents get this view too, and refuse trailing bytes. Released nodes never ask for it.
+  if (A::kReading || v.feature_level_max != 0) {
+    a.Later(v.feature_level_max);
+  }
 }
 template <typename S>
 void Show(S& s, const CountsView& v) {

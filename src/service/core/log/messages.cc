@@ -24,6 +24,11 @@ Status Check(const RecoverState& command) {
                 CheckRange(command.block, Duration{}, kGrantsBlockedMax, "block")});
 }
 
+Status Check(const StepDown& query) {
+  return First({CheckLength(query.principal, kPrincipalBytesMax, "principal"),
+                CheckText(query.reason, kReasonBytesMax, "reason")});
+}
+
 Status Check(const GetCounts& /*query*/) {
   return {};
 }

@@ -56,7 +56,7 @@ struct NoSuchNamespace {
 };
 
 struct GetCounts {
-  static constexpr QueryFacts kFacts{.name = "get_status", .in_namespace = false};
+  static constexpr QueryFacts kFacts{.name = "get_status", .in_namespace = false, .local = true};
 
   const std::string* Subject() const { return nullptr; }
   const std::string* Scope() const { return nullptr; }
@@ -74,20 +74,41 @@ struct CountsView {
   std::uint32_t feature_level = 0;
   Duration expiry_lag{};  // The age of the oldest deadline that is due and has not been processed.
   Duration grants_blocked_for{};  // The rest of the block after a recovery from lost state.
+  // Only in the response to another node: the highest feature level that this release supports.
+  std::uint32_t feature_level_max = 0;
+};
+
+// Asks the leader of a cluster to let another node lead. It is a query because it changes no state
+// and must not wait for the log.
+struct StepDown {
+  static constexpr QueryFacts kFacts{.name = "step_down", .in_namespace = false, .first_level = 5};
+  // Only the leader of this epoch steps down, and other nodes forward the request. With 0, the node
+  // that is asked steps down if it leads.
+  std::uint64_t epoch = 0;
+  std::string principal;
+  std::string reason;
+
+  static const std::string* Subject() { return nullptr; }
+  static const std::string* Scope() { return nullptr; }
+};
+
+struct StepDownView {
+  bool stepping_down = false;
 };
 
 Status Check(const EpochStart& command);
 Status Check(const SetFeatureLevel& command);
 Status Check(const RecoverState& command);
 Status Check(const GetCounts& query);
+Status Check(const StepDown& query);
 
 struct LogMessages {
   static constexpr std::uint32_t kPart = 0;
   static constexpr std::uint32_t kFirstLevel = 0;
   using Commands = Types<EpochStart, SetFeatureLevel, RecoverState>;
   using Outcomes = Types<FeatureLevelSet, NoSuchNamespace>;
-  using Queries = Types<GetCounts>;
-  using Views = Types<CountsView, NoSuchNamespace>;
+  using Queries = Types<GetCounts, StepDown>;
+  using Views = Types<CountsView, NoSuchNamespace, StepDownView>;
   static const char* EventName(EventKind /*kind*/) { return nullptr; }
 };
 

@@ -202,6 +202,10 @@ void Archive(A& a, DescribePool& q) {
   a(q.name_space, q.pool);
 }
 template <typename A>
+void Archive(A& a, DescribePoolUsage& q) {
+  a(q.name_space, q.pool);
+}
+template <typename A>
 void Archive(A& a, ListPools& q) {
   a(q.name_space, q.prefix, q.page_size, q.after);
 }
@@ -241,6 +245,15 @@ void Show(S& s, const PoolView& v) {
     s("pot", v.pot);
     s.List("leases", v.leases);
   }
+}
+
+template <typename A>
+void Archive(A& a, PoolUsageView& v) {
+  a(v.name_space, v.pool, v.encoded_usage);
+}
+template <typename S>
+void Show(S& s, const PoolUsageView& v) {
+  Show(s, v.pool);
 }
 
 template <typename A>

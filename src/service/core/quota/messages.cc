@@ -139,6 +139,10 @@ Status Check(const DescribePool& query) {
   return ValidateResource(query.pool);
 }
 
+Status Check(const DescribePoolUsage& query) {
+  return Check(DescribePool{query.name_space, query.pool});
+}
+
 Status Check(const ListPools& query) {
   return First({CheckText(query.prefix, 255, "prefix"),
                 CheckRange(query.page_size, 0, 1000, "page_size"),

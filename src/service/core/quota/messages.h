@@ -176,6 +176,18 @@ struct DescribePool {
   static constexpr QueryFacts kFacts{.name = "describe_pool"};
   std::string name_space;
   std::string pool;
+  // The caller also wants the agents' demand, which only the leader has. This is not encoded: a
+  // standby forwards such a query as a DescribePoolUsage.
+  bool with_usage = false;
+
+  const std::string* Subject() const { return &pool; }
+};
+
+struct DescribePoolUsage {
+  static constexpr QueryFacts kFacts{
+      .name = "describe_pool_usage", .nodes_only = true, .first_level = 5};
+  std::string name_space;
+  std::string pool;
 
   const std::string* Subject() const { return &pool; }
 };
@@ -210,6 +222,13 @@ struct PoolView {
   std::vector<PoolLeaseView> leases;
 };
 
+struct PoolUsageView {
+  std::string name_space;
+  PoolView pool;
+  // The demand is not part of the state. The leader's server adds it, encoded as in the API.
+  std::string encoded_usage;
+};
+
 struct PoolsView {
   std::vector<PoolView> pools;
   bool more = false;
@@ -223,6 +242,7 @@ Status Check(const OfferQuota& command);
 Status Check(const RenewQuota& command);
 Status Check(const LeaveQuota& command);
 Status Check(const DescribePool& query);
+Status Check(const DescribePoolUsage& query);
 Status Check(const ListPools& query);
 
 // Registers the quota messages with the core. Their order defines their stored numbers.
@@ -231,8 +251,8 @@ struct QuotaMessages {
   static constexpr std::uint32_t kFirstLevel = 2;
   using Commands = Types<SetPool, DropPool, OfferQuota, RenewQuota, LeaveQuota>;
   using Outcomes = Types<PoolSet, PoolDropped, QuotaOffered, QuotaRenewed, QuotaRefused>;
-  using Queries = Types<DescribePool, ListPools>;
-  using Views = Types<PoolView, PoolsView>;
+  using Queries = Types<DescribePool, ListPools, DescribePoolUsage>;
+  using Views = Types<PoolView, PoolsView, PoolUsageView>;
 
   // This event reports that an agent has expired or left, and that its lease in a pool is free.
   static constexpr auto kFreed = PartKind<EventKind>(kPart, 1);

@@ -249,6 +249,10 @@ PoolView Quota::Answer(const Look& look, const DescribePool& query) const {
   return view;
 }
 
+PoolUsageView Quota::Answer(const Look& look, const DescribePoolUsage& query) const {
+  return {query.name_space, Answer(look, DescribePool{query.name_space, query.pool}), {}};
+}
+
 PoolsView Quota::Answer(const Look& look, const ListPools& query) const {
   PoolsView view;
   const std::size_t page = query.page_size == 0 ? 100 : query.page_size;

@@ -59,7 +59,8 @@ struct BlockLifted {
 };
 
 struct ListBlocks {
-  static constexpr QueryFacts kFacts{.name = "list_blocks", .in_namespace = false};
+  static constexpr QueryFacts kFacts{
+      .name = "list_blocks", .in_namespace = false, .first_level = 5};
 
   static const std::string* Subject() { return nullptr; }
   static const std::string* Scope() { return nullptr; }

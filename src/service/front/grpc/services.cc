@@ -159,6 +159,9 @@ class UnaryCall final : public front::Call {
     if (!permitted.ok()) {
       return Fail(permitted.error());
     }
+    if (method_.verb.prepare != nullptr) {
+      method_.verb.prepare(loop().surroundings(), *caller_, *request_, *request);
+    }
     tag_ = loop().Propose(*this, 0, std::move(*request));
     if (method_.verb.may_wait != nullptr && method_.verb.may_wait(*request_)) {
       loop().AddWaiting(*this);

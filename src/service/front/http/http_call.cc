@@ -9,6 +9,8 @@
 #include "common/net/connection_limiter.h"
 #include "common/net/listen.h"
 #include "holdfast/v1/admin.pb.h"
+#include "service/console/files.h"
+#include "service/console/login.h"
 #include "service/front/http/limit_command.h"
 #include "service/front/http/limit_response.h"
 #include "service/observe/metrics.h"
@@ -118,6 +120,9 @@ void HttpCall::Answer(const HttpRequest& request) {
                                 "must be localhost or a loopback address"),
                 421);
   }
+  if (options_.serves_console && console::IsConsolePath(request.path())) {
+    return AnswerConsole(request);
+  }
   route_ = FindHttpRoute(request.path());
   if (route_ == nullptr) {
     return Fail({ErrorCode::kNotFound, "there is no route with this path", "path",
@@ -134,11 +139,31 @@ void HttpCall::Answer(const HttpRequest& request) {
     exchange_->MarkAuthenticated();
     return Reply(Readiness());
   }
-  const Status welcome = Welcome(request);
+  const Status welcome = Welcome(request, route_->verb);
   if (!welcome.ok()) {
     return Fail(welcome.error());
   }
   route_->kind == HttpRoute::Kind::kLimit ? BeginLimit(request) : Begin(request);
+}
+
+// The console's files are the same for everybody, so only the login needs an identity.
+void HttpCall::AnswerConsole(const HttpRequest& request) {
+  const bool logs_in = request.path() == console::kLoginPath;
+  if (!logs_in && request.path() != console::kLogoutPath) {
+    return Reply(console::ServeFile(request));
+  }
+  if (request.method != "POST") {
+    return Reply(WrongMethodResponse(request.path(), "POST"));
+  }
+  if (!IsJson(request.Field("content-type"))) {
+    return Reply(NotJsonResponse());
+  }
+  if (!logs_in) {
+    return Reply(console::LogOut(request));
+  }
+  const Status welcome = Welcome(request, "Login");
+  welcome.ok() ? Reply(console::LogIn(request, exchange_->tls() != nullptr))
+               : Fail(welcome.error());
 }
 
 const std::function<void()>& HttpCall::Waker() {
@@ -168,19 +193,25 @@ HttpResponse HttpCall::Readiness() const {
   return ReadinessResponse(options_.check_ready ? options_.check_ready() : Status());
 }
 
-Status HttpCall::Welcome(const HttpRequest& request) {
+Status HttpCall::Welcome(const HttpRequest& request, const char* verb) {
   const Status admitted = loop().Admit();
   if (!admitted.ok()) {
     return admitted;
   }
   api::Credentials credentials = certificate_;
   credentials.authorization = request.Field("authorization");
+  const std::string from_login = options_.serves_console && credentials.authorization.empty()
+                                     ? console::AuthorizationOfLogin(request)
+                                     : std::string();
+  if (!from_login.empty()) {
+    credentials.authorization = from_login;
+  }
   const api::Authenticator& authenticator =
       rules_.authenticator != nullptr ? *rules_.authenticator : loop().authenticator();
   auto caller = authenticator.Authenticate(credentials);
   if (!caller.ok()) {
     loop().Leave();
-    loop().AuditDenial("", route_->verb, "", caller.error());
+    loop().AuditDenial("", verb, "", caller.error());
     return caller.error();
   }
   caller_ = std::move(*caller);
@@ -270,6 +301,9 @@ void HttpCall::Ask(Result<api::EngineRequest>&& request) {
   const Status permitted = loop().Permit(*caller_, route_->access, route_->verb, *request);
   if (!permitted.ok()) {
     return Fail(permitted.error());
+  }
+  if (verb_ != nullptr) {
+    verb_->Prepare(loop(), *caller_, *request);
   }
   tag_ = loop().Propose(*this, 0, std::move(*request));
 }

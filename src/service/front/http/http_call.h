@@ -35,6 +35,7 @@ struct HttpCallOptions {
   ListenerRules own_listener;
   ListenerRules shared_listener;  // That of the server's main address, which gRPC uses too.
   std::function<std::string()> more_metrics;  // may be empty
+  bool serves_console = false;                // The pages and the login below /ui.
   // An agent's own handlers by their paths. They take precedence, and have no authentication.
   std::map<std::string, AsyncHandler, std::less<>> other_routes;
   // An agent's further conditions for /healthz and /readyz. Each may be empty.
@@ -79,7 +80,9 @@ class HttpCall final : public front::Call, public ConnectionObserver {
   // Sends the response of a handler in `other_routes`, or waits until it has one.
   void ReplyOrWait();
   HttpResponse Readiness() const;
-  Status Welcome(const HttpRequest& request);
+  void AnswerConsole(const HttpRequest& request);
+  // `verb` names the request in the audit log.
+  Status Welcome(const HttpRequest& request, const char* verb);
   Status NameSender(const HttpRequest& request);
   void Begin(const HttpRequest& request);
   void BeginFeed(const HttpRequest& request, const std::string& json);

@@ -25,6 +25,12 @@ class JsonVerb final : public HttpVerb {
 
   bool MayWait() const override { return verb_.may_wait != nullptr && verb_.may_wait(*request_); }
 
+  void Prepare(front::Loop& loop, const api::Caller& caller, api::EngineRequest& request) override {
+    if (verb_.prepare != nullptr) {
+      verb_.prepare(loop.surroundings(), caller, *request_, request);
+    }
+  }
+
   Result<std::string> Write(front::Loop& loop, const api::Caller& caller,
                             engine::Reply& reply) override {
     const std::unique_ptr<google::protobuf::Message> response(verb_.response().New());

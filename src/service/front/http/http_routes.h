@@ -30,6 +30,9 @@ class HttpVerb {
                                           const std::string& principal) = 0;
   // Whether its answer may take as long as its caller is willing to wait. After Read.
   virtual bool MayWait() const = 0;
+  // Runs after the request has been permitted, and may adapt it to the caller.
+  virtual void Prepare(front::Loop& /*loop*/, const api::Caller& /*caller*/,
+                       api::EngineRequest& /*request*/) {}
   // The body of the answer.
   virtual Result<std::string> Write(front::Loop& loop, const api::Caller& caller,
                                     engine::Reply& reply) = 0;

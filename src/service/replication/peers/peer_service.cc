@@ -1,5 +1,6 @@
 #include "service/replication/peers/peer_service.h"
 
+#include <algorithm>
 #include <chrono>
 #include <condition_variable>
 #include <deque>
@@ -71,6 +72,7 @@ class Service : public pb::Peer::WithAsyncMethod_Forward<pb::Peer::Service> {
 // What all links need.
 struct Links {
   engine::ReplicatedRunner& runner;
+  const ReplyCompleter complete;  // It may be empty.
   Service service;
   grpc::CompletionQueue* queue;
   std::unique_ptr<grpc::ServerCompletionQueue> news;  // a standby makes a link
@@ -88,6 +90,9 @@ class ForwardCall : public engine::Front {
   }
 
   void OnReplies(std::vector<engine::Reply>&& replies) override {
+    if (links_.complete) {
+      std::for_each(replies.begin(), replies.end(), std::cref(links_.complete));
+    }
     const std::lock_guard lock(mutex_);
     if (!ended_) {
       frames_.emplace_back().set_body(engine::EncodeReplies(replies));
@@ -207,13 +212,13 @@ constexpr std::chrono::milliseconds kLookForLinks{20};
 class GrpcPeerServer : public PeerServer {
  public:
   GrpcPeerServer(engine::ReplicatedRunner& runner, rpc::Queue& queue, const std::string& listen,
-                 const PeerTls& tls, tls::PemData pems)
+                 const PeerTls& tls, tls::PemData pems, ReplyCompleter complete)
       : tls_(tls.files),
         gate_(tls.names),
         keys_(pems.certificate.empty()
                   ? nullptr
                   : std::make_unique<tls::ReloadableCertificate>(std::move(pems))),
-        links_{runner, Service(runner), queue.get(), nullptr, {}} {
+        links_{runner, std::move(complete), Service(runner), queue.get(), nullptr, {}} {
     grpc::ServerBuilder builder;
     builder.SetMaxReceiveMessageSize(kFrameBytesMax);
     builder.AddChannelArgument(GRPC_ARG_HTTP2_MIN_RECV_PING_INTERVAL_WITHOUT_DATA_MS, 1000);
@@ -315,12 +320,13 @@ class GrpcPeerServer : public PeerServer {
 
 Result<std::unique_ptr<PeerServer>> PeerServer::Start(engine::ReplicatedRunner& runner,
                                                       rpc::Queue& queue, const std::string& listen,
-                                                      const PeerTls& tls) {
+                                                      const PeerTls& tls, ReplyCompleter complete) {
   Result<tls::PemData> pems = tls::ReadTlsFiles(tls.files, "node", "ca");
   if (!pems.ok()) {
     return pems.error();
   }
-  auto server = std::make_unique<GrpcPeerServer>(runner, queue, listen, tls, std::move(*pems));
+  auto server = std::make_unique<GrpcPeerServer>(runner, queue, listen, tls, std::move(*pems),
+                                                 std::move(complete));
   if (!server->listens()) {
     const std::string reason =
         server->listen_error().empty() ? "cannot start gRPC on " + listen : server->listen_error();

@@ -2,6 +2,7 @@
 // snapshots. A listener of its own, which clients have no business with.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -13,13 +14,18 @@
 
 namespace holdfast::peers {
 
+// Adds to a reply what the leader's process knows besides the state, before it goes to a peer. It
+// is called by whichever thread drives the engine.
+using ReplyCompleter = std::function<void(engine::Reply&)>;
+
 class PeerServer {
  public:
   // Requests of standbys are served by the thread of `queue`. kUnavailable when it cannot listen.
   // `runner` and `queue` must outlive it.
   static Result<std::unique_ptr<PeerServer>> Start(engine::ReplicatedRunner& runner,
                                                    rpc::Queue& queue, const std::string& listen,
-                                                   const PeerTls& tls);
+                                                   const PeerTls& tls,
+                                                   ReplyCompleter complete = {});
   virtual ~PeerServer() = default;
   // Reads the certificate again, for links that come. After an error the old one stays.
   virtual Status ReloadTls() = 0;

@@ -28,6 +28,7 @@
 #include "holdfast/export.h"
 #include "holdfast/hold.h"
 #include "holdfast/hold_set.h"
+#include "holdfast/inspection.h"
 #include "holdfast/members.h"
 #include "holdfast/metrics.h"
 #include "holdfast/pools.h"
@@ -150,6 +151,8 @@ class HOLDFAST_API Client {
   Result<ServiceStatus> GetStatus();
   // The node that answers lets another one lead; false if it does not lead.
   Result<bool> StepDown();
+  // The same, with a reason for the audit log and the history of leader changes.
+  Result<bool> StepDownWithReason(const std::string& reason);
   // Forgets a node of a replicated cluster that is gone for good: the log no longer waits for it.
   // The text says why not; empty: it was done.
   Result<std::string> RemoveNode(const std::string& name);
@@ -161,6 +164,19 @@ class HOLDFAST_API Client {
   // Who the node or agent that answers knows by gossip.
   Result<Members> ListMembers();
 
+  // --- inspection; see inspection.h ---
+  Result<CallerInfo> WhoAmI();
+  Result<SearchPage<FoundLock>> SearchLocks(const LockSearch& search);
+  // Lists the requests that wait for a lock, the longest wait first.
+  Result<SearchPage<FoundWait>> ListWaits(const Search& search);
+  Result<SearchPage<FoundSession>> ListSessions(const SessionSearch& search);
+  // Lists the latest changes of a cluster's leader, the newest first.
+  Result<std::vector<LeaderChange>> ListLeaderChanges();
+  // These two are Describe and GetDetailedStatus with more fields, and work wherever those do.
+  Result<DetailedDescription> DescribeInDetail(const std::string& resource,
+                                               const std::string& namespace_name = {});
+  Result<StatusWithAlarms> GetStatusWithAlarms();
+
   // --- regions; kUnsupported from a service without a global tier ---
   Result<RegionsStatus> DescribeRegions();
   // The same, with the codes of the alarms and the recent moves of domains.
@@ -169,6 +185,11 @@ class HOLDFAST_API Client {
   Result<DetailedRegionsStatus> DescribeRegionsInDetail(Duration timeout);
   // May be repeated, and is to be while it is pending.
   Result<SteerResult> SteerRegions(const SteerRequest& request);
+  // The same, with a reason for the audit log.
+  Result<SteerResult> SteerRegionsWithReason(const SteerRequest& request,
+                                             const std::string& reason);
+  // Reports what a move of the domain to this region would end, and changes nothing.
+  Result<MovePlan> PlanMove(const std::string& domain, const std::string& region);
   // In the region that is asked. DeleteNamespace removes it.
   Result<NamespaceResult> AliasNamespace(const std::string& name, const std::string& target);
   // Of the latest answer that was about a namespace of a domain, if there was any.

@@ -72,7 +72,17 @@ struct RegionAlarm {
   std::string code;     // stable, such as "TIER_UNREACHABLE"; empty from an older service
   std::string subject;  // the region, voter or alias that it is about; may be empty
   std::string message;
-  WallTime since{};  // zero from an older service
+  WallTime since{};            // zero from an older service
+  std::string next_step = {};  // empty from an older service
+};
+
+// A member of the global tier, as the region's leader last saw it.
+struct Voter {
+  std::string endpoint;
+  bool answers = false;
+  bool leads = false;
+  std::string version;
+  std::string problem;
 };
 
 // The beginning of one epoch of a domain.
@@ -89,6 +99,21 @@ struct DetailedRegionsStatus {
   RegionsStatus status;
   std::vector<RegionAlarm> alarms;  // one for each of status.alarms
   std::vector<DomainMove> moves;    // the latest of each domain, oldest first
+  std::vector<Voter> voters = {};
+};
+
+// What a move of a domain would end.
+struct MovePlan {
+  struct Namespace {
+    std::string name;
+    std::uint64_t locks = 0;
+    std::uint64_t waiters = 0;
+    std::uint64_t sessions = 0;
+    bool drains = false;  // The move revokes these locks and waits until they have ended.
+  };
+  std::string from;
+  std::string refusal;  // Why the move would be refused now, or empty.
+  std::vector<Namespace> namespaces;
 };
 
 enum class SteerVerb { kUnspecified, kMove, kPromote, kFreeze, kThaw, kRecover, kRemove };

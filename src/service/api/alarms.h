@@ -1,0 +1,20 @@
+// Says in plain words what needs an operator's attention, and what to do next. The console,
+// `status` and `doctor` all show these texts. docs/operating/alerts.md lists the codes. Pure.
+#pragma once
+
+#include <string_view>
+
+namespace holdfast::v1 {
+class GetStatusResponse;
+}  // namespace holdfast::v1
+
+namespace holdfast::api {
+
+// Derives the alarms of a node from the other fields of its status.
+void AddAlarms(v1::GetStatusResponse& status);
+
+// Returns the next step for an alarm of a region, whose leader may run a later release with codes
+// that this one does not know.
+const char* NextStepForRegionAlarm(std::string_view code);
+
+}  // namespace holdfast::api

@@ -1,0 +1,272 @@
+#include "service/core/inspection/inspection.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "service/core/inspection/search_scope.h"
+#include "service/core/limits.h"
+
+namespace holdfast::core {
+namespace {
+
+// Decides when a page ends.
+class PageBudget {
+ public:
+  explicit PageBudget(const Search& search)
+      : rows_left_(search.page_size == 0 ? 100 : search.page_size) {}
+
+  // Returns false if the page must end before the next entry. Otherwise it counts that entry,
+  // `cost` times if it takes longer than usual to examine.
+  bool Examine(std::size_t cost = 1) {
+    examined_ += cost;
+    return rows_left_ > 0 && bytes_ < kBytesMax && examined_ <= kEntriesExaminedMax;
+  }
+  // Counts a row with its fields that can be large.
+  void AddRow(std::size_t bytes, const std::vector<MetadataEntry>& metadata) {
+    --rows_left_;
+    bytes_ += bytes;
+    for (const MetadataEntry& entry : metadata) {
+      bytes_ += entry.key.size() + entry.value.size();
+    }
+  }
+
+ private:
+  // This keeps a response well within the 4 MiB that gRPC clients accept.
+  static constexpr std::size_t kBytesMax = std::size_t{512} << 10U;
+
+  std::size_t rows_left_;
+  std::size_t bytes_ = 0;
+  std::size_t examined_ = 0;
+};
+
+bool ContainsText(const std::string& text, const std::string& part) {
+  return text.find(part) != std::string::npos;
+}
+
+std::uint64_t FirstPosition(const Search& search) {
+  return search.from.has_value() ? search.from->position : 0;
+}
+
+}  // namespace
+
+// Collects one page of locks.
+class Inspection::LockScan {
+ public:
+  LockScan(const Inspection& parts, const Look& look, const SearchLocks& query,
+           const SearchScope& scope)
+      : sessions_(parts.sessions_),
+        locks_(parts.locks_),
+        look_(look),
+        query_(query),
+        scope_(scope),
+        from_(query.from.value_or(Cursor{})),
+        budget_(query) {}
+
+  PageView<LockRow> Run() && {
+    switch (query_.order) {
+      case LockOrder::kName:
+        page_.next = ByName(query_.elections ? locks_.indexes_.elections() : locks_.ordered_);
+        break;
+      case LockOrder::kAge:
+        page_.next = ByAge();
+        break;
+      case LockOrder::kQueueLength:
+        page_.next = ByQueueLength();
+        break;
+    }
+    return std::move(page_);
+  }
+
+ private:
+  // This walks only the covered ranges of names, because its cursor is a name.
+  std::optional<Cursor> ByName(const ResourcesByName& index) {
+    const auto& namespaces = scope_.namespaces();
+    for (auto at = namespaces.lower_bound(from_.name_space); at != namespaces.end(); ++at) {
+      const auto& [name_space, id] = *at;
+      const std::string_view first =
+          name_space == from_.name_space ? from_.resource : std::string_view();
+      for (const std::string_view prefix : scope_.prefixes()) {
+        if (prefix < first && !first.starts_with(prefix)) {
+          continue;
+        }
+        if (const auto next = ScanRange(index, id, prefix, std::max(prefix, first))) {
+          return Cursor{.name_space = std::string(name_space), .resource = std::string(*next)};
+        }
+      }
+    }
+    return std::nullopt;
+  }
+
+  // Returns the name at which the next page begins, if this one ends within the range.
+  std::optional<std::string_view> ScanRange(const ResourcesByName& index, NamespaceId id,
+                                            std::string_view prefix, std::string_view first) {
+    if (!budget_.Examine()) {
+      return first;
+    }
+    for (auto at = index.lower_bound(ResourceKeyView(id, first));
+         at != index.end() && at->first.first == id &&
+         (prefix.empty() || at->first.second.starts_with(prefix));
+         ++at) {
+      if (!budget_.Examine()) {
+        return at->first.second;
+      }
+      Consider(locks_.resources_[at->second]);
+    }
+    return std::nullopt;
+  }
+
+  // The locks of a session are linked in the order of their tokens too.
+  std::optional<Cursor> ByAge() {
+    const bool of_session = query_.session_number != 0;
+    const Slot session = of_session ? sessions_.ByNumber(query_.session_number) : kNoSlot;
+    if (of_session && session == kNoSlot) {
+      return std::nullopt;
+    }
+    Slot at = (of_session ? sessions_.At(session).holds : locks_.indexes_.by_age()).first;
+    if (locks_.resources_.IsValid(from_.slot)) {
+      const Resource& next = locks_.resources_[from_.slot];
+      if (next.held && next.lease.token == from_.slot_token &&
+          (!of_session || next.lease.session == session)) {
+        at = from_.slot;
+      }
+    }
+    while (at != kNoSlot) {
+      const Resource& resource = locks_.resources_[at];
+      const Token token = resource.lease.token;
+      if (!budget_.Examine()) {
+        return Cursor{.position = std::max(from_.position, token), .slot = at, .slot_token = token};
+      }
+      if (token >= from_.position && scope_.Covers(resource)) {
+        Consider(resource);
+      }
+      at = (of_session ? resource.on_session : resource.by_age).next;
+    }
+    return std::nullopt;
+  }
+
+  std::optional<Cursor> ByQueueLength() {
+    const LockIndexes::Queues& queues = locks_.indexes_.queues();
+    const std::pair first(static_cast<std::uint32_t>(from_.position), from_.slot);
+    for (auto at = query_.from.has_value() ? queues.lower_bound(first) : queues.begin();
+         at != queues.end(); ++at) {
+      const auto& [length, slot] = *at;
+      if (!budget_.Examine()) {
+        return Cursor{.position = length, .slot = slot};
+      }
+      if (scope_.Covers(locks_.resources_[slot])) {
+        Consider(locks_.resources_[slot]);
+      }
+    }
+    return std::nullopt;
+  }
+
+  // Adds a covered resource to the page if it passes the filters. Most resources of a long scan
+  // fail the first test, which copies nothing.
+  void Consider(const Resource& resource) {
+    const bool needs_holder =
+        !query_.owner.empty() || query_.elections || query_.order == LockOrder::kAge;
+    if (needs_holder ? !resource.held || !ContainsText(resource.lease.owner, query_.owner) ||
+                           (query_.elections && resource.value.empty())
+                     : !resource.held && !resource.delayed && resource.queue == nullptr) {
+      return;
+    }
+    ResourceView lock = locks_.ViewShort(look_.floors, resource, look_.as_of);
+    // The lease or delay may have run out since the last batch.
+    if (needs_holder ? lock.holder == nullptr
+                     : lock.state == ResourceState::kFree && lock.queue_length == 0) {
+      return;
+    }
+    budget_.AddRow(resource.name.size() + resource.value.size(), resource.lease.metadata);
+    page_.rows.push_back({scope_.NameOf(resource.name_space), std::move(lock)});
+  }
+
+  const Sessions& sessions_;
+  const Locks& locks_;
+  const Look& look_;
+  const SearchLocks& query_;
+  const SearchScope& scope_;
+  const Cursor from_;
+  PageBudget budget_;
+  PageView<LockRow> page_;
+};
+
+View Inspection::Answer(const Look& look, const SearchLocks& query) const {
+  const SearchScope scope(namespaces_, query, query.prefix);
+  if (scope.lacks_namespace()) {
+    return NoSuchNamespace{};
+  }
+  return LockScan(*this, look, query, scope).Run();
+}
+
+// Waiter ids rise, so the lowest id has waited longest.
+View Inspection::Answer(const Look& look, const ListWaits& query) const {
+  const SearchScope scope(namespaces_, query, {});
+  if (scope.lacks_namespace()) {
+    return NoSuchNamespace{};
+  }
+  PageView<WaitRow> page;
+  PageBudget budget(query);
+  for (auto at = locks_.waiter_by_id_.lower_bound(FirstPosition(query));
+       at != locks_.waiter_by_id_.end(); ++at) {
+    if (!budget.Examine()) {
+      page.next = Cursor{.position = at->first};
+      break;
+    }
+    const Waiter& waiter = locks_.waiters_[at->second];
+    const Resource& resource = locks_.resources_[waiter.resource];
+    const bool is_of_session =
+        query.session_number == 0 ||
+        (waiter.session != kNoSlot && sessions_.At(waiter.session).number == query.session_number);
+    if (is_of_session && scope.Covers(resource)) {
+      budget.AddRow(resource.name.size(), waiter.metadata);
+      page.rows.push_back({scope.NameOf(resource.name_space), resource.name,
+                           locks_.ViewWaiter(waiter, look.as_of), waiter.metadata,
+                           resource.lease.owner, resource.queue->all.size});
+    }
+  }
+  return page;
+}
+
+View Inspection::Answer(const Look& look, const ListSessions& query) const {
+  // A fingerprint is a SHA-256 digest, which takes much longer than a comparison.
+  const std::size_t cost = query.fingerprint.empty() ? 1 : 10;
+  const SearchScope scope(namespaces_, query, {});
+  if (scope.lacks_namespace()) {
+    return NoSuchNamespace{};
+  }
+  // A session has no name that an `allow` list could match, and its counts cover all its locks.
+  const std::string* only_principal =
+      query.visibility.has_value() && !query.visibility->prefixes.empty()
+          ? &query.visibility->principal
+          : nullptr;
+  PageView<SessionRow> page;
+  PageBudget budget(query);
+  const auto& sessions = sessions_.by_number();
+  for (auto at = sessions.lower_bound(std::max(FirstPosition(query), query.session_number));
+       at != sessions.end() && (query.session_number == 0 || at->first == query.session_number);
+       ++at) {
+    if (!budget.Examine(cost)) {
+      page.next = Cursor{.position = at->first};
+      break;
+    }
+    const Session& session = sessions_.At(at->second);
+    if (Sessions::IsOver(look.floors, session, look.as_of) ||
+        !ContainsText(session.owner, query.owner) ||
+        (query.agents && !session.owner.starts_with(kAgentOwnerPrefix))) {
+      continue;
+    }
+    const Tenant& tenant = namespaces_.TenantAt(session.tenant);
+    if (scope.Covers(tenant.name_space) &&
+        (only_principal == nullptr || tenant.principal == *only_principal) &&
+        (query.fingerprint.empty() || Fingerprint(session.id) == query.fingerprint)) {
+      budget.AddRow(0, {});
+      page.rows.push_back({scope.NameOf(tenant.name_space), session.number, Fingerprint(session.id),
+                           session.owner, tenant.principal, session.ttl,
+                           Sessions::End(look.floors, session) - look.as_of, session.holds.size,
+                           session.waits.size});
+    }
+  }
+  return page;
+}
+
+}  // namespace holdfast::core

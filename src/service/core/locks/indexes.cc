@@ -1,0 +1,94 @@
+#include "service/core/locks/indexes.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "common/base/check.h"
+
+namespace holdfast::core {
+
+void LockIndexes::AddHeld(Slot slot) {
+  PushBack<Resource, &Resource::by_age>(resources_, by_age_, slot);
+  if (!resources_[slot].value.empty()) {
+    OnValueChanged(slot);
+  }
+}
+
+void LockIndexes::RemoveHeld(Slot slot) {
+  Unlink<Resource, &Resource::by_age>(resources_, by_age_, slot);
+  if (!resources_[slot].value.empty()) {
+    RemoveElection(resources_[slot]);
+  }
+}
+
+void LockIndexes::OnValueChanged(Slot slot) {
+  const Resource& resource = resources_[slot];
+  HF_CHECK(resource.held, "only a holder proclaims a value");
+  if (resource.value.empty()) {
+    RemoveElection(resource);
+  } else {
+    elections_.emplace(ResourceKey(resource.name_space, resource.name), slot);
+  }
+}
+
+void LockIndexes::RemoveElection(const Resource& resource) {
+  elections_.erase(ResourceKeyView(resource.name_space, resource.name));
+}
+
+void LockIndexes::OnQueueChanged(Slot slot, std::uint32_t old_length, std::uint32_t new_length) {
+  if (old_length > 0) {
+    const bool was_indexed = queues_.erase(std::pair(old_length, slot)) == 1;
+    HF_CHECK(was_indexed, "every queue is indexed under its length");
+  }
+  if (new_length > 0) {
+    queues_.emplace(new_length, slot);
+  }
+}
+
+void LockIndexes::Build(const ResourcesByName& all) {
+  HF_CHECK(by_age_.empty() && queues_.empty(), "the indexes are built only once");
+  std::vector<std::pair<Token, Slot>> held;
+  for (const auto& [key, slot] : all) {
+    const Resource& resource = resources_[slot];
+    if (resource.held) {
+      held.emplace_back(resource.lease.token, slot);
+    }
+    if (resource.queue != nullptr) {
+      OnQueueChanged(slot, 0, resource.queue->all.size);
+    }
+  }
+  std::sort(held.begin(), held.end());
+  for (const auto& [token, slot] : held) {
+    AddHeld(slot);
+  }
+}
+
+std::string LockIndexes::FindInconsistency(const ResourcesByName& all) const {
+  std::size_t held = 0;
+  std::size_t queues = 0;
+  std::size_t elections = 0;
+  for (const auto& [key, slot] : all) {
+    const Resource& resource = resources_[slot];
+    held += resource.held ? 1 : 0;
+    queues += resource.queue != nullptr ? 1 : 0;
+    elections += resource.value.empty() ? 0 : 1;
+    if ((resource.queue != nullptr &&
+         !queues_.contains(std::pair(resource.queue->all.size, slot))) ||
+        (!resource.value.empty() && !elections_.contains(key))) {
+      return resource.name + " is missing from an index";
+    }
+  }
+  if (held != by_age_.size || queues != queues_.size() || elections != elections_.size()) {
+    return "an index of the locks has the wrong size";
+  }
+  Token previous = 0;
+  for (Slot at = by_age_.first; at != kNoSlot; at = resources_[at].by_age.next) {
+    const Resource& resource = resources_[at];
+    if (!resource.held || std::exchange(previous, resource.lease.token) >= resource.lease.token) {
+      return resource.name + " is out of place in the list of held locks";
+    }
+  }
+  return {};
+}
+
+}  // namespace holdfast::core

@@ -1,0 +1,55 @@
+// The orders in which operators search the locks. They let a search stop after one page, where it
+// would otherwise have to sort every lock while commands wait.
+//
+// The indexes are derived from the resources. They are not stored in snapshots, and no command
+// reads them, so they need no feature level.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <utility>
+
+#include "absl/container/btree_set.h"
+#include "service/core/locks/resource.h"
+
+namespace holdfast::core {
+
+class LockIndexes {
+ public:
+  // Pairs of a queue's length and its resource, the longest queue first.
+  using Queues = absl::btree_set<std::pair<std::uint32_t, Slot>, std::greater<>>;
+
+  // `resources` must outlive the indexes.
+  explicit LockIndexes(Slab<Resource>& resources) : resources_(resources) {}
+
+  // Call this after a lease has begun and the resource has its value.
+  void AddHeld(Slot slot);
+  // Call this when a lease ends, before the resource loses its value.
+  void RemoveHeld(Slot slot);
+  // Call this after the value of a held resource has changed.
+  void OnValueChanged(Slot slot);
+  void OnQueueChanged(Slot slot, std::uint32_t old_length, std::uint32_t new_length);
+  // Fills the empty indexes after a snapshot has been loaded.
+  void Build(const ResourcesByName& all);
+
+  // The held resources, linked through Resource::by_age. Tokens only rise, so the list is in the
+  // order of both the grants and their tokens.
+  const SlotList& by_age() const { return by_age_; }
+  const Queues& queues() const { return queues_; }
+  // The held resources that have a value.
+  const ResourcesByName& elections() const { return elections_; }
+
+  // Returns the first difference from what the resources say, or an empty string. Slow.
+  std::string FindInconsistency(const ResourcesByName& all) const;
+
+ private:
+  void RemoveElection(const Resource& resource);
+
+  Slab<Resource>& resources_;
+  SlotList by_age_;
+  Queues queues_;
+  ResourcesByName elections_;
+};
+
+}  // namespace holdfast::core
