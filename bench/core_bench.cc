@@ -118,6 +118,28 @@ void Renew(benchmark::State& state) {
 }
 BENCHMARK(Renew)->UseManualTime();
 
+// One query of the console over 100,000 held locks, which is the longest that it can delay a batch.
+// With an owner that nothing matches, it examines as many locks as one query may.
+void SearchPage(benchmark::State& state, core::LockOrder order, const char* owner) {
+  Machine machine;
+  Fill(machine, {.resources = 100'000, .holds = 100'000, .request_ids = 100'000});
+  core::SearchLocks search;
+  search.visibility.emplace();
+  search.page_size = 50;
+  search.order = order;
+  search.owner = owner;
+  for (auto _ : state) {
+    search.from =
+        std::get<core::PageView<core::LockRow>>(machine.Answer(search, machine.now())).next;
+  }
+}
+BENCHMARK_CAPTURE(SearchPage, by_name, core::LockOrder::kName, "")->Unit(benchmark::kMicrosecond);
+BENCHMARK_CAPTURE(SearchPage, by_age, core::LockOrder::kAge, "")->Unit(benchmark::kMicrosecond);
+BENCHMARK_CAPTURE(SearchPage, no_match_by_name, core::LockOrder::kName, "nobody")
+    ->Unit(benchmark::kMicrosecond);
+BENCHMARK_CAPTURE(SearchPage, no_match_by_age, core::LockOrder::kAge, "nobody")
+    ->Unit(benchmark::kMicrosecond);
+
 // 20,000 leases that end at once, in as many batches as that takes; and the longest single batch.
 void ExpireAll(benchmark::State& state) {
   constexpr std::size_t kLeases = 20'000;

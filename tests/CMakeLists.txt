@@ -14,6 +14,8 @@ foreach(language IN ITEMS python typescript go)
   holdfast_command_test(clients.${language} COMMAND clients/${language}/check test)
 endforeach()
 
+holdfast_command_test(clients.console COMMAND console/check test)
+
 holdfast_command_test(model.formal COMMAND Python3::Interpreter scripts/check_models.py)
 set_tests_properties(model.formal PROPERTIES PROCESSORS 2)
 holdfast_command_test(e2e.when_not_to COMMAND Python3::Interpreter tests/when_not_to_test.py)

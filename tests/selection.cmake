@@ -28,7 +28,7 @@ holdfast_pattern(HOLDFAST_TESTS_OF_orders orders aws csv sim.orders e2e.orders e
   e2e.manual_webhooks e2e.rotation e2e.shortage_stores)
 holdfast_pattern(HOLDFAST_TESTS_OF_dynamodb values expression keyspace items dynamodb json http[.] e2e.dynamodb
   e2e.shortage_stores)
-holdfast_pattern(HOLDFAST_TESTS_OF_console console[.] e2e.console e2e.inspection)
+holdfast_pattern(HOLDFAST_TESTS_OF_console console[.] clients.console e2e.console e2e.inspection)
 # These belong to locks in addition.
 holdfast_pattern(HOLDFAST_TESTS_OF_locks core[.] check[.] client[.] cluster[.] sim.seeds sim.planted redis_locks json http[.]
   sim.mixed e2e.restore e2e.rights_paths e2e.rotation e2e.conformance_cpp e2e.openapi e2e.one_address)

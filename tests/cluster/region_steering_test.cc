@@ -52,6 +52,23 @@ TEST_F(RegionSteering, MoveOfAFencedDomainTakesFourRoundTripsAtMost) {
   EXPECT_GT(TokenOf(kA, "eu.fenced", "x"), before);
 }
 
+TEST_F(RegionSteering, TheDryRunOfAMoveCountsTheOwnersLocksInAnyRegion) {
+  StartRegions();
+  TokenOf(kA, "eu.fenced", "x");
+  for (const int asked : {kA, kB}) {
+    for (const std::string to : {"b", "nowhere"}) {
+      const engine::Reply reply = sim().Call(asked, core::Query(core::PlanMove{{}, "eu", to}));
+      const auto& plan = std::get<core::MovePlanView>(std::get<core::View>(reply.answer));
+      EXPECT_EQ(plan.from, "a");
+      if (to == "b") {
+        EXPECT_EQ(core::FindByName(plan.namespaces, "eu.fenced")->holds, 1U);
+      }
+      EXPECT_EQ(plan.refusal, to == "b" ? "" : "there is no region nowhere");
+    }
+  }
+  EXPECT_EQ(TokenOf(kA, "eu.fenced", "x"), 0U) << "the lock is still held";
+}
+
 // A transaction takes 300 ms here, as when a witness leads the tier.
 TEST_F(RegionSteering, MoveTakesTwoTransactionsWheneverItIsRequested) {
   StartRegions();

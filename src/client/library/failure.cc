@@ -87,10 +87,13 @@ Failure Classify(const WireFailure& failure) {
     case kPermissionDenied:
       return Final(ErrorCode::kPermissionDenied, failure.message);
     case kUnimplemented:
-      // A gRPC server sends no message for a method that it does not know.
-      return Final(ErrorCode::kUnsupported, failure.message.empty()
-                                                ? "the server does not have this method"
-                                                : failure.message);
+      // A gRPC server sends no message for a method that it does not know, so the text ends after
+      // the endpoint.
+      return Final(ErrorCode::kUnsupported,
+                   failure.message.empty() || failure.message.ends_with(": ")
+                       ? failure.message +
+                             "the server does not have this method; it may run an older release"
+                       : failure.message);
     case kUnauthenticated:
       return Final(ErrorCode::kUnauthenticated, failure.message);
     default:

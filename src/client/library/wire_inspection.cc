@@ -39,6 +39,7 @@ RawRequest EncodeSearchLocks(const LockSearch& search) {
   auto request = BeginSearch<v1::SearchLocksRequest>(search);
   request.set_prefix(search.prefix);
   request.set_owner(search.owner);
+  request.set_host(search.host);
   request.set_order(static_cast<v1::SearchLocksRequest::Order>(search.order));
   request.set_elections(search.elections);
   request.set_session_number(search.session_number);

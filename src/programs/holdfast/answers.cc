@@ -9,6 +9,7 @@
 #include "common/base/lock_name.h"
 #include "common/base/overloaded.h"
 #include "common/base/time_text.h"
+#include "programs/holdfast/inspection_output.h"
 
 namespace holdfast::cli {
 namespace {
@@ -171,14 +172,17 @@ Object BreakAnswer(const client::BreakResult& result) {
   return answer;
 }
 
-Object DescribeAnswer(const client::DescribeResult& result) {
+Object DescribeAnswer(const client::DetailedDescription& description) {
+  const client::DescribeResult& result = description.lock;
   Object answer = {{"resource", result.resource},
                    NameField(result.resource),
                    {"namespace", result.namespace_name},
                    {"state", Name(result.state)},
                    {"guarantee", Name(result.guarantee)}};
   if (result.holder.has_value()) {
-    answer.push_back({"holder", HolderOf(*result.holder)});
+    Object holder = HolderOf(*result.holder);
+    AppendProcess(description.holder_process, holder);
+    answer.push_back({"holder", std::move(holder)});
   }
   if (result.state == client::ResourceState::kInDelay) {
     answer.push_back({"delay_left_ms", ToMillis(result.delay_left)});

@@ -7,6 +7,7 @@
 
 #include "common/cmdline/exit_code.h"
 #include "common/cmdline/output.h"
+#include "holdfast/inspection.h"
 #include "holdfast/regions.h"
 #include "holdfast/states.h"
 #include "holdfast/types.h"
@@ -23,7 +24,7 @@ std::string InWords(const std::string& resource, const client::Refusal& refusal)
 Object RenewAnswer(const client::RenewResult& result, const std::string& lease_id);
 Object ReleaseAnswer(const client::ReleaseResult& result, const std::string& lease_id);
 Object BreakAnswer(const client::BreakResult& result);
-Object DescribeAnswer(const client::DescribeResult& result);
+Object DescribeAnswer(const client::DetailedDescription& description);
 Object ListRow(const client::ListItem& item);
 Object WatchLine(const client::WatchItem& item);
 Object OpenSessionAnswer(const client::OpenSessionResult& result);

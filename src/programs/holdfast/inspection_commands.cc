@@ -135,6 +135,8 @@ void AddSearchCommand(CommandLine& line) {
                  "cluster has no leader.")
       .Text("PREFIX", options->search.prefix, "List only locks whose name starts with this prefix")
       .Text("--owner", options->search.owner, "List only locks whose owner contains this text")
+      .Text("--host", options->search.host,
+            "List only locks that are held through the agent on this host")
       .Flag("--elections", options->search.elections, "List only locks whose holder has a value")
       .Text("--session", options->session,
             "List only the locks of the session with this fingerprint, by age")

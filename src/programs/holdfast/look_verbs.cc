@@ -24,9 +24,7 @@ int Describe(const Invocation& invocation, const std::string& resource) {
     if (!result.ok()) {
       return Fail(invocation, result.error());
     }
-    Object answer = DescribeAnswer(result->lock);
-    AppendProcess(result->holder_process, answer);
-    Print(invocation.format, WithHome(std::move(answer), client.LastHome()));
+    Print(invocation.format, WithHome(DescribeAnswer(*result), client.LastHome()));
     return static_cast<int>(kDone);
   });
 }

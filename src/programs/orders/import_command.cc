@@ -250,11 +250,11 @@ void AddImportCommand(cli::CommandLine& line) {
       .Flag("--dry-run", flags->dry_run, "Change nothing, and show what would change")
       .Text("--batch", flags->file.batch,
             "Name of this count or delivery; a new name imports the same rows again")
-      .Pairs("--column", flags->file.headers, "The file's name for a column, as in sku=Barcode")
+      .Pairs("--column", flags->file.headers, "The header that stands for a column, as in sku=Barcode")
       .Text("--encoding", flags->file.encoding,
-            "Encoding of a file that is not in UTF-8 or UTF-16, such as windows-1252")
+            "Encoding of input that is not in UTF-8 or UTF-16, such as windows-1252")
       .Choice("--decimal", flags->decimal, {"point", "comma"},
-              "The file's decimal separator, which decides what 1.000 means")
+              "The decimal separator, which decides what 1.000 means")
       .Names("--allow-currency", flags->file.extra_currencies,
              "Currencies outside of ISO 4217 that the service lists in its --currencies")
       .Number("--concurrency", flags->concurrency, "Requests in flight, up to 256 (32)");

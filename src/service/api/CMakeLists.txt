@@ -6,7 +6,7 @@ holdfast_module(api
           resp_sessions.cc session_table.cc table.cc
   DEPS auth base core engine observe proto quota rights
   LIBS absl::strings fmt::fmt
-  TESTS auth_test.cc convert_test.cc table_test.cc
+  TESTS alarms_test.cc auth_test.cc convert_test.cc table_test.cc
   TEST_LABELS unit threaded)
 target_compile_definitions(holdfast_api PRIVATE HOLDFAST_VERSION="${PROJECT_VERSION}")
 # Of the last configuration: a commit alone does not build anything anew.

@@ -114,6 +114,7 @@ Result<EngineRequest> ReadSearchLocks(v1::SearchLocksRequest& request,
   ReadSearch(request, reader, search);
   search.prefix = EscapedLockPrefix(request.prefix());
   search.owner = request.owner();
+  search.host = request.host();
   search.order = is_order ? static_cast<core::LockOrder>(request.order()) : search.order;
   search.elections = request.elections();
   search.session_number = request.session_number();
@@ -125,6 +126,7 @@ Result<EngineRequest> ReadListWaits(v1::ListWaitsRequest& request,
   FieldReader reader;
   core::ListWaits search;
   ReadSearch(request, reader, search);
+  search.host = request.host();
   search.session_number = request.session_number();
   return reader.Finish(core::Query(std::move(search)));
 }

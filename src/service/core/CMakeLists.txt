@@ -13,7 +13,7 @@ holdfast_module(core
           sessions/sessions.cc
   DEPS base
   LIBS absl::btree absl::flat_hash_map absl::flat_hash_set
-  TESTS central/central_quota_test.cc
+  TESTS central/central_quota_test.cc inspection/inspection_test.cc
         domains/domains_test.cc grace_test.cc hash_test.cc machine_test.cc quota/quota_test.cc
         recovery/recovery_test.cc requests_test.cc slab_test.cc slot_index_test.cc snapshot_test.cc
         timers_test.cc validate_test.cc)

@@ -5,6 +5,6 @@ holdfast_module(region
           region_router.cc renewer.cc steering_handler.cc tier.cc tier_cache.cc tier_membership.cc tier_rebuilder.cc
   DEPS base codec core engine replication
   LIBS absl::flat_hash_map fmt::fmt
-  TESTS admin_test.cc ownership_test.cc renewal_test.cc takeover_decision_test.cc tier_test.cc
+  TESTS admin_test.cc ownership_test.cc region_links_test.cc renewal_test.cc takeover_decision_test.cc tier_test.cc
   TEST_DEPS replication_testing
   TEST_LIBS absl::strings)

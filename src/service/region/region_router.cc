@@ -149,7 +149,7 @@ void RegionRouter::Abandon(const EngineInput& input) {
 void RegionRouter::HandleInput(EngineInput&& input, Source source, engine::EngineOutput& output) {
   if (input.kind != EngineInput::Kind::kPropose) {
     Abandon(input);
-    return router_.Take(std::move(input), source == Source::kPeerNode, output);
+    return router_.Take(std::move(input), source, output);
   }
   HF_CHECK(input.front != MemberClient::kFront, "no front has the id of the internal client");
   SyncWithMember();
@@ -164,7 +164,7 @@ void RegionRouter::HandleInput(EngineInput&& input, Source source, engine::Engin
         return Refuse(input, RetryableError(why));
       }
     }
-    return router_.Take(std::move(input), source == Source::kPeerNode, output);
+    return router_.Take(std::move(input), source, output);
   }
   if (const std::string* name_space = NamespaceOf(request); name_space != nullptr) {
     const engine::ReplyTo from{input.front, input.proposal.tag};
@@ -286,7 +286,7 @@ void RegionRouter::RouteDomainRequest(EngineInput&& input, Source source, std::s
       engine::ReplyTo{input.front, input.proposal.tag},
       OpenRequest{home, here ? OpenRequest::Target::kThisNode : OpenRequest::Target::kLeader,
                   command == nullptr});
-  router_.Take(std::move(input), source == Source::kPeerNode, pending_output_);
+  router_.Take(std::move(input), source, pending_output_);
 }
 
 // The leader may know a domain that a standby does not know yet, so a standby forwards. A region
@@ -294,7 +294,7 @@ void RegionRouter::RouteDomainRequest(EngineInput&& input, Source source, std::s
 void RegionRouter::RouteUnknownDomainRequest(EngineInput&& input, Source source,
                                              const std::string& domain) {
   if (member_.RouteOf() != engine::Route::kHere) {
-    return router_.Take(std::move(input), source == Source::kPeerNode, pending_output_);
+    return router_.Take(std::move(input), source, pending_output_);
   }
   const auto* change = CommandIn<core::ChangeNamespace>(input.proposal.request);
   if (change != nullptr && change->verb == core::NamespaceVerb::kCreate) {
@@ -339,12 +339,12 @@ void RegionRouter::RouteRegionRequest(EngineInput&& input, Source source) {
   if (std::holds_alternative<core::Query>(request) && member_.RouteOf() == engine::Route::kHere) {
     open_.insert_or_assign(engine::ReplyTo{input.front, input.proposal.tag}, OpenRequest{});
   }
-  router_.Take(std::move(input), source == Source::kPeerNode, pending_output_);
+  router_.Take(std::move(input), source, pending_output_);
 }
 
 void RegionRouter::RouteAdminRequest(EngineInput&& input, Source source) {
   if (member_.RouteOf() != engine::Route::kHere) {
-    return router_.Take(std::move(input), source == Source::kPeerNode, pending_output_);
+    return router_.Take(std::move(input), source, pending_output_);
   }
   auto& command = std::get<core::Command>(input.proposal.request);
   if (const Status valid = core::Validate(command); !valid.ok()) {

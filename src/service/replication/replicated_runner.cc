@@ -244,7 +244,7 @@ void ReplicatedRunner::Take(EngineInput&& input) {
   if (interceptor_) {
     interceptor_->HandleInput(std::move(input), source, output_);
   } else {
-    router_->Take(std::move(input), source == Source::kPeerNode, output_);
+    router_->Take(std::move(input), source, output_);
   }
 }
 

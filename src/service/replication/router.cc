@@ -30,9 +30,9 @@ void AdaptToLeader(core::Query& query, const Member& member) {
 }  // namespace
 
 // Returns nothing for a query that must go through the log or to the leader.
-std::optional<core::View> Router::AnswerLocally(const core::Query& query, bool from_peer) {
+std::optional<core::View> Router::AnswerLocally(const core::Query& query, Source source) {
   if (const auto* step_down = std::get_if<core::StepDown>(&query)) {
-    if (step_down->epoch != 0 && !from_peer && member_.RouteOf() == Route::kLeader) {
+    if (step_down->epoch != 0 && source == Source::kClient && member_.RouteOf() == Route::kLeader) {
       return std::nullopt;
     }
     const bool applies = member_.role() == Role::kLeading &&
@@ -47,15 +47,16 @@ std::optional<core::View> Router::AnswerLocally(const core::Query& query, bool f
   }
   // These are asked above all when something is wrong, so they do not depend on a leader.
   core::View view = member_.machine().Answer(query, member_.machine().now());
-  if (auto* counts = std::get_if<core::CountsView>(&view); counts != nullptr && from_peer) {
+  if (auto* counts = std::get_if<core::CountsView>(&view);
+      counts != nullptr && source != Source::kClient) {
     counts->feature_level_max = member_.feature_level_max();
   }
   return view;
 }
 
-void Router::Take(EngineInput&& input, bool from_peer, EngineOutput& output) {
+void Router::Take(EngineInput&& input, Source source, EngineOutput& output) {
   auto* query = std::get_if<core::Query>(&input.proposal.request);
-  if (auto view = query != nullptr ? AnswerLocally(*query, from_peer) : std::nullopt) {
+  if (auto view = query != nullptr ? AnswerLocally(*query, source) : std::nullopt) {
     output.replies.emplace_back(
         input.front, Reply{input.proposal.tag, std::move(*view), member_.machine().index()});
     return;
@@ -69,7 +70,7 @@ void Router::Take(EngineInput&& input, bool from_peer, EngineOutput& output) {
       member_.Accept(std::move(input));
       return;
     case Route::kLeader:
-      if (from_peer) {
+      if (source == Source::kPeerNode) {
         Refuse(input, "this node is not the leader; nothing was done", output);
       } else if (!member_.LeaderKnows(LevelToDecode(input.proposal.request))) {
         // It would break the link, with the requests of all others on it.

@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 
+#include "service/engine/request_interceptor.h"
 #include "service/replication/forwarder.h"
 #include "service/replication/link_handshake.h"
 #include "service/replication/member.h"
@@ -18,8 +19,9 @@ class Router {
   // Both outlive the router.
   Router(Member& member, LeaderPort& peers) : member_(member), peers_(peers) {}
 
-  // `from_peer`: it was passed on once already, and is not passed on again.
-  void Take(EngineInput&& input, bool from_peer, EngineOutput& output);
+  // A request of another node of this cluster was passed on once already, and is not passed on
+  // again.
+  void Take(EngineInput&& input, Source source, EngineOutput& output);
   // After every turn: sends what was taken, and ends a link that leads nowhere any more.
   void Flush(EngineOutput& output);
 
@@ -28,7 +30,7 @@ class Router {
   void OnBroken(std::uint64_t link, EngineOutput& output);
 
  private:
-  std::optional<core::View> AnswerLocally(const core::Query& query, bool from_peer);
+  std::optional<core::View> AnswerLocally(const core::Query& query, Source source);
   void Break(EngineOutput& output);
 
   Member& member_;

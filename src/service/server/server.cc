@@ -59,6 +59,11 @@ void LogConsoleAddress(const Config& config, std::string address) {
     log::Info("this build has no web console; it was configured with HOLDFAST_CONSOLE=OFF");
     return;
   }
+  // Browsers offer HTTP/2 over TLS, which the main address takes for gRPC.
+  if (!config.tls_cert.empty() && config.http_listen.empty()) {
+    log::Info("with TLS, the web console needs an address of its own: set http_listen");
+    return;
+  }
   for (const std::string_view wildcard : {"0.0.0.0:", "[::]:"}) {
     if (address.starts_with(wildcard)) {
       address.replace(0, wildcard.size(), "localhost:");

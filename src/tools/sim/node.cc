@@ -111,7 +111,7 @@ void Node::Take(engine::EngineInput&& input, engine::Source source) {
   if (interceptor) {
     interceptor->HandleInput(std::move(input), source, output);
   } else {
-    router->Take(std::move(input), source == engine::Source::kPeerNode, output);
+    router->Take(std::move(input), source, output);
   }
 }
 

@@ -21,12 +21,12 @@ void ArchiveSearch(A& a, Search& q) {
 template <typename A>
 void Archive(A& a, SearchLocks& q) {
   ArchiveSearch(a, q);
-  a(q.prefix, q.owner, q.order, q.elections, q.session_number);
+  a(q.prefix, q.owner, q.host, q.order, q.elections, q.session_number);
 }
 template <typename A>
 void Archive(A& a, ListWaits& q) {
   ArchiveSearch(a, q);
-  a(q.session_number);
+  a(q.host, q.session_number);
 }
 template <typename A>
 void Archive(A& a, ListSessions& q) {

@@ -5,6 +5,7 @@
 
 #include "service/core/inspection/search_scope.h"
 #include "service/core/limits.h"
+#include "service/core/locks/process.h"
 
 namespace holdfast::core {
 namespace {
@@ -15,19 +16,24 @@ class PageBudget {
   explicit PageBudget(const Search& search)
       : rows_left_(search.page_size == 0 ? 100 : search.page_size) {}
 
-  // Returns false if the page must end before the next entry. Otherwise it counts that entry,
-  // `cost` times if it takes longer than usual to examine.
+  // Counts an entry, `cost` times if it takes longer than usual to examine. Returns false if the
+  // page must end before it.
   bool Examine(std::size_t cost = 1) {
     examined_ += cost;
-    return rows_left_ > 0 && bytes_ < kBytesMax && examined_ <= kEntriesExaminedMax;
+    return examined_ <= kEntriesExaminedMax;
   }
-  // Counts a row with its fields that can be large.
-  void AddRow(std::size_t bytes, const std::vector<MetadataEntry>& metadata) {
+  // Counts a row with its fields that can be large. Returns false if the page is full without it.
+  // A full page thus ends at a row that the caller may read, and not at whatever comes next.
+  bool AddRow(std::size_t bytes, const std::vector<MetadataEntry>& metadata) {
+    if (rows_left_ == 0 || bytes_ >= kBytesMax) {
+      return false;
+    }
     --rows_left_;
     bytes_ += bytes;
     for (const MetadataEntry& entry : metadata) {
       bytes_ += entry.key.size() + entry.value.size();
     }
+    return true;
   }
 
  private:
@@ -41,6 +47,21 @@ class PageBudget {
 
 bool ContainsText(const std::string& text, const std::string& part) {
   return text.find(part) != std::string::npos;
+}
+
+bool PassesSessionFilters(const Session& session, const ListSessions& query) {
+  return ContainsText(session.owner, query.owner) &&
+         (!query.agents || session.owner.starts_with(kAgentOwnerPrefix)) &&
+         (query.fingerprint.empty() || Fingerprint(session.id) == query.fingerprint);
+}
+
+// An empty host matches everything.
+bool IsOnHost(const std::vector<MetadataEntry>& metadata, const std::string& host) {
+  return host.empty() ||
+         std::any_of(metadata.begin(), metadata.end(), [&](const MetadataEntry& entry) {
+           return entry.value.starts_with(host) &&
+                  ProcessIn(entry).value_or(Process{}).host == host;
+         });
 }
 
 std::uint64_t FirstPosition(const Search& search) {
@@ -60,6 +81,8 @@ class Inspection::LockScan {
         query_(query),
         scope_(scope),
         from_(query.from.value_or(Cursor{})),
+        needs_holder_(query.order == LockOrder::kAge || query.elections || !query.owner.empty() ||
+                      !query.host.empty()),
         budget_(query) {}
 
   PageView<LockRow> Run() && {
@@ -107,10 +130,9 @@ class Inspection::LockScan {
          at != index.end() && at->first.first == id &&
          (prefix.empty() || at->first.second.starts_with(prefix));
          ++at) {
-      if (!budget_.Examine()) {
+      if (!budget_.Examine() || !Consider(locks_.resources_[at->second])) {
         return at->first.second;
       }
-      Consider(locks_.resources_[at->second]);
     }
     return std::nullopt;
   }
@@ -133,11 +155,9 @@ class Inspection::LockScan {
     while (at != kNoSlot) {
       const Resource& resource = locks_.resources_[at];
       const Token token = resource.lease.token;
-      if (!budget_.Examine()) {
+      if (!budget_.Examine() ||
+          (token >= from_.position && scope_.Covers(resource) && !Consider(resource))) {
         return Cursor{.position = std::max(from_.position, token), .slot = at, .slot_token = token};
-      }
-      if (token >= from_.position && scope_.Covers(resource)) {
-        Consider(resource);
       }
       at = (of_session ? resource.on_session : resource.by_age).next;
     }
@@ -150,34 +170,40 @@ class Inspection::LockScan {
     for (auto at = query_.from.has_value() ? queues.lower_bound(first) : queues.begin();
          at != queues.end(); ++at) {
       const auto& [length, slot] = *at;
-      if (!budget_.Examine()) {
+      const Resource& resource = locks_.resources_[slot];
+      if (!budget_.Examine() || (scope_.Covers(resource) && !Consider(resource))) {
         return Cursor{.position = length, .slot = slot};
-      }
-      if (scope_.Covers(locks_.resources_[slot])) {
-        Consider(locks_.resources_[slot]);
       }
     }
     return std::nullopt;
   }
 
-  // Adds a covered resource to the page if it passes the filters. Most resources of a long scan
-  // fail the first test, which copies nothing.
-  void Consider(const Resource& resource) {
-    const bool needs_holder =
-        !query_.owner.empty() || query_.elections || query_.order == LockOrder::kAge;
-    if (needs_holder ? !resource.held || !ContainsText(resource.lease.owner, query_.owner) ||
-                           (query_.elections && resource.value.empty())
-                     : !resource.held && !resource.delayed && resource.queue == nullptr) {
-      return;
+  // Most resources of a long scan fail this test, so it copies nothing.
+  bool PassesFilters(const Resource& resource) const {
+    if (!needs_holder_) {
+      return resource.held || resource.delayed || resource.queue != nullptr;
+    }
+    return resource.held && ContainsText(resource.lease.owner, query_.owner) &&
+           (!query_.elections || !resource.value.empty()) &&
+           IsOnHost(resource.lease.metadata, query_.host);
+  }
+
+  // Adds a covered resource to the page if it matches. Returns false if it does not fit.
+  bool Consider(const Resource& resource) {
+    if (!PassesFilters(resource)) {
+      return true;
     }
     ResourceView lock = locks_.ViewShort(look_.floors, resource, look_.as_of);
     // The lease or delay may have run out since the last batch.
-    if (needs_holder ? lock.holder == nullptr
-                     : lock.state == ResourceState::kFree && lock.queue_length == 0) {
-      return;
+    if (needs_holder_ ? lock.holder == nullptr
+                      : lock.state == ResourceState::kFree && lock.queue_length == 0) {
+      return true;
     }
-    budget_.AddRow(resource.name.size() + resource.value.size(), resource.lease.metadata);
+    if (!budget_.AddRow(resource.name.size() + resource.value.size(), resource.lease.metadata)) {
+      return false;
+    }
     page_.rows.push_back({scope_.NameOf(resource.name_space), std::move(lock)});
+    return true;
   }
 
   const Sessions& sessions_;
@@ -186,6 +212,7 @@ class Inspection::LockScan {
   const SearchLocks& query_;
   const SearchScope& scope_;
   const Cursor from_;
+  const bool needs_holder_;
   PageBudget budget_;
   PageView<LockRow> page_;
 };
@@ -208,17 +235,18 @@ View Inspection::Answer(const Look& look, const ListWaits& query) const {
   PageBudget budget(query);
   for (auto at = locks_.waiter_by_id_.lower_bound(FirstPosition(query));
        at != locks_.waiter_by_id_.end(); ++at) {
-    if (!budget.Examine()) {
-      page.next = Cursor{.position = at->first};
-      break;
-    }
     const Waiter& waiter = locks_.waiters_[at->second];
     const Resource& resource = locks_.resources_[waiter.resource];
     const bool is_of_session =
         query.session_number == 0 ||
         (waiter.session != kNoSlot && sessions_.At(waiter.session).number == query.session_number);
-    if (is_of_session && scope.Covers(resource)) {
-      budget.AddRow(resource.name.size(), waiter.metadata);
+    const bool matches =
+        is_of_session && scope.Covers(resource) && IsOnHost(waiter.metadata, query.host);
+    if (!budget.Examine() || (matches && !budget.AddRow(resource.name.size(), waiter.metadata))) {
+      page.next = Cursor{.position = at->first};
+      break;
+    }
+    if (matches) {
       page.rows.push_back({scope.NameOf(resource.name_space), resource.name,
                            locks_.ViewWaiter(waiter, look.as_of), waiter.metadata,
                            resource.lease.owner, resource.queue->all.size});
@@ -245,21 +273,17 @@ View Inspection::Answer(const Look& look, const ListSessions& query) const {
   for (auto at = sessions.lower_bound(std::max(FirstPosition(query), query.session_number));
        at != sessions.end() && (query.session_number == 0 || at->first == query.session_number);
        ++at) {
-    if (!budget.Examine(cost)) {
+    const Session& session = sessions_.At(at->second);
+    const Tenant& tenant = namespaces_.TenantAt(session.tenant);
+    const bool matches = !Sessions::IsOver(look.floors, session, look.as_of) &&
+                         scope.Covers(tenant.name_space) &&
+                         (only_principal == nullptr || tenant.principal == *only_principal) &&
+                         PassesSessionFilters(session, query);
+    if (!budget.Examine(cost) || (matches && !budget.AddRow(0, {}))) {
       page.next = Cursor{.position = at->first};
       break;
     }
-    const Session& session = sessions_.At(at->second);
-    if (Sessions::IsOver(look.floors, session, look.as_of) ||
-        !ContainsText(session.owner, query.owner) ||
-        (query.agents && !session.owner.starts_with(kAgentOwnerPrefix))) {
-      continue;
-    }
-    const Tenant& tenant = namespaces_.TenantAt(session.tenant);
-    if (scope.Covers(tenant.name_space) &&
-        (only_principal == nullptr || tenant.principal == *only_principal) &&
-        (query.fingerprint.empty() || Fingerprint(session.id) == query.fingerprint)) {
-      budget.AddRow(0, {});
+    if (matches) {
       page.rows.push_back({scope.NameOf(tenant.name_space), session.number, Fingerprint(session.id),
                            session.owner, tenant.principal, session.ttl,
                            Sessions::End(look.floors, session) - look.as_of, session.holds.size,

@@ -12,6 +12,11 @@ Status CheckSearch(const Search& search) {
                 CheckRange(search.page_size, 0, kListPageMax, "page_size")});
 }
 
+Status CheckHost(const std::string& host) {
+  constexpr std::size_t kHostBytesMax = 255;
+  return CheckText(host, kHostBytesMax, "host");
+}
+
 }  // namespace
 
 Status Check(const SearchLocks& query) {
@@ -20,11 +25,11 @@ Status Check(const SearchLocks& query) {
   }
   const Result<std::string> prefix = ParseLockPrefix(query.prefix);
   return First({CheckSearch(query), prefix.ok() ? Status() : Status(prefix.error()),
-                CheckText(query.owner, kOwnerBytesMax, "owner")});
+                CheckText(query.owner, kOwnerBytesMax, "owner"), CheckHost(query.host)});
 }
 
 Status Check(const ListWaits& query) {
-  return CheckSearch(query);
+  return First({CheckSearch(query), CheckHost(query.host)});
 }
 
 Status Check(const ListSessions& query) {

@@ -18,7 +18,8 @@ namespace holdfast::core {
 inline constexpr std::string_view kAgentOwnerPrefix = "agent@";
 
 // What a caller may read. A search applies it while it scans, so that neither a page nor its cursor
-// names anything else.
+// names anything else. Only the cursor of a scan that has reached its limit of work may have a
+// number, such as a token, of something else.
 struct Visibility {
   std::string principal = {};
   std::vector<std::string> namespaces = {};  // Empty means all.
@@ -59,6 +60,7 @@ struct SearchLocks : Search {
   static constexpr QueryFacts kFacts{.name = "search_locks", .in_namespace = false, .local = true};
   std::string prefix = {};
   std::string owner = {};
+  std::string host = {};
   LockOrder order = LockOrder::kName;
   bool elections = false;
   std::uint64_t session_number = 0;
@@ -66,6 +68,7 @@ struct SearchLocks : Search {
 
 struct ListWaits : Search {
   static constexpr QueryFacts kFacts{.name = "list_waits", .in_namespace = false, .local = true};
+  std::string host = {};
   std::uint64_t session_number = 0;
 };
 

@@ -21,6 +21,7 @@ bool ParseProcessNumber(std::string_view text, std::uint32_t& number) {
 }  // namespace
 
 void AddProcess(const Process& process, std::vector<MetadataEntry>& metadata) {
+  std::erase_if(metadata, [](const MetadataEntry& entry) { return entry.key == kProcessKey; });
   const auto place = std::find_if(metadata.begin(), metadata.end(), [](const MetadataEntry& entry) {
     return entry.key >= kProcessKey;
   });

@@ -24,8 +24,8 @@ struct Process {
   bool operator==(const Process&) const = default;
 };
 
-// Adds the entry to sorted metadata. It does nothing if the metadata already has that key, or if
-// the result would be invalid, because a lock must never fail for the sake of this entry.
+// Adds the entry to sorted metadata, in place of one that the process has written itself. The entry
+// is left out if it does not fit, because a lock must never fail for its sake.
 void AddProcess(const Process& process, std::vector<MetadataEntry>& metadata);
 
 // Returns nothing unless this is a well-formed entry of AddProcess.

@@ -63,6 +63,7 @@ enum class LockOrder {
 struct LockSearch : Search {
   std::string prefix = {};
   std::string owner = {};  // A part of the holder's owner.
+  std::string host = {};   // The host of the holder's agent.
   LockOrder order = LockOrder::kName;
   bool elections = false;            // Only locks whose holder has proclaimed a value.
   std::uint64_t session_number = 0;  // Only the locks of this session. It needs the order kAge.

@@ -1,0 +1,85 @@
+// A request must not be sent to a region whose release cannot decode it.
+#include "service/region/region_links.h"
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <gtest/gtest.h>
+
+namespace holdfast::region {
+namespace {
+
+class RegionLinksTest : public testing::Test, public Transport {
+ protected:
+  void SendToTier(std::uint64_t /*call*/, const etcd::Txn& /*txn*/, Duration /*timeout*/) override {
+  }
+  void WatchTier(std::uint64_t /*watch*/, etcd::Revision /*from*/) override {}
+  void StopTierWatch() override {}
+  void OpenLink(const std::string& /*region*/, std::uint64_t link,
+                const std::string& /*address*/) override {
+    link_ = link;
+  }
+  void SendFrame(const std::string& /*region*/, std::uint64_t /*link*/,
+                 std::string frame) override {
+    for (engine::Proposal& proposal : engine::DecodeForwarded(frame)->proposals) {
+      sent_.emplace_back(core::NameOf(std::get<core::Query>(proposal.request)));
+    }
+  }
+  void CloseLink(const std::string& /*region*/) override {}
+
+  void Forward(std::uint64_t tag, core::Query query) {
+    links_.Forward({.name = "b", .addresses = {"b:1"}},
+                   {engine::EngineInput::Kind::kPropose, 1, {tag, std::move(query)}}, output_);
+    links_.Flush({}, output_);
+  }
+  void AnswerHandshake(std::uint32_t level) {
+    std::vector<engine::Reply> replies;
+    replies.push_back({1, core::View(core::CountsView{.feature_level_max = level})});
+    links_.OnFrame(link_, engine::EncodeReplies(replies), {}, output_);
+    links_.Flush({}, output_);
+  }
+  std::vector<ErrorCode> Errors() const {
+    std::vector<ErrorCode> codes;
+    for (const auto& [front, reply] : output_.replies) {
+      codes.push_back(std::get<Error>(reply.answer).code);
+    }
+    return codes;
+  }
+
+  const core::PlanMove plan_{{}, "eu", "a"};
+  RegionLinks links_{*this, 0};
+  engine::EngineOutput output_;
+  std::uint64_t link_ = 0;
+  std::vector<std::string> sent_;
+};
+
+TEST_F(RegionLinksTest, ANewRequestIsSentOnceTheHandshakeHasShownANewRelease) {
+  Forward(1, plan_);
+  EXPECT_EQ(sent_, std::vector<std::string>{"get_status"});
+  AnswerHandshake(5);
+  Forward(2, plan_);
+  EXPECT_EQ(sent_, (std::vector<std::string>{"get_status", "plan_move", "plan_move"}));
+  EXPECT_TRUE(output_.replies.empty());
+}
+
+TEST_F(RegionLinksTest, AnOlderReleaseGetsOnlyWhatItKnows) {
+  Forward(1, plan_);
+  Forward(2, core::Describe{"eu.default", "a"});
+  AnswerHandshake(0);
+  Forward(3, plan_);
+  EXPECT_EQ(sent_, (std::vector<std::string>{"get_status", "describe"}));
+  EXPECT_EQ(Errors(), std::vector(2, ErrorCode::kUnsupported));
+}
+
+TEST_F(RegionLinksTest, AWaitingRequestFailsWithItsLinkUnlessItWasAbandoned) {
+  Forward(1, plan_);
+  Forward(2, plan_);
+  links_.Abandon({engine::EngineInput::Kind::kAbandon, 1, {1, {}}}, output_);
+  links_.OnLinkBroken(link_, output_);
+  ASSERT_EQ(Errors(), std::vector{ErrorCode::kUnavailable});
+  EXPECT_EQ(output_.replies[0].second.tag, 2U);
+}
+
+}  // namespace
+}  // namespace holdfast::region
