@@ -98,6 +98,16 @@ TEST(MemberInspection, ASearchNeedsNeitherALeaderNorEtcd) {
             1U);
 }
 
+TEST(MemberInspection, ANodeThatHasNotReadTheLogDoesNotClaimThatNothingIsHeld) {
+  sim::Cluster cluster(3, 1);
+  StartAll(cluster, 1);
+  GrantOf(cluster, 1, "a", "r1");
+  cluster.Kill(0);
+  cluster.StopEtcd(Seconds(60));
+  cluster.Start(0);
+  EXPECT_EQ(ErrorOf(AskNode(cluster, 0, SearchOfAll())), ErrorCode::kUnavailable);
+}
+
 TEST(MemberInspection, ALeaderOfAnOlderReleaseGetsNoQueryThatItCannotDecode) {
   sim::Cluster cluster(16, 2);
   cluster.first_feature_level = 2;

@@ -119,6 +119,20 @@ void WritePool(const core::PoolView& pool, v1::PoolDescription& out) {
   }
 }
 
+core::PoolUsageView* PoolUsageIn(engine::Reply& reply) {
+  return std::get_if<core::PoolUsageView>(std::get_if<core::View>(&reply.answer));
+}
+
+Status WriteForwardedPool(const core::PoolUsageView& view, std::size_t index,
+                          v1::PoolDescription& out) {
+  if (index >= view.page.pools.size() ||
+      (index < view.encoded_usage.size() && !out.ParseFromString(view.encoded_usage[index]))) {
+    return UnexpectedReply("a pool's usage");
+  }
+  WritePool(view.page.pools[index], out);
+  return {};
+}
+
 Result<EngineRequest> ReadDescribePool(v1::DescribePoolRequest& request,
                                        const std::string& /*principal*/) {
   SetDefaultNamespace(request);
@@ -128,12 +142,8 @@ Result<EngineRequest> ReadDescribePool(v1::DescribePoolRequest& request,
 
 Status WriteDescribePool(const v1::DescribePoolRequest& request, engine::Reply& reply,
                          v1::PoolDescription& response) {
-  if (auto* forwarded = std::get_if<core::PoolUsageView>(std::get_if<core::View>(&reply.answer))) {
-    if (!response.ParseFromString(forwarded->encoded_usage)) {
-      return UnexpectedReply("DescribePool");
-    }
-    WritePool(forwarded->pool, response);
-    return {};
+  if (const core::PoolUsageView* forwarded = PoolUsageIn(reply)) {
+    return WriteForwardedPool(*forwarded, 0, response);
   }
   const auto pool = ViewOf<core::PoolView>(reply, request.namespace_(), "DescribePool");
   if (!pool.ok()) {
@@ -149,11 +159,20 @@ Result<EngineRequest> ReadListPools(v1::ListPoolsRequest& request,
   return FieldReader().Finish(core::Query(core::ListPools{.name_space = request.namespace_(),
                                                           .prefix = request.prefix(),
                                                           .page_size = request.page_size(),
-                                                          .after = request.page_token()}));
+                                                          .after = request.page_token(),
+                                                          .with_usage = true}));
 }
 
 Status WriteListPools(const v1::ListPoolsRequest& request, engine::Reply& reply,
                       v1::ListPoolsResponse& response) {
+  if (const core::PoolUsageView* forwarded = PoolUsageIn(reply)) {
+    Status status;
+    for (std::size_t i = 0; i < forwarded->page.pools.size() && status.ok(); ++i) {
+      status = WriteForwardedPool(*forwarded, i, *response.add_pools());
+    }
+    response.set_next_page_token(forwarded->page.more ? forwarded->page.last : "");
+    return status;
+  }
   const auto pools = ViewOf<core::PoolsView>(reply, request.namespace_(), "ListPools");
   if (!pools.ok()) {
     return pools.error();
@@ -241,6 +260,12 @@ quota::DemandReport ReadDemand(const v1::QuotaDemand& demand) {
   return report;
 }
 
+// A standby's own coordinator only guesses the demand from the sizes of the leases.
+bool KnowsDemand(const Surroundings& server) {
+  const auto member = server.runner.Stats().member;
+  return !member.has_value() || member->role == engine::Role::kLeading;
+}
+
 void WriteUsage(const std::vector<quota::Usage>& usage, v1::PoolDescription& pool) {
   for (const quota::Usage& agent : usage) {
     v1::PoolDescription::Usage& to = *pool.add_usage();
@@ -314,24 +339,29 @@ void Prepare(const Surroundings& server, const Caller& caller, const v1::SetPool
 }
 
 void AddPoolUsage(quota::CoordinatorThread& coordinator, engine::Reply& reply) {
-  if (auto* view = std::get_if<core::PoolUsageView>(std::get_if<core::View>(&reply.answer))) {
-    v1::PoolDescription usage;
-    WriteUsage(coordinator.GetUsage(view->name_space, view->pool.pool), usage);
-    view->encoded_usage = usage.SerializeAsString();
+  if (core::PoolUsageView* view = PoolUsageIn(reply)) {
+    for (const core::PoolView& pool : view->page.pools) {
+      v1::PoolDescription usage;
+      WriteUsage(coordinator.GetUsage(view->name_space, pool.pool), usage);
+      view->encoded_usage.push_back(usage.SerializeAsString());
+    }
   }
 }
 
 void Complete(const Surroundings& server, const Caller& /*caller*/,
               const v1::DescribePoolRequest& request, v1::PoolDescription& response) {
-  if (response.usage().empty()) {  // Otherwise the leader has added it.
+  if (response.usage().empty() && KnowsDemand(server)) {
     WriteUsage(server.quota.GetUsage(request.namespace_(), response.pool()), response);
   }
 }
 
 void Complete(const Surroundings& server, const Caller& /*caller*/,
               const v1::ListPoolsRequest& request, v1::ListPoolsResponse& response) {
+  const bool knows_demand = KnowsDemand(server);
   for (v1::PoolDescription& pool : *response.mutable_pools()) {
-    WriteUsage(server.quota.GetUsage(request.namespace_(), pool.pool()), pool);
+    if (pool.usage().empty() && knows_demand) {
+      WriteUsage(server.quota.GetUsage(request.namespace_(), pool.pool()), pool);
+    }
   }
 }
 

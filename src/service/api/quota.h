@@ -36,7 +36,7 @@ Result<EngineRequest> ReadListen(v1::ListenRequest& request);
 void Prepare(const Surroundings& server, const Caller& caller, const v1::SetPoolRequest& request,
              EngineRequest& engine_request);
 
-// If the reply describes a pool to a standby, this adds the demand that only the leader knows.
+// If the reply describes pools to a standby, this adds the demand that only the leader knows.
 void AddPoolUsage(quota::CoordinatorThread& coordinator, engine::Reply& reply);
 
 // These add the agents' latest demand reports to the response.

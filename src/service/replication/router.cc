@@ -15,15 +15,25 @@ void Refuse(const EngineInput& input, std::string why, EngineOutput& output) {
   }
 }
 
+bool IsSearch(const core::Query& query) {
+  return core::FactsOf(query).local && !std::holds_alternative<core::GetCounts>(query);
+}
+
 // Makes a query ask for as much as the leader's release can tell.
 void AdaptToLeader(core::Query& query, const Member& member) {
   if (auto* regions = std::get_if<core::DescribeRegions>(&query)) {
     regions->detailed =
         regions->detailed && member.LeaderKnows(core::DescribeRegions::kDetailsLevel);
-  } else if (const auto* pool = std::get_if<core::DescribePool>(&query);
-             pool != nullptr && pool->with_usage &&
-             member.LeaderKnows(core::DescribePoolUsage::kFacts.first_level)) {
-    query = core::DescribePoolUsage{pool->name_space, pool->pool};
+  }
+  if (!member.LeaderKnows(core::ReadPoolUsage::kFacts.first_level)) {
+    return;
+  }
+  const auto* describe = std::get_if<core::DescribePool>(&query);
+  const auto* list = std::get_if<core::ListPools>(&query);
+  if (describe != nullptr && describe->with_usage) {
+    query = core::ReadPoolUsage{.name_space = describe->name_space, .describe = *describe};
+  } else if (list != nullptr && list->with_usage) {
+    query = core::ReadPoolUsage{.name_space = list->name_space, .list = *list};
   }
 }
 
@@ -56,6 +66,11 @@ std::optional<core::View> Router::AnswerLocally(const core::Query& query, Source
 
 void Router::Take(EngineInput&& input, Source source, EngineOutput& output) {
   auto* query = std::get_if<core::Query>(&input.proposal.request);
+  if (query != nullptr && IsSearch(*query) &&
+      (member_.role() == Role::kJoining || member_.role() == Role::kFailed)) {
+    // Its state may be empty or very old, and the result would look like the truth.
+    return Refuse(input, "this node has not read the log, so it cannot be searched", output);
+  }
   if (auto view = query != nullptr ? AnswerLocally(*query, source) : std::nullopt) {
     output.replies.emplace_back(
         input.front, Reply{input.proposal.tag, std::move(*view), member_.machine().index()});

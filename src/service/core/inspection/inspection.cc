@@ -20,8 +20,10 @@ class PageBudget {
   // page must end before it.
   bool Examine(std::size_t cost = 1) {
     examined_ += cost;
-    return examined_ <= kEntriesExaminedMax;
+    return !is_out_of_work();
   }
+  bool is_out_of_work() const { return examined_ > examined_max_; }
+  void LimitWork(std::size_t entries) { examined_max_ = entries; }
   // Counts a row with its fields that can be large. Returns false if the page is full without it.
   // A full page thus ends at a row that the caller may read, and not at whatever comes next.
   bool AddRow(std::size_t bytes, const std::vector<MetadataEntry>& metadata) {
@@ -43,6 +45,7 @@ class PageBudget {
   std::size_t rows_left_;
   std::size_t bytes_ = 0;
   std::size_t examined_ = 0;
+  std::size_t examined_max_ = kEntriesExaminedMax;
 };
 
 bool ContainsText(const std::string& text, const std::string& part) {
@@ -88,7 +91,7 @@ class Inspection::LockScan {
   PageView<LockRow> Run() && {
     switch (query_.order) {
       case LockOrder::kName:
-        page_.next = ByName(query_.elections ? locks_.indexes_.elections() : locks_.ordered_);
+        page_.next = query_.elections ? WalkNames(locks_.indexes_.elections()) : ByName();
         break;
       case LockOrder::kAge:
         page_.next = ByAge();
@@ -101,8 +104,41 @@ class Inspection::LockScan {
   }
 
  private:
+  // A busy service has many idle resources with a history, and may have few that are in use. Once
+  // the walk has taken as long as it would take to sort those, it sorts them instead.
+  std::optional<Cursor> ByName() {
+    const std::size_t in_use = locks_.indexes_.in_use_at_most();
+    if (in_use > kEntriesExaminedMax / 4) {
+      return WalkNames(locks_.ordered_);
+    }
+    budget_.LimitWork(in_use);
+    const std::optional<Cursor> next = WalkNames(locks_.ordered_);
+    return next.has_value() && budget_.is_out_of_work() ? SortThoseInUse(*next) : next;
+  }
+
+  std::optional<Cursor> SortThoseInUse(const Cursor& from) {
+    using Name = std::pair<std::string_view, std::string_view>;
+    std::vector<std::pair<Name, Slot>> rest;
+    for (const Slot slot : locks_.indexes_.ListInUse()) {
+      const Resource& resource = locks_.resources_[slot];
+      if (scope_.Covers(resource) && PassesFilters(resource)) {
+        const Name name(scope_.NameOf(resource.name_space), resource.name);
+        if (name >= Name(from.name_space, from.resource)) {
+          rest.emplace_back(name, slot);
+        }
+      }
+    }
+    std::sort(rest.begin(), rest.end());
+    for (const auto& [name, slot] : rest) {
+      if (!Consider(locks_.resources_[slot])) {
+        return Cursor{.name_space = std::string(name.first), .resource = std::string(name.second)};
+      }
+    }
+    return std::nullopt;
+  }
+
   // This walks only the covered ranges of names, because its cursor is a name.
-  std::optional<Cursor> ByName(const ResourcesByName& index) {
+  std::optional<Cursor> WalkNames(const ResourcesByName& index) {
     const auto& namespaces = scope_.namespaces();
     for (auto at = namespaces.lower_bound(from_.name_space); at != namespaces.end(); ++at) {
       const auto& [name_space, id] = *at;
@@ -202,7 +238,7 @@ class Inspection::LockScan {
     if (!budget_.AddRow(resource.name.size() + resource.value.size(), resource.lease.metadata)) {
       return false;
     }
-    page_.rows.push_back({scope_.NameOf(resource.name_space), std::move(lock)});
+    page_.rows.push_back({std::string(scope_.NameOf(resource.name_space)), std::move(lock)});
     return true;
   }
 
@@ -247,7 +283,7 @@ View Inspection::Answer(const Look& look, const ListWaits& query) const {
       break;
     }
     if (matches) {
-      page.rows.push_back({scope.NameOf(resource.name_space), resource.name,
+      page.rows.push_back({std::string(scope.NameOf(resource.name_space)), resource.name,
                            locks_.ViewWaiter(waiter, look.as_of), waiter.metadata,
                            resource.lease.owner, resource.queue->all.size});
     }
@@ -284,8 +320,8 @@ View Inspection::Answer(const Look& look, const ListSessions& query) const {
       break;
     }
     if (matches) {
-      page.rows.push_back({scope.NameOf(tenant.name_space), session.number, Fingerprint(session.id),
-                           session.owner, tenant.principal, session.ttl,
+      page.rows.push_back({std::string(scope.NameOf(tenant.name_space)), session.number,
+                           Fingerprint(session.id), session.owner, tenant.principal, session.ttl,
                            Sessions::End(look.floors, session) - look.as_of, session.holds.size,
                            session.waits.size});
     }

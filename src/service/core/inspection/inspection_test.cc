@@ -217,6 +217,18 @@ TEST_F(InspectionTest, ALongScanIsSplitAndItsCursorsNameNothingThatTheCallerMayN
   }
 }
 
+TEST_F(InspectionTest, IdleLocksWithAHistoryDoNotSplitASearch) {
+  for (std::size_t i = 0; i < kEntriesExaminedMax + 5; ++i) {
+    const Acquire acquire = AcquireOf("idle/" + std::to_string(i));
+    Apply(acquire);
+    Apply(Release{acquire.resource, acquire.lease_id});
+  }
+  Apply(AcquireOf("z"));
+  Apply(AcquireOf("a"));
+  EXPECT_EQ(Names({}), (std::vector<std::string>{"default:a", "default:z"}));
+  EXPECT_TRUE(cursors_.empty());
+}
+
 TEST_F(InspectionTest, APageByAgeContinuesAfterItsNextLockHasGoneAndOnAnotherNode) {
   std::vector<Acquire> acquires;
   for (const char* name : {"d", "c", "b", "a"}) {

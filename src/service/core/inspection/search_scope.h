@@ -34,7 +34,7 @@ class SearchScope {
            });
   }
   // The namespace must be covered.
-  std::string NameOf(NamespaceId id) const { return std::string(by_id_.find(id)->second); }
+  std::string_view NameOf(NamespaceId id) const { return by_id_.find(id)->second; }
 
  private:
   bool AddNamespace(const Namespaces& namespaces, std::string_view name);

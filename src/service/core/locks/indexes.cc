@@ -1,7 +1,6 @@
 #include "service/core/locks/indexes.h"
 
 #include <algorithm>
-#include <vector>
 
 #include "common/base/check.h"
 
@@ -45,6 +44,27 @@ void LockIndexes::OnQueueChanged(Slot slot, std::uint32_t old_length, std::uint3
   }
 }
 
+void LockIndexes::OnDelayChanged(Slot slot) {
+  if (resources_[slot].delayed) {
+    delayed_.insert(slot);
+  } else {
+    delayed_.erase(slot);
+  }
+}
+
+std::vector<Slot> LockIndexes::ListInUse() const {
+  std::vector<Slot> slots(delayed_.begin(), delayed_.end());
+  for (Slot at = by_age_.first; at != kNoSlot; at = resources_[at].by_age.next) {
+    slots.push_back(at);
+  }
+  for (const auto& [length, slot] : queues_) {
+    if (!resources_[slot].held && !resources_[slot].delayed) {
+      slots.push_back(slot);
+    }
+  }
+  return slots;
+}
+
 void LockIndexes::Build(const ResourcesByName& all) {
   HF_CHECK(by_age_.empty() && queues_.empty(), "the indexes are built only once");
   std::vector<std::pair<Token, Slot>> held;
@@ -56,6 +76,7 @@ void LockIndexes::Build(const ResourcesByName& all) {
     if (resource.queue != nullptr) {
       OnQueueChanged(slot, 0, resource.queue->all.size);
     }
+    OnDelayChanged(slot);
   }
   std::sort(held.begin(), held.end());
   for (const auto& [token, slot] : held) {
@@ -67,18 +88,22 @@ std::string LockIndexes::FindInconsistency(const ResourcesByName& all) const {
   std::size_t held = 0;
   std::size_t queues = 0;
   std::size_t elections = 0;
+  std::size_t delayed = 0;
   for (const auto& [key, slot] : all) {
     const Resource& resource = resources_[slot];
     held += resource.held ? 1 : 0;
     queues += resource.queue != nullptr ? 1 : 0;
+    delayed += resource.delayed ? 1 : 0;
     elections += resource.value.empty() ? 0 : 1;
     if ((resource.queue != nullptr &&
          !queues_.contains(std::pair(resource.queue->all.size, slot))) ||
-        (!resource.value.empty() && !elections_.contains(key))) {
+        (!resource.value.empty() && !elections_.contains(key)) ||
+        (resource.delayed && !delayed_.contains(slot))) {
       return resource.name + " is missing from an index";
     }
   }
-  if (held != by_age_.size || queues != queues_.size() || elections != elections_.size()) {
+  if (held != by_age_.size || queues != queues_.size() || elections != elections_.size() ||
+      delayed != delayed_.size()) {
     return "an index of the locks has the wrong size";
   }
   Token previous = 0;

@@ -9,6 +9,7 @@
 #include <functional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/container/btree_set.h"
 #include "service/core/locks/resource.h"
@@ -30,6 +31,8 @@ class LockIndexes {
   // Call this after the value of a held resource has changed.
   void OnValueChanged(Slot slot);
   void OnQueueChanged(Slot slot, std::uint32_t old_length, std::uint32_t new_length);
+  // Call this after the resource's lock-delay has begun or ended.
+  void OnDelayChanged(Slot slot);
   // Fills the empty indexes after a snapshot has been loaded.
   void Build(const ResourcesByName& all);
 
@@ -40,6 +43,12 @@ class LockIndexes {
   // The held resources that have a value.
   const ResourcesByName& elections() const { return elections_; }
 
+  // A resource is in use while it is held, waited for or in lock-delay. The others, which may be
+  // far more, are only kept for their history. This count includes some resources twice.
+  std::size_t in_use_at_most() const { return by_age_.size + queues_.size() + delayed_.size(); }
+  // Returns each resource that is in use once, in no particular order.
+  std::vector<Slot> ListInUse() const;
+
   // Returns the first difference from what the resources say, or an empty string. Slow.
   std::string FindInconsistency(const ResourcesByName& all) const;
 
@@ -49,6 +58,7 @@ class LockIndexes {
   Slab<Resource>& resources_;
   SlotList by_age_;
   Queues queues_;
+  absl::btree_set<Slot> delayed_;
   ResourcesByName elections_;
 };
 

@@ -199,6 +199,7 @@ void Locks::EndAndHandOver(Context& context, Slot slot, const LeaseEnd& end, boo
   End(context, slot, end);
   if (delay && until.has_value()) {
     resource.delayed = true;
+    indexes_.OnDelayChanged(slot);
     ++namespaces_.At(resource.name_space).delays;
     resource.delay_until = *until;
     if (Tenure& tenure = namespaces_.At(resource.name_space).tenure; tenure.epoch != 0) {
@@ -214,6 +215,7 @@ void Locks::ClearDelay(Context& context, Slot slot) {
   Resource& resource = resources_[slot];
   context.timers.Cancel(resource.delay_until, TimerKind::kDelay, resource.last_token);
   resource.delayed = false;
+  indexes_.OnDelayChanged(slot);
   --namespaces_.At(resource.name_space).delays;
 }
 

@@ -38,8 +38,6 @@ Status CheckMetadata(const std::vector<MetadataEntry>& metadata) {
   return {};
 }
 
-namespace {}  // namespace
-
 const char* CancelResultName(CancelResult result) {
   switch (result) {
     case CancelResult::kBeforeArrival:

@@ -202,10 +202,6 @@ void Archive(A& a, DescribePool& q) {
   a(q.name_space, q.pool);
 }
 template <typename A>
-void Archive(A& a, DescribePoolUsage& q) {
-  a(q.name_space, q.pool);
-}
-template <typename A>
 void Archive(A& a, ListPools& q) {
   a(q.name_space, q.prefix, q.page_size, q.after);
 }
@@ -248,15 +244,6 @@ void Show(S& s, const PoolView& v) {
 }
 
 template <typename A>
-void Archive(A& a, PoolUsageView& v) {
-  a(v.name_space, v.pool, v.encoded_usage);
-}
-template <typename S>
-void Show(S& s, const PoolUsageView& v) {
-  Show(s, v.pool);
-}
-
-template <typename A>
 void Archive(A& a, PoolsView& v) {
   a(v.pools, v.more, v.last);
 }
@@ -266,6 +253,19 @@ void Show(S& s, const PoolsView& v) {
   if (v.more) {
     s("next", v.last);
   }
+}
+
+template <typename A>
+void Archive(A& a, ReadPoolUsage& q) {
+  a(q.name_space, q.describe, q.list);
+}
+template <typename A>
+void Archive(A& a, PoolUsageView& v) {
+  a(v.name_space, v.page, v.encoded_usage);
+}
+template <typename S>
+void Show(S& s, const PoolUsageView& v) {
+  Show(s, v.page);
 }
 
 }  // namespace holdfast::core

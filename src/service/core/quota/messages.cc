@@ -139,8 +139,8 @@ Status Check(const DescribePool& query) {
   return ValidateResource(query.pool);
 }
 
-Status Check(const DescribePoolUsage& query) {
-  return Check(DescribePool{query.name_space, query.pool});
+Status Check(const ReadPoolUsage& query) {
+  return query.describe.has_value() ? Check(*query.describe) : Check(query.list);
 }
 
 Status Check(const ListPools& query) {

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -176,18 +177,7 @@ struct DescribePool {
   static constexpr QueryFacts kFacts{.name = "describe_pool"};
   std::string name_space;
   std::string pool;
-  // The caller also wants the agents' demand, which only the leader has. This is not encoded: a
-  // standby forwards such a query as a DescribePoolUsage.
-  bool with_usage = false;
-
-  const std::string* Subject() const { return &pool; }
-};
-
-struct DescribePoolUsage {
-  static constexpr QueryFacts kFacts{
-      .name = "describe_pool_usage", .nodes_only = true, .first_level = 5};
-  std::string name_space;
-  std::string pool;
+  bool with_usage = false;  // See ReadPoolUsage. It is not encoded.
 
   const std::string* Subject() const { return &pool; }
 };
@@ -198,8 +188,23 @@ struct ListPools {
   std::string prefix;
   std::uint32_t page_size = 0;  // 0 means 100.
   std::string after;            // The last pool of the previous page, or empty for the first page.
+  bool with_usage = false;      // See ReadPoolUsage. It is not encoded.
 
   const std::string* Subject() const { return &prefix; }
+};
+
+// Only the leader knows the agents' demand. A standby therefore forwards a DescribePool or
+// ListPools whose caller wants the usage in this form.
+struct ReadPoolUsage {
+  static constexpr QueryFacts kFacts{
+      .name = "read_pool_usage", .nodes_only = true, .first_level = 5};
+  std::string name_space;
+  std::optional<DescribePool> describe = {};  // If this is not set, `list` counts.
+  ListPools list = {};
+
+  const std::string* Subject() const {
+    return describe.has_value() ? describe->Subject() : list.Subject();
+  }
 };
 
 struct PoolLeaseView {
@@ -222,17 +227,18 @@ struct PoolView {
   std::vector<PoolLeaseView> leases;
 };
 
-struct PoolUsageView {
-  std::string name_space;
-  PoolView pool;
-  // The demand is not part of the state. The leader's server adds it, encoded as in the API.
-  std::string encoded_usage;
-};
-
 struct PoolsView {
   std::vector<PoolView> pools;
   bool more = false;
   std::string last;  // If `more` is set, the next page starts after this pool.
+};
+
+struct PoolUsageView {
+  std::string name_space;
+  PoolsView page;  // For a DescribePool, it has exactly that pool.
+  // The demand is not part of the state. The leader's server adds one entry for each pool, encoded
+  // as in the API.
+  std::vector<std::string> encoded_usage;
 };
 
 // These validate a message without looking at the state.
@@ -242,7 +248,7 @@ Status Check(const OfferQuota& command);
 Status Check(const RenewQuota& command);
 Status Check(const LeaveQuota& command);
 Status Check(const DescribePool& query);
-Status Check(const DescribePoolUsage& query);
+Status Check(const ReadPoolUsage& query);
 Status Check(const ListPools& query);
 
 // Registers the quota messages with the core. Their order defines their stored numbers.
@@ -251,7 +257,7 @@ struct QuotaMessages {
   static constexpr std::uint32_t kFirstLevel = 2;
   using Commands = Types<SetPool, DropPool, OfferQuota, RenewQuota, LeaveQuota>;
   using Outcomes = Types<PoolSet, PoolDropped, QuotaOffered, QuotaRenewed, QuotaRefused>;
-  using Queries = Types<DescribePool, ListPools, DescribePoolUsage>;
+  using Queries = Types<DescribePool, ListPools, ReadPoolUsage>;
   using Views = Types<PoolView, PoolsView, PoolUsageView>;
 
   // This event reports that an agent has expired or left, and that its lease in a pool is free.

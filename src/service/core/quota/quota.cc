@@ -249,8 +249,14 @@ PoolView Quota::Answer(const Look& look, const DescribePool& query) const {
   return view;
 }
 
-PoolUsageView Quota::Answer(const Look& look, const DescribePoolUsage& query) const {
-  return {query.name_space, Answer(look, DescribePool{query.name_space, query.pool}), {}};
+PoolUsageView Quota::Answer(const Look& look, const ReadPoolUsage& query) const {
+  PoolUsageView view{query.name_space, {}, {}};
+  if (query.describe.has_value()) {
+    view.page.pools.push_back(Answer(look, *query.describe));
+  } else {
+    view.page = Answer(look, query.list);
+  }
+  return view;
 }
 
 PoolsView Quota::Answer(const Look& look, const ListPools& query) const {

@@ -63,7 +63,7 @@ class Quota final : public Part {
   Status Admit(const Look& look, const std::string& principal, const LeaveQuota& command) const;
 
   PoolView Answer(const Look& look, const DescribePool& query) const;
-  PoolUsageView Answer(const Look& look, const DescribePoolUsage& query) const;
+  PoolUsageView Answer(const Look& look, const ReadPoolUsage& query) const;
   PoolsView Answer(const Look& look, const ListPools& query) const;
   // Returns how long this renewal can wait before the agent's leases expire.
   Duration TimeLeft(const Look& look, const RenewQuota& command) const;

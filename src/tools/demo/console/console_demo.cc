@@ -60,10 +60,13 @@ Status RunUntilStopped(cli::Format format, const std::stop_token& stop) {
   if (!through_agent.ok()) {
     return through_agent.error();
   }
-  const std::vector<std::jthread> clients = StartClients(**direct, **through_agent);
+  std::vector<std::jthread> clients = StartClients(**direct, **through_agent);
   PrintAddress(format, **server);
   const bool has_failed =
       PollUntil([&] { return !(*direct)->GetStatus().ok(); }, Seconds(1 << 30), Millis(250), stop);
+  for (std::jthread& thread : clients) {
+    thread.request_stop();  // They then stop side by side, and not as each is joined.
+  }
   return has_failed && !stop.stop_requested()
              ? Status(UnavailableError("the demo's server has stopped responding"))
              : Status();

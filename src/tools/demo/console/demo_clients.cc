@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cmath>
 #include <condition_variable>
+#include <functional>
 #include <mutex>
 #include <numbers>
 #include <random>
@@ -48,14 +49,15 @@ client::LockGoal GoalFor(const char* name_space, std::string resource, std::stri
   return goal;
 }
 
-// Waits for the lock, and holds it for about `time` unless it is lost earlier.
-void UseLock(client::Hold& hold, Duration time, const std::stop_token& stop) {
-  const std::stop_callback release(stop, [&hold] { hold.Release(); });
-  if (hold.WaitUntilAcquired().state == client::LockState::kHeld) {
-    Pause(time * RandomBetween(60, 140) / 100, hold.stop_token());
-  }
-  hold.Release();
-  hold.WaitUntilOver();
+// Waits for the lock, and then for about `time` unless it is lost earlier. The caller releases it
+// by destroying the hold.
+void UseLock(const client::Hold& hold, Duration time, const std::stop_token& stop) {
+  // These are polled, because Ctrl-C also stops the server, and a hold would then wait for it.
+  const auto wait_until = [&](const std::function<bool()>& condition, Duration timeout) {
+    return PollUntil(condition, timeout, Millis(20), stop);
+  };
+  wait_until([&] { return hold.EnsureHeld() || IsFinal(hold.Current().state); }, Seconds(120));
+  wait_until([&] { return !hold.EnsureHeld(); }, time * RandomBetween(60, 140) / 100);
 }
 
 // Competes for one lock again and again. With a value in the goal, this is an election.
