@@ -27,7 +27,7 @@ const { outputFiles } = await esbuild.build({
   jsxImportSource: "preact",
   minify: true,
   outdir: "dist",
-  target: ["chrome111", "firefox115", "safari16.4"],
+  target: ["chrome117", "firefox121", "safari16.4"],
   write: false,
 });
 

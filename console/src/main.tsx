@@ -1,4 +1,14 @@
-import { render } from "preact";
 import "uplot/dist/uPlot.min.css";
+import "./styles/base.css";
+import "./styles/shell.css";
+import "./styles/blocks.css";
+import "./styles/controls.css";
+import "./styles/tables.css";
+import "./styles/graphics.css";
 
-render(<h1>Holdfast</h1>, document.body);
+import { render } from "preact";
+import { App } from "./shell/app";
+import { startLogin } from "./state/login";
+
+startLogin();
+render(<App />, document.body.appendChild(document.createElement("div")));

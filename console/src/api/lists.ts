@@ -1,0 +1,66 @@
+// Adapts the API's lists to the common form of logic/paging.
+import { chain, type Source } from "../logic/paging";
+import type { Api } from "./client";
+import { toApiError } from "./error";
+import type { Lock, Session, Wait } from "./locks";
+import type { Query } from "./query";
+import type { CentralPool, LeasedPool } from "./quota";
+
+export function locks(api: Api, query: Query): Source<Lock> {
+  return async (page_token, page_size) => {
+    const page = await api.get("/v1/locks/search", { ...query, page_token, page_size });
+    return { rows: page.locks, next: page.next_page_token };
+  };
+}
+
+export function waits(api: Api, query: Query): Source<Wait> {
+  return async (page_token, page_size) => {
+    const page = await api.get("/v1/locks/waits", { ...query, page_token, page_size });
+    return { rows: page.waits, next: page.next_page_token };
+  };
+}
+
+export function sessions(api: Api, query: Query): Source<Session> {
+  return async (page_token, page_size) => {
+    const page = await api.get("/v1/sessions/list", { ...query, page_token, page_size });
+    return { rows: page.sessions, next: page.next_page_token };
+  };
+}
+
+export type ListedPool = { namespace: string } & (
+  ({ mode: "leased" } & LeasedPool) | ({ mode: "central" } & CentralPool)
+);
+
+function poolsOfMode(
+  api: Api,
+  mode: ListedPool["mode"],
+  namespace: string,
+  prefix: string,
+): Source<ListedPool> {
+  const path = mode === "leased" ? "/v1/quota/list" : "/v1/quota/central/list";
+  return async (page_token, page_size) => {
+    try {
+      const page = await api.get(path, { namespace, prefix, page_token, page_size });
+      const rows = page.pools.map((pool) => ({ ...pool, namespace, mode }) as ListedPool);
+      return { rows, next: page.next_page_token };
+    } catch (error) {
+      // A service whose feature level is too low for this mode has no such pools.
+      if (toApiError(error).reason === "FAILED_PRECONDITION") {
+        return { rows: [], next: "" };
+      }
+      throw error;
+    }
+  };
+}
+
+/** The API lists pools for one namespace, prefix and mode at a time. This joins those lists. */
+export function pools(api: Api, namespaces: string[], prefixes: string[]): Source<ListedPool> {
+  return chain(
+    namespaces.flatMap((namespace) =>
+      prefixes.flatMap((prefix) => [
+        poolsOfMode(api, "leased", namespace, prefix),
+        poolsOfMode(api, "central", namespace, prefix),
+      ]),
+    ),
+  );
+}

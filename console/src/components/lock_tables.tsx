@@ -1,0 +1,161 @@
+// The tables and cells about locks that several views share.
+import type { ComponentChildren } from "preact";
+import type { Holder, Lock, LockName, Process, Wait, Waiter } from "../api/locks";
+import { formatCount, NONE } from "../logic/format";
+import { Badge, Detail } from "./layout";
+import { LockLink } from "./link";
+import { type Column, Table } from "./table";
+import { Owner, Text } from "./text";
+import { Age, Countdown, Remaining } from "./time";
+
+export function lockKey(lock: LockName): string {
+  return `${lock.namespace} ${lock.resource}`;
+}
+
+export function LockCell({ lock }: { lock: LockName }) {
+  return (
+    <>
+      <LockLink lock={lock} />
+      <Detail>{lock.namespace}</Detail>
+    </>
+  );
+}
+
+export function ProcessName({ process }: { process: Process }) {
+  return (
+    <>
+      <Text value={process.program} fallback="Process" /> (pid {process.pid}) on{" "}
+      <Text value={process.host} />
+    </>
+  );
+}
+
+/** A holder or a waiter. The second line names its process if that is known, or its identity. */
+export function ClientCell({ client }: { client: Holder | Waiter }) {
+  return (
+    <>
+      <Owner name={client.owner} />
+      {"revoking" in client && client.revoking && <Badge tone="danger">Being broken</Badge>}
+      {"detached" in client && client.detached && <Badge tone="warning">Disconnected</Badge>}
+      <Detail>
+        {client.process ? (
+          <ProcessName process={client.process} />
+        ) : (
+          <Text value={client.principal} />
+        )}
+      </Detail>
+    </>
+  );
+}
+
+export function StateBadge({ lock }: { lock: Lock }) {
+  if (lock.holder === undefined) {
+    const delayed = lock.state === "IN_DELAY";
+    return (
+      <Badge tone={delayed ? "warning" : "neutral"}>{delayed ? "In lock-delay" : "Free"}</Badge>
+    );
+  }
+  if (lock.holder.revoking) {
+    return <Badge tone="danger">Being broken</Badge>;
+  }
+  return lock.holder.provisional ? (
+    <Badge tone="info">Handing over</Badge>
+  ) : (
+    <Badge tone="good">Held</Badge>
+  );
+}
+
+export function LeaseCountdown({ holder, large }: { holder: Holder; large?: boolean }) {
+  return (
+    <Countdown
+      key={holder.fencing_token}
+      left={holder.lease_left}
+      total={holder.ttl}
+      large={large}
+    />
+  );
+}
+
+function ifHeld(cell: (holder: Holder) => ComponentChildren): Column<Lock>["cell"] {
+  return ({ holder }) => (holder ? cell(holder) : <span class="muted">{NONE}</span>);
+}
+
+export const lockColumns = {
+  name: { title: "Lock", cell: (lock) => <LockCell lock={lock} /> },
+  holder: {
+    title: "Holder",
+    cell: (lock) =>
+      lock.holder ? <ClientCell client={lock.holder} /> : <StateBadge lock={lock} />,
+  },
+  age: {
+    title: "Held for",
+    width: 7.5,
+    numeric: true,
+    cell: ifHeld((holder) => <Age value={holder.held_for} />),
+  },
+  lease: {
+    title: "Lease left",
+    width: 8,
+    numeric: true,
+    cell: ifHeld((holder) => <LeaseCountdown holder={holder} />),
+  },
+  token: {
+    title: "Token",
+    width: 8,
+    numeric: true,
+    cell: ifHeld((holder) => <span class="mono">{holder.fencing_token}</span>),
+  },
+  queue: {
+    title: "Waiting",
+    width: 6,
+    numeric: true,
+    cell: ({ queue_length }) =>
+      queue_length > 0 ? (
+        <Badge tone="warning">{formatCount(queue_length)}</Badge>
+      ) : (
+        <span class="muted">0</span>
+      ),
+  },
+} satisfies Record<string, Column<Lock>>;
+
+export function LockTable({ locks, empty }: { locks: Lock[]; empty: ComponentChildren }) {
+  const columns = Object.values(lockColumns);
+  return <Table label="Locks" columns={columns} rows={locks} keyOf={lockKey} empty={empty} />;
+}
+
+export const waiterColumns: Column<{ waiter: Waiter }>[] = [
+  { title: "Waiter", cell: ({ waiter }) => <ClientCell client={waiter} /> },
+  {
+    title: "Waiting for",
+    width: 7.5,
+    numeric: true,
+    cell: ({ waiter }) => <Age value={waiter.waiting_for} />,
+  },
+  {
+    title: "Gives up in",
+    width: 7.5,
+    numeric: true,
+    cell: ({ waiter }) => <Remaining value={waiter.wait_left} />,
+  },
+];
+
+const waitColumns: Column<Wait>[] = [
+  { title: "Lock", cell: (wait) => <LockCell lock={wait} /> },
+  { title: "Held by", cell: (wait) => <Text value={wait.holder_owner} fallback={NONE} /> },
+  ...waiterColumns,
+];
+
+/** `brief` leaves out the last column, for a narrow card. */
+export function WaitTable(props: { waits: Wait[]; empty: ComponentChildren; brief?: boolean }) {
+  // A wait has no ID, and one owner can wait for a lock several times.
+  const seen = new Map<string, number>();
+  const keyOf = (wait: Wait) => {
+    const key = `${lockKey(wait)} ${wait.waiter.owner}`;
+    seen.set(key, (seen.get(key) ?? 0) + 1);
+    return `${seen.get(key) ?? 0} ${key}`;
+  };
+  const columns = props.brief ? waitColumns.slice(0, -1) : waitColumns;
+  return (
+    <Table label="Waits" columns={columns} rows={props.waits} keyOf={keyOf} empty={props.empty} />
+  );
+}

@@ -1,0 +1,124 @@
+// The overview's cards about the server and its cluster.
+import { ActionButton } from "../actions/host";
+import { StepDownDialog } from "../actions/step_down";
+import type { LeaderChange, NodeStatus, Peer } from "../api/admin";
+import { EtcdTable } from "../components/etcd_table";
+import { Badge, Card, Detail, Empty, Fact } from "../components/layout";
+import { Loaded } from "../components/loaded";
+import { type Column, Table } from "../components/table";
+import { Text } from "../components/text";
+import { Age } from "../components/time";
+import { FromTo, Timeline, type TimelineEvent } from "../components/timeline";
+import { formatCount, NONE } from "../logic/format";
+import { SLOW_MS } from "../logic/poller";
+import { mayAdministerService } from "../logic/rights";
+import { leaderChangeWords } from "../logic/words";
+import { usePoll } from "../state/polling";
+import { useService } from "../state/service";
+
+function Role({ peer, leader }: { peer: Peer; leader: string }) {
+  if (!peer.alive) {
+    return <Badge tone="danger">Down</Badge>;
+  }
+  return peer.name === leader ? (
+    <Badge tone="good">Leader</Badge>
+  ) : (
+    <Badge tone="neutral">Standby</Badge>
+  );
+}
+
+function nodeColumns(node: NodeStatus): Column<Peer>[] {
+  return [
+    {
+      title: "Node",
+      cell: (peer) => (
+        <>
+          <Text value={peer.name} />{" "}
+          {peer.name === node.name && <span class="muted">(this node)</span>}
+          <Detail>
+            <Text value={peer.client_address} />
+          </Detail>
+        </>
+      ),
+    },
+    { title: "Role", width: 7, cell: (peer) => <Role peer={peer} leader={node.leader} /> },
+    { title: "Zone", width: 7, cell: (peer) => <Text value={peer.zone} fallback={NONE} /> },
+    { title: "Log position", width: 8, numeric: true, cell: (peer) => formatCount(peer.index) },
+  ];
+}
+
+function toEvent(change: LeaderChange): TimelineEvent {
+  return {
+    key: change.epoch,
+    at: change.at,
+    words: leaderChangeWords(change.cause),
+    subject: <FromTo from={change.from_node} to={change.to_node} />,
+    tag: `epoch ${change.epoch}`,
+    reason: change.reason,
+    principal: change.principal,
+  };
+}
+
+export function ClusterCards({ node }: { node: NodeStatus }) {
+  const { identity, status } = useService();
+  // A new epoch restarts the poller, so a change appears at once despite the long interval.
+  const history = usePoll([status.data?.epoch], (api) => api.get("/v1/leader-changes"), SLOW_MS);
+  const stepDown = mayAdministerService(identity) && (
+    <ActionButton dialog={<StepDownDialog />}>Step down…</ActionButton>
+  );
+  return (
+    <>
+      <Card title="Nodes" actions={stepDown}>
+        <Loaded from={status}>
+          {() => (
+            <>
+              <Table
+                label="Nodes"
+                columns={nodeColumns(node)}
+                rows={node.nodes}
+                keyOf={(peer) => peer.name}
+              />
+              <h3 class="subheading">etcd</h3>
+              <EtcdTable label="Members of etcd" members={node.etcd} />
+            </>
+          )}
+        </Loaded>
+      </Card>
+      <Card title="Leader changes" hint="The last 16">
+        <Loaded from={history}>
+          {({ changes }) =>
+            changes.length > 0 ? (
+              <Timeline events={changes.map(toEvent)} />
+            ) : (
+              <Empty icon="election" title="No change has been recorded" />
+            )
+          }
+        </Loaded>
+      </Card>
+    </>
+  );
+}
+
+export function ServerCard() {
+  return (
+    <Card title="This server">
+      <Loaded from={useService().status}>
+        {(status) => (
+          <dl class="facts">
+            <Fact label="Mode">{status.node ? "Node of a cluster" : "Single server"}</Fact>
+            <Fact label="Version">
+              {status.version} <span class="mono muted">{status.build}</span>
+            </Fact>
+            <Fact label="Feature level">{status.feature_level}</Fact>
+            <Fact label="Running for">
+              <Age value={status.uptime} />
+            </Fact>
+            <Fact label="Newest token">
+              <span class="mono">{status.fencing_token}</span>
+            </Fact>
+          </dl>
+        )}
+      </Loaded>
+    </Card>
+  );
+}

@@ -1,0 +1,27 @@
+import * as lists from "../api/lists";
+import { Filters, NamespaceFilter } from "../components/filters";
+import { Empty, PageHeader } from "../components/layout";
+import { ListCard } from "../components/list_card";
+import { WaitTable } from "../components/lock_tables";
+import { useList } from "../state/lists";
+import { useRoute } from "../state/router";
+
+export function Waits() {
+  const waits = useList(lists.waits, { namespace: useRoute().params.namespace });
+  const empty = (
+    <Empty icon="wait" title="Nobody is waiting">
+      A request joins a lock's queue if the lock is held and the request allows a wait.
+    </Empty>
+  );
+  return (
+    <>
+      <PageHeader title="Waits">Requests that wait for a lock, the longest wait first.</PageHeader>
+      <Filters>
+        <NamespaceFilter />
+      </Filters>
+      <ListCard from={waits} noun="wait">
+        {(rows) => <WaitTable waits={rows} empty={empty} />}
+      </ListCard>
+    </>
+  );
+}
