@@ -2,6 +2,7 @@ import "uplot/dist/uPlot.min.css";
 import "./styles/base.css";
 import "./styles/shell.css";
 import "./styles/blocks.css";
+import "./styles/status.css";
 import "./styles/controls.css";
 import "./styles/tables.css";
 import "./styles/graphics.css";

@@ -16,7 +16,7 @@ export function Filters({ children }: { children: ComponentChildren }) {
   );
 }
 
-export function TextFilter(props: { parameter: string; label: string; placeholder: string }) {
+export function TextFilter(props: { parameter: string; label: string; example: string }) {
   const value = useRoute().params[props.parameter] ?? "";
   const [draft, setDraft] = useState(value);
   const timer = useRef<number>();
@@ -34,7 +34,7 @@ export function TextFilter(props: { parameter: string; label: string; placeholde
       <input
         type="search"
         value={draft}
-        placeholder={props.placeholder}
+        placeholder={`e.g. ${props.example}`}
         autocomplete="off"
         autocapitalize="off"
         spellcheck={false}

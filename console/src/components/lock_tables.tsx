@@ -5,7 +5,7 @@ import { formatCount, NONE } from "../logic/format";
 import { Badge, Detail } from "./layout";
 import { LockLink } from "./link";
 import { type Column, Table } from "./table";
-import { Owner, Text } from "./text";
+import { Owner, Principal, Text } from "./text";
 import { Age, Countdown, Remaining } from "./time";
 
 export function lockKey(lock: LockName): string {
@@ -41,7 +41,7 @@ export function ClientCell({ client }: { client: Holder | Waiter }) {
         {client.process ? (
           <ProcessName process={client.process} />
         ) : (
-          <Text value={client.principal} />
+          <Principal name={client.principal} />
         )}
       </Detail>
     </>

@@ -4,7 +4,7 @@ import { formatCount } from "../logic/format";
 import { Detail } from "./layout";
 import { AgentLink, SessionLink } from "./link";
 import { type Column, Table } from "./table";
-import { Owner, Text } from "./text";
+import { Owner, Principal } from "./text";
 import { Countdown } from "./time";
 
 export function SessionOwner({ session }: { session: Session }) {
@@ -27,7 +27,7 @@ const columns: Column<Session>[] = [
       <>
         <SessionOwner session={session} />
         <Detail>
-          <Text value={session.principal} />
+          <Principal name={session.principal} />
         </Detail>
       </>
     ),

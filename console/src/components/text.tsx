@@ -26,3 +26,8 @@ export function Text(props: { value: string; mono?: boolean; fallback?: string }
 export function Owner({ name }: { name: string }) {
   return <Text value={name} fallback="(unnamed)" />;
 }
+
+/** Without identities every client is "anonymous", which is not worth a line in each row. */
+export function Principal({ name }: { name: string }) {
+  return name === "anonymous" ? null : <Text value={name} />;
+}

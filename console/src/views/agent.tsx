@@ -82,7 +82,7 @@ export function AgentPage() {
   return (
     <>
       <PageHeader title={owner || "Agent"} parent={{ view: "agents", label: "Agents" }}>
-        The processes of this host that hold or wait for a lock.
+        The processes that hold or wait for a lock on this agent's shared sessions.
       </PageHeader>
       <Loaded from={polled}>
         {({ sessions, processes, partial }) => (

@@ -97,7 +97,7 @@ export function Agents() {
     <>
       <PageHeader title="Agents">Hosts whose processes take locks through an agent.</PageHeader>
       <Filters>
-        <TextFilter parameter="owner" label="Name contains" placeholder="web-1" />
+        <TextFilter parameter="owner" label="Name contains" example="web-1" />
         <NamespaceFilter />
       </Filters>
       <ListCard from={sessions} noun="agent session">

@@ -35,7 +35,7 @@ export function Elections() {
     <>
       <PageHeader title="Elections">Who leads, and what each leader has proclaimed.</PageHeader>
       <Filters>
-        <TextFilter parameter="prefix" label="Name begins with" placeholder="scheduler" />
+        <TextFilter parameter="prefix" label="Name begins with" example="scheduler" />
         <NamespaceFilter />
       </Filters>
       <ListCard from={elections} noun="election">

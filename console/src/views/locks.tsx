@@ -28,8 +28,8 @@ export function Locks() {
     <>
       <PageHeader title="Locks">Who holds what, since when, and how many are waiting.</PageHeader>
       <Filters>
-        <TextFilter parameter="prefix" label="Name begins with" placeholder="orders/" />
-        <TextFilter parameter="owner" label="Owner contains" placeholder="worker-1" />
+        <TextFilter parameter="prefix" label="Name begins with" example="orders/" />
+        <TextFilter parameter="owner" label="Owner contains" example="worker-1" />
         <NamespaceFilter />
         <ChoiceFilter
           parameter="sort"

@@ -145,7 +145,7 @@ export function Namespaces() {
         Each namespace has its own locks, limits and policy.
       </PageHeader>
       <Filters>
-        <TextFilter parameter="search" label="Name contains" placeholder="payments" />
+        <TextFilter parameter="search" label="Name contains" example="payments" />
       </Filters>
       <ScopeNote />
       <Blocks />

@@ -220,8 +220,12 @@ export function Overview() {
             format={format.formatSeconds}
           />
         </Card>
+      </div>
+      <div class="columns top-five">
         <LongestWaits />
         <BusiestLocks />
+      </div>
+      <div class="columns">
         {status.data?.node && <ClusterCards node={status.data.node} />}
         <ThrottledTenants />
         <ServerCard />

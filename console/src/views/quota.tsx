@@ -91,7 +91,7 @@ export function Quota() {
     <>
       <PageHeader title="Quota">Rate limits, their demand, and what they refuse.</PageHeader>
       <Filters>
-        <TextFilter parameter="prefix" label="Name begins with" placeholder="api" />
+        <TextFilter parameter="prefix" label="Name begins with" example="api" />
         <NamespaceChoice namespaces={local} />
       </Filters>
       <ListCard from={names ? pools : { ...pools, error: all.error }} noun="pool">

@@ -22,7 +22,7 @@ export function Sessions() {
     <>
       <PageHeader title="Sessions">Leases that many locks share, the oldest first.</PageHeader>
       <Filters>
-        <TextFilter parameter="owner" label="Owner contains" placeholder="worker-1" />
+        <TextFilter parameter="owner" label="Owner contains" example="worker-1" />
         <NamespaceFilter />
       </Filters>
       <ListCard from={sessions} noun="session">
