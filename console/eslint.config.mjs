@@ -4,7 +4,15 @@ import { defineConfig } from "eslint/config";
 import { fileURLToPath } from "node:url";
 import typescript from "typescript-eslint";
 
-const nodeGlobals = ["AbortController", "console", "fetch", "performance", "process", "URL"];
+const nodeGlobals = [
+  "AbortController",
+  "AbortSignal",
+  "console",
+  "fetch",
+  "performance",
+  "process",
+  "URL",
+];
 // The browser tests pass functions to the page, which use these.
 const pageGlobals = ["document", "localStorage", "sessionStorage", "window"];
 

@@ -1,0 +1,23 @@
+"""The console's login and actions on a single server that has identities."""
+
+import browser
+from lib import harness
+
+
+class Admin(browser.TestCase):
+    def setUp(self):
+        super().setUp()
+        audit = self.path("audit.log")
+        self.node = self.server("--config", browser.write_identities(self.path("holdfast.toml")),
+                                "--set", f"audit_log={audit}")
+        self.settings = {"url": browser.url_of(self.node), "tokens": browser.TOKENS, "auditLog": audit}
+
+    def test_login(self):
+        self.browse("login", self.settings, restart=self.node.restart)
+
+    def test_actions(self):
+        self.browse("actions", self.settings)
+
+
+if __name__ == "__main__":
+    harness.main()
