@@ -12,11 +12,14 @@ export function lockKey(lock: LockName): string {
   return `${lock.namespace} ${lock.resource}`;
 }
 
-export function LockCell({ lock }: { lock: LockName }) {
+export function LockCell({ lock, children }: { lock: LockName; children?: ComponentChildren }) {
   return (
     <>
       <LockLink lock={lock} />
-      <Detail>{lock.namespace}</Detail>
+      <Detail>
+        {lock.namespace}
+        {children}
+      </Detail>
     </>
   );
 }
@@ -145,7 +148,23 @@ const waitColumns: Column<Wait>[] = [
   ...waiterColumns,
 ];
 
-/** `brief` leaves out the last column, for a narrow card. */
+/** A narrow card names the holder below the lock, and leaves out when the waiter gives up. */
+const briefWaitColumns: Column<Wait>[] = [
+  {
+    title: "Lock",
+    cell: (wait) => (
+      <LockCell lock={wait}>
+        {wait.holder_owner !== "" && (
+          <>
+            , held by <Text value={wait.holder_owner} />
+          </>
+        )}
+      </LockCell>
+    ),
+  },
+  ...waiterColumns.slice(0, -1),
+];
+
 export function WaitTable(props: { waits: Wait[]; empty: ComponentChildren; brief?: boolean }) {
   // A wait has no ID, and one owner can wait for a lock several times.
   const seen = new Map<string, number>();
@@ -154,7 +173,7 @@ export function WaitTable(props: { waits: Wait[]; empty: ComponentChildren; brie
     seen.set(key, (seen.get(key) ?? 0) + 1);
     return `${seen.get(key) ?? 0} ${key}`;
   };
-  const columns = props.brief ? waitColumns.slice(0, -1) : waitColumns;
+  const columns = props.brief ? briefWaitColumns : waitColumns;
   return (
     <Table label="Waits" columns={columns} rows={props.waits} keyOf={keyOf} empty={props.empty} />
   );

@@ -50,7 +50,8 @@ export function createPlot(
     axes: [
       {
         ...axis,
-        size: 26,
+        size: 28,
+        gap: 10,
         space: 90,
         incrs: TIME_STEPS,
         grid: { show: false },

@@ -15,7 +15,7 @@ export function ScopeNote() {
     <>
       {here !== undefined && (
         <Note tone="neutral">
-          This list covers the local namespaces of region <Text value={here} /> and the{" "}
+          This page covers the local namespaces of region <Text value={here} /> and the{" "}
           <Link href={hrefOf("regions")}>domains</Link> that it owns.
           {[...groupBy(foreign, (domain) => domain.region)].map(([region, domains]) => (
             <span key={region}>

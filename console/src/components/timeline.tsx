@@ -49,17 +49,17 @@ export function Timeline({ events }: { events: TimelineEvent[] }) {
   );
 }
 
-/** Shows from which node or region to which other one something has moved. */
-export function FromTo({ from, to }: { from: string; to: string }) {
+/** Shows where something has moved. If it came from nowhere else, `place` precedes the name. */
+export function FromTo({ from, to, place }: { from: string; to: string; place: "in" | "on" }) {
+  const moved = from !== "" && from !== to;
   return (
     <>
-      {from !== "" && from !== to && (
+      {moved && (
         <>
-          <span class="plain">from</span> <Text value={from} /> <span class="plain">to</span>{" "}
+          <span class="plain">from</span> <Text value={from} />{" "}
         </>
       )}
-      {(from === "" || from === to) && <span class="plain">in </span>}
-      <Text value={to} />
+      <span class="plain">{moved ? "to" : place}</span> <Text value={to} />
     </>
   );
 }

@@ -85,11 +85,14 @@ export function formatTime(time: Timestamp | number, now = new Date()): string {
   return date.toDateString() === now.toDateString() ? text : `${day.format(date)}, ${text}`;
 }
 
+// Only these words are capitalized at the start of a message, because any other may be a name.
+const OPENING_WORD = /^(an?|if|it|no|nobody|node|nothing|region|the|there|this|voter)(?= )/;
+
 /** Turns a message of the server, which is a clause in lower case, into a sentence. */
 export function toSentence(message: string): string {
-  // Only common opening words are capitalized, because any other word may be a name.
-  const text = message.replace(/^(a|an|if|it|no|nobody|nothing|the|there|this)(?= )/, (word) =>
-    word.replace(/^./, (letter) => letter.toUpperCase()),
+  const text = message.replace(
+    OPENING_WORD,
+    (word) => word.charAt(0).toUpperCase() + word.slice(1),
   );
   return text === "" || /[.!?]$/.test(text) ? text : `${text}.`;
 }

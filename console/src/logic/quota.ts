@@ -107,7 +107,7 @@ export function usageByRegion(pool: LeasedPool): RegionUse[] {
   });
 }
 
-/** Attributes all that an agent refuses to the cause of its last refusal, as it reports no other. */
+/** An agent reports only the cause of its last refusal, so that stands for all its refusals. */
 export function refusalsByCause(pool: LeasedPool): { cause: string; amount: number }[] {
   const refusing = usageByAgent(pool).filter((use) => use.refused > 0);
   return [...groupBy(refusing, (use) => use.cause)].map(([cause, uses]) => ({

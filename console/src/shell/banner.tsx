@@ -8,18 +8,18 @@ import { useStore } from "../state/store";
 
 /** Says why the page is not live. It floats above the page, so that nothing moves. */
 export function Banner() {
-  const [error] = useStore(failures).values();
-  const errors = [...failures.value.values()];
+  const errors = [...useStore(failures).values()];
+  const [error] = errors;
   // While the status still arrives, a request without a response is waiting for a leader.
   const statusFails = useService().status.error !== undefined;
   const away = statusFails && errors.some(({ reason }) => reason === UNREACHABLE);
+  const headline = away ? "The server is not responding." : "Some data is out of date.";
   return (
     <div class="banner" role="alert">
       {error && (
         <Note tone={away ? "danger" : "warning"}>
-          <strong>{away ? "The server is not responding." : "Some data is out of date."}</strong>{" "}
-          {!away && <Text value={toSentence(error.message)} />} You see the last known state, and
-          the console keeps trying.
+          <strong>{headline}</strong> {!away && <Text value={toSentence(error.message)} />} You see
+          the last known state, and the console keeps trying.
         </Note>
       )}
     </div>

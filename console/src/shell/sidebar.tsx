@@ -20,7 +20,7 @@ export function Brand() {
 
 export function Sidebar({ section }: { section: string }) {
   const { identity, alarms, status, regions } = useService();
-  const place = [regions.data?.region, status.data?.node?.name].filter(Boolean).join(" · ");
+  const place = [regions.data?.region, status.data?.node?.name].filter(Boolean).join(" / ");
   return (
     <header class="sidebar">
       <div class="sidebar-top">

@@ -3,17 +3,17 @@ import { ActionButton } from "../actions/host";
 import { StepDownDialog } from "../actions/step_down";
 import type { LeaderChange, NodeStatus, Peer } from "../api/admin";
 import { EtcdTable } from "../components/etcd_table";
-import { Badge, Card, Detail, Empty, Fact } from "../components/layout";
+import { Badge, Card, Detail, Empty, Fact, Tile } from "../components/layout";
 import { Loaded } from "../components/loaded";
 import { type Column, Table } from "../components/table";
 import { Text } from "../components/text";
-import { Age } from "../components/time";
+import { Age, Time } from "../components/time";
 import { FromTo, Timeline, type TimelineEvent } from "../components/timeline";
 import { formatCount, NONE } from "../logic/format";
 import { SLOW_MS } from "../logic/poller";
 import { mayAdministerService } from "../logic/rights";
 import { leaderChangeWords } from "../logic/words";
-import { usePoll } from "../state/polling";
+import { type Polled, usePoll } from "../state/polling";
 import { useService } from "../state/service";
 
 function Role({ peer, leader }: { peer: Peer; leader: string }) {
@@ -52,17 +52,43 @@ function toEvent(change: LeaderChange): TimelineEvent {
     key: change.epoch,
     at: change.at,
     words: leaderChangeWords(change.cause),
-    subject: <FromTo from={change.from_node} to={change.to_node} />,
+    subject: <FromTo from={change.from_node} to={change.to_node} place="on" />,
     tag: `epoch ${change.epoch}`,
     reason: change.reason,
     principal: change.principal,
   };
 }
 
-export function ClusterCards({ node }: { node: NodeStatus }) {
-  const { identity, status } = useService();
+type LeaderHistory = Polled<{ changes: LeaderChange[] }>;
+
+export function useLeaderHistory(): LeaderHistory {
+  const status = useService().status.data;
   // A new epoch restarts the poller, so a change appears at once despite the long interval.
-  const history = usePoll([status.data?.epoch], (api) => api.get("/v1/leader-changes"), SLOW_MS);
+  const inputs = status?.node ? [status.epoch] : null;
+  return usePoll(inputs, (api) => api.get("/v1/leader-changes"), SLOW_MS);
+}
+
+/** The tile also says why this node leads, which is the first question after a failover. */
+export function LeaderTile(props: { leader: string; epoch: string; history: LeaderHistory }) {
+  const change = props.history.data?.changes.find(({ epoch }) => epoch === props.epoch);
+  const cause = change && (
+    <>
+      {leaderChangeWords(change.cause).label} at <Time value={change.at} />
+    </>
+  );
+  return (
+    <Tile
+      label="Leader"
+      hint={cause ?? `Epoch ${props.epoch}`}
+      tone={props.leader ? undefined : "danger"}
+    >
+      <Text value={props.leader || "None"} />
+    </Tile>
+  );
+}
+
+export function ClusterCards({ node, history }: { node: NodeStatus; history: LeaderHistory }) {
+  const { identity, status } = useService();
   const stepDown = mayAdministerService(identity) && (
     <ActionButton dialog={<StepDownDialog />}>Step down…</ActionButton>
   );

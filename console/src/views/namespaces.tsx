@@ -85,7 +85,7 @@ function Blocks() {
         ?.filter((block) => toSeconds(block.locks) > 0)
         .map(({ namespace, locks }) => (
           <Note key={namespace} tone="warning">
-            After a restore or a recovery, <strong>{namespace}</strong> grants nothing for another{" "}
+            After a restore, <strong>{namespace}</strong> grants nothing for another{" "}
             {formatDuration(locks)}.
           </Note>
         ))}

@@ -1,3 +1,4 @@
+import type { ComponentChildren } from "preact";
 import type { HotResource, Status, Throttled } from "../api/admin";
 import * as lists from "../api/lists";
 import { Alarms } from "../components/alarms";
@@ -7,6 +8,7 @@ import { Link } from "../components/link";
 import { Loaded } from "../components/loaded";
 import { LockCell, WaitTable } from "../components/lock_tables";
 import { seriesColor } from "../components/plot";
+import { ScopeNote } from "../components/scope_note";
 import { type Column, Table } from "../components/table";
 import { Text } from "../components/text";
 import * as format from "../logic/format";
@@ -18,7 +20,7 @@ import { throttleWords } from "../logic/words";
 import { usePoll } from "../state/polling";
 import { hrefOf } from "../state/router";
 import { useService } from "../state/service";
-import { ClusterCards, ServerCard } from "./cluster";
+import { ClusterCards, LeaderTile, ServerCard, useLeaderHistory } from "./cluster";
 
 const TOP_ROWS = 5;
 
@@ -42,6 +44,9 @@ function Health({ status }: { status: Status }) {
   if (polled.error ?? regions.error?.transient) {
     return <Note tone="warning">The health of the service is unknown right now.</Note>;
   }
+  if (status.node && !regions.data && !regions.error) {
+    return <Note tone="neutral">Checking for alarms…</Note>;
+  }
   return status.node?.leader === "" ? (
     <Note tone="warning">The cluster is choosing a leader.</Note>
   ) : (
@@ -51,22 +56,15 @@ function Health({ status }: { status: Status }) {
   );
 }
 
-function Tiles({ status }: { status: Status }) {
+function Tiles({ status, children }: { status: Status; children: ComponentChildren }) {
   const { activity, rates } = useService();
   const now = rates.at(-1)?.value;
   const throttled = activity.data?.throttled ?? [];
+  const [worst] = throttled;
   const tenants = new Set(throttled.map((row) => `${row.namespace} ${row.principal}`)).size;
   return (
     <dl class="tiles">
-      {status.node && (
-        <Tile
-          label="Leader"
-          hint={`Epoch ${status.epoch}`}
-          tone={status.node.leader ? undefined : "danger"}
-        >
-          <Text value={status.node.leader || "None"} />
-        </Tile>
-      )}
+      {children}
       <Tile label="Locks held" hint={now && `${format.formatRate(now.grants)} granted`}>
         <Link href={hrefOf("locks")}>{format.formatCount(status.holds)}</Link>
       </Tile>
@@ -78,7 +76,15 @@ function Tiles({ status }: { status: Status }) {
       </Tile>
       <Tile
         label="Throttled tenants"
-        hint={<Text value={throttled[0]?.principal ?? "No refusals"} />}
+        hint={
+          worst ? (
+            <>
+              <Text value={worst.principal} /> in {worst.namespace}
+            </>
+          ) : (
+            "No refusals"
+          )
+        }
         tone={tenants > 0 ? "warning" : undefined}
       >
         {tenants}
@@ -197,6 +203,7 @@ function ThrottledTenants() {
 
 export function Overview() {
   const { status, rates } = useService();
+  const history = useLeaderHistory();
   return (
     <>
       <PageHeader title="Overview">The health and the load of the service, live.</PageHeader>
@@ -204,7 +211,11 @@ export function Overview() {
         {(data) => (
           <div class="stack">
             <Health status={data} />
-            <Tiles status={data} />
+            <Tiles status={data}>
+              {data.node && (
+                <LeaderTile leader={data.node.leader} epoch={data.epoch} history={history} />
+              )}
+            </Tiles>
           </div>
         )}
       </Loaded>
@@ -221,12 +232,13 @@ export function Overview() {
           />
         </Card>
       </div>
+      <ScopeNote />
       <div class="columns top-five">
         <LongestWaits />
         <BusiestLocks />
       </div>
       <div class="columns">
-        {status.data?.node && <ClusterCards node={status.data.node} />}
+        {status.data?.node && <ClusterCards node={status.data.node} history={history} />}
         <ThrottledTenants />
         <ServerCard />
       </div>

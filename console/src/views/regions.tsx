@@ -121,7 +121,8 @@ function regionColumns(here: string): Column<Region>[] {
       title: "Round trip",
       width: 6,
       numeric: true,
-      cell: ({ round_trip }) => (toSeconds(round_trip) > 0 ? formatDuration(round_trip) : NONE),
+      cell: ({ answers, round_trip }) =>
+        answers && toSeconds(round_trip) > 0 ? formatDuration(round_trip) : NONE,
     },
   ];
 }
@@ -132,7 +133,7 @@ function toEvent(move: DomainMove): TimelineEvent {
     key: `${move.domain} ${move.epoch}`,
     at: move.at,
     words: { ...words, label: `${move.domain}: ${words.label}` },
-    subject: <FromTo from={move.from_region} to={move.to_region} />,
+    subject: <FromTo from={move.from_region} to={move.to_region} place="in" />,
     tag: `epoch ${move.epoch}`,
   };
 }

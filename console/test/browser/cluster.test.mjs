@@ -50,6 +50,7 @@ browserTest(
     await control("kill", leader);
     await shows(newestChange(page), `Failover from n${leader}`, "crashed, hung or lost etcd");
     await shows(tile(page, "Leader"), `n${await control("leader")}`);
+    await shows(page.locator(".tile"), "Leader", "Failover at");
     await shows(rows(card(page, "Nodes")), `n${leader}`, "Down");
     await shows(page.getByRole("list", { name: "Alarms" }), "NODE_DOWN", `n${leader}`, "Next step");
     await shows(page.getByRole("navigation"), "alarm");

@@ -126,8 +126,8 @@ browserTest("an agent shows the processes that hold and wait", async (page) => {
   await checkLook(page, "agents");
   await page.getByRole("link", { name: /^agent@/ }).click();
   await shows(rows(card(page, "Processes")), "backup", String(holder), "jobs/backup");
-  const waiter = await control("lock_behind_agent", "<i>\u202eשלום", "ledger/open");
-  await shows(rows(card(page, "Processes")), String(waiter), "ledger/open", "<i>U+202Eשלום");
+  const waiter = await control("lock_behind_agent", "<i>\u202eשלום", "scheduler");
+  await shows(rows(card(page, "Processes")), String(waiter), "scheduler", "<i>U+202Eשלום");
   await checkLook(page, "agent");
   await link(page, "jobs/backup").click();
   await shows(card(page, "Holder"), `backup (pid ${holder})`, `uid ${process.getuid()}`);
