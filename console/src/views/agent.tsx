@@ -9,7 +9,7 @@ import { type Column, Table } from "../components/table";
 import { Text } from "../components/text";
 import { formatCount, NONE } from "../logic/format";
 import { groupByProcess, type ProcessUse } from "../logic/group";
-import { chain, fillPage, PAGE_ROWS, type Source } from "../logic/paging";
+import { fillPage, PAGE_ROWS } from "../logic/paging";
 import { usePoll } from "../state/polling";
 import { useRoute } from "../state/router";
 
@@ -23,17 +23,13 @@ async function loadAgent(api: Api, owner: string) {
     const page = await matching(token, size);
     return { ...page, rows: page.rows.filter((session) => session.owner === owner) };
   };
-  const sessions = (await fillPage(exactly)).rows;
-  const gather = <Row,>(
-    count: "holds" | "waits",
-    list: (session_number: string) => Source<Row>,
-  ) => {
-    const busy = sessions.filter((session) => session[count] > 0);
-    return fillPage(chain(busy.map((session) => list(session.session_number))), "", ROWS_MAX);
-  };
-  const [locks, waits] = await Promise.all([
-    gather("holds", (session_number) => lists.locks(api, { session_number, order: "AGE" })),
-    gather("waits", (session_number) => lists.waits(api, { session_number })),
+  // Not every lock of a process is on a shared session, so the locks are found by their host.
+  const host = owner.replace(/^agent@/, "");
+  const none = { rows: [], next: "" };
+  const [{ rows: sessions }, locks, waits] = await Promise.all([
+    fillPage(exactly),
+    host ? fillPage(lists.locks(api, { host }), "", ROWS_MAX) : none,
+    host ? fillPage(lists.waits(api, { host }), "", ROWS_MAX) : none,
   ]);
   const partial = locks.next !== "" || waits.next !== "";
   return { sessions, processes: groupByProcess(locks.rows, waits.rows), partial };
@@ -78,11 +74,11 @@ const columns: Column<ProcessUse>[] = [
 export function AgentPage() {
   const { owner = "" } = useRoute().params;
   const polled = usePoll([owner], (api) => loadAgent(api, owner));
-  const partialHint = `Of the first ${ROWS_MAX} locks and waits. The sessions list all of them.`;
+  const partialHint = `Of the first ${ROWS_MAX} locks and waits. The shared sessions list more.`;
   return (
     <>
       <PageHeader title={owner || "Agent"} parent={{ view: "agents", label: "Agents" }}>
-        The processes that hold or wait for a lock on this agent's shared sessions.
+        The processes of this host that hold or wait for a lock.
       </PageHeader>
       <Loaded from={polled}>
         {({ sessions, processes, partial }) => (

@@ -128,8 +128,11 @@ browserTest("an agent shows the processes that hold and wait", async (page) => {
   await shows(rows(card(page, "Processes")), "backup", String(holder), "jobs/backup");
   const waiter = await control("lock_behind_agent", "<i>\u202eשלום", "scheduler");
   await shows(rows(card(page, "Processes")), String(waiter), "scheduler", "<i>U+202Eשלום");
+  // A second process that wants the same lock waits outside of the shared session.
+  const rival = await control("lock_behind_agent", "restore", "jobs/backup");
+  await shows(rows(card(page, "Processes")), "restore", String(rival), "jobs/backup");
   await checkLook(page, "agent");
-  await link(page, "jobs/backup").click();
+  await link(page, "jobs/backup").first().click();
   await shows(card(page, "Holder"), `backup (pid ${holder})`, `uid ${process.getuid()}`);
 });
 
