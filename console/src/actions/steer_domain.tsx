@@ -13,8 +13,9 @@ const REPEAT_MS = 1_000;
 /** Repeats the request until it is decided or the dialog closes. That is always safe. */
 async function steer({ api, reason, showProgress }: Attempt<unknown>, request: object) {
   for (let pending = false; ; pending = true) {
+    // Each request with a reason adds a line to the audit log, so only the first has one.
     const { outcome, message } = await api
-      .post("/v1/regions/steer", { ...request, reason })
+      .post("/v1/regions/steer", pending ? request : { ...request, reason })
       .catch((thrown: unknown) => {
         const error = toApiError(thrown);
         if (!pending || !error.transient || api.signal.aborted) {

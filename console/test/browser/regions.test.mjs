@@ -10,7 +10,7 @@ import {
   rows,
   shows,
 } from "./lib/console.mjs";
-import { audited, control, Service, settings } from "./lib/service.mjs";
+import { audited, auditLines, control, Service, settings } from "./lib/service.mjs";
 
 const { a } = settings.urls;
 const service = new Service(a);
@@ -76,6 +76,8 @@ browserTest(
     await shows(page.locator("tr"), "Draining", "Moving to b");
     await service.release(grant);
     await shows(page.getByRole("status"), "The domain jobs is in region b");
+    await audited({ kind: "reason", reason: "Empty this region" });
+    assert.equal(auditLines().filter((line) => line.reason === "Empty this region").length, 1);
   },
 );
 
