@@ -244,6 +244,158 @@ paths:
         "500": {$ref: "#/components/responses/UnknownOutcome"}
         "503": {$ref: "#/components/responses/Unavailable"}
         default: {$ref: "#/components/responses/OtherError"}
+  /v1/locks/search:
+    get:
+      operationId: searchLocks
+      tags: [locks]
+      summary: Filter and sort the locks of all namespaces
+      description: >-
+        The node responds from its own copy of the state, which may lag, and returns only what the caller may read. A
+        page may be short or empty although more follow, so continue until `next_page_token` is empty. An agent does not
+        serve this operation.
+      parameters:
+        - name: namespace
+          in: query
+          description: "Searches only this namespace. By default, the search covers all that the caller may use."
+          schema: {type: string}
+        - {name: prefix, in: query, description: Selects the names that begin with this text., schema: {type: string}}
+        - name: owner
+          in: query
+          description: "Selects the owners that contain this text, which is case-sensitive."
+          schema: {type: string}
+        - {name: order, in: query, schema: {$ref: "#/components/schemas/SearchLocksRequestOrder"}}
+        - name: elections
+          in: query
+          description: Selects only the locks whose holder has published a value.
+          schema: {type: boolean}
+        - name: session_number
+          in: query
+          description: "Selects the locks of the session with this number. It needs the order `AGE`."
+          schema: {$ref: "#/components/schemas/Uint64"}
+        - name: page_size
+          in: query
+          description: "The maximum number of results. The default is 100, and the limit is 1,000."
+          schema: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
+        - name: page_token
+          in: query
+          description: "The `next_page_token` of the previous page."
+          schema: {type: string}
+        - {$ref: "#/components/parameters/Holdfast-Linger"}
+      responses:
+        "200":
+          description: The service has decided the request.
+          headers:
+            Holdfast-Leader: {$ref: "#/components/headers/Holdfast-Leader"}
+            Holdfast-Home: {$ref: "#/components/headers/Holdfast-Home"}
+          content: {application/json: {schema: {$ref: "#/components/schemas/SearchLocksResponse"}}}
+        "400": {$ref: "#/components/responses/InvalidArgument"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/PermissionDenied"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/FailedPrecondition"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/UnknownOutcome"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/OtherError"}
+    post:
+      operationId: searchLocksByPost
+      tags: [locks]
+      summary: Filter and sort the locks of all namespaces
+      description: >-
+        The node responds from its own copy of the state, which may lag, and returns only what the caller may read. A
+        page may be short or empty although more follow, so continue until `next_page_token` is empty. An agent does not
+        serve this operation.
+      parameters: [{$ref: "#/components/parameters/Holdfast-Linger"}]
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/SearchLocksRequest"}}}
+      responses:
+        "200":
+          description: The service has decided the request.
+          headers:
+            Holdfast-Leader: {$ref: "#/components/headers/Holdfast-Leader"}
+            Holdfast-Home: {$ref: "#/components/headers/Holdfast-Home"}
+          content: {application/json: {schema: {$ref: "#/components/schemas/SearchLocksResponse"}}}
+        "400": {$ref: "#/components/responses/InvalidArgument"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/PermissionDenied"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/FailedPrecondition"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/UnknownOutcome"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/OtherError"}
+  /v1/locks/waits:
+    get:
+      operationId: listWaits
+      tags: [locks]
+      summary: "List the requests that wait for a lock, the longest wait first"
+      description: >-
+        The node responds from its own copy of the state, which may lag, and returns only what the caller may read. A
+        page may be short or empty although more follow, so continue until `next_page_token` is empty. An agent does not
+        serve this operation.
+      parameters:
+        - name: namespace
+          in: query
+          description: "Searches only this namespace. By default, the search covers all that the caller may use."
+          schema: {type: string}
+        - name: session_number
+          in: query
+          description: "Selects one session by the number that `/v1/sessions/list` returns."
+          schema: {$ref: "#/components/schemas/Uint64"}
+        - name: page_size
+          in: query
+          description: "The maximum number of results. The default is 100, and the limit is 1,000."
+          schema: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
+        - name: page_token
+          in: query
+          description: "The `next_page_token` of the previous page."
+          schema: {type: string}
+        - {$ref: "#/components/parameters/Holdfast-Linger"}
+      responses:
+        "200":
+          description: The service has decided the request.
+          headers:
+            Holdfast-Leader: {$ref: "#/components/headers/Holdfast-Leader"}
+            Holdfast-Home: {$ref: "#/components/headers/Holdfast-Home"}
+          content: {application/json: {schema: {$ref: "#/components/schemas/ListWaitsResponse"}}}
+        "400": {$ref: "#/components/responses/InvalidArgument"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/PermissionDenied"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/FailedPrecondition"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/UnknownOutcome"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/OtherError"}
+    post:
+      operationId: listWaitsByPost
+      tags: [locks]
+      summary: "List the requests that wait for a lock, the longest wait first"
+      description: >-
+        The node responds from its own copy of the state, which may lag, and returns only what the caller may read. A
+        page may be short or empty although more follow, so continue until `next_page_token` is empty. An agent does not
+        serve this operation.
+      parameters: [{$ref: "#/components/parameters/Holdfast-Linger"}]
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/ListWaitsRequest"}}}
+      responses:
+        "200":
+          description: The service has decided the request.
+          headers:
+            Holdfast-Leader: {$ref: "#/components/headers/Holdfast-Leader"}
+            Holdfast-Home: {$ref: "#/components/headers/Holdfast-Home"}
+          content: {application/json: {schema: {$ref: "#/components/schemas/ListWaitsResponse"}}}
+        "400": {$ref: "#/components/responses/InvalidArgument"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/PermissionDenied"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/FailedPrecondition"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/UnknownOutcome"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/OtherError"}
   /v1/locks/check-token:
     get:
       operationId: checkToken
@@ -512,6 +664,86 @@ paths:
             Holdfast-Leader: {$ref: "#/components/headers/Holdfast-Leader"}
             Holdfast-Home: {$ref: "#/components/headers/Holdfast-Home"}
           content: {application/json: {schema: {$ref: "#/components/schemas/DescribeSessionResponse"}}}
+        "400": {$ref: "#/components/responses/InvalidArgument"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/PermissionDenied"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/FailedPrecondition"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/UnknownOutcome"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/OtherError"}
+  /v1/sessions/list:
+    get:
+      operationId: listSessions
+      tags: [sessions]
+      summary: "List the open sessions, the oldest first"
+      description: >-
+        An identity with an `allow` list sees only its own sessions. The node responds from its own copy of the state,
+        which may lag, and returns only what the caller may read. A page may be short or empty although more follow, so
+        continue until `next_page_token` is empty. An agent does not serve this operation.
+      parameters:
+        - name: namespace
+          in: query
+          description: "Searches only this namespace. By default, the search covers all that the caller may use."
+          schema: {type: string}
+        - name: owner
+          in: query
+          description: "Selects the owners that contain this text, which is case-sensitive."
+          schema: {type: string}
+        - {name: agents, in: query, description: Selects only the shared sessions of agents., schema: {type: boolean}}
+        - name: session_fp
+          in: query
+          description: Selects the session with this fingerprint. This is slower than its number.
+          schema: {type: string}
+        - name: session_number
+          in: query
+          description: "Selects one session by the number that `/v1/sessions/list` returns."
+          schema: {$ref: "#/components/schemas/Uint64"}
+        - name: page_size
+          in: query
+          description: "The maximum number of results. The default is 100, and the limit is 1,000."
+          schema: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
+        - name: page_token
+          in: query
+          description: "The `next_page_token` of the previous page."
+          schema: {type: string}
+        - {$ref: "#/components/parameters/Holdfast-Linger"}
+      responses:
+        "200":
+          description: The service has decided the request.
+          headers:
+            Holdfast-Leader: {$ref: "#/components/headers/Holdfast-Leader"}
+            Holdfast-Home: {$ref: "#/components/headers/Holdfast-Home"}
+          content: {application/json: {schema: {$ref: "#/components/schemas/ListSessionsResponse"}}}
+        "400": {$ref: "#/components/responses/InvalidArgument"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/PermissionDenied"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/FailedPrecondition"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/UnknownOutcome"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/OtherError"}
+    post:
+      operationId: listSessionsByPost
+      tags: [sessions]
+      summary: "List the open sessions, the oldest first"
+      description: >-
+        An identity with an `allow` list sees only its own sessions. The node responds from its own copy of the state,
+        which may lag, and returns only what the caller may read. A page may be short or empty although more follow, so
+        continue until `next_page_token` is empty. An agent does not serve this operation.
+      parameters: [{$ref: "#/components/parameters/Holdfast-Linger"}]
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/ListSessionsRequest"}}}
+      responses:
+        "200":
+          description: The service has decided the request.
+          headers:
+            Holdfast-Leader: {$ref: "#/components/headers/Holdfast-Leader"}
+            Holdfast-Home: {$ref: "#/components/headers/Holdfast-Home"}
+          content: {application/json: {schema: {$ref: "#/components/schemas/ListSessionsResponse"}}}
         "400": {$ref: "#/components/responses/InvalidArgument"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/PermissionDenied"}
@@ -1651,7 +1883,9 @@ components:
           type: object
           additionalProperties: {type: string}
           description: "Labels of the lease. There are at most 16, with 1,024 bytes in total."
-        process: {$ref: "#/components/schemas/Process"}
+        process:
+          $ref: "#/components/schemas/Process"
+          description: The process that asked for the lock. It is absent unless an agent has reported it.
     Int64: {description: A signed 64-bit integer., type: string, pattern: "^-?[0-9]+$", examples: ["-42"]}
     KeepAliveRequest:
       type: object
@@ -1794,6 +2028,90 @@ components:
         holder: {$ref: "#/components/schemas/Holder"}
         queue_length: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
         name: {type: string, description: "The readable spelling of `resource`. Older servers omit it."}
+    ListSessionsRequest:
+      type: object
+      properties:
+        namespace:
+          type: string
+          description: "Searches only this namespace. By default, the search covers all that the caller may use."
+        owner: {type: string, description: "Selects the owners that contain this text, which is case-sensitive."}
+        agents: {type: boolean, description: Selects only the shared sessions of agents.}
+        session_fp:
+          type: string
+          description: Selects the session with this fingerprint. This is slower than its number.
+        session_number:
+          $ref: "#/components/schemas/Uint64"
+          description: "Selects one session by the number that `/v1/sessions/list` returns."
+        page_size:
+          type: integer
+          format: int64
+          minimum: 0
+          maximum: 4294967295
+          description: "The maximum number of results. The default is 100, and the limit is 1,000."
+        page_token: {type: string, description: "The `next_page_token` of the previous page."}
+    ListSessionsResponse:
+      type: object
+      required: [sessions, next_page_token]
+      properties:
+        sessions: {type: array, items: {$ref: "#/components/schemas/ListSessionsResponseSession"}}
+        next_page_token: {type: string, description: Requests the next page. It is empty on the last page.}
+    ListSessionsResponseSession:
+      type: object
+      required: [namespace, session_number, session_fp, owner, principal, agent, holds, waits]
+      properties:
+        namespace: {type: string, description: "The namespace, by the name that the caller uses for it."}
+        session_number:
+          $ref: "#/components/schemas/Uint64"
+          description: "Identifies the session in a search, and grants no rights."
+        session_fp: {type: string, description: A fingerprint of the session ID that is safe to log.}
+        owner: {type: string, description: A label of at most 128 bytes that tells people who the client is.}
+        principal: {type: string, description: The authenticated identity of the client.}
+        agent: {type: boolean}
+        ttl:
+          $ref: "#/components/schemas/Duration"
+          description: >-
+            How long the lease or session lasts after each renewal. The namespace sets its default and its limits.
+        remaining:
+          $ref: "#/components/schemas/Duration"
+          description: The time that is left. Count it from the moment when you sent the request.
+        holds: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
+        waits: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
+    ListWaitsRequest:
+      type: object
+      properties:
+        namespace:
+          type: string
+          description: "Searches only this namespace. By default, the search covers all that the caller may use."
+        session_number:
+          $ref: "#/components/schemas/Uint64"
+          description: "Selects one session by the number that `/v1/sessions/list` returns."
+        page_size:
+          type: integer
+          format: int64
+          minimum: 0
+          maximum: 4294967295
+          description: "The maximum number of results. The default is 100, and the limit is 1,000."
+        page_token: {type: string, description: "The `next_page_token` of the previous page."}
+    ListWaitsResponse:
+      type: object
+      required: [waits, next_page_token]
+      properties:
+        waits: {type: array, items: {$ref: "#/components/schemas/ListWaitsResponseWait"}}
+        next_page_token: {type: string, description: Requests the next page. It is empty on the last page.}
+    ListWaitsResponseWait:
+      type: object
+      required: [namespace, resource, name, holder_owner, queue_length]
+      properties:
+        namespace: {type: string, description: "The namespace, by the name that the caller uses for it."}
+        resource:
+          type: string
+          description: >-
+            The name of the lock, in case-sensitive UTF-8 without control characters. `%XX` stands for that byte, so a
+            literal `%` is `%25`. Responses have the escaped form of the name.
+        name: {type: string, description: "The readable spelling of `resource`. Older servers omit it."}
+        waiter: {$ref: "#/components/schemas/Waiter"}
+        holder_owner: {type: string, description: The owner of the holder. It is empty while nobody holds the lock.}
+        queue_length: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
     OpenSessionRequest:
       type: object
       properties:
@@ -1914,13 +2232,14 @@ components:
           items: {type: string}
           description: The policies of the RateLimit-Policy header that refused the request.
     Process:
+      description: "A process behind an agent. Like `owner`, it is a claim that the service cannot verify."
       type: object
       required: [host, uid, pid, program]
       properties:
         host: {type: string}
         uid: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
         pid: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
-        program: {type: string}
+        program: {type: string, description: The name of the program without its arguments. It has at most 15 bytes.}
     ProclaimRequest:
       type: object
       required: [resource, lease_id]
@@ -2087,6 +2406,55 @@ components:
       type: object
       required: [requests, refused]
       properties: {requests: {type: number, format: double}, refused: {type: number, format: double}}
+    SearchLocksRequest:
+      type: object
+      properties:
+        namespace:
+          type: string
+          description: "Searches only this namespace. By default, the search covers all that the caller may use."
+        prefix: {type: string, description: Selects the names that begin with this text.}
+        owner: {type: string, description: "Selects the owners that contain this text, which is case-sensitive."}
+        order: {$ref: "#/components/schemas/SearchLocksRequestOrder"}
+        elections: {type: boolean, description: Selects only the locks whose holder has published a value.}
+        session_number:
+          $ref: "#/components/schemas/Uint64"
+          description: "Selects the locks of the session with this number. It needs the order `AGE`."
+        page_size:
+          type: integer
+          format: int64
+          minimum: 0
+          maximum: 4294967295
+          description: "The maximum number of results. The default is 100, and the limit is 1,000."
+        page_token: {type: string, description: "The `next_page_token` of the previous page."}
+    SearchLocksRequestOrder:
+      description: >-
+        `NAME` is the default, and lists the locks that are held, waited for or in lock-delay. `AGE` lists the held
+        locks, the oldest first. `QUEUE_LENGTH` lists those with waiters, the longest queue first.
+      type: string
+      enum: [NAME, AGE, QUEUE_LENGTH]
+    SearchLocksResponse:
+      type: object
+      required: [locks, next_page_token]
+      properties:
+        locks: {type: array, items: {$ref: "#/components/schemas/SearchLocksResponseLock"}}
+        next_page_token: {type: string, description: Requests the next page. It is empty on the last page.}
+    SearchLocksResponseLock:
+      type: object
+      required: [namespace, resource, name, state, queue_length, value]
+      properties:
+        namespace: {type: string, description: "The namespace, by the name that the caller uses for it."}
+        resource:
+          type: string
+          description: >-
+            The name of the lock, in case-sensitive UTF-8 without control characters. `%XX` stands for that byte, so a
+            literal `%` is `%25`. Responses have the escaped form of the name.
+        name: {type: string, description: "The readable spelling of `resource`. Older servers omit it."}
+        state: {$ref: "#/components/schemas/DescribeResponseState"}
+        holder: {$ref: "#/components/schemas/Holder"}
+        queue_length: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
+        value:
+          type: string
+          description: "The value that the leader of an election has published. It has at most 1,024 bytes."
     SetCentralPoolRequest:
       type: object
       required: [pool, spec]
@@ -2094,7 +2462,7 @@ components:
         namespace: {type: string, description: "The namespace. The default is `default`."}
         pool: {type: string, description: The name of the pool.}
         spec: {$ref: "#/components/schemas/LimitSpec"}
-        reason: {type: string}
+        reason: {type: string, description: An optional explanation of at most 256 bytes for the audit log.}
     SetCentralPoolResponse:
       type: object
       required: [accepted, limit]
@@ -2106,7 +2474,7 @@ components:
         namespace: {type: string, description: "The namespace. The default is `default`."}
         pool: {type: string, description: The name of the pool.}
         spec: {$ref: "#/components/schemas/PoolSpec"}
-        reason: {type: string}
+        reason: {type: string, description: An optional explanation of at most 256 bytes for the audit log.}
     SetPoolResponse:
       type: object
       required: [accepted, limit]
@@ -2192,7 +2560,9 @@ components:
         waiting_for: {$ref: "#/components/schemas/Duration"}
         wait_left: {$ref: "#/components/schemas/Duration"}
         detached: {type: boolean}
-        process: {$ref: "#/components/schemas/Process"}
+        process:
+          $ref: "#/components/schemas/Process"
+          description: "The process that waits. Only `/v1/locks/waits` has it, and only if an agent has reported it."
     WatchEvent:
       type: object
       required: [index, kind, resource, fencing_token, owner, cause, value, reason]

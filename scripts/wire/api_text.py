@@ -38,6 +38,9 @@ TAGS = {
 
 ADMIN = "This operation needs the role `admin`."
 NO_RETRY = "**Do not resend a request whose outcome is unknown,** because its tokens may have been spent."
+SEARCH = ("The node responds from its own copy of the state, which may lag, and returns only what the caller may read. "
+          "A page may be short or empty although more follow, so continue until `next_page_token` is empty. An agent "
+          "does not serve this operation.")
 
 ROUTES = (
     Route("/v1/locks/acquire", "acquireLock", "Locks.Acquire", "post", "Acquire a lock",
@@ -53,6 +56,10 @@ ROUTES = (
     Route("/v1/locks/describe", "describeLock", "Locks.Describe", "get post",
           "Get the holder, queue and recent history of a lock"),
     Route("/v1/locks/list", "listLocks", "Locks.List", "get post", "List the locks with a prefix"),
+    Route("/v1/locks/search", "searchLocks", "Inspection.SearchLocks", "get post",
+          "Filter and sort the locks of all namespaces", SEARCH),
+    Route("/v1/locks/waits", "listWaits", "Inspection.ListWaits", "get post",
+          "List the requests that wait for a lock, the longest wait first", SEARCH),
     Route("/v1/locks/check-token", "checkToken", "Locks.CheckToken", "get post",
           "Check whether a fencing token is current",
           "This does not replace fencing, because the response may be out of date when it arrives."),
@@ -70,6 +77,9 @@ ROUTES = (
     Route("/v1/sessions/keep-alive", "keepSessionAlive", "Sessions.KeepAlive", "post", "Renew a session and its locks"),
     Route("/v1/sessions/close", "closeSession", "Sessions.Close", "post", "End a session with its locks and waiters"),
     Route("/v1/sessions/describe", "describeSession", "Sessions.DescribeSession", "post", "Get the state of a session"),
+    Route("/v1/sessions/list", "listSessions", "Inspection.ListSessions", "get post",
+          "List the open sessions, the oldest first",
+          f"An identity with an `allow` list sees only its own sessions. {SEARCH}"),
     Route("/v1/elections/campaign", "campaign", "Elections.Campaign", "post", "Acquire the leadership",
           "This works like `/v1/locks/acquire`, and also publishes a value. Renew the lease with `/v1/locks/renew`."),
     Route("/v1/elections/proclaim", "proclaim", "Elections.Proclaim", "post", "Replace the leader's value"),
@@ -104,6 +114,11 @@ NOT_REQUIRED = {"AcquireRequest.session_id"}
 OMITTED = {"AcquireResponse.name", "DescribeResponse.name", "ListResponseItem.name", "WatchEvent.name", "Grant.fence",
            "Problem.field", "Problem.limit", "Problem.violated-policies"}
 
+ALL_NAMESPACES = "Searches only this namespace. By default, the search covers all that the caller may use."
+FOUND_NAMESPACE = "The namespace, by the name that the caller uses for it."
+OWNER_FILTER = "Selects the owners that contain this text, which is case-sensitive."
+AUDIT_REASON = "An optional explanation of at most 256 bytes for the audit log."
+
 # A key names a type, a field as Message.field, or a field of any message.
 DESCRIPTIONS = {
     "namespace": "The namespace. The default is `default`.",
@@ -117,6 +132,8 @@ DESCRIPTIONS = {
     "lease_fp": "A fingerprint of the lease ID that is safe to log.",
     "session_id": "Identifies the session. Keep it secret, because it permits using and closing the session.",
     "session_fp": "A fingerprint of the session ID that is safe to log.",
+    "session_number": "Selects one session by the number that `/v1/sessions/list` returns.",
+    "process": "The process that asked for the lock. It is absent unless an agent has reported it.",
     "fencing_token": "A number that increases with each grant. The protected resource must reject older tokens.",
     "ttl": "How long the lease or session lasts after each renewal. The namespace sets its default and its limits.",
     "remaining": "The time that is left. Count it from the moment when you sent the request.",
@@ -165,6 +182,15 @@ DESCRIPTIONS = {
     "LimitSpec.max_debt": "How far charges may overdraw a bucket. The default is what a full bucket holds.",
     "LimitSpec.max_keys": "The number of keys that may have state at once. The default is 2,000,000.",
     "LimitSpec.per_key": "The pool has one bucket for each key. This cannot be changed later.",
+    "ListSessionsRequest.agents": "Selects only the shared sessions of agents.",
+    "ListSessionsRequest.namespace": ALL_NAMESPACES,
+    "ListSessionsRequest.owner": OWNER_FILTER,
+    "ListSessionsRequest.session_fp": "Selects the session with this fingerprint. This is slower than its number.",
+    "ListSessionsResponseSession.namespace": FOUND_NAMESPACE,
+    "ListSessionsResponseSession.session_number": "Identifies the session in a search, and grants no rights.",
+    "ListWaitsRequest.namespace": ALL_NAMESPACES,
+    "ListWaitsResponseWait.holder_owner": "The owner of the holder. It is empty while nobody holds the lock.",
+    "ListWaitsResponseWait.namespace": FOUND_NAMESPACE,
     "PoolRegion.floor": "The share that always belongs to the region.",
     "PoolRegion.name": "The name of the region.",
     "PoolSpec.lease": "How long a region can keep admitting requests without the service. The default is 10 s.",
@@ -174,11 +200,23 @@ DESCRIPTIONS = {
     "Problem.limit": "The values that `field` accepts.",
     "Problem.reason": "The stable error code, such as `INVALID_ARGUMENT`. Programs should compare this member.",
     "Problem.violated-policies": "The policies of the RateLimit-Policy header that refused the request.",
+    "Process": "A process behind an agent. Like `owner`, it is a claim that the service cannot verify.",
+    "Process.program": "The name of the program without its arguments. It has at most 15 bytes.",
     "QuotaSize": "A rate per second and a burst, in thousandths of a token.",
     "RefusalCode": "Why the lock was not granted. docs/reference/errors.md says what to do about each code.",
     "ReleaseResponse.released": "The lease was released, by this request or an earlier one. Otherwise see `cause`.",
     "RenewResponseNotRenewed": "With the cause `REVOKING` or `HOLD_LIMIT`, the lock is still held for `remaining`. "
                                "With any other cause, the lease has ended.",
+    "SearchLocksRequest.elections": "Selects only the locks whose holder has published a value.",
+    "SearchLocksRequest.namespace": ALL_NAMESPACES,
+    "SearchLocksRequest.owner": OWNER_FILTER,
+    "SearchLocksRequest.session_number": "Selects the locks of the session with this number. It needs the order `AGE`.",
+    "SearchLocksRequestOrder": "`NAME` is the default, and lists the locks that are held, waited for or in lock-delay. "
+                               "`AGE` lists the held locks, the oldest first. `QUEUE_LENGTH` lists those with waiters, "
+                               "the longest queue first.",
+    "SearchLocksResponseLock.namespace": FOUND_NAMESPACE,
+    "SetCentralPoolRequest.reason": AUDIT_REASON,
+    "SetPoolRequest.reason": AUDIT_REASON,
     "TakeRequest.prices": "The 1 to 512 amounts to take.",
     "TakeRequestPrice.cost": "The amount in thousandths of a token. The default is 1000.",
     "TakeRequestPrice.definition": "Creates the pool on demand. Its name must begin with `auto/`.",
@@ -187,6 +225,7 @@ DESCRIPTIONS = {
     "TakeResponse.results": "One result for each price, in the same order.",
     "TakeResult.remaining": "The balance of the bucket, in thousandths of a token.",
     "TakeResult.reset_after": "The time until the bucket is full, or until its window ends.",
+    "Waiter.process": "The process that waits. Only `/v1/locks/waits` has it, and only if an agent has reported it.",
     "WatchRequest.after_index": "Resumes after this position in the log. By default, the watch starts now.",
     "WatchRequest.exact": "Selects only the lock whose name is `prefix`.",
 }

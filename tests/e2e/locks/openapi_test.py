@@ -94,7 +94,9 @@ class Operations(OpenApiCase):
         lock = {"namespace": "default", "resource": "orders/42"}
         watch = self.stream("/v1/locks/watch", namespace="default", prefix="orders/42", exact=True, after_index="0")
         self.assertEqual("started", next(watch)[0])
-        request = lock | {"request_id": "r1", "owner": "ann", "ttl": "59.5s", "metadata": {"host": "a"},
+        # The second entry is what an agent adds, and gives the holder a `process`.
+        metadata = {"host": "a", "holdfast.process": "web-1 1000 42 worker"}
+        request = lock | {"request_id": "r1", "owner": "ann", "ttl": "59.5s", "metadata": metadata,
                           "client": {"client_id": "c", "sequence": "1", "answered_below": "1"}}
         grant = self.send("POST", "/v1/locks/acquire", request, headers={"Holdfast-Linger": "5s"}).json["granted"]
         lease = lock | {"lease_id": grant["lease_id"]}
@@ -106,6 +108,9 @@ class Operations(OpenApiCase):
         self.assertEqual("WAITING", next(watch)[1]["event"]["kind"])
         self.assertEqual("bob", self.read("/v1/locks/describe", **lock)["queue"][0]["owner"])
         self.assertEqual(1, self.read("/v1/locks/list", prefix="orders/", page_size=10)["items"][0]["queue_length"])
+        found = self.read("/v1/locks/search", namespace="default", prefix="orders/", owner="an", order="QUEUE_LENGTH")
+        self.assertEqual("worker", found["locks"][0]["holder"]["process"]["program"])
+        self.assertEqual("bob", self.read("/v1/locks/waits", page_size=10)["waits"][0]["waiter"]["owner"])
         self.post("/v1/locks/cancel", **lock, request_id="r2", owner="bob")
         self.assertEqual("ACQUIRE_CANCELLED", waiter()["refused"]["code"])
 
@@ -123,6 +128,9 @@ class Operations(OpenApiCase):
         self.assertIn("granted", self.post("/v1/locks/acquire", resource="jobs/1", session_id=session))
         self.assertTrue(self.post("/v1/sessions/keep-alive", session_id=session)["alive"])
         self.assertEqual(1, self.post("/v1/sessions/describe", session_id=session)["holds"])
+        (listed,) = self.read("/v1/sessions/list", owner="ann", agents=False)["sessions"]
+        found = self.read("/v1/locks/search", order="AGE", session_number=listed["session_number"])
+        self.assertEqual("jobs/1", found["locks"][0]["name"])
         self.assertTrue(self.post("/v1/sessions/close", session_id=session)["closed"])
         self.assertFalse(self.post("/v1/sessions/keep-alive", session_id=session)["alive"])
         self.assertEqual("OPEN_ENDED", self.post("/v1/sessions/open", **request)["refused"]["reason"])
@@ -140,7 +148,7 @@ class Operations(OpenApiCase):
     def use_leased_pools(self):
         spec = {"limit": {"rate": "100000", "burst": "100000"}, "lease": "60s",
                 "regions": [{"name": "eu", "weight": 2, "floor": {"rate": "1000", "burst": "1000"}}]}
-        self.assertTrue(self.post("/v1/quota/set", pool="shared", spec=spec)["accepted"])
+        self.assertTrue(self.post("/v1/quota/set", pool="shared", spec=spec, reason="launch")["accepted"])
         # An agent's renewal gives the pool a lease and usage to describe.
         demand = {"pool": "shared", "rate": "5000", "last_refusal": {"reason": "NO_LEASE", "cost": "1000", "ago": "1s"}}
         renewal = {"agent": "a1", "region": "eu", "start": "1", "first": True, "demand": [demand]}
