@@ -197,6 +197,7 @@ class Verbs(HttpCase):
         self.start()
         called = {"/v1/locks/watch", "/v1/elections/observe",  # have tests of their own
                   "/v1/check",  # in quota_http_test.py
+                  "/v1/regions/plan-move", "/ui", "/ui/login", "/ui/logout",  # in inspection/
                   "/v1/regions/describe", "/v1/regions/steer", "/v1/namespaces/alias"}  # in regions_test.py
 
         def post(path, status=200, **fields):
@@ -220,6 +221,8 @@ class Verbs(HttpCase):
         self.assertNotIn(grant["lease_id"], json.dumps(described))
         self.assertEqual(both("/v1/locks/list", prefix="orders/", page_size=5)["items"][0]["resource"],
                          "orders/42")
+        self.assertEqual(both("/v1/locks/search", owner="w1")["locks"][0]["resource"], "orders/42")
+        self.assertEqual(both("/v1/locks/waits")["waits"], [])
         self.assertIs(both("/v1/locks/check-token", fencing_token="1", **lock)["current"], True)
         self.assertEqual(post("/v1/locks/break", reason="test", dry_run=True, **lock)["outcome"],
                          "WOULD_BREAK")
@@ -236,6 +239,7 @@ class Verbs(HttpCase):
         self.assertIs(post("/v1/elections/proclaim", value="there", **leader)["proclaimed"], True)
         self.assertIs(post("/v1/elections/resign", **leader)["released"], True)
         self.assertEqual(post("/v1/sessions/describe", **session)["holds"], 0)
+        self.assertEqual(both("/v1/sessions/list")["sessions"][0]["session_fp"], opened["session_fp"])
         self.assertIs(post("/v1/sessions/close", **session)["closed"], True)
 
         made = post("/v1/namespaces/create", name="jobs", policy={"protection": "FENCED"})
@@ -254,6 +258,9 @@ class Verbs(HttpCase):
         self.assertGreater(int(post("/v1/locks/allot-token", resource="elsewhere")["fencing_token"]), 1)
         self.check_central_pools(post, both)
         self.assertEqual(both("/v1/status")["role"], "leader")
+        self.assertEqual(both("/v1/whoami")["principal"], "anonymous")
+        self.assertEqual(both("/v1/leader-changes")["changes"], [])
+        self.assertGreater(int(both("/v1/activity")["grants"]), 0)
         self.assertEqual(both("/v1/members"), {"self": "", "members": []})
         self.assertFalse(post("/v1/step-down").get("stepping_down"), "it is alone")
         self.assertIs(post("/v1/nodes/remove", name="n1")["removed"], False, "it is alone")
