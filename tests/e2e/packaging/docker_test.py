@@ -58,7 +58,8 @@ class Docker(harness.TestCase):
 
     def test_packages_are_those_of_the_project(self):
         with open(os.path.join(REPOSITORY, "scripts/packages.txt"), encoding="utf-8") as file:
-            known = set("".join(re.findall(r"^# (?:server|stores|release):.*\n((?:.+\n)+)", file.read(), re.M)).split())
+            groups = re.findall(r"^# (?:server|console|stores|release):.*\n((?:.+\n)+)", file.read(), re.M)
+        known = set("".join(groups).split())
         wanted = set()
         for command in arguments_of("RUN"):
             for words in re.findall(r"apt-get install ([^&]+)", command):
