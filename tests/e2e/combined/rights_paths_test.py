@@ -18,6 +18,8 @@ from lib import agents
 from lib import harness
 from lib.cluster import Etcd
 
+# A search covers only the domains of the region that is asked.
+SEARCHES = {"Inspection.SearchLocks", "Inspection.ListWaits", "Inspection.ListSessions"}
 # These are the methods that a path does not carry, and the error that it returns instead. The test fails if a listed
 # method is carried, or if an unlisted one is not.
 NOT_CARRIED = {
@@ -26,7 +28,8 @@ NOT_CARRIED = {
         "Quota.DescribePool", "Quota.ListPools", "Quota.Renew", "Quota.Leave", "Quota.Listen",
         "CentralQuota.SetCentralPool", "CentralQuota.DropCentralPool", "CentralQuota.DescribeCentralPool",
         "CentralQuota.ListCentralPools", "CentralQuota.Take",
-        "Regions.DescribeRegions", "Regions.SteerRegions", "Regions.AliasNamespace"}),
+        "Regions.DescribeRegions", "Regions.SteerRegions", "Regions.PlanMove", "Regions.AliasNamespace",
+        "Inspection.WhoAmI", "Inspection.ListLeaderChanges", "Inspection.GetActivity", *SEARCHES}),
     "region": ("UNAVAILABLE", {"Locks.Watch", "Elections.Observe"}),
 }
 # An agent keeps the sessions of its processes itself, so one that it opens leaves no line at the service.
@@ -44,6 +47,7 @@ SAMPLES = {
     "CentralQuota.Take": {"prices": [{"pool": "app/missing"}]},
     "Quota.Renew": {"first": True},
     "Regions.SteerRegions": {"verb": "THAW", "region": ""},
+    "Regions.PlanMove": {"domain": "eu", "region": "b"},
     "Regions.AliasNamespace": {"name": "other", "target": "eu.missing"},
 }
 # Sent in this order. K stands for a key and S for a script, both unique to the batch.
@@ -175,7 +179,7 @@ class Deployment:
                     self.agent_sessions.add(line.get("session_fp"))
                 elif line.get("verb") == "CLOSE_SESSION" and line.get("session_fp") in self.agent_sessions - {None}:
                     continue
-                elif path != "standby" or line["kind"] == "denied":  # a standby repeats the leader's commands
+                elif path != "standby" or line["kind"] in ("denied", "reason"):  # a standby repeats the rest
                     pending.append(line)
         return lines
 
@@ -296,7 +300,8 @@ class Paths(Case):
             if name in not_carried and not actual == decision == "PERMISSION_DENIED":
                 decisions[name] = error
                 continue
-            decisions[name] = decision
+            is_elsewhere = batch.path == "region" and name in SEARCHES and decision == "OK"
+            decisions[name] = "NOT_FOUND" if is_elsewhere else decision
             if not (batch.path == "agent" and name in KEPT_BY_AGENT and decision == "OK"):
                 lines += reference.lines(audit, name)
         return decisions, lines
