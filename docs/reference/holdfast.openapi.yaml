@@ -280,6 +280,10 @@ paths:
           in: query
           description: "The `next_page_token` of the previous page."
           schema: {type: string}
+        - name: host
+          in: query
+          description: Selects the locks whose holder is a process behind the agent of this host.
+          schema: {type: string}
         - {$ref: "#/components/parameters/Holdfast-Linger"}
       responses:
         "200":
@@ -350,6 +354,10 @@ paths:
         - name: page_token
           in: query
           description: "The `next_page_token` of the previous page."
+          schema: {type: string}
+        - name: host
+          in: query
+          description: Selects the waits of the processes behind the agent of this host.
           schema: {type: string}
         - {$ref: "#/components/parameters/Holdfast-Linger"}
       responses:
@@ -2092,6 +2100,7 @@ components:
           maximum: 4294967295
           description: "The maximum number of results. The default is 100, and the limit is 1,000."
         page_token: {type: string, description: "The `next_page_token` of the previous page."}
+        host: {type: string, description: Selects the waits of the processes behind the agent of this host.}
     ListWaitsResponse:
       type: object
       required: [waits, next_page_token]
@@ -2426,6 +2435,7 @@ components:
           maximum: 4294967295
           description: "The maximum number of results. The default is 100, and the limit is 1,000."
         page_token: {type: string, description: "The `next_page_token` of the previous page."}
+        host: {type: string, description: Selects the locks whose holder is a process behind the agent of this host.}
     SearchLocksRequestOrder:
       description: >-
         `NAME` is the default, and lists the locks that are held, waited for or in lock-delay. `AGE` lists the held

@@ -188,6 +188,7 @@ DESCRIPTIONS = {
     "ListSessionsRequest.session_fp": "Selects the session with this fingerprint. This is slower than its number.",
     "ListSessionsResponseSession.namespace": FOUND_NAMESPACE,
     "ListSessionsResponseSession.session_number": "Identifies the session in a search, and grants no rights.",
+    "ListWaitsRequest.host": "Selects the waits of the processes behind the agent of this host.",
     "ListWaitsRequest.namespace": ALL_NAMESPACES,
     "ListWaitsResponseWait.holder_owner": "The owner of the holder. It is empty while nobody holds the lock.",
     "ListWaitsResponseWait.namespace": FOUND_NAMESPACE,
@@ -208,6 +209,7 @@ DESCRIPTIONS = {
     "RenewResponseNotRenewed": "With the cause `REVOKING` or `HOLD_LIMIT`, the lock is still held for `remaining`. "
                                "With any other cause, the lease has ended.",
     "SearchLocksRequest.elections": "Selects only the locks whose holder has published a value.",
+    "SearchLocksRequest.host": "Selects the locks whose holder is a process behind the agent of this host.",
     "SearchLocksRequest.namespace": ALL_NAMESPACES,
     "SearchLocksRequest.owner": OWNER_FILTER,
     "SearchLocksRequest.session_number": "Selects the locks of the session with this number. It needs the order `AGE`.",

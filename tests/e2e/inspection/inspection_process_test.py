@@ -82,10 +82,9 @@ class Processes(inspection.TestCase):
                 process = self.start_over(front, front)
                 for holder in (self.holder(front), self.api.rows(SEARCH, prefix=front)[0]["holder"],
                                self.post("/v1/locks/describe", resource=front)["holder"],
-                               self.api.post("/v1/locks/acquire", resource=front)["refused"]["holder"]):
+                               self.api.post("/v1/locks/acquire", resource=front)["refused"]["holder"],
+                               self.api.cli("describe", front)["holder"]):
                     self.assertEqual((holder["process"], holder["metadata"]), (process, METADATA))
-                described = self.api.cli("describe", front)
-                self.assertEqual((described["process"], described["holder"]["metadata"]), (process, METADATA))
                 self.assertEqual(self.api.cli("search", front)["locks"][0]["process"], process)
                 self.assertIn("{program} (pid {pid}, uid {uid}) on {host}".format(**process),
                               self.service.run("search", front).out)
@@ -109,6 +108,26 @@ class Processes(inspection.TestCase):
         self.assertEqual(pick(self.api.cli("waits")["waits"], "process"), processes)
         self.api.post("/v1/locks/release", resource="job", lease_id=grant["lease_id"])
         self.assertEqual(self.holder("job")["process"], processes[0])
+
+    def test_the_filter_by_host_finds_a_second_process_that_wants_the_same_lock(self):
+        self.api.acquire("direct")
+        self.start_over("http", "job")
+        self.holder("job")
+        second = self.start_over("resp", "job")
+        harness.wait_until(lambda: self.api.rows(WAITS), "the waiter")
+        self.api.enqueue("job")
+        host = socket.gethostname()
+        self.assertEqual(self.api.names(host=host), ["job"])
+        self.assertEqual(pick(self.api.cli("search", "--host", host)["locks"], "name"), ["job"])
+        self.assertEqual([row["waiter"]["process"] for row in self.api.rows(WAITS, host=host)], [second])
+        for path in (SEARCH, WAITS):
+            for other in (host[:-1] or "?", host + "x"):
+                self.assertEqual(self.api.rows(path, host=other), [])
+
+    def test_the_agent_replaces_what_a_process_says_about_itself(self):
+        client = self.start_client("real", over_http("job", metadata={"holdfast.process": "elsewhere 7 7 invented"}))
+        holder = self.holder("job")
+        self.assertEqual((holder["process"], holder["metadata"]), (self.process_of(client, "real"), {}))
 
     def test_a_program_name_that_is_not_printable(self):
         self.start_client(os.fsdecode(b"a\x1b\xffb-and-a-long-tail"), over_http("job"))

@@ -241,8 +241,8 @@ class BadInput(Case):
         common = [("page_size", 1001), ("page_size", -1), ("namespace", "Not Valid"), ("session_number", "x"),
                   *(("page_token", bad) for bad in ("!", "AAAA", token[:-4], token + "AAAA", "_" * 200))]
         for path, own in ((SEARCH, [("order", "SIZE"), ("order", 7), ("owner", "x" * 129), ("prefix", "x" * 4000),
-                                    ("prefix", "a\nb")]),
-                          (WAITS, []),
+                                    ("prefix", "a\nb"), ("host", "x" * 2000)]),
+                          (WAITS, [("host", "x" * 2000)]),
                           (SESSIONS, [("owner", "x" * 129), ("session_fp", "abc"), ("session_fp", "A" * 12),
                                       ("session_fp", "0" * 32)])):
             for field, value in common + own:

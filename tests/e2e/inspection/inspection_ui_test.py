@@ -2,11 +2,14 @@
 
 import glob
 import gzip
+import http.client
 import http.cookies
 import json
 import os
 import re
 import signal
+import ssl
+import subprocess
 import types
 
 from lib import harness
@@ -70,6 +73,23 @@ class Files(inspection.TestCase):
         self.assertIn(f"http://{address}/ui\n", self.server("--http", address).logged())
         listener = types.SimpleNamespace(address=address)
         self.assertEqual(inspection.Client(self, listener).request("GET", "/ui").status, 200)
+
+    def test_with_tls_the_console_needs_the_address_of_http_listen(self):
+        cert, key = self.path("cert.pem"), self.path("key.pem")
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+                        "-keyout", key, "-out", cert, "-subj", "/CN=server", "-addext", "subjectAltName=IP:127.0.0.1"],
+                       check=True, capture_output=True)
+        words = (*self.identities(root='role = "admin"'), "--set", f"tls.cert={cert}", "--set", f"tls.key={key}")
+        self.assertIn("set http_listen", self.server(*words, name="shared").logged())
+
+        address = f"127.0.0.1:{harness.free_port()}"
+        self.assertIn(f"https://{address}/ui\n", self.server(*words, "--http", address).logged())
+        context = ssl.create_default_context(cafile=cert)
+        context.set_alpn_protocols(["h2", "http/1.1"])  # A browser offers these.
+        connection = http.client.HTTPSConnection(address, timeout=harness.DEADLINE, context=context)
+        self.addCleanup(connection.close)
+        connection.request("POST", "/ui/login", "{}", JSON | {"Authorization": "Bearer " + inspection.token_of("root")})
+        self.assertTrue(Login.cookie_of(inspection.Response(connection.getresponse()))["secure"])
 
 
 class Login(inspection.TestCase):
