@@ -69,10 +69,14 @@ export function BreakDialog({ lock }: { lock: LockDescription }) {
       throw refusal("The holder has changed, so nothing was broken. Check the new preview.");
     }
     const request = { ...target, reason, now, unsafe: now && !fenced };
-    const { outcome } = await api.post("/v1/locks/break", request);
+    const { outcome, holder: broken } = await api.post("/v1/locks/break", request);
     if (outcome !== "ENDED_NOW" && outcome !== "REVOKING_STARTED") {
       preview.reload();
       throw refusal("The lock has changed, so nothing was broken. Check the new preview.");
+    }
+    if (broken !== undefined && broken.fencing_token !== holder?.fencing_token) {
+      const hit = `${broken.owner} (token ${broken.fencing_token})`;
+      return <Text value={`The lock changed hands at that moment, so the break has hit ${hit}.`} />;
     }
     return outcome === "ENDED_NOW" ? "The lease has ended." : "The holder can no longer renew.";
   };

@@ -10,7 +10,7 @@ import { usePreview } from "./preview";
 
 const REPEAT_MS = 1_000;
 
-/** Repeats the request until it is decided or the dialog closes. That is always safe. */
+/** Repeats the request until it is decided or the dialog closes, as the command line does. */
 async function steer({ api, reason, showProgress }: Attempt<unknown>, request: object) {
   for (let pending = false; ; pending = true) {
     // Each request with a reason adds a line to the audit log, so only the first has one.
@@ -75,6 +75,12 @@ export function MoveDialog({ domain, regions }: { domain: Domain; regions: Regio
   const request = { domain: domain.name, region };
   const preview = usePreview(region, (api) => api.get("/v1/regions/plan-move", request));
   const run = async (attempt: Attempt<MovePlan>) => {
+    // If the domain has moved since the preview, a cancellation would move it back.
+    const plan = await attempt.api.get("/v1/regions/plan-move", request);
+    if (plan.from_region !== attempt.previewed.from_region) {
+      preview.reload();
+      throw refusal("The domain has moved meanwhile, so nothing was done. Check the new preview.");
+    }
     await steer(attempt, { ...request, verb: "MOVE" });
     return <Text value={`The domain ${domain.name} is in region ${region}.`} />;
   };

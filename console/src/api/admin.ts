@@ -42,6 +42,8 @@ export interface NodeStatus {
 }
 
 export interface Status {
+  /** Why the node does not serve, or "" if it does. */
+  problem: string;
   version: string;
   build: string;
   epoch: Int64;

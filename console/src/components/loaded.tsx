@@ -2,6 +2,7 @@ import { type ComponentChildren, createContext } from "preact";
 import type { ApiError } from "../api/error";
 import { formatTime, toSentence } from "../logic/format";
 import type { Polled } from "../state/polling";
+import { useService } from "../state/service";
 import { Empty } from "./layout";
 import { Text } from "./text";
 
@@ -29,6 +30,8 @@ export function Loaded<Data>(props: {
   children: (data: Data) => ComponentChildren;
 }) {
   const { data, error, at } = props.from;
+  // A node that is not serving still responds to searches, but its state stands still.
+  const frozen = Boolean(useService().status.data?.problem);
   if (data === undefined) {
     return error ? <Failure error={error} /> : <p class="loading">Loading…</p>;
   }
@@ -36,7 +39,9 @@ export function Loaded<Data>(props: {
   return (
     <div class={stale ? "loaded stale" : "loaded"}>
       {stale && <p class="stale-mark">As of {formatTime(Date.now() - (performance.now() - at))}</p>}
-      <Freshness.Provider value={{ at, stale }}>{props.children(data)}</Freshness.Provider>
+      <Freshness.Provider value={{ at, stale: stale || frozen }}>
+        {props.children(data)}
+      </Freshness.Provider>
     </div>
   );
 }

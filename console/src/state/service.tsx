@@ -2,7 +2,7 @@
 import { type ComponentChildren, createContext } from "preact";
 import { useContext, useEffect, useRef, useState } from "preact/hooks";
 import type { Activity, Alarm, Identity, Status } from "../api/admin";
-import type { Regions } from "../api/regions";
+import { alarmsOf, type Regions } from "../api/regions";
 import { toSeconds } from "../logic/format";
 import { appendSample, type Sample } from "../logic/history";
 import { FAST_MS, SLOW_MS } from "../logic/poller";
@@ -76,7 +76,7 @@ export function ServiceProvider(props: { identity: Identity; children: Component
     fastIn("", "regions"),
   );
   const rates = useRates(activity.data);
-  const alarms = [...(status.data?.alarms ?? []), ...(regions.data?.alarm_details ?? [])];
+  const alarms = [...(status.data?.alarms ?? []), ...(regions.data ? alarmsOf(regions.data) : [])];
   const service = { identity: props.identity, status, regions, activity, rates, alarms };
   return <ServiceContext.Provider value={service}>{props.children}</ServiceContext.Provider>;
 }

@@ -70,7 +70,12 @@ function Details({ pool, spec }: { pool: CentralPool; spec: CentralSpec }) {
         <Chart label="Requests" history={history} series={SERIES} format={formatMeasure} />
       </Card>
       <div class="columns">
-        <RefusalsCard hint="Since this node started" rows={refusals} format={formatCount} />
+        <RefusalsCard
+          whenEmpty="No request was refused"
+          hint="Since this node started"
+          rows={refusals}
+          format={formatCount}
+        />
         <Card title="Busiest keys">
           <Table
             label="Busiest keys"

@@ -145,6 +145,7 @@ function Details({ pool, spec }: { pool: LeasedPool; spec: LeasedSpec }) {
       </Card>
       <div class="columns">
         <RefusalsCard
+          whenEmpty="No request is being refused now"
           hint="By each agent's last refusal"
           rows={quota.refusalsByCause(pool)}
           format={formatRate}

@@ -78,6 +78,7 @@ interface Refusals {
 
 export function RefusalsCard(props: {
   hint: string;
+  whenEmpty: string;
   rows: Refusals[];
   format: (amount: number) => string;
 }) {
@@ -112,7 +113,7 @@ export function RefusalsCard(props: {
         columns={columns}
         rows={rows}
         keyOf={({ cause }) => cause}
-        empty={<Empty icon="check" title="No request was refused" />}
+        empty={<Empty icon="check" title={props.whenEmpty} />}
       />
     </Card>
   );

@@ -1,6 +1,6 @@
 import { ActionButton } from "../actions/host";
 import { FreezeDialog, MoveDialog } from "../actions/steer_domain";
-import type { Domain, DomainMove, Region, Regions } from "../api/regions";
+import { alarmsOf, type Domain, type DomainMove, type Region, type Regions } from "../api/regions";
 import { Alarms } from "../components/alarms";
 import { EtcdTable } from "../components/etcd_table";
 import { Badge, Card, Detail, Empty, PageHeader, Tile, WordBadge } from "../components/layout";
@@ -172,7 +172,7 @@ function Tiles({ world }: { world: Regions }) {
         hint="The global tier needs a majority"
         tone={responding < world.voters.length ? "warning" : undefined}
       >
-        {responding} of {world.voters.length}
+        {world.voters.length > 0 ? `${responding} of ${world.voters.length}` : "Not known"}
       </Tile>
     </dl>
   );
@@ -182,7 +182,7 @@ function Details({ world }: { world: Regions }) {
   const actions = mayAdministerService(useService().identity) ? [actionColumn(world.regions)] : [];
   return (
     <div class="stack">
-      <Alarms alarms={world.alarm_details} />
+      <Alarms alarms={alarmsOf(world)} />
       <Tiles world={world} />
       <Card title="Domains">
         <Table

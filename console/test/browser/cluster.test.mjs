@@ -80,6 +80,7 @@ browserTest(
     const search = await page.context().newPage();
     await search.goto(`${standby}/ui/locks`);
     await shows(rows(search), "jobs/a", "worker-1");
+    await shows(search.locator(".banner"), "Some data is out of date");
     await control("start_etcd");
     await page.locator(".stale").waitFor({ state: "detached" });
     assert.equal(await card(page, "Holder").getByText("worker-1").count(), 1);

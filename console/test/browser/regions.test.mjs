@@ -81,6 +81,20 @@ browserTest(
   },
 );
 
+browserTest("a cancellation that comes too late does not move the domain back", async (page) => {
+  const grant = await service.acquire("report", "cron-1", { namespace: "late.nightly" });
+  const move = { verb: "MOVE", domain: "late", region: "b" };
+  await service.call("regions/steer", move);
+  await page.goto(`${a}/ui/regions`);
+  await button(page, "Move late").click();
+  await page.getByLabel("To region").selectOption("a");
+  await shows(dialog(page), "Cancels the pending move");
+  await service.release(grant);
+  await shows(page.locator("tr", { hasText: "late." }).locator("[data-label=Owner]"), /^b$/);
+  await confirm(page, "Move domain", "Too late");
+  await shows(dialog(page), "The domain has moved meanwhile", "in region b");
+});
+
 browserTest("the loss of a region raises alarms, and a promotion follows", async (page) => {
   await page.goto(`${a}/ui/regions`);
   await shows(owner(page, "us"), /^b$/);

@@ -12,6 +12,7 @@ class OnRegions(browser.TestCase):
         self.addCleanup(world.close)
         world.create("a", "eu.orders", "--protection", "fenced")
         world.create("a", "jobs.nightly")
+        world.create("a", "late.nightly")
         world.create("b", "us.orders", "--protection", "fenced")
         urls = {name: browser.url_of(region.nodes[0]) for name, region in world.regions.items()}
         self.browse("regions", {"urls": urls, "auditLog": audit}, kill=world.kill)
