@@ -129,6 +129,8 @@ class Standby(Case):
         for node in (leader, standby):
             (usage,) = harness.wait_until(lambda at=node: at.get("/v1/quota/describe", pool="api")["usage"], "demand")
             self.assertEqual((usage["agent"], usage["region"], usage["demand"]["rate"]), ("a1", "eu", "5000"))
+            (listed,) = node.get("/v1/quota/list")["pools"]
+            self.assertEqual([one["demand"]["rate"] for one in listed["usage"]], ["5000"])
         self.assertFalse(standby.get("/v1/quota/describe", pool="missing")["exists"])
 
         leader.acquire("a")

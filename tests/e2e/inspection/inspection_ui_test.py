@@ -213,6 +213,15 @@ class Demo(inspection.TestCase):
             harness.wait_until(condition, what)
         self.assert_cleans_up(demo, signal.SIGINT)
 
+    def test_ctrl_c_reaches_its_server_too_and_still_ends_it_promptly(self):
+        demo = self.start()
+        demo.wait_line(lambda line: line.endswith("/ui"), "the address")
+        for path in self.children():
+            os.kill(int(path.split("/")[2]), signal.SIGINT)
+        demo.send(signal.SIGINT)
+        self.assertEqual(demo.wait(10).code, 0)
+        self.assertEqual((os.listdir(self.folder), self.children()), ([], []))
+
     def test_it_prints_its_address_and_can_be_terminated(self):
         demo = self.start()
         demo.wait_line(lambda line: re.fullmatch(r" +http://127\.0\.0\.1:\d+/ui", line), "the address")
