@@ -5,7 +5,8 @@ usage: bench/console_figures.py HOLDFAST [--locks N] [--seconds N]
 
 In Chromium, it times the first page of locks, a search by prefix, a search by owner, and how soon a change appears.
 It then records the requests of ten consoles with different views, and of ten that search by owner, which examines every
-lock. It replays each recording without a browser, and reports the server's share of a core above idle.
+lock. It replays each recording without a browser, and reports the server's share of a core above idle. Finally it
+replays them beside a client that acquires locks in a loop, and reports that client's latency.
 
 The script needs Node and Chromium. console/bench.mjs takes the measurements.
 """

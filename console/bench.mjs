@@ -143,6 +143,25 @@ async function replay(requests) {
   return (100 * (cpuSeconds() - before)) / seconds;
 }
 
+/** Replays the requests while one client acquires locks in a loop, and describes its latency. */
+async function acquireLatencyDuring(requests) {
+  const agent = new http.Agent({ keepAlive: true });
+  const headers = { ...service.headers, "Content-Type": "application/json" };
+  const replayed = replay(requests);
+  const times = [];
+  for (const end = performance.now() + seconds * 1000; performance.now() < end;) {
+    const body = JSON.stringify({ resource: `zz/probe-${times.length % 5000}`, ttl: "1s" });
+    const started = performance.now();
+    await send(agent, `${url}/v1/locks/acquire`, headers, body);
+    times.push(performance.now() - started);
+  }
+  await replayed;
+  agent.destroy();
+  times.sort((a, b) => a - b);
+  const at = (fraction) => times[Math.floor(fraction * times.length)].toFixed(2);
+  return `an acquire takes ${at(0.5)} ms at p50 and ${at(0.99)} ms at p99`;
+}
+
 /** Ten consoles with the same view do not poll at the same moments. */
 function multiply(requests) {
   return Array.from({ length: CONSOLES }, (_, copy) =>
@@ -188,5 +207,8 @@ for (const [label, requests] of Object.entries(recordings)) {
   const share = ((await replay(requests)) - idle).toFixed(1);
   const rate = (requests.length / seconds).toFixed(0);
   console.log(`${label}: ${rate} requests/s cost ${share}% of a core above idle`);
+}
+for (const [label, requests] of Object.entries({ "No console": [], ...recordings })) {
+  console.log(`${label}: ${await acquireLatencyDuring(requests)}`);
 }
 stopBackgroundWork();

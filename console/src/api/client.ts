@@ -14,7 +14,7 @@ export const loginEvents = new EventTarget();
 
 /** Sends the requests of one refresh or one action. The signal cancels them all. */
 export class Api {
-  /** The number of requests so far, by which a poller paces itself. */
+  /** The number of requests so far, by which a poller paces itself. A long scan counts more. */
   requests = 0;
 
   constructor(readonly signal: AbortSignal = new AbortController().signal) {}

@@ -6,9 +6,15 @@ import type { Lock, Session, Wait } from "./locks";
 import type { Query } from "./query";
 import type { CentralPool, LeasedPool } from "./quota";
 
+// A search that examines all that it may takes the server as long as this many usual requests.
+const REQUESTS_PER_LONG_SCAN = 5;
+
 export function locks(api: Api, query: Query): Source<Lock> {
   return async (page_token, page_size) => {
     const page = await api.get("/v1/locks/search", { ...query, page_token, page_size });
+    if (page.next_page_token !== "" && page.locks.length < page_size) {
+      api.requests += REQUESTS_PER_LONG_SCAN - 1;
+    }
     return { rows: page.locks, next: page.next_page_token };
   };
 }

@@ -1,9 +1,8 @@
 holdfast_module(console
-  SOURCES bundle.cc files.cc login.cc
+  SOURCES files.cc login.cc
   DEPS base http
   LIBS absl::strings
   TESTS files_test.cc login_test.cc)
-set_source_files_properties(bundle.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 find_program(HOLDFAST_NPM npm)
 if(HOLDFAST_NPM)
@@ -12,26 +11,28 @@ else()
   set(npm_found OFF)
 endif()
 option(HOLDFAST_CONSOLE "Build the web console into the server, which needs Node.js and npm" ${npm_found})
-if(NOT HOLDFAST_CONSOLE)
-  message(STATUS "The server will have no web console (HOLDFAST_CONSOLE=OFF)")
-  return()
-elseif(NOT HOLDFAST_NPM)
-  message(FATAL_ERROR "The web console needs npm. Install it, or configure with -DHOLDFAST_CONSOLE=OFF.")
-endif()
 
 set(project "${PROJECT_SOURCE_DIR}/console")
 set(output "${PROJECT_BINARY_DIR}/console")
-file(GLOB_RECURSE inputs CONFIGURE_DEPENDS "${project}/src/*")
-file(GLOB settings CONFIGURE_DEPENDS "${project}/build" "${project}/bundle.mjs" "${project}/*.json")
-set(files "")
-foreach(name IN ITEMS index.html console.js console.css icon.svg)
-  list(APPEND files "${output}/dist/${name}" "${output}/dist/${name}.gz")
-endforeach()
-add_custom_command(OUTPUT ${files}
-  COMMAND "${project}/build" "${output}"
-  DEPENDS ${inputs} ${settings}
-  COMMENT "Bundling the web console (without access to npm's registry, use -DHOLDFAST_CONSOLE=OFF)"
-  VERBATIM)
-set_source_files_properties(bundle.cc PROPERTIES
-  COMPILE_DEFINITIONS "HOLDFAST_CONSOLE_DIST=\"${output}/dist\""
-  OBJECT_DEPENDS "${files}")
+set(bundle "${CMAKE_CURRENT_BINARY_DIR}/bundle.cc")
+set(embed "${CMAKE_CURRENT_SOURCE_DIR}/embed.cmake")
+if(NOT HOLDFAST_CONSOLE)
+  message(STATUS "The server will have no web console (HOLDFAST_CONSOLE=OFF)")
+  add_custom_command(OUTPUT "${bundle}"
+    COMMAND "${CMAKE_COMMAND}" "-DOUTPUT=${bundle}" -P "${embed}"
+    DEPENDS "${embed}"
+    VERBATIM)
+elseif(HOLDFAST_NPM)
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS "${project}/src/*")
+  add_custom_command(OUTPUT "${bundle}"
+    COMMAND "${project}/build" "${output}"
+    COMMAND "${CMAKE_COMMAND}" "-DOUTPUT=${bundle}" "-DDIST=${output}/dist"
+            -DNAMES=index.html,console.js,console.css,icon.svg -P "${embed}"
+    DEPENDS ${sources} "${embed}" "${project}/build" "${project}/bundle.mjs" "${project}/package-lock.json"
+    COMMENT "Bundling the web console (without access to npm's registry, use -DHOLDFAST_CONSOLE=OFF)"
+    VERBATIM)
+else()
+  message(FATAL_ERROR "The web console needs npm. Install it, or configure with -DHOLDFAST_CONSOLE=OFF.")
+endif()
+target_sources(holdfast_console PRIVATE "${bundle}")
+set_source_files_properties("${bundle}" PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
