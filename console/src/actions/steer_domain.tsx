@@ -73,10 +73,10 @@ export function MoveDialog({ domain, regions }: { domain: Domain; regions: Regio
   const others = regions.map(({ name }) => name).filter((name) => name !== domain.region);
   const [region, setRegion] = useState(domain.successor || (others[0] ?? domain.region));
   const request = { domain: domain.name, region };
-  const preview = usePreview(region, (api) => api.get("/v1/regions/plan-move", request));
+  const preview = usePreview(region, (api) => api.post("/v1/regions/plan-move", request));
   const run = async (attempt: Attempt<MovePlan>) => {
     // If the domain has moved since the preview, a cancellation would move it back.
-    const plan = await attempt.api.get("/v1/regions/plan-move", request);
+    const plan = await attempt.api.post("/v1/regions/plan-move", request);
     if (plan.from_region !== attempt.previewed.from_region) {
       preview.reload();
       throw refusal("The domain has moved meanwhile, so nothing was done. Check the new preview.");

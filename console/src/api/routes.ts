@@ -20,7 +20,6 @@ export interface GetRoutes {
   "/v1/quota/describe": quota.LeasedPool;
   "/v1/quota/list": Paged & { pools: quota.LeasedPool[] };
   "/v1/regions/describe": regions.Regions;
-  "/v1/regions/plan-move": regions.MovePlan;
   "/v1/sessions/list": Paged & { sessions: locks.Session[] };
   "/v1/status": admin.Status;
   "/v1/whoami": admin.Identity;
@@ -32,6 +31,7 @@ export interface PostRoutes {
   "/v1/locks/break": locks.BreakResult;
   "/v1/quota/central/set": quota.SetPoolResult;
   "/v1/quota/set": quota.SetPoolResult;
+  "/v1/regions/plan-move": regions.MovePlan;
   "/v1/regions/steer": regions.SteerResult;
   "/v1/step-down": { stepping_down: boolean };
 }

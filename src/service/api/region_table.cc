@@ -12,8 +12,8 @@ std::vector<Row> RegionTable() {
        Http::kGetOrPost, nullptr, kWhyNoResp},
       {AnyVerbOf<kSteerRegions>(), "holdfast.v1.Regions.SteerRegions", "/v1/regions/steer",
        Http::kPost, nullptr, kWhyNoResp},
-      {AnyVerbOf<kPlanMove>(), "holdfast.v1.Regions.PlanMove", "/v1/regions/plan-move",
-       Http::kGetOrPost, nullptr, kWhyNoResp},
+      {AnyVerbOf<kPlanMove>(), "holdfast.v1.Regions.PlanMove", "/v1/regions/plan-move", Http::kPost,
+       nullptr, kWhyNoResp},
       {AnyVerbOf<kAliasNamespace>(), "holdfast.v1.Regions.AliasNamespace", "/v1/namespaces/alias",
        Http::kPost, nullptr, kWhyNoResp},
   };

@@ -22,7 +22,8 @@ class RegionLinksTest : public testing::Test, public Transport {
   }
   void SendFrame(const std::string& /*region*/, std::uint64_t /*link*/,
                  std::string frame) override {
-    for (engine::Proposal& proposal : engine::DecodeForwarded(frame)->proposals) {
+    const Result<engine::Forwarded> forwarded = engine::DecodeForwarded(frame);
+    for (const engine::Proposal& proposal : forwarded->proposals) {
       sent_.emplace_back(core::NameOf(std::get<core::Query>(proposal.request)));
     }
   }

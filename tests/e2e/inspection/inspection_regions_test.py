@@ -46,22 +46,22 @@ class Regions(inspection.TestCase):
         fields = ("locks", "waiters", "sessions", "drains")
         expected = [("eu.books", "2", "1", "1", False), ("eu.plain", "1", "0", "0", True)]
         for region in (self.a, self.b):
-            plan = region.get(PLAN, domain="eu", region="b")
+            plan = region.post(PLAN, domain="eu", region="b")
             self.assertEqual((plan["from_region"], plan["refusal"]), ("a", ""))
             self.assertEqual(pick(plan["namespaces"], "name", *fields), expected)
             shown = region.cli("region", "move", "eu", "--to", "b", "--dry-run")
             self.assertEqual((shown["outcome"], shown["message"]), ("WOULD_MOVE", "the move from a to b ends 3 locks"))
             self.assertEqual(pick(shown["namespaces"], "namespace", "locks"), [("eu.books", 2), ("eu.plain", 1)])
 
-            self.assertEqual(region.get(PLAN, domain="eu", region="a"),
+            self.assertEqual(region.post(PLAN, domain="eu", region="a"),
                              {"from_region": "a", "refusal": "", "namespaces": []})
             refused = region.cli("region", "move", "eu", "--to", "c", "--dry-run", code=75)
             self.assertEqual((refused["outcome"], refused["message"]), ("REFUSED", "there is no region c"))
-            self.assertIn("not known", region.get(PLAN, 404, domain="asia", region="b")["detail"])
-            self.assertEqual(region.get(PLAN, 400, domain="eu")["field"], "region")
-            self.assertEqual(region.get(PLAN, 400, region="b")["field"], "domain")
+            self.assertIn("not known", region.post(PLAN, 404, domain="asia", region="b")["detail"])
+            self.assertEqual(region.post(PLAN, 400, domain="eu")["field"], "region")
+            self.assertEqual(region.post(PLAN, 400, region="b")["field"], "domain")
             for identity in ("team", "reader"):
-                inspection.Client(self, region.server, identity).get(PLAN, 403, domain="eu", region="b")
+                inspection.Client(self, region.server, identity).post(PLAN, 403, domain="eu", region="b")
         self.assertEqual(pick(self.a.cli("region", "status")["domains"], "state"), ["SERVED"])
         self.assertEqual(len(self.a.names()), 4)
 
