@@ -20,16 +20,19 @@ constexpr const char* kSearchLimitHelp = "Maximum number of rows; 0 lists all (1
 // Follows the pages of a search until it has `limit` rows, and prints them under `key`. `fetch` is
 // a method of the client, and `to_row` turns one of its results into an Object.
 template <typename Search, typename Fetch, typename ToRow>
-int PrintSearch(const Invocation& invocation, client::Client& client, Search search,
-                std::optional<std::uint64_t> limit, const char* key, Fetch fetch,
-                const ToRow& to_row) {
+int PrintSearch(const Invocation& invocation, Search search, std::optional<std::uint64_t> limit,
+                const char* key, Fetch fetch, const ToRow& to_row) {
   constexpr std::uint64_t kPageMax = 1000;
   const std::uint64_t wanted = limit == std::uint64_t{0} ? UINT64_MAX : limit.value_or(100);
+  const auto client = Connect(invocation.connection);
+  if (!client.ok()) {
+    return Fail(invocation, client.error());
+  }
   search.namespace_name = invocation.connection.name_space;
   std::vector<Object> rows;
   do {
     search.page_size = static_cast<std::uint32_t>(std::min(kPageMax, wanted - rows.size()));
-    const auto page = (client.*fetch)(search);
+    const auto page = (client->get()->*fetch)(search);
     if (!page.ok()) {
       return Fail(invocation, page.error());
     }
@@ -114,17 +117,17 @@ int SearchLocks(const Invocation& invocation, const LockSearchOptions& options) 
   search.order = sort == "age"     ? client::LockOrder::kAge
                  : sort == "queue" ? client::LockOrder::kQueueLength
                                    : client::LockOrder::kName;
-  return WithClient(invocation, [&](client::Client& client) {
-    if (!options.session.empty()) {
-      const Result<std::uint64_t> number = FindSessionNumber(client, options.session);
-      if (!number.ok()) {
-        return Fail(invocation, number.error());
-      }
-      search.session_number = *number;
+  if (!options.session.empty()) {
+    const auto client = Connect(invocation.connection);
+    const Result<std::uint64_t> number =
+        client.ok() ? FindSessionNumber(**client, options.session) : client.error();
+    if (!number.ok()) {
+      return Fail(invocation, number.error());
     }
-    return PrintSearch(invocation, client, search, options.limit, "locks",
-                       &client::Client::SearchLocks, FoundLockRow);
-  });
+    search.session_number = *number;
+  }
+  return PrintSearch(invocation, search, options.limit, "locks", &client::Client::SearchLocks,
+                     FoundLockRow);
 }
 
 void AddSearchCommand(CommandLine& line) {
@@ -157,10 +160,8 @@ void AddWaitsCommand(CommandLine& line) {
       .Example("holdfast waits --limit 10")
       .Exits({})
       .Run([limit](const Invocation& invocation) {
-        return WithClient(invocation, [&](client::Client& client) {
-          return PrintSearch(invocation, client, client::Search{}, *limit, "waits",
-                             &client::Client::ListWaits, FoundWaitRow);
-        });
+        return PrintSearch(invocation, client::Search{}, *limit, "waits",
+                           &client::Client::ListWaits, FoundWaitRow);
       });
 }
 
@@ -179,10 +180,8 @@ void AddSessionListCommand(CommandLine& line) {
       .Example("holdfast session list --agents")
       .Exits({})
       .Run([options](const Invocation& invocation) {
-        return WithClient(invocation, [&](client::Client& client) {
-          return PrintSearch(invocation, client, options->search, options->limit, "sessions",
-                             &client::Client::ListSessions, FoundSessionRow);
-        });
+        return PrintSearch(invocation, options->search, options->limit, "sessions",
+                           &client::Client::ListSessions, FoundSessionRow);
       });
 }
 

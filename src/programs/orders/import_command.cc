@@ -250,7 +250,8 @@ void AddImportCommand(cli::CommandLine& line) {
       .Flag("--dry-run", flags->dry_run, "Change nothing, and show what would change")
       .Text("--batch", flags->file.batch,
             "Name of this count or delivery; a new name imports the same rows again")
-      .Pairs("--column", flags->file.headers, "The header that stands for a column, as in sku=Barcode")
+      .Pairs("--column", flags->file.headers,
+             "The header that stands for a column, as in sku=Barcode")
       .Text("--encoding", flags->file.encoding,
             "Encoding of input that is not in UTF-8 or UTF-16, such as windows-1252")
       .Choice("--decimal", flags->decimal, {"point", "comma"},

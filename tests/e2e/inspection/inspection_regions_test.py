@@ -68,8 +68,7 @@ class Regions(inspection.TestCase):
     def test_a_dry_run_refuses_a_region_that_is_down(self):
         self.start(validity="6s")
         self.b.server.kill()
-        refusal = harness.wait_until(lambda: self.a.request("GET", PLAN + "?domain=eu&region=b").json.get("refusal"),
-                                     "the refusal")
+        refusal = harness.wait_until(lambda: self.a.post(PLAN, domain="eu", region="b")["refusal"], "the refusal")
         self.assertEqual(self.a.cli("region", "move", "eu", "--to", "b", code=75)["message"], refusal)
 
     def test_searches_follow_a_move_whose_reason_is_audited_once(self):
