@@ -101,6 +101,10 @@ class OneServer(Deployment):
 
     def fault_heal(self):
         """Connections that have lost bytes are closed."""
+        if "in" in self.link.deaf:
+            # A scenario sees the effect of a request before the proxy has read the response. If the connection
+            # stayed open, that response could still get through.
+            self.links.cut(self.link)
         self.links.heal(self.link)
 
     def fault_restart_server(self):
