@@ -100,14 +100,6 @@ void AddWarnings(const std::vector<client::Alarm>& alarms, const std::string& en
   }
 }
 
-// An agent and an older release cannot say who the caller is.
-void AddIdentity(client::Client& client, const std::string& endpoint, std::vector<Check>& checks) {
-  if (const auto caller = client.WhoAmI(); caller.ok()) {
-    checks.push_back(
-        {endpoint, "identity", true, caller->principal + " with the role " + caller->role, {}});
-  }
-}
-
 // An agent passes a status request on to its service, but refuses this request by itself.
 bool IsAgent(client::Client& client) {
   const auto answer = client.ListHotResources({}, 1);
@@ -158,7 +150,11 @@ Check CheckRights(client::Client& client, const std::string& endpoint) {
   const auto closed =
       client.CloseSession({.namespace_name = {}, .session_id = client::NewRequestId()});
   if (closed.ok()) {
-    return {endpoint, "rights", true, "may acquire locks in this namespace", {}};
+    // An agent and an older release cannot say who the caller is.
+    const auto caller = client.WhoAmI();
+    const std::string who =
+        caller.ok() ? caller->principal + " has the role " + caller->role + " and " : "";
+    return {endpoint, "rights", true, who + "may acquire locks in this namespace", {}};
   }
   Check check = CheckService(endpoint, closed.error());
   check.what = "rights";
@@ -195,8 +191,6 @@ void CheckEndpoint(const Invocation& invocation, const std::string& endpoint,
   const client::DetailedStatus* status = &response->detailed;
   checks.push_back({endpoint, "version", true, status->status.version + " " + status->build, {}});
   CheckNode(*status, endpoint, checks);
-  AddWarnings(response->alarms, endpoint, checks);
-  AddIdentity(**client, endpoint, checks);
   if (status->wall != WallTime{}) {
     const Duration apart = std::chrono::abs(std::chrono::system_clock::now().time_since_epoch() -
                                             status->wall.time_since_epoch());
@@ -211,6 +205,8 @@ void CheckEndpoint(const Invocation& invocation, const std::string& endpoint,
   if (status->problem.empty() && status->status.node.has_value()) {
     CheckRegion(**client, connection, endpoint, checks);
   }
+  // Warnings come last, so that the checks keep their positions in the JSON output.
+  AddWarnings(response->alarms, endpoint, checks);
 }
 
 int Doctor(const Invocation& invocation) {

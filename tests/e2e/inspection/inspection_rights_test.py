@@ -114,7 +114,7 @@ class Identity(Case):
         self.assertEqual(pick([app], "principal", "role", "all_namespaces", "all_names"),
                          [("app", "user", True, False)])
         self.assertEqual(pick(app["allow"], "prefix", "may_lock"), [("app/", True), ("app/1", True), ("stock/", False)])
-        self.assertIn(("identity", "root with the role admin"),
+        self.assertIn(("rights", "root has the role admin and may acquire locks in this namespace"),
                       pick(self.root.cli("doctor")["checks"], "check", "found"))
 
     def test_every_path_needs_an_identity(self):
