@@ -57,7 +57,8 @@ add_folders(common base storage auth plot net tls grpc metrics http json setting
 add_folders(gossip protocol transport)
 add_folders(client bucket library exec connect)
 add_folders(service core codec journal engine replication replication/etcd replication/peers rights region quota
-                    redis_locks relay limits observe api console front front/grpc front/http front/resp server)
+                    redis_locks kubernetes relay limits observe api console front front/grpc front/http front/resp
+                    server)
 add_folders(agent limiter quota resp envoy sessions daemon)
 add_folders(tools check verify scheduler quota_sim demo demo/console demo/locks demo/quota demo/regions)
 add_folders(programs holdfast)

@@ -15,7 +15,7 @@ import structure_rules as rules
 
 Finding = namedtuple("Finding", "path line message warning")
 
-HEAVY_HEADERS = re.compile(r"^(grpc|grpcpp|CLI|toml\+\+|nlohmann|spdlog|boost)/|^simdjson|\.pb\.h$")
+HEAVY_HEADERS = re.compile(r"^(grpc|grpcpp|CLI|toml\+\+|nlohmann|spdlog|boost)/(?!json_fwd)|^simdjson|\.pb\.h$")
 CORE_BANNED_HEADERS = set("random thread mutex shared_mutex atomic future condition_variable ctime "
                           "iostream fstream filesystem cstdlib cstdio".split())
 CORE_BANNED = [

@@ -63,6 +63,7 @@ NARROW_ARROWS: dict[str, str] = {
     "service/region": "service/core service/codec service/journal service/engine service/replication",
     "service/quota": "common/metrics service/core service/engine",
     "service/redis_locks": "service/core service/engine",
+    "service/kubernetes": "common/http service/core service/engine",
     "service/relay": "common/auth service/core service/codec service/engine service/rights",
     "service/limits": "service/core",
     "service/console": "common/http",

@@ -22,7 +22,7 @@ holdfast_pattern(HOLDFAST_TESTS_OF_agent agent relay gossip cluster[.] sim.agent
   e2e.restore e2e.rights_paths e2e.rotation e2e.shortage_agent)
 holdfast_pattern(HOLDFAST_TESTS_OF_regions region core[.] cluster[.] sim.regions sim.mixed e2e.*regions
   e2e.rights_paths)
-holdfast_pattern(HOLDFAST_TESTS_OF_fencing guard redis_locks e2e.guard e2e.redis_ e2e.redlock)
+holdfast_pattern(HOLDFAST_TESTS_OF_fencing guard redis_locks kubernetes e2e.kubernetes e2e.guard e2e.redis_ e2e.redlock)
 holdfast_pattern(HOLDFAST_TESTS_OF_clients clients[.] e2e.client_ e2e.conformance_ e2e.openapi e2e.one_address)
 holdfast_pattern(HOLDFAST_TESTS_OF_orders orders aws csv sim.orders e2e.orders e2e.manual_carts e2e.manual_orders
   e2e.manual_webhooks e2e.rotation e2e.shortage_stores)
@@ -37,6 +37,6 @@ holdfast_pattern(HOLDFAST_TESTS_OF_locks core[.] check[.] client[.] cluster[.] s
 # region and agent_sessions, and the end-to-end tests cover the fronts.
 holdfast_pattern(HOLDFAST_SANITIZED_TESTS
   "(base|codec|core|storage|journal|journal_testing|storage_testing|engine|replication|redis_locks|scenario|crash)[.]"
-  "(agent_limiter|console|limits)[.]"
+  "(agent_limiter|console|kubernetes|limits)[.]"
   "(orders_sim|guard|cluster|relay|items|front|grpc|grpc_front|http|http_front|resp_front|dynamodb_server|integration_server)[.]"
-  "e2e.(agent_resp|agent_sessions|dynamodb|guard_http|http|limiter|orders_api|orders_events|redis_commands|resp)$")
+  "e2e.(agent_resp|agent_sessions|dynamodb|guard_http|http|kubernetes_api|limiter|orders_api|orders_events|redis_commands|resp)$")

@@ -67,6 +67,9 @@ enum class Bug {
   kKeyChangeDecidedTwice,    // a change of keys that is sent again is decided again
   kStaleReadConfirmsHolder,  // a leader that may be deposed says who holds a key
   kAllottedTokenReused,      // a token without a lease is not counted
+  kLeaseVersionIgnored,      // a Lease object is written although it has changed since it was read
+  kLeaseTakenFromHolder,     // a candidate takes a Lease object whose lease is still running
+  kRestoredLeaseRenews,      // a Lease object from a backup can be renewed
   kRedlockTrustsItsMajority,   // validity is not checked again when the token is there
   kRedlockCountsYoungMasters,  // a master that has just started has a vote
   kGuardLetsNewerOvertake,     // a newer token is passed on while an older write is in flight

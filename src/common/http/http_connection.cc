@@ -333,7 +333,7 @@ void SocketConnection::Reject(int status, const Error& error) {
   request_ = {};
   rejected_ = true;
   Enter(Phase::kServing);
-  HttpResponse response = server_.handler->UnreadableRequest(status, error);
+  HttpResponse response = server_.handler->UnreadableRequest(status, error, reader_.target());
   response.close = true;
   Respond(std::move(response));
 }

@@ -155,6 +155,10 @@ RequestReader::State RequestReader::state() const {
   return parser_->state;
 }
 
+std::string_view RequestReader::target() const {
+  return parser_->request.target;
+}
+
 bool RequestReader::TakeExpectContinue() {
   return parser_->state == State::kInBody && std::exchange(parser_->expects_continue, false);
 }

@@ -76,6 +76,8 @@ class RequestReader {
 
   // Tells the client why its request cannot be read. The state must be one after kDone.
   Error ParseError() const;
+  // Returns the target of the request that is being read, once its first line has arrived.
+  std::string_view target() const;
 
  private:
   class Parser;

@@ -52,7 +52,8 @@ void SetSocketOptions(int descriptor, const ServerOptions& options) {
 
 }  // namespace
 
-HttpResponse RequestHandler::UnreadableRequest(int status, const Error& error) const {
+HttpResponse RequestHandler::UnreadableRequest(int status, const Error& error,
+                                               std::string_view /*target*/) const {
   return ProblemResponse(error, status);
 }
 

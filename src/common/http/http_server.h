@@ -96,7 +96,9 @@ class RequestHandler {
   virtual bool requires_authentication() const { return false; }
   // Returns the response to a request that cannot be read, by default a problem. `status` is 400 if
   // it is malformed, 413 if its body is too large, and 431 if its head is.
-  virtual HttpResponse UnreadableRequest(int status, const Error& error) const;
+  // `target` is empty if the request line could not be read.
+  virtual HttpResponse UnreadableRequest(int status, const Error& error,
+                                         std::string_view target) const;
   // Returns the response to a connection that is refused, by default a problem with the status 503.
   virtual HttpResponse TooManyConnections(const std::string& reason) const;
 };

@@ -245,7 +245,8 @@ void Front::OnStop() {
 }
 
 // The client is probably an SDK, which cannot read a problem, so there is no body.
-http::HttpResponse Front::UnreadableRequest(int status, const Error& /*error*/) const {
+http::HttpResponse Front::UnreadableRequest(int status, const Error& /*error*/,
+                                            std::string_view /*target*/) const {
   return {.status = status == 431 ? 400 : status};
 }
 

@@ -44,7 +44,8 @@ class Front final : public http::RequestHandler {
   void OnRequest(std::shared_ptr<http::Exchange> exchange) override;
   void OnTurnEnd() override;
   void OnStop() override;
-  http::HttpResponse UnreadableRequest(int status, const Error& error) const override;
+  http::HttpResponse UnreadableRequest(int status, const Error& error,
+                                       std::string_view target) const override;
   http::HttpResponse TooManyConnections(const std::string& reason) const override;
   bool requires_authentication() const override { return signatures_.has_keys(); }
 

@@ -74,7 +74,8 @@ class RequestAcceptor final : public http::RequestHandler {
   void OnTurnEnd() override { host_.loop().EndTurn(); }
 
   // This API reports a head that is too long as 400 with the field `request`.
-  http::HttpResponse UnreadableRequest(int status, const Error& error) const override {
+  http::HttpResponse UnreadableRequest(int status, const Error& error,
+                                       std::string_view /*target*/) const override {
     return status == 431 ? ProblemOf(InvalidArgument("request", error.limit, error.message), 400)
                          : ProblemOf(error, status);
   }

@@ -17,6 +17,7 @@ int main(int argc, char** argv) {
   AddRedlockCommand(line);
   AddGuardCommands(line);
   AddElectionVerbs(line);
+  AddKubeconfigCommand(line);
   AddSessionVerbs(line);
   AddLookVerbs(line);
   AddDoctorCommand(line);

@@ -15,6 +15,7 @@ void AddBlockCommands(CommandLine& line);
 void AddFeatureLevelCommand(CommandLine& line);
 void AddGuardCommands(CommandLine& line);
 void AddInspectionCommands(CommandLine& line);
+void AddKubeconfigCommand(CommandLine& line);
 void AddMembersCommand(CommandLine& line);
 void AddRedlockCommand(CommandLine& line);
 void AddNamespaceTransfer(CommandLine& line);

@@ -57,6 +57,8 @@ TEST(ApiTable, EveryCommandAndQueryHasAVerb) {
   // Redis commands produce these, except for the last one, which regions send to each other.
   std::set<std::string> asked = {"change_keys", "keep_script", "read_keys", "find_script",
                                  "no_promote"};
+  // The Kubernetes API produces these.
+  asked.insert({"write_lease", "delete_lease", "read_leases", "read_lease_changes"});
   for (const Row& row : Table()) {
     const std::unique_ptr<Message> request(row.verb.request().New());
     Fill(*request);

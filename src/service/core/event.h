@@ -29,7 +29,7 @@ struct Event {
   // kEnded: how long after the deadline that its holder was last told; zero if before it. For
   // metrics: not part of the trace.
   Duration late{};
-  bool of_key = false;  // of a lease that is a key (core/keys)
+  bool of_key = false;  // of a lease that is a key (core/keys) or a Kubernetes Lease
 };
 
 // See service/core/fields.h.

@@ -22,6 +22,7 @@
 #include "service/core/domains/fields.h"
 #include "service/core/inspection/fields.h"
 #include "service/core/keys/fields.h"
+#include "service/core/kubernetes/fields.h"
 #include "service/core/locks/fields.h"
 #include "service/core/log/fields.h"
 #include "service/core/namespaces/fields.h"

@@ -6,6 +6,7 @@
 #include "service/core/domains/messages.h"
 #include "service/core/inspection/messages.h"
 #include "service/core/keys/messages.h"
+#include "service/core/kubernetes/messages.h"
 #include "service/core/locks/messages.h"
 #include "service/core/log/messages.h"
 #include "service/core/namespaces/messages.h"
@@ -46,8 +47,8 @@ struct AllOf {
 };
 
 // A new part must be added at the end.
-using Messages =
-    AllOf<LockMessages, SessionMessages, NamespaceMessages, LogMessages, QuotaMessages, KeyMessages,
-          DomainMessages, RecoveryMessages, CentralMessages, InspectionMessages>;
+using Messages = AllOf<LockMessages, SessionMessages, NamespaceMessages, LogMessages, QuotaMessages,
+                       KeyMessages, DomainMessages, RecoveryMessages, CentralMessages,
+                       InspectionMessages, KubernetesMessages>;
 
 }  // namespace holdfast::core

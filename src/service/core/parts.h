@@ -8,6 +8,7 @@
 #include "service/core/domains/domains.h"
 #include "service/core/inspection/inspection.h"
 #include "service/core/keys/keys.h"
+#include "service/core/kubernetes/lease_objects.h"
 #include "service/core/locks/locks.h"
 #include "service/core/namespaces/namespaces.h"
 #include "service/core/quota/quota.h"
@@ -28,6 +29,7 @@ struct Parts {
   Keys keys{namespaces, requests, locks};
   Domains domains{namespaces, sessions, locks};
   CentralQuota central{namespaces, central_pools, quota};
+  LeaseObjects lease_objects{namespaces, locks};
   // It has no state, and so no place in the snapshot.
   Inspection inspection{namespaces, sessions, locks};
 
@@ -36,7 +38,8 @@ struct Parts {
   template <typename Self, typename Use>
   static decltype(auto) Give(Self& self, Use&& use) {
     return std::forward<Use>(use)(self.namespaces, self.requests, self.sessions, self.locks,
-                                  self.quota, self.keys, self.domains, self.central);
+                                  self.quota, self.keys, self.domains, self.central,
+                                  self.lease_objects);
   }
 
   // Calls `act` with each part that exists at this feature level.

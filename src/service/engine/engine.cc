@@ -281,8 +281,9 @@ void Engine::AnswerReads(BootTime present, EngineOutput& output) {
 bool Engine::AnswerGlance(const EngineInput& input, Clock& clock, EngineOutput& output) {
   const auto* query = std::get_if<core::Query>(&input.proposal.request);
   const auto* read = std::get_if<core::ReadKeys>(query);
-  if (read == nullptr || !read->allow_stale || epoch_pending_ ||
-      (!options_.regional && core::NeedsRegions(*query))) {
+  const bool allows_stale =
+      read != nullptr ? read->allow_stale : std::get_if<core::ReadLeaseChanges>(query) != nullptr;
+  if (!allows_stale || epoch_pending_ || (!options_.regional && core::NeedsRegions(*query))) {
     return false;
   }
   ++stats_.reads;

@@ -259,10 +259,12 @@ void AuditLog::OnApplied(const core::Batch& batch, const core::Applied& applied)
       AddRefunds(command, applied.outcomes[i], records);
       continue;
     }
+    const auto* lease = std::get_if<core::LeaseChanged>(&applied.outcomes[i]);
     // What else a change of keys does, its events tell.
     const bool only_extends = (core::IsRenewalLane(core::FactsOf(command).lane) &&
                                core::Succeeded(applied.outcomes[i])) ||
-                              std::holds_alternative<core::KeysChanged>(applied.outcomes[i]);
+                              std::holds_alternative<core::KeysChanged>(applied.outcomes[i]) ||
+                              (lease != nullptr && lease->result == core::LeaseResult::kRenewed);
     // That a connection is gone was asked by nobody.
     if (!std::holds_alternative<core::Detach>(command.body) &&
         (!only_extends || options_.renewals)) {

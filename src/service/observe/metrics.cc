@@ -317,6 +317,12 @@ void AddLeases(Families& families, const Telemetry& telemetry) {
                    "Locks that Redis clients took without an expiry. They get the longest expiry, "
                    "which is 24 hours.",
                    counts.keys_without_expiry);
+  families.Open("holdfast_kubernetes_lease_writes_total", MetricType::Counter,
+                "Writes and deletions of Kubernetes Leases, by result.");
+  for (std::size_t i = 0; i < counts.lease_writes.size(); ++i) {
+    families.Add({{"result", core::LeaseResultName(static_cast<core::LeaseResult>(i + 1))}},
+                 static_cast<double>(counts.lease_writes[i]));
+  }
   families.Gauge("holdfast_recommended_ttl_min_seconds",
                  "The recommended minimum TTL, which is computed from the ttl settings.",
                  static_cast<double>(telemetry.recommended_ttl_min().count()) * 1e-9);

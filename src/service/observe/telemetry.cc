@@ -102,6 +102,9 @@ void Telemetry::OnOutcome(const core::Batch& batch, const core::Applied& applied
   } else if (const auto* kept = std::get_if<core::SessionKept>(&outcome);
              kept != nullptr && !kept->alive) {
     Count(keepalives_failed_, kept->cause);
+  } else if (const auto* lease = std::get_if<core::LeaseChanged>(&outcome)) {
+    Histogram::Bump(lease_writes_.at(static_cast<std::size_t>(lease->result) - 1),
+                    std::uint64_t{1});
   }
 }
 
@@ -180,6 +183,9 @@ TelemetryCounts Telemetry::Counts() const {
   counts.revocations = revocations_.load(std::memory_order_relaxed);
   counts.short_ttl_grants = short_ttl_grants_.load(std::memory_order_relaxed);
   counts.keys_without_expiry = keys_without_expiry_.load(std::memory_order_relaxed);
+  for (std::size_t i = 0; i < lease_writes_.size(); ++i) {
+    counts.lease_writes[i] = lease_writes_[i].load(std::memory_order_relaxed);
+  }
   counts.lease_overrun_seconds = lease_overrun_.Read();
   return counts;
 }

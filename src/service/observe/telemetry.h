@@ -45,6 +45,8 @@ struct TelemetryCounts {
   std::uint64_t waits = 0;
   std::uint64_t sessions_opened = 0;
   std::uint64_t revocations = 0;
+  std::array<std::uint64_t, core::kLeaseResults>
+      lease_writes{};  // By core::LeaseResult, from 1 on.
   std::uint64_t short_ttl_grants = 0;
   std::uint64_t keys_without_expiry = 0;
   HistogramData lease_overrun_seconds;
@@ -102,6 +104,7 @@ class Telemetry : public engine::Observer {
   Counter waits_{0};
   Counter sessions_opened_{0};
   Counter revocations_{0};
+  std::array<Counter, core::kLeaseResults> lease_writes_{};
   Counter short_ttl_grants_{0};
   Counter keys_without_expiry_{0};
   Histogram lease_overrun_;

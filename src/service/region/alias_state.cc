@@ -22,12 +22,13 @@ bool RequestIsIn(const engine::Request& request) {
 }  // namespace
 
 bool IsAboutLocks(const engine::Request& request) {
-  return RequestIsIn<MessagesOfParts<core::LockMessages, core::SessionMessages, core::KeyMessages>>(
-      request);
+  return RequestIsIn<MessagesOfParts<core::LockMessages, core::SessionMessages, core::KeyMessages,
+                                     core::KubernetesMessages>>(request);
 }
 
 bool CanGrant(const engine::Request& request) {
-  return RequestIsIn<core::Types<core::Acquire, core::ChangeKeys, core::AllotToken>>(request);
+  return RequestIsIn<
+      core::Types<core::Acquire, core::ChangeKeys, core::AllotToken, core::WriteLease>>(request);
 }
 
 }  // namespace holdfast::region

@@ -33,13 +33,15 @@ bool IsOneOf(const engine::Request& request, core::Types<Body...> /*bodies*/) {
 // because the first use of a central pool raises the level, which must not cut off older agents.
 constexpr std::uint32_t kLastLevelOnLinks = 4;
 
-// Quota, regions, searches and a step-down need the node that the client talks to, so agents do not
-// pass them on.
+// Quota, regions, searches, Kubernetes and a step-down need the node that the client talks to, so
+// agents do not pass them on.
 bool IsAllowedThroughAgents(const engine::Request& request) {
-  using NeedsNode = core::Joined<core::QuotaMessages::Commands, core::QuotaMessages::Queries,
-                                 core::CentralMessages::Commands, core::CentralMessages::Queries,
-                                 core::DomainMessages::Commands, core::DomainMessages::Queries,
-                                 core::InspectionMessages::Queries, core::Types<core::StepDown>>;
+  using NeedsNode =
+      core::Joined<core::QuotaMessages::Commands, core::QuotaMessages::Queries,
+                   core::CentralMessages::Commands, core::CentralMessages::Queries,
+                   core::DomainMessages::Commands, core::DomainMessages::Queries,
+                   core::InspectionMessages::Queries, core::KubernetesMessages::Commands,
+                   core::KubernetesMessages::Queries, core::Types<core::StepDown>>;
   const auto* command = std::get_if<core::Command>(&request);
   return (command == nullptr || !core::FactsOf(*command).engine_only) &&
          !IsOneOf(request, NeedsNode{});

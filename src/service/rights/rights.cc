@@ -15,7 +15,7 @@ using UserCommands =
     core::Types<core::Acquire, core::Renew, core::Release, core::Cancel, core::Proclaim,
                 core::OpenSession, core::KeepAlive, core::CloseSession, core::ChangeKeys,
                 core::KeepScript, core::AllotToken, core::RenewQuota, core::LeaveQuota,
-                core::TakeTokens>;
+                core::TakeTokens, core::WriteLease, core::DeleteLease>;
 
 template <typename... Body>
 bool HasBodyOf(const core::Command& command, core::Types<Body...> /*bodies*/) {
@@ -103,6 +103,11 @@ Status CheckRights(const Caller& caller, const core::Query& query) {
       search != nullptr && !search->only_namespace.empty()) {
     return CheckNamespace(caller, search->only_namespace);
   }
+  if ((std::holds_alternative<core::ReadLeases>(query) ||
+       std::holds_alternative<core::ReadLeaseChanges>(query)) &&
+      core::ScopeOf(query) == nullptr && !caller.namespaces.empty()) {
+    return DenialFor(caller, "may not read the leases of all namespaces", "namespace");
+  }
   if (std::holds_alternative<core::FindScript>(query)) {
     return CheckScripts(caller);
   }
@@ -113,7 +118,10 @@ Status CheckRights(const Caller& caller, const core::Query& query) {
 
 Access AccessOf(const Request& request) {
   if (const auto* command = std::get_if<core::Command>(&request)) {
-    return HasBodyOf(*command, UserCommands{}) ? Access::kUser : Access::kAdmin;
+    const auto* deletion = std::get_if<core::DeleteLease>(&command->body);
+    return HasBodyOf(*command, UserCommands{}) && (deletion == nullptr || !deletion->as_admin)
+               ? Access::kUser
+               : Access::kAdmin;
   }
   const auto& query = std::get<core::Query>(request);
   return std::holds_alternative<core::StepDown>(query) ||

@@ -119,6 +119,8 @@ void LockRules::NoteCommand(const core::Command& command, const core::Outcome& o
     NoteBreak(command, outcome);
   } else if (std::holds_alternative<core::ChangeKeys>(command.body)) {
     NoteKeys(command, outcome);
+  } else if (const auto* changed = std::get_if<core::LeaseChanged>(&outcome)) {
+    NoteLeaseChange(command, *changed);
   } else if (const auto* change = std::get_if<core::ChangeNamespace>(&command.body);
              change != nullptr) {
     NoteNamespace(*change, outcome);
@@ -461,6 +463,9 @@ void LockRules::OnOutcome(const core::Command& command, const core::Outcome& out
   } else if (const auto* keys = std::get_if<core::KeysChanged>(&outcome);
              keys != nullptr && keys->done && !keys->repeated) {
     OnKeysChanged(command);
+  } else if (const auto* changed = std::get_if<core::LeaseChanged>(&outcome);
+             changed != nullptr && changed->ttl > Duration{}) {
+    OnLeaseWritten(command, *changed);
   } else if (const auto* allotted = std::get_if<core::TokenAllotted>(&outcome)) {
     OnAllotted(allotted->token);
   } else if (std::holds_alternative<core::Cancel>(command.body)) {

@@ -126,6 +126,10 @@ class LockRules final : public Rules {
   void OnGrantAnswer(const core::Granted& granted);
   void NoteKeys(const core::Command& command, const core::Outcome& outcome);
   void OnKeysChanged(const core::Command& command);
+  // Records the promise of a key or a Kubernetes Lease, which replaces all earlier ones.
+  void Retime(Lease& lease, Duration ttl) const;
+  void NoteLeaseChange(const core::Command& command, const core::LeaseChanged& changed);
+  void OnLeaseWritten(const core::Command& command, const core::LeaseChanged& changed);
   void OnAllotted(core::Token token);
   void OnRecovery(const core::BeginRecovery& command);
   Timestamp PromiseOnSession(const Lease& lease) const;

@@ -44,12 +44,16 @@ void LockRules::OnKeysChanged(const core::Command& command) {
       Fail("I4: the key " + step.resource + " is revived after its deadline");
     }
     if (retimed || (lease != nullptr && lease->id == change.LeaseOf(i))) {
-      lease->seen = true;
-      lease->ttl = lease->promise = step.Lifetime();
-      lease->renewed_at = now_;
-      lease->promised = lease->deadline = now_ + step.Lifetime();
+      Retime(*lease, step.Lifetime());
     }
   }
+}
+
+void LockRules::Retime(Lease& lease, Duration ttl) const {
+  lease.seen = true;
+  lease.ttl = lease.promise = ttl;
+  lease.renewed_at = now_;
+  lease.promised = lease.deadline = now_ + ttl;
 }
 
 // The order of this token among the grants of its batch is not visible. It must be higher than all

@@ -23,7 +23,7 @@ MixedAdmin::MixedAdmin(Deployment& deployment, MixedLocks& locks, const MixedPla
            : plan.redis_locks ? core::KeyMessages::kFirstLevel
            : plan.quota       ? core::QuotaMessages::kFirstLevel
                               : 1;
-  if ((dice_.OneIn(3) || plan.limits) && !plan.upgrade) {
+  if ((dice_.OneIn(3) || plan.limits || plan.kubernetes_leases) && !plan.upgrade) {
     level_ = core::kFeatureLevelMax;
   }
   const BootTime now = deployment.site().now();

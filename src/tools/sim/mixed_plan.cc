@@ -23,6 +23,7 @@ MixedPlan::MixedPlan(Dice dice, const std::set<std::string>& without) {
   upgrade = choose("upgrade", 350, true);
   policy_changes = choose("policy changes", 500, true);
   limits = choose("central and local limits", 300, true);
+  kubernetes_leases = choose("Kubernetes Leases", 300, true);
 }
 
 }  // namespace holdfast::sim

@@ -30,6 +30,7 @@ struct MixedPlan {
   bool reserves = false;  // One of the pools has a reserve.
   bool limits = false;    // Central pools and local limits are in use.
   bool redis_locks = false;
+  bool kubernetes_leases = false;
   bool regions = false;
   bool aliases = false;  // It is chosen only together with regions.
 

@@ -7,6 +7,7 @@
 
 #include "tools/sim/faults.h"
 #include "tools/sim/key_load.h"
+#include "tools/sim/lease_load.h"
 #include "tools/sim/limits_load.h"
 #include "tools/sim/mixed_admin.h"
 #include "tools/sim/quota_load.h"
@@ -102,6 +103,9 @@ class MixedRun {
     if (plan_.limits) {
       loads_.push_back(
           std::make_unique<LimitsLoad>(site(), dice_.Split(9), /*raises_level=*/false));
+    }
+    if (plan_.kubernetes_leases) {
+      loads_.push_back(std::make_unique<LeaseLoad>(site(), dice_.Split(40)));
     }
     for (const auto& load : loads_) {
       const std::vector<Client*> clients = load->clients();

@@ -75,6 +75,9 @@ inline const std::vector<PlantedBug>& PlantedBugs() {
       {"recovery-keeps-sessions", Bug::kRecoveryKeepsSessions, RunKind::kMixed},
       {"recovery-keeps-quota-leases", Bug::kRecoveryKeepsQuotaLeases, RunKind::kMixed},
       {"recovery-forgets-aliases", Bug::kRecoveryForgetsAliases, RunKind::kMixed},
+      {"lease-version-ignored", Bug::kLeaseVersionIgnored, RunKind::kMixed},
+      {"lease-taken-from-holder", Bug::kLeaseTakenFromHolder, RunKind::kMixed},
+      {"restored-lease-renews", Bug::kRestoredLeaseRenews, RunKind::kMixed},
   };
   return bugs;
 }

@@ -30,7 +30,7 @@ import tempfile
 import textwrap
 import unittest
 
-from lib import harness, with_loopback
+from lib import harness, kubernetes, with_loopback
 
 CHECKOUT = pathlib.Path(harness.REPOSITORY)
 PAGE_DEADLINE = 180
@@ -138,6 +138,8 @@ def follow(page):
         (scratch / "page.sh").write_text(script, "utf-8")
         # Debian's programs come first, as on a reader's machine, since its Python has the packages that pages use.
         path = os.pathsep.join([os.path.dirname(harness.BINARY), "/usr/bin", os.environ["PATH"]])
+        if "kubectl" in script:
+            path = os.path.dirname(kubernetes.program("kubectl")) + os.pathsep + path
         environment = {key: value for key, value in harness.clean_environment().items()
                        if not key.startswith("AWS_") and not key.lower().endswith("_proxy")}
         with open(scratch / "output", "ab") as log:

@@ -8,6 +8,15 @@
 
 namespace holdfast::core {
 
+// After a recovery, a restored lease may already have been released. It must not be extended,
+// because some clients reacquire a lock by extending it.
+bool Locks::MayExtend(const Look& look, const Resource& resource) const {
+  const Lease& lease = resource.lease;
+  const Duration hold_max = PolicyOf(resource).hold_max;
+  return !GrantsBlocked(look.as_of) && RecoveryBlock(look.name_space, look.as_of) <= Duration{} &&
+         !lease.revoking && (hold_max <= Duration{} || lease.granted_at + hold_max >= look.as_of);
+}
+
 KeyState Locks::ViewKey(const Look& look, const std::string& name) const {
   const Slot slot = Find(look.name_space, name);
   if (slot == kNoSlot || (!resources_[slot].held && !resources_[slot].delayed)) {
@@ -25,13 +34,7 @@ KeyState Locks::ViewKey(const Look& look, const std::string& name) const {
   if (resource.key_value == nullptr) {
     return {KeyStatus::kNative, {lease.token}, left};
   }
-  const Duration hold_max = PolicyOf(resource).hold_max;
-  // After a recovery, a restored key may already have been released. It must not be extended,
-  // because some libraries reacquire a lock by extending it.
-  const bool ending = GrantsBlocked(look.as_of) ||
-                      RecoveryBlock(look.name_space, look.as_of) > Duration{} || lease.revoking ||
-                      (hold_max > Duration{} && lease.granted_at + hold_max < look.as_of);
-  return {.status = ending ? KeyStatus::kEnding : KeyStatus::kHeld,
+  return {.status = MayExtend(look, resource) ? KeyStatus::kHeld : KeyStatus::kEnding,
           .version = {lease.token, lease.deadline},
           .left = left,
           .value = *resource.key_value,

@@ -174,6 +174,7 @@ void Locks::End(Context& context, Slot slot, const LeaseEnd& end) {
   lease.session = kNoSlot;
   lease.revoking = false;
   lease.frozen = false;
+  lease.of_kubernetes = false;
   resource.value.clear();
   resource.key_value = nullptr;
 }
@@ -185,9 +186,10 @@ std::optional<Timestamp> Locks::DelayAfter(const Resource& resource, const Lease
   // that vanished can.
   const bool may_still_act = end.cause == Cause::kExpired || end.cause == Cause::kSessionExpired ||
                              end.cause == Cause::kBroken;
-  // Redis libraries give up waiting before a lock-delay would be over.
-  if (!may_still_act || resource.key_value != nullptr || lock_delay <= Duration{} ||
-      end.at + lock_delay < at) {
+  // Redis libraries give up waiting before a lock-delay would be over. Kubernetes electors keep a
+  // margin of their own, which is the time from their renew deadline to the end of the lease.
+  if (!may_still_act || resource.key_value != nullptr || resource.lease.of_kubernetes ||
+      lock_delay <= Duration{} || end.at + lock_delay < at) {
     return std::nullopt;
   }
   return end.at + lock_delay;
@@ -361,7 +363,7 @@ void Locks::Emit(Context& context, const Resource& resource, EventKind kind, Cau
     event.token = resource.lease.token;
     event.capability = resource.lease.id;
     event.value = resource.value;
-    event.of_key = resource.key_value != nullptr;
+    event.of_key = resource.key_value != nullptr || resource.lease.of_kubernetes;
   }
 }
 

@@ -80,6 +80,26 @@ class Locks final : public Part {
   void SaveKeyValues(Saver& saver) const;
   void LoadKeyValues(ArchiveReader& reader);
 
+  // For the part LeaseObjects (for_kubernetes.cc), which also uses the methods for keys.
+  struct Hold {
+    Token token = 0;
+    Id128 lease_id{};
+    bool of_kubernetes = false;
+    bool may_extend = false;
+    std::string principal;
+    std::string owner;
+    WallTime since{};
+    WallTime renewed{};
+    Duration ttl{};
+    // The log position of the grant, or a later one if the history has forgotten the grant.
+    std::uint64_t position = 0;
+  };
+  // Returns nothing if the lock is not held, or if its lease is over at the time of `look`.
+  std::optional<Hold> ViewHold(const Look& look, const std::string& name) const;
+  Token GrantForKubernetes(Context& context, Slot tenant, const WriteLease& command, Duration ttl);
+  // Marks a loaded lease, because the snapshot of the locks does not say how it was taken.
+  void RestoreKubernetesHold(NamespaceId id, const std::string& name, Token token);
+
   // For the part Domains (domain_support.cc). EndAll and RevokeAll go on at the resource `next` as
   // far as the batch may, and say whether they are through.
   void SetCeiling(Token ceiling) { ceiling_ = ceiling; }
@@ -203,6 +223,9 @@ class Locks final : public Part {
   std::string NextOwner(const Resource& resource) const;
   // It is renewed no more, and ends when its promise does.
   void Revoke(Context& context, Slot slot, const std::string& reason);
+
+  // as_keys.cc. Whether a lease that its holder names by a value, not by its id, may be extended.
+  bool MayExtend(const Look& look, const Resource& resource) const;
 
   // domain_support.cc. For about how long a recovery or a domain keeps a namespace from granting so
   // many tokens.

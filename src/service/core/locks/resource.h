@@ -34,6 +34,7 @@ struct Lease {
   bool provisional = false;
   bool revoking = false;
   bool frozen = false;  // on a session, but the session's keepalives do not extend it any more
+  bool of_kubernetes = false;  // It was taken through a Lease object (core/kubernetes).
   WallTime since{};
   std::string reason;  // revoking: the administrator's words
 };

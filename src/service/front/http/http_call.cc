@@ -11,8 +11,10 @@
 #include "holdfast/v1/admin.pb.h"
 #include "service/console/files.h"
 #include "service/console/login.h"
+#include "service/front/http/kubernetes_feed.h"
 #include "service/front/http/limit_command.h"
 #include "service/front/http/limit_response.h"
+#include "service/kubernetes/status.h"
 #include "service/observe/metrics.h"
 #include "service/quota/coordinator_thread.h"
 
@@ -21,6 +23,13 @@ namespace {
 
 const Error kStopping{ErrorCode::kUnavailable,
                       "the server is stopping; retry with the same request id", "", ""};
+
+// Stands for all paths of the Kubernetes API, which has its own routing and its own form of errors.
+const HttpRoute kKubernetesRoute{.path = "/apis",
+                                 .kind = HttpRoute::Kind::kKubernetes,
+                                 .verb = "Kubernetes",
+                                 .make = {},
+                                 .make_feed = {}};
 
 // The status of the service as a verb whose answer is not JSON.
 class MetricsVerb final : public HttpVerb {
@@ -106,6 +115,8 @@ HttpCall::~HttpCall() {
 }
 
 void HttpCall::Answer(const HttpRequest& request) {
+  route_ = kubernetes::IsKubernetesPath(request.path()) ? &kKubernetesRoute
+                                                        : FindHttpRoute(request.path());
   if (const auto other = options_.other_routes.find(request.path());
       other != options_.other_routes.end()) {
     other->second(request, other_response_.emplace().Setter());
@@ -123,7 +134,9 @@ void HttpCall::Answer(const HttpRequest& request) {
   if (options_.serves_console && console::IsConsolePath(request.path())) {
     return AnswerConsole(request);
   }
-  route_ = FindHttpRoute(request.path());
+  if (route_ == &kKubernetesRoute) {
+    return BeginKubernetes(request);
+  }
   if (route_ == nullptr) {
     return Fail({ErrorCode::kNotFound, "there is no route with this path", "path",
                  "docs/reference/http.md"});
@@ -262,7 +275,7 @@ void HttpCall::Begin(const HttpRequest& request) {
     json = std::move(*query);
   }
   if (route_->kind == HttpRoute::Kind::kFeed) {
-    return BeginFeed(request, json);
+    return BeginFeed(request, json, [this] { return route_->make_feed(*this, Waker()); });
   }
   verb_ = route_->kind == HttpRoute::Kind::kMetrics ? std::make_unique<MetricsVerb>(options_)
                                                     : route_->make();
@@ -271,14 +284,15 @@ void HttpCall::Begin(const HttpRequest& request) {
   Ask(std::move(read));
 }
 
-void HttpCall::BeginFeed(const HttpRequest& request, const std::string& json) {
+void HttpCall::BeginFeed(const HttpRequest& request, const std::string& json,
+                         const std::function<std::unique_ptr<HttpFeed>()>& make) {
   if (listener_watches_ >= rules_.max_watches) {
     return Fail({ErrorCode::kOverloaded,
                  "too many watches, the limit is " + std::to_string(rules_.max_watches), "", ""});
   }
   ++loop().watches();
   ++listener_watches_;
-  feed_ = route_->make_feed(*this, Waker());
+  feed_ = make();
   Ask(feed_->Read(json, std::string(request.Field("last-event-id")), caller_->principal));
 }
 
@@ -292,6 +306,41 @@ void HttpCall::BeginLimit(const HttpRequest& request) {
     limit_->name_space = "default";
   }
   Ask(MakeTakeCommand(*limit_, caller_->principal));
+}
+
+void HttpCall::BeginKubernetes(const HttpRequest& request) {
+  if (loop().agent_hooks() != nullptr) {
+    return Reply(kubernetes::Failure(
+        400, "an agent does not serve the Kubernetes API: send the request to a Holdfast server"));
+  }
+  if (const Status welcome = Welcome(request, route_->verb); !welcome.ok()) {
+    return Fail(welcome.error());
+  }
+  auto read = kubernetes::ReadRequest(request);
+  if (auto* response = std::get_if<HttpResponse>(&read)) {
+    return Reply(std::move(*response));
+  }
+  auto& api = std::get<kubernetes::ApiRequest>(read);
+  if (api.verb == kubernetes::ApiRequest::Verb::kWatch) {
+    return BeginFeed(request, {}, [&] {
+      return MakeKubernetesFeed(std::move(api), loop().clock(),
+                                [this](Duration delay) { options_.run_after(delay, Waker()); });
+    });
+  }
+  kubernetes_ = std::make_unique<kubernetes::Operation>(std::move(api), caller_->principal,
+                                                        !loop().runner().Replicated());
+  Ask(kubernetes_->Begin());
+}
+
+void HttpCall::ContinueKubernetes(engine::Reply& reply) {
+  kubernetes::Operation::Step step = kubernetes_->OnReply(reply, loop().clock().Wall());
+  if (auto* response = std::get_if<HttpResponse>(&step)) {
+    Reply(WithRouting(std::move(*response), loop(), reply));
+  } else if (kubernetes_->is_raising_level()) {
+    tag_ = loop().Propose(*this, 0, std::move(std::get<engine::Request>(step)));
+  } else {
+    Ask(std::move(std::get<engine::Request>(step)));
+  }
 }
 
 void HttpCall::Ask(Result<api::EngineRequest>&& request) {
@@ -314,6 +363,9 @@ void HttpCall::OnReply(std::uint32_t /*cookie*/, engine::Reply& reply) {
   if (feed_ != nullptr) {
     const Status status = feed_->OnReply(reply);
     return status.ok() ? Pump() : EndFeed(status.error());
+  }
+  if (kubernetes_ != nullptr) {
+    return ContinueKubernetes(reply);
   }
   if (limit_.has_value()) {
     return Reply(MakeLimitResponse(*limit_, ReadTakeReply(*limit_, reply)));
@@ -356,14 +408,14 @@ void HttpCall::Pump() {
     return;
   }
   std::string text = feed_->Take();
-  if (!text.empty()) {
+  if (!text.empty() || (!stream_begun_ && feed_->BeginsWithoutEvent())) {
     sending_ = true;
     if (std::exchange(stream_begun_, true)) {
       exchange_->SendPiece(std::move(text), false);
     } else {
       exchange_->BeginStream({.fields = "X-Accel-Buffering: no\r\n",
                               .body = std::move(text),
-                              .content_type = "text/event-stream"});
+                              .content_type = feed_->ContentType()});
     }
   }
   if (const Status goes_on = feed_ != nullptr ? feed_->GoesOn() : Status(); !goes_on.ok()) {
@@ -373,18 +425,17 @@ void HttpCall::Pump() {
 
 void HttpCall::OnPieceSent() {
   sending_ = false;
-  if (last_words_.empty()) {
-    Pump();
+  if (last_words_.has_value()) {
+    exchange_->SendPiece(*std::exchange(last_words_, std::nullopt), true);
   } else {
-    exchange_->SendPiece(std::exchange(last_words_, ""), true);
+    Pump();
   }
 }
 
-// A quiet stream sends a comment, so that proxies keep it open.
 void HttpCall::OnStreamIdle() {
-  if (feed_ != nullptr && stream_begun_ && !sending_) {
+  if (feed_ != nullptr && stream_begun_ && !sending_ && !feed_->Heartbeat().empty()) {
     sending_ = true;
-    exchange_->SendPiece(":\n\n", false);
+    exchange_->SendPiece(feed_->Heartbeat(), false);
   }
 }
 
@@ -396,7 +447,8 @@ void HttpCall::Reply(HttpResponse&& response) {
 }
 
 void HttpCall::Fail(const Error& error, int status) {
-  Reply(ProblemResponse(error, status));
+  Reply(route_ == &kKubernetesRoute ? kubernetes::ErrorResponse(error, status)
+                                    : ProblemResponse(error, status));
 }
 
 void HttpCall::EndFeed(const Error& error) {
@@ -406,8 +458,8 @@ void HttpCall::EndFeed(const Error& error) {
     }
     return Fail(error);
   }
+  last_words_ = feed_->LastEvent(error);
   Gone();
-  last_words_ = "event: problem\ndata: " + ProblemJson(ProblemFromError(error)) + "\n\n";
   if (!sending_) {
     OnPieceSent();
   }
@@ -430,6 +482,7 @@ void HttpCall::Leave() {
   may_wait_ = false;
   verb_.reset();
   limit_.reset();
+  kubernetes_.reset();
   other_response_.reset();
   if (feed_ != nullptr) {
     feed_.reset();

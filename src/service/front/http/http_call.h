@@ -17,6 +17,7 @@
 #include "service/front/http/limit_request.h"
 #include "service/front/loop.h"
 #include "service/front/pending_result.h"
+#include "service/kubernetes/operation.h"
 
 namespace holdfast::http {
 
@@ -36,6 +37,8 @@ struct HttpCallOptions {
   ListenerRules shared_listener;  // That of the server's main address, which gRPC uses too.
   std::function<std::string()> more_metrics;  // may be empty
   bool serves_console = false;                // The pages and the login below /ui.
+  // Runs a task on the front's thread after a delay. The front sets this itself.
+  std::function<void(Duration, std::function<void()>)> run_after;
   // An agent's own handlers by their paths. They take precedence, and have no authentication.
   std::map<std::string, AsyncHandler, std::less<>> other_routes;
   // An agent's further conditions for /healthz and /readyz. Each may be empty.
@@ -85,7 +88,11 @@ class HttpCall final : public front::Call, public ConnectionObserver {
   Status Welcome(const HttpRequest& request, const char* verb);
   Status NameSender(const HttpRequest& request);
   void Begin(const HttpRequest& request);
-  void BeginFeed(const HttpRequest& request, const std::string& json);
+  // `make` is called only if the listener has room for another stream.
+  void BeginFeed(const HttpRequest& request, const std::string& json,
+                 const std::function<std::unique_ptr<HttpFeed>()>& make);
+  void BeginKubernetes(const HttpRequest& request);
+  void ContinueKubernetes(engine::Reply& reply);
   void BeginLimit(const HttpRequest& request);
   void Ask(Result<api::EngineRequest>&& request);
   void Pump();
@@ -107,13 +114,15 @@ class HttpCall final : public front::Call, public ConnectionObserver {
   std::unique_ptr<HttpVerb> verb_;
   std::unique_ptr<HttpFeed> feed_;
   std::optional<LimitRequest> limit_;  // The request to /v1/allow or /v1/check that is open.
+  std::unique_ptr<kubernetes::Operation> kubernetes_;  // The request to that API that is open.
   std::optional<front::PendingResult<HttpResponse>> other_response_;
   std::function<void()> waker_;
   std::uint64_t tag_ = 0;      // of the request in the engine, if there is one
   bool may_wait_ = false;      // the request in the engine may wait for a lock
   bool stream_begun_ = false;  // the head of the event stream was sent
   bool sending_ = false;       // a piece
-  std::string last_words_;     // of an event stream, behind the piece that is being sent
+  std::optional<std::string>
+      last_words_;  // of an event stream, behind the piece that is being sent
 };
 
 }  // namespace holdfast::http

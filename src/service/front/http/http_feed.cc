@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "common/http/problem.h"
 #include "holdfast/v1/elections.pb.h"
 #include "holdfast/v1/locks.pb.h"
 #include "service/api/fields.h"
@@ -196,6 +197,10 @@ class ObserveFeed final : public HttpFeed {
 };
 
 }  // namespace
+
+std::string HttpFeed::LastEvent(const Error& error) const {
+  return "event: problem\ndata: " + ProblemJson(ProblemFromError(error)) + "\n\n";
+}
 
 std::unique_ptr<HttpFeed> MakeWatchFeed(front::Call& call, std::function<void()> wake) {
   return std::make_unique<WatchFeed>(call, std::move(wake));

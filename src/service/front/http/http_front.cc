@@ -1,5 +1,6 @@
 #include "service/front/http/http_front.h"
 
+#include <functional>
 #include <thread>
 #include <utility>
 
@@ -8,6 +9,7 @@
 #include "common/base/check.h"
 #include "common/http/http_server.h"
 #include "common/tls/tls_context.h"
+#include "service/kubernetes/status.h"
 
 namespace holdfast::http {
 namespace {
@@ -49,7 +51,9 @@ class HttpFront::Impl final : public RequestHandler {
       : options_(options),
         mailbox_(std::make_shared<front::Mailbox>([this] { Ring(); })),
         server_(MakeServerOptions(options.limits)),
-        loop_(runner, clock, authenticator, audit, mailbox_, options.loop) {}
+        loop_(runner, clock, authenticator, audit, mailbox_, options.loop) {
+    options_.calls.run_after = std::bind_front(&HttpServer::After, &server_);
+  }
 
   Status Listen() {
     if (!options_.tls.certificate.empty()) {
@@ -114,6 +118,12 @@ class HttpFront::Impl final : public RequestHandler {
   }
   void OnTurnEnd() override { loop_.EndTurn(); }
   void OnStop() override { mailbox_->PostStop(); }
+  HttpResponse UnreadableRequest(int status, const Error& error,
+                                 std::string_view target) const override {
+    return kubernetes::IsKubernetesPath(PathOf(target))
+               ? kubernetes::ErrorResponse(error, status)
+               : RequestHandler::UnreadableRequest(status, error, target);
+  }
   bool requires_authentication() const override {
     return !loop_.authenticator().IsOpen() && loop_.agent_hooks() == nullptr;
   }
@@ -132,7 +142,7 @@ class HttpFront::Impl final : public RequestHandler {
     loop_.EndTurn();  // This deletes the calls.
   }
 
-  const HttpFrontOptions options_;
+  HttpFrontOptions options_;
   std::shared_ptr<front::Mailbox> mailbox_;
   WatchCounts watches_;
   HttpServer server_;

@@ -56,10 +56,19 @@ class HttpFeed {
   virtual std::string Take() = 0;
   // Why the stream ends behind what was taken, if it does.
   virtual Status GoesOn() const = 0;
+
+  // A feed overrides the following methods if its stream does not consist of server-sent events.
+  // Whether the head of the response is to be sent although there is no event yet.
+  virtual bool BeginsWithoutEvent() const { return false; }
+  virtual const char* ContentType() const { return "text/event-stream"; }
+  // What a quiet stream sends, so that proxies keep it open. It may be empty.
+  virtual std::string Heartbeat() const { return ":\n\n"; }
+  // What the stream ends with. It may be empty.
+  virtual std::string LastEvent(const Error& error) const;
 };
 
 struct HttpRoute {
-  enum class Kind : std::uint8_t { kVerb, kFeed, kLimit, kMetrics, kHealth, kReady };
+  enum class Kind : std::uint8_t { kVerb, kFeed, kLimit, kMetrics, kHealth, kReady, kKubernetes };
   std::string path;
   bool get = false;
   bool post = false;

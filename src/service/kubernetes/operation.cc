@@ -1,0 +1,155 @@
+#include "service/kubernetes/operation.h"
+
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "common/base/check.h"
+#include "common/base/errors.h"
+#include "common/base/log.h"
+#include "service/kubernetes/lease_body.h"
+#include "service/kubernetes/lease_json.h"
+#include "service/kubernetes/status.h"
+
+namespace holdfast::kubernetes {
+namespace {
+
+constexpr std::uint32_t kLeaseLevel = core::KubernetesMessages::kFirstLevel;
+
+}  // namespace
+
+Operation::Operation(ApiRequest request, std::string principal, bool standalone)
+    : request_(std::move(request)), principal_(std::move(principal)), standalone_(standalone) {
+  HF_CHECK(request_.verb != ApiRequest::Verb::kWatch, "a watch is a LeaseWatch");
+  HF_CHECK(request_.command.has_value() == (request_.verb == ApiRequest::Verb::kChange),
+           "exactly the changes have a command");
+}
+
+core::DeleteLease* Operation::deletion() {
+  return request_.command ? std::get_if<core::DeleteLease>(&*request_.command) : nullptr;
+}
+
+engine::Request Operation::Begin() const {
+  if (request_.command.has_value()) {
+    return core::Command{principal_, request_.scope.name_space, *request_.command};
+  }
+  if (request_.verb == ApiRequest::Verb::kGetNamespace) {
+    return core::Query(core::GetNamespace{request_.scope.name_space});
+  }
+  return core::Query(core::ReadLeases{request_.scope, request_.cursor.name_space,
+                                      request_.cursor.name, kObjectsPerQuery});
+}
+
+Operation::Step Operation::OnReply(const engine::Reply& reply, WallTime now) {
+  const bool was_raising = is_raising_level();
+  level_ = was_raising ? Level::kRaised : level_;
+  if (const auto* error = std::get_if<Error>(&reply.answer)) {
+    return OnError(*error);
+  }
+  if (was_raising) {
+    log::Warning(
+        "a Kubernetes Lease raised the feature level to {}; older releases can no longer open "
+        "this data",
+        kLeaseLevel);
+    return Begin();
+  }
+  if (const auto* outcome = std::get_if<core::Outcome>(&reply.answer)) {
+    return OnOutcome(*outcome, now);
+  }
+  const auto& view = std::get<core::View>(reply.answer);
+  if (const auto* leases = std::get_if<core::LeasesView>(&view)) {
+    return request_.verb == ApiRequest::Verb::kList ? OnPage(*leases, reply.index, now)
+                                                    : OnObject(*leases, now);
+  }
+  const auto* found = std::get_if<core::NamespaceView>(&view);
+  return found != nullptr && found->result == core::NamespaceResult::kOk
+             ? NamespaceResponse(request_.scope.name_space)
+             : NamespaceNotFound(request_.scope.name_space);
+}
+
+Operation::Step Operation::OnError(const Error& error) {
+  if (error.code == ErrorCode::kUnsupported && error.field == "level" && request_.command) {
+    if (deletion() != nullptr) {
+      // Below the level there are no objects, but the name may be that of a native lock.
+      return core::Query(core::ReadLeases{request_.scope});
+    }
+    if (standalone_ && level_ == Level::kNotRaised) {
+      level_ = Level::kRaising;
+      return core::Command{principal_, "", core::SetFeatureLevel{kLeaseLevel}};
+    }
+    return ErrorResponse(UnsupportedError(
+        fmt::format("Kubernetes Leases need feature level {0}; when all nodes run this release, "
+                    "run `holdfast feature-level {0}`",
+                    kLeaseLevel)));
+  }
+  if (error.code == ErrorCode::kNotFound) {
+    return deletion() != nullptr ? LeaseNotFound(request_.scope.name)
+                                 : NamespaceNotFound(request_.scope.name_space);
+  }
+  if (error.code == ErrorCode::kInvalidArgument && error.field.starts_with("spec.")) {
+    return InvalidLease(request_.scope.name, {{error.field, error.message}});
+  }
+  return ErrorResponse(error);
+}
+
+Operation::Step Operation::OnOutcome(const core::Outcome& outcome, WallTime now) {
+  const std::string& name = request_.scope.name;
+  if (const auto* refused = std::get_if<core::Refused>(&outcome)) {
+    return RefusalResponse(name, *refused);
+  }
+  const auto* changed = std::get_if<core::LeaseChanged>(&outcome);
+  if (changed == nullptr) {
+    return NamespaceNotFound(request_.scope.name_space);
+  }
+  // Deleting another identity's lease is like breaking its lock, which only administrators may do.
+  if (core::DeleteLease* again = deletion();
+      again != nullptr && !again->as_admin &&
+      changed->result == core::LeaseResult::kOtherPrincipal) {
+    again->as_admin = true;
+    return Begin();
+  }
+  if (!changed->Succeeded() || !changed->object.has_value()) {
+    return RefusalResponse(name, *changed);
+  }
+  return deletion() != nullptr
+             ? LeaseDeleted(name, UidText(changed->object->uid))
+             : LeaseResponse(request_, *changed->object, now, changed->created ? 201 : 200);
+}
+
+Operation::Step Operation::OnObject(const core::LeasesView& view, WallTime now) const {
+  if (view.objects.empty()) {
+    return LeaseNotFound(request_.scope.name);
+  }
+  return request_.command.has_value()
+             ? RefusalResponse(request_.scope.name,
+                               core::LeaseChanged{core::LeaseResult::kOtherHolder})
+             : LeaseResponse(request_, view.objects.front(), now);
+}
+
+// Later pages are read from later states. The list has the version of its first page, so that a
+// watch from that version misses no change.
+Operation::Step Operation::OnPage(const core::LeasesView& view, std::uint64_t version,
+                                  WallTime now) {
+  ListCursor& cursor = request_.cursor;
+  cursor.version = cursor.version == 0 ? version : cursor.version;
+  const auto is_full = [this] { return request_.limit != 0 && item_count_ == request_.limit; };
+  bool more = view.more;
+  for (const core::LeaseObject& object : view.objects) {
+    if (is_full()) {
+      more = true;
+      break;
+    }
+    cursor.name_space = object.name_space;
+    cursor.name = object.name;
+    if (request_.Selects(object, object.content.labels)) {
+      AppendListItem(request_, object, now, items_);
+      ++item_count_;
+    }
+  }
+  if (more && !is_full()) {
+    return Begin();
+  }
+  return ListResponse(request_, items_, cursor.version, more ? cursor.Encode() : "");
+}
+
+}  // namespace holdfast::kubernetes
