@@ -39,4 +39,4 @@ holdfast_pattern(HOLDFAST_SANITIZED_TESTS
   "(base|codec|core|storage|journal|journal_testing|storage_testing|engine|replication|redis_locks|scenario|crash)[.]"
   "(agent_limiter|console|limits)[.]"
   "(orders_sim|guard|cluster|relay|items|front|grpc|grpc_front|http|http_front|resp_front|dynamodb_server|integration_server)[.]"
-  "e2e.(agent_resp|agent_sessions|dynamodb|guard_http|http|limiter|orders_api|orders_events|redis_commands|resp)$")
+  "e2e.(agent_resp|agent_sessions|dynamodb|guard_http|http|limiter|orders_api|orders_events|redis_commands|resp|resp_tls)$")

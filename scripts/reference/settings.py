@@ -13,8 +13,11 @@ from reference.programs import GeneratorError, Programs
 SERVER_FLAGS = {
     "--data-dir": "data", "--listen": "127.0.0.1:1", "--resp": "127.0.0.1:2", "--http": "127.0.0.1:3",
     "--etcd": "127.0.0.1:4", "--node": "node", "--node-listen": "127.0.0.1:5", "--zone": "zone", "--region": "region",
-    "--global": "127.0.0.1:6", "--audit-log": "audit", "--log-level": "debug", "--insecure": "true",
+    "--global": "127.0.0.1:6", "--audit-log": "audit", "--log-level": "debug",
 }
+# These flags can only turn a setting on, so each is tried by itself. One of them needs a certificate.
+SERVER_SWITCHES = {"--insecure", "--resp-tls"}
+CERTIFICATE = ("--set=tls.cert=cert", "--set=tls.key=key")
 NOT_SETTINGS = {"--help", "--output", "--config", "--set", "--print-config", "--check-config"}
 PRINTED = re.compile(r"^\[(?P<table>\w+)\]$|(?P<comment>(?:^# .*\n)+)(?P<key>\w+) = (?P<value>.*)$", re.M)
 USAGE_ERROR = 64
@@ -62,14 +65,18 @@ def printed_settings(programs: Programs, *flags: str) -> list[Setting]:
 
 def server_settings(programs: Programs) -> list[Setting]:
     flags = {option.name for option in help_text.read(programs, "holdfast server").options} - NOT_SETTINGS
-    if flags != SERVER_FLAGS.keys():
-        raise GeneratorError(f"SERVER_FLAGS and `holdfast server --help` differ in {flags ^ SERVER_FLAGS.keys()}")
+    if differing := flags ^ (SERVER_FLAGS.keys() | SERVER_SWITCHES):
+        raise GeneratorError(f"SERVER_FLAGS with SERVER_SWITCHES and `holdfast server --help` differ in {differing}")
     flag_of = {value: flag for flag, value in SERVER_FLAGS.items()}
     settings = printed_settings(programs)
     changed = printed_settings(programs, *(f"{flag}={value}" for flag, value in SERVER_FLAGS.items()))
     for setting, other in zip(settings, changed, strict=True):
         if setting.default != other.default:
             setting.flag = flag_of[other.default.strip('`"')]
+    for switch in SERVER_SWITCHES:
+        for setting, other in zip(settings, printed_settings(programs, switch, *CERTIFICATE), strict=True):
+            if (setting.default, other.default) == ("`false`", "`true`"):
+                setting.flag = switch
     return settings
 
 

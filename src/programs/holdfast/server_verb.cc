@@ -87,6 +87,8 @@ void AddServerVerb(CommandLine& line) {
   add("--data-dir", "data_dir", "Directory for the journal and its snapshots");
   add("--listen", "listen", "HOST:PORT for gRPC and HTTP (127.0.0.1:7420)");
   add("--resp", "resp_listen", "HOST:PORT of the RESP (Redis protocol) listener (none)");
+  add("--resp-tls", "resp_tls",
+      "Require TLS on the RESP listener, with the certificate in tls.cert");
   add("--http", "http_listen", "A second HOST:PORT that serves only HTTP (none)");
   add("--etcd", "etcd.endpoints",
       "HOST:PORT,... of the etcd cluster that holds the log; makes this server a replicated node "

@@ -95,6 +95,12 @@ Result<std::vector<std::string>> CheckStart(const Config& config) {
   NoteExpiry("node.cert", config.node_cert, notes);
   NoteExpiry("etcd.cert", config.etcd_cert, notes);
   NoteExpiry("global.cert", config.global_cert, notes);
+  if (!config.tls_cert.empty() && !config.resp_listen.empty() && !config.resp_tls &&
+      !net::IsLoopback(config.resp_listen)) {
+    notes.emplace_back(
+        "tls.cert does not apply to resp_listen, which other machines can reach: set resp_tls = "
+        "true to encrypt the tokens and commands of Redis clients");
+  }
   if (!config.node_cert.empty() && config.node_peers.empty()) {
     notes.emplace_back(
         "node.peers is empty, so any certificate signed by node.ca can act as a node and read all "

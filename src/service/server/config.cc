@@ -58,11 +58,11 @@ Status CheckListener(const char* key, const std::string& address, const Config& 
 }
 
 Status CheckRespListener(const Config& config) {
-  if (!net::IsLoopback(config.resp_listen) && !config.insecure) {
-    return InvalidArgument(
-        "resp_listen", "a loopback address, or insecure",
-        "other machines can reach " + config.resp_listen +
-            ", and the RESP listener does not support TLS: set insecure = true to allow this");
+  if (!net::IsLoopback(config.resp_listen) && !config.resp_tls && !config.insecure) {
+    return InvalidArgument("resp_listen", "a loopback address, or resp_tls, or insecure",
+                           "other machines can reach " + config.resp_listen +
+                               ", and the RESP listener does not use TLS: set resp_tls = true, or "
+                               "set insecure = true");
   }
   return CheckListener("resp_listen", config.resp_listen, config);
 }
@@ -241,6 +241,10 @@ Status CheckConfig(const Config& config) {
   if (!config.tls_client_ca.empty() && config.tls_cert.empty()) {
     return InvalidArgument("tls.client_ca", "only with tls.cert and tls.key",
                            "tls.client_ca requires tls.cert and tls.key");
+  }
+  if (config.resp_tls && config.tls_cert.empty()) {
+    return InvalidArgument("resp_tls", "only with tls.cert and tls.key",
+                           "resp_tls requires tls.cert and tls.key");
   }
   if (Status listener = CheckListener("listen", config.listen, config); !listener.ok()) {
     return listener;

@@ -21,6 +21,7 @@ struct Config {
   std::string data_dir;
   std::string listen = "127.0.0.1:7420";
   std::string resp_listen;  // empty: no RESP front
+  bool resp_tls = false;
   std::string http_listen;
   bool insecure = false;
   std::string log_level = "info";

@@ -19,8 +19,13 @@ void AddGeneralSettings(SettingsTable& table, Config& config) {
   table.Text("listen", config.listen,
              "The HOST:PORT on which the server serves gRPC and HTTP. Port 0 selects a free port.");
   table.Text("resp_listen", config.resp_listen,
-             "The HOST:PORT of the RESP (Redis protocol) listener, which does not support TLS. If "
-             "it is empty, the listener is off.");
+             "The HOST:PORT of the RESP (Redis protocol) listener. If it is empty, the "
+             "listener is off.");
+  table.Boolean(
+      "resp_tls", config.resp_tls,
+      "Makes the RESP listener accept only TLS connections (rediss://), with tls.cert, "
+      "tls.key and tls.client_ca. If it is false, RESP is not encrypted, even if tls.cert "
+      "is set.");
   table.Text("http_listen", config.http_listen,
              "A second HOST:PORT that serves only HTTP, with the same TLS files and identities. If "
              "it is empty, HTTP is served only on the address of listen.");
@@ -45,7 +50,8 @@ void AddGeneralSettings(SettingsTable& table, Config& config) {
              "How long a graceful shutdown waits for open calls before it cancels them.");
   table.Time("auth_timeout", config.auth_timeout, Millis(100), Seconds(3600),
              "If identities are required, a connection that has neither authenticated nor made a "
-             "health check within this time is closed. It also limits the gRPC handshake.");
+             "health check within this time is closed. It also limits the gRPC handshake and "
+             "the TLS handshake of a RESP client.");
   table.Time("resp_request_timeout", config.resp_request_timeout, Millis(100), Seconds(3600),
              "A RESP client that takes longer than this to send a command or to read its replies "
              "is disconnected.");
@@ -68,12 +74,15 @@ void AddGeneralSettings(SettingsTable& table, Config& config) {
               "The number of calls that can be open at once on one connection.");
   table.Count("hot_resources", config.hot_resources, 0, 1024,
               "The number of busy resources that `holdfast top` tracks. 0 turns the tracking off.");
+}
+
+void AddTlsSettings(SettingsTable& table, Config& config) {
   table.Text("tls.cert", config.tls_cert,
              "The PEM file with the server's certificate chain. If it is empty, TLS is off.");
   table.Text("tls.key", config.tls_key, "The PEM file with the private key of tls.cert.");
   table.Text("tls.client_ca", config.tls_client_ca,
              "The PEM file with the CA of client certificates. If it is set, every client needs a "
-             "certificate (mutual TLS).");
+             "certificate (mutual TLS). For RESP clients, this applies only with resp_tls.");
 }
 
 void AddClusterSettings(SettingsTable& table, Config& config) {
@@ -204,6 +213,7 @@ void AddTimeoutsAndLimits(SettingsTable& table, Config& config) {
 SettingsTable SettingsOf(Config& config) {
   SettingsTable table;
   AddGeneralSettings(table, config);
+  AddTlsSettings(table, config);
   AddClusterSettings(table, config);
   AddRegionAndGossipSettings(table, config);
   AddTimeoutsAndLimits(table, config);

@@ -283,6 +283,13 @@ Status Server::OpenHttp(const grpc_front::GrpcFrontOptions& grpc) {
 }
 
 Status Server::OpenResp() {
+  if (config_.resp_tls) {
+    resp_tls_ = std::make_unique<tls::ServerSessionFactory>(
+        tls::TlsFiles{config_.tls_cert, config_.tls_key, config_.tls_client_ca});
+    if (Status loaded = resp_tls_->Reload(); !loaded.ok()) {
+      return loaded;
+    }
+  }
   auto front = resp::StartRespFront(
       {.runner = *runner_,
        .clock = clock_,
@@ -292,12 +299,14 @@ Status Server::OpenResp() {
        .quota = &quota_,
        .max_calls = config_.max_calls},
       config_.resp_listen,
-      {.authentication = config_.auth_timeout, .request = config_.resp_request_timeout});
+      {.authentication = config_.auth_timeout, .request = config_.resp_request_timeout},
+      resp_tls_.get());
   if (!front.ok()) {
     return front.error();
   }
   resp_ = std::move(*front);
-  log::Info("listening front={} listen={}", resp_->name(), resp_->address());
+  log::Info("listening front={} listen={}{}", resp_->name(), resp_->address(),
+            config_.resp_tls ? " tls=true" : "");
   return {};
 }
 
@@ -352,6 +361,7 @@ void Server::Refresh() {
   }
   note(front_->ReloadTls());
   note(http_->ReloadTls());
+  note(resp_tls_ != nullptr ? resp_tls_->Reload() : Status());
   note(peers_ != nullptr ? peers_->ReloadTls() : Status());
   note(peers_ != nullptr ? ReloadPeerNames(config_source_, *peers_) : Status());
   if (problem != std::exchange(refresh_problem_, problem) && !problem.empty()) {

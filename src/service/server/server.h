@@ -9,6 +9,7 @@
 #include "common/base/clock.h"
 #include "common/grpc/queue.h"
 #include "common/storage/file_system.h"
+#include "common/tls/server_session.h"
 #include "gossip/transport/gossiper.h"
 #include "holdfast/result.h"
 #include "service/api/auth.h"
@@ -81,7 +82,8 @@ class Server {
   std::unique_ptr<peers::PeerServer> peers_;    // null when embedded
   std::unique_ptr<gossip::Gossiper> gossiper_;  // null without gossip
   std::unique_ptr<grpc_front::GrpcFront> front_;
-  std::unique_ptr<front::FrontHandle> resp_;  // null without one
+  std::unique_ptr<tls::ServerSessionFactory> resp_tls_;  // It is null without resp_tls.
+  std::unique_ptr<front::FrontHandle> resp_;             // null without one
   std::unique_ptr<http::HttpFront> http_;
   std::string address_;
   std::string http_address_;

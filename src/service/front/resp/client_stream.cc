@@ -8,6 +8,7 @@
 #include <sys/socket.h>
 
 #include "service/front/resp/resp_writer.h"
+#include "service/front/resp/tls_problems.h"
 
 namespace holdfast::resp {
 namespace {
@@ -21,6 +22,7 @@ ClientStream::ClientStream(Handler& handler, const Options& options, Poller& pol
                            TimeoutMonitor& timeouts, int descriptor, rpc::Completion& released)
     : handler_(handler),
       options_(options),
+      poller_(poller),
       timeouts_(timeouts),
       released_(released),
       input_(kInitialInputBytes, '\0'),
@@ -28,6 +30,12 @@ ClientStream::ClientStream(Handler& handler, const Options& options, Poller& pol
   if (!options.read_ahead) {
     socket_.StayOpenAtEndOfInput();
   }
+}
+
+void ClientStream::Start(std::unique_ptr<tls::ServerSession> tls) {
+  tls_ = std::move(tls);
+  SetWaiting(waits_.handshake, tls_ != nullptr);
+  Read();
 }
 
 void ClientStream::Read() {
@@ -60,13 +68,70 @@ void ClientStream::OnRead(bool ok) {
     return Linger();
   }
   if (input_has_ended) {
-    closing_ = true;
-    return handler_.ScheduleFlush();
+    return HandleEndOfInput();
   }
-  input_end_ += socket_.received();
+  if (!(tls_ == nullptr ? ReceivePlain() : ReceiveTls())) {
+    return RejectClient();
+  }
   handler_.OnInput();
   ExecuteCommands();
+  if (tls_ != nullptr && tls_->state() != tls::ServerSession::State::kOpen &&
+      tls_->is_established()) {
+    return HandleEndOfInput();
+  }
   Read();
+  handler_.ScheduleFlush();
+}
+
+bool ClientStream::ReceivePlain() {
+  input_end_ += socket_.received();
+  // The parser would take a handshake for an inline command, and wait for the end of its line.
+  if (std::exchange(received_any_, true) || !tls::StartsHandshake({input_.data(), input_end_})) {
+    return true;
+  }
+  LogTlsClientOnPlainPort(PeerAddress());
+  RejectInput("this port does not use TLS");
+  return false;
+}
+
+bool ClientStream::ReceiveTls() {
+  const bool was_established = tls_->is_established();
+  input_end_ += tls_->Decrypt(input_, input_end_, socket_.received());
+  if (tls_->state() == tls::ServerSession::State::kNotTls) {
+    LogPlainClientOnTlsPort(PeerAddress());
+    RespWriter(tls_->outgoing(), 2)
+        .Error("ERR", "this port requires TLS: connect with rediss:// or redis-cli --tls");
+    return false;
+  }
+  if (tls_->state() == tls::ServerSession::State::kFailed) {
+    LogTlsFailure(PeerAddress(), tls_->error());
+  }
+  if (was_established) {
+    return true;
+  }
+  // A step of a handshake takes as long as hundreds of commands.
+  poller_.EndRunEarly();
+  if (tls_->is_established()) {
+    waits_.handshake.reset();
+    handler_.OnTlsEstablished(*tls_);
+    return true;
+  }
+  return tls_->state() == tls::ServerSession::State::kHandshake;
+}
+
+void ClientStream::RejectClient() {
+  rejected_ = true;
+  closing_ = true;
+  handler_.ScheduleFlush();
+}
+
+// The client has closed its side of the socket, or its TLS session has ended.
+void ClientStream::HandleEndOfInput() {
+  if (options_.read_ahead) {
+    Close();
+    return;
+  }
+  closing_ = true;
   handler_.ScheduleFlush();
 }
 
@@ -79,7 +144,8 @@ void ClientStream::ExecuteCommands() {
           return RejectInput("too big request, the limit is " + std::to_string(size >> 10U) +
                              " KiB");
         }
-        return SetWaiting(waits_.command, size > 0);
+        return SetWaiting(waits_.command,
+                          size > 0 || (tls_ != nullptr && tls_->HasPartialRecord()));
       case RespParser::Result::kBroken:
         return RejectInput(parser_.error());
       case RespParser::Result::kCommand:
@@ -113,7 +179,7 @@ void ClientStream::Flush() {
     return;
   }
   if (closing_ && !handler_.HasPendingReplies()) {
-    return options_.linger ? Linger() : Close();
+    return options_.linger || rejected_ ? Linger() : Close();
   }
   if (!stalled_ && (resumes_ || !reading_) && CanAcceptCommands() && !MustSendOutputFirst()) {
     resumes_ = false;
@@ -125,24 +191,39 @@ void ClientStream::Flush() {
 }
 
 bool ClientStream::WriteOutput() {
-  if (output_.empty()) {
+  std::string& bytes = tls_ == nullptr ? output_ : EncryptOutput();
+  if (bytes.empty()) {
     return true;
   }
-  const std::optional<std::size_t> sent = socket_.TryWrite(output_);
+  const std::optional<std::size_t> sent = socket_.TryWrite(bytes);
   if (!sent.has_value()) {
     Close();
     return false;
   }
-  if (*sent < output_.size()) {
-    sending_ = std::exchange(output_, {}).substr(*sent);
+  if (*sent < bytes.size()) {
+    sending_ = std::exchange(bytes, {}).substr(*sent);
     writing_ = true;
     SetWaiting(waits_.reading, true);
     socket_.WriteAll(sending_, written_event_);
     return false;
   }
-  output_.clear();
+  bytes.clear();
   handler_.OnOutputSent();
   return true;
+}
+
+std::string& ClientStream::EncryptOutput() {
+  tls_->Encrypt(output_);
+  output_.clear();
+  return tls_->outgoing();
+}
+
+// It makes one attempt, because closing must not wait for a client that does not read.
+void ClientStream::SendCloseNotify() {
+  if (tls_ != nullptr && !writing_ && socket_.descriptor() >= 0) {
+    tls_->Shutdown();
+    socket_.TryWrite(std::exchange(tls_->outgoing(), {}));
+  }
 }
 
 void ClientStream::OnWritten(bool ok) {
@@ -160,6 +241,7 @@ void ClientStream::OnWritten(bool ok) {
 // Discards input until the client closes its side, or until the TimeoutMonitor closes the stream.
 void ClientStream::Linger() {
   if (!waits_.closing.has_value()) {
+    SendCloseNotify();
     shutdown(socket_.descriptor(), SHUT_WR);
     waits_ = {};
     SetWaiting(waits_.closing, true);
@@ -181,7 +263,11 @@ void ClientStream::CloseForTimeout(const char* code, const char* message) {
   if (options_.report_timeouts && !handler_.HasPendingReplies() && unsent_bytes() == 0) {
     std::string reply;
     RespWriter(reply, 2).Error(code, message);  // An error looks the same in both versions.
-    socket_.TryWrite(reply);
+    if (tls_ == nullptr) {
+      socket_.TryWrite(reply);
+    } else {
+      tls_->Encrypt(reply);  // Close sends it.
+    }
   }
   Close();
 }
@@ -193,6 +279,7 @@ void ClientStream::Close() {
   const bool was_closing = std::exchange(closing_, true);
   handler_.OnDisconnect(
       {input_.data() + input_begin_, was_closing ? 0 : input_end_ - input_begin_});
+  SendCloseNotify();
   socket_.Close();
 }
 

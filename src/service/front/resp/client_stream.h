@@ -1,15 +1,18 @@
 // The transport of one RESP connection. It reads and parses commands, buffers and sends replies,
-// stops reading from a client that does not read, and tracks what the client is late with. What the
-// commands mean is up to its Handler. It is used only on the thread of its Poller.
+// stops reading from a client that does not read, and tracks what the client is late with. With a
+// TLS session, it passes all bytes through that. What the commands mean is up to its Handler. It is
+// used only on the thread of its Poller.
 #pragma once
 
 #include <cstddef>
 #include <limits>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "common/tls/server_session.h"
 #include "service/front/resp/poller.h"
 #include "service/front/resp/resp_parser.h"
 #include "service/front/resp/resp_timeouts.h"
@@ -40,6 +43,8 @@ class ClientStream {
     virtual bool HasPendingReplies() const = 0;
     // Must call Flush, either now or at the end of this turn of the event loop.
     virtual void ScheduleFlush() = 0;
+    // Runs when the TLS handshake has succeeded, before the first command.
+    virtual void OnTlsEstablished(const tls::ServerSession& /*session*/) {}
     // Runs when bytes have arrived, before their commands are executed.
     virtual void OnInput() {}
     // Runs when a write has completed.
@@ -70,6 +75,7 @@ class ClientStream {
 
   // Each field that is set tells since when the stream has been waiting for the client.
   struct Waits {
+    std::optional<BootTime> handshake;
     std::optional<BootTime> authentication;
     std::optional<BootTime> command;  // The client has sent only a part of a command.
     std::optional<BootTime> reading;  // Its replies did not fit into the socket.
@@ -84,8 +90,8 @@ class ClientStream {
   ClientStream(const ClientStream&) = delete;
   ClientStream& operator=(const ClientStream&) = delete;
 
-  // Starts reading. The handler must be fully constructed.
-  void Start() { Read(); }
+  // Starts reading. The handler must be fully constructed. With `tls`, the client must use TLS.
+  void Start(std::unique_ptr<tls::ServerSession> tls = nullptr);
   // Sends output(), and continues with any commands that were held back.
   void Flush();
   // Makes the next Flush offer the command again for which MustWait returned true.
@@ -96,7 +102,9 @@ class ClientStream {
   void Close();
 
   std::string& output() { return output_; }
-  std::size_t unsent_bytes() const { return output_.size() + sending_.size(); }
+  std::size_t unsent_bytes() const {
+    return output_.size() + sending_.size() + (tls_ != nullptr ? tls_->outgoing().size() : 0);
+  }
   bool is_writing() const { return writing_; }
   bool is_closed() const { return closed_; }
   std::string PeerAddress() const { return socket_.PeerAddress(); }
@@ -111,10 +119,19 @@ class ClientStream {
   bool CanAcceptCommands() const { return !closing_ && handler_.CanAcceptCommands(); }
   bool MustSendOutputFirst() const { return !options_.read_ahead && unsent_bytes() > 0; }
   void Read();
+  // These add the bytes of the last read to the input. They return false if they reject the client.
+  bool ReceivePlain();
+  bool ReceiveTls();
+  // Closes the stream after its output, in such a way that the client can still read that.
+  void RejectClient();
+  void HandleEndOfInput();
   void ExecuteCommands();
   void RejectInput(const std::string& reason);
   // Returns false if the socket is broken or a part of the output has to wait for it.
   bool WriteOutput();
+  // Moves output() into the TLS session, and returns the bytes for the socket.
+  std::string& EncryptOutput();
+  void SendCloseNotify();
   void Linger();
   void SetWaiting(std::optional<BootTime>& since, bool is_waiting);
   void OnRead(bool ok);
@@ -125,8 +142,10 @@ class ClientStream {
 
   Handler& handler_;
   const Options options_;
+  Poller& poller_;
   TimeoutMonitor& timeouts_;
   rpc::Completion& released_;
+  std::unique_ptr<tls::ServerSession> tls_;  // It is null on a plain connection.
   RespParser parser_;
   // The bytes from `input_begin_` to `input_end_` are unparsed, and those after them are free.
   std::string input_;
@@ -136,6 +155,8 @@ class ClientStream {
   std::string sending_;  // The write in flight refers to these bytes.
   Waits waits_;
   bool timeouts_disabled_ = false;
+  bool received_any_ = false;
+  bool rejected_ = false;  // RejectClient has run.
   bool reading_ = false;
   bool writing_ = false;
   bool stalled_ = false;  // The next command must wait for an earlier one.

@@ -43,8 +43,9 @@ void Poller::RunOnce() {
       : timers_.empty() ? -1
                         : std::clamp<std::int64_t>(
                               ToMillis(timers_.begin()->first - Clock::now()) + 1, 0, 60'000);
+  ends_early_ = false;
   int events = Poll(static_cast<int>(millis));
-  for (int all = events; events > 0 && all < kMaxEventsPerRun; all += events) {
+  for (int all = events; events > 0 && all < kMaxEventsPerRun && !ends_early_; all += events) {
     events = Poll(0);
   }
   while (!timers_.empty() && timers_.begin()->first <= Clock::now()) {

@@ -34,6 +34,9 @@ class Poller {
   void After(Duration time, rpc::Completion& done);
   // Waits for an event or a timer, and runs all completions that are ready.
   void RunOnce();
+  // Makes the current RunOnce return without polling again. A completion calls this after slow
+  // work, so that a series of such completions does not delay the end of the turn.
+  void EndRunEarly() { ends_early_ = true; }
   // Fails all timers, and runs the outstanding completions of closed sockets.
   void Drain();
 
@@ -47,6 +50,7 @@ class Poller {
   rpc::Completion& on_wake_;
   std::multimap<Clock::time_point, rpc::Completion*> timers_;
   std::vector<rpc::Completion*> failed_;
+  bool ends_early_ = false;
 };
 
 // A socket on a Poller. It may be destroyed only when none of its completions is outstanding.

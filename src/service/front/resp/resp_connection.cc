@@ -3,11 +3,14 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/auth/client_certificate.h"
+
 namespace holdfast::resp {
 
 RespConnection::RespConnection(front::Loop& loop, redis_locks::SharedState& redis_state,
                                Poller& poller, TimeoutMonitor& timeouts, TakePacer& pacer,
-                               const front::AcceptedConnection& arrival, const AgentExtras& extras)
+                               const front::AcceptedConnection& arrival, const AgentExtras& extras,
+                               std::unique_ptr<tls::ServerSession> tls)
     : front::Call(loop),
       pacer_(pacer),
       extension_(extras.extension),
@@ -25,7 +28,7 @@ RespConnection::RespConnection(front::Loop& loop, redis_locks::SharedState& redi
   UpdateSender();
   loop.AddWaiting(*this);
   wake_ = loop.AddWakeable(*this);
-  stream_.Start();
+  stream_.Start(std::move(tls));
 }
 
 RespConnection::~RespConnection() {
@@ -36,6 +39,15 @@ RespConnection::~RespConnection() {
     loop().NoteClosed(session_.id);
   }
   loop().Leave();
+}
+
+// A client whose certificate is missing or has no usable name can still send a token.
+void RespConnection::OnTlsEstablished(const tls::ServerSession& session) {
+  auto caller = loop().authenticator().Authenticate(auth::CertificateOf(session.connection()));
+  if (caller.ok()) {
+    session_.caller = std::move(*caller);
+    stream_.SetAwaitsAuthentication(false);
+  }
 }
 
 void RespConnection::OnProtocolError(const std::string& message) {

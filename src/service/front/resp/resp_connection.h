@@ -22,7 +22,8 @@ class RespConnection final : public front::Call, private ClientStream::Handler {
   // Owns itself (service/front/call.h). The loop has admitted it.
   RespConnection(front::Loop& loop, redis_locks::SharedState& redis_state, Poller& poller,
                  TimeoutMonitor& timeouts, TakePacer& pacer,
-                 const front::AcceptedConnection& arrival, const AgentExtras& extras);
+                 const front::AcceptedConnection& arrival, const AgentExtras& extras,
+                 std::unique_ptr<tls::ServerSession> tls);
 
   void OnReply(std::uint32_t cookie, engine::Reply& reply) override;
   void OnTurnEnd() override { stream_.Flush(); }
@@ -87,6 +88,7 @@ class RespConnection final : public front::Call, private ClientStream::Handler {
   void OnProtocolError(const std::string& message) override;
   bool HasPendingReplies() const override { return !slots_.empty(); }
   void ScheduleFlush() override { loop().FlushLater(*this); }
+  void OnTlsEstablished(const tls::ServerSession& session) override;
   void OnInput() override { received_at_ = loop().clock().Now(); }
   void OnOutputSent() override;
   void OnDisconnect(std::string_view unread) override;

@@ -17,15 +17,13 @@ namespace {
 
 class RespFront final : public front::FrontHandle {
  public:
-  RespFront(const front::FrontContext& context, AgentExtras extras, const RespTimeouts& timeouts)
+  RespFront(const front::FrontContext& context, AgentExtras extras, const RespTimeouts& timeouts,
+            const tls::ServerSessionFactory* tls)
       : context_(context),
         extras_(std::move(extras)),
+        tls_(tls),
         limiter_({.listener = "resp",
-                  .refusal =
-                      [this](const std::string& reason) {
-                        return ConnectionRefusal(reason, loop_.stopping() ? ErrorCode::kUnavailable
-                                                                          : ErrorCode::kOverloaded);
-                      }}),
+                  .refusal = [this](const std::string& reason) { return Refusal(reason); }}),
         timeouts_(timeouts, context.clock, poller_, limiter_),
         mailbox_(std::make_shared<front::Mailbox>([this] { poller_.Wake(); })),
         loop_(context.runner, context.clock, context.authenticator, context.audit, mailbox_,
@@ -87,13 +85,21 @@ class RespFront final : public front::FrontHandle {
   }
   void OnGraceOver(bool /*ok*/) { mailbox_->PostClose(); }
 
-  // A connection counts as one open call. Returns false if it is refused for that.
+  // A TLS client is not told the reason, because that would take a handshake.
+  std::string Refusal(const std::string& reason) const {
+    const ErrorCode code = loop_.stopping() ? ErrorCode::kUnavailable : ErrorCode::kOverloaded;
+    return tls_ != nullptr ? std::string() : ConnectionRefusal(reason, code);
+  }
+
+  // A connection counts as one open call, also during its handshake. Returns false if it is refused
+  // for that.
   bool Serve(const front::AcceptedConnection& arrival) {
     if (const Status admitted = loop_.Admit(); !admitted.ok()) {
       limiter_.Refuse(arrival.descriptor, admitted.error().message);
       return false;
     }
-    new RespConnection(loop_, redis_state_, poller_, timeouts_, pacer_, arrival, extras_);
+    new RespConnection(loop_, redis_state_, poller_, timeouts_, pacer_, arrival, extras_,
+                       tls_ != nullptr ? tls_->CreateSession() : nullptr);
     return true;
   }
 
@@ -119,6 +125,7 @@ class RespFront final : public front::FrontHandle {
 
   const front::FrontContext context_;
   const AgentExtras extras_;
+  const tls::ServerSessionFactory* const tls_;  // It is null without TLS.
   std::mutex arrivals_mutex_;
   std::vector<front::AcceptedConnection> arrivals_;
   rpc::Event<RespFront> woken_{*this, &RespFront::OnWoken};
@@ -143,8 +150,9 @@ class RespFront final : public front::FrontHandle {
 
 Result<std::unique_ptr<front::FrontHandle>> StartRespFront(const front::FrontContext& context,
                                                            const std::string& listen,
-                                                           const RespTimeouts& timeouts) {
-  auto front = std::make_unique<RespFront>(context, AgentExtras(), timeouts);
+                                                           const RespTimeouts& timeouts,
+                                                           const tls::ServerSessionFactory* tls) {
+  auto front = std::make_unique<RespFront>(context, AgentExtras(), timeouts, tls);
   if (const Status listening = front->Listen(listen); !listening.ok()) {
     return listening.error();
   }
@@ -153,7 +161,7 @@ Result<std::unique_ptr<front::FrontHandle>> StartRespFront(const front::FrontCon
 
 std::unique_ptr<front::FrontHandle> StartRespFront(const front::FrontContext& context,
                                                    AgentExtras extras) {
-  auto front = std::make_unique<RespFront>(context, std::move(extras), RespTimeouts());
+  auto front = std::make_unique<RespFront>(context, std::move(extras), RespTimeouts(), nullptr);
   front->Start();
   return front;
 }

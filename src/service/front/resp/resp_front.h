@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "common/tls/server_session.h"
 #include "holdfast/result.h"
 #include "service/front/front_handle.h"
 #include "service/front/resp/command_extension.h"
@@ -13,11 +14,12 @@
 
 namespace holdfast::resp {
 
-// kUnavailable when it cannot listen. Plain TCP: whoever calls has made sure that other machines
-// may reach the address.
+// kUnavailable when it cannot listen. Clients must use TLS if `tls` is not null, which must then
+// outlive the front. The caller has checked that the address is protected well enough.
 Result<std::unique_ptr<front::FrontHandle>> StartRespFront(const front::FrontContext& context,
                                                            const std::string& listen,
-                                                           const RespTimeouts& timeouts);
+                                                           const RespTimeouts& timeouts,
+                                                           const tls::ServerSessionFactory* tls);
 
 // Of an agent: it does not listen, and is given its connections.
 std::unique_ptr<front::FrontHandle> StartRespFront(const front::FrontContext& context,

@@ -37,7 +37,10 @@ bool TimeoutMonitor::Check(ClientStream& stream, BootTime now) const {
   const auto exceeds = [now](const std::optional<BootTime>& since, Duration timeout) {
     return since.has_value() && now - *since > timeout;
   };
-  if (exceeds(waits.authentication, timeouts_.authentication)) {
+  if (exceeds(waits.handshake, timeouts_.authentication)) {
+    limiter_.RecordTimeout("the TLS handshake");
+    stream.Close();
+  } else if (exceeds(waits.authentication, timeouts_.authentication)) {
     limiter_.RecordTimeout("authentication");
     stream.CloseForTimeout("NOAUTH", "the connection did not authenticate in time");
   } else if (exceeds(waits.reading, timeouts_.request)) {
@@ -49,8 +52,8 @@ bool TimeoutMonitor::Check(ClientStream& stream, BootTime now) const {
   } else if (exceeds(waits.closing, kLingerTimeout)) {
     stream.Close();
   } else {
-    return waits.authentication.has_value() || waits.reading.has_value() ||
-           waits.command.has_value() || waits.closing.has_value();
+    return waits.handshake.has_value() || waits.authentication.has_value() ||
+           waits.reading.has_value() || waits.command.has_value() || waits.closing.has_value();
   }
   return false;
 }

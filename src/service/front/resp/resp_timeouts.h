@@ -1,5 +1,6 @@
-// Closes RESP connections that do not authenticate, stop in the middle of a command, or do not read
-// their replies. An idle connection is never closed. It is used only on the thread of its Poller.
+// Closes RESP connections that do not finish their TLS handshake, do not authenticate, stop in the
+// middle of a command, or do not read their replies. An idle connection is never closed. It is used
+// only on the thread of its Poller.
 #pragma once
 
 #include <unordered_set>
@@ -14,7 +15,7 @@ namespace holdfast::resp {
 class ClientStream;
 
 struct RespTimeouts {
-  // The time to authenticate, where identities are required.
+  // The time to finish a TLS handshake, and to authenticate where identities are required.
   Duration authentication = net::kAuthenticationTimeout;
   // The time to finish a command, and to read the replies that did not fit into the socket.
   Duration request = net::kSlowClientTimeout;
