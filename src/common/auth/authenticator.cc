@@ -204,7 +204,9 @@ Result<std::shared_ptr<const Authenticator::Table>> Authenticator::MakeTable(
   }
   if (options.identities.empty() && !options.client_certificates) {
     const Role role = options.loopback ? Role::kAdmin : Role::kUser;
-    made->anonymous = std::make_shared<const Caller>(Caller{std::string(kAnonymous), role, {}, {}});
+    Caller anonymous{std::string(kAnonymous), role, {}, {}};
+    anonymous.any_address = options.anonymous_any_address;
+    made->anonymous = std::make_shared<const Caller>(std::move(anonymous));
   }
   return std::shared_ptr<const Table>(std::move(made));
 }

@@ -68,6 +68,7 @@ struct AuthenticatorOptions {
   bool client_certificates = false;  // Whether the listener verifies client certificates.
   bool loopback = true;              // Anonymous callers of a loopback listener are administrators.
   bool passes_on = false;            // An agent admits everybody and lets the service decide.
+  bool anonymous_any_address = false;  // The value of `any_address` for anonymous callers.
 };
 
 // Thread-safe.

@@ -67,6 +67,17 @@ Status CheckRespListener(const Config& config) {
   return CheckListener("resp_listen", config.resp_listen, config);
 }
 
+Status CheckAnonymousRights(const Config& config) {
+  if (config.anonymous_any_address &&
+      !(config.identities.empty() && config.tls_client_ca.empty())) {
+    return InvalidArgument(
+        "anonymous_any_address", "only without identities and tls.client_ca",
+        "anonymous_any_address has no effect, because all clients must authenticate: set "
+        "any_address = true in an [[identity]] table instead");
+  }
+  return {};
+}
+
 // Node names become keys of etcd and stand in logs.
 bool IsNodeName(std::string_view name) {
   return !name.empty() && name.size() <= 63 && std::all_of(name.begin(), name.end(), [](char c) {
@@ -269,7 +280,7 @@ Status CheckConfig(const Config& config) {
                            "both gossip.listen and gossip.key_file, or nothing of gossip",
                            "gossip requires both gossip.listen and gossip.key_file");
   }
-  return core::First({CheckNode(config), CheckRegion(config)});
+  return core::First({CheckNode(config), CheckRegion(config), CheckAnonymousRights(config)});
 }
 
 std::string PrintConfig(const Config& config) {

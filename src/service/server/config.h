@@ -24,6 +24,7 @@ struct Config {
   bool resp_tls = false;
   std::string http_listen;
   bool insecure = false;
+  bool anonymous_any_address = false;
   std::string log_level = "info";
   std::string audit_log;
   bool audit_renewals = false;

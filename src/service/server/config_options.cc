@@ -32,6 +32,11 @@ void AddGeneralSettings(SettingsTable& table, Config& config) {
   table.Boolean(
       "insecure", config.insecure,
       "Allows listeners that other machines can reach to run without TLS and without identities.");
+  table.Boolean(
+      "anonymous_any_address", config.anonymous_any_address,
+      "On a server without identities, lets a client release a Redis lock with a bare DEL "
+      "or SET XX from an address other than the one that took the lock. With identities, "
+      "set any_address for each identity instead.");
   table.Text("log_level", config.log_level,
              "The lowest level that is logged: debug, info, warning or error.");
   table.Text("audit_log", config.audit_log,

@@ -206,7 +206,8 @@ Result<std::unique_ptr<api::Authenticator>> Server::MakeAuthenticator(
   auto authenticator =
       api::Authenticator::Create({.identities = config_.identities,
                                   .client_certificates = !config_.tls_client_ca.empty(),
-                                  .loopback = net::IsLoopback(listen)});
+                                  .loopback = net::IsLoopback(listen),
+                                  .anonymous_any_address = config_.anonymous_any_address});
   if (!authenticator.ok()) {
     return authenticator.error();
   }
