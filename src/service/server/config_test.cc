@@ -177,7 +177,7 @@ TEST_F(ConfigTest, EveryPrintedOptionHasAMeaning) {
     before = line;
   }
   EXPECT_GT(options, 15);
-  EXPECT_LT(options, 70);
+  EXPECT_LT(options, 80);
 }
 
 }  // namespace
