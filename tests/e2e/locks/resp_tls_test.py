@@ -252,7 +252,7 @@ class Transport(resp_tls.TestCase):
         self.assertNotIn("TLS error", holdfast.logged())
 
     def test_the_end_of_a_connection_detaches_its_waiter(self) -> None:
-        self.serve_tls()
+        self.serve_tls().json("namespace", "set", "default", "--detach-grace", "1s", "--ca", self.path("ca.pem"))
         holder = self.connect()
         for sends_close_notify in (True, False):
             name = f"job/{sends_close_notify}"
