@@ -58,13 +58,24 @@ Status CheckListener(const char* key, const std::string& address, const Config& 
 }
 
 Status CheckRespListener(const Config& config) {
-  if (!net::IsLoopback(config.resp_listen) && !config.insecure) {
-    return InvalidArgument(
-        "resp_listen", "a loopback address, or insecure",
-        "other machines can reach " + config.resp_listen +
-            ", and the RESP listener does not support TLS: set insecure = true to allow this");
+  if (!net::IsLoopback(config.resp_listen) && !config.resp_tls && !config.insecure) {
+    return InvalidArgument("resp_listen", "a loopback address, or resp_tls, or insecure",
+                           "other machines can reach " + config.resp_listen +
+                               ", and the RESP listener does not use TLS: set resp_tls = true, or "
+                               "set insecure = true");
   }
   return CheckListener("resp_listen", config.resp_listen, config);
+}
+
+Status CheckAnonymousRights(const Config& config) {
+  if (config.anonymous_any_address &&
+      !(config.identities.empty() && config.tls_client_ca.empty())) {
+    return InvalidArgument(
+        "anonymous_any_address", "only without identities and tls.client_ca",
+        "anonymous_any_address has no effect, because all clients must authenticate: set "
+        "any_address = true in an [[identity]] table instead");
+  }
+  return {};
 }
 
 // Node names become keys of etcd and stand in logs.
@@ -242,6 +253,10 @@ Status CheckConfig(const Config& config) {
     return InvalidArgument("tls.client_ca", "only with tls.cert and tls.key",
                            "tls.client_ca requires tls.cert and tls.key");
   }
+  if (config.resp_tls && config.tls_cert.empty()) {
+    return InvalidArgument("resp_tls", "only with tls.cert and tls.key",
+                           "resp_tls requires tls.cert and tls.key");
+  }
   if (Status listener = CheckListener("listen", config.listen, config); !listener.ok()) {
     return listener;
   }
@@ -265,7 +280,7 @@ Status CheckConfig(const Config& config) {
                            "both gossip.listen and gossip.key_file, or nothing of gossip",
                            "gossip requires both gossip.listen and gossip.key_file");
   }
-  return core::First({CheckNode(config), CheckRegion(config)});
+  return core::First({CheckNode(config), CheckRegion(config), CheckAnonymousRights(config)});
 }
 
 std::string PrintConfig(const Config& config) {

@@ -21,8 +21,10 @@ struct Config {
   std::string data_dir;
   std::string listen = "127.0.0.1:7420";
   std::string resp_listen;  // empty: no RESP front
+  bool resp_tls = false;
   std::string http_listen;
   bool insecure = false;
+  bool anonymous_any_address = false;
   std::string log_level = "info";
   std::string audit_log;
   bool audit_renewals = false;
