@@ -41,8 +41,7 @@ engine::Request Operation::Begin() const {
 }
 
 Operation::Step Operation::OnReply(const engine::Reply& reply, WallTime now) {
-  const bool was_raising = is_raising_level();
-  level_ = was_raising ? Level::kRaised : level_;
+  const bool was_raising = std::exchange(is_raising_level_, false);
   if (const auto* error = std::get_if<Error>(&reply.answer)) {
     return OnError(*error);
   }
@@ -69,12 +68,13 @@ Operation::Step Operation::OnReply(const engine::Reply& reply, WallTime now) {
 
 Operation::Step Operation::OnError(const Error& error) {
   if (error.code == ErrorCode::kUnsupported && error.field == "level" && request_.command) {
-    if (deletion() != nullptr) {
+    const bool is_first = !std::exchange(level_was_too_low_, true);
+    if (is_first && deletion() != nullptr) {
       // Below the level there are no objects, but the name may be that of a native lock.
       return core::Query(core::ReadLeases{request_.scope});
     }
-    if (standalone_ && level_ == Level::kNotRaised) {
-      level_ = Level::kRaising;
+    if (is_first && standalone_) {
+      is_raising_level_ = true;
       return core::Command{principal_, "", core::SetFeatureLevel{kLeaseLevel}};
     }
     return ErrorResponse(UnsupportedError(

@@ -23,11 +23,9 @@ class Operation {
   Step OnReply(const engine::Reply& reply, WallTime now);
   // Whether the last step only raises the feature level for a write that the client was allowed to
   // propose. Every other step must be checked against the client's rights.
-  bool is_raising_level() const { return level_ == Level::kRaising; }
+  bool is_raising_level() const { return is_raising_level_; }
 
  private:
-  enum class Level : std::uint8_t { kNotRaised, kRaising, kRaised };
-
   Step OnError(const Error& error);
   Step OnOutcome(const core::Outcome& outcome, WallTime now);
   Step OnObject(const core::LeasesView& view, WallTime now) const;
@@ -37,8 +35,9 @@ class Operation {
   ApiRequest request_;
   const std::string principal_;
   const bool standalone_;
-  Level level_ = Level::kNotRaised;
-  std::string items_;  // The JSON of the objects that a list has found so far.
+  bool is_raising_level_ = false;
+  bool level_was_too_low_ = false;  // The operation reacts to that error only once.
+  std::string items_;               // The JSON of the objects that a list has found so far.
   std::uint64_t item_count_ = 0;
 };
 

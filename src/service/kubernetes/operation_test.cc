@@ -1,0 +1,39 @@
+#include "service/kubernetes/operation.h"
+
+#include <gtest/gtest.h>
+
+#include "service/kubernetes/testing/sample_requests.h"
+
+namespace holdfast::kubernetes {
+namespace {
+
+// Replies to every step with the same error, and returns the status of the response.
+int StatusAfterErrors(const http::HttpRequest& request, bool standalone, const Error& error) {
+  Operation operation(std::get<ApiRequest>(ReadRequest(request)), "tester", standalone);
+  for (int step = 0; step < 3; ++step) {
+    const Operation::Step next = operation.OnReply({1, error}, WallTime{});
+    if (const auto* response = std::get_if<http::HttpResponse>(&next)) {
+      return response->status;
+    }
+  }
+  return 0;
+}
+
+// A leader of an older release refuses the queries as well as the commands.
+TEST(OperationTest, EndsIfEveryStepNeedsAHigherLevel) {
+  const Error too_low{ErrorCode::kUnsupported, "the leader is older", "level", {}};
+  for (const http::HttpRequest& request :
+       {SampleRequests()[0], SampleRequests()[2], SampleRequests()[3]}) {
+    EXPECT_EQ(StatusAfterErrors(request, true, too_low), 503) << request.method;
+    EXPECT_EQ(StatusAfterErrors(request, false, too_low), 503) << request.method;
+  }
+}
+
+TEST(OperationTest, AWriteWhoseOutcomeIsUnknownIsNotReportedAsAConflict) {
+  EXPECT_EQ(
+      StatusAfterErrors(SampleRequests()[1], false, {ErrorCode::kUnknownOutcome, "lost", {}, {}}),
+      504);
+}
+
+}  // namespace
+}  // namespace holdfast::kubernetes
