@@ -4,6 +4,8 @@
 --   CALL holdfast_guard('orders', 'orders/{id}');   -- once: prints the triggers, which you run
 --   SET @holdfast_fence = '42@orders/17';           -- before the writes
 --   SET @holdfast_fence = NULL;                     -- after them: there is no SET LOCAL here
+--
+-- If the database generates the keys, call holdfast_guard_except_inserts instead.
 
 CREATE TABLE IF NOT EXISTS holdfast_fences (
   lock_name VARBINARY(255) PRIMARY KEY,
@@ -136,11 +138,29 @@ BEGIN
   CALL holdfast_check_key(lock_key, guarded_by);
 END //
 
+-- Like holdfast_check_key, but passes unless the fence is of that very lock. An insert then needs no
+-- fence, and a stale holder still cannot bring back a deleted row.
+DROP PROCEDURE IF EXISTS holdfast_check_own_key //
+CREATE PROCEDURE holdfast_check_own_key(lock_key BLOB, verbatim TEXT CHARACTER SET utf8mb4)
+MODIFIES SQL DATA
+IF LENGTH(@holdfast_fence) > 0 THEN
+  BEGIN
+    DECLARE fence TEXT CHARACTER SET utf8mb4 DEFAULT @holdfast_fence;
+    DECLARE shown, shown_key BLOB DEFAULT SUBSTRING(fence, LOCATE('@', fence) + 1);
+    CALL holdfast_decode(shown_key);
+    IF shown = CAST(verbatim AS BINARY)
+        OR shown_key IN (lock_key, CAST(CONCAT('sha256:', SHA2(lock_key, 256)) AS BINARY)) THEN
+      CALL holdfast_check_key(lock_key, verbatim);
+    END IF;
+  END;
+END IF //
+
 -- The statements that guard a table, since no procedure can make a trigger. In `pattern`, {column}
 -- stands for the value in the row, which is never decoded; NULL takes the guard away. The first statement
 -- fails if there is no such column, and no write comes between the old triggers and the new.
-DROP PROCEDURE IF EXISTS holdfast_guard //
-CREATE PROCEDURE holdfast_guard(guarded TEXT CHARACTER SET utf8mb4, pattern TEXT CHARACTER SET utf8mb4)
+DROP PROCEDURE IF EXISTS holdfast_print_triggers //
+CREATE PROCEDURE holdfast_print_triggers(
+  guarded TEXT CHARACTER SET utf8mb4, pattern TEXT CHARACTER SET utf8mb4, guard_inserts BOOLEAN)
 READS SQL DATA
 BEGIN
   DECLARE quoted TEXT CHARACTER SET utf8mb4 DEFAULT CONCAT('`', REPLACE(guarded, '`', '``'), '`');
@@ -172,12 +192,25 @@ BEGIN
       WHERE trigger_schema = DATABASE() AND CAST(event_object_table AS BINARY) = CAST(guarded AS BINARY)
       AND trigger_name REGEXP '^holdfast_[0-9]+_[1-4]$'
     UNION SELECT place, CONCAT('CREATE TRIGGER ', name, place, ' AFTER ', verb, ' ON ', quoted,
-        ' FOR EACH ROW CALL holdfast_check_key(', REPLACE(key_parts, '{', CONCAT(side, '.`')), '), ',
+        ' FOR EACH ROW CALL ', IF(verb = 'INSERT' AND NOT guard_inserts, 'holdfast_check_own_key', 'holdfast_check_key'),
+        '(', REPLACE(key_parts, '{', CONCAT(side, '.`')), '), ',
         REPLACE(parts, '{', CONCAT(''', ', side, '.`')), ');')
       FROM (SELECT 1 AS place, 'INSERT' AS verb, 'NEW' AS side UNION SELECT 2, 'UPDATE', 'OLD'
             UNION SELECT 3, 'DELETE', 'OLD' UNION SELECT 4, 'UPDATE', 'NEW') AS needed
       WHERE pattern IS NOT NULL AND (place < 4 OR LOCATE('{', pattern) > 0)
     UNION SELECT 5, 'UNLOCK TABLES;') AS steps ORDER BY step;
 END //
+
+-- Prints the statements after which every write to the table needs a fence.
+DROP PROCEDURE IF EXISTS holdfast_guard //
+CREATE PROCEDURE holdfast_guard(guarded TEXT CHARACTER SET utf8mb4, pattern TEXT CHARACTER SET utf8mb4)
+READS SQL DATA
+CALL holdfast_print_triggers(guarded, pattern, TRUE) //
+
+-- Like holdfast_guard, but an insert needs no fence. A procedure cannot have an optional argument.
+DROP PROCEDURE IF EXISTS holdfast_guard_except_inserts //
+CREATE PROCEDURE holdfast_guard_except_inserts(guarded TEXT CHARACTER SET utf8mb4, pattern TEXT CHARACTER SET utf8mb4)
+READS SQL DATA
+CALL holdfast_print_triggers(guarded, pattern, FALSE) //
 
 DELIMITER ;

@@ -24,12 +24,24 @@ def digest(key):
     return "sha256:" + hashlib.sha256(key.encode()).hexdigest()
 
 
-class Contract:
+class Refusals:
+    """A mixin that checks refusals. `codes` has the store's code for each of the reasons."""
+
+    codes = (None,) * len(REASONS)
+
+    @contextlib.contextmanager
+    def refused(self, reason, detail=""):
+        with self.assertRaisesRegex(Refused, reason) as raised:
+            yield
+        self.assertIn(detail, str(raised.exception))
+        self.assertEqual(raised.exception.code, self.codes[REASONS.index(reason)])
+
+
+class Contract(Refusals):
     """A mixin for a test case that has `put(fence, data)`, `get()` and `crash()`. `put` raises Refused. `put` and `get`
     act on the resource `self.key`, whose lock is `self.lock`. `store_released(*fences)` gives that resource the data
     "old", and stores the fences as release 98848d7 did."""
 
-    codes = (None,) * len(REASONS)
     rounds = 40
 
     def setUp(self):
@@ -44,13 +56,6 @@ class Contract:
 
     def write(self, token, data):
         self.put(f"{token}@{self.lock}", data)
-
-    @contextlib.contextmanager
-    def refused(self, reason, detail=""):
-        with self.assertRaisesRegex(Refused, reason) as raised:
-            yield
-        self.assertIn(detail, str(raised.exception))
-        self.assertEqual(raised.exception.code, self.codes[REASONS.index(reason)])
 
     def assert_stale(self, token, highest, data):
         with self.refused("FENCE_STALE", f"token {token} of {self.lock} is below {highest}"):

@@ -152,8 +152,8 @@ class PostgreSql(Daemon):
     def probe(self):
         call(*self.client, "-c", "SELECT 1")
 
-    def install(self):
-        call(*self.client, "-v", "ON_ERROR_STOP=1", "-1", "-f", GUARDS / "postgresql.sql")
+    def install(self, guards=GUARDS):
+        call(*self.client, "-v", "ON_ERROR_STOP=1", "-1", "-f", guards / "postgresql.sql")
 
     def connect(self):
         return Connection(self.client, r"\echo end-of-answer")
@@ -187,8 +187,8 @@ class MariaDb(Daemon):
     def probe(self):
         call(*self.client, "-e", "SELECT 1")
 
-    def install(self):
-        call(*self.client, "shop", stdin=(GUARDS / "mysql.sql").read_text("utf-8"))
+    def install(self, guards=GUARDS):
+        call(*self.client, "shop", stdin=(guards / "mysql.sql").read_text("utf-8"))
 
     def connect(self, *options):
         return Connection([*self.client, *options, "-Nr", "--force", "--unbuffered", "shop"], "SELECT 'end-of-answer';")

@@ -1,63 +1,25 @@
 """Tests guards/postgresql.sql and guards/mysql.sql in real servers."""
 
 import itertools
-import queue
 
 from lib import harness
 from guard.guard_contract import REASONS, PatternContract, digest, escaped
-from guard.guard_stores import GUARDS, MariaDb, PostgreSql, Refused, call, documented
-
-COLUMNS = "(id int PRIMARY KEY, state text)"
-
-
-def literal(text):
-    return "NULL" if text is None else "'" + text.replace("'", "''") + "'"
+from guard.guard_sql import COLUMNS, MariaDbDialect, PostgreSqlDialect, SqlCase, literal
+from guard.guard_stores import GUARDS, PostgreSql, Refused, call, documented
 
 
-class InSql(PatternContract):
+class InSql(SqlCase, PatternContract):
     """The tests for both databases. Table `items` has one lock per row. Every other table belongs to one test.
     `downgrade` makes the database store names without decoding them, as release 98848d7 does."""
 
-    codes = "LF001", "LF002", "LF003", "LF004"
     pattern = "items/{id}"
 
     @classmethod
     def setUpClass(cls):
-        cls.store = cls.product(cls)
-        cls.store.install()
+        super().setUpClass()
         with cls.store.connect() as sql:
             sql("CREATE TABLE items (id varchar(700) PRIMARY KEY, state text)")
             cls.guard_by(sql, "items", "items/{id}")
-
-    def setUp(self):
-        super().setUp()
-        self.connect()
-
-    def connect(self):
-        self.idle = queue.SimpleQueue()
-        self.sql = self.enterContext(self.store.connect())
-
-    def guard(self, table, pattern):
-        self.guard_by(self.sql, table, pattern)
-
-    def table(self, name, pattern):
-        self.sql(f"CREATE TABLE {name} {COLUMNS}", f"INSERT INTO {name} VALUES (1, 'new'), (2, 'new')")
-        self.guard(name, pattern)
-
-    def set_fence(self, fence):
-        return f"SET {self.variable} = {literal(fence)}"
-
-    def fenced(self, fence, *statements):
-        """Runs a transaction on a connection other than `self.sql`. It commits even after a refusal."""
-        try:
-            sql = self.idle.get_nowait()
-        except queue.Empty:
-            sql = self.enterContext(self.store.connect())
-        try:
-            sql("BEGIN", self.set_fence(fence), *statements)
-        finally:
-            sql("COMMIT")
-            self.idle.put(sql)
 
     def upsert(self, data):
         return f"INSERT INTO items VALUES ({literal(self.value)}, '{data}') {self.on_conflict} state = '{data}'"
@@ -86,23 +48,6 @@ class InSql(PatternContract):
         self.sql(self.upsert("old"), self.downgrade, *map(self.insert_released, fences))
         self.store.install()
         self.guard("items", self.pattern)
-
-    def waiting(self, *task):
-        """Starts a task, and returns its future once the task waits for a lock in the server."""
-        future = self.threads.submit(*task)
-        with self.store.connect() as sql:
-            harness.wait_until(lambda: future.done() or sql(self.lock_waits).split()[-1] == "1", "a wait for a lock")
-        self.assertFalse(future.done(), future)
-        return future
-
-    def assert_guarded(self, lock, *statements):
-        """Checks that each statement is refused for every reason, and then passes with a valid fence."""
-        self.fenced(f"42@{lock}", f"{self.check}({literal(lock)})")
-        for statement in statements:
-            for reason, fence in zip(REASONS, ("", "42", "42@other", f"41@{lock}")):
-                with self.subTest(statement, fence=fence), self.refused(reason):
-                    self.fenced(fence, statement)
-            self.fenced(f"42@{lock}", statement)
 
     def test_open_check_makes_the_successor_wait(self):
         for before in None, 40, 41:
@@ -266,20 +211,16 @@ class InSql(PatternContract):
             self.fenced("42@it's %s $$/@7", f"INSERT INTO {table} VALUES (NULL, 7)")
 
     def test_documented_commands(self):
-        self.sql(f"CREATE TABLE orders {COLUMNS}", "INSERT INTO orders VALUES (17, 'new')")
+        self.sql("CREATE TABLE orders (id serial PRIMARY KEY, state text)", "INSERT INTO orders VALUES (17, 'new')")
         self.run_documented()
         with self.refused("FENCE_STALE"):
-            self.fenced("41@orders/17", "DELETE FROM orders")
-        self.assertEqual(self.sql("SELECT state FROM orders"), "paid")
+            self.fenced("41@orders/17", "DELETE FROM orders WHERE id = 17")
+        self.assertEqual(self.sql("SELECT state FROM orders ORDER BY state"), "new\npaid")
 
 
-class InPostgreSql(InSql, harness.TestCase):
-    product = PostgreSql
-    variable = "LOCAL holdfast.fence"
-    check = "SELECT holdfast.check_fence"
+class InPostgreSql(PostgreSqlDialect, InSql, harness.TestCase):
     on_conflict = "ON CONFLICT (id) DO UPDATE SET"
-    lock_waits = "SELECT count(*) FROM pg_locks WHERE NOT granted"
-    table_waits = lock_waits
+    table_waits = PostgreSqlDialect.lock_waits
     fences = "holdfast.fences"
     downgrade = """DROP TRIGGER IF EXISTS convert_name ON holdfast.fences;
         CREATE OR REPLACE FUNCTION holdfast.check_fence(guarded_by text, fence text DEFAULT '') RETURNS bigint
@@ -287,14 +228,6 @@ class InPostgreSql(InSql, harness.TestCase):
           INSERT INTO holdfast.fences AS seen VALUES (guarded_by, split_part(fence, '@', 1)::bigint)
           ON CONFLICT (lock) DO UPDATE SET token = greatest(seen.token, excluded.token) RETURNING token $$"""
     repeatable_read = "SET default_transaction_isolation = 'repeatable read'"
-
-    @staticmethod
-    def quoted(name):
-        return '"' + name.replace('"', '""') + '"'
-
-    @classmethod
-    def guard_by(cls, sql, table, pattern):
-        sql(f"SELECT holdfast.guard({literal(cls.quoted(table))}, {literal(pattern)})")
 
     def run_documented(self):
         documented("PostgreSQL", ["psql", "-X", "-v", "ON_ERROR_STOP=1", "-d", self.store.url])
@@ -403,24 +336,12 @@ class InPostgreSql(InSql, harness.TestCase):
         self.write(43, "C")
 
 
-class InMariaDb(InSql, harness.TestCase):
-    product = MariaDb
-    variable = "@holdfast_fence"
-    check = "CALL holdfast_check_fence"
+class InMariaDb(MariaDbDialect, InSql, harness.TestCase):
     on_conflict = "ON DUPLICATE KEY UPDATE"
-    lock_waits = "SHOW GLOBAL STATUS LIKE 'Innodb_row_lock_current_waits'"
     table_waits = "SELECT count(*) FROM information_schema.processlist WHERE state LIKE 'Waiting for%metadata lock'"
     fences = "holdfast_fences"
     downgrade = "DROP TRIGGER holdfast_fences_decoded"
     repeatable_read = "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ"
-
-    @staticmethod
-    def quoted(name):
-        return "`" + name.replace("`", "``") + "`"
-
-    @classmethod
-    def guard_by(cls, sql, table, pattern):
-        call(*cls.store.client, "shop", stdin=sql(f"CALL holdfast_guard({literal(table)}, {literal(pattern)})"))
 
     def run_documented(self):
         documented("MySQL and MariaDB", self.store.client)
