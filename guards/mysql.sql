@@ -165,36 +165,42 @@ READS SQL DATA
 BEGIN
   DECLARE quoted TEXT CHARACTER SET utf8mb4 DEFAULT CONCAT('`', REPLACE(guarded, '`', '``'), '`');
   DECLARE name TEXT CHARACTER SET utf8mb4 DEFAULT CONCAT('holdfast_', UUID_SHORT(), '_');
-  DECLARE parts TEXT CHARACTER SET utf8mb4 DEFAULT CONCAT('CONCAT(', REPLACE(QUOTE(pattern), '}', '`, '''), ')');
-  DECLARE rest TEXT CHARACTER SET utf8mb4 DEFAULT pattern;
+  DECLARE parts TEXT CHARACTER SET utf8mb4 DEFAULT 'CONCAT(';
   DECLARE key_parts TEXT CHARACTER SET utf8mb4 DEFAULT 'CONCAT(';
+  DECLARE rest TEXT CHARACTER SET utf8mb4 DEFAULT pattern;
+  DECLARE field TEXT CHARACTER SET utf8mb4;
   DECLARE piece BLOB;
   IF NOT EXISTS (SELECT 1 FROM information_schema.tables WHERE table_schema = DATABASE() AND engine = 'InnoDB'
                  AND CAST(table_name AS BINARY) = CAST(guarded AS BINARY)) THEN
     SIGNAL SQLSTATE '42S02' SET MESSAGE_TEXT = 'this database has no InnoDB table of that name';
   END IF;
-  -- The key consists of the decoded text of the pattern and the bytes of the values.
+  IF pattern NOT REGEXP '^[^{}]*([{][^{}]+[}][^{}]*)*$' THEN
+    SIGNAL SQLSTATE '42000' SET MESSAGE_TEXT = 'each brace of a pattern must belong to a {column}';
+  END IF;
+  -- The key consists of the decoded text of the pattern and the bytes of the values. In both
+  -- expressions, { stands for the row until the statements are put together.
   pieces: LOOP
     SET piece = SUBSTRING_INDEX(rest, '{', 1);
+    SET parts = CONCAT(parts, QUOTE(SUBSTRING_INDEX(rest, '{', 1)));
     CALL holdfast_decode(piece);
     SET key_parts = CONCAT(key_parts, 'x''', HEX(piece), '''');
-    IF (LOCATE('}', rest) > LOCATE('{', rest)) IS NOT TRUE THEN
+    IF (LOCATE('{', rest) > 0) IS NOT TRUE THEN
       LEAVE pieces;
     END IF;
-    SET key_parts = CONCAT(key_parts, ', CAST(CONVERT({', SUBSTRING_INDEX(SUBSTRING_INDEX(rest, '}', 1), '{', -1),
-                           '` USING utf8mb4) AS BINARY), ');
+    SET field = CONCAT('{`', REPLACE(SUBSTRING_INDEX(SUBSTRING_INDEX(rest, '}', 1), '{', -1), '`', '``'), '`');
+    SET parts = CONCAT(parts, ', ', field, ', ');
+    SET key_parts = CONCAT(key_parts, ', CAST(CONVERT(', field, ' USING utf8mb4) AS BINARY), ');
     SET rest = SUBSTRING(rest, LOCATE('}', rest) + 1);
   END LOOP;
   SELECT statement FROM (
-    SELECT -1 AS step, CONCAT('SELECT ', REPLACE(parts, '{', ''', `'), ' FROM ', quoted, ' LIMIT 0; ',
+    SELECT -1 AS step, CONCAT('SELECT ', REPLACE(parts, '{', ''), ') FROM ', quoted, ' LIMIT 0; ',
                               'LOCK TABLES ', quoted, ' WRITE;') AS statement
     UNION SELECT 0, CONCAT('DROP TRIGGER `', CONVERT(trigger_name USING utf8mb4), '`;') FROM information_schema.triggers
       WHERE trigger_schema = DATABASE() AND CAST(event_object_table AS BINARY) = CAST(guarded AS BINARY)
       AND trigger_name REGEXP '^holdfast_[0-9]+_[1-4]$'
     UNION SELECT place, CONCAT('CREATE TRIGGER ', name, place, ' AFTER ', verb, ' ON ', quoted,
         ' FOR EACH ROW CALL ', IF(verb = 'INSERT' AND NOT guard_inserts, 'holdfast_check_own_key', 'holdfast_check_key'),
-        '(', REPLACE(key_parts, '{', CONCAT(side, '.`')), '), ',
-        REPLACE(parts, '{', CONCAT(''', ', side, '.`')), ');')
+        '(', REPLACE(key_parts, '{', CONCAT(side, '.')), '), ', REPLACE(parts, '{', CONCAT(side, '.')), '));')
       FROM (SELECT 1 AS place, 'INSERT' AS verb, 'NEW' AS side UNION SELECT 2, 'UPDATE', 'OLD'
             UNION SELECT 3, 'DELETE', 'OLD' UNION SELECT 4, 'UPDATE', 'NEW') AS needed
       WHERE pattern IS NOT NULL AND (place < 4 OR LOCATE('{', pattern) > 0)

@@ -210,6 +210,12 @@ class InSql(SqlCase, PatternContract):
         with self.refused("FENCE_OTHER_LOCK"):
             self.fenced("42@it's %s $$/@7", f"INSERT INTO {table} VALUES (NULL, 7)")
 
+    def test_quotes_in_the_name_of_a_column(self):
+        column = "it's `a\"; --"
+        self.sql(f"CREATE TABLE quotes ({self.quoted(column)} int)")
+        self.guard("quotes", "quotes/{" + column + "}")
+        self.assert_guarded("quotes/7", "INSERT INTO quotes VALUES (7)", "DELETE FROM quotes")
+
     def test_documented_commands(self):
         self.sql("CREATE TABLE orders (id serial PRIMARY KEY, state text)", "INSERT INTO orders VALUES (17, 'new')")
         self.run_documented()
@@ -371,6 +377,10 @@ class InMariaDb(MariaDbDialect, InSql, harness.TestCase):
         self.idle.put(self.enterContext(self.store.connect("-uworker")))
         self.write(42, "B")
         self.assert_stale(41, 42, "B")
+
+    def test_pattern_with_a_stray_brace_is_refused(self):
+        for pattern in "items/{id", "items/id}", "items/{}", "{{id}}":
+            self.assertRaisesRegex(Refused, "brace", self.guard, "items", pattern)
 
     def test_table_without_transactions_is_refused(self):
         self.sql(f"CREATE TABLE plain {COLUMNS} ENGINE = MyISAM")
