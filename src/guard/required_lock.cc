@@ -43,7 +43,8 @@ std::vector<std::string> HeaderValues(const MessageHead& head, Names names) {
   return values;
 }
 
-// Returns, in lower case, each method that writes and that the service might carry out.
+// Returns, in lower case, each method that writes and that the service might carry out. WebDAV's
+// PROPFIND (RFC 4918), REPORT (RFC 3253) and SEARCH (RFC 5323) only read.
 std::set<std::string> WriteMethods(const std::string& method, std::string_view target,
                                    const MessageHead& head) {
   std::vector<std::string> overrides =
@@ -55,13 +56,13 @@ std::set<std::string> WriteMethods(const std::string& method, std::string_view t
     }
   }
   std::set<std::string> methods;
-  if (!IsOneOf(method, {"GET", "HEAD", "OPTIONS"})) {
+  if (!IsOneOf(method, {"GET", "HEAD", "OPTIONS", "PROPFIND", "REPORT", "SEARCH"})) {
     methods.insert(Lower(method));
   }
   for (std::string_view list : overrides) {
     while (!list.empty()) {
       if (std::string name = Lower(Trim(CutAt(list, ',')));
-          !IsOneOf(name, {"get", "head", "options"})) {
+          !IsOneOf(name, {"get", "head", "options", "propfind", "report", "search"})) {
         methods.insert(std::move(name));
       }
     }
@@ -70,14 +71,13 @@ std::set<std::string> WriteMethods(const std::string& method, std::string_view t
 }
 
 // WebDAV's DELETE and MOVE act on a whole collection, with or without a Depth header (RFC 4918,
-// 9.6.1 and 9.9.2). For the methods that are excepted here, the depth is that of a read.
+// 9.6.1 and 9.9.2). The depth of a COPY is that of its source, which it only reads.
 bool IsRecursive(const std::set<std::string>& methods, const MessageHead& head) {
   const std::vector<std::string> depths = HeaderValues(head, {"depth"});
   const bool has_depth = std::any_of(depths.begin(), depths.end(),
                                      [](const std::string& depth) { return depth != "0"; });
   return std::any_of(methods.begin(), methods.end(), [&](const std::string& method) {
-    return IsOneOf(method, {"delete", "move"}) ||
-           (has_depth && !IsOneOf(method, {"copy", "propfind", "report", "search"}));
+    return IsOneOf(method, {"delete", "move"}) || (has_depth && method != "copy");
   });
 }
 

@@ -61,6 +61,18 @@ TEST(RequiredLock, RefusesToChangeACollectionThatContainsOtherLocks) {
   EXPECT_EQ(LockFor("DELETE", "/shop"), "shop");
 }
 
+TEST(RequiredLock, IsNoneForTheReadsOfWebDav) {
+  for (const char* method : {"PROPFIND", "REPORT", "SEARCH"}) {
+    EXPECT_EQ(LockFor(method, "/docs/1", {{"Depth", "infinity"}}), "") << method;
+    EXPECT_EQ(LockFor("GET", "/docs/1", {{"X-HTTP-Method", method}}), "") << method;
+    EXPECT_EQ(LockFor(method, "/docs/1", {{"X-HTTP-Method", "PUT"}}), "docs/1") << method;
+    EXPECT_EQ(LockFor("POST", "/docs/1", {{"X-HTTP-Method", method}}), "docs/1") << method;
+  }
+  for (const char* method : {"PROPPATCH", "MKCOL", "LOCK", "UNLOCK", "propfind"}) {
+    EXPECT_EQ(LockFor(method, "/docs/1"), "docs/1") << method;
+  }
+}
+
 TEST(RequiredLock, TakesAReadWithAMethodOverrideForAWrite) {
   for (const char* name :
        {"X-HTTP-Method-Override", "X-HTTP-Method", "x-method-override", "X_HTTP_METHOD_OVERRIDE"}) {

@@ -171,6 +171,24 @@ class Verdicts(GuardTest):
         for path, status in (("/healthz", 200), ("/a", 404)):
             self.assertEqual(self.request(f"GET {path} HTTP/1.1", port=self.control).status(), status)
 
+    def test_reads_of_webdav_need_no_fence(self):
+        self.start("--route", "/docs/{id}=docs/{id}")
+        self.passes("42@docs/1", "/docs/1")
+        query = b'<propfind xmlns="DAV:"><allprop/></propfind>'
+        for method in ("PROPFIND", "REPORT", "SEARCH"):
+            for path in ("/docs/1", "/docs"):
+                client = self.request(f"{method} {path} HTTP/1.1", "Depth: 1", f"Content-Length: {len(query)}",
+                                      body=query)
+                work = self.accept()
+                self.assertEqual((work.line, work.body()), (f"{method} {path} HTTP/1.1", query))
+                work.respond(207)
+                self.assertEqual(client.status(), 207)
+            overridden = self.request(f"{method} /docs/1 HTTP/1.1", "X-HTTP-Method-Override: PUT")
+            self.assertEqual(overridden.verdict(), (428, "FENCE_MISSING"))
+        for method in ("PROPPATCH", "MKCOL", "LOCK", "UNLOCK"):
+            self.assertEqual(self.request(f"{method} /docs/1 HTTP/1.1").verdict(), (428, "FENCE_MISSING"))
+        self.assert_nothing_arrived()
+
     def test_routes(self):
         self.start("--route", "/v1/all=all", "--route", "/v1/{id}=orders/{id}", "--route", "/login=")
         self.passes("42@orders/17", "/v1/17/state")
