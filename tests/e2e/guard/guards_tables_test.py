@@ -215,7 +215,8 @@ class InPostgreSql(PostgreSqlDialect, Tables, harness.TestCase):
     def test_partitions_and_children(self):
         self.sql("CREATE TABLE log (id int, state text, part int DEFAULT 1) PARTITION BY LIST (part)",
                  "CREATE TABLE log_1 (part int DEFAULT 1, state text, id int)", "INSERT INTO log_1 (id) VALUES (1)",
-                 f"CREATE TABLE elder {COLUMNS}", "CREATE TABLE heir () INHERITS (elder)", "INSERT INTO heir VALUES (1)")
+                 f"CREATE TABLE elder {COLUMNS}", "CREATE TABLE heir () INHERITS (elder)",
+                 "INSERT INTO heir VALUES (1)")
         for table in "log", "elder":
             self.guard(table, "kin/{id}")
         self.sql("ALTER TABLE log ATTACH PARTITION log_1 FOR VALUES IN (1)")
@@ -297,7 +298,8 @@ class InMariaDb(MariaDbDialect, Tables, harness.TestCase):
     def test_partitions(self):
         self.table("log", "log/{id}")
         self.assert_writes("log", "log/1")
-        self.sql("ALTER TABLE log PARTITION BY LIST (id) (PARTITION p1 VALUES IN (1, 2))", "ALTER TABLE log MODIFY id bigint",
+        self.sql("ALTER TABLE log PARTITION BY LIST (id) (PARTITION p1 VALUES IN (1, 2))",
+                 "ALTER TABLE log MODIFY id bigint",
                  "ALTER TABLE log ADD PARTITION (PARTITION p3 VALUES IN (3))")
         self.assert_writes("log", "log/1")
         self.assert_guarded("log/3", "INSERT INTO log VALUES (3, 'new')")
@@ -329,7 +331,8 @@ class InMariaDb(MariaDbDialect, Tables, harness.TestCase):
         self.store.install()
         self.assert_writes("orders", "orders/1")
         write = "42@orders/1", "UPDATE orders SET state = 'C' WHERE id = 1"
-        self.sql("REVOKE EXECUTE ON shop.* FROM shop_owner", "GRANT EXECUTE ON PROCEDURE holdfast_check_key TO shop_owner")
+        self.sql("REVOKE EXECUTE ON shop.* FROM shop_owner",
+                 "GRANT EXECUTE ON PROCEDURE holdfast_check_key TO shop_owner")
         self.fenced(*write)
         self.store.install()
         self.assertRaisesRegex(Refused, "execute command denied", self.fenced, *write)

@@ -71,10 +71,12 @@ class InPostgreSql(PostgreSqlDialect, Upgrade, harness.TestCase):
         for number, pattern in enumerate(("whole", "{id}", "a\\\\b\\'/{id}", "{/{id}/{}", "é/{state}/{id}/{state}")):
             self.table(f"table_{number}", pattern)
         self.assertNotIn("WARNING", self.install_as("tester"))
-        self.assertEqual(self.sql("SELECT count(*) FROM pg_proc WHERE proname ~ '^guard_' AND prosrc ~ 'old_values'"), "5")
+        replaced = self.sql("SELECT count(*) FROM pg_proc WHERE proname ~ '^guard_' AND prosrc ~ 'old_values'")
+        self.assertEqual(replaced, "5")
 
     def test_function_of_another_role_keeps_guarding(self):
-        self.sql("DROP SCHEMA holdfast CASCADE", "CREATE ROLE installer", "GRANT CREATE ON DATABASE postgres TO installer")
+        self.sql("DROP SCHEMA holdfast CASCADE", "CREATE ROLE installer",
+                 "GRANT CREATE ON DATABASE postgres TO installer")
         call(*self.store.client, "-v", "ON_ERROR_STOP=1", "-c", "SET ROLE installer", "-f", RELEASED / "postgresql.sql")
         self.table("orders", "orders/{id}")
         self.assertRegex(self.install_as("installer"), "WARNING.*was not upgraded")
