@@ -38,6 +38,9 @@ Status AddFileEntry(const char* key, const char* flag, const std::string& path, 
   if (!text.ok()) {
     return InvalidArgument(flag, "a readable file", text.error().message);
   }
+  if (text->find("-----BEGIN ") == std::string::npos) {
+    return InvalidArgument(flag, "a PEM file", path + " is not a PEM file");
+  }
   yaml += YamlEntry(key, absl::Base64Escape(*text));
   return {};
 }
@@ -57,7 +60,8 @@ Result<std::string> ChooseServerUrl(const std::string& given,
                     : given;
   const std::string_view host = std::string_view(url).substr(url.find("//") + 2);
   if ((!url.starts_with("https://") && !url.starts_with("http://")) || host.empty() ||
-      host.front() == '/') {
+      host.front() == '/' || host.starts_with("unix:") ||
+      host.find(' ') != std::string_view::npos) {
     return InvalidArgument("URL", "https://HOST:PORT or http://HOST:PORT",
                            names::Quoted(url) + " is not the URL of a Holdfast server");
   }
@@ -108,7 +112,7 @@ int WriteKubeconfig(const KubeconfigFlags& flags, const Invocation& invocation) 
   if (!text.ok()) {
     return Fail(invocation, text.error());
   }
-  if (flags.file.empty()) {
+  if (flags.file.empty() || flags.file == "-") {
     PrintRaw(*text);
     return kDone;
   }

@@ -108,7 +108,8 @@ RequestOrResponse ReadLeaseRequest(const http::HttpRequest& request, core::Lease
   }
   Parameters parameters(*query);
   ApiRequest api{.scope = std::move(scope),
-                 .as_table = request.Field("accept").find("as=Table") != std::string_view::npos};
+                 .as_table = request.Field("accept").find("as=Table") != std::string_view::npos,
+                 .rows_have_leases = parameters.Text("includeObject") == "Object"};
   const std::string& name = api.scope.name;
   const std::string& method = request.method;
   if (method == "GET" && name.empty()) {

@@ -45,6 +45,7 @@ struct ApiRequest {
   // A list or a watch can be about all namespaces and all names.
   core::LeaseScope scope = {};
   bool as_table = false;  // The client prints the rows that the server formats, as kubectl does.
+  bool rows_have_leases = false;  // Otherwise a row has only the metadata of its Lease.
 
   std::optional<core::CommandBody> command = {};  // For kChange.
   Selector selector = {};                         // For kList and kWatch.

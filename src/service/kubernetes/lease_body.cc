@@ -155,8 +155,7 @@ MaybeFailure CheckAgainstUrl(const wire::Lease& lease, std::string_view name_spa
   return std::nullopt;
 }
 
-// Moves the fields that the core knows out of the lease, and encodes the others. The document is
-// never empty, because it always has the spec.
+// Moves the fields that the core knows out of the lease, and encodes the others.
 core::LeaseContent TakeContent(wire::Lease& lease) {
   wire::LeaseSpec& spec = *lease.mutable_spec();
   wire::Metadata& metadata = *lease.mutable_metadata();
@@ -231,8 +230,12 @@ CommandOrFailure ReadDeletion(const http::HttpRequest& request, std::string_view
     return Failure(400, "Holdfast does not support dryRun");
   }
   const wire::DeleteOptions::Preconditions& given = options.preconditions();
-  return core::CommandBody(core::DeleteLease{
-      std::string(name), ReadPreconditions(given.resource_version(), given.uid())});
+  core::DeleteLease deletion{std::string(name),
+                             ReadPreconditions(given.resource_version(), given.uid())};
+  if (!given.resource_version().empty() && deletion.expected.version == 0) {
+    deletion.expected.version = UINT64_MAX;  // The core would take 0 for no condition.
+  }
+  return core::CommandBody(std::move(deletion));
 }
 
 Labels DecodeLabels(std::string_view text) {

@@ -122,13 +122,21 @@ std::string AgeText(Duration age) {
   return std::to_string(seconds) + 's';
 }
 
+Json ObjectJson(const ApiRequest& request, const core::LeaseObject& object) {
+  Json json = {{"kind", "Lease"}, {"apiVersion", kApiVersion}};
+  json.update(ItemJson(request, object));
+  return json;
+}
+
 Json RowJson(const ApiRequest& request, const core::LeaseObject& object, WallTime now) {
+  Json shown = ObjectJson(request, object);
+  if (!request.rows_have_leases) {
+    shown.update({{"kind", "PartialObjectMetadata"}, {"apiVersion", "meta.k8s.io/v1"}});
+    shown.erase("spec");
+  }
   return {{"cells", Json::array({object.name, HolderOf(object), AgeText(now - object.created),
                                  std::to_string(object.token)})},
-          {"object",
-           {{"kind", "PartialObjectMetadata"},
-            {"apiVersion", "meta.k8s.io/v1"},
-            {"metadata", MetadataJson(request, object, DocumentOf(object).metadata())}}}};
+          {"object", std::move(shown)}};
 }
 
 Json TableJson(Json metadata, Json rows) {
@@ -157,9 +165,7 @@ Json LeaseJson(const ApiRequest& request, const core::LeaseObject& object, WallT
     return TableJson({{"resourceVersion", std::to_string(object.version)}},
                      Json::array({RowJson(request, object, now)}));
   }
-  Json json = {{"kind", "Lease"}, {"apiVersion", kApiVersion}};
-  json.update(ItemJson(request, object));
-  return json;
+  return ObjectJson(request, object);
 }
 
 std::string EventLine(const char* type, Json object) {

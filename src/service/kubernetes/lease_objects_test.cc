@@ -1,4 +1,5 @@
 // Lease objects and their locks, on a machine whose history and snapshots are checked.
+#include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
@@ -190,7 +191,7 @@ TEST_F(LeaseObjectsTest, ANamespaceHasALimitAndIsListedInPages) {
 }
 
 TEST_F(LeaseObjectsTest, ChangesIncludeExpiriesAndNativeHolders) {
-  const std::uint64_t start = index_;
+  const std::uint64_t start = Ask<LeasesView>(ReadLeases{}).version;
   Write("a", 0);
   Pass(4);
   AcquireNatively();
@@ -205,31 +206,43 @@ TEST_F(LeaseObjectsTest, ChangesIncludeExpiriesAndNativeHolders) {
   EXPECT_EQ(seen, (std::vector<std::string>{"1a", "2", "2job", "2", "3"}));
   checked_.ReplaceBySnapshot();
   EXPECT_TRUE(Ask<LeaseChangesView>(query).expired);
-  EXPECT_FALSE(Ask<LeaseChangesView>(ReadLeaseChanges{{}, index_}).expired);
+  EXPECT_FALSE(
+      Ask<LeaseChangesView>(ReadLeaseChanges{{}, Ask<LeasesView>(ReadLeases{}).version}).expired);
 }
 
-TEST(LeaseChangesTest, RepliesEndBetweenBatchesAndOldChangesExpire) {
+TEST(LeaseChangesTest, EachChangeHasAVersionToResumeFromUntilItIsForgotten) {
   LeaseChanges changes;
-  const auto add = [&](std::uint64_t position) {
-    changes.Add(position, {.object = {.content = {.document = std::string(8000, 'x')}}});
+  const auto add = [&] {
+    return changes.Add(0, {.object = {.content = {.document = std::string(8000, 'x')}}});
   };
-  for (std::uint64_t i = 0; i < 300; ++i) {
-    add(1 + i / 3);
+  const std::uint64_t start = changes.Version(0);
+  std::vector<std::uint64_t> added(300);
+  std::generate(added.begin(), added.end(), add);
+  std::vector<std::uint64_t> read;
+  for (LeaseChangesView view{.more = true, .version = start}; view.more;) {
+    view = changes.Read({{}, view.version}, 0);
+    for (const LeaseChange& change : view.changes) {
+      read.push_back(change.object.version);
+    }
   }
-  std::size_t count = 0;
-  ReadLeaseChanges query;
-  do {
-    const LeaseChangesView view = changes.Read(query);
-    EXPECT_EQ(view.changes.size() % 3, 0U);
-    count += view.changes.size();
-    query.after = view.cut_at;
-  } while (query.after != 0);
-  EXPECT_EQ(count, 300U);
-  for (std::uint64_t i = 0; i < 1000; ++i) {
-    add(101 + i);
+  EXPECT_EQ(read, added);
+  EXPECT_EQ(changes.Read({{}, added[298]}, 0).changes.size(), 1U);
+  for (int i = 0; i < 1000; ++i) {
+    add();
   }
-  EXPECT_TRUE(changes.Read({{}, 1}).expired);
-  EXPECT_EQ(changes.Read({{}, 1099}).changes.size(), 1U);
+  EXPECT_TRUE(changes.Read({{}, start}, 0).expired);
+}
+
+TEST(LeaseChangesTest, AVersionOfAnotherLogExpires) {
+  LeaseChanges changes;
+  const ReadLeaseChanges query{{"eu.app", ""}, changes.Add(1, {})};
+  EXPECT_FALSE(changes.Read(query, 1).expired);
+  EXPECT_TRUE(changes.Read(query, 2).expired);
+  const ReadLeaseChanges of_lost_log{query, query.after + 2};
+  EXPECT_TRUE(changes.Read(of_lost_log, 1).expired);
+  changes.SkipLostChanges();
+  changes.Add(1, {});
+  EXPECT_TRUE(changes.Read(of_lost_log, 1).expired);
 }
 
 }  // namespace

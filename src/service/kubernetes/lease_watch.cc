@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "common/base/check.h"
-#include "service/engine/watch_hub.h"
 #include "service/kubernetes/lease_json.h"
 #include "service/kubernetes/status.h"
 
@@ -12,16 +11,6 @@ namespace {
 
 using ChangeKind = core::LeaseChange::Kind;
 
-static_assert(core::kLeaseEpochShift == engine::WatchHub::kEpochShift);
-
-std::uint64_t EpochOf(std::uint64_t version) {
-  return version >> core::kLeaseEpochShift;
-}
-
-std::uint64_t PositionOf(std::uint64_t version) {
-  return version & ((std::uint64_t{1} << core::kLeaseEpochShift) - 1);
-}
-
 }  // namespace
 
 LeaseWatch::LeaseWatch(ApiRequest request, BootTime now) : request_(std::move(request)) {
@@ -29,6 +18,9 @@ LeaseWatch::LeaseWatch(ApiRequest request, BootTime now) : request_(std::move(re
   const WatchOptions& options = request_.watch;
   is_listing_ = options.sends_objects_first || options.after_version == 0;
   version_ = is_listing_ ? 0 : options.after_version;
+  if (core::IsVersionOfLock(version_) && !request_.scope.name.empty()) {
+    lock_without_object_ = core::LeaseObject{request_.scope.name_space, request_.scope.name};
+  }
   if (options.timeout.has_value()) {
     deadline_ = now + *options.timeout;
   }
@@ -45,7 +37,7 @@ std::optional<engine::Request> LeaseWatch::NextQuery() {
         core::ReadLeases{request_.scope, request_.cursor.name_space, request_.cursor.name,
                          request_.watch.sends_objects_first ? kObjectsPerQuery : 1U});
   }
-  return core::Query(core::ReadLeaseChanges{request_.scope, PositionOf(version_)});
+  return core::Query(core::ReadLeaseChanges{request_.scope, version_});
 }
 
 void LeaseWatch::OnTick(BootTime now) {
@@ -62,21 +54,24 @@ Status LeaseWatch::OnReply(const engine::Reply& reply, WallTime now) {
   has_begun_ = true;
   const auto& view = std::get<core::View>(reply.answer);
   if (is_listing_) {
-    OnPage(std::get<core::LeasesView>(view), reply.index, now);
+    OnPage(std::get<core::LeasesView>(view), now);
   } else {
-    OnChanges(std::get<core::LeaseChangesView>(view), reply.index, now);
+    OnChanges(std::get<core::LeaseChangesView>(view), now);
   }
   return {};
 }
 
-void LeaseWatch::OnPage(const core::LeasesView& view, std::uint64_t version, WallTime now) {
-  version_ = version_ == 0 ? version : version_;
+void LeaseWatch::OnPage(const core::LeasesView& view, WallTime now) {
+  const bool is_first = version_ == 0;
+  version_ = is_first ? view.version : version_;
   is_listing_ = view.more && request_.watch.sends_objects_first;
   is_due_ = is_listing_;
   for (const core::LeaseObject& object : view.objects) {
     request_.cursor = {version_, object.name_space, object.name};
-    if (object.content.document.empty()) {
+    if (core::IsVersionOfLock(object.version)) {
       lock_without_object_ = object;
+    } else if (!is_first && object.version > version_) {
+      listed_late_[{object.name_space, object.name}] = object.version;
     }
     if (request_.watch.sends_objects_first) {
       AddChange({ChangeKind::kAdded, object}, now);
@@ -87,32 +82,33 @@ void LeaseWatch::OnPage(const core::LeasesView& view, std::uint64_t version, Wal
   }
 }
 
-void LeaseWatch::OnChanges(const core::LeaseChangesView& view, std::uint64_t version,
-                           WallTime now) {
-  // A watch of all namespaces reads this region's log, whatever domain its last event was about.
-  const bool has_moved =
-      !request_.scope.name_space.empty() && EpochOf(version) != EpochOf(version_);
-  if (view.expired || has_moved || PositionOf(version) < PositionOf(version_)) {
+void LeaseWatch::OnChanges(const core::LeaseChangesView& view, WallTime now) {
+  if (view.expired) {
     events_ += ErrorEvent(Failure(410, "too old resource version: list the leases again"));
     has_ended_ = true;
     return;
   }
-  is_due_ = view.cut_at != 0;
-  const std::uint64_t before = version_;
-  version_ = is_due_ ? version - PositionOf(version) + view.cut_at : version;
-  // The events about a lock without an object get versions from which a client can resume.
   const std::optional<core::LeaseObject>& lock = view.lock_without_object;
-  if (lock_without_object_ && (!lock || lock->uid != lock_without_object_->uid)) {
-    lock_without_object_->version = before;
-    AddChange({ChangeKind::kDeleted, *std::exchange(lock_without_object_, std::nullopt)}, now);
+  std::optional<core::LeaseObject>& shown = lock_without_object_;
+  if (shown && (!view.changes.empty() || (!lock && !view.more))) {
+    // A client that resumes from this event gets the changes that follow it.
+    shown->version = version_ - (core::IsVersionOfLock(version_) ? 1 : 0);
+    AddChange({ChangeKind::kDeleted, *std::exchange(shown, std::nullopt)}, now);
   }
   for (const core::LeaseChange& change : view.changes) {
-    AddChange(change, now);
+    const auto listed = listed_late_.find({change.object.name_space, change.object.name});
+    if (listed == listed_late_.end() || change.object.version > listed->second) {
+      AddChange(change, now);
+    }
   }
-  if (lock && !lock_without_object_ && !is_due_) {
-    lock_without_object_ = lock;
-    lock_without_object_->version = version_;
-    AddChange({ChangeKind::kAdded, *lock_without_object_}, now);
+  if (lock && (!shown || shown->token != lock->token)) {
+    AddChange({shown ? ChangeKind::kModified : ChangeKind::kAdded, *lock}, now);
+    shown = lock;
+  }
+  version_ = view.version;
+  is_due_ = view.more;
+  if (!view.more) {
+    listed_late_.clear();
   }
 }
 

@@ -1,9 +1,10 @@
-// One watch of the Kubernetes API. It asks the engine for the changes after its position at short
+// One watch of the Kubernetes API. It asks the engine for the changes after its version at short
 // intervals. Unlike a subscription to this node's events, that also works for a domain that another
 // region owns. This is a state machine without I/O.
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -36,8 +37,8 @@ class LeaseWatch {
   bool has_ended() const { return has_ended_; }
 
  private:
-  void OnPage(const core::LeasesView& view, std::uint64_t version, WallTime now);
-  void OnChanges(const core::LeaseChangesView& view, std::uint64_t version, WallTime now);
+  void OnPage(const core::LeasesView& view, WallTime now);
+  void OnChanges(const core::LeaseChangesView& view, WallTime now);
   void AddChange(const core::LeaseChange& change, WallTime now);
 
   ApiRequest request_;
@@ -50,7 +51,11 @@ class LeaseWatch {
   bool has_begun_ = false;
   bool has_ended_ = false;
   // The lock that the client was told about although it has no object. It causes no changes.
+  // If the client was told in an earlier request, only the name is known.
   std::optional<core::LeaseObject> lock_without_object_;
+  // The objects that a later page has shown with a version above the first page's, by namespace and
+  // name. Their changes up to that version are not sent again.
+  std::map<std::pair<std::string, std::string>, std::uint64_t> listed_late_;
   std::string events_;
 };
 

@@ -14,6 +14,7 @@
 namespace holdfast::kubernetes {
 namespace {
 
+constexpr std::size_t kListBytesMax = std::size_t{16} << 20U;
 constexpr std::uint32_t kLeaseLevel = core::KubernetesMessages::kFirstLevel;
 
 }  // namespace
@@ -43,7 +44,7 @@ engine::Request Operation::Begin() const {
 Operation::Step Operation::OnReply(const engine::Reply& reply, WallTime now) {
   const bool was_raising = std::exchange(is_raising_level_, false);
   if (const auto* error = std::get_if<Error>(&reply.answer)) {
-    return OnError(*error);
+    return OnError(*error, reply.home.get());
   }
   if (was_raising) {
     log::Warning(
@@ -57,16 +58,30 @@ Operation::Step Operation::OnReply(const engine::Reply& reply, WallTime now) {
   }
   const auto& view = std::get<core::View>(reply.answer);
   if (const auto* leases = std::get_if<core::LeasesView>(&view)) {
-    return request_.verb == ApiRequest::Verb::kList ? OnPage(*leases, reply.index, now)
-                                                    : OnObject(*leases, now);
+    return request_.verb == ApiRequest::Verb::kList ? OnPage(*leases, now) : OnObject(*leases, now);
   }
-  const auto* found = std::get_if<core::NamespaceView>(&view);
-  return found != nullptr && found->result == core::NamespaceResult::kOk
-             ? NamespaceResponse(request_.scope.name_space)
-             : NamespaceNotFound(request_.scope.name_space);
+  return OnNamespace(view);
 }
 
-Operation::Step Operation::OnError(const Error& error) {
+Operation::Step Operation::OnNamespace(const core::View& view) {
+  const auto* found = std::get_if<core::NamespaceView>(&view);
+  if (found == nullptr || found->result != core::NamespaceResult::kOk) {
+    return NamespaceNotFound(request_.scope.name_space);
+  }
+  if (!request_.command.has_value()) {
+    return NamespaceResponse(request_.scope.name_space);
+  }
+  // The level cannot be lowered again, so it is not raised for a write that the namespace refuses.
+  const Status allowed =
+      core::CheckDuration(std::get<core::WriteLease>(*request_.command), found->policy.ttl_max);
+  if (!allowed.ok()) {
+    return OnError(allowed.error(), nullptr);
+  }
+  is_raising_level_ = true;
+  return core::Command{principal_, "", core::SetFeatureLevel{kLeaseLevel}};
+}
+
+Operation::Step Operation::OnError(const Error& error, const engine::Home* home) {
   if (error.code == ErrorCode::kUnsupported && error.field == "level" && request_.command) {
     const bool is_first = !std::exchange(level_was_too_low_, true);
     if (is_first && deletion() != nullptr) {
@@ -74,13 +89,12 @@ Operation::Step Operation::OnError(const Error& error) {
       return core::Query(core::ReadLeases{request_.scope});
     }
     if (is_first && standalone_) {
-      is_raising_level_ = true;
-      return core::Command{principal_, "", core::SetFeatureLevel{kLeaseLevel}};
+      return core::Query(core::GetNamespace{request_.scope.name_space});
     }
     return ErrorResponse(UnsupportedError(
         fmt::format("Kubernetes Leases need feature level {0}; when all nodes run this release, "
-                    "run `holdfast feature-level {0}`",
-                    kLeaseLevel)));
+                    "run `holdfast feature-level {0}`{1}",
+                    kLeaseLevel, home != nullptr ? " in region " + home->region : "")));
   }
   if (error.code == ErrorCode::kNotFound) {
     return deletion() != nullptr ? LeaseNotFound(request_.scope.name)
@@ -128,11 +142,12 @@ Operation::Step Operation::OnObject(const core::LeasesView& view, WallTime now) 
 
 // Later pages are read from later states. The list has the version of its first page, so that a
 // watch from that version misses no change.
-Operation::Step Operation::OnPage(const core::LeasesView& view, std::uint64_t version,
-                                  WallTime now) {
+Operation::Step Operation::OnPage(const core::LeasesView& view, WallTime now) {
   ListCursor& cursor = request_.cursor;
-  cursor.version = cursor.version == 0 ? version : cursor.version;
-  const auto is_full = [this] { return request_.limit != 0 && item_count_ == request_.limit; };
+  cursor.version = cursor.version == 0 ? view.version : cursor.version;
+  const auto is_full = [this] {
+    return items_.size() >= kListBytesMax || (request_.limit != 0 && item_count_ == request_.limit);
+  };
   bool more = view.more;
   for (const core::LeaseObject& object : view.objects) {
     if (is_full()) {
@@ -148,6 +163,10 @@ Operation::Step Operation::OnPage(const core::LeasesView& view, std::uint64_t ve
   }
   if (more && !is_full()) {
     return Begin();
+  }
+  if (more && request_.limit == 0) {
+    return Failure(400,
+                   "the list is larger than 16 MiB: read it in pages, with limit and continue");
   }
   return ListResponse(request_, items_, cursor.version, more ? cursor.Encode() : "");
 }

@@ -26,10 +26,11 @@ class Operation {
   bool is_raising_level() const { return is_raising_level_; }
 
  private:
-  Step OnError(const Error& error);
+  Step OnError(const Error& error, const engine::Home* home);
+  Step OnNamespace(const core::View& view);
   Step OnOutcome(const core::Outcome& outcome, WallTime now);
   Step OnObject(const core::LeasesView& view, WallTime now) const;
-  Step OnPage(const core::LeasesView& view, std::uint64_t version, WallTime now);
+  Step OnPage(const core::LeasesView& view, WallTime now);
   core::DeleteLease* deletion();
 
   ApiRequest request_;

@@ -35,5 +35,20 @@ TEST(OperationTest, AWriteWhoseOutcomeIsUnknownIsNotReportedAsAConflict) {
       504);
 }
 
+TEST(OperationTest, AListThatIsTooLargeNeedsPages) {
+  core::LeasesView page{.more = true};
+  page.objects.assign(kObjectsPerQuery,
+                      {.name = "a", .content = {.holder = std::string(50'000, 'x')}});
+  for (const auto& [query, status] : {std::pair{"", 400}, {"?limit=100000", 200}}) {
+    Operation operation(std::get<ApiRequest>(ReadRequest(SampleRequest("GET", query))), "tester",
+                        true);
+    Operation::Step step = operation.Begin();
+    for (int pages = 0; pages < 4; ++pages) {
+      step = operation.OnReply({1, core::View(page)}, WallTime{});
+    }
+    EXPECT_EQ(std::get<http::HttpResponse>(step).status, status);
+  }
+}
+
 }  // namespace
 }  // namespace holdfast::kubernetes

@@ -68,6 +68,7 @@ class Election(Case):
 
     def test_the_policy_of_the_namespace_binds(self):
         self.serve()
+        self.service.json("feature-level", "5")
         self.assertIn("ttl_max", self.leases.create(lease("db", "a", 601), 422)["message"])
         self.service.json("namespace", "create", "strict", "--strict", "true")
         self.assertIn("strict", Leases(self.service.address, "strict").create(lease("db", "a"), 403)["message"])
@@ -161,10 +162,11 @@ class ListsAndWatches(Case):
 
     def test_a_list_and_a_watch_span_several_queries(self):
         self.serve()
+        version = self.leases.list()["metadata"]["resourceVersion"]
         expected = [self.leases.create(lease(f"l{number:03}"))["metadata"]["name"] for number in range(230)]
         self.assertEqual(names(self.leases.list()), expected)
         self.assertEqual(names(self.leases.list(limit=150)), expected[:150])
-        for start in ({}, {"resourceVersion": 1}):
+        for start in ({}, {"resourceVersion": version}):
             with self.leases.watch(**start) as events:
                 self.assertEqual([summary(next(events))[1] for _ in expected], expected)
 
@@ -188,7 +190,10 @@ class ListsAndWatches(Case):
             self.leases.create(lease("other"))
             granted = self.service.json("acquire", "db", "--owner", "cron", "--ttl", "5m")
             self.assertEqual(summary(next(events)), ("ADDED", "db", "holdfast:cron"))
+            version = self.leases.list(fieldSelector="metadata.name=db")["metadata"]["resourceVersion"]
             self.service.json("release", "db", "--lease-id", granted["lease_id"])
+            self.assertEqual(next(events)[0], "DELETED")
+        with self.leases.watch(fieldSelector="metadata.name=db", resourceVersion=version) as events:
             self.assertEqual(next(events)[0], "DELETED")
 
     def test_a_watch_ends_with_a_status(self):
@@ -202,6 +207,13 @@ class ListsAndWatches(Case):
 
 
 class BadInput(Case):
+    def test_it_does_not_raise_the_feature_level(self):
+        self.serve()
+        Leases(self.service.address, "typo").create(lease("db", "a"), 404)
+        self.leases.create(lease("db", "a", 601), 422)
+        self.leases.delete("db", 404)
+        self.assertEqual(self.service.json("status")["feature_level"], 1)
+
     def test_it_gets_a_status_and_changes_nothing(self):
         self.serve()
         stale = self.leases.create(lease("db", "a"))
@@ -217,6 +229,7 @@ class BadInput(Case):
                 (400, "BadRequest", "POST", "", b'{"a":' * 10000 + b"1" + b"}" * 10000, "application/json"),
                 (413, "RequestEntityTooLarge", "POST", "", b" " * 70000, "application/json"),
                 (405, "MethodNotAllowed", "PATCH", "/db", {}, "application/merge-patch+json"),
+                (409, "Conflict", "DELETE", "/db", {"preconditions": {"resourceVersion": "0"}}, "application/json"),
                 (400, "BadRequest", "DELETE", "/db?dryRun=All", None, "application/json")):
             with self.subTest(code=code, body=str(body)[:60]):
                 status, failure = self.leases.call(method, rest, body, Content_Type=content_type)
@@ -267,6 +280,8 @@ class Restore(Case):
         self.assertEqual(self.leases.get("db"), first)
         self.assertIn("restored from a backup", self.leases.update(first, 409)["message"])
         self.leases.update(second, 409)
+        with self.leases.watch(resourceVersion=second["metadata"]["resourceVersion"]) as events:
+            self.assertEqual(next(events)[1]["code"], 410)
         self.leases.update(with_holder(first, ""))
         self.assertIn("blocked", self.leases.update(with_holder(self.leases.get("db"), "c"), 503)["message"])
         self.service.json("namespace", "unblock", "default", "--reason", "all electors have stopped")
@@ -281,6 +296,8 @@ class Kubeconfig(agents.TestCase):
                              (("127.0.0.1:7422",), "not the URL"),
                              (("--namespace", "Team"), "capital letter"),
                              (("https://127.0.0.1:7422", "--ca", self.path("missing")), "missing"),
+                             (("https://127.0.0.1:7422", "--ca", token), "PEM"),
+                             (("--endpoints", "unix:/run/agent.sock"), "not the URL"),
                              (("--file", token), "already exists")):
             with self.subTest(words=words):
                 self.assert_error(harness.run("kubeconfig", *words, "-o", "json"), 64, contains=cause)

@@ -57,6 +57,7 @@ class Kubectl(Case):
         self.assertRegex(kubectl("get", "leases", "-A", "-o", "wide", "-l", "app=x"),
                          r"TOKEN\ncontrol +db +pod-1 .* 1\n")
         self.assertRegex(kubectl("describe", "lease", "db"), r"holdfast/fencing-token: 1\n")
+        self.assertIn("pod-1", kubectl("get", "leases", "--sort-by=.spec.holderIdentity"))
         self.assertIn("leases", kubectl("api-resources"))
         self.assertIn('leases.coordination.k8s.io "none" not found', kubectl("get", "lease", "none", code=1))
         self.assertIn("holdfast namespace create none", kubectl("get", "lease", "db", "-n", "none", code=1))

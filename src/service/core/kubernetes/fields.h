@@ -71,7 +71,7 @@ void Archive(A& a, ReadLeases& q) {
 }
 template <typename A>
 void Archive(A& a, LeasesView& v) {
-  a(v.objects, v.more);
+  a(v.objects, v.more, v.version);
 }
 template <typename S>
 void Show(S& s, const LeasesView& v) {
@@ -93,7 +93,7 @@ void Show(S& s, const LeaseChange& c) {
 }
 template <typename A>
 void Archive(A& a, LeaseChangesView& v) {
-  a(v.expired, v.changes, v.cut_at, v.lock_without_object);
+  a(v.expired, v.changes, v.more, v.version, v.lock_without_object);
 }
 template <typename S>
 void Show(S& s, const LeaseChangesView& v) {

@@ -1,18 +1,18 @@
 #include "service/core/kubernetes/lease_changes.h"
 
-#include <algorithm>
 #include <utility>
 
-#include "common/base/check.h"
 #include "service/core/limits.h"
 
 namespace holdfast::core {
 namespace {
 
-// A reply ends with the batch in which it reaches the first size. Only whole batches can be
-// resumed, so a watcher that would get more than the second size has to list the objects again.
+constexpr std::uint64_t kChangeStep = 2;  // See IsVersionOfLock.
+constexpr unsigned kVersionEpochShift = 48;
+constexpr std::uint64_t kChangeNumberMask = (std::uint64_t{1} << kVersionEpochShift) - kChangeStep;
+// This is more than two years of 500 changes per second.
+constexpr std::uint64_t kLostChangesMax = std::uint64_t{1} << 35U;
 constexpr std::size_t kChangeBytesPerReply = std::size_t{64} << 10U;
-constexpr std::size_t kChangeBytesPerReplyMax = std::size_t{1} << 20U;
 
 std::size_t BytesOfChange(const LeaseChange& change) {
   return BytesOf(change.object) + change.labels_before.value_or("").size();
@@ -27,46 +27,54 @@ std::size_t BytesOf(const LeaseObject& object) {
          object.content.document.size();
 }
 
-void LeaseChanges::Add(std::uint64_t position, LeaseChange&& change) {
-  HF_CHECK(position >= last_, "changes are added in the order of the log");
-  last_ = position;
-  bytes_ += BytesOfChange(change);
-  entries_.push_back({position, std::move(change)});
-  while (bytes_ > kBytesMax) {
-    bytes_ -= BytesOfChange(entries_.front().change);
-    complete_after_ = entries_.front().position;
-    entries_.pop_front();
-  }
+std::uint64_t LeaseChanges::Version(std::uint64_t epoch) const {
+  return (epoch << kVersionEpochShift) + last_;
 }
 
-LeaseChangesView LeaseChanges::Read(const ReadLeaseChanges& query) const {
-  if (query.after < complete_after_) {
+std::uint64_t LeaseChanges::Add(std::uint64_t epoch, LeaseChange&& change) {
+  last_ += kChangeStep;
+  change.object.version = Version(epoch);
+  bytes_ += BytesOfChange(change);
+  changes_.push_back(std::move(change));
+  while (bytes_ > kBytesMax) {
+    bytes_ -= BytesOfChange(changes_.front());
+    changes_.pop_front();
+  }
+  return Version(epoch);
+}
+
+void LeaseChanges::Restore(std::uint64_t last) {
+  changes_.clear();
+  bytes_ = 0;
+  last_ = last;
+}
+
+void LeaseChanges::SkipLostChanges() {
+  Restore(last_ + kChangeStep * kLostChangesMax);
+}
+
+LeaseChangesView LeaseChanges::Read(const ReadLeaseChanges& query, std::uint64_t epoch) const {
+  const std::uint64_t after = query.after & kChangeNumberMask;
+  // A watch of all namespaces resumes from the version of its last event, in whatever domain.
+  const bool has_moved = !query.name_space.empty() &&
+                         query.after >> kVersionEpochShift != Version(epoch) >> kVersionEpochShift;
+  if (has_moved || after > last_ || (last_ - after) / kChangeStep > changes_.size()) {
     return {.expired = true};
   }
   LeaseChangesView view;
-  std::size_t bytes = 0;
-  std::size_t examined = 0;
-  std::uint64_t position = query.after;
-  for (auto at =
-           std::partition_point(entries_.begin(), entries_.end(),
-                                [&](const Entry& entry) { return entry.position <= query.after; });
-       at != entries_.end(); ++at, ++examined) {
-    if (at->position != position &&
-        (bytes >= kChangeBytesPerReply || examined >= kEntriesExaminedMax)) {
-      view.cut_at = position;
-      break;
-    }
-    position = at->position;
-    const LeaseObject& object = at->change.object;
-    if ((query.name.empty() || object.name == query.name) &&
-        (query.name_space.empty() || object.name_space == query.name_space)) {
-      bytes += BytesOfChange(at->change);
-      if (bytes > kChangeBytesPerReplyMax) {
-        return {.expired = true};
-      }
-      view.changes.push_back(at->change);
+  std::size_t left = (last_ - after) / kChangeStep;
+  for (std::size_t examined = 0, bytes = 0;
+       left > 0 && examined < kEntriesExaminedMax && bytes < kChangeBytesPerReply;
+       --left, ++examined) {
+    const LeaseChange& change = changes_[changes_.size() - left];
+    if ((query.name.empty() || change.object.name == query.name) &&
+        (query.name_space.empty() || change.object.name_space == query.name_space)) {
+      bytes += BytesOfChange(change);
+      view.changes.push_back(change);
     }
   }
+  view.more = left > 0;
+  view.version = Version(epoch) - kChangeStep * left;
   return view;
 }
 

@@ -1,5 +1,6 @@
-// The latest changes of all Lease objects, from which watches are served. They are not part of a
-// snapshot, and no command depends on them, so a node that has just loaded its state has none.
+// Numbers the changes of all Lease objects, and keeps the latest ones for watches. Only the last
+// number is part of a snapshot, and no command depends on the changes themselves, so a node that
+// has just loaded its state has none.
 #pragma once
 
 #include <cstdint>
@@ -12,30 +13,30 @@ namespace holdfast::core {
 // Returns about how much memory the object takes, and how large it is in a reply.
 std::size_t BytesOf(const LeaseObject& object);
 
+// A version consists of the number of a change, and above it the epoch of the object's domain, if
+// it has one. So the versions of a domain keep rising when it moves to another region's log.
 class LeaseChanges {
  public:
   // The oldest changes are forgotten beyond this size, which is about 20,000 usual ones.
   static constexpr std::size_t kBytesMax = std::size_t{8} << 20U;
 
-  // `position` must not be lower than that of an earlier change.
-  void Add(std::uint64_t position, LeaseChange&& change);
-  // Fills in everything but `lock_without_object`.
-  LeaseChangesView Read(const ReadLeaseChanges& query) const;
+  // Gives the change its version, and returns that.
+  std::uint64_t Add(std::uint64_t epoch, LeaseChange&& change);
+  // Returns the version that includes all changes so far.
+  std::uint64_t Version(std::uint64_t epoch) const;
+  // Fills in everything but `lock_without_object`. `epoch` is that of the query's namespace.
+  LeaseChangesView Read(const ReadLeaseChanges& query, std::uint64_t epoch) const;
 
-  // The position of the latest change. A snapshot stores it for Restore.
+  // These save and restore the number of the last change.
   std::uint64_t last() const { return last_; }
-  void Restore(std::uint64_t last) { last_ = complete_after_ = last; }
+  void Restore(std::uint64_t last);
+  // Skips the numbers that a lost log may have used, so that watches from them expire.
+  void SkipLostChanges();
 
  private:
-  struct Entry {
-    std::uint64_t position = 0;
-    LeaseChange change;
-  };
-
-  std::deque<Entry> entries_;
+  std::deque<LeaseChange> changes_;
   std::size_t bytes_ = 0;
-  std::uint64_t complete_after_ = 0;  // All changes after this position are in `entries_`.
-  std::uint64_t last_ = 0;
+  std::uint64_t last_ = 2;  // The version 0 has other meanings in the API.
 };
 
 }  // namespace holdfast::core

@@ -63,15 +63,13 @@ LeaseObjects::Entry* LeaseObjects::Find(NamespaceId id, const std::string& name)
   return const_cast<Entry*>(std::as_const(*this).Find(id, name));  // NOLINT: `this` is not const.
 }
 
-std::uint64_t LeaseObjects::VersionAt(NamespaceId id, std::uint64_t position) const {
-  const std::uint64_t epoch = namespaces_.Exists(id) ? namespaces_.At(id).tenure.epoch : 0;
-  return (epoch << kLeaseEpochShift) + position;
+std::uint64_t LeaseObjects::EpochOf(NamespaceId id) const {
+  return namespaces_.Exists(id) ? namespaces_.At(id).tenure.epoch : 0;
 }
 
-void LeaseObjects::Publish(Context& context, NamespaceId id, LeaseChange::Kind kind,
-                           LeaseObject& object, std::optional<std::string> labels_before) {
-  object.version = VersionAt(id, context.index);
-  changes_.Add(context.index, {kind, object, std::move(labels_before)});
+void LeaseObjects::Publish(NamespaceId id, LeaseChange::Kind kind, LeaseObject& object,
+                           std::optional<std::string> labels_before) {
+  object.version = changes_.Add(EpochOf(id), {kind, object, std::move(labels_before)});
 }
 
 void LeaseObjects::FollowLock(Context& context, NamespaceId id, Entry& entry) {
@@ -82,7 +80,7 @@ void LeaseObjects::FollowLock(Context& context, NamespaceId id, Entry& entry) {
   }
   entry.version_before_end = hold.has_value() || object.other_holder ? 0 : object.version;
   ShowHold(hold, object);
-  Publish(context, id, LeaseChange::Kind::kModified, object);
+  Publish(id, LeaseChange::Kind::kModified, object);
 }
 
 std::optional<Locks::Hold> LeaseObjects::Settle(Context& context, NamespaceId id,
@@ -94,7 +92,7 @@ std::optional<Locks::Hold> LeaseObjects::Settle(Context& context, NamespaceId id
   return locks_.ViewHold(PresentOf(context, id), name);
 }
 
-void LeaseObjects::RemoveClosedNamespaces(Context& context) {
+void LeaseObjects::RemoveClosedNamespaces() {
   std::erase_if(tables_, [&](const auto& named) {
     const Table& table = named.second;
     if (namespaces_.Exists(table.id) && !namespaces_.At(table.id).deleted) {
@@ -102,7 +100,7 @@ void LeaseObjects::RemoveClosedNamespaces(Context& context) {
     }
     for (const auto& [name, entry] : table.entries) {
       LeaseObject last = entry.object;
-      Publish(context, table.id, LeaseChange::Kind::kDeleted, last);
+      Publish(table.id, LeaseChange::Kind::kDeleted, last);
     }
     size_ -= table.entries.size();
     return true;
@@ -110,7 +108,7 @@ void LeaseObjects::RemoveClosedNamespaces(Context& context) {
 }
 
 void LeaseObjects::OnBatchEnd(Context& context) {
-  RemoveClosedNamespaces(context);
+  RemoveClosedNamespaces();
   for (std::size_t i = 0; !tables_.empty() && i < context.out.events.size(); ++i) {
     const Event& event = context.out.events[i];
     const auto table = event.kind == EventKind::kGranted || event.kind == EventKind::kEnded
@@ -127,13 +125,7 @@ void LeaseObjects::OnBatchEnd(Context& context) {
 }
 
 Status LeaseObjects::Admit(NamespaceId id, const WriteLease& command) const {
-  const Duration ttl_max = namespaces_.At(id).policy.ttl_max;
-  if (!command.content.holder.empty() && command.ttl > ttl_max) {
-    const std::string limit = "at most " + std::to_string(ToMillis(ttl_max) / 1000);
-    return InvalidArgument("spec.leaseDurationSeconds", limit,
-                           "must be " + limit + ", which is the ttl_max of the namespace");
-  }
-  return {};
+  return CheckDuration(command, namespaces_.At(id).policy.ttl_max);
 }
 
 LeaseChanged LeaseObjects::Refuse(const Look& look, const std::string& name,
@@ -186,7 +178,7 @@ Outcome LeaseObjects::Run(Context& context, const Origin& from, const WriteLease
   const Entry* entry = Find(id, command.resource);
   if (entry == nullptr) {
     // A namespace of this name may have been closed earlier in the batch.
-    RemoveClosedNamespaces(context);
+    RemoveClosedNamespaces();
     const auto table = tables_.find(namespaces_.At(id).name);
     if (table != tables_.end() && table->second.entries.size() >= kLeaseObjectsPerNamespaceMax) {
       return LeaseLimitRefusal(RefusalCode::kTenantLimit, "lease_objects_per_namespace",
@@ -266,8 +258,7 @@ void LeaseObjects::Store(Context& context, NamespaceId id, const WriteLease& com
   object.content.transitions = std::max(object.content.transitions, before.transitions);
   object.token = std::max(object.token, changed.token);
   entry.version_before_end = 0;
-  Publish(context, id, changed.created ? LeaseChange::Kind::kAdded : LeaseChange::Kind::kModified,
-          object,
+  Publish(id, changed.created ? LeaseChange::Kind::kAdded : LeaseChange::Kind::kModified, object,
           changed.created || before.labels == object.content.labels
               ? std::nullopt
               : std::optional(std::move(before.labels)));
@@ -293,7 +284,7 @@ LeaseChanged LeaseObjects::Run(Context& context, const Origin& from, const Delet
   if (hold.has_value()) {
     locks_.EndKey(context, id, command.resource);
   }
-  Publish(context, id, LeaseChange::Kind::kDeleted, entry->object);
+  Publish(id, LeaseChange::Kind::kDeleted, entry->object);
   if (entry->object.content.transitions > 0) {
     if (deleted_.size() == kDeletedKept) {
       deleted_.pop_front();
@@ -319,19 +310,22 @@ std::optional<LeaseObject> LeaseObjects::ViewObject(const Look& look,
   if (entry == nullptr && !hold.has_value()) {
     return std::nullopt;
   }
-  LeaseObject object = entry != nullptr ? entry->object
-                                        : LeaseObject{namespaces_.At(look.name_space).name, name,
-                                                      UidOf(hold->lease_id), hold->since,
-                                                      VersionAt(look.name_space, hold->position)};
+  LeaseObject object =
+      entry != nullptr
+          ? entry->object
+          : LeaseObject{namespaces_.At(look.name_space).name, name, UidOf(hold->lease_id),
+                        hold->since, changes_.Version(EpochOf(look.name_space)) + 1};
   ShowHold(hold, object);
   return object;
 }
 
 LeasesView LeaseObjects::Answer(const Look& look, const ReadLeases& query) const {
   constexpr std::size_t kBytesPerPage = std::size_t{512} << 10U;
-  LeasesView view;
+  LeasesView view{.version = changes_.Version(EpochOf(namespaces_.Find(query.name_space)))};
   const auto add = [&](NamespaceId id, const std::string& name) {
     if (auto object = id == 0 ? std::nullopt : ViewObject({look.floors, look.as_of, id}, name)) {
+      view.version =
+          query.name_space.empty() ? view.version : std::max(view.version, object->version);
       view.objects.push_back(std::move(*object));
     }
   };
@@ -361,9 +355,9 @@ LeasesView LeaseObjects::Answer(const Look& look, const ReadLeases& query) const
 }
 
 LeaseChangesView LeaseObjects::Answer(const Look& look, const ReadLeaseChanges& query) const {
-  LeaseChangesView view = changes_.Read(query);
-  const NamespaceId id = query.name.empty() ? 0 : namespaces_.Find(query.name_space);
-  if (id != 0 && Find(id, query.name) == nullptr) {
+  const NamespaceId id = namespaces_.Find(query.name_space);
+  LeaseChangesView view = changes_.Read(query, EpochOf(id));
+  if (id != 0 && !query.name.empty() && !view.more && Find(id, query.name) == nullptr) {
     view.lock_without_object = ViewObject({look.floors, look.as_of, id}, query.name);
   }
   return view;
@@ -380,6 +374,7 @@ void LeaseObjects::Save(Saver& saver) const {
   for (const Deleted& deleted : deleted_) {
     saver(deleted.id, deleted.name, deleted.transitions);
   }
+  locks_.SaveKubernetesHolds(saver);
 }
 
 void LeaseObjects::Load(ArchiveReader& reader, Timers& /*timers*/) {
@@ -395,9 +390,6 @@ void LeaseObjects::Load(ArchiveReader& reader, Timers& /*timers*/) {
     if (id == 0 || Find(id, object.name) != nullptr) {
       return reader.Fail();
     }
-    if (!object.content.holder.empty()) {
-      locks_.RestoreKubernetesHold(id, object.name, object.token);
-    }
     Table& table = tables_.try_emplace(object.name_space, Table{id, {}}).first->second;
     table.entries.emplace(object.name, entry);
   }
@@ -406,6 +398,7 @@ void LeaseObjects::Load(ArchiveReader& reader, Timers& /*timers*/) {
     Deleted& deleted = deleted_.emplace_back();
     reader(deleted.id, deleted.name, deleted.transitions);
   }
+  locks_.LoadKubernetesHolds(reader);
 }
 
 std::string LeaseObjects::FindInconsistency(const Timers& /*timers*/,

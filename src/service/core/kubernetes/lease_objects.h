@@ -38,7 +38,7 @@ class LeaseObjects final : public Part {
   void AddPromises(Promises& /*promises*/) const override {}
   // A restored lease cannot be renewed while grants are blocked (Locks::MayExtend), and expires
   // within that time.
-  void OnRecovery(Context& /*context*/) override {}
+  void OnRecovery(Context& /*context*/) override { changes_.SkipLostChanges(); }
 
   void Save(Saver& saver) const override;
   void Load(ArchiveReader& reader, Timers& timers) override;
@@ -70,21 +70,22 @@ class LeaseObjects final : public Part {
   // Brings the lock and its object up to the present, and returns the lock's holder.
   std::optional<Locks::Hold> Settle(Context& context, NamespaceId id, const std::string& name);
   void FollowLock(Context& context, NamespaceId id, Entry& entry);
-  void RemoveClosedNamespaces(Context& context);
+  void RemoveClosedNamespaces();
 
   std::optional<LeaseResult> WhyNotWrite(Context& context, const Origin& from,
                                          const WriteLease& command);
   Outcome Acquire(Context& context, const Origin& from, const WriteLease& command, Duration ttl);
   void Store(Context& context, NamespaceId id, const WriteLease& command, LeaseChanged& changed);
   Entry& Create(Context& context, NamespaceId id, const WriteLease& command);
-  // Gives the object the version of this batch, and keeps the change for watches.
-  void Publish(Context& context, NamespaceId id, LeaseChange::Kind kind, LeaseObject& object,
+  // Gives the object the next version, and keeps the change for watches.
+  void Publish(NamespaceId id, LeaseChange::Kind kind, LeaseObject& object,
                std::optional<std::string> labels_before = {});
   LeaseChanged Refuse(const Look& look, const std::string& name, LeaseResult result) const;
 
   // Returns the object as of `look`, or one that stands for a lock that is held without an object.
   std::optional<LeaseObject> ViewObject(const Look& look, const std::string& name) const;
-  std::uint64_t VersionAt(NamespaceId id, std::uint64_t position) const;
+  // Returns the epoch of the namespace's domain, or 0 if it has none or does not exist.
+  std::uint64_t EpochOf(NamespaceId id) const;
 
   Namespaces& namespaces_;
   Locks& locks_;

@@ -34,6 +34,15 @@ Status Check(const WriteLease& command) {
                            "metadata")});
 }
 
+Status CheckDuration(const WriteLease& command, Duration ttl_max) {
+  if (command.content.holder.empty() || command.ttl <= ttl_max) {
+    return {};
+  }
+  const std::string limit = "at most " + std::to_string(ToMillis(ttl_max) / 1000);
+  return InvalidArgument("spec.leaseDurationSeconds", limit,
+                         "must be " + limit + ", which is the ttl_max of the namespace");
+}
+
 Status Check(const DeleteLease& command) {
   return ValidateResource(command.resource);
 }

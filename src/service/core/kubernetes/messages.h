@@ -20,9 +20,11 @@ inline constexpr std::size_t kLeaseTextBytesMax = 8192;  // The labels and the d
 inline constexpr std::size_t kLeaseObjectsMax = 65'536;
 inline constexpr std::size_t kLeaseObjectsPerNamespaceMax = 16'384;
 
-// The version of an object is the log position of its last change. In a domain, the domain's epoch
-// is in the bits from here on, as it is in the position of a reply.
-inline constexpr unsigned kLeaseEpochShift = 40;
+// Each change of any object gets the next even number as its version. An odd version is that of a
+// lock which is held without an object, so a watch from it knows that its client has seen the lock.
+constexpr bool IsVersionOfLock(std::uint64_t version) {
+  return version % 2 == 1;
+}
 
 // What a client writes into a Lease object.
 struct LeaseContent {
@@ -142,19 +144,20 @@ struct ReadLeases : LeaseScope {
 struct LeasesView {
   std::vector<LeaseObject> objects = {};
   bool more = false;
+  std::uint64_t version = 0;  // The changes after this version are not in the page.
 };
 
-// Reads the changes after a log position. A leader replies from its applied state, without
+// Reads the changes after a version. A leader replies from its applied state, without
 // confirming that it is still the leader.
 struct ReadLeaseChanges : LeaseScope {
   static constexpr QueryFacts kFacts{.name = "read_lease_changes", .in_namespace = false};
-  std::uint64_t after = 0;  // It has no epoch.
+  std::uint64_t after = 0;
 };
 
 struct LeaseChange {
   enum class Kind : std::uint8_t { kAdded = 1, kModified = 2, kDeleted = 3 };
   Kind kind = Kind::kAdded;
-  LeaseObject object = {};                        // Its version is the position of the change.
+  LeaseObject object = {};                        // Its version is that of the change.
   std::optional<std::string> labels_before = {};  // This is set if the change replaced them.
 };
 constexpr bool EnumInRange(LeaseChange::Kind kind) {
@@ -164,13 +167,15 @@ constexpr bool EnumInRange(LeaseChange::Kind kind) {
 struct LeaseChangesView {
   bool expired = false;  // Some of the changes are no longer known, so none are returned.
   std::vector<LeaseChange> changes = {};
-  // The changes are complete up to this position. It is 0 if they are complete up to the reply's.
-  std::uint64_t cut_at = 0;
+  bool more = false;
+  std::uint64_t version = 0;  // The next query asks for the changes after this version.
   // For a query with a name: the lock of that name, if it is held without an object.
   std::optional<LeaseObject> lock_without_object = {};
 };
 
 Status Check(const WriteLease& command);
+// Refuses a duration above the `ttl_max` of a namespace.
+Status CheckDuration(const WriteLease& command, Duration ttl_max);
 Status Check(const DeleteLease& command);
 Status Check(const ReadLeases& query);
 Status Check(const ReadLeaseChanges& query);

@@ -37,8 +37,7 @@ std::optional<Locks::Hold> Locks::ViewHold(const Look& look, const std::string& 
               .owner = lease.owner,
               .since = lease.since,
               .renewed = lease.since + std::max(renewed_at - lease.granted_at, Duration{}),
-              .ttl = lease.ttl,
-              .position = history_.At(std::max(resource.last_transition, history_.first())).index};
+              .ttl = lease.ttl};
 }
 
 Token Locks::GrantForKubernetes(Context& context, Slot tenant, const WriteLease& command,
@@ -55,9 +54,24 @@ Token Locks::GrantForKubernetes(Context& context, Slot tenant, const WriteLease&
       .token;
 }
 
-void Locks::RestoreKubernetesHold(NamespaceId id, const std::string& name, Token token) {
-  if (const Slot slot = Find(id, name);
-      slot != kNoSlot && resources_[slot].held && resources_[slot].lease.token == token) {
+void Locks::SaveKubernetesHolds(Saver& saver) const {
+  for (const auto& [key, slot] : ordered_) {
+    if (resources_[slot].lease.of_kubernetes) {
+      saver(key.first, key.second);
+    }
+  }
+  saver(NamespaceId{0});
+}
+
+void Locks::LoadKubernetesHolds(ArchiveReader& reader) {
+  NamespaceId id = 0;
+  for (reader(id); id != 0 && reader.ok(); reader(id)) {
+    std::string name;
+    reader(name);
+    const Slot slot = Find(id, name);
+    if (slot == kNoSlot || !resources_[slot].held) {
+      return reader.Fail();
+    }
     resources_[slot].lease.of_kubernetes = true;
   }
 }

@@ -91,14 +91,14 @@ class Locks final : public Part {
     WallTime since{};
     WallTime renewed{};
     Duration ttl{};
-    // The log position of the grant, or a later one if the history has forgotten the grant.
-    std::uint64_t position = 0;
   };
   // Returns nothing if the lock is not held, or if its lease is over at the time of `look`.
   std::optional<Hold> ViewHold(const Look& look, const std::string& name) const;
   Token GrantForKubernetes(Context& context, Slot tenant, const WriteLease& command, Duration ttl);
-  // Marks a loaded lease, because the snapshot of the locks does not say how it was taken.
-  void RestoreKubernetesHold(NamespaceId id, const std::string& name, Token token);
+  // The objects cannot tell which leases these are, because those of a domain that has ended are
+  // removed before all of its locks are.
+  void SaveKubernetesHolds(Saver& saver) const;
+  void LoadKubernetesHolds(ArchiveReader& reader);
 
   // For the part Domains (domain_support.cc). EndAll and RevokeAll go on at the resource `next` as
   // far as the batch may, and say whether they are through.
