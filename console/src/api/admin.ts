@@ -110,6 +110,8 @@ export interface Policy {
   request_memory: Duration;
   request_bytes_per_tenant: Int64;
   detach_grace: Duration;
+  redis_ttl_max: Duration;
+  redis_endless_locks: boolean;
 }
 
 export interface Namespace {

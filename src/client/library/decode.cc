@@ -89,7 +89,7 @@ WatchEvent From(const v1::WatchEvent& from) {
 
 NamespaceResult From(const v1::NamespaceResponse& from) {
   const v1::Policy& policy = from.policy();
-  return NamespaceResult{
+  NamespaceResult result{
       .outcome = EnumOrUnspecified(from.outcome(), NamespaceOutcome::kLimit),
       .name = from.name(),
       .policy = Policy{.protection = From(policy.protection()),
@@ -107,6 +107,11 @@ NamespaceResult From(const v1::NamespaceResponse& from) {
                        .request_memory = From(policy.request_memory()),
                        .request_bytes_per_tenant = policy.request_bytes_per_tenant(),
                        .detach_grace = From(policy.detach_grace())}};
+  if (policy.has_redis_ttl_max()) {
+    result.policy.redis_ttl_max = From(policy.redis_ttl_max());
+    result.policy.redis_endless_locks = policy.redis_endless_locks();
+  }
+  return result;
 }
 
 }  // namespace

@@ -132,6 +132,10 @@ v1::SetNamespaceRequest ToWire(const std::string& name, const Policy& from) {
   put(from.lock_delay, [&] { return to.mutable_lock_delay(); });
   put(from.request_memory, [&] { return to.mutable_request_memory(); });
   put(from.detach_grace, [&] { return to.mutable_detach_grace(); });
+  put(from.redis_ttl_max, [&] { return to.mutable_redis_ttl_max(); });
+  if (from.redis_endless_locks.has_value()) {
+    to.set_redis_endless_locks(*from.redis_endless_locks);
+  }
   if (from.strict.has_value()) {
     to.set_strict(*from.strict);
   }

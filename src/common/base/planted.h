@@ -66,6 +66,7 @@ enum class Bug {
   kKeyGuardIgnored,          // a key is changed although it is not as it was seen
   kKeyChangeDecidedTwice,    // a change of keys that is sent again is decided again
   kStaleReadConfirmsHolder,  // a leader that may be deposed says who holds a key
+  kOutdatedChangePublishes,  // a change of keys that is not applied publishes its messages
   kAllottedTokenReused,      // a token without a lease is not counted
   kRedlockTrustsItsMajority,   // validity is not checked again when the token is there
   kRedlockCountsYoungMasters,  // a master that has just started has a vote

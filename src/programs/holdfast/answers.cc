@@ -334,6 +334,8 @@ Object PolicyAnswer(const client::Policy& policy) {
   time("request_memory_ms", policy.request_memory);
   number("request_bytes_per_tenant", policy.request_bytes_per_tenant);
   time("detach_grace_ms", policy.detach_grace);
+  time("redis_ttl_max_ms", policy.redis_ttl_max);
+  number("redis_endless_locks", policy.redis_endless_locks);
   return answer;
 }
 

@@ -64,8 +64,9 @@ bool TakeField(const std::string& key, const Json& value, client::Policy& policy
     policy.protection = fenced ? client::Guarantee::kFenced : client::Guarantee::kAdvisory;
     return fenced || value == "ADVISORY";
   }
-  if (key == "strict") {
-    policy.strict = value.is_boolean() && value.get<bool>();
+  if (key == "strict" || key == "redis_endless_locks") {
+    (key == "strict" ? policy.strict : policy.redis_endless_locks) =
+        value.is_boolean() && value.get<bool>();
     return value.is_boolean();
   }
   const std::pair<const char*, std::optional<Duration>*> times[] = {
@@ -76,7 +77,8 @@ bool TakeField(const std::string& key, const Json& value, client::Policy& policy
       {"wait_max_ms", &policy.wait_max},
       {"lock_delay_ms", &policy.lock_delay},
       {"request_memory_ms", &policy.request_memory},
-      {"detach_grace_ms", &policy.detach_grace}};
+      {"detach_grace_ms", &policy.detach_grace},
+      {"redis_ttl_max_ms", &policy.redis_ttl_max}};
   for (const auto& [name, field] : times) {
     if (key == name) {
       return TakeTime(value, *field);

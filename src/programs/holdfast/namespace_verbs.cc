@@ -18,6 +18,7 @@ struct PolicyOptions {
   client::Policy policy;
   std::optional<std::string> protection;
   std::optional<std::string> strict;
+  std::optional<std::string> redis_endless_locks;
   std::optional<std::uint64_t> waiters_per_resource;
   std::optional<std::uint64_t> waiters_per_tenant;
   std::optional<std::uint64_t> holds_per_tenant;
@@ -66,6 +67,9 @@ client::Policy PolicyOf(const PolicyOptions& options) {
   if (options.strict.has_value()) {
     policy.strict = *options.strict == "true";
   }
+  if (options.redis_endless_locks.has_value()) {
+    policy.redis_endless_locks = *options.redis_endless_locks == "true";
+  }
   policy.waiters_per_resource = Clamped(options.waiters_per_resource);
   policy.waiters_per_tenant = Clamped(options.waiters_per_tenant);
   policy.holds_per_tenant = Clamped(options.holds_per_tenant);
@@ -102,7 +106,10 @@ void AddPolicyOptions(Verb& verb, PolicyOptions& options) {
       .Number("--request-bytes-per-tenant", policy.request_bytes_per_tenant,
               "Memory for the remembered request IDs of one identity, in bytes")
       .Time("--detach-grace", policy.detach_grace,
-            "How long a disconnected waiter keeps its place in the queue");
+            "How long a disconnected waiter keeps its place in the queue")
+      .Time("--redis-ttl-max", policy.redis_ttl_max, "Longest expiry of a Redis lock")
+      .Choice("--redis-endless-locks", options.redis_endless_locks, {"true", "false"},
+              "Keep a Redis lock without an expiry until it is released, instead of for 24 hours");
 }
 
 int Create(const Invocation& invocation, const PolicyOptions& options) {

@@ -17,6 +17,8 @@ constexpr auto kIrregularMethods = std::to_array<std::pair<std::string_view, con
     {core::SetAlias::kFacts.name, "AliasNamespace"},
     {core::ReadKeys::kFacts.name, "REDIS"},
     {core::ChangeKeys::kFacts.name, "REDIS"},
+    {core::ScanKeys::kFacts.name, "REDIS"},
+    {core::FlushKeys::kFacts.name, "REDIS"},
     {core::FindScript::kFacts.name, "REDIS"},
     {core::KeepScript::kFacts.name, "REDIS"},
 });

@@ -42,6 +42,11 @@ core::PolicyPatch ReadPolicy(FieldReader& reader, const v1::Policy& policy) {
                patch.request_memory);
   ReadOptional(reader, "detach_grace", policy.has_detach_grace(), policy.detach_grace(),
                patch.detach_grace);
+  ReadOptional(reader, "redis_ttl_max", policy.has_redis_ttl_max(), policy.redis_ttl_max(),
+               patch.redis_ttl_max);
+  if (policy.has_redis_endless_locks()) {
+    patch.redis_endless_locks = policy.redis_endless_locks();
+  }
   if (policy.has_strict()) {
     patch.strict = policy.strict();
   }
@@ -79,6 +84,8 @@ void WritePolicy(const core::Policy& policy, v1::Policy& out) {
   WriteDuration(policy.request_memory, *out.mutable_request_memory());
   out.set_request_bytes_per_tenant(policy.request_bytes_per_tenant);
   WriteDuration(policy.detach_grace, *out.mutable_detach_grace());
+  WriteDuration(policy.redis.ttl_max, *out.mutable_redis_ttl_max());
+  out.set_redis_endless_locks(policy.redis.endless_locks);
 }
 
 // The API calls the name of a namespace `name` where it is the subject.

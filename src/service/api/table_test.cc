@@ -56,7 +56,7 @@ void Fill(Message& message) {
 TEST(ApiTable, EveryCommandAndQueryHasAVerb) {
   // Redis commands produce these, except for the last one, which regions send to each other.
   std::set<std::string> asked = {"change_keys", "keep_script", "read_keys", "find_script",
-                                 "no_promote"};
+                                 "flush_keys",  "scan_keys",   "no_promote"};
   for (const Row& row : Table()) {
     const std::unique_ptr<Message> request(row.verb.request().New());
     Fill(*request);

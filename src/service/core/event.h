@@ -30,6 +30,8 @@ struct Event {
   // metrics: not part of the trace.
   Duration late{};
   bool of_key = false;  // of a lease that is a key (core/keys)
+  // For a published message, these are the locks that it may reveal something about.
+  std::vector<std::string> keys = {};
 };
 
 // See service/core/fields.h.
@@ -41,7 +43,9 @@ void ShowWithoutKind(S& s, const Event& event) {
     s.Token("fencing_token", event.token);
   }
   s.IfAny("cause", event.cause);
-  s.IfAny("value", event.value);
+  if (!event.of_key) {  // A published message often contains the value of a key.
+    s.IfAny("value", event.value);
+  }
   s.IfAny("reason", event.reason);
 }
 

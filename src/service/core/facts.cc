@@ -34,7 +34,28 @@ bool HasLongLockName(const Command& command) {
   return subject != nullptr && subject->size() > kShortLockNameBytesMax;
 }
 
+// Returns the feature level that the values in a command need, or 0.
+std::uint32_t LevelOfValues(const Command& command) {
+  if (const auto* change = std::get_if<ChangeKeys>(&command.body)) {
+    const auto is_new = [](const KeyStep& step) {
+      return !step.IsAboutKey() || step.ttl > kKeyTtlDefault;
+    };
+    return std::any_of(change->steps.begin(), change->steps.end(), is_new) ? kKeyExtensionsLevel
+                                                                           : 0;
+  }
+  const auto* change = std::get_if<ChangeNamespace>(&command.body);
+  return change != nullptr && change->patch.SetsRedisPolicy() ? kRedisPolicyLevel : 0;
+}
+
 }  // namespace
+
+void OmitDefaultRedisPolicy(Command& command) {
+  if (auto* change = std::get_if<ChangeNamespace>(&command.body);
+      change != nullptr && Patched({}, change->patch).redis == RedisPolicy{}) {
+    change->patch.redis_ttl_max.reset();
+    change->patch.redis_endless_locks.reset();
+  }
+}
 
 const CommandFacts& FactsOf(const Command& command) {
   return kFacts[command.body.index()];
@@ -54,7 +75,7 @@ const char* NameOf(const Command& command) {
 
 std::uint32_t LevelOf(const Command& command) {
   return std::max({Messages::kCommandLevels[command.body.index()], FactsOf(command).first_level,
-                   HasLongLockName(command) ? kLongLockNamesLevel : 0});
+                   HasLongLockName(command) ? kLongLockNamesLevel : 0, LevelOfValues(command)});
 }
 
 QueryFacts FactsOf(const Query& query) {

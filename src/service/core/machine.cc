@@ -236,7 +236,9 @@ Status Machine::Admit(const Command& command) const {
     const bool is_long = subject != nullptr && subject->size() > kShortLockNameBytesMax;
     return Error{ErrorCode::kUnsupported,
                  std::string(is_long ? "a lock name whose escaped form has more than 255 bytes"
-                                     : NameOf(command)) +
+                             : std::holds_alternative<ChangeNamespace>(command.body)
+                                 ? "a policy with redis_ttl_max or redis_endless_locks"
+                                 : NameOf(command)) +
                      " needs feature level " + std::to_string(LevelOf(command)) +
                      ", but the service is at " + std::to_string(feature_level_),
                  "level",

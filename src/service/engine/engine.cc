@@ -100,6 +100,9 @@ void Engine::Propose(FrontId front, Proposal&& proposal, EngineOutput& output) {
     return;
   }
   auto& command = std::get<core::Command>(proposal.request);
+  if (machine_->feature_level() < core::kRedisPolicyLevel) {
+    core::OmitDefaultRedisPolicy(command);
+  }
   if (Status admitted = machine_->Admit(command); !admitted.ok()) {
     ReplyError(to, admitted.error(), output);
     return;

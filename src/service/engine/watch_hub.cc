@@ -10,6 +10,10 @@ bool IsOfLocks(const core::Event& event) {
   return !event.resource.empty() && event.kind < core::PartKind<core::EventKind>(1, 0);
 }
 
+bool IsMessage(const core::Event& event) {
+  return event.kind == core::KeyMessages::kPublished;
+}
+
 bool IsRevocation(const core::Event& event) {
   return event.cause == core::Cause::kBroken;
 }
@@ -137,13 +141,26 @@ WatchHub::Subscription WatchHub::Subscribe(WatchFilter filter, std::uint64_t aft
     }
   }
   if (watcher->filter.exact) {
-    exact_[Key(watcher->filter.name_space, watcher->filter.prefix)].push_back(watcher);
+    const Key key(watcher->filter.name_space, watcher->filter.prefix);
+    ExactWatchersLike(watcher->filter)[key].push_back(watcher);
   } else {
-    (watcher->filter.revocations ? of_revocations_ : prefix_).push_back(watcher);
+    WatchersLike(watcher->filter).push_back(watcher);
   }
   Subscription subscription{next_id_++, started_at};
   watchers_.emplace(subscription.id, std::move(watcher));
   return subscription;
+}
+
+std::map<WatchHub::Key, WatchHub::Watchers>& WatchHub::ExactWatchersLike(
+    const WatchFilter& filter) {
+  return filter.topic == WatchTopic::kMessages ? of_channel_ : exact_;
+}
+
+WatchHub::Watchers& WatchHub::WatchersLike(const WatchFilter& filter) {
+  if (filter.topic == WatchTopic::kMessages) {
+    return of_channel_prefix_;
+  }
+  return filter.revocations ? of_revocations_ : prefix_;
 }
 
 void WatchHub::Unsubscribe(WatchId id) {
@@ -154,13 +171,14 @@ void WatchHub::Unsubscribe(WatchId id) {
   }
   const std::shared_ptr<Watcher> watcher = found->second;
   if (watcher->filter.exact) {
-    const auto named = exact_.find(Key(watcher->filter.name_space, watcher->filter.prefix));
+    std::map<Key, Watchers>& exact = ExactWatchersLike(watcher->filter);
+    const auto named = exact.find(Key(watcher->filter.name_space, watcher->filter.prefix));
     std::erase(named->second, watcher);
     if (named->second.empty()) {
-      exact_.erase(named);
+      exact.erase(named);
     }
   } else {
-    std::erase(watcher->filter.revocations ? of_revocations_ : prefix_, watcher);
+    std::erase(WatchersLike(watcher->filter), watcher);
   }
   watchers_.erase(found);
 }
@@ -181,7 +199,8 @@ std::vector<WatchItem> WatchHub::Take(WatchId id, std::size_t max) {
 }
 
 bool WatchHub::Matches(const WatchFilter& filter, const core::Event& event) {
-  if (event.name_space != filter.name_space || (filter.revocations && !IsRevocation(event))) {
+  if (event.name_space != filter.name_space || (filter.revocations && !IsRevocation(event)) ||
+      filter.topic == (IsMessage(event) ? WatchTopic::kLocks : WatchTopic::kMessages)) {
     return false;
   }
   return filter.exact ? event.resource == filter.prefix
@@ -200,7 +219,7 @@ void WatchHub::Offer(const std::shared_ptr<Watcher>& watcher, const WatchedEvent
   } else if (buffer.size() >= kBufferMax) {
     // Everything that waits is given up for one marker: the watcher has to read the state anyway.
     buffer.clear();
-    buffer.emplace_back(WatchGap{index});
+    buffer.emplace_back(WatchGap{.index = index, .overflowed = true});
     return;
   } else if (const auto* gap = std::get_if<WatchGap>(&buffer.back());
              gap != nullptr && index <= gap->index) {
@@ -218,9 +237,9 @@ void WatchHub::OfferToAll(std::uint64_t index, WallTime at, const core::Event& e
     }
     Offer(watcher, item, to_wake);
   };
-  if (!exact_.empty()) {
-    const auto named = exact_.find(Key(event.name_space, event.resource));
-    if (named != exact_.end()) {
+  if (const auto& exact = IsMessage(event) ? of_channel_ : exact_; !exact.empty()) {
+    const auto named = exact.find(Key(event.name_space, event.resource));
+    if (named != exact.end()) {
       std::for_each(named->second.begin(), named->second.end(), offer);
     }
   }
@@ -234,6 +253,8 @@ void WatchHub::OfferToAll(std::uint64_t index, WallTime at, const core::Event& e
   offer_to_matching(prefix_);
   if (IsRevocation(event)) {
     offer_to_matching(of_revocations_);
+  } else if (IsMessage(event)) {
+    offer_to_matching(of_channel_prefix_);
   }
 }
 
@@ -256,7 +277,7 @@ void WatchHub::Publish(std::uint64_t index, WallTime at, std::vector<core::Event
     const std::lock_guard lock(mutex_);
     last_index_ = index;
     for (core::Event& event : events) {
-      if (!IsOfLocks(event)) {
+      if (!IsOfLocks(event) && !IsMessage(event)) {
         continue;
       }
       OfferToAll(index, at, event, to_wake);

@@ -23,11 +23,15 @@
 
 namespace holdfast::engine {
 
+// Says whether a watcher gets the events of locks, the messages of Redis channels, or both.
+enum class WatchTopic : std::uint8_t { kLocks, kMessages, kBoth };
+
 struct WatchFilter {
   std::string name_space;
   std::string prefix;
   bool exact = false;        // only the resource named exactly `prefix`
   bool revocations = false;  // only of leases that are broken; costs other events nothing
+  WatchTopic topic = WatchTopic::kLocks;
 };
 
 struct WatchedEvent {
@@ -42,6 +46,7 @@ struct WatchGap {
   // Nothing follows, for this reason: the namespace is of a domain that is not served here any
   // more.
   std::shared_ptr<const Error> end = nullptr;
+  bool overflowed = false;  // The watcher's buffer was full.
 };
 
 using WatchItem = std::variant<WatchedEvent, WatchGap>;
@@ -93,7 +98,7 @@ class WatchHub {
   // Moves out at most `max` items, oldest first.
   std::vector<WatchItem> Take(WatchId id, std::size_t max);
 
-  // Watchers see locks: events of sessions and of later parts are left out.
+  // Watchers see locks and messages: events of sessions and of later parts are left out.
   // What is left in `events` is of no use to anybody; it keeps its memory.
   void Publish(std::uint64_t index, WallTime at, std::vector<core::Event>& events);
 
@@ -122,6 +127,9 @@ class WatchHub {
   static void Offer(const std::shared_ptr<Watcher>& watcher, const WatchedEvent& item,
                     Watchers& to_wake);
   void OfferToAll(std::uint64_t index, WallTime at, const core::Event& event, Watchers& to_wake);
+  // These return where a watcher with this filter is listed, if it is exact and if it is not.
+  std::map<Key, Watchers>& ExactWatchersLike(const WatchFilter& filter);
+  Watchers& WatchersLike(const WatchFilter& filter);
   void Keep(std::uint64_t index, WallTime at, core::Event& event);
 
   mutable std::mutex mutex_;
@@ -131,6 +139,9 @@ class WatchHub {
       exact_;  // so that thousands of observers of other names cost an event nothing
   Watchers prefix_;
   Watchers of_revocations_;
+  // Subscribers of Redis channels have lists of their own, so they cost a lock's events nothing.
+  std::map<Key, Watchers> of_channel_;
+  Watchers of_channel_prefix_;
   std::vector<Past> history_;       // a ring once it is full: no event costs an allocation
   std::size_t oldest_ = 0;          // its place there
   std::uint64_t history_from_ = 0;  // events after this position are all in history_

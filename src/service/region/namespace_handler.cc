@@ -91,7 +91,7 @@ std::optional<AdminResponse> NamespaceHandler::Create(const AdminRequest& reques
                                                       const core::ChangeNamespace& change,
                                                       TierTxn& txn) const {
   const core::Policy policy = core::Patched({}, change.patch);
-  if (const Status valid = core::ValidatePolicy(policy); !valid.ok()) {
+  if (const Status valid = core::ValidateDomainPolicy(policy); !valid.ok()) {
     return valid.error();
   }
   if (const core::DomainNamespace* logged = local_.topology().FindNamespace(change.name)) {
@@ -135,7 +135,7 @@ std::optional<AdminResponse> NamespaceHandler::SetPolicy(const core::ChangeNames
     return NamespaceOutcome(core::NamespaceResult::kNotFound);
   }
   const core::Policy policy = core::Patched(stored->policy, change.patch);
-  if (const Status valid = core::ValidatePolicy(policy); !valid.ok()) {
+  if (const Status valid = core::ValidateDomainPolicy(policy); !valid.ok()) {
     return valid.error();
   }
   if (policy == stored->policy) {
@@ -144,6 +144,12 @@ std::optional<AdminResponse> NamespaceHandler::SetPolicy(const core::ChangeNames
     }
     return std::nullopt;  // The tier has the policy, and the log is about to get it.
   }
+  const Duration lock_time = local_.domains().LongestLockTime(change.name, local_.machine().now());
+  if (policy.protection == core::Guarantee::kAdvisory && lock_time > core::kPromotionBlockMax) {
+    return InvalidArgument("protection", "fenced while a lock lasts longer than 48 hours",
+                           "the namespace has a Redis lock that would outlast the block of a "
+                           "promotion; release it first");
+  }
   core::DomainNamespace& next =
       *core::FindByName(txn.EditDomain(domain->name).namespaces, change.name);
   next.policy = policy;
@@ -151,8 +157,7 @@ std::optional<AdminResponse> NamespaceHandler::SetPolicy(const core::ChangeNames
     // Existing leases, and those that are granted until the log has the change, keep their ttl and
     // get the new lock-delay.
     const Duration ttl =
-        std::max({policy.ttl_max, logged->policy.ttl_max, stored->policy.ttl_max,
-                  local_.domains().LongestLockTime(change.name, local_.machine().now())});
+        std::max({policy.ttl_max, logged->policy.ttl_max, stored->policy.ttl_max, lock_time});
     next.promotion_block =
         std::min(std::max(ttl + policy.lock_delay, next.promotion_block), core::kPromotionBlockMax);
   }

@@ -40,8 +40,12 @@ void RegionLinks::Forward(const core::Region& to, engine::EngineInput&& input,
 
 void RegionLinks::Queue(Channel& channel, engine::EngineInput&& input,
                         engine::EngineOutput& output) {
-  const std::uint32_t level = engine::LevelToDecode(input.proposal.request);
   const bool is_known = channel.link != 0 && !channel.handshake.pending();
+  if (auto* command = std::get_if<core::Command>(&input.proposal.request);
+      command != nullptr && is_known && channel.peer_level < core::kRedisPolicyLevel) {
+    core::OmitDefaultRedisPolicy(*command);
+  }
+  const std::uint32_t level = engine::LevelToDecode(input.proposal.request);
   if (level <= core::DomainMessages::kFirstLevel || (is_known && level <= channel.peer_level)) {
     channel.forwarder.Accept(std::move(input), output);
   } else if (is_known) {

@@ -184,8 +184,25 @@ void Archive(A& a, RegionRecord& r) {
 }
 template <typename A>
 void Archive(A& a, DomainRecord& r) {
-  a(r.domain);
+  // Regions of earlier releases cannot read a policy that has Redis fields, but they ignore the end
+  // of a record. So those fields come last, in the order of the namespaces, unless all have their
+  // defaults.
+  core::Domain domain = r.domain;
+  std::vector<core::RedisPolicy> redis;
+  for (core::DomainNamespace& entry : domain.namespaces) {
+    redis.push_back(std::exchange(entry.policy.redis, {}));
+  }
+  a(domain);
   a.Later(r.moves);
+  if (A::kReading || domain != r.domain) {
+    a.Later(redis);
+  }
+  if constexpr (A::kReading) {
+    for (std::size_t i = 0; i < std::min(redis.size(), domain.namespaces.size()); ++i) {
+      domain.namespaces[i].policy.redis = redis[i];
+    }
+    r.domain = std::move(domain);
+  }
 }
 template <typename A>
 void Archive(A& a, AliasEntry& e) {

@@ -88,6 +88,19 @@ void HideOtherNamespaces(const auth::Caller& caller, AnyView& view) {
   }
 }
 
+// Agents of earlier releases cannot decode a policy that has Redis fields.
+void HideRedisPolicies(engine::Reply& reply) {
+  if (auto* changed = OutcomeAs<core::NamespaceChanged>(reply)) {
+    changed->policy.redis = {};
+  } else if (auto* one = ViewAs<core::NamespaceView>(reply)) {
+    one->policy.redis = {};
+  } else if (auto* all = ViewAs<core::NamespacesView>(reply)) {
+    for (core::NamespaceView& each : all->namespaces) {
+      each.policy.redis = {};
+    }
+  }
+}
+
 }  // namespace
 
 LinkServer::LinkServer(Options options) : options_(std::move(options)) {
@@ -223,6 +236,7 @@ Result<engine::Request> LinkServer::Admit(const RequestMessage& message) {
   if (IsOneOf<core::List>(*request) && lists_.size() >= kListsMax) {
     return OverloadedError("this agent has too many pending list requests");
   }
+  auth::NarrowScan(options_.caller, *request);
   Status status = std::visit([](const auto& any) { return core::Validate(any); }, *request);
   if (status.ok() && !CreatesMissingDatabase(*request)) {
     status = options_.permit(*request);
@@ -334,6 +348,9 @@ void LinkServer::OnReply(MessageId id, engine::Reply&& reply) {
     }
   }
   MaskHolderIds(reply);
+  if (agent_level_ < core::kRedisPolicyLevel) {
+    HideRedisPolicies(reply);
+  }
   if (auto* view = std::get_if<core::View>(&reply.answer)) {
     std::visit([this](auto& any) { HideOtherNamespaces(options_.caller, any); }, *view);
   }
@@ -364,7 +381,13 @@ void LinkServer::StartSubscription(const Subscribe& subscribe) {
   } else if (subscriptions_.size() >= kNamespacesMax) {
     watch.refusal = OverloadedError("this agent subscribes to too many namespaces");
   } else {
-    watch = options_.hub->Subscribe({subscribe.name_space, {}}, subscribe.after, options_.wake);
+    // Agents of earlier releases cannot decode the messages of Redis channels.
+    const engine::WatchTopic topic = agent_level_ >= core::kKeyExtensionsLevel
+                                         ? engine::WatchTopic::kBoth
+                                         : engine::WatchTopic::kLocks;
+    watch =
+        options_.hub->Subscribe({.name_space = subscribe.name_space, .prefix = {}, .topic = topic},
+                                subscribe.after, options_.wake);
   }
   EventBatch batch{
       .name_space = subscribe.name_space, .index = watch.started_at, .events = {}, .end = {}};
@@ -398,7 +421,7 @@ void LinkServer::QueueEvent(const std::string& name_space, const engine::WatchIt
     return;
   }
   const auto& seen = std::get<engine::WatchedEvent>(item);
-  if (!auth::CheckResource(options_.caller, seen.event->resource, /*changes=*/false).ok()) {
+  if (!auth::MaySee(options_.caller, *seen.event)) {
     return;
   }
   const EventBatch* last = unsent_.event_batches.empty() ? nullptr : &unsent_.event_batches.back();

@@ -117,6 +117,27 @@ TEST_F(LinkServerTest, WelcomesAnAgentOfTheLastReleaseAtLevelFive) {
   EXPECT_TRUE(Handshake({.level = 4}, 5).welcome.has_value());
 }
 
+TEST_F(LinkServerTest, SendsAnAgentOfTheLastReleaseNoRedisPolicyAndNoMessage) {
+  Handshake({.level = 4}, 5);
+  AgentFrame frame;
+  frame.subscribes.push_back({"default", 0});
+  ASSERT_TRUE(server_.OnFrame(Encode(frame), kStart).ok());
+  TakeNodeFrame();
+  std::vector<core::Event> events(1);
+  events[0].kind = core::KeyMessages::kPublished;
+  events[0].name_space = "default";
+  events[0].resource = "r";
+  hub_.Publish(++index_, {}, events);
+  ASSERT_TRUE(Send(core::Query(core::GetNamespace{"default"})).ok());
+  core::NamespaceView view;
+  view.policy.redis.endless_locks = true;
+  server_.OnReply(id_, {.answer = core::View(view)});
+  const NodeFrame sent = TakeNodeFrame();
+  EXPECT_THAT(sent.event_batches, IsEmpty());
+  const Result<engine::Reply> reply = UnpackReply(sent.responses.at(0));
+  EXPECT_TRUE(ViewAs<core::NamespaceView>(*reply)->policy == core::Policy{});
+}
+
 TEST_F(LinkServerTest, RejectsAnotherVersion) {
   EXPECT_THAT(Handshake({.version = kVersion + 1, .level = 9}, 1).rejection->message,
               HasSubstr("upgrade the service"));

@@ -16,7 +16,8 @@ namespace core {
 
 // A link carries only the kinds of events that watches see.
 constexpr bool EnumInRange(EventKind kind) {
-  return kind >= EventKind::kGranted && kind <= EventKind::kConfirmed;
+  return (kind >= EventKind::kGranted && kind <= EventKind::kConfirmed) ||
+         kind == KeyMessages::kPublished;
 }
 
 // The capability is left out, and so is the namespace, which the batch has.
@@ -24,6 +25,9 @@ template <typename A>
 void Archive(A& a, Event& event) {
   a(event.kind, event.cause, event.token, event.resource, event.owner, event.value, event.reason,
     event.of_key);
+  if (event.kind == KeyMessages::kPublished) {
+    a(event.keys);
+  }
 }
 
 }  // namespace core

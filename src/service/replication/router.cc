@@ -85,6 +85,10 @@ void Router::Take(EngineInput&& input, Source source, EngineOutput& output) {
       member_.Accept(std::move(input));
       return;
     case Route::kLeader:
+      if (auto* command = std::get_if<core::Command>(&input.proposal.request);
+          command != nullptr && !member_.LeaderKnows(core::kRedisPolicyLevel)) {
+        core::OmitDefaultRedisPolicy(*command);
+      }
       if (source == Source::kPeerNode) {
         Refuse(input, "this node is not the leader; nothing was done", output);
       } else if (!member_.LeaderKnows(LevelToDecode(input.proposal.request))) {

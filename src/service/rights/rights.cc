@@ -7,6 +7,7 @@
 
 #include "common/base/check.h"
 #include "common/base/lock_name.h"
+#include "service/core/inspection/search_scope.h"
 
 namespace holdfast::auth {
 namespace {
@@ -84,20 +85,30 @@ Status CheckRights(const Caller& caller, const core::Command& command) {
   if (std::holds_alternative<core::KeepScript>(command.body)) {
     return CheckScripts(caller);
   }
+  if (std::holds_alternative<core::FlushKeys>(command.body)) {
+    return CheckResource(caller, "", /*changes=*/true);
+  }
   if (HasBodyOf(command, core::Types<core::RenewQuota, core::LeaveQuota>{})) {
     return CheckQuotaAgent(caller);
   }
   return CheckSubject(caller, core::SubjectOf(command), /*changes=*/true);
 }
 
+Status CheckReadable(const Caller& caller, const std::vector<std::string>& resources) {
+  for (const std::string& resource : resources) {
+    if (Status allowed = CheckResource(caller, resource, /*changes=*/false); !allowed.ok()) {
+      return allowed;
+    }
+  }
+  return {};
+}
+
 Status CheckRights(const Caller& caller, const core::Query& query) {
   if (const auto* read = std::get_if<core::ReadKeys>(&query)) {
-    for (const std::string& resource : read->resources) {
-      if (Status allowed = CheckResource(caller, resource, /*changes=*/false); !allowed.ok()) {
-        return allowed;
-      }
-    }
-    return {};
+    return CheckReadable(caller, read->resources);
+  }
+  if (const auto* scan = std::get_if<core::ScanKeys>(&query)) {
+    return CheckReadable(caller, scan->prefixes);
   }
   if (const core::Search* search = SearchIn(query);
       search != nullptr && !search->only_namespace.empty()) {
@@ -130,6 +141,23 @@ void LimitSearch(const Caller& caller, Request& request) {
   for (const Right& right : caller.allow) {
     visibility.prefixes.push_back(right.prefix);
   }
+}
+
+void NarrowScan(const Caller& caller, Request& request) {
+  auto* scan = std::get_if<core::ScanKeys>(std::get_if<core::Query>(&request));
+  if (scan == nullptr || scan->prefixes.size() != 1) {
+    return;
+  }
+  std::vector<std::string> allowed;
+  for (const Right& right : caller.allow) {
+    allowed.push_back(right.prefix);
+  }
+  scan->prefixes = core::IntersectPrefixes(std::move(allowed), scan->prefixes.front());
+}
+
+bool MaySee(const Caller& caller, const core::Event& event) {
+  return CheckResource(caller, event.resource, /*changes=*/false).ok() &&
+         CheckReadable(caller, event.keys).ok();
 }
 
 std::optional<std::string_view> NamespaceOf(const Request& request) {

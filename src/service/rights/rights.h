@@ -10,6 +10,7 @@
 #include "common/auth/authenticator.h"
 #include "holdfast/result.h"
 #include "service/core/command.h"
+#include "service/core/event.h"
 #include "service/core/view.h"
 
 namespace holdfast::auth {
@@ -34,6 +35,14 @@ Status Authorize(const Caller& caller, Access access, const Request& request);
 
 // Lets a search of core/inspection see what the caller may read. Without this it finds nothing.
 void LimitSearch(const Caller& caller, Request& request);
+
+// Narrows a scan of Redis keys for one prefix to the names that the caller may read. Without this
+// it is denied. Any other request stays as it is.
+void NarrowScan(const Caller& caller, Request& request);
+
+// Returns whether the caller may read every lock that the event is about. It does not check the
+// namespace.
+bool MaySee(const Caller& caller, const core::Event& event);
 
 // These two filter answers and events that cover several namespaces or resources.
 bool MayUse(const Caller& caller, std::string_view name_space);

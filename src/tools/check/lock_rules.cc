@@ -51,6 +51,9 @@ std::string LockRules::Observe(const core::Batch& batch, const core::Applied& ap
   for (const core::Event& event : applied.events) {
     OnEvent(event);
   }
+  if (!asked_.messages.empty()) {
+    Fail("a change of keys is applied without its message");
+  }
   // An acquire that is queued and answered in one batch is both in the outcomes and in the
   // resolutions.
   for (std::size_t i = 0; i < batch.commands.size(); ++i) {
@@ -119,6 +122,8 @@ void LockRules::NoteCommand(const core::Command& command, const core::Outcome& o
     NoteBreak(command, outcome);
   } else if (std::holds_alternative<core::ChangeKeys>(command.body)) {
     NoteKeys(command, outcome);
+  } else if (std::holds_alternative<core::FlushKeys>(command.body)) {
+    asked_.flushed.insert(command.name_space);
   } else if (const auto* change = std::get_if<core::ChangeNamespace>(&command.body);
              change != nullptr) {
     NoteNamespace(*change, outcome);
@@ -304,6 +309,8 @@ void LockRules::OnEvent(const core::Event& event) {
   const Key key(event.name_space, event.resource);
   if (event.kind == core::DomainMessages::kEnded) {
     asked_.ended_domains.insert(event.name_space);
+  } else if (event.kind == core::KeyMessages::kPublished) {
+    return OnPublished(event);
   }
   switch (event.kind) {
     case core::EventKind::kGranted:
@@ -419,7 +426,8 @@ void LockRules::OnEnded(const core::Event& event) {
     }
     return;
   }
-  if ((event.cause == core::Cause::kBroken && asked_.broken_now.count(key) != 0) ||
+  const bool flushed = event.of_key && asked_.flushed.contains(event.name_space);
+  if ((event.cause == core::Cause::kBroken && (asked_.broken_now.count(key) != 0 || flushed)) ||
       EndsWithDomain(event)) {
     return;
   }
@@ -460,7 +468,7 @@ void LockRules::OnOutcome(const core::Command& command, const core::Outcome& out
     OnRelease(command, outcome);
   } else if (const auto* keys = std::get_if<core::KeysChanged>(&outcome);
              keys != nullptr && keys->done && !keys->repeated) {
-    OnKeysChanged(command);
+    OnKeysChanged(command, *keys);
   } else if (const auto* allotted = std::get_if<core::TokenAllotted>(&outcome)) {
     OnAllotted(allotted->token);
   } else if (std::holds_alternative<core::Cancel>(command.body)) {

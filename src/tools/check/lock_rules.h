@@ -86,6 +86,8 @@ class LockRules final : public Rules {
     std::set<Key> cancelled_at;
     std::set<Key> broken_now;
     std::set<core::Token> released_keys;
+    std::set<std::string> flushed;                        // These namespaces have had a FlushKeys.
+    std::multiset<std::pair<Key, std::string>> messages;  // Applied changes must publish these.
     bool epoch = false;
     // And what came of it.
     core::Token highest_before = 0;
@@ -125,7 +127,8 @@ class LockRules final : public Rules {
   void OnRelease(const core::Command& command, const core::Outcome& outcome);
   void OnGrantAnswer(const core::Granted& granted);
   void NoteKeys(const core::Command& command, const core::Outcome& outcome);
-  void OnKeysChanged(const core::Command& command);
+  void OnKeysChanged(const core::Command& command, const core::KeysChanged& changed);
+  void OnPublished(const core::Event& event);
   void OnAllotted(core::Token token);
   void OnRecovery(const core::BeginRecovery& command);
   Timestamp PromiseOnSession(const Lease& lease) const;

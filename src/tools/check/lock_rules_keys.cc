@@ -20,14 +20,34 @@ void LockRules::NoteKeys(const core::Command& command, const core::Outcome& outc
     if (step.action == core::KeyAction::kGrant || step.action == core::KeyAction::kEnd) {
       asked_.released_keys.insert(step.seen.token);
     }
+    if (step.action == core::KeyAction::kPublish) {
+      asked_.messages.emplace(Key(command.name_space, step.resource), step.value);
+    }
   }
 }
 
+// A message announces its change, so it is published exactly once, and only if that is applied.
+void LockRules::OnPublished(const core::Event& event) {
+  const auto asked = asked_.messages.find({Key(event.name_space, event.resource), event.value});
+  if (asked == asked_.messages.end()) {
+    return Fail("I5: a message on " + event.resource + " announces a change that was not applied");
+  }
+  asked_.messages.erase(asked);
+}
+
 // Checks a successful change. It runs after the events of the change's batch were processed.
-void LockRules::OnKeysChanged(const core::Command& command) {
+void LockRules::OnKeysChanged(const core::Command& command, const core::KeysChanged& changed) {
   const auto& change = std::get<core::ChangeKeys>(command.body);
+  bool grants = false;
   for (std::size_t i = 0; i < change.steps.size(); ++i) {
     const core::KeyStep& step = change.steps[i];
+    grants = grants || step.action == core::KeyAction::kGrant;
+    if (step.action == core::KeyAction::kDrawToken && !grants) {
+      OnAllotted(changed.token);
+    } else if (step.action == core::KeyAction::kDrawToken &&
+               !asked_.tokens.contains(changed.token)) {
+      Fail("I2: a counter returns another token than that of the grant beside it");
+    }
     const auto found = current_.find(Key(command.name_space, step.resource));
     Lease* lease = found == current_.end() ? nullptr : &found->second;
     const bool as_seen = lease != nullptr && lease->token == step.seen.token;
@@ -45,9 +65,9 @@ void LockRules::OnKeysChanged(const core::Command& command) {
     }
     if (retimed || (lease != nullptr && lease->id == change.LeaseOf(i))) {
       lease->seen = true;
-      lease->ttl = lease->promise = step.Lifetime();
+      lease->ttl = lease->promise = step.Lifetime(changed.endless);
       lease->renewed_at = now_;
-      lease->promised = lease->deadline = now_ + step.Lifetime();
+      lease->promised = lease->deadline = now_ + lease->ttl;
     }
   }
 }

@@ -24,7 +24,7 @@ SearchScope::SearchScope(const Namespaces& namespaces, const Search& search,
       AddNamespace(namespaces, name);
     }
   }
-  AddPrefixes(search.visibility->prefixes, prefix);
+  prefixes_ = IntersectPrefixes(search.visibility->prefixes, prefix);
 }
 
 // Returns whether the namespace exists. If the caller has several names for it, the first counts.
@@ -38,19 +38,21 @@ bool SearchScope::AddNamespace(const Namespaces& namespaces, std::string_view na
   return id != 0;
 }
 
-void SearchScope::AddPrefixes(std::vector<std::string> allowed, std::string_view wanted) {
+std::vector<std::string> IntersectPrefixes(std::vector<std::string> allowed,
+                                           std::string_view wanted) {
   if (allowed.empty() || std::any_of(allowed.begin(), allowed.end(), [&](const std::string& one) {
         return wanted.starts_with(one);
       })) {
-    prefixes_.emplace_back(wanted);
-    return;
+    return {std::string(wanted)};
   }
+  std::vector<std::string> prefixes;
   std::sort(allowed.begin(), allowed.end());
   for (std::string& one : allowed) {
-    if (one.starts_with(wanted) && (prefixes_.empty() || !one.starts_with(prefixes_.back()))) {
-      prefixes_.push_back(std::move(one));
+    if (one.starts_with(wanted) && (prefixes.empty() || !one.starts_with(prefixes.back()))) {
+      prefixes.push_back(std::move(one));
     }
   }
+  return prefixes;
 }
 
 }  // namespace holdfast::core

@@ -13,6 +13,11 @@
 
 namespace holdfast::core {
 
+// Returns the prefixes of the names that begin with `wanted` and with one of `allowed`, which
+// stands for all names if it is empty. They are sorted, and none begins with another.
+std::vector<std::string> IntersectPrefixes(std::vector<std::string> allowed,
+                                           std::string_view wanted);
+
 class SearchScope {
  public:
   // Only names that begin with `prefix` are covered. The scope refers to the names in `namespaces`
@@ -38,7 +43,6 @@ class SearchScope {
 
  private:
   bool AddNamespace(const Namespaces& namespaces, std::string_view name);
-  void AddPrefixes(std::vector<std::string> allowed, std::string_view wanted);
 
   bool lacks_namespace_ = false;
   absl::btree_map<std::string_view, NamespaceId> by_name_;

@@ -46,13 +46,40 @@ template <typename S>
 void Show(S& /*s*/, const AllotToken& /*c*/) {}
 
 template <typename A>
+void Archive(A& a, FlushKeys& c) {
+  a(c.from);
+}
+template <typename S>
+void Show(S& s, const FlushKeys& c) {
+  s.IfAny("from", c.from);
+}
+
+template <typename A>
+void Archive(A& a, KeysFlushed& o) {
+  a(o.ended, o.next);
+}
+template <typename S>
+void Show(S& s, const KeysFlushed& o) {
+  s.Word("outcome", "FLUSHED");
+  s("ended", o.ended);
+  s.IfAny("next", o.next);
+}
+
+template <typename A>
 void Archive(A& a, KeysChanged& o) {
   a(o.done, o.repeated);
+  // Earlier releases reject a longer outcome, and never ask for a token.
+  if (A::kReading || o.token != 0) {
+    a.Later(o.token);
+  }
 }
 template <typename S>
 void Show(S& s, const KeysChanged& o) {
   s.Word("outcome", o.done ? "CHANGED" : "OUTDATED");
   s.IfAny("repeated", o.repeated);
+  if (o.token != 0) {
+    s.Token("fencing_token", o.token);
+  }
 }
 
 template <typename A>
@@ -72,6 +99,21 @@ void Archive(A& a, ReadKeys& q) {
 template <typename A>
 void Archive(A& a, FindScript& q) {
   a(q.sha1);
+}
+
+template <typename A>
+void Archive(A& a, ScanKeys& q) {
+  a(q.name_space, q.prefixes, q.from, q.cursor, q.page_size);
+}
+
+template <typename A>
+void Archive(A& a, KeyNamesView& v) {
+  a(v.names, v.next, v.cursor);
+}
+template <typename S>
+void Show(S& s, const KeyNamesView& v) {
+  s("names", static_cast<std::uint64_t>(v.names.size()));
+  s.IfAny("next", v.next);
 }
 
 template <typename A>

@@ -45,11 +45,19 @@ Status Keys::Admit(NamespaceId id, const ChangeKeys& command) const {
                            "expiry no longer than its ttl_max");
   }
   const Duration hold_max = namespaces_.At(id).policy.hold_max;
+  const RedisPolicy& redis = namespaces_.At(id).policy.redis;
   for (const KeyStep& step : command.steps) {
     if (step.SetsExpiry() && hold_max > Duration{} && step.Lifetime() > hold_max) {
       return InvalidArgument(
           "ttl", "at most " + std::to_string(ToMillis(hold_max)) + "ms",
           "the namespace has a hold_max, so a lock needs an expiry no longer than that");
+    }
+    const Duration lifetime = step.Lifetime(redis.endless_locks);
+    if (step.SetsExpiry() && lifetime > redis.ttl_max && !IsEndless(lifetime)) {
+      return InvalidArgument(
+          "ttl", "at most " + std::to_string(ToMillis(redis.ttl_max)) + "ms",
+          "invalid expire time: a lock needs an expiry no longer than the namespace's "
+          "redis_ttl_max");
     }
   }
   return {};
@@ -70,7 +78,8 @@ Outcome Keys::Run(Context& context, const Origin& from, const ChangeKeys& comman
   }
   if (known != kNoSlot || requests_.IsBelowWatermark(tenant, command.client)) {
     return KeysChanged{.done = known != kNoSlot && requests_.At(known).kind == RecordKind::kGranted,
-                       .repeated = true};
+                       .repeated = true,
+                       .token = known != kNoSlot ? requests_.At(known).token : 0};
   }
   // A tenant whose request memory is full must still be able to extend and release its keys. The
   // front's watermark bounds the number of those records.
@@ -82,6 +91,9 @@ Outcome Keys::Run(Context& context, const Origin& from, const ChangeKeys& comman
   const Slot record = requests_.Add(context, tenant, request, command.client);
   Outcome outcome = ApplyChange(context, from.name_space, tenant, command);
   requests_.At(record).kind = Succeeded(outcome) ? RecordKind::kGranted : RecordKind::kRefused;
+  if (const auto* changed = std::get_if<KeysChanged>(&outcome)) {
+    requests_.At(record).token = changed->token;
+  }
   return outcome;
 }
 
@@ -92,9 +104,17 @@ Outcome Keys::ApplyChange(Context& context, NamespaceId id, Slot tenant,
                            static_cast<std::uint64_t>(ToMillis(entry.policy.ttl_max)));
   }
   Locks::Needs needs;
+  bool draws_token = false;
   for (const KeyStep& step : command.steps) {
+    if (!step.IsAboutKey()) {
+      draws_token = draws_token || step.action == KeyAction::kDrawToken;
+      continue;
+    }
     const KeyState key = locks_.SettleKey(context, id, step.resource);
     if (!CanApplyKeyStep(step, key)) {
+      if (Planted(Bug::kOutdatedChangePublishes)) {
+        Publish(context, id, command);
+      }
       return KeysChanged{};
     }
     if (step.action == KeyAction::kGrant) {
@@ -105,9 +125,12 @@ Outcome Keys::ApplyChange(Context& context, NamespaceId id, Slot tenant,
               : 0;
     }
   }
+  const bool grants = needs.tokens > 0;
+  needs.tokens += draws_token && !grants ? 1 : 0;
   if (std::optional<Refused> refused = locks_.WhyNotGrant(context, id, tenant, needs)) {
     return std::move(*refused);
   }
+  KeysChanged changed{.done = true, .endless = namespaces_.At(id).policy.redis.endless_locks};
   for (std::size_t i = 0; i < command.steps.size(); ++i) {
     const KeyStep& step = command.steps[i];
     if (step.action == KeyAction::kGrant) {
@@ -115,7 +138,12 @@ Outcome Keys::ApplyChange(Context& context, NamespaceId id, Slot tenant,
     } else if (step.action == KeyAction::kSetTtl) {
       locks_.RetimeKey(context, id, step);
     }
-    RecordTtl(context.now, step.SetsExpiry() ? step.Lifetime() : Duration{});
+    // An endless lock blocks only its own namespace after a recovery (Promises::AddTtl).
+    const Duration lifetime = step.Lifetime(changed.endless);
+    RecordTtl(context.now, step.SetsExpiry() && !IsEndless(lifetime) ? lifetime : Duration{});
+  }
+  if (draws_token) {
+    changed.token = grants ? locks_.last_token() : locks_.DrawToken();
   }
   // Releases come last, because a handover to a waiter could use up the capacity that the grants
   // were checked against.
@@ -124,16 +152,61 @@ Outcome Keys::ApplyChange(Context& context, NamespaceId id, Slot tenant,
       locks_.EndKey(context, id, step.resource);
     }
   }
-  return KeysChanged{.done = true};
+  Publish(context, id, command);
+  return changed;
+}
+
+// Messages are events, so they reach subscribers only after their batch has been committed.
+void Keys::Publish(Context& context, NamespaceId id, const ChangeKeys& command) const {
+  for (const KeyStep& step : command.steps) {
+    if (step.action != KeyAction::kPublish) {
+      continue;
+    }
+    Event& event = context.out.events.emplace_back();
+    event.kind = KeyMessages::kPublished;
+    event.name_space = namespaces_.At(id).name;
+    event.resource = step.resource;
+    event.value = step.value;
+    event.of_key = true;
+    for (const KeyStep& other : command.steps) {
+      if (other.IsAboutKey()) {
+        event.keys.push_back(other.resource);
+      }
+    }
+  }
+}
+
+KeysFlushed Keys::Run(Context& context, const Origin& from, const FlushKeys& command) {
+  KeyNamesView page = locks_.ListKeys(
+      {context.floors, context.now, from.name_space},
+      {.name_space = {}, .prefixes = {""}, .from = command.from, .page_size = kListPageMax});
+  for (const std::string& name : page.names) {
+    locks_.BreakKey(context, from.name_space, name, "FLUSHDB");
+  }
+  return {page.names.size(), std::move(page.next)};
+}
+
+KeyNamesView Keys::Answer(const Look& look, const ScanKeys& query) const {
+  return locks_.ListKeys(look, query);
 }
 
 void Keys::AddPromises(Promises& promises) const {
   promises.AddRedisExpiry(std::max(longest_ttls_[0], longest_ttls_[1]));
+  for (const auto& [name, id] : namespaces_.by_name()) {
+    if (namespaces_.At(id).policy.redis.endless_locks) {
+      promises.AddTtl(id, kKeyTtlEndless);
+    }
+  }
 }
 
+// A TTL is remembered for at least one period, which is never shorter than the TTL. Locks of
+// several days belong to jobs that run seldom, so their period is at least a month.
 void Keys::RecordTtl(Timestamp now, Duration ttl) {
-  if (now - day_began_ > kKeyTtlMax) {
-    day_began_ = now;
+  constexpr Duration kMonth = 31 * kKeyTtlDefault;
+  const Duration longest = std::max(longest_ttls_[0], longest_ttls_[1]);
+  const Duration period = longest > kKeyTtlDefault ? std::max(longest, kMonth) : kKeyTtlDefault;
+  if (now - period_began_ > period) {
+    period_began_ = now;
     longest_ttls_ = {Duration{}, longest_ttls_[0]};
   }
   longest_ttls_[0] = std::max(longest_ttls_[0], ttl);
@@ -171,12 +244,12 @@ ScriptView Keys::Answer(const Look& /*look*/, const FindScript& query) const {
 }
 
 void Keys::Save(Saver& saver) const {
-  saver(scripts_, longest_ttls_[0], longest_ttls_[1], day_began_);
+  saver(scripts_, longest_ttls_[0], longest_ttls_[1], period_began_);
   locks_.SaveKeyValues(saver);
 }
 
 void Keys::Load(ArchiveReader& reader, Timers& /*timers*/) {
-  reader(scripts_, longest_ttls_[0], longest_ttls_[1], day_began_);
+  reader(scripts_, longest_ttls_[0], longest_ttls_[1], period_began_);
   locks_.LoadKeyValues(reader);
 }
 

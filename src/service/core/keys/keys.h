@@ -20,14 +20,16 @@ class Keys final : public Part {
   Outcome Run(Context& context, const Origin& from, const ChangeKeys& command);
   Done Run(Context& context, const Origin& from, const KeepScript& command);
   Outcome Run(Context& context, const Origin& from, const AllotToken& command);
+  KeysFlushed Run(Context& context, const Origin& from, const FlushKeys& command);
   // Rejects a change before it is journaled if an expiry exceeds what the namespace allows.
   Status Admit(NamespaceId id, const ChangeKeys& command) const;
 
   KeysView Answer(const Look& look, const ReadKeys& query) const;
+  KeyNamesView Answer(const Look& look, const ScanKeys& query) const;
   ScriptView Answer(const Look& look, const FindScript& query) const;
 
-  // No policy limits the TTL of a key, so a recovery waits for the longest TTL that was requested
-  // recently.
+  // Most keys last far shorter than their policy allows, so a recovery waits for the longest TTL
+  // that was requested recently.
   void AddPromises(Promises& promises) const override;
   // Restored keys cannot be extended while grants are blocked (Locks::ViewKey), and expire within
   // that time. A client whose script is missing gets NOSCRIPT and loads it again.
@@ -39,15 +41,16 @@ class Keys final : public Part {
 
  private:
   Outcome ApplyChange(Context& context, NamespaceId id, Slot tenant, const ChangeKeys& command);
+  void Publish(Context& context, NamespaceId id, const ChangeKeys& command) const;
   void RecordTtl(Timestamp now, Duration ttl);
 
   Namespaces& namespaces_;
   Requests& requests_;
   Locks& locks_;
   std::vector<KeepScript> scripts_;  // The oldest script comes first.
-  // These are the longest TTLs of the day since `day_began_`, and of the day before.
+  // These are the longest TTLs of the period since `period_began_`, and of the period before.
   std::array<Duration, 2> longest_ttls_{};
-  Timestamp day_began_{};
+  Timestamp period_began_{};
 };
 
 }  // namespace holdfast::core

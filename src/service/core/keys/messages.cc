@@ -10,10 +10,33 @@ namespace {
 
 constexpr std::size_t kSha1Digits = 40;
 
+// Checks the steps that follow those about keys.
+Status CheckMessagesAndToken(const ChangeKeys& command) {
+  std::size_t messages = 0;
+  std::size_t tokens = 0;
+  std::size_t key_bytes = 0;
+  for (const KeyStep& step : command.steps) {
+    if (step.IsAboutKey() && messages + tokens > 0) {
+      return InvalidArgument("keys", "keys before messages", "the steps are out of order");
+    }
+    messages += step.action == KeyAction::kPublish ? 1 : 0;
+    tokens += step.action == KeyAction::kDrawToken ? 1 : 0;
+    key_bytes += step.IsAboutKey() ? step.resource.size() : 0;
+  }
+  if (messages > 0 && key_bytes > kMessageKeyBytesMax) {
+    return InvalidArgument("messages", "at most 4096 bytes of escaped names",
+                           "a script or transaction that publishes uses too many keys");
+  }
+  return First({CheckRange(messages, 0, kMessagesAtOnceMax, "messages"),
+                CheckRange(tokens, 0, 1, "tokens"),
+                CheckRange(command.steps.size() - messages - tokens, messages + tokens > 0 ? 0 : 1,
+                           kKeysAtOnceMax, "keys")});
+}
+
 }  // namespace
 
 const char* KeyActionName(KeyAction action) {
-  constexpr std::array kNames = {"KEEP", "GRANT", "RETIME", "END"};
+  constexpr std::array kNames = {"KEEP", "GRANT", "RETIME", "END", "PUBLISH", "DRAW_TOKEN"};
   return kNames.at(static_cast<std::size_t>(action) - 1);
 }
 
@@ -26,13 +49,12 @@ Status Check(const ChangeKeys& command) {
         !valid.ok()) {
       return valid;
     }
-    if (std::exchange(previous, step.resource) >= step.resource) {
+    if (step.IsAboutKey() && std::exchange(previous, step.resource) >= step.resource) {
       return InvalidArgument("keys", "each key once, sorted by name", "the keys are out of order");
     }
   }
   return First(
-      {CheckRange(command.steps.size(), 1, kKeysAtOnceMax, "keys"),
-       CheckText(command.owner, kOwnerBytesMax, "owner"),
+      {CheckMessagesAndToken(command), CheckText(command.owner, kOwnerBytesMax, "owner"),
        CheckRange(command.client.client_id.size(), 1, kClientIdBytesMax, "client.client_id"),
        CheckClient(command.client)});
 }
@@ -53,6 +75,21 @@ Status Check(const ReadKeys& query) {
     }
   }
   return CheckRange(query.resources.size(), 1, kKeysAtOnceMax, "keys");
+}
+
+Status Check(const FlushKeys& command) {
+  return CheckLength(command.from, kLockNameBytesMax, "from");
+}
+
+Status Check(const ScanKeys& query) {
+  for (const std::string& prefix : query.prefixes) {
+    if (Status valid = CheckLength(prefix, kLockNameBytesMax, "prefix"); !valid.ok()) {
+      return valid;
+    }
+  }
+  return First({CheckRange(query.prefixes.size(), 0, kEntriesExaminedMax, "prefixes"),
+                CheckLength(query.from, kLockNameBytesMax, "from"),
+                CheckRange(query.page_size, 1, kListPageMax, "page_size")});
 }
 
 Status Check(const FindScript& query) {

@@ -13,6 +13,7 @@
 #include "common/base/time.h"
 #include "holdfast/result.h"
 #include "service/core/facts.h"
+#include "service/core/namespaces/policy.h"
 #include "service/core/terms.h"
 
 namespace holdfast::core {
@@ -20,9 +21,25 @@ namespace holdfast::core {
 inline constexpr std::size_t kKeysAtOnceMax = 100;
 inline constexpr std::size_t kKeyValueBytesMax = 2048;
 inline constexpr Duration kKeyTtlMin = Millis(100);
-inline constexpr Duration kKeyTtlMax = Seconds(86'400);
+// No policy allows a longer expiry.
+inline constexpr Duration kKeyTtlMax = Seconds(365 * 86'400);
+// A key without an expiry gets this, unless its namespace allows endless locks. It is also the
+// longest expiry below kKeyExtensionsLevel.
+inline constexpr Duration kKeyTtlDefault = Seconds(86'400);
+// An endless lock is a lease of this length, so it needs no rules of its own.
+inline constexpr Duration kKeyTtlEndless = 100 * kKeyTtlMax;
+// Longer expiries, messages, counters, FlushKeys and ScanKeys came with this feature level.
+inline constexpr std::uint32_t kKeyExtensionsLevel = 5;
+inline constexpr std::size_t kMessagesAtOnceMax = 16;
+// Each message carries the names of all keys of its change, which may have this many bytes.
+inline constexpr std::size_t kMessageKeyBytesMax = 4096;
 inline constexpr std::size_t kScriptBytesMax = 16'384;
 inline constexpr std::size_t kScriptsKept = 256;
+
+// Returns whether a lease with this TTL or remaining time is an endless lock.
+constexpr bool IsEndless(Duration time) {
+  return time > kKeyTtlEndless / 2;
+}
 
 // The version of a key, which every change alters. It is zero for a free key.
 struct KeyVersion {
@@ -38,9 +55,14 @@ enum class KeyAction : std::uint8_t {
   kSetTtl = 3,  // Makes the lease end after `ttl`, even if that is earlier than before.
   // Releases the lease.
   kEnd = 4,
+  // Publishes the value on the channel that the resource names.
+  kPublish = 5,
+  // Returns a fencing token that is higher than all before the change. The resource is the name of
+  // the client's counter, which is not stored.
+  kDrawToken = 6,
 };
 constexpr bool EnumInRange(KeyAction action) {
-  return action >= KeyAction::kKeep && action <= KeyAction::kEnd;
+  return action >= KeyAction::kKeep && action <= KeyAction::kDrawToken;
 }
 const char* KeyActionName(KeyAction action);
 
@@ -53,13 +75,18 @@ struct KeyStep {
   Duration ttl{};          // kGrant and kSetTtl use this. It is 0 if the client set no expiry.
 
   bool SetsExpiry() const { return action == KeyAction::kGrant || action == KeyAction::kSetTtl; }
-  Duration Lifetime() const { return ttl == Duration{} ? kKeyTtlMax : ttl; }
+  bool IsAboutKey() const { return action <= KeyAction::kEnd; }
+  // `endless` says whether the namespace allows endless locks.
+  Duration Lifetime(bool endless = false) const {
+    return ttl != Duration{} ? ttl : endless ? kKeyTtlEndless : kKeyTtlDefault;
+  }
 };
 
 // Applies all steps if every key still has the version that was seen, and otherwise none.
 struct ChangeKeys {
   static constexpr CommandFacts kFacts{.name = "change_keys"};
-  std::vector<KeyStep> steps;  // The steps are sorted by resource.
+  // The steps about keys come first, and are sorted by resource.
+  std::vector<KeyStep> steps;
   std::string owner;
   // This identifies the front's request, so that a retry after a leader change applies only once.
   ClientContext client;
@@ -100,9 +127,28 @@ struct AllotToken {
   const std::string* Subject() const { return &resource; }
 };
 
+// Ends the Redis locks of a namespace, in the order of their names. One command does a bounded
+// amount of work, and its outcome says where the next one continues.
+struct FlushKeys {
+  static constexpr CommandFacts kFacts{.name = "flush_keys", .first_level = kKeyExtensionsLevel};
+  std::string from;  // This is the first name to look at.
+
+  static const std::string* Subject() { return nullptr; }
+};
+
+struct KeysFlushed {
+  std::uint64_t ended = 0;
+  std::string next;  // This is empty if no name is left.
+
+  static bool Succeeded() { return true; }
+};
+
 struct KeysChanged {
   bool done = false;      // This is false if a key no longer had the version that was seen.
   bool repeated = false;  // An earlier delivery of the request decided the result.
+  Token token = 0;        // This is the result of a kDrawToken step.
+  // The steps without an expiry got no end. It is for observers of the log, and is not sent.
+  bool endless = false;
 
   bool Succeeded() const { return done; }
 };
@@ -121,6 +167,30 @@ struct ReadKeys {
   bool allow_stale = false;
 
   const std::string* Subject() const { return resources.empty() ? nullptr : resources.data(); }
+};
+
+// Lists one page of the names of Redis locks, in their order.
+struct ScanKeys {
+  static constexpr QueryFacts kFacts{.name = "scan_keys", .first_level = kKeyExtensionsLevel};
+  std::string name_space;
+  // Only names that begin with one of these are listed. They are sorted, and none begins with
+  // another.
+  std::vector<std::string> prefixes;
+  // The page starts at this name, or at the one that `cursor` stands for.
+  std::string from = {};
+  // A cursor that no longer stands for a name starts the scan again, so no key is missed.
+  std::uint64_t cursor = 0;
+  std::uint32_t page_size = 0;
+
+  static const std::string* Subject() { return nullptr; }
+};
+
+struct KeyNamesView {
+  std::vector<std::string> names;
+  // These say where the next page starts. They are empty and 0 after the last page. The cursor has
+  // at most 53 bits, because some clients keep it in a floating-point number.
+  std::string next;
+  std::uint64_t cursor = 0;
 };
 
 struct FindScript {
@@ -166,18 +236,24 @@ struct ScriptView {
 Status Check(const ChangeKeys& command);
 Status Check(const KeepScript& command);
 Status Check(const AllotToken& command);
+Status Check(const FlushKeys& command);
 Status Check(const ReadKeys& query);
+Status Check(const ScanKeys& query);
 Status Check(const FindScript& query);
 
 // Registers these messages with the core. The order of the types is part of the stored format.
 struct KeyMessages {
   static constexpr std::uint32_t kPart = 2;
   static constexpr std::uint32_t kFirstLevel = 3;
-  using Commands = Types<ChangeKeys, KeepScript, AllotToken>;
-  using Outcomes = Types<KeysChanged, TokenAllotted>;
-  using Queries = Types<ReadKeys, FindScript>;
-  using Views = Types<KeysView, ScriptView>;
-  static const char* EventName(EventKind /*kind*/) { return nullptr; }
+  using Commands = Types<ChangeKeys, KeepScript, AllotToken, FlushKeys>;
+  using Outcomes = Types<KeysChanged, TokenAllotted, KeysFlushed>;
+  using Queries = Types<ReadKeys, FindScript, ScanKeys>;
+  using Views = Types<KeysView, ScriptView, KeyNamesView>;
+  // The event's resource is the channel, and its value is the message.
+  static constexpr EventKind kPublished = PartKind<EventKind>(kPart, 1);
+  static const char* EventName(EventKind kind) {
+    return kind == kPublished ? "PUBLISHED" : nullptr;
+  }
 };
 
 }  // namespace holdfast::core

@@ -7,6 +7,18 @@
 #include "service/core/locks/locks.h"
 
 namespace holdfast::core {
+namespace {
+
+// The cursor of a scan is the slot of a resource, and bits of its hash that show whether the slot
+// still has that resource.
+constexpr unsigned kCursorSlotBits = 23;
+static_assert(kResourcesMax < std::size_t{1} << kCursorSlotBits);
+
+std::uint64_t ScanCursorOf(Slot slot, const Resource& resource) {
+  return (resource.hash >> 34U << kCursorSlotBits) | slot;
+}
+
+}  // namespace
 
 KeyState Locks::ViewKey(const Look& look, const std::string& name) const {
   const Slot slot = Find(look.name_space, name);
@@ -90,9 +102,9 @@ void Locks::GrantKey(Context& context, Slot tenant, const KeyStep& step, const s
     }
   }
   const std::string no_proclamation;
+  const Duration lifetime = step.Lifetime(PolicyOf(resource).redis.endless_locks);
   resource.key_value = std::make_unique<std::string>(step.value);
-  Begin(context, slot,
-        {lease_id, tenant, kNoSlot, step.Lifetime(), &owner, &metadata, &no_proclamation},
+  Begin(context, slot, {lease_id, tenant, kNoSlot, lifetime, &owner, &metadata, &no_proclamation},
         Cause::kAcquired);
   resource.lease.granted_at = since;
 }
@@ -100,7 +112,7 @@ void Locks::GrantKey(Context& context, Slot tenant, const KeyStep& step, const s
 void Locks::RetimeKey(Context& context, NamespaceId id, const KeyStep& step) {
   const Slot slot = Find(id, step.resource);
   Lease& lease = resources_[slot].lease;
-  lease.ttl = step.Lifetime();
+  lease.ttl = step.Lifetime(PolicyOf(resources_[slot]).redis.endless_locks);
   lease.promise = lease.ttl;
   lease.renewed_at = context.now;
   lease.deadline = context.now + lease.ttl;
@@ -114,6 +126,50 @@ void Locks::EndKey(Context& context, NamespaceId id, const std::string& name) {
   EndAndHandOver(context, Find(id, name), {context.now, Cause::kReleased}, /*delay=*/false);
 }
 
+void Locks::BreakKey(Context& context, NamespaceId id, const std::string& name,
+                     const char* reason) {
+  const Slot slot = Find(id, name);
+  resources_[slot].lease.reason = reason;
+  EndAndHandOver(context, slot, {context.now, Cause::kBroken}, /*delay=*/false);
+}
+
+KeyNamesView Locks::ListKeys(const Look& look, const ScanKeys& query) const {
+  // This bounds the time that a front needs to match the names of a page with a pattern.
+  constexpr std::size_t kNameBytesPerPage = std::size_t{128} << 10U;
+  std::string_view from = query.from;
+  if (const auto slot = static_cast<Slot>(query.cursor % (1U << kCursorSlotBits));
+      resources_.IsValid(slot) && resources_[slot].name_space == look.name_space &&
+      ScanCursorOf(slot, resources_[slot]) == query.cursor) {
+    from = resources_[slot].name;
+  }
+  KeyNamesView view;
+  std::size_t examined = 0;
+  std::size_t name_bytes = 0;
+  for (const std::string_view prefix : query.prefixes) {
+    for (auto at = ordered_.lower_bound(ResourceKeyView(look.name_space, std::max(prefix, from)));
+         at != ordered_.end() && at->first.first == look.name_space &&
+         at->first.second.starts_with(prefix);
+         ++at) {
+      const Resource& resource = resources_[at->second];
+      if (view.names.size() == query.page_size || name_bytes >= kNameBytesPerPage ||
+          ++examined > kEntriesExaminedMax) {
+        view.next = resource.name;
+        view.cursor = ScanCursorOf(at->second, resource);
+        return view;
+      }
+      if (resource.key_value != nullptr && !IsOver(look.floors, resource, look.as_of)) {
+        name_bytes += resource.name.size();
+        view.names.push_back(resource.name);
+      }
+    }
+  }
+  return view;
+}
+
+Token Locks::DrawToken() {
+  return Planted(Bug::kAllottedTokenReused) ? last_token_ + 1 : ++last_token_;
+}
+
 Outcome Locks::Allot(Context& context, NamespaceId id, const std::string& name) {
   // A new token would fence off a holder whose lease is still valid.
   if (const KeyStatus status = SettleKey(context, id, name).status; status != KeyStatus::kFree) {
@@ -124,7 +180,7 @@ Outcome Locks::Allot(Context& context, NamespaceId id, const std::string& name) 
   if (std::optional<Refused> refused = WhyNotGrant(context, id, kNoSlot, {.tokens = 1})) {
     return std::move(*refused);
   }
-  return TokenAllotted{Planted(Bug::kAllottedTokenReused) ? last_token_ + 1 : ++last_token_};
+  return TokenAllotted{DrawToken()};
 }
 
 void Locks::SaveKeyValues(Saver& saver) const {

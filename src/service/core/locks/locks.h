@@ -76,6 +76,9 @@ class Locks final : public Part {
                 const Id128& lease_id);
   void RetimeKey(Context& context, NamespaceId id, const KeyStep& step);
   void EndKey(Context& context, NamespaceId id, const std::string& name);
+  void BreakKey(Context& context, NamespaceId id, const std::string& name, const char* reason);
+  KeyNamesView ListKeys(const Look& look, const ScanKeys& query) const;
+  Token DrawToken();
   Outcome Allot(Context& context, NamespaceId id, const std::string& name);
   void SaveKeyValues(Saver& saver) const;
   void LoadKeyValues(ArchiveReader& reader);

@@ -31,6 +31,8 @@ void Show(S& s, const PolicyPatch& p) {
   show("request_memory", p.request_memory);
   show("request_bytes_per_tenant", p.request_bytes_per_tenant);
   show("detach_grace", p.detach_grace);
+  show("redis_ttl_max", p.redis_ttl_max);
+  show("redis_endless_locks", p.redis_endless_locks);
 }
 
 // Returns the patch that turns the policy of a new namespace into this one.

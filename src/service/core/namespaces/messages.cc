@@ -1,6 +1,7 @@
 #include "service/core/namespaces/messages.h"
 
 #include "service/core/checks.h"
+#include "service/core/keys/messages.h"
 #include "service/core/namespaces/fields.h"
 
 namespace holdfast::core {
@@ -48,6 +49,10 @@ Status Check(const ListNamespaces& /*query*/) {
 Status ValidatePolicy(const Policy& p) {
   const Duration day = Seconds(86'400);
   const Duration ten_minutes = Seconds(600);
+  if (p.redis.endless_locks && p.hold_max > Duration{}) {
+    return InvalidArgument("redis_endless_locks", "false while hold_max is set",
+                           "a namespace with a hold_max cannot have Redis locks without an end");
+  }
   return First({CheckRange(p.ttl_max, p.ttl_min, day, "ttl_max"),
                 CheckRange(p.ttl_min, Millis(100), p.ttl_max, "ttl_min"),
                 CheckRange(p.ttl_default, p.ttl_min, p.ttl_max, "ttl_default"),
@@ -61,7 +66,18 @@ Status ValidatePolicy(const Policy& p) {
                 CheckRange(p.request_memory, Seconds(1), day, "request_memory"),
                 CheckRange(p.request_bytes_per_tenant, 65'536, std::uint64_t{16} << 30U,
                            "request_bytes_per_tenant"),
-                CheckRange(p.detach_grace, Duration{}, ten_minutes, "detach_grace")});
+                CheckRange(p.detach_grace, Duration{}, ten_minutes, "detach_grace"),
+                CheckRange(p.redis.ttl_max, kKeyTtlMin, kKeyTtlMax, "redis_ttl_max")});
+}
+
+// The next region that owns the domain waits only for ttl_max before it grants an advisory lock.
+Status ValidateDomainPolicy(const Policy& policy) {
+  if (policy.redis.endless_locks && policy.protection == Guarantee::kAdvisory) {
+    return InvalidArgument("redis_endless_locks", "false in an advisory namespace of a domain",
+                           "an advisory namespace of a domain cannot have Redis locks without an "
+                           "end");
+  }
+  return ValidatePolicy(policy);
 }
 
 PolicyPatch DifferenceFromNew(const Policy& policy) {
@@ -88,6 +104,8 @@ PolicyPatch DifferenceFromNew(const Policy& policy) {
   note(difference.request_bytes_per_tenant, policy.request_bytes_per_tenant,
        usual.request_bytes_per_tenant);
   note(difference.detach_grace, policy.detach_grace, usual.detach_grace);
+  note(difference.redis_ttl_max, policy.redis.ttl_max, usual.redis.ttl_max);
+  note(difference.redis_endless_locks, policy.redis.endless_locks, usual.redis.endless_locks);
   return difference;
 }
 

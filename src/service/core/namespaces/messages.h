@@ -82,6 +82,8 @@ Status Check(const GetNamespace& query);
 Status Check(const ListNamespaces& query);
 // Validates the fields against each other, for example ttl_min <= ttl_default <= ttl_max.
 Status ValidatePolicy(const Policy& policy);
+// Does the same for a namespace of a domain, which has one more rule.
+Status ValidateDomainPolicy(const Policy& policy);
 
 struct NamespaceMessages {
   static constexpr std::uint32_t kPart = 0;

@@ -35,6 +35,8 @@ Policy Patched(Policy policy, const PolicyPatch& patch) {
   Take(policy.request_memory, patch.request_memory);
   Take(policy.request_bytes_per_tenant, patch.request_bytes_per_tenant);
   Take(policy.detach_grace, patch.detach_grace);
+  Take(policy.redis.ttl_max, patch.redis_ttl_max);
+  Take(policy.redis.endless_locks, patch.redis_endless_locks);
   return policy;
 }
 

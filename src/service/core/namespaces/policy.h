@@ -17,6 +17,15 @@ constexpr bool EnumInRange(Guarantee value) {
 
 const char* GuaranteeName(Guarantee guarantee);  // "FENCED"
 
+// The limits of Redis locks. Only the defaults exist below kRedisPolicyLevel.
+struct RedisPolicy {
+  Duration ttl_max = Seconds(7 * 86'400);  // The longest expiry, from 100 ms to 365 days.
+  bool endless_locks = false;              // A lock without an expiry lasts until it is released.
+
+  bool operator==(const RedisPolicy&) const = default;
+};
+inline constexpr std::uint32_t kRedisPolicyLevel = 5;
+
 struct Policy {
   Guarantee protection = Guarantee::kAdvisory;
   bool strict = false;  // advisory use is refused
@@ -33,6 +42,7 @@ struct Policy {
   Duration request_memory = Seconds(600);                              // 1 s .. 24 h
   std::uint64_t request_bytes_per_tenant = std::uint64_t{512} << 20U;  // 64 KiB .. 16 GiB
   Duration detach_grace = Seconds(10);                                 // 0 .. 10 min
+  RedisPolicy redis = {};
 
   bool operator==(const Policy&) const = default;
 };
@@ -54,24 +64,73 @@ struct PolicyPatch {
   std::optional<Duration> request_memory;
   std::optional<std::uint64_t> request_bytes_per_tenant;
   std::optional<Duration> detach_grace;
+  std::optional<Duration> redis_ttl_max;
+  std::optional<bool> redis_endless_locks;
+
+  bool SetsRedisPolicy() const {
+    return redis_ttl_max.has_value() || redis_endless_locks.has_value();
+  }
 };
 
 // The policy with the patch applied. Going to `fenced` without naming a lock-delay sets it to 0,
 // going to `advisory` without naming one sets it to 10 s.
 Policy Patched(Policy policy, const PolicyPatch& patch);
 
+// Policies are stored in the middle of other records, so fields cannot simply be appended. This bit
+// of the stored protection says that the Redis fields follow. Earlier releases reject it.
+inline constexpr std::uint32_t kRedisFieldsFollow = 16;
+
+// Returns the protection of a stored value, and fails the reader if there is none.
+template <typename Reader>
+Guarantee ProtectionIn(Reader& reader, std::uint32_t head) {
+  const std::uint32_t number = head & ~kRedisFieldsFollow;
+  if (number > UINT8_MAX || !EnumInRange(static_cast<Guarantee>(number))) {
+    reader.Fail();
+    return Guarantee::kAdvisory;
+  }
+  return static_cast<Guarantee>(number);
+}
+
+template <typename A>
+void Archive(A& a, RedisPolicy& p) {
+  a(p.ttl_max, p.endless_locks);
+}
+
 template <typename A>
 void Archive(A& a, Policy& p) {
-  a(p.protection, p.strict, p.ttl_default, p.ttl_min, p.ttl_max, p.hold_max, p.wait_max,
+  std::uint32_t head = static_cast<std::uint32_t>(p.protection) |
+                       (p.redis == RedisPolicy{} ? 0 : kRedisFieldsFollow);
+  a(head, p.strict, p.ttl_default, p.ttl_min, p.ttl_max, p.hold_max, p.wait_max,
     p.waiters_per_resource, p.waiters_per_tenant, p.holds_per_tenant, p.sessions_per_tenant,
     p.lock_delay, p.request_memory, p.request_bytes_per_tenant, p.detach_grace);
+  if constexpr (A::kReading) {
+    p.protection = ProtectionIn(a, head);
+    p.redis = {};
+  }
+  if ((head & kRedisFieldsFollow) != 0) {
+    a(p.redis);
+  }
 }
 
 template <typename A>
 void Archive(A& a, PolicyPatch& p) {
-  a(p.protection, p.strict, p.ttl_default, p.ttl_min, p.ttl_max, p.hold_max, p.wait_max,
+  std::optional<std::uint32_t> head;
+  if (p.protection.has_value() || p.SetsRedisPolicy()) {
+    head = static_cast<std::uint32_t>(p.protection.value_or(Guarantee{})) |
+           (p.SetsRedisPolicy() ? kRedisFieldsFollow : 0);
+  }
+  a(head, p.strict, p.ttl_default, p.ttl_min, p.ttl_max, p.hold_max, p.wait_max,
     p.waiters_per_resource, p.waiters_per_tenant, p.holds_per_tenant, p.sessions_per_tenant,
     p.lock_delay, p.request_memory, p.request_bytes_per_tenant, p.detach_grace);
+  if constexpr (A::kReading) {
+    p.protection.reset();
+    if (head.has_value() && *head != kRedisFieldsFollow) {
+      p.protection = ProtectionIn(a, *head);
+    }
+  }
+  if ((head.value_or(0) & kRedisFieldsFollow) != 0) {
+    a(p.redis_ttl_max, p.redis_endless_locks);
+  }
 }
 
 }  // namespace holdfast::core

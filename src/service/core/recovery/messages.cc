@@ -3,15 +3,18 @@
 #include <algorithm>
 
 #include "service/core/checks.h"
+#include "service/core/keys/messages.h"
 #include "service/core/limits.h"
 
 namespace holdfast::core {
 namespace {
 
 Status CheckBlockTimes(const BlockTimes& times) {
-  // The longest failover grace comes on top of the longest block that an operator can ask for.
-  constexpr Duration kLongest = kGrantsBlockedMax + Seconds(60);
-  return First({CheckRange(times.locks, Duration{}, kLongest, "block"),
+  // The longest lock-delay and failover grace come on top of the longest promise.
+  constexpr Duration kMargin = Seconds(660);
+  constexpr Duration kLongest = kGrantsBlockedMax + kMargin;
+  return First({CheckRange(times.locks, Duration{},
+                           IsEndless(times.locks) ? kKeyTtlEndless + kMargin : kLongest, "block"),
                 CheckRange(times.quota, Duration{}, kLongest, "block")});
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "service/core/keys/messages.h"
 #include "service/core/quota/limits.h"
 
 namespace holdfast::core {
@@ -21,7 +22,9 @@ void Promises::AddNamespace(NamespaceId id, const std::string& name, Duration tt
 
 void Promises::AddTtl(NamespaceId id, Duration ttl) {
   if (const auto found = namespaces_.find(id); found != namespaces_.end()) {
-    found->second.ttl = std::max(found->second.ttl, ttl);
+    OfNamespace& entry = found->second;
+    entry.has_endless_locks = entry.has_endless_locks || IsEndless(ttl);
+    entry.ttl = std::max(entry.ttl, IsEndless(ttl) ? Duration{} : ttl);
   }
 }
 
@@ -52,7 +55,8 @@ BeginRecovery Promises::Plan(const RecoverySettings& settings) const {
   for (const auto& [id, entry] : namespaces_) {
     const Duration locks = std::max(entry.ttl + entry.lock_delay,
                                     HoldsRedisLocks(entry.name) ? redis_expiry_ : Duration{});
-    plan.namespaces.push_back({entry.name, with_settings(locks, entry.quota)});
+    plan.namespaces.push_back(
+        {entry.name, with_settings(entry.has_endless_locks ? kKeyTtlEndless : locks, entry.quota)});
     longest = {std::max(longest.locks, locks), std::max(longest.quota, entry.quota)};
   }
   plan.others = with_settings(longest.locks, longest.quota);

@@ -24,8 +24,9 @@ class Promises {
   // Only namespaces that were added get a block of their own. Domains have the rules of regions.
   void AddNamespace(NamespaceId id, const std::string& name, Duration ttl_max, Duration lock_delay);
   // A lease or session with this ttl may have been renewed in the lost state, whatever the policy.
+  // An endless one blocks its namespace until an administrator lifts the block.
   void AddTtl(NamespaceId id, Duration ttl);
-  // Redis clients have lately asked for this expiry, which no policy bounds.
+  // Redis clients have lately asked for this expiry, which ttl_max does not bound.
   void AddRedisExpiry(Duration expiry);
   // A quota agent may spend from this namespace for so long after its last renewal.
   void AddQuota(NamespaceId id, Duration length);
@@ -40,6 +41,7 @@ class Promises {
     Duration ttl{};
     Duration lock_delay{};
     Duration quota{};
+    bool has_endless_locks = false;
   };
 
   absl::btree_map<NamespaceId, OfNamespace> namespaces_;

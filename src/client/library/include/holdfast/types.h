@@ -457,6 +457,9 @@ struct Policy {
   std::optional<Duration> request_memory;
   std::optional<std::uint64_t> request_bytes_per_tenant;
   std::optional<Duration> detach_grace;
+  // Servers of releases without feature level 5 do not report these two.
+  std::optional<Duration> redis_ttl_max = std::nullopt;
+  std::optional<bool> redis_endless_locks = std::nullopt;
 };
 
 enum class NamespaceOutcome { kUnspecified, kOk, kNotFound, kExists, kNotEmpty, kLimit };
