@@ -333,7 +333,7 @@ agent::HttpApi Daemon::MakeHttpApi() const {
 
 std::string Daemon::Metrics() const {
   std::string text = quota_ != nullptr ? quota_->Metrics() + rules_->Metrics() : "";
-  text += session_server_ != nullptr ? session_server_->runner().Metrics() : "";
+  text += session_server_ != nullptr ? session_server_->Metrics() : "";
   WithGossiper([&](gossip::Gossiper& gossiper) { text += gossiper.Metrics(); });
   metrics::MetricFamilies certificates;
   tls::AddCertificateMetrics(certificates, {{"cert", service_.tls_cert_file}});

@@ -6,6 +6,7 @@
 #include "agent/daemon/peer_process.h"
 #include "common/base/log.h"
 #include "common/http/monitoring.h"
+#include "common/metrics/metric_families.h"
 #include "common/net/listen.h"
 #include "service/front/resp/resp_front.h"
 
@@ -47,6 +48,12 @@ SessionServer::~SessionServer() {
   if (runner_ != nullptr) {
     runner_->Stop();
   }
+}
+
+std::string SessionServer::Metrics() const {
+  metrics::MetricFamilies families;
+  telemetry_.redis_refusals().AddMetric("holdfast_agent_redis_refusals_total", families);
+  return runner_->Metrics() + families.Text();
 }
 
 Status SessionServer::Listen(Protocol protocol, const std::string& address) {

@@ -53,6 +53,8 @@ class SessionServer final : private front::AgentHooks {
   // Fails while clients cannot reach the socket. Thread-safe.
   Status CheckSocket() const { return acceptor_.CheckSocket(); }
   ProxyRunner& runner() { return *runner_; }
+  // Returns the metrics of the sessions and the fronts. Thread-safe.
+  std::string Metrics() const;
   // Returns HOST:PORT of a loopback listener with its real port, or an empty string if it is off.
   const std::string& address(Protocol protocol) const {
     return addresses_[static_cast<std::size_t>(protocol)];
@@ -78,8 +80,8 @@ class SessionServer final : private front::AgentHooks {
 
   SystemClock clock_;
   std::unique_ptr<api::Authenticator> authenticator_;
-  // The fronts require these two. They stay empty, because the service refuses the requests that
-  // would use them when those come through an agent.
+  // The fronts require these two. Apart from the refusals of Redis commands they stay empty,
+  // because the service refuses the requests that would use them when those come through an agent.
   observe::Telemetry telemetry_{{}};
   quota::CoordinatorThread coordinator_;
   // The runner and the gRPC front use this queue, so it is destroyed after them. An agent commits

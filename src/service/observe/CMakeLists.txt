@@ -1,5 +1,5 @@
 holdfast_module(observe
-  SOURCES audit.cc central_usage.cc hot_resources.cc metrics.cc request_meter.cc telemetry.cc throttled_tenants.cc
+  SOURCES audit.cc central_usage.cc hot_resources.cc metrics.cc redis_refusals.cc request_meter.cc telemetry.cc throttled_tenants.cc
   DEPS base core engine json metrics proto tls
   LIBS fmt::fmt absl::flat_hash_map
   TESTS audit_test.cc central_usage_test.cc hot_resources_test.cc metrics_test.cc telemetry_test.cc

@@ -314,9 +314,10 @@ void AddLeases(Families& families, const Telemetry& telemetry) {
   families.Counter("holdfast_short_ttl_grants_total",
                    "Grants whose TTL was below the recommended minimum.", counts.short_ttl_grants);
   families.Counter("holdfast_redis_locks_without_expiry_total",
-                   "Locks that Redis clients took without an expiry. They get the longest expiry, "
-                   "which is 24 hours.",
+                   "Locks that Redis clients took without an expiry. They end after 24 hours, "
+                   "unless the namespace allows endless locks.",
                    counts.keys_without_expiry);
+  telemetry.redis_refusals().AddMetric("holdfast_redis_refusals_total", families);
   families.Gauge("holdfast_recommended_ttl_min_seconds",
                  "The recommended minimum TTL, which is computed from the ttl settings.",
                  static_cast<double>(telemetry.recommended_ttl_min().count()) * 1e-9);

@@ -158,10 +158,19 @@ void Telemetry::CountHot(const core::Batch& batch, const core::Applied& applied)
 void Telemetry::CountKeys(const core::Command& command, const core::Outcome& outcome) {
   const auto* changed = std::get_if<core::KeysChanged>(&outcome);
   for (const core::KeyStep& step : std::get<core::ChangeKeys>(command.body).steps) {
+    if (!step.IsAboutKey()) {
+      continue;
+    }
     hot_.Add(command.name_space, step.resource, step.action == core::KeyAction::kGrant, false);
     if (changed != nullptr && changed->done && !changed->repeated && step.SetsExpiry() &&
         step.ttl == Duration{}) {
       Histogram::Bump(keys_without_expiry_, std::uint64_t{1});
+      if (!changed->endless && default_expiry_warnings_.Allow()) {
+        log::Warning(
+            "a Redis lock without an expiry will end after 24 hours; give it an expiry, or set the "
+            "policy redis_endless_locks namespace={} resource={} principal={}",
+            command.name_space, step.resource, command.principal);
+      }
     }
   }
 }

@@ -13,12 +13,14 @@
 #include <vector>
 
 #include "common/base/histogram.h"
+#include "common/base/log_throttle.h"
 #include "common/base/time.h"
 #include "service/core/event.h"
 #include "service/core/outcome.h"
 #include "service/engine/observer.h"
 #include "service/observe/central_usage.h"
 #include "service/observe/hot_resources.h"
+#include "service/observe/redis_refusals.h"
 #include "service/observe/request_meter.h"
 #include "service/observe/throttled_tenants.h"
 
@@ -62,6 +64,8 @@ class Telemetry : public engine::Observer {
   const TelemetryOptions& options() const { return options_; }
   const CentralUsage& central() const { return central_; }
   const ThrottledTenants& throttled() const { return throttled_; }
+  RedisRefusals& redis_refusals() { return redis_refusals_; }
+  const RedisRefusals& redis_refusals() const { return redis_refusals_; }
   // Each front adds its meter, and removes it before that is destroyed.
   void AddMeter(const RequestMeter& meter);
   void RemoveMeter(const RequestMeter& meter);
@@ -119,6 +123,8 @@ class Telemetry : public engine::Observer {
 
   CentralUsage central_;
   ThrottledTenants throttled_;
+  RedisRefusals redis_refusals_;
+  log::Throttle default_expiry_warnings_;
 
   mutable std::mutex meters_mutex_;
   std::vector<const RequestMeter*> meters_;

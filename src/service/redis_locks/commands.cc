@@ -9,6 +9,9 @@
 #include "common/base/lock_name.h"
 #include "common/base/text.h"
 #include "service/core/limits.h"
+#include "service/redis_locks/set_commands.h"
+#include "service/redis_locks/sorted_sets.h"
+#include "service/redis_locks/token_counter.h"
 
 namespace holdfast::redis_locks {
 namespace {
@@ -18,121 +21,6 @@ using Failure = std::optional<Value>;
 
 Value BooleanReply(bool value) {
   return Value::Integer(value ? 1 : 0);
-}
-
-Value UnconditionalSetError() {
-  return Value::Error(
-      "ERR Holdfast stores locks, not data: SET needs NX, XX or IFEQ, unless a script has first "
-      "found the key absent or read its value");
-}
-
-Failure ValidateKeyAndValue(Key key, std::string_view value) {
-  if (key == WorkingSet::kNoLock) {
-    return Value::Error(fmt::format("ERR a lock key must have 1 to {} bytes", kLockKeyBytesMax));
-  }
-  if (value.size() > core::kKeyValueBytesMax) {
-    return Value::Error(
-        fmt::format("ERR a lock value must have at most {} bytes", core::kKeyValueBytesMax));
-  }
-  return std::nullopt;
-}
-
-// A TTL below the minimum is rounded up. One above the maximum is refused, because shortening it
-// would let the holder act after its lock has expired.
-Failure ParseTtl(std::int64_t count, Duration unit, Duration& ttl) {
-  if (count <= 0 || count > core::kKeyTtlMax / unit) {
-    return Value::Error("ERR invalid expire time: a lock lasts from 1 ms to 24 hours");
-  }
-  ttl = std::max(count * unit, core::kKeyTtlMin);
-  return std::nullopt;
-}
-
-struct SetOptions {
-  enum class Condition : std::uint8_t { kAlways, kAbsent, kPresent, kEqual };
-  Condition condition = Condition::kAlways;
-  std::string_view expected;
-  Duration ttl{};
-};
-
-Failure ParseSetOptions(Arguments arguments, SetOptions& options) {
-  using Condition = SetOptions::Condition;
-  for (std::size_t at = 0; at < arguments.size(); ++at) {
-    const std::string_view argument = arguments[at];
-    const bool more = at + 1 < arguments.size();
-    if (options.condition == Condition::kAlways &&
-        (EqualsKeyword(argument, "NX") || EqualsKeyword(argument, "XX"))) {
-      options.condition = EqualsKeyword(argument, "NX") ? Condition::kAbsent : Condition::kPresent;
-    } else if (options.condition == Condition::kAlways && more && EqualsKeyword(argument, "IFEQ")) {
-      options.condition = Condition::kEqual;
-      options.expected = arguments[++at];
-    } else if (options.ttl == Duration{} && more &&
-               (EqualsKeyword(argument, "PX") || EqualsKeyword(argument, "EX"))) {
-      const auto count = ParseInteger(arguments[++at]);
-      if (Failure failure =
-              count ? ParseTtl(*count, EqualsKeyword(argument, "PX") ? Millis(1) : Seconds(1),
-                               options.ttl)
-                    : NotAnIntegerError()) {
-        return failure;
-      }
-    } else {
-      return Value::Error(
-          "ERR syntax error; accepted: SET key value NX | XX | IFEQ old [PX ms | EX seconds]");
-    }
-  }
-  return std::nullopt;
-}
-
-Value SetIf(CommandContext& context, std::string_view name, std::string_view value,
-            const SetOptions& options) {
-  WorkingSet& working_set = context.working_set;
-  const Key key = working_set.Find(name);
-  if (Failure failure = ValidateKeyAndValue(key, value)) {
-    return *failure;
-  }
-  bool condition_holds = false;
-  switch (options.condition) {
-    case SetOptions::Condition::kAlways:
-      return working_set.IsKnown(key) && working_set.Put(key, value, options.ttl)
-                 ? Value::Ok()
-                 : UnconditionalSetError();
-    case SetOptions::Condition::kAbsent:
-      condition_holds = !working_set.Exists(key);
-      break;
-    case SetOptions::Condition::kPresent:
-      condition_holds = working_set.Equals(key, value) || working_set.Exists(key);
-      break;
-    case SetOptions::Condition::kEqual:
-      condition_holds = working_set.Equals(key, options.expected);
-      break;
-  }
-  return condition_holds && working_set.Put(key, value, options.ttl) ? Value::Ok() : Value();
-}
-
-Value Set(CommandContext& context, Arguments arguments) {
-  SetOptions options;
-  const Failure failure = ParseSetOptions(arguments.subspan(3), options);
-  return failure ? *failure : SetIf(context, arguments[1], arguments[2], options);
-}
-
-Value SetAll(CommandContext& context, Arguments arguments) {
-  if (arguments.size() % 2 == 0) {
-    return *CheckArity(0, arguments);
-  }
-  for (std::size_t at = 1; at < arguments.size(); at += 2) {
-    if (Value set = SetIf(context, arguments[at], arguments[at + 1], {}); set.is_error()) {
-      return set;
-    }
-  }
-  return Value::Ok();
-}
-
-Value SetAllIfAbsent(CommandContext& context, Arguments arguments) {
-  bool any = false;
-  for (std::size_t at = 1; at < arguments.size(); at += 2) {
-    any = context.working_set.Exists(context.working_set.Find(arguments[at])) || any;
-  }
-  const Value set = any && arguments.size() % 2 == 1 ? Value() : SetAll(context, arguments);
-  return set.is_error() ? set : BooleanReply(!any);
 }
 
 // Returns the value of the key, or a fencing token: KEY#VALUE is the token of KEY while VALUE holds
@@ -148,8 +36,11 @@ Value ValueOrToken(WorkingSet& working_set, std::string_view name) {
        at = name.find('#', at + 1)) {
     const Key key = working_set.Find(name.substr(0, at));
     const std::string_view value = name.substr(at + 1);
-    if ((value.empty() ? working_set.Exists(key) : working_set.Equals(key, value)) &&
-        working_set.TokenOf(key) != 0) {
+    const bool holds =
+        value.empty() ? working_set.Exists(key)
+                      : working_set.Equals(key, value) ||
+                            working_set.Equals(key, std::string(kSortedSetPrefix).append(value));
+    if (holds && working_set.TokenOf(key) != 0) {
       return Value::Bytes(std::to_string(working_set.TokenOf(key)));
     }
   }
@@ -204,6 +95,43 @@ Value DeleteIf(CommandContext& context, Arguments arguments) {
                       context.working_set.Erase(key));
 }
 
+// Like DEL, this does not compare the value before it releases the lock.
+Value GetAndDelete(CommandContext& context, Arguments arguments) {
+  WorkingSet& working_set = context.working_set;
+  const Key key = working_set.Find(arguments[1]);
+  const Value old = working_set.Exists(key) ? Value::Bytes(working_set.Peek(key)) : Value();
+  return working_set.Erase(key) ? old : Value();
+}
+
+Value GetType(CommandContext& context, Arguments arguments) {
+  WorkingSet& working_set = context.working_set;
+  working_set.RequireFreshRead();
+  const Key key = working_set.Find(arguments[1]);
+  return {Value::Type::kStatus, 0,
+          !working_set.Exists(key)        ? "none"
+          : IsSortedSet(working_set, key) ? "zset"
+                                          : "string"};
+}
+
+Value GetTime(CommandContext& context, Arguments /*arguments*/) {
+  const std::int64_t millis = ToMillis(context.now.time_since_epoch());
+  return Value::Array({Value::Bytes(std::to_string(millis / 1000)),
+                       Value::Bytes(std::to_string(millis % 1000 * 1000))});
+}
+
+// The reply is 0, because the subscribers at other nodes and agents are not known.
+Value Publish(CommandContext& context, Arguments arguments) {
+  if (arguments[1].empty() || arguments[1].size() > kLockKeyBytesMax ||
+      arguments[2].size() > core::kKeyValueBytesMax) {
+    return Value::Error(
+        fmt::format("ERR a channel must have 1 to {} bytes, and a message at most {}",
+                    kLockKeyBytesMax, core::kKeyValueBytesMax),
+        Refusal::kKeyOrValue);
+  }
+  context.working_set.Publish(arguments[1], arguments[2]);
+  return Value::Integer(0);
+}
+
 Value Exists(CommandContext& context, Arguments arguments) {
   if (!context.in_script) {
     context.working_set.RequireFreshRead();
@@ -217,20 +145,24 @@ Value Exists(CommandContext& context, Arguments arguments) {
 template <std::int64_t kUnitMillis>
 Value TimeLeft(CommandContext& context, Arguments arguments) {
   const Key key = context.working_set.Find(arguments[1]);
-  return Value::Integer(context.working_set.Exists(key)
-                            ? (ToMillis(context.working_set.TimeToLive(key)) + kUnitMillis / 2) /
-                                  kUnitMillis
-                            : -2);
+  if (!context.working_set.Exists(key)) {
+    return Value::Integer(-2);
+  }
+  const Duration left = context.working_set.TimeToLive(key);
+  return Value::Integer(core::IsEndless(left) ? -1
+                                              : (ToMillis(left) + kUnitMillis / 2) / kUnitMillis);
 }
 
-template <std::int64_t kUnitMillis>
+template <std::int64_t kUnitMillis, bool kIsAbsolute = false>
 Value Expire(CommandContext& context, Arguments arguments) {
   const auto count = ParseInteger(arguments[2]);
-  if (!count || *count <= 0) {
+  const std::int64_t millis =
+      MillisUntil(count.value_or(0), {kUnitMillis, kIsAbsolute}, context.now);
+  if (millis == 0) {
     return count ? Delete(context, arguments.first(2)) : NotAnIntegerError();
   }
   Duration ttl{};
-  const Failure failure = ParseTtl(*count, Millis(kUnitMillis), ttl);
+  const Failure failure = ToTtl(millis, ttl);
   return failure ? *failure
                  : BooleanReply(
                        context.working_set.SetTtl(context.working_set.Find(arguments[1]), ttl));
@@ -240,8 +172,24 @@ Value Persist(CommandContext& context, Arguments arguments) {
   return BooleanReply(context.working_set.SetTtl(context.working_set.Find(arguments[1]), {}));
 }
 
+const Command* FindCommandIn(std::span<const Command> commands, std::string_view name) {
+  for (const Command& command : commands) {
+    if (EqualsKeyword(name, command.name)) {
+      return &command;
+    }
+  }
+  return nullptr;
+}
+
+// An unknown command counts as a refusal only if it ends the script. Some libraries try SELECT.
 Value CallFromScript(CommandContext& context, Arguments arguments) {
   const Command* command = FindCommand(arguments[0]);
+  static constexpr Command kTime{"TIME", 1, Command::Keys::kNone, GetTime};
+  if (command == nullptr) {
+    command = EqualsKeyword(arguments[0], kTime.name)
+                  ? &kTime
+                  : FindCommandIn(SortedSetCommands(), arguments[0]);
+  }
   if (command != nullptr && command->keys != Command::Keys::kScript) {
     return Execute(*command, context, arguments);
   }
@@ -251,7 +199,7 @@ Value CallFromScript(CommandContext& context, Arguments arguments) {
   for (const Command& known : Commands()) {
     text += known.keys == Command::Keys::kScript ? "" : fmt::format(" {}", known.name);
   }
-  return Value::Error(text);
+  return Value::Error(text + " TIME, and the sorted-set commands of Symfony's exclusive locks");
 }
 
 Value Eval(CommandContext& context, Arguments arguments) {
@@ -264,23 +212,32 @@ Value Eval(CommandContext& context, Arguments arguments) {
                                            ? context.scripts.GetOrCompile(arguments[1])
                                            : context.scripts.FindBySha1(arguments[1]);
   if (!script.ok() || *script == nullptr) {
-    return Value::Error(script.ok() ? "NOSCRIPT No matching script. Please use EVAL."
-                                    : "ERR " + script.error().message);
+    return script.ok()
+               ? Value::Error("NOSCRIPT No matching script. Please use EVAL.", Refusal::kNone)
+               : Value::Error("ERR " + script.error().message, Refusal::kScriptError);
   }
-  CommandContext inner{context.working_set, context.scripts, true};
-  return context.scripts.Run(**script, keys, arguments.subspan(3 + keys.size()),
-                             [&](Arguments call) { return CallFromScript(inner, call); });
+  CommandContext inner = context;
+  inner.in_script = true;
+  Value reply = context.scripts.Run(**script, keys, arguments.subspan(3 + keys.size()),
+                                    [&](Arguments call) { return CallFromScript(inner, call); });
+  Failure failure =
+      reply.is_error() ? std::nullopt : CheckSortedSetsAreExclusive(inner.working_set);
+  return failure ? std::move(*failure) : std::move(reply);
 }
 
 Value ScriptCommand(CommandContext& context, Arguments arguments) {
   if (EqualsKeyword(arguments[1], "LOAD") && arguments.size() == 3) {
     const Result<const Script*> script = context.scripts.Load(arguments[2]);
     return script.ok() ? Value::Bytes((*script)->sha1)
-                       : Value::Error("ERR " + script.error().message);
+                       : Value::Error("ERR " + script.error().message, Refusal::kScriptError);
+  }
+  if (EqualsKeyword(arguments[1], "FLUSH") && IsFlushMode(arguments.subspan(2))) {
+    context.scripts.Flush();
+    return Value::Ok();
   }
   if (!EqualsKeyword(arguments[1], "EXISTS") || arguments.size() < 3) {
     return Value::Error(
-        "ERR unknown subcommand; accepted: SCRIPT LOAD text, SCRIPT EXISTS sha1 ...");
+        "ERR unknown subcommand; accepted: SCRIPT LOAD text, SCRIPT EXISTS sha1 ..., SCRIPT FLUSH");
   }
   Value all = Value::Array();
   for (const std::string_view sha1 : arguments.subspan(2)) {
@@ -312,18 +269,19 @@ std::span<const Command> Commands() {
       {"MGET", -2, Keys::kAll, GetAll},
       {"MSET", -3, Keys::kPairs, SetAll},
       {"MSETNX", -3, Keys::kPairs, SetAllIfAbsent},
+      {"INCR", 2, Keys::kNone, Increment},
+      {"PUBLISH", 3, Keys::kNone, Publish},
+      {"TYPE", 2, Keys::kFirst, GetType},
+      {"PEXPIREAT", 3, Keys::kFirst, Expire<1, true>},
+      {"EXPIREAT", 3, Keys::kFirst, Expire<1000, true>},
+      {"GETDEL", 2, Keys::kFirst, GetAndDelete},
       {"SCRIPT", -2, Keys::kScript, ScriptCommand},
   });
   return kCommands;
 }
 
 const Command* FindCommand(std::string_view name) {
-  for (const Command& command : Commands()) {
-    if (EqualsKeyword(name, command.name)) {
-      return &command;
-    }
-  }
-  return nullptr;
+  return FindCommandIn(Commands(), name);
 }
 
 std::optional<Value> CheckArity(int arity, Arguments arguments) {
@@ -334,6 +292,9 @@ std::optional<Value> CheckArity(int arity, Arguments arguments) {
 }
 
 Arguments GetKeyArguments(const Command& command, Arguments arguments) {
+  if (command.keys == Command::Keys::kNone) {
+    return {};
+  }
   if (command.keys != Command::Keys::kScript) {
     return arguments.subspan(1, command.keys == Command::Keys::kFirst && arguments.size() > 1
                                     ? 1
@@ -346,15 +307,14 @@ Arguments GetKeyArguments(const Command& command, Arguments arguments) {
 }
 
 Value Execute(const Command& command, CommandContext& context, Arguments arguments) {
-  if (Failure arity_error = CheckArity(command.arity, arguments)) {
-    return *arity_error;
-  }
+  Failure failure = CheckArity(command.arity, arguments);
   if (command.keys == Command::Keys::kAll && arguments.size() > 1 + core::kKeysAtOnceMax) {
-    return Value::Error(kTooManyKeysError);
+    failure = Value::Error(kTooManyKeysError, Refusal::kLimit);
   }
   const std::size_t before = context.working_set.change_count();
-  Value reply = command.run(context, arguments);
+  Value reply = failure ? std::move(*failure) : command.run(context, arguments);
   if (reply.is_error()) {
+    context.working_set.NoteRefusal(reply.refusal, reply.text);
     context.working_set.RollBackTo(before);
   }
   return reply;

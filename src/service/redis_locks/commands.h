@@ -15,12 +15,19 @@ inline constexpr const char* kTooManyKeysError =
 struct CommandContext {
   WorkingSet& working_set;
   ScriptContext& scripts;
+  // TIME returns this, and absolute expiries count from it. It is the same in every run of a job.
+  WallTime now{};
+  std::int64_t token = 0;  // INCR returns this.
+  // If this is set, INCR is refused while another client holds that lock.
+  const AcquiredLock* last_lock = nullptr;
   bool in_script = false;
 };
 
 struct Command {
-  // Tells which arguments are keys. kScript marks EVAL, EVALSHA and SCRIPT.
-  enum class Keys : std::uint8_t { kFirst, kAll, kPairs, kScript };
+  // Tells which arguments are keys. kScript marks EVAL, EVALSHA and SCRIPT. A command with kNone
+  // waits for all earlier ones of its connection, so that PUBLISH cannot overtake a release, nor
+  // INCR an acquire.
+  enum class Keys : std::uint8_t { kFirst, kAll, kPairs, kScript, kNone };
 
   std::string_view name;
   // As in Redis, the arity includes the name, and a negative one is a minimum.

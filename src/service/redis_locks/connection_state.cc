@@ -3,13 +3,14 @@
 
 #include <array>
 
+#include "common/base/check.h"
+
 namespace holdfast::redis_locks {
 namespace {
 
 constexpr std::size_t kMaxBusyKeys = 256;
 constexpr std::size_t kMaxQueuedCommands = 100;
 constexpr std::size_t kMaxQueuedBytes = std::size_t{256} << 10U;
-constexpr std::size_t kMaxChannels = 64;
 
 // The part after '#' is ignored, because KEY#VALUE reads KEY.
 std::size_t HashKey(std::string_view key) {
@@ -18,6 +19,21 @@ std::size_t HashKey(std::string_view key) {
 
 Arguments GetJobKeys(const Job& job) {
   return job.type == Job::Type::kCommand ? job.invocations.front().keys() : Arguments();
+}
+
+std::optional<KeyspaceWalk::Type> FindWalkType(std::string_view name) {
+  using Type = KeyspaceWalk::Type;
+  constexpr auto kWalks =
+      std::to_array<std::pair<std::string_view, Type>>({{"SCAN", Type::kScan},
+                                                        {"KEYS", Type::kKeys},
+                                                        {"DBSIZE", Type::kCount},
+                                                        {"FLUSHDB", Type::kFlush}});
+  for (const auto& [known, type] : kWalks) {
+    if (name == known) {
+      return type;
+    }
+  }
+  return std::nullopt;
 }
 
 const ConnectionState::StateCommand* FindStateCommand(std::string_view name) {
@@ -39,7 +55,13 @@ std::span<const ConnectionState::StateCommand> ConnectionState::StateCommands() 
                                                                       {"EXEC", 1},
                                                                       {"DISCARD", 1},
                                                                       {"SUBSCRIBE", -2},
-                                                                      {"UNSUBSCRIBE", -1}});
+                                                                      {"UNSUBSCRIBE", -1},
+                                                                      {"PSUBSCRIBE", -2},
+                                                                      {"PUNSUBSCRIBE", -1},
+                                                                      {"SCAN", -2},
+                                                                      {"KEYS", 2},
+                                                                      {"DBSIZE", 1},
+                                                                      {"FLUSHDB", -1}});
   return kStateCommands;
 }
 
@@ -81,6 +103,7 @@ void ConnectionState::OnJobFinished(const JobExecutor& executor) {
   for (const std::string_view key : GetJobKeys(job)) {
     busy_keys_.erase(std::find(busy_keys_.begin(), busy_keys_.end(), HashKey(key)));
   }
+  executor.UpdateLastLock(last_lock_);
   if (job.type == Job::Type::kWatch) {
     watched_.insert(job.watched.begin(), job.watched.end());
     watch_failed_ = watch_failed_ || executor.reply().is_error();
@@ -113,35 +136,62 @@ std::variant<Value, Job> ConnectionState::Dispatch(Arguments arguments) {
   }
   if (command != nullptr) {
     job.invocations.emplace_back(*command, arguments);
+    if (command->name == "INCR") {
+      job.last_lock = std::make_unique<AcquiredLock>(std::exchange(last_lock_, {}));
+    }
+    return job;
+  }
+  return RunStateCommand(name, arguments.subspan(1));
+}
+
+std::variant<Value, Job> ConnectionState::RunStateCommand(std::string_view name,
+                                                          Arguments arguments) {
+  if (const std::optional<KeyspaceWalk::Type> type = FindWalkType(name)) {
+    Job job{.type = Job::Type::kWalk, .walk = std::make_unique<KeyspaceWalk>(*type)};
+    if (std::optional<Value> failure = job.walk->ParseOptions(arguments)) {
+      return *failure;
+    }
     return job;
   }
   if (name == "WATCH") {
-    if (watched_.size() + arguments.size() - 1 > core::kKeysAtOnceMax) {
-      watch_failed_ = true;
-      return Value::Error(kTooManyKeysError);
-    }
-    job.type = Job::Type::kWatch;
-    for (const std::string_view key : arguments.subspan(1)) {
-      job.watched.try_emplace(std::string(key));
-    }
-    return job;
+    return Watch(arguments);
+  }
+  if (name == "SELECT") {
+    return Select(arguments[0]);
+  }
+  if (name == "SUBSCRIBE" || name == "PSUBSCRIBE") {
+    return Subscribe(arguments, name == "PSUBSCRIBE");
+  }
+  if (name == "UNSUBSCRIBE" || name == "PUNSUBSCRIBE") {
+    return subscriptions_.Remove(arguments, name == "PUNSUBSCRIBE");
   }
   if (name == "MULTI") {
     queued_.emplace();
-  } else if (name == "UNWATCH") {
+  } else {
+    HF_CHECK(name == "UNWATCH", "every state command is handled");
     watched_.clear();
     watch_failed_ = false;
-  } else {
-    return name == "SELECT" ? Select(arguments[1])
-                            : Subscribe(arguments.subspan(1), name == "SUBSCRIBE");
   }
   return Value::Ok();
+}
+
+std::variant<Value, Job> ConnectionState::Watch(Arguments keys) {
+  if (watched_.size() + keys.size() > core::kKeysAtOnceMax) {
+    watch_failed_ = true;
+    return Value::Error(kTooManyKeysError, Refusal::kLimit);
+  }
+  Job job{.type = Job::Type::kWatch};
+  for (const std::string_view key : keys) {
+    job.watched.try_emplace(std::string(key));
+  }
+  return job;
 }
 
 Value ConnectionState::Enqueue(const Command* command, Arguments arguments) {
   if (command == nullptr) {
     return Value::Error("ERR unknown command '" + std::string(arguments[0].substr(0, 64)) +
-                        "' in a transaction, which accepts only the commands for Redis locks");
+                            "' in a transaction, which accepts only the commands for Redis locks",
+                        Refusal::kUnknownCommand);
   }
   Invocation invocation(*command, arguments);
   std::size_t bytes = invocation.bytes();
@@ -149,7 +199,8 @@ Value ConnectionState::Enqueue(const Command* command, Arguments arguments) {
     bytes += queued.bytes();
   }
   if (queued_->size() == kMaxQueuedCommands || bytes > kMaxQueuedBytes) {
-    return Value::Error("ERR a transaction is limited to 100 commands and 256 KiB");
+    return Value::Error("ERR a transaction is limited to 100 commands and 256 KiB",
+                        Refusal::kLimit);
   }
   queued_->push_back(std::move(invocation));
   return {Value::Type::kStatus, 0, "QUEUED"};
@@ -165,7 +216,8 @@ std::variant<Value, Job> ConnectionState::EndTransaction(bool run) {
   const bool aborted = transaction_failed_ || watch_failed_;
   transaction_failed_ = watch_failed_ = false;
   if (!run || aborted) {
-    return run ? Value::Error("EXECABORT Transaction discarded because of previous errors.")
+    return run ? Value::Error("EXECABORT Transaction discarded because of previous errors.",
+                              Refusal::kNone)
                : Value::Ok();
   }
   return job;
@@ -178,34 +230,23 @@ Value ConnectionState::Select(std::string_view argument) {
   }
   // A transaction cannot span databases.
   watch_failed_ = watch_failed_ || (database != database_ && !watched_.empty());
-  database_ = database;
+  if (std::exchange(database_, database) != database) {
+    last_lock_ = {};
+  }
   return Value::Ok();
 }
 
-// Subscriptions are only acknowledged. Nothing is ever published.
-Value ConnectionState::Subscribe(Arguments channels, bool is_subscribe) {
-  if (is_subscribe && channels_.size() + channels.size() > kMaxChannels) {
-    return Value::Error("ERR a connection can subscribe to at most 64 channels");
+std::variant<Value, Job> ConnectionState::Subscribe(Arguments names, bool are_patterns) {
+  Value replies = subscriptions_.Add(names, are_patterns, database_);
+  if (replies.is_error()) {
+    return replies;
   }
-  Value replies{Value::Type::kPushes};
-  const auto add_reply = [&](const Value& channel) {
-    replies.items.push_back(Value::Array({Value::Bytes(is_subscribe ? "subscribe" : "unsubscribe"),
-                                          channel, Value::Integer(std::ssize(channels_))}));
-  };
-  for (const std::string& channel :
-       channels.empty() ? std::vector<std::string>(channels_.begin(), channels_.end())
-                        : std::vector<std::string>(channels.begin(), channels.end())) {
-    if (is_subscribe) {
-      channels_.insert(channel);
-    } else {
-      channels_.erase(channel);
-    }
-    add_reply(Value::Bytes(channel));
+  Job job{.type = Job::Type::kSubscribe,
+          .subscribing = std::make_unique<Job::Subscribing>(Job::Subscribing{std::move(replies)})};
+  for (const std::string_view name : are_patterns ? Arguments() : names) {
+    job.subscribing->channels.emplace_back(name);
   }
-  if (replies.items.empty()) {
-    add_reply(Value());
-  }
-  return replies;
+  return job;
 }
 
 }  // namespace holdfast::redis_locks

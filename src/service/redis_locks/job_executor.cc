@@ -5,6 +5,8 @@
 
 #include "common/base/log.h"
 #include "common/base/planted.h"
+#include "service/redis_locks/set_commands.h"
+#include "service/redis_locks/token_counter.h"
 
 namespace holdfast::redis_locks {
 namespace {
@@ -20,7 +22,25 @@ Value RefusalToReply(const core::Refused& refused) {
                 "grants are blocked for another {} ms after a recovery or a change of regions",
                 ToMillis(refused.retry_after.value_or(Duration{})))
           : "the limit is " + refused.limit;
-  return Value::Error(fmt::format("ERR {}: {}", core::RefusalName(refused.code), reason));
+  const Refusal refusal =
+      refused.code == core::RefusalCode::kFencingRequired ? Refusal::kFencingRequired
+      : refused.code == core::RefusalCode::kGrantsBlocked ? Refusal::kGrantsBlocked
+                                                          : Refusal::kLimit;
+  return Value::Error(fmt::format("ERR {}: {}", core::RefusalName(refused.code), reason), refusal);
+}
+
+Refusal RefusalOf(const Error& error) {
+  if (error.code == ErrorCode::kUnauthenticated || error.code == ErrorCode::kPermissionDenied) {
+    return Refusal::kDenied;
+  }
+  if (error.code == ErrorCode::kInvalidArgument) {
+    return error.field == "ttl" ? Refusal::kExpiry : Refusal::kLimit;
+  }
+  return Refusal::kUnavailable;
+}
+
+bool IsAboveDefaultLimit(const core::KeyStep& step) {
+  return step.ttl > core::RedisPolicy{}.ttl_max;
 }
 
 const char* RedisErrorCode(ErrorCode code) {
@@ -51,7 +71,9 @@ Invocation::Invocation(const Command& command, Arguments arguments)
 void Invocation::DeclareKeys(WorkingSet& working_set) const {
   for (const std::string_view key :
        command_->keys == Command::Keys::kPairs ? Arguments() : keys()) {
-    working_set.Find(key);
+    if (command_->keys != Command::Keys::kScript || !IsSymfonyProbe(key)) {
+      working_set.Find(key);
+    }
   }
 }
 
@@ -70,15 +92,25 @@ JobExecutor::Next JobExecutor::Start() {
   if (job_.type == Job::Type::kQueuedScript) {
     return Finish({Value::Type::kStatus, 0, "QUEUED"});
   }
+  if (job_.type == Job::Type::kWalk) {
+    return StartRequest(RequestType::kWalk);
+  }
+  if (job_.type == Job::Type::kSubscribe) {
+    for (const std::string& channel : job_.subscribing->channels) {
+      working_set_.Find(channel);
+    }
+    reply_ = std::move(job_.subscribing->acknowledgements);
+    return StartRequest(RequestType::kSubscribe);
+  }
   for (const Invocation& invocation : job_.invocations) {
     invocation.DeclareKeys(working_set_);
   }
   return working_set_.has_unread_keys() ? StartRequest(RequestType::kReadKeys) : Evaluate();
 }
 
-Value JobExecutor::RunJob() {
+Value JobExecutor::RunJob(std::int64_t token) {
   working_set_.BeginRun();
-  CommandContext context{working_set_, scripts_};
+  CommandContext context{working_set_, scripts_, job_.now, token, job_.last_lock.get()};
   if (job_.type == Job::Type::kCommand) {
     return job_.invocations.front().Run(context);
   }
@@ -108,15 +140,15 @@ Value JobExecutor::RunJob() {
 }
 
 JobExecutor::Next JobExecutor::Evaluate() {
-  reply_ = RunJob();
+  reply_ = RunJob(kTokenPlaceholder);
   if (working_set_.needs_rerun() && job_.watched.empty()) {
-    reply_ = RunJob();
+    reply_ = RunJob(kTokenPlaceholder);
   }
   if (reply_.type == Value::Type::kNullArray) {
     working_set_.RollBackTo(0);
   }
   if (working_set_.has_too_many_keys()) {
-    return Finish(Value::Error(kTooManyKeysError));
+    return Finish(Value::Error(kTooManyKeysError, Refusal::kLimit));
   }
   if (working_set_.has_unread_keys()) {
     return StartRequest(RequestType::kReadKeys);
@@ -126,9 +158,7 @@ JobExecutor::Next JobExecutor::Evaluate() {
                                                    : RequestType::kFindScript);
   }
   if (working_set_.change_count() > 0) {
-    shared_.pending_sequences.erase(std::exchange(sequence_, ++shared_.last_sequence));
-    shared_.pending_sequences.insert(shared_.pending_sequences.end(), sequence_);
-    return StartRequest(RequestType::kChangeKeys);
+    return ProposeChanges();
   }
   // A deposed leader may refuse a lock that is free by now, which is harmless. But it must not tell
   // a client that it still holds a lock, so such a reply needs a fresh read.
@@ -140,6 +170,30 @@ JobExecutor::Next JobExecutor::Evaluate() {
   return Next::kDone;
 }
 
+JobExecutor::Next JobExecutor::ProposeChanges() {
+  if (working_set_.draws_token()) {
+    constexpr std::int64_t kOtherToken = 1;
+    RunResult first{reply_, working_set_.BuildSteps()};
+    const RunResult second{RunJob(kOtherToken), working_set_.BuildSteps()};
+    if (!OnlyReturnsToken(std::move(first), second, kOtherToken)) {
+      return Finish(Value::Error(
+          "ERR INCR returns a fencing token that is drawn after the script has run, so the script "
+          "can return it, but cannot store it or compute with it",
+          Refusal::kScriptError));
+    }
+  }
+  shared_.pending_sequences.erase(std::exchange(sequence_, ++shared_.last_sequence));
+  shared_.pending_sequences.insert(shared_.pending_sequences.end(), sequence_);
+  return StartRequest(RequestType::kChangeKeys);
+}
+
+JobExecutor::Next JobExecutor::OnPage(const engine::Reply& response) {
+  may_have_applied_ = job_.walk->changes_keys();
+  failing_since_.reset();
+  std::optional<Value> reply = job_.walk->OnPage(response);
+  return reply.has_value() ? Finish(std::move(*reply)) : Next::kSendRequest;
+}
+
 JobExecutor::Next JobExecutor::StartRequest(RequestType type) {
   request_type_ = type;
   // Each script is looked up and stored at most once, so these requests cannot repeat.
@@ -147,11 +201,15 @@ JobExecutor::Next JobExecutor::StartRequest(RequestType type) {
   return about_script || ++request_count_ <= kMaxRequests
              ? Next::kSendRequest
              : Finish(
-                   Value::Error("TRYAGAIN other clients keep changing the keys; nothing was done"));
+                   Value::Error("TRYAGAIN other clients keep changing the keys; nothing was done",
+                                Refusal::kUnavailable));
 }
 
 JobExecutor::Next JobExecutor::Finish(Value value) {
   reply_ = std::move(value);
+  if (reply_.is_error()) {
+    failure_ = {reply_.refusal, reply_.text, std::string(working_set_.first_resource())};
+  }
   return Next::kDone;
 }
 
@@ -175,6 +233,12 @@ engine::Request JobExecutor::BuildRequest() const {
       return core::Command{client.principal, "", *scripts_.to_store()};
     case RequestType::kSetFeatureLevel:
       return core::Command{client.principal, "", core::SetFeatureLevel{RequiredLevel()}};
+    case RequestType::kWalk:
+      return job_.walk->BuildRequest(client.principal, name_space);
+    case RequestType::kSubscribe:
+      return working_set_.has_unread_keys()
+                 ? core::Query(core::ReadKeys{name_space, working_set_.Resources(), true})
+                 : core::Query(core::GetNamespace{name_space});
     case RequestType::kCreateNamespace:
       break;
   }
@@ -186,7 +250,15 @@ engine::Request JobExecutor::BuildRequest() const {
 
 JobExecutor::Next JobExecutor::OnReply(engine::Reply& response, BootTime now) {
   if (const auto* error = std::get_if<Error>(&response.answer)) {
-    return OnError(*error, now);
+    const bool is_empty =
+        request_type_ == RequestType::kWalk && error->code == ErrorCode::kNotFound;
+    return is_empty ? OnPage(response) : OnError(*error, now);
+  }
+  if (request_type_ == RequestType::kWalk) {
+    return OnPage(response);
+  }
+  if (request_type_ == RequestType::kSubscribe) {
+    return Next::kDone;
   }
   if (const auto* outcome = std::get_if<core::Outcome>(&response.answer)) {
     return OnOutcome(*outcome);
@@ -212,6 +284,10 @@ JobExecutor::Next JobExecutor::OnReply(engine::Reply& response, BootTime now) {
 JobExecutor::Next JobExecutor::OnOutcome(const core::Outcome& outcome) {
   may_have_applied_ = false;
   if (const auto* changed = std::get_if<core::KeysChanged>(&outcome)) {
+    applied_ = changed->done;
+    if (changed->token != 0) {
+      FillInToken(reply_, static_cast<std::int64_t>(changed->token));
+    }
     return changed->done ? Next::kDone : StartRequest(RequestType::kReadKeys);
   }
   if (const auto* refused = std::get_if<core::Refused>(&outcome)) {
@@ -220,7 +296,8 @@ JobExecutor::Next JobExecutor::OnOutcome(const core::Outcome& outcome) {
   if (const auto* created = std::get_if<core::NamespaceChanged>(&outcome);
       created != nullptr && created->result == core::NamespaceResult::kLimit) {
     return Finish(Value::Error(
-        "ERR cannot create the namespace for this database: the limit of namespaces is reached"));
+        "ERR cannot create the namespace for this database: the limit of namespaces is reached",
+        Refusal::kLimit));
   }
   if (request_type_ == RequestType::kStoreScript) {
     scripts_.OnStored();
@@ -232,16 +309,32 @@ JobExecutor::Next JobExecutor::OnOutcome(const core::Outcome& outcome) {
         "a Redis lock raised the feature level to {}; older releases can no longer open this data",
         RequiredLevel());
   }
-  return Evaluate();
+  return job_.type == Job::Type::kWalk ? StartRequest(RequestType::kWalk) : Evaluate();
+}
+
+// The level cannot be lowered again, so it is not raised for an expiry that the default policy,
+// which is the only one below that level, refuses anyway.
+bool JobExecutor::MayRaiseLevel() const {
+  const std::vector<core::KeyStep> steps = working_set_.BuildSteps();
+  return shared_.is_standalone && !tried_level_ &&
+         std::none_of(steps.begin(), steps.end(), IsAboveDefaultLimit);
 }
 
 std::uint32_t JobExecutor::RequiredLevel() const {
+  if (job_.type == Job::Type::kWalk) {
+    return core::kKeyExtensionsLevel;
+  }
   return core::LevelOf(core::Command{{}, {}, core::ChangeKeys{working_set_.BuildSteps(), {}, {}}});
 }
 
 JobExecutor::Next JobExecutor::OnError(const Error& error, BootTime now) {
   const bool unknown = error.code == ErrorCode::kUnknownOutcome;
-  may_have_applied_ = may_have_applied_ || (unknown && request_type_ == RequestType::kChangeKeys);
+  const bool changes = request_type_ == RequestType::kChangeKeys ||
+                       (request_type_ == RequestType::kWalk && job_.walk->changes_keys());
+  may_have_applied_ = may_have_applied_ || (unknown && changes);
+  if (request_type_ == RequestType::kSubscribe) {
+    return Fail(error);
+  }
   if (unknown || error.code == ErrorCode::kUnavailable || error.code == ErrorCode::kOverloaded) {
     failing_since_ = failing_since_.value_or(now - job_.waited);
     // Through an agent, the namespace may be created only on the link that found it missing. So the
@@ -258,35 +351,58 @@ JobExecutor::Next JobExecutor::OnError(const Error& error, BootTime now) {
       !tried_namespace_) {
     return StartRequest(RequestType::kCreateNamespace);
   }
-  if (request_type_ == RequestType::kChangeKeys && error.code == ErrorCode::kUnsupported &&
-      shared_.is_standalone && !tried_level_) {
+  if (changes && error.code == ErrorCode::kUnsupported && MayRaiseLevel()) {
     return StartRequest(RequestType::kSetFeatureLevel);
   }
   return Fail(error);
 }
 
 JobExecutor::Next JobExecutor::Fail(const Error& error) {
+  // A subscription is acknowledged in any case. Libraries also poll, so they work without messages.
+  if (request_type_ == RequestType::kSubscribe) {
+    if (RefusalOf(error) == Refusal::kDenied) {
+      failure_ = {Refusal::kDenied, "the subscription gets no messages: " + error.message};
+    }
+    return Next::kDone;
+  }
   // Libraries retry by themselves after LOADING, so that code is used only if nothing was changed.
   if (may_have_applied_) {
     return Finish(Value::Error(
-        "UNKNOWNOUTCOME the leader was lost: the command may or may not have taken effect"));
+        "UNKNOWNOUTCOME the leader was lost: the command may or may not have taken effect",
+        Refusal::kUnavailable));
   }
   if (error.code == ErrorCode::kUnsupported) {
-    const std::uint32_t level = RequiredLevel();
-    const char* which = level == core::KeyMessages::kFirstLevel ? "" : " with long keys";
-    // This is logged because some libraries treat any error as "the lock is held".
-    if (shared_.logged_feature_level < level) {
-      shared_.logged_feature_level = level;
-      log::Warning("Redis lock commands{} are refused until you run `holdfast feature-level {}`",
-                   which, level);
-    }
-    return Finish(
-        Value::Error(fmt::format("ERR Redis locks{0} need feature level {1}; when all nodes run "
-                                 "this release, run `holdfast feature-level {1}`",
-                                 which, level)));
+    return Finish(ExplainFeatureLevel());
   }
   return Finish(Value::Error(fmt::format("{} {}{}{}", RedisErrorCode(error.code), error.message,
-                                         error.limit.empty() ? "" : "; limit: ", error.limit)));
+                                         error.limit.empty() ? "" : "; limit: ", error.limit),
+                             RefusalOf(error)));
+}
+
+Value JobExecutor::ExplainFeatureLevel() const {
+  const std::vector<core::KeyStep> steps = working_set_.BuildSteps();
+  if (std::any_of(steps.begin(), steps.end(), IsAboveDefaultLimit)) {
+    return Value::Error(
+        "ERR invalid expire time: a lock needs an expiry no longer than the namespace's "
+        "redis_ttl_max, which is 7 days below feature level 5",
+        Refusal::kExpiry);
+  }
+  const std::uint32_t level = RequiredLevel();
+  const auto any_step = [&](const auto& is) { return std::any_of(steps.begin(), steps.end(), is); };
+  const char* what = "Redis locks with long keys";
+  if (level == core::KeyMessages::kFirstLevel) {
+    what = "Redis locks";
+  } else if (job_.type == Job::Type::kWalk) {
+    what = "SCAN, KEYS, DBSIZE and FLUSHDB";
+  } else if (any_step([](const core::KeyStep& step) { return !step.IsAboutKey(); })) {
+    what = "INCR and PUBLISH";
+  } else if (any_step([](const core::KeyStep& step) { return step.ttl > core::kKeyTtlDefault; })) {
+    what = "Redis locks of more than 24 hours";
+  }
+  return Value::Error(fmt::format("ERR {0} need feature level {1}; when all nodes run this "
+                                  "release, run `holdfast feature-level {1}`",
+                                  what, level),
+                      Refusal::kFeatureLevel);
 }
 
 }  // namespace holdfast::redis_locks

@@ -5,13 +5,16 @@
 // engine.
 #pragma once
 
+#include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "absl/container/btree_set.h"
 #include "service/engine/front.h"
 #include "service/redis_locks/commands.h"
+#include "service/redis_locks/keyspace_walk.h"
 
 namespace holdfast::redis_locks {
 
@@ -29,7 +32,8 @@ struct SharedState {
   // These are the sequence numbers of the changes in flight. The engine may forget the results of
   // all that are lower than the lowest one.
   absl::btree_set<std::uint64_t> pending_sequences;
-  std::uint32_t logged_feature_level = 0;  // The highest level that a warning has asked for.
+  // The connections of the front report each refusal to this.
+  std::function<void(const RefusalNote&, const RefusedClient&)> on_refusal;
 };
 
 // Returns the namespace that stands for a database of SELECT.
@@ -63,7 +67,21 @@ using WatchedKeys = std::map<std::string, core::KeyVersion>;
 // The work that one command of a client causes.
 struct Job {
   // kQueuedScript runs nothing. It checks the right to a script that was queued after MULTI.
-  enum class Type : std::uint8_t { kCommand, kWatch, kTransaction, kQueuedScript };
+  // kSubscribe sends one request before it acknowledges a subscription. That reports a missing
+  // right, and makes sure that the subscription of an agent has reached the service.
+  enum class Type : std::uint8_t {
+    kCommand,
+    kWatch,
+    kTransaction,
+    kQueuedScript,
+    kWalk,
+    kSubscribe
+  };
+  struct Subscribing {
+    Value acknowledgements;
+    std::vector<std::string> channels = {};
+  };
+
   Type type = Type::kCommand;
   std::int64_t database = 0;
   ClientIdentity client = {};
@@ -74,6 +92,11 @@ struct Job {
   Duration waited{};
   // The right to use scripts is checked before anything else.
   bool uses_scripts = false;
+  WallTime now{};  // This is the front's wall clock when the job began.
+  // These are set for kWalk, for kSubscribe and for INCR, and are null otherwise.
+  std::unique_ptr<KeyspaceWalk> walk = nullptr;
+  std::unique_ptr<Subscribing> subscribing = nullptr;
+  std::unique_ptr<AcquiredLock> last_lock = nullptr;
 };
 
 class JobExecutor {
@@ -108,6 +131,16 @@ class JobExecutor {
 
   const Value& reply() const { return reply_; }
   const Job& job() const { return job_; }
+  // Returns why the finished job, or a command in it, was refused. The reason is kNone otherwise.
+  const RefusalNote& refusal() const {
+    return failure_.reason != Refusal::kNone ? failure_ : working_set_.refusal();
+  }
+  // Updates the lock that the connection has acquired last with what the finished job has done.
+  void UpdateLastLock(AcquiredLock& last) const {
+    if (applied_) {
+      working_set_.UpdateLastLock(last);
+    }
+  }
 
  private:
   enum class RequestType : std::uint8_t {
@@ -117,12 +150,19 @@ class JobExecutor {
     kFindScript,
     kStoreScript,
     kSetFeatureLevel,
-    kCreateNamespace
+    kCreateNamespace,
+    kWalk,
+    kSubscribe
   };
 
   Next Start();
   Next Evaluate();
-  Value RunJob();
+  // INCR returns `token` in this run.
+  Value RunJob(std::int64_t token);
+  Next ProposeChanges();
+  Next OnPage(const engine::Reply& response);
+  bool MayRaiseLevel() const;
+  Value ExplainFeatureLevel() const;
   Next OnOutcome(const core::Outcome& outcome);
   // Returns the feature level that the changes of the last run need.
   std::uint32_t RequiredLevel() const;
@@ -135,10 +175,12 @@ class JobExecutor {
   WorkingSet working_set_;
   ScriptContext scripts_;
   Value reply_;
+  RefusalNote failure_;  // This is set if the job has ended with an error of its own.
   RequestType request_type_ = RequestType::kReadKeys;
   bool allow_stale_read_;
   std::uint64_t sequence_ = 0;  // This numbers the proposed change.
   bool may_have_applied_ = false;
+  bool applied_ = false;
   // Each setup request is tried once. If the change still fails, the client gets that error.
   bool tried_level_ = false;
   bool tried_namespace_ = false;

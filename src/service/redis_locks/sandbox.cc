@@ -9,6 +9,7 @@
 #include "common/base/check.h"
 #include "common/base/lock_name.h"
 #include "service/core/keys/messages.h"
+#include "service/redis_locks/lua_pattern.h"
 
 namespace holdfast::redis_locks {
 namespace {
@@ -25,11 +26,11 @@ constexpr std::size_t kBytesPerStep = 512;
 constexpr int kDepthMax = 8;
 constexpr int kGarbageKibMax = 128;
 
-// Builds the environment of scripts, which can reach only what is named here. Patterns, rep, sort
-// and move are left out, because one call of them can take unbounded time. The prelude returns the
-// read-only globals that scripts see, and the table behind them.
+// Builds the environment of scripts, which can reach only what is named here. Lua's patterns, rep,
+// sort and move are left out, because one call of them can take unbounded time. The prelude returns
+// the read-only globals that scripts see, and the table behind them.
 constexpr std::string_view kPrelude = R"(
-local call, quiet_call, try, spend = ...
+local call, quiet_call, try, find, spend = ...
 local function quoted(name)  -- the text of a table or function is its address
   local kind = type(name)
   return (kind == "table" or kind == "function") and "a key that is a " .. kind or "'" .. tostring(name) .. "'"
@@ -61,6 +62,7 @@ local function plain(value)  -- addresses differ from run to run
 end
 function globals.tostring(value) return tostring(plain(type(value) == "table" and rawget(value, "err") or value)) end
 local text = some(string, "char len lower reverse sub upper")
+text.find = find
 function text.byte(of, from, to)
   if to then spend(#string.sub(of, from or 1, to)) end
   return string.byte(of, from, to)
@@ -144,6 +146,41 @@ std::string_view TextAt(lua_State* lua, int index) {
   return {text, size};
 }
 
+// Works like Lua's string.find, and charges steps for its comparisons.
+int FindInString(lua_State* lua) {
+  constexpr std::int64_t kComparisonsPerStep = 16;
+  luaL_checkstring(lua, 1);
+  luaL_checkstring(lua, 2);
+  const std::string_view text = TextAt(lua, 1);
+  const lua_Integer first = std::max(luaL_optinteger(lua, 3, 1), -lua_Integer{std::ssize(text)});
+  const lua_Integer from =
+      first < 0 ? std::ssize(text) + first : std::max<lua_Integer>(first - 1, 0);
+  const std::int64_t granted = GetBudget(lua).steps * kComparisonsPerStep;
+  std::int64_t left = granted;
+  const Result<std::vector<TextSpan>> spans = FindLuaPattern(
+      {text, TextAt(lua, 2), static_cast<std::size_t>(from), lua_toboolean(lua, 4) != 0}, left);
+  ChargeSteps(lua, 1 + (granted - left) / kComparisonsPerStep);
+  if (!spans.ok()) {
+    return luaL_error(lua, "%s", spans.error().message.c_str());
+  }
+  if (spans->empty()) {
+    lua_pushnil(lua);
+    return 1;
+  }
+  const int count = static_cast<int>(spans->size()) + 1;
+  luaL_checkstack(lua, count, nullptr);
+  lua_pushinteger(lua, static_cast<lua_Integer>(spans->front().begin) + 1);
+  lua_pushinteger(lua, static_cast<lua_Integer>(spans->front().end));
+  for (const TextSpan& capture : std::span(*spans).subspan(1)) {
+    if (capture.is_position) {
+      lua_pushinteger(lua, static_cast<lua_Integer>(capture.begin) + 1);
+    } else {
+      lua_pushlstring(lua, text.data() + capture.begin, capture.end - capture.begin);
+    }
+  }
+  return count;
+}
+
 void Push(lua_State* lua, const Value& value) {  // NOLINT(misc-no-recursion)
   if (value.type == Value::Type::kInteger) {
     lua_pushinteger(lua, value.number);
@@ -216,7 +253,9 @@ Value ToReply(lua_State* lua, int depth) {  // NOLINT(misc-no-recursion)
                                                                             : Value();
   }
   if (const auto error = GetStringField(lua, "err")) {
-    return Value::Error(error->find(' ') == std::string::npos ? "ERR " + *error : *error);
+    // Some libraries return an error for a lock that is held, which is no refusal by Holdfast.
+    return Value::Error(error->find(' ') == std::string::npos ? "ERR " + *error : *error,
+                        Refusal::kNone);
   }
   if (const auto status = GetStringField(lua, "ok")) {
     return {Value::Type::kStatus, 0, *status};
@@ -265,12 +304,13 @@ Sandbox::Sandbox() : budget_{.bytes = kBytesMax}, lua_(lua_newstate(Allocate, &b
     lua_pushcfunction(lua_, CallCommand<true>);
     lua_pushcfunction(lua_, CallCommand<false>);
     lua_pushcfunction(lua_, ProtectedCall);
+    lua_pushcfunction(lua_, FindInString);
     const lua_CFunction spend = [](lua_State* lua) {
       ChargeSteps(lua, luaL_checkinteger(lua, 1));
       return 0;
     };
     lua_pushcfunction(lua_, spend);
-    lua_call(lua_, 4, 2);
+    lua_call(lua_, 5, 2);
     lua_rawseti(lua_, LUA_REGISTRYINDEX, kGlobals);
     lua_rawseti(lua_, LUA_REGISTRYINDEX, kSealed);
   });
@@ -372,9 +412,10 @@ Value Sandbox::Run(const std::string& code, Arguments keys, Arguments arguments,
       lua_error(lua_);
     }
     reply = ToReply(lua_, 0);
+    reply.refusal = status == LUA_OK ? Refusal::kNone : Refusal::kScriptError;
   });
   steps -= granted - budget_.steps;
-  return failure.has_value() ? Value::Error("ERR " + *failure) : reply;
+  return failure.has_value() ? Value::Error("ERR " + *failure, Refusal::kScriptError) : reply;
 }
 
 }  // namespace holdfast::redis_locks

@@ -39,6 +39,12 @@ Result<const Script*> ScriptCache::GetOrCompile(std::string_view text) {
   return &scripts_.front();
 }
 
+void ScriptCache::Clear() {
+  by_sha1_.clear();
+  by_text_.clear();
+  scripts_.clear();
+}
+
 const Script* ScriptContext::FindBySha1(std::string_view sha1) {
   if (const Script* known = cache_.FindBySha1(sha1)) {
     return known;

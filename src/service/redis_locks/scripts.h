@@ -20,11 +20,13 @@ struct Script {
   std::string code;
 };
 
-// A least-recently-used cache. A returned pointer is valid until the next call of GetOrCompile.
+// A least-recently-used cache. A returned pointer is valid until the next call of GetOrCompile or
+// Clear.
 class ScriptCache {
  public:
   Result<const Script*> GetOrCompile(std::string_view text);
   const Script* FindBySha1(std::string_view sha1) { return Lookup(by_sha1_, sha1); }
+  void Clear();
   Sandbox& sandbox() { return sandbox_; }
 
  private:
@@ -53,6 +55,8 @@ class ScriptContext {
   const Script* FindBySha1(std::string_view sha1);
   // Implements SCRIPT LOAD, which makes the script available on all nodes.
   Result<const Script*> Load(std::string_view text);
+  // Implements SCRIPT FLUSH. The scripts in the log stay, since a digest always means one text.
+  void Flush() { cache_.Clear(); }
 
   // Returns the digests to look up in the log. OnLookupResult takes the response for the first one.
   const std::set<std::string>& to_find() const { return to_find_; }

@@ -10,6 +10,8 @@
 #include <string_view>
 #include <vector>
 
+#include "service/redis_locks/refusal.h"
+
 namespace holdfast::redis_locks {
 
 // The first argument is the name of the command.
@@ -33,7 +35,9 @@ struct Value {  // NOLINT(misc-no-recursion)
   static Value Bytes(std::string_view bytes) { return {Type::kBytes, 0, std::string(bytes)}; }
   static Value Ok() { return {Type::kStatus, 0, "OK"}; }
   // The first word of `text` is the error code, such as ERR.
-  static Value Error(std::string text) { return {Type::kError, 0, std::move(text)}; }
+  static Value Error(std::string text, Refusal refusal = Refusal::kInvalidCommand) {
+    return {Type::kError, 0, std::move(text), {}, refusal};
+  }
   static Value Array(std::vector<Value> items = {}) {
     return {Type::kArray, 0, {}, std::move(items)};
   }
@@ -43,6 +47,8 @@ struct Value {  // NOLINT(misc-no-recursion)
   std::int64_t number = 0;
   std::string text = {};
   std::vector<Value> items = {};
+  // For an error, this says how it is counted. It is kNone if the error is not a refusal.
+  Refusal refusal = Refusal::kNone;
 };
 
 // Compares an argument with an upper-case keyword, ignoring the case of the argument.
@@ -56,6 +62,12 @@ inline std::optional<std::int64_t> ParseInteger(std::string_view argument) {
   std::int64_t number = 0;
   const auto [end, error] = std::from_chars(argument.begin(), argument.end(), number);
   return error == std::errc() && end == argument.end() ? std::optional(number) : std::nullopt;
+}
+
+// Returns whether these are valid options of FLUSHDB or SCRIPT FLUSH. Both modes are synchronous.
+inline bool IsFlushMode(Arguments options) {
+  return options.empty() || (options.size() == 1 && (EqualsKeyword(options[0], "SYNC") ||
+                                                     EqualsKeyword(options[0], "ASYNC")));
 }
 
 inline Value NotAnIntegerError() {

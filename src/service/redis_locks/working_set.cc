@@ -82,6 +82,17 @@ Duration WorkingSet::TimeToLive(Key key) {
                            : core::KeyStep{.ttl = change->ttl}.Lifetime();
 }
 
+Duration WorkingSet::TtlToKeep(Key key) {
+  if (!Exists(key)) {
+    return {};
+  }
+  if (const Change* change = LastChange(key)) {
+    return change->ttl;
+  }
+  const Duration left = entries_[key].state.left;
+  return core::IsEndless(left) ? Duration{} : std::max(left, core::kKeyTtlMin);
+}
+
 core::Token WorkingSet::TokenOf(Key key) {
   const core::KeyState& state = entries_[key].state;
   const bool replaced = LastChange(key) != nullptr && Peek(key) != state.value;
@@ -95,15 +106,34 @@ core::KeyVersion WorkingSet::VersionOf(Key key) {
 
 // A library that deletes a key without reading it assumes that the key is its own. That is allowed
 // only for the identity and address that acquired it.
-bool WorkingSet::MayChange(Key key) const {
+bool WorkingSet::MayChange(Key key) {
   const core::KeyState& state = entries_[key].state;
   // An agent removes the owner from the keys of an identity that has `any_address`.
   const bool address_matches =
       state.owner == client_.owner || client_.any_address || state.owner.empty();
-  return state.status == KeyStatus::kFree ||
-         (state.status < KeyStatus::kNative &&
-          (entries_[key].value_was_read ||
-           (state.principal == client_.principal && address_matches)));
+  if (state.status >= KeyStatus::kNative) {
+    NoteRefusal(Refusal::kNativeLock, "no Redis command can change the lock of a native client",
+                key);
+    return false;
+  }
+  if (state.status == KeyStatus::kFree || entries_[key].value_was_read) {
+    return true;
+  }
+  if (state.principal != client_.principal) {
+    NoteRefusal(
+        Refusal::kOtherIdentity,
+        "the command does not check the value of a lock that was acquired by the identity " +
+            state.principal,
+        key);
+    return false;
+  }
+  if (!address_matches) {
+    NoteRefusal(Refusal::kOtherAddress,
+                "the command does not check the value of a lock that was acquired by " +
+                    state.owner + "; see any_address",
+                key);
+  }
+  return address_matches;
 }
 
 bool WorkingSet::Put(Key key, std::string_view value, Duration ttl) {
@@ -116,6 +146,9 @@ bool WorkingSet::Put(Key key, std::string_view value, Duration ttl) {
       entry.state.status =
           entry.state.status == KeyStatus::kEnding ? KeyStatus::kNative : entry.state.status;
     }
+    NoteRefusal(Refusal::kNotExtendable,
+                "the lock is being broken, has reached hold_max, or was restored from a backup",
+                key);
     needs_rerun_ = true;
     return false;
   }
@@ -141,7 +174,56 @@ bool WorkingSet::Erase(Key key) {
   return true;
 }
 
+void WorkingSet::Publish(std::string_view channel, std::string_view message) {
+  changes_.push_back(
+      {kNoLock, std::string(message), {}, core::KeyAction::kPublish, LockNameOfKey(channel)});
+}
+
+void WorkingSet::DrawToken(Key counter) {
+  changes_.push_back({kNoLock, "", {}, core::KeyAction::kDrawToken, entries_[counter].resource});
+}
+
+bool WorkingSet::draws_token() const {
+  return std::any_of(changes_.begin(), changes_.end(), [](const Change& change) {
+    return change.action == core::KeyAction::kDrawToken;
+  });
+}
+
+bool WorkingSet::SetsValueWithPrefix(std::string_view prefix) const {
+  return std::any_of(changes_.begin(), changes_.end(), [&](const Change& change) {
+    return change.key != kNoLock && change.value.has_value() && change.value->starts_with(prefix) &&
+           &change == LastChange(change.key);
+  });
+}
+
+void WorkingSet::NoteRefusal(Refusal reason, std::string_view detail, Key key) {
+  if (refusal_.reason == Refusal::kNone) {
+    refusal_ = {reason, std::string(detail), key < entries_.size() ? entries_[key].resource : ""};
+  }
+}
+
+void WorkingSet::UpdateLastLock(AcquiredLock& last) const {
+  for (const Change& change : changes_) {
+    if (change.key == kNoLock) {
+      continue;
+    }
+    const Entry& entry = entries_[change.key];
+    if (!change.value.has_value()) {
+      if (entry.resource == last.resource) {
+        last.resource.clear();
+      }
+    } else if (entry.state.status == KeyStatus::kFree || entry.resource == last.resource) {
+      last.resource = entry.resource;
+      last.value = *change.value;
+    }
+  }
+}
+
 void WorkingSet::BeginRun() {
+  // A rerun only repeats the refusal of the run before it, in the way that the library expects.
+  if (!needs_rerun_) {
+    refusal_.reason = Refusal::kNone;
+  }
   changes_.clear();
   needs_rerun_ = false;
   needs_fresh_read_ = false;
@@ -205,6 +287,11 @@ std::vector<core::KeyStep> WorkingSet::BuildSteps() const {
   }
   std::sort(steps.begin(), steps.end(),
             [](const auto& a, const auto& b) { return a.resource < b.resource; });
+  for (const Change& change : changes_) {
+    if (change.action.has_value()) {
+      steps.push_back({change.resource, {}, *change.action, *change.value});
+    }
+  }
   return steps;
 }
 

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "service/core/keys/messages.h"
+#include "service/redis_locks/refusal.h"
 
 namespace holdfast::redis_locks {
 
@@ -18,6 +19,12 @@ struct ClientIdentity {
   std::string principal = {};
   std::string owner = {};    // This names the client's machine.
   bool any_address = false;  // All machines of the principal count as one.
+};
+
+// A lock that a connection has acquired. The resource is empty if there is none.
+struct AcquiredLock {
+  std::string resource = {};
+  std::string value = {};
 };
 
 class WorkingSet {
@@ -38,6 +45,10 @@ class WorkingSet {
   std::string ValueOf(Key key);
   // Returns the remaining time of an existing key.
   Duration TimeToLive(Key key);
+  // Returns the `ttl` for Put with which the key keeps its expiry.
+  Duration TtlToKeep(Key key);
+  // Returns the value of an existing key, but gives no right to change the key.
+  std::string Peek(Key key) const;
   // Returns the fencing token of an existing key. It is 0 if the key is in its lock-delay, or if
   // this run has set a new value, which has no token yet.
   core::Token TokenOf(Key key);
@@ -51,6 +62,16 @@ class WorkingSet {
   bool Put(Key key, std::string_view value, Duration ttl);
   bool SetTtl(Key key, Duration ttl);
   bool Erase(Key key);
+  // Adds a message, which is published if and when the changes are committed. The channel must be a
+  // valid key.
+  void Publish(std::string_view channel, std::string_view message);
+  // Asks for a fencing token, which is known only when the changes are committed.
+  void DrawToken(Key counter);
+  bool draws_token() const;
+  // Returns whether this run leaves a key with a value that has this prefix.
+  bool SetsValueWithPrefix(std::string_view prefix) const;
+  // Records the first refusal of this run.
+  void NoteRefusal(Refusal reason, std::string_view detail, Key key = 0);
 
   std::size_t change_count() const { return changes_.size(); }
   // Discards all changes but the first `count`.
@@ -79,6 +100,13 @@ class WorkingSet {
   void SetKeyStates(std::vector<core::KeyState>&& states);
   // Returns the conditional steps to propose, or none if the run changed nothing.
   std::vector<core::KeyStep> BuildSteps() const;
+  // Updates the lock that the connection has acquired last, after the changes were committed.
+  void UpdateLastLock(AcquiredLock& last) const;
+  const RefusalNote& refusal() const { return refusal_; }
+  // Returns the name of the first key, or an empty string.
+  std::string_view first_resource() const {
+    return entries_.empty() ? std::string_view() : entries_.front().resource;
+  }
 
  private:
   struct Entry {
@@ -91,17 +119,21 @@ class WorkingSet {
     Key key = 0;
     std::optional<std::string> value;  // The key is erased if this is nullopt.
     Duration ttl{};
+    // A message or a token is a step of its own, and has kNoLock as its key.
+    std::optional<core::KeyAction> action = std::nullopt;
+    std::string resource = {};
   };
 
   const Change* LastChange(Key key) const;
-  bool MayChange(Key key) const;
+  // Notes a refusal if the answer is no.
+  bool MayChange(Key key);
   bool IsAssumedAbsent(const Entry& entry) const;
-  std::string Peek(Key key) const;
 
   ClientIdentity client_;
   std::vector<Entry> entries_;
   std::size_t read_count_ = 0;
   std::vector<Change> changes_;
+  RefusalNote refusal_;
   bool has_too_many_keys_ = false;
   bool long_keys_are_absent_ = false;
   bool needs_rerun_ = false;

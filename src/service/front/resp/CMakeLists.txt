@@ -3,8 +3,8 @@ holdfast_module(resp_front
           limit_commands.cc poller.cc redis_client.cc resp_at_agent.cc resp_connection.cc
           resp_front.cc resp_limits.cc resp_listener.cc resp_parser.cc resp_replies.cc
           resp_session.cc resp_timeouts.cc resp_verbs.cc resp_watches.cc take_pacer.cc
-          throttle_setup.cc
-  DEPS api base core engine front grpc limits net observe redis_locks
+          refusal_reporter.cc resp_channels.cc throttle_setup.cc
+  DEPS api base core engine front grpc limits net observe redis_locks rights
   LIBS fmt::fmt
   TESTS client_stream_test.cc limit_commands_test.cc resp_parser_test.cc resp_verbs_test.cc
         take_pacer_test.cc throttle_setup_test.cc

@@ -3,6 +3,7 @@
 
 #include "common/base/errors.h"
 #include "service/front/resp/resp_parser.h"
+#include "service/rights/rights.h"
 
 namespace holdfast::resp {
 
@@ -43,6 +44,7 @@ class RedisClient::RunningJob final : public front::Call {
       return true;
     } else if (next == Next::kSendRequest) {
       engine::Request request = executor_.BuildRequest();
+      auth::NarrowScan(*caller_, request);
       const Status permitted =
           executor_.is_setup_request() ? Status() : loop().Permit(*caller_, request);
       // An agent permits everything here, so its check has to be passed on to the session proxy.
@@ -55,6 +57,7 @@ class RedisClient::RunningJob final : public front::Call {
       }
       executor_.Fail(permitted.error());
     }
+    client_->ReportRefusal(executor_.refusal(), caller_);
     client_->state_.OnJobFinished(executor_);
     client_->on_reply_(cookie_, executor_.reply());
     return false;
@@ -72,9 +75,19 @@ void RedisClient::Run(redis_locks::Arguments arguments, const Caller& caller, st
   auto result = state_.Accept(arguments, {caller->principal, owner_, caller->any_address});
   if (auto* job = std::get_if<redis_locks::Job>(&result)) {
     job->waited = loop_.clock().Now() - arrived;
+    job->now = loop_.clock().Wall();
     new RunningJob(*this, caller, cookie, std::move(*job));
   } else {
-    on_reply_(cookie, std::get<redis_locks::Value>(result));
+    const auto& reply = std::get<redis_locks::Value>(result);
+    ReportRefusal({reply.refusal, reply.text}, caller);
+    on_reply_(cookie, reply);
+  }
+}
+
+void RedisClient::ReportRefusal(const redis_locks::RefusalNote& note, const Caller& caller) const {
+  if (note.reason != redis_locks::Refusal::kNone) {
+    const std::string_view principal = caller != nullptr ? caller->principal : std::string_view();
+    shared_.on_refusal(note, {principal, owner_, state_.database()});
   }
 }
 

@@ -34,6 +34,8 @@ class RedisClient : public std::enable_shared_from_this<RedisClient> {
   // and may run before this returns.
   void Run(redis_locks::Arguments arguments, const Caller& caller, std::uint32_t cookie,
            BootTime arrived);
+  // Counts and logs a refusal, if the note has one. `caller` is null before authentication.
+  void ReportRefusal(const redis_locks::RefusalNote& note, const Caller& caller) const;
   // Discards all further replies. `unread` holds the commands that were received but not started.
   void OnDisconnect(std::string_view unread, const Caller& caller);
 

@@ -9,6 +9,7 @@ RespConnection::RespConnection(front::Loop& loop, redis_locks::SharedState& redi
                                Poller& poller, TimeoutMonitor& timeouts, TakePacer& pacer,
                                const front::AcceptedConnection& arrival, const AgentExtras& extras)
     : front::Call(loop),
+      poller_(poller),
       pacer_(pacer),
       extension_(extras.extension),
       on_socket_(arrival.on_socket),
@@ -31,6 +32,11 @@ RespConnection::RespConnection(front::Loop& loop, redis_locks::SharedState& redi
 RespConnection::~RespConnection() {
   for (const auto& [id, watch] : watches_) {
     Unsubscribe(watch);
+  }
+  for (const auto& [subscription, watch] : channel_watches_) {
+    if (watch.id != 0) {
+      Unsubscribe(watch);
+    }
   }
   if (loop().agent_hooks() != nullptr) {
     loop().NoteClosed(session_.id);
@@ -73,15 +79,15 @@ void RespConnection::Execute(const std::vector<std::string_view>& arguments) {
   }
   if (session_.caller == nullptr) {
     loop().AuditDenial("", "AUTH", "", {ErrorCode::kUnauthenticated, "no token", "", ""});
+    redis_->ReportRefusal({redis_locks::Refusal::kDenied, "authentication required"}, nullptr);
     Answer([](RespWriter& writer) { writer.Error("NOAUTH", "authentication required"); });
     return;
   }
   if (verb == nullptr) {
     if (!ExecuteWatch(arguments)) {
-      Answer([&](RespWriter& writer) {
-        writer.Error("ERR",
-                     "unknown command '" + std::string(arguments.front().substr(0, 64)) + "'");
-      });
+      const std::string why = "unknown command '" + std::string(arguments[0].substr(0, 64)) + "'";
+      redis_->ReportRefusal({redis_locks::Refusal::kUnknownCommand, why}, session_.caller);
+      Answer([&](RespWriter& writer) { writer.Error("ERR", why); });
     }
     return;
   }
@@ -118,6 +124,11 @@ void RespConnection::ExecuteRedis(const std::vector<std::string_view>& arguments
   NewSlot().of_redis = true;
   redis_->Run(arguments, session_.caller, CookieOfLast(), received_at_);
   session_.subscribed = redis_->state().subscribed();
+  // A command either adds subscriptions or ends some.
+  if (redis_->state().subscriptions().all().size() != channel_watches_.size()) {
+    awaits_subscription_ = !slots_.empty();
+    UpdateChannelWatches();
+  }
 }
 
 void RespConnection::OnRedisAnswer(std::uint32_t cookie, const redis_locks::Value& value) {
@@ -127,6 +138,9 @@ void RespConnection::OnRedisAnswer(std::uint32_t cookie, const redis_locks::Valu
   WriteValue(value, writer);
   held_back_ += slot.reply.size();
   FlushSlots();
+  if (std::exchange(awaits_subscription_, false)) {
+    wake_();
+  }
   loop().FlushLater(*this);
 }
 

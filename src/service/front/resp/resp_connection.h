@@ -1,5 +1,6 @@
 // One client of the RESP front. It passes the commands of its ClientStream to the engine, and
-// replies in order. Its pushes are in resp_watches.cc, and its rate limits in resp_limits.cc.
+// replies in order. Its pushes are in resp_watches.cc and resp_channels.cc, and its rate limits in
+// resp_limits.cc.
 #pragma once
 
 #include <deque>
@@ -114,6 +115,12 @@ class RespConnection final : public front::Call, private ClientStream::Handler {
   void PumpWatch(std::uint32_t id, Watching& watch);
   void QueryLeader(std::uint32_t id, Watching& watch);
   void PushLeader(std::uint32_t id, engine::Reply& reply);
+  void UpdateChannelWatches();
+  void RetryChannelWatchesLater();
+  void OnChannelRetry(bool ok);
+  void PumpChannels();
+  void PushMessage(const redis_locks::Subscription& subscription, const engine::WatchItem& item);
+  void ReportLostMessages(const redis_locks::Subscription& subscription, const std::string& why);
   void PushOutcome(std::uint32_t cookie, engine::Reply& reply);
 
   Slot& NewSlot() {
@@ -135,6 +142,7 @@ class RespConnection final : public front::Call, private ClientStream::Handler {
 
   RespSession session_;
   std::shared_ptr<RedisClient> redis_;
+  Poller& poller_;
   TakePacer& pacer_;
   TakePacer::Usage take_usage_;
   const std::shared_ptr<CommandExtension> extension_;  // This may be null.
@@ -154,6 +162,11 @@ class RespConnection final : public front::Call, private ClientStream::Handler {
   std::uint32_t next_async_ = 0;
   Watches watches_;
   std::uint32_t next_watch_ = 1;
+  // The id of a watch is 0 while it waits for a retry.
+  std::map<redis_locks::Subscription, Watching> channel_watches_;
+  bool awaits_subscription_ = false;  // A subscription is not acknowledged yet.
+  bool retries_channels_ = false;
+  Step<RespConnection> channel_retry_step_{*this, &RespConnection::OnChannelRetry};
   std::function<void()> wake_;
   bool events_wait_ = false;  // until what was answered is sent
   Step<RespConnection> released_step_{*this, &RespConnection::OnStreamReleased};

@@ -7,6 +7,7 @@
 #include <pthread.h>
 
 #include "common/net/connection_limiter.h"
+#include "service/front/resp/refusal_reporter.h"
 #include "service/front/resp/resp_connection.h"
 #include "service/front/resp/resp_listener.h"
 #include "service/observe/audit.h"
@@ -32,7 +33,9 @@ class RespFront final : public front::FrontHandle {
               {.max_calls = context.max_calls,
                .telemetry = context.telemetry,
                .quota = context.quota,
-               .agent_hooks = context.agent_hooks}) {}
+               .agent_hooks = context.agent_hooks}) {
+    redis_state_.on_refusal = std::bind_front(&RefusalReporter::Report, &refusals_);
+  }
   ~RespFront() override { Stop(Duration{}); }
   RespFront(const RespFront&) = delete;
   RespFront& operator=(const RespFront&) = delete;
@@ -132,6 +135,7 @@ class RespFront final : public front::FrontHandle {
                          }};
   Duration grace_{};  // read after the mailbox has told of the stop
   std::shared_ptr<front::Mailbox> mailbox_;
+  RefusalReporter refusals_{context_.telemetry};
   redis_locks::SharedState redis_state_{ToHex(RandomId()).substr(0, 15),
                                         !context_.runner.Replicated()};
   front::Loop loop_;

@@ -131,6 +131,10 @@ void Client(const Answering& a) {
     writer.Integer(static_cast<std::int64_t>(a.session.id));
   } else if (api::EqualsIgnoringCase(what, "SETINFO") && a.arguments.size() == 4) {
     writer.Simple("OK");  // which library it is does not matter here
+  } else if (api::EqualsIgnoringCase(what, "TRACKING")) {
+    writer.Error("ERR",
+                 "CLIENT TRACKING is not supported, because a cached lock can be out of date: turn "
+                 "off client-side caching, for example with DisableCache in rueidis");
   } else {
     writer.Error("ERR", "CLIENT supports only SETNAME, GETNAME, ID and SETINFO");
   }

@@ -109,6 +109,7 @@ void RespConnection::OnWake() {
   for (auto& [id, watch] : watches_) {
     PumpWatch(id, watch);
   }
+  PumpChannels();
   loop().FlushLater(*this);
 }
 
