@@ -3,19 +3,25 @@
 
 #include <fmt/core.h>
 
+#include "service/redis_locks/token_counter.h"
+
 namespace holdfast::sim {
 namespace {
 
 // A client relies on 950 ms of its 1000 ms TTL.
 constexpr Duration kAssumedHoldTime = Millis(950);
 constexpr Duration kRedisOperationTimeout = Seconds(8);
+constexpr const char* kReleaseScript =
+    "return redis.call('get', KEYS[1]) == ARGV[1] and redis.call('del', KEYS[1])";
+constexpr const char* kReleaseAndPublishScript =
+    "return redis.call('get', KEYS[1]) == ARGV[1] and redis.call('del', KEYS[1]) and "
+    "redis.call('publish', 'released', ARGV[1])";
 
 }  // namespace
 
 void KeyLoad::Prepare() {
   for (int node = 0; !prepared_; node = (node + 1) % site_.size()) {
-    site_.Serve(node,
-                core::Command{"admin", "", core::SetFeatureLevel{core::KeyMessages::kFirstLevel}},
+    site_.Serve(node, core::Command{"admin", "", core::SetFeatureLevel{first_level_}},
                 [this](engine::Reply&& response) {
                   prepared_ = prepared_ || std::holds_alternative<core::Outcome>(response.answer);
                 });
@@ -45,11 +51,19 @@ void KeyLoad::StartOperation(RedisClient& redis) {
     site_.Serve(redis.node, core::Command{"redis", "default", core::AllotToken{"elsewhere"}},
                 [](engine::Reply&& /*response*/) {});
   }
+  const bool has_extensions = level_ >= core::kKeyExtensionsLevel;
+  if (has_extensions && dice_.OneIn(60)) {
+    site_.Serve(redis.node, core::Command{"admin", "default", core::FlushKeys{}},
+                [](engine::Reply&& /*response*/) {});
+  }
   const std::string any_holder = redis.key + '#';
   std::vector<std::string_view> arguments;
   if (!redis.key.empty() && dice_.OneIn(3)) {
     redis.operation = Operation::kRead;
     arguments = {"GET", any_holder};
+  } else if (has_extensions && dice_.OneIn(6)) {
+    redis.operation = Operation::kIncrement;
+    arguments = {"INCR", "tokens"};
   } else if (redis.holds_until == BootTime()) {
     redis.operation = Operation::kAcquire;
     redis.key = fmt::format("key{}", dice_.Below(2));
@@ -61,11 +75,11 @@ void KeyLoad::StartOperation(RedisClient& redis) {
   } else {
     redis.operation = Operation::kRelease;
     redis.holds_until = {};
-    arguments = {"EVAL",
-                 "return redis.call('get', KEYS[1]) == ARGV[1] and redis.call('del', KEYS[1])", "1",
-                 redis.key, redis.value};
+    arguments = {"EVAL", has_extensions ? kReleaseAndPublishScript : kReleaseScript, "1", redis.key,
+                 redis.value};
   }
   redis.newest_when_sent = newest_[redis.key];
+  redis.highest_when_sent = highest_;
   redis_locks::Job job{.client = {"redis", redis.shared.id}};
   job.invocations.emplace_back(*redis_locks::FindCommand(arguments[0]), arguments);
   Schedule(redis, kRedisOperationTimeout, [this, &redis] { StartOperation(redis); });
@@ -105,6 +119,13 @@ void KeyLoad::CheckReply(RedisClient& redis, const redis_locks::Value& reply) {
       !reply.text.starts_with("UNKNOWNOUTCOME")) {
     denied_.insert(redis.value);
   }
+  if (redis.operation == Operation::kIncrement && !reply.is_error()) {
+    const auto token = static_cast<core::Token>(reply.number);
+    if (token <= redis.highest_when_sent || reply.number == redis_locks::kTokenPlaceholder) {
+      site_.Violated("I2: INCR returns a token that is not above those before it");
+    }
+    site_.Count("token drawn by INCR");
+  }
   if (done && !granted_.contains(redis.value)) {
     site_.Violated("I5: a key is answered as taken, and the log does not have it");
   }
@@ -117,13 +138,28 @@ void KeyLoad::CheckReply(RedisClient& redis, const redis_locks::Value& reply) {
 }
 
 void KeyLoad::OnApplied(const core::Batch& batch, const core::Applied& applied) {
+  for (const core::Outcome& outcome : applied.outcomes) {
+    if (const auto* set = std::get_if<core::FeatureLevelSet>(&outcome)) {
+      level_ = set->level;
+    } else if (const auto* changed = std::get_if<core::KeysChanged>(&outcome)) {
+      highest_ = std::max(highest_, changed->token);
+    } else if (std::holds_alternative<core::KeysFlushed>(outcome)) {
+      flushed_at_ = site_.now();
+      site_.Count("keys flushed");
+    }
+  }
   for (const core::Event& event : applied.events) {
+    if (event.kind == core::KeyMessages::kPublished) {
+      site_.Count("message published");
+    }
     if (!event.of_key || event.kind != core::EventKind::kGranted) {
       continue;
     }
     newest_[event.resource] = event.token;
+    highest_ = std::max(highest_, event.token);
     for (const RedisClient& redis : redis_clients_) {
-      if (redis.key == event.resource && site_.now() < redis.holds_until) {
+      if (redis.key == event.resource && site_.now() < redis.holds_until &&
+          flushed_at_ < redis.holds_until - kAssumedHoldTime) {
         site_.Violated("I7: " + event.resource + " is granted while a Redis client may rely on it");
       }
     }
@@ -140,8 +176,11 @@ void KeyLoad::OnApplied(const core::Batch& batch, const core::Applied& applied) 
 // A restored key may have had later holders that the new log does not know.
 void KeyLoad::OnStateLost() {
   newest_.clear();
+  level_ = 0;
+  highest_ = 0;
   for (RedisClient& redis : redis_clients_) {
     redis.newest_when_sent = 0;
+    redis.highest_when_sent = 0;
   }
 }
 

@@ -1,6 +1,7 @@
 // The simulator's workload for Redis locks. Clients acquire, read, extend and release a few keys at
-// random nodes, through the same JobExecutor that the RESP front uses. Their replies are checked
-// against the log.
+// random nodes, through the same JobExecutor that the RESP front uses. From feature level 5 on they
+// also publish their releases, draw tokens with INCR, and sometimes flush the database. Their
+// replies are checked against the log.
 #pragma once
 
 #include <deque>
@@ -14,7 +15,9 @@ namespace holdfast::sim {
 
 class KeyLoad final : public Load {
  public:
-  KeyLoad(Site& site, const Dice& dice) : site_(site), dice_(dice) {}
+  // The load raises the feature level to `level` before it starts.
+  KeyLoad(Site& site, const Dice& dice, std::uint32_t level = core::KeyMessages::kFirstLevel)
+      : site_(site), dice_(dice), first_level_(level) {}
 
   // The clients run inside the nodes' fronts, so the simulated network has none.
   std::vector<Client*> clients() override { return {}; }
@@ -24,7 +27,7 @@ class KeyLoad final : public Load {
   void CheckAtEnd() override;
 
  private:
-  enum class Operation { kAcquire, kRead, kExtend, kRelease };
+  enum class Operation { kAcquire, kRead, kExtend, kRelease, kIncrement };
   struct RedisClient {
     RedisClient(const std::string& name, bool standalone) : shared(name, standalone) {}
     redis_locks::SharedState shared;
@@ -36,6 +39,7 @@ class KeyLoad final : public Load {
     BootTime sent{};
     BootTime holds_until{};
     core::Token newest_when_sent = 0;
+    core::Token highest_when_sent = 0;
   };
 
   void StartOperation(RedisClient& redis);
@@ -47,6 +51,12 @@ class KeyLoad final : public Load {
 
   Site& site_;
   Dice dice_;
+  const std::uint32_t first_level_;
+  std::uint32_t level_ = 0;  // This is the feature level of the log, as far as it is known.
+  // This is the highest token that a key or an INCR has got.
+  core::Token highest_ = 0;
+  // A client cannot rely on a lock that it has asked for before this time.
+  BootTime flushed_at_ = BootTime::min();
   std::deque<RedisClient> redis_clients_;
   // This maps each key to its latest token.
   std::map<std::string, core::Token> newest_;

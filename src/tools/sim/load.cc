@@ -16,7 +16,9 @@ std::vector<std::unique_ptr<Load>> MakeLoads(Site& site, int clients, const Dice
     loads.push_back(std::make_unique<QuotaLoad>(site, quota_dice));
   }
   if (const Dice key_dice = dice.Split(200); Dice(key_dice).OneIn(5)) {
-    loads.push_back(std::make_unique<KeyLoad>(site, key_dice));
+    const std::uint32_t level =
+        dice.Split(202).OneIn(3) ? core::KeyMessages::kFirstLevel : core::kKeyExtensionsLevel;
+    loads.push_back(std::make_unique<KeyLoad>(site, key_dice, level));
   }
   // Mixed runs combine this load with the two before it.
   if (const Dice limits_dice = dice.Split(300); loads.size() == 1 && Dice(limits_dice).OneIn(3)) {

@@ -51,6 +51,7 @@ inline const std::vector<PlantedBug>& PlantedBugs() {
       {"key-guard-ignored", Bug::kKeyGuardIgnored},
       {"key-change-decided-twice", Bug::kKeyChangeDecidedTwice},
       {"stale-read-confirms-holder", Bug::kStaleReadConfirmsHolder},
+      {"outdated-change-publishes", Bug::kOutdatedChangePublishes},
       {"allotted-token-reused", Bug::kAllottedTokenReused},
       {"take-resent", Bug::kTakeResent},
       {"refund-without-permission", Bug::kRefundWithoutPermission},

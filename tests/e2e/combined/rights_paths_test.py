@@ -54,6 +54,7 @@ SAMPLES = {
 REDIS_SAMPLES = [line.split() for line in (
     "SET K v NX PX 20000", "GET K", "MGET K", "GETRANGE K 0 0", "EXISTS K", "PEXPIRE K 20000", "EXPIRE K 20",
     "PERSIST K", "DELEX K IFEQ v", "SETNX K v", "DEL K", "MSETNX K v", "UNLINK K", "MSET K v", "PTTL K", "TTL K",
+    "TYPE K", "GETDEL K", "PEXPIREAT K 1", "EXPIREAT K 1", "INCR K", "PUBLISH K m", "KEYS K",
     "EVAL S 1 K", "SCRIPT LOAD S", f"SCRIPT EXISTS {'0' * 40}", f"EVALSHA {'0' * 40} 0", "WATCH K", "MULTI",
     "EVAL S 1 K", "EXEC")]
 
@@ -235,7 +236,8 @@ class Batch:
         for number, words in enumerate(REDIS_SAMPLES):
             reply = self.client.connection.call(*(values.get(word, word) for word in words))
             self.decisions[f"{number} {words[0]}"] = (
-                self.client.code_of(reply) if isinstance(reply, Exception) else "OK" if "LOAD" in words else reply)
+                self.client.code_of(reply) if isinstance(reply, Exception)
+                else "OK" if "LOAD" in words or "INCR" in words else reply)
         return self.finish()
 
     def finish(self):

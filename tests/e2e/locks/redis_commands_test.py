@@ -4,10 +4,9 @@ import hashlib
 import json
 import pathlib
 import re
-import urllib.request
 
 from lib import harness
-from locks.redis_lib_case import LONG, NULL_ARRAY, ServerCase
+from locks.redis_lib_case import LONG, NULL_ARRAY, ServerCase, refusals, scrape
 
 DAY = 86_400_000
 RELEASE = "return ARGV[1] == redis.call('GET', KEYS[1]) and redis.call('DEL', KEYS[1]) or 0"
@@ -18,7 +17,8 @@ TAKE = "return redis.call('EXISTS', KEYS[1]) == 0 and redis.call('SET', KEYS[1],
 def blind_changes(key):
     """Returns the commands that do not check the value, and their replies to a client that is not the holder."""
     return ([f"DEL {key}", f"UNLINK {key}", f"DELEX {key}", f"PEXPIRE {key} 100", f"EXPIRE {key} 0", f"PERSIST {key}",
-             ("EVAL", "return redis.call('DEL', KEYS[1])", 1, key), f"SET {key} theirs XX"], [0] * 7 + [None])
+             ("EVAL", "return redis.call('DEL', KEYS[1])", 1, key), f"SET {key} theirs XX",
+             f"GETDEL {key}", f"SET {key} theirs XX GET"], [0] * 7 + [None] * 3)
 
 
 class Locks(ServerCase):
@@ -112,21 +112,21 @@ class Locks(ServerCase):
         self.assertEqual((self.call.lock("mine"), self.connect()("DEL mine")), ("OK", 1))
 
     def test_expiries(self):
-        self.refused(self.call.lock("day", ttl=DAY + 1), "^ERR .*24 hours")
-        self.assertEqual(self.call.lock("day", ttl=DAY), "OK")
-        self.refused(self.call("PEXPIRE", "day", DAY + 1), "^ERR .*24 hours")
-        self.assertEqual(self.call.state("day"), [(b"v", 86)])
+        self.refused(self.call.lock("day", ttl=7 * DAY + 1), "^ERR .*redis_ttl_max")
+        self.assertEqual(self.call.lock("day", ttl=7 * DAY), "OK")
+        self.refused(self.call("PEXPIRE", "day", 7 * DAY + 1), "^ERR .*redis_ttl_max")
+        self.assertEqual(self.call.state("day"), [(b"v", 605)])
         self.assertEqual(self.call.pipeline("MULTI", "PEXPIRE day 1", "PTTL day", "EXEC")[-1], [1, 100])
 
     def test_a_lock_without_expiry_gets_a_day_and_is_counted(self):
         def counted():
-            with urllib.request.urlopen(f"http://{self.http}/metrics", timeout=harness.DEADLINE) as page:
-                return int(re.search(rb"\nholdfast_redis_locks_without_expiry_total (\d+)", page.read())[1])
+            return int(re.search(r"\nholdfast_redis_locks_without_expiry_total (\d+)", scrape(self.http))[1])
         before = counted()
         self.call.pipeline("SET e1 v NX", "SETNX e2 v", "SETNX e2 w", "MULTI", "SETNX e3 v", "EXPIRE e3 1000", "EXEC")
         self.assertEqual(self.call.state("e1", "e2", "e3"), [(b"v", 86), (b"v", 86), (b"v", 1)])
         harness.wait_until(lambda: counted() == before + 2, lambda: f"{before} + 2, but {counted()}")
         self.assertEqual((self.call("PERSIST e3"), self.call.state("e3")), (1, [(b"v", 86)]))
+        self.assertIn("without an expiry will end after 24 hours", self.holdfast.logged())
 
     def assert_can_only_be_released(self, key):
         self.assertEqual(self.call.pipeline(("EVAL", EXTEND, 1, key, "v", 100), f"SET {key} v IFEQ v PX 100",
@@ -257,11 +257,13 @@ class Connections(ServerCase):
         for pattern, commands in {
                 "^ERR .*NX, XX or IFEQ": ["SET bad v", "SET bad v EX 9", "MSET bad v",
                                           "EVAL redis.call('SET','bad','v') 0"],
-                "^ERR syntax error; accepted": ["SET bad v NX GET", "SET bad v IFEQ", "DELEX bad IFNE v"],
-                "^ERR unknown command": ["HSET bad a b", "INCR bad", "SETEX bad 9 v", "FLUSHALL", "PUBLISH c m"],
+                "^ERR syntax error; accepted": ["SET bad v NX IFNE v", "SCAN 0 TYPE string", "SET bad v IFEQ",
+                                                "DELEX bad IFNE v"],
+                "^ERR unknown command": ["HSET bad a b", "INCRBY bad 2", "SETEX bad 9 v", "FLUSHALL", "ZADD bad 1 a"],
+                "^ERR CLIENT TRACKING .*DisableCache": ["CLIENT TRACKING ON OPTIN"],
                 "^ERR unknown command .* accepts SET": [f"EVAL redis.call('{name}',1) 0"
-                                                        for name in ("ZADD", "SELECT", "EVAL", "HOLDFAST.ACQUIRE")],
-                "^ERR unknown subcommand; accepted": ["SCRIPT FLUSH"]}.items():
+                                                        for name in ("FLUSHDB", "SELECT", "EVAL", "HOLDFAST.ACQUIRE")],
+                "^ERR unknown subcommand; accepted": ["SCRIPT KILL"]}.items():
             for answer in self.call.pipeline(*commands):
                 self.refused(answer, pattern)
         self.assertEqual(self.call("EXISTS bad"), 0)
@@ -271,8 +273,9 @@ class Connections(ServerCase):
                   "local function f() return 1 + f() end f()": "steps|memory",
                   "local s = 'x' for i = 1, 12 do s = s .. s end": "2.5 KB",
                   "local t = {} for i = 1, 4100 do t[i] = i end": "64 KiB",
-                  "local t = {} for i = 1, 600 do t[i] = ARGV[1] .. i end": "1 MiB", "unpack({}, 1, 1e9)": "steps"}
-        missing = "os io load require debug coroutine setmetatable _G cjson math.random string.rep ('').find".split()
+                  "local t = {} for i = 1, 600 do t[i] = ARGV[1] .. i end": "1 MiB", "unpack({}, 1, 1e9)": "steps",
+                  "ARGV[1]:find('.-.-.-.-y')": "steps"}
+        missing = "os io load require debug coroutine setmetatable _G cjson math.random string.rep ('').gsub".split()
         for text, pattern in {
                 **limits, **{f"pcall(function() {text} end)": pattern for text, pattern in limits.items()},
                 **{f"return {name}": "not available" for name in missing},
@@ -284,6 +287,79 @@ class Connections(ServerCase):
                 self.assertEqual(self.call("DEL box"), 0)
         self.refused(self.call("EVAL", b"\x1bLua", 0), "binary")
         self.assertEqual(self.call("EVAL", TAKE.ljust(16384), 1, "box", "v"), "OK")
+
+
+class Policies(ServerCase):
+    def test_the_limit_and_endless_locks_are_policies_that_need_level_5(self):
+        holdfast, file = self.holdfast, self.path("namespaces.json")
+        policy = holdfast.json("namespace", "get", "default")["policy"]
+        self.assertEqual((policy["redis_ttl_max_ms"], policy["redis_endless_locks"]), (7 * DAY, False))
+        holdfast.json("namespace", "export", file)
+        holdfast.json("namespace", "import", file)  # The defaults need no level.
+        create = ("namespace", "create", "redis-1", "--redis-ttl-max", "30d", "--redis-endless-locks", "true")
+        self.assertIn("feature level 5", holdfast.run(*create).err)
+        holdfast.json("feature-level", "5")
+        holdfast.json(*create)
+        self.assertIn("hold_max", holdfast.run("namespace", "set", "redis-1", "--hold-max", "1h").err)
+        holdfast.json("namespace", "export", file)
+        holdfast.json("namespace", "delete", "redis-1")
+        holdfast.json("namespace", "import", file)
+        self.assertEqual(self.call.pipeline("SELECT 1", f"SET month v NX PX {30 * DAY}", "SETNX endless v"),
+                         ["OK", "OK", 1])
+        self.refused(self.call.lock("longer", ttl=30 * DAY + 1), "^ERR .*redis_ttl_max")
+        holdfast.restart()
+        self.assertEqual(self.connect().pipeline("SELECT 1", "TTL endless", "DBSIZE"), ["OK", -1, 2])
+        self.assertNotIn("without an expiry", holdfast.logged())
+
+
+class Refusals(ServerCase):
+    def test_each_refusal_is_counted_and_the_first_of_a_reason_is_logged(self):
+        self.holdfast.json("namespace", "create", "redis-1", "--holds-per-tenant", "1")
+        self.holdfast.json("namespace", "create", "redis-2", "--strict", "true")
+        self.holdfast.json("acquire", "native", "--ttl", "10m")
+        key = 'Task "1"\n\x1b#secret'
+        self.call.pipeline(("SET", key, "v", "NX", "PX", LONG), ("SETNX", key, "w"), ("EVAL", RELEASE, 1, key, "w"))
+        self.assertEqual(set(refusals(scrape(self.http)).values()), {0})
+        self.assertEqual(self.connect(source="127.0.0.2").pipeline(*[("DEL", key)] * 50), [0] * 50)
+        self.call.pipeline("DEL native", f"SET a v NX PX {8 * DAY}", ("SETNX", "a", "v" * 2049), "SET a v", "HGET a b",
+                           "EVAL error() 0", "GET", "SELECT 1", "MSETNX a v b v", "SELECT 2", "SETNX a v")
+        counts = {reason: count for reason, count in refusals(scrape(self.http)).items() if count}
+        self.assertEqual(counts, {"other_address": 50, **dict.fromkeys(
+            ("native_lock", "expiry", "key_or_value", "unconditional_write", "unknown_command", "script_error",
+             "invalid_command", "limit", "fencing_required"), 1)})
+        log = self.holdfast.logged()
+        self.assertCountEqual(re.findall(r"a Redis command was refused reason=(\w+)", log), counts)
+        self.assertIn("""key="Task '1'\\x0a\\x1b" principal=anonymous client=redis@127.0.0.2""", log)
+        self.assertNotIn("secret", log)
+
+
+class Channels(ServerCase):
+    def test_a_message_reaches_only_subscribers_of_its_database_and_no_watch(self):
+        subscriber, other, watcher = self.connect(), self.connect(), self.connect()
+        for client in (subscriber, watcher):
+            client("HELLO 3")
+        self.assertEqual(subscriber("SUBSCRIBE c"), (b"subscribe", b"c", 1))
+        watcher("HOLDFAST.WATCH PREFIX c")
+        other.pipeline("SELECT 1", "PUBLISH c elsewhere")
+        self.call.pipeline("MULTI", "PUBLISH c discarded", "DISCARD", "MULTI", "PUBLISH c sent", "EXEC", "SETNX c1 v")
+        self.assertEqual(subscriber.read(), (b"message", b"c", b"sent"))
+        self.assertIn("c1", str(watcher.read()))
+
+    def test_a_subscriber_that_does_not_read_loses_messages_and_then_goes_on(self):
+        subscriber, sent = self.connect(), 12_000
+        subscriber("SUBSCRIBE flood")
+        flood = ("EVAL", "for i = 1, 16 do redis.call('PUBLISH', 'flood', ARGV[1]) end", 0, "x" * 2048)
+        self.assertEqual(self.call.pipeline(*[flood] * (sent // 16)), [None] * (sent // 16))
+        self.call("PUBLISH flood last")
+        received = 0
+        while subscriber.read()[2] != b"last":
+            received += 1
+        self.assertLess(received, sent)
+        self.assertGreater(refusals(scrape(self.http))["messages_lost"], 0)
+
+    def test_script_flush_forgets_loaded_scripts(self):
+        sha1 = self.call("SCRIPT LOAD return")
+        self.assertEqual(self.call.pipeline("SCRIPT FLUSH ASYNC", ("SCRIPT", "EXISTS", sha1)), ["OK", [0]])
 
 
 def password(name):

@@ -1,14 +1,20 @@
 """Provides what the Redis lock tests share: a client that preserves bytes and types, and servers for a whole class."""
 
+import json
 import os
+import re
+import signal
 import subprocess
 import tempfile
+import urllib.request
 
 from lib import harness
+from lib import node
 from lib.resp import Resp, command, read_frame
 
 LONG = 1_000_000  # ms. Expiries are multiples of it, so that a slow machine cannot blur them.
 NULL_ARRAY = "null array"
+LIBRARIES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "redis_libraries")
 
 
 class Error(str):
@@ -65,7 +71,62 @@ def comparable(answer):
     return answer
 
 
+def scrape(http):
+    with urllib.request.urlopen(f"http://{http}/metrics", timeout=harness.DEADLINE) as page:
+        return page.read().decode()
+
+
+def refusals(metrics):
+    """Returns the counts of refusals by reason, from the metrics of a server or an agent."""
+    return {reason: int(count) for reason, count in re.findall(r'redis_refusals_total{reason="(\w+)"} (\d+)', metrics)}
+
+
+class Mutex(harness.Background):
+    """A process that takes one lock with simple-redis-mutex, and never polls."""
+
+    def __init__(self, url, name, mode="hold"):
+        super().__init__([os.path.join(node.install(LIBRARIES), "mutex.mjs"), mode, url, name], program="node")
+
+    def first_line(self):
+        return self.wait_line(bool, "the first attempt")
+
+    def token(self):
+        return int(self.wait_line(lambda line: line.startswith("HELD"), "the mutex").split()[1])
+
+    def release(self):
+        self.token()
+        self.send(signal.SIGUSR2)
+        ended = self.wait()
+        assert ended.code == 0, ended
+
+
 class Case(harness.TestCase):
+    def output(self, *words):
+        done = subprocess.run(words, text=True, capture_output=True, timeout=120, check=False)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        return done.stdout
+
+    def mutex(self, url, name, mode="hold"):
+        mutex = Mutex(url, name, mode)
+        self.addCleanup(mutex.close)
+        return mutex
+
+    def hand_over(self, name, *urls, meanwhile=lambda: None):
+        """Passes a mutex from the first URL to each of the others in turn. Returns the last token."""
+        holder = self.mutex(urls[0], name)
+        for url in urls[1:]:
+            token, waiter = holder.token(), self.mutex(url, name)
+            self.assertEqual(waiter.first_line(), "WAITING")
+            meanwhile()
+            holder.release()
+            self.assertGreater(waiter.token(), token, url)
+            holder = waiter
+        holder.release()
+        return holder.token()
+
+    def symfony(self, url, name, token, *methods):
+        return json.loads(self.output("php", os.path.join(LIBRARIES, "symfony.php"), url, name, token, *methods))
+
     def connect(self, address=None, **options):
         client = Client(address or self.resp, **options)
         self.addCleanup(client.close)
@@ -105,8 +166,3 @@ class ServerCase(Case):
         self.addCleanup(redis.close)
         redis.wait_line(lambda line: "Ready to accept" in line, "Redis")
         return f"127.0.0.1:{port}"
-
-    def output(self, *words):
-        done = subprocess.run(words, text=True, capture_output=True, timeout=120, check=False)
-        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
-        return done.stdout

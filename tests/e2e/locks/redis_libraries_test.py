@@ -6,13 +6,14 @@ import itertools
 import json
 import os
 import random
+import re
 import signal
 import time
 
 from lib import harness
 from lib import node
 from lib.cluster import Cluster
-from locks.redis_lib_case import LONG, Case, Error, ServerCase, comparable
+from locks.redis_lib_case import LIBRARIES, LONG, Case, Error, ServerCase, comparable
 
 DEBIAN_PYTHON = "/usr/bin/python3"  # which has python3-redis
 LEADER_WAIT = 2.0  # seconds for which a command waits for a leader
@@ -34,7 +35,8 @@ require 'Illuminate/Redis/autoload.php';
 $redis = (new Illuminate\Redis\RedisManager(null, 'phpredis', ['default' => ['url' => $argv[1]]]))->connection();
 $lock = fn ($owner, $seconds = 86400) => new Illuminate\Cache\PhpRedisLock($redis, 'Report', $seconds, $owner);
 echo json_encode([$lock('a')->get(), $lock('a')->get(), $lock('b')->release(), $lock('a')->release(),
-                  $lock('b', 0)->get(), $lock('c')->forceRelease(), $lock('c')->get()]);
+                  $lock('b', 0)->get(), $lock('c')->forceRelease(), $lock('c')->get(),
+                  $lock('c')->release(), $lock('d', 3 * 86400)->get()]);
 """
 # These are the prefixes of the SHA1 digests of the libraries' released scripts.
 SHA1S = {"redlock3": "862f31bf38 a7aba3bc5d cf0e94b2e9", "redlock4": "0f0f23b904 ce46f80993 e5a322e263",
@@ -43,8 +45,7 @@ SHA1S = {"redlock3": "862f31bf38 a7aba3bc5d cf0e94b2e9", "redlock4": "0f0f23b904
 
 
 def node_client():
-    return os.path.join(node.install(os.path.join(os.path.dirname(os.path.abspath(__file__)), "redis_libraries")),
-                        "client.mjs")
+    return os.path.join(node.install(LIBRARIES), "client.mjs")
 
 
 class Libraries(ServerCase):
@@ -56,7 +57,52 @@ class Libraries(ServerCase):
 
     def test_laravel(self):
         self.assertEqual(json.loads(self.output("php", "-r", LARAVEL, f"redis://{self.resp}")),
-                         [True, False, False, True, True, None, True])
+                         [True, False, False, True, True, None, True, True, True])
+
+    def test_simple_redis_mutex_wakes_a_waiter_and_a_guard_accepts_its_token(self):
+        url = f"redis://{self.resp}/6"
+        token = self.hand_over("job", url, url, url)
+        accepted = [harness.run("fence", "check", self.path("file"), env={"HOLDFAST_FENCE": f"{each}@job"}).code == 0
+                    for each in (token, token - 1)]
+        self.assertEqual(accepted, [True, False])
+        self.assertGreater(int(self.holdfast.json("acquire", "after")["fencing_token"]), token)
+
+    def test_simple_redis_mutex_with_many_tasks_on_one_connection(self):
+        ended = self.mutex(f"redis://{self.resp}", "tasks", "contend").wait()
+        self.assertEqual(ended.code, 0, ended)
+
+    def test_symfony_behaves_as_with_redis(self):
+        steps = (("a", "isAcquired", "acquire", "acquire", "isAcquired", "refresh"),
+                 ("b", "acquire", "acquireRead", "isAcquired", "refresh", "release"),
+                 ("a", "isAcquired", "release", "isAcquired", "refresh"), ("b", "acquire"), ("a", "acquire"))
+        ours, theirs = ([self.symfony(f"redis://{address}", "Invoice 7", *step) for step in steps]
+                        for address in (self.resp, self.real_redis()))
+        self.assertEqual(ours, theirs)
+        self.assertEqual((ours[0][:2], ours[-2:]), ([False, True], [[True], [False]]))
+        self.assertEqual(round(self.call("PTTL", "Invoice 7") / LONG), 2)
+        self.assertEqual(self.call("GET", "Invoice 7#b").decode(),
+                         self.holdfast.json("describe", "Invoice 7")["holder"]["fencing_token"])
+
+    def test_symfony_excludes_other_clients_and_has_no_shared_locks(self):
+        url = f"redis://{self.resp}"
+        self.holdfast.json("acquire", "native", "--ttl", "10m")
+        self.call.lock("plain")
+        self.assertEqual([self.symfony(url, name, "a", "acquire") for name in ("native", "plain")], [[False]] * 2)
+        self.assertIn("shared locks", self.symfony(url, "shared", "a", "acquireRead")[0])
+        self.assertEqual(self.symfony(url, "shared", "a", "acquire"), [True])
+        self.holdfast.json("break", "shared", "--reason", "stuck")
+        self.assertEqual(self.symfony(url, "shared", "a", "refresh", "release"), ["LockConflictedException", None])
+        self.assertEqual(self.call("EXISTS shared"), 0)
+
+    def test_the_guide_lists_the_versions_that_these_tests_run(self):
+        with open(os.path.join(LIBRARIES, "package-lock.json"), encoding="utf-8") as file:
+            packages = json.load(file)["packages"]
+        with open(os.path.join(LIBRARIES, "../../../../docs/guides/redis-clients.md"), encoding="utf-8") as file:
+            table = re.search(r"(?s)\| Tested library.*?\n\n", file.read())[0]
+        for name in packages[""]["dependencies"]:
+            self.assertIn(packages[f"node_modules/{name}"]["version"], table, name)
+        for name in ("python3-redis", "php-illuminate-cache", "php-symfony-lock", "php-redis"):
+            self.assertIn(re.match(r"\d+\.\d+", self.output("dpkg-query", "-Wf", "${Version}", name))[0], table, name)
 
     def test_shedlock_shortens_its_lock(self):
         key = "job-lock:default:MyTask"
@@ -68,7 +114,8 @@ class Libraries(ServerCase):
 class BesideRedis(ServerCase):
     def setUp(self):
         super().setUp()
-        redis = self.connect(self.real_redis())
+        self.redis_address = self.real_redis()
+        redis = self.connect(self.redis_address)
         self.both, self.strangers = (self.call, redis), (self.connect(source="127.0.0.2"), redis)
 
     def same(self, *commands, keys=(), clients=None):
@@ -127,6 +174,7 @@ class BesideRedis(ServerCase):
                 "{('a'):byte(), string.char(0, 255), ('%s%d'):format('a', 4 / 2), ('ab'):len(), ('A'):lower(), "
                 "('ab'):reverse(), ('abc'):sub(-2), ('a'):upper()}",
                 "{table.insert(ARGV, 1, 'z') or 0, table.remove(ARGV), table.concat(ARGV, '-'), table.getn(ARGV)}",
+                "{string.find('job:17', '^(%a+):(%d+)$')}", "{('a.b'):find('.', 1, true)}", "('a'):find('b')",
                 "{redis.call('set', 'half', 8 / 2, 'nx', 'px', 4e6 / 2), redis.call('get', 'half')}"):
             with self.subTest(value):
                 self.same(("EVAL", "return " + value, 0, "a", "b"))
@@ -136,7 +184,9 @@ class BesideRedis(ServerCase):
                         "SET a v NX EX -1", "SET a v NX PX 1.5", "SET a v NX PX 9 EX 9", f"SET a v NX EX {2 ** 63 - 1}",
                         "PEXPIRE a x", "GETRANGE a 0 x", "MSETNX a 1 b", "SELECT 16", "SELECT -1", "SELECT x", "EXEC",
                         "DISCARD", "WATCH", "EVAL return -1", "EVAL return 2 a", "EVAL ( 0", "SCRIPT LOAD (",
-                        f"EVALSHA {'0' * 40} 0", "EVALSHA x 0", "SCRIPT NOTHING", "SUBSCRIBE"):
+                        f"EVALSHA {'0' * 40} 0", "EVALSHA x 0", "SCRIPT NOTHING", "SUBSCRIBE", "SCAN x",
+                        "SCAN 0 COUNT 0", "SCAN 0 MATCH", "FLUSHDB now", "SET a v NX PX 9 KEEPTTL",
+                        "SET a v NX PXAT 0"):
             with self.subTest(command):
                 self.assertEqual(self.same(command, keys="ab")[0][0][0], "error")
         for bad in ("GET", "NOTHING", "PEXPIRE c x"):
@@ -147,6 +197,22 @@ class BesideRedis(ServerCase):
 
     def test_ping_of_a_subscriber(self):
         self.same("SUBSCRIBE a", "PING", "PING word", "UNSUBSCRIBE", "PING")
+
+    def test_messages_and_patterns(self):
+        publishers = (self.connect(), self.connect(self.redis_address))
+        for subscribe in ("SUBSCRIBE Freed/1", "PSUBSCRIBE Fr?ed/[0-5]*"):
+            self.same(subscribe)
+            for publisher in publishers:
+                publisher.pipeline("PUBLISH Freed/7 no", ("PUBLISH", "Freed/1", b"\0yes"))
+            self.assertEqual(*(client.read() for client in self.both))
+            self.same("UNSUBSCRIBE", "PUNSUBSCRIBE")
+
+    def test_keys_and_their_patterns(self):
+        keys = ("a", "a/", "a/.", "a/b", "A*", b"\xff")
+        self.same("SELECT 9", *(("SET", key, "v", "NX", "PX", LONG) for key in keys))
+        for pattern in ("*", "a*", "a/*", "a/", "a/.*", "?", "[^a]*", "A\\*", b"\xff", "none"):
+            self.assertCountEqual(*(client("KEYS", pattern) for client in self.both), pattern)
+        self.same("DBSIZE", "FLUSHDB", "DBSIZE", "SCAN 0", "SCRIPT FLUSH")
 
     def test_random_commands_and_transactions(self):
         rng, keys, units = random.Random(1), ["r/1", "R//2", b"\xff\0\r\n"], itertools.cycle(range(1, 80))
@@ -159,7 +225,9 @@ class BesideRedis(ServerCase):
                 ("SET", key, value, "XX", "PX", ttl), ("GET", key), ("MGET", key, other), ("EXISTS", key, other),
                 ("GETRANGE", key, rng.randint(-8, 8), rng.randint(-8, 8)), ("PTTL", key), ("TTL", key),
                 ("DEL", key, other), ("UNLINK", key), ("PEXPIRE", key, rng.choice([ttl, ttl, 0, -1])),
-                ("EXPIRE", key, ttl // 1000)])
+                ("EXPIRE", key, ttl // 1000), ("GETDEL", key), ("TYPE", key),
+                ("SET", key, value, "XX", "KEEPTTL"),
+                ("SET", key, value, rng.choice(["NX", "XX"]), "GET", "PXAT", int(time.time() * 1000) + ttl)])
 
         for _ in range(200):
             self.same(*(command() for _ in range(3)), keys=keys)
