@@ -24,7 +24,7 @@ PARTS = {
                    "agent_waiting_takes agent_wasted agent_dropped_charges agent_capped agent_first_lease agent_pool "
                    "agent_local agent_rules",
     "agent sessions": "agent_process agent_holds agent_sessions agent_links agent_jeopardies agent_expiries agent_log "
-                      "agent_let_go agent_cached",
+                      "agent_let_go agent_cached agent_redis",
     "agent connections": "agent_connections",
     "guard": "guard",
     "orders": "orders",
@@ -85,7 +85,7 @@ def start_node(servers: Servers, grpc: str, http: str) -> None:
     servers.wait_until("etcd", lambda: request(etcd, "/health")[0] == 200)
     servers.start("holdfast", "server", "--data-dir=node", f"--listen={grpc}", f"--http={http}", f"--etcd={etcd}",
                   "--node=node", f"--node-listen={servers.free_address()}", "--region=a", f"--global={etcd}",
-                  *(f"--set={setting}" for setting in settings))
+                  f"--resp={servers.free_address()}", *(f"--set={setting}" for setting in settings))
 
 
 def scrape_node_and_agent(servers: Servers) -> dict[str, Metric]:
