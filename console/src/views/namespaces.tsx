@@ -33,7 +33,9 @@ function PolicyCard({ namespace: { name, policy } }: { namespace: Namespace }) {
     "Lock-delay": formatDuration(policy.lock_delay),
     "Grace of a disconnected waiter": formatDuration(policy.detach_grace),
     "Longest Redis expiry": formatDuration(policy.redis_ttl_max),
-    "Redis locks without an expiry": policy.redis_endless_locks ? "Never end" : "End after 24 hours",
+    "Redis locks without an expiry": policy.redis_endless_locks
+      ? "Never end"
+      : "End after 24 hours",
     "Waiters for each lock": formatCount(policy.waiters_per_resource),
     "Waiters of each tenant": formatCount(policy.waiters_per_tenant),
     "Locks of each tenant": formatCount(policy.holds_per_tenant),

@@ -53,7 +53,7 @@ inline constexpr Duration kTimeStepMax = Seconds(1);
 
 // After a recovery with lost state: at least the longest ttl and lock-delay, and the longest Redis
 // expiry, that a policy can allow.
-inline constexpr Duration kGrantsBlockedMax = Seconds(365 * 86'400);
+inline constexpr Duration kGrantsBlockedMax = 365 * Seconds(86'400);
 
 // Epoch starts that the grace floor looks back on. When there are more within two graces, which is
 // a crash loop, the two oldest become one interval: floors then reach a little further, never less

@@ -2,10 +2,10 @@
 // a watch for each subscription, and turns the events of those watches into messages.
 #pragma once
 
-#include <compare>
 #include <map>
 #include <optional>
 #include <string>
+#include <tuple>
 
 #include "service/core/event.h"
 #include "service/engine/watch_hub.h"
@@ -17,7 +17,9 @@ struct Subscription {
   bool is_pattern = false;
   std::string name;
 
-  auto operator<=>(const Subscription&) const = default;
+  bool operator<(const Subscription& other) const {
+    return std::tie(is_pattern, name) < std::tie(other.is_pattern, other.name);
+  }
 
   // Returns the filter of a watch that gets at least the messages of this subscription.
   engine::WatchFilter FilterIn(std::string name_space) const;

@@ -22,7 +22,7 @@ inline constexpr std::size_t kKeysAtOnceMax = 100;
 inline constexpr std::size_t kKeyValueBytesMax = 2048;
 inline constexpr Duration kKeyTtlMin = Millis(100);
 // No policy allows a longer expiry.
-inline constexpr Duration kKeyTtlMax = Seconds(365 * 86'400);
+inline constexpr Duration kKeyTtlMax = 365 * Seconds(86'400);
 // A key without an expiry gets this, unless its namespace allows endless locks. It is also the
 // longest expiry below kKeyExtensionsLevel.
 inline constexpr Duration kKeyTtlDefault = Seconds(86'400);

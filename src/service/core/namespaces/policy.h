@@ -19,7 +19,7 @@ const char* GuaranteeName(Guarantee guarantee);  // "FENCED"
 
 // The limits of Redis locks. Only the defaults exist below kRedisPolicyLevel.
 struct RedisPolicy {
-  Duration ttl_max = Seconds(7 * 86'400);  // The longest expiry, from 100 ms to 365 days.
+  Duration ttl_max = 7 * Seconds(86'400);  // The longest expiry, from 100 ms to 365 days.
   bool endless_locks = false;              // A lock without an expiry lasts until it is released.
 
   bool operator==(const RedisPolicy&) const = default;
