@@ -43,7 +43,8 @@ void ShowWithoutKind(S& s, const Event& event) {
     s.Token("fencing_token", event.token);
   }
   s.IfAny("cause", event.cause);
-  if (event.kind != KeyMessages::kPublished) {  // A published message often contains the value of a key.
+  if (event.kind !=
+      KeyMessages::kPublished) {  // A published message often contains the value of a key.
     s.IfAny("value", event.value);
   }
   s.IfAny("reason", event.reason);

@@ -198,8 +198,11 @@ Status Authorize(const Caller& caller, Access access, const Request& request) {
   const bool needs_admin = access == Access::kAdmin || AccessOf(request) == Access::kAdmin;
   if (needs_admin && caller.role != Role::kAdmin) {
     const auto* command = std::get_if<core::Command>(&request);
-    const bool deletes_lease = command != nullptr && HasBodyOf(*command, core::Types<core::DeleteLease>{});
-    return DenialFor(caller, deletes_lease ? "is not an administrator, and another identity holds the Lease" : "is not an administrator");
+    const bool deletes_lease =
+        command != nullptr && HasBodyOf(*command, core::Types<core::DeleteLease>{});
+    return DenialFor(caller, deletes_lease
+                                 ? "is not an administrator, and another identity holds the Lease"
+                                 : "is not an administrator");
   }
   const auto name_space = NamespaceOf(request);
   if (needs_admin && !name_space.has_value() && !caller.namespaces.empty()) {
