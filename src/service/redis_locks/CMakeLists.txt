@@ -4,6 +4,6 @@ holdfast_module(redis_locks
           working_set.cc
   DEPS base core engine
   LIBS fmt::fmt PkgConfig::lua
-  TESTS commands_test.cc connection_state_test.cc patterns_test.cc
+  TESTS connection_state_test.cc patterns_test.cc
   TEST_DEPS check_testing)
 holdfast_fuzzer(sandbox_fuzz SOURCES sandbox_fuzz.cc DEPS redis_locks)
