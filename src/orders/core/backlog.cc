@@ -8,7 +8,12 @@ namespace holdfast::orders {
 
 Task<Result<Backlog>> BacklogReader::Read() {
   constexpr std::size_t kCounted = 1000;
-  enum { kOperations, kEvents, kOperationsInReview, kEventsInReview, kOrdersInReview };
+  // These are the places of the reads. A local enum in a coroutine can crash g++ 12.
+  constexpr std::size_t kOperations = 0;
+  constexpr std::size_t kEvents = 1;
+  constexpr std::size_t kOperationsInReview = 2;
+  constexpr std::size_t kEventsInReview = 3;
+  constexpr std::size_t kOrdersInReview = 4;
   const std::vector<std::string> lanes = store_.seal().Lanes();
   const std::vector<std::string> review(1, kReviewLane);
   std::vector<Task<Result<std::vector<OpenRecord>>>> reads;
