@@ -108,7 +108,9 @@ void WatchHub::Show(Domains domains) {
 WatchHub::Subscription WatchHub::Subscribe(WatchFilter filter, std::uint64_t after_index,
                                            std::function<void()> wake) {
   const std::lock_guard lock(mutex_);
-  if (watchers_.size() >= kWatchersMax) {
+  const bool is_subscriber = filter.topic == WatchTopic::kMessages;
+  if ((is_subscriber ? subscribers_ : watchers_.size() - subscribers_) >= kWatchersMax ||
+      (is_subscriber && !filter.exact && of_channel_prefix_.size() >= kPatternSubscribersMax)) {
     return {.refusal = {ErrorCode::kOverloaded, "too many watches", {}, {}}};
   }
   auto watcher = std::make_shared<Watcher>();
@@ -146,6 +148,7 @@ WatchHub::Subscription WatchHub::Subscribe(WatchFilter filter, std::uint64_t aft
   } else {
     WatchersLike(watcher->filter).push_back(watcher);
   }
+  subscribers_ += is_subscriber ? 1 : 0;
   Subscription subscription{next_id_++, started_at};
   watchers_.emplace(subscription.id, std::move(watcher));
   return subscription;
@@ -180,6 +183,7 @@ void WatchHub::Unsubscribe(WatchId id) {
   } else {
     std::erase(WatchersLike(watcher->filter), watcher);
   }
+  subscribers_ -= watcher->filter.topic == WatchTopic::kMessages ? 1 : 0;
   watchers_.erase(found);
 }
 

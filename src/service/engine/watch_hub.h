@@ -64,7 +64,10 @@ class WatchHub {
   static constexpr std::size_t kBufferMax = 1024;     // events waiting for one watcher
   static constexpr std::size_t kHistoryMax = 16'384;  // events kept for watchers that come back
   static constexpr unsigned kEpochShift = 40;  // a domain's epoch is above these bits of an index
+  // The watchers of locks and the subscribers of Redis channels each have this limit.
   static constexpr std::size_t kWatchersMax = 10'000;
+  // The subscribers with a pattern, each of which may have to match every message.
+  static constexpr std::size_t kPatternSubscribersMax = 1000;
 
   struct Subscription {
     WatchId id = 0;  // 0: refused
@@ -142,6 +145,7 @@ class WatchHub {
   // Subscribers of Redis channels have lists of their own, so they cost a lock's events nothing.
   std::map<Key, Watchers> of_channel_;
   Watchers of_channel_prefix_;
+  std::size_t subscribers_ = 0;     // The number of watchers in those two.
   std::vector<Past> history_;       // a ring once it is full: no event costs an allocation
   std::size_t oldest_ = 0;          // its place there
   std::uint64_t history_from_ = 0;  // events after this position are all in history_

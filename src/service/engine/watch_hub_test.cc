@@ -108,5 +108,22 @@ TEST(WatchHub, TheNumberOfWatchersIsBounded) {
   EXPECT_EQ(hub.Subscribe(WatchFilter{"default", "x", true}, 0, [] {}).id, 0U);
 }
 
+TEST(WatchHubLimits, SubscribersOfChannelsLeaveRoomForWatchersOfLocks) {
+  WatchHub hub;
+  const auto subscribe = [&hub](bool exact, std::size_t times) {
+    std::size_t accepted = 0;
+    for (std::size_t i = 0; i < times; ++i) {
+      const WatchFilter filter{"default", "c", exact, false, WatchTopic::kMessages};
+      accepted += hub.Subscribe(filter, 0, [] {}).id != 0 ? 1 : 0;
+    }
+    return accepted;
+  };
+  EXPECT_EQ(subscribe(false, 1001), WatchHub::kPatternSubscribersMax);
+  EXPECT_EQ(subscribe(true, 10'000), WatchHub::kWatchersMax - WatchHub::kPatternSubscribersMax);
+  EXPECT_NE(hub.Subscribe({"default", "a"}, 0, [] {}).id, 0U);
+  hub.Unsubscribe(1);
+  EXPECT_EQ(subscribe(true, 2), 1U);
+}
+
 }  // namespace
 }  // namespace holdfast::engine

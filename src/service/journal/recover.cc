@@ -255,8 +255,8 @@ Status Recovery::AdoptSalvaged() {
 }  // namespace
 
 Status CheckBlock(Duration block) {
-  if (block < Duration::zero() || block > Seconds(2'592'000)) {
-    return InvalidArgument("block", "0s to 720h", "the block duration is out of range");
+  if (block < Duration::zero() || block > 365 * Seconds(86'400)) {
+    return InvalidArgument("block", "0s to 365d", "the block duration is out of range");
   }
   return {};
 }

@@ -18,8 +18,6 @@ struct CommandContext {
   // TIME returns this, and absolute expiries count from it. It is the same in every run of a job.
   WallTime now{};
   std::int64_t token = 0;  // INCR returns this.
-  // If this is set, INCR is refused while another client holds that lock.
-  const AcquiredLock* last_lock = nullptr;
   bool in_script = false;
 };
 

@@ -87,6 +87,7 @@ std::variant<Value, Job> ConnectionState::Accept(Arguments arguments, ClientIden
   if (Job* job = std::get_if<Job>(&result)) {
     job->database = database_;
     job->client = std::move(client);
+    job->last_lock = &last_lock_;
     ++running_;
     for (const std::string_view key : GetJobKeys(*job)) {
       busy_keys_.push_back(HashKey(key));
@@ -136,9 +137,6 @@ std::variant<Value, Job> ConnectionState::Dispatch(Arguments arguments) {
   }
   if (command != nullptr) {
     job.invocations.emplace_back(*command, arguments);
-    if (command->name == "INCR") {
-      job.last_lock = std::make_unique<AcquiredLock>(std::exchange(last_lock_, {}));
-    }
     return job;
   }
   return RunStateCommand(name, arguments.subspan(1));

@@ -26,6 +26,7 @@ class ConnectionState {
   // concurrently, so that they can share a commit.
   bool MustWait(Arguments arguments) const;
   // Returns either the reply or a job to execute. After a job, the caller must call OnJobFinished.
+  // A job must not run after this object is destroyed.
   std::variant<Value, Job> Accept(Arguments arguments, ClientIdentity client);
   void OnJobFinished(const JobExecutor& executor);
   std::int64_t database() const { return database_; }

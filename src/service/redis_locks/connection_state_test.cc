@@ -520,6 +520,7 @@ TEST_F(RedisCommands, IncrReturnsFencingTokensAndOnlyOnceForARetry) {
 TEST_F(RedisCommands, AScriptCannotStoreOrComputeWithItsToken) {
   for (const char* script :
        {"redis.call('setnx', 'k', redis.call('incr', 'c'))", "return redis.call('incr', 'c') + 1",
+        "return redis.call('incr', 'c') % 10",
         "if redis.call('incr', 'c') == 1 then redis.call('setnx', 'k', 1) end",
         "redis.call('incr', 'c') redis.call('incr', 'c')"}) {
     EXPECT_THAT(Execute({"EVAL", script, "0"}), HasSubstr("INCR")) << script;
@@ -534,9 +535,34 @@ TEST_F(RedisCommands, APausedClientGetsNoTokenAboveThatOfItsSuccessor) {
     Apply({}, Seconds(1));
     Execute({"SET", "k", "next", "NX"}, "there");
   };
-  EXPECT_THAT(Execute({"INCR", "tokens"}), HasSubstr("another holder"));
+  EXPECT_THAT(Execute({"INCR", "tokens"}), HasSubstr("no longer holds"));
   EXPECT_EQ(refusal, Refusal::kLockLost);
   EXPECT_EQ(Execute({"INCR", "tokens"}, "there"), "3");
+  // Neither a retry, a script, a transaction nor the successor's release helps.
+  Execute({"DEL", "k"}, "there");
+  EXPECT_THAT(Execute({"INCR", "tokens"}), HasSubstr("no longer holds"));
+  EXPECT_THAT(Execute({"EVAL", "return redis.call('incr', 'tokens')", "0"}),
+              HasSubstr("no longer holds"));
+  Execute({"MULTI"});
+  Execute({"INCR", "tokens"});
+  EXPECT_THAT(Execute({"EXEC"}), HasSubstr("no longer holds"));
+  EXPECT_EQ(
+      Execute({"EVAL", "redis.call('setnx', 'k', 'v') return redis.call('incr', 'tokens')", "0"}),
+      "4");
+}
+
+TEST_F(RedisCommands, KeepTtlWithTheSameValueDoesNotExtendALock) {
+  Execute({"SET", "k", "v", "NX", "PX", "150"});
+  for (int turn = 0; turn < 8; ++turn) {
+    EXPECT_EQ(Execute({"SET", "k", "v", "XX", "KEEPTTL"}), "OK");
+    Apply({}, Millis(20));
+  }
+  EXPECT_EQ(Execute({"EXISTS", "k"}), "0");
+}
+
+TEST_F(RedisCommands, APatternThatWouldBeSlowToMatchIsRefused) {
+  EXPECT_THAT(Execute({"KEYS", '*' + std::string(64, 'a')}), HasSubstr("first *"));
+  EXPECT_EQ(Execute({"KEYS", std::string(200, 'a') + '*'}), "");
 }
 
 TEST_F(RedisCommands, IncrAndPublishWaitForTheCommandsBeforeThem) {

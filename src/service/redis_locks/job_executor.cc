@@ -110,7 +110,7 @@ JobExecutor::Next JobExecutor::Start() {
 
 Value JobExecutor::RunJob(std::int64_t token) {
   working_set_.BeginRun();
-  CommandContext context{working_set_, scripts_, job_.now, token, job_.last_lock.get()};
+  CommandContext context{working_set_, scripts_, job_.now, token};
   if (job_.type == Job::Type::kCommand) {
     return job_.invocations.front().Run(context);
   }
@@ -147,6 +147,12 @@ JobExecutor::Next JobExecutor::Evaluate() {
   if (reply_.type == Value::Type::kNullArray) {
     working_set_.RollBackTo(0);
   }
+  if (std::optional<Value> lost = job_.last_lock != nullptr
+                                      ? CheckLastLockIsHeld(working_set_, *job_.last_lock)
+                                      : std::nullopt;
+      lost.has_value() && !working_set_.has_unread_keys()) {
+    return Finish(std::move(*lost));
+  }
   if (working_set_.has_too_many_keys()) {
     return Finish(Value::Error(kTooManyKeysError, Refusal::kLimit));
   }
@@ -172,14 +178,15 @@ JobExecutor::Next JobExecutor::Evaluate() {
 
 JobExecutor::Next JobExecutor::ProposeChanges() {
   if (working_set_.draws_token()) {
-    constexpr std::int64_t kOtherToken = 1;
-    RunResult first{reply_, working_set_.BuildSteps()};
-    const RunResult second{RunJob(kOtherToken), working_set_.BuildSteps()};
-    if (!OnlyReturnsToken(std::move(first), second, kOtherToken)) {
-      return Finish(Value::Error(
-          "ERR INCR returns a fencing token that is drawn after the script has run, so the script "
-          "can return it, but cannot store it or compute with it",
-          Refusal::kScriptError));
+    // Scripts tend to compare a counter with 1. The second number reveals most other uses.
+    const RunResult first{reply_, working_set_.BuildSteps()};
+    for (const std::int64_t token : {1, 348}) {
+      if (!OnlyReturnsToken(first, {RunJob(token), working_set_.BuildSteps()}, token)) {
+        return Finish(Value::Error(
+            "ERR INCR returns a fencing token that is drawn after the script has run, so the "
+            "script can return it, but cannot store it or compute with it",
+            Refusal::kScriptError));
+      }
     }
   }
   shared_.pending_sequences.erase(std::exchange(sequence_, ++shared_.last_sequence));

@@ -93,10 +93,11 @@ struct Job {
   // The right to use scripts is checked before anything else.
   bool uses_scripts = false;
   WallTime now{};  // This is the front's wall clock when the job began.
-  // These are set for kWalk, for kSubscribe and for INCR, and are null otherwise.
+  // The lock that the connection has acquired last. If it is set, it must outlive the job.
+  const AcquiredLock* last_lock = nullptr;
+  // These are set for kWalk and for kSubscribe, and are null otherwise.
   std::unique_ptr<KeyspaceWalk> walk = nullptr;
   std::unique_ptr<Subscribing> subscribing = nullptr;
-  std::unique_ptr<AcquiredLock> last_lock = nullptr;
 };
 
 class JobExecutor {

@@ -54,7 +54,7 @@ std::optional<Value> KeyspaceWalk::ParseScanOptions(Arguments options) {
 }
 
 std::optional<Value> KeyspaceWalk::SetPattern(std::string_view pattern) {
-  if (pattern.size() > kGlobBytesMax) {
+  if (IsGlobTooLong(pattern)) {
     return Value::Error(kGlobTooLongError, Refusal::kLimit);
   }
   pattern_ = pattern;

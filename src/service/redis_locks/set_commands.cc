@@ -106,8 +106,13 @@ Value SetIf(CommandContext& context, std::string_view name, std::string_view val
     // A write must not get its right from the value that it returns afterwards.
     old = Value::Bytes(condition_holds ? working_set.Peek(key) : working_set.ValueOf(key));
   }
-  const Duration ttl = options.keeps_ttl ? working_set.TtlToKeep(key) : options.ttl;
-  if (condition_holds && working_set.Put(key, value, ttl)) {
+  // The namespace may no longer allow endless locks, and the new lease would then end unnoticed.
+  if (condition_holds && options.keeps_ttl && working_set.Exists(key) &&
+      working_set.Peek(key) != value && core::IsEndless(working_set.TimeToLive(key))) {
+    return Value::Error("ERR KEEPTTL cannot give an endless lock a new value", Refusal::kExpiry);
+  }
+  if (condition_holds && (options.keeps_ttl ? working_set.PutKeepingTtl(key, value)
+                                            : working_set.Put(key, value, options.ttl))) {
     return options.returns_old_value ? old : Value::Ok();
   }
   if (options.condition == SetOptions::Condition::kAlways) {

@@ -95,7 +95,7 @@ Value RemoveMember(CommandContext& context, Arguments arguments, LockSet& set) {
   WorkingSet& working_set = context.working_set;
   bool removed = IsHolder(context, set, arguments[2]) && working_set.Erase(set.key);
   if (arguments[2] == kWriteMember && std::exchange(set.is_exclusive, false)) {
-    removed = working_set.Put(set.key, set.ToValue(), working_set.TtlToKeep(set.key));
+    removed = working_set.PutKeepingTtl(set.key, set.ToValue());
   }
   return Value::Integer(removed ? 1 : 0);
 }

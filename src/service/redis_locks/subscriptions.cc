@@ -39,8 +39,7 @@ Value Subscriptions::Add(Arguments names, bool are_patterns, std::int64_t databa
     return Value::Error("ERR a connection can subscribe to at most 64 channels and patterns",
                         Refusal::kLimit);
   }
-  const auto is_too_long = [](std::string_view name) { return name.size() > kGlobBytesMax; };
-  if (are_patterns && std::any_of(names.begin(), names.end(), is_too_long)) {
+  if (are_patterns && std::any_of(names.begin(), names.end(), IsGlobTooLong)) {
     return Value::Error(kGlobTooLongError, Refusal::kLimit);
   }
   Value replies{Value::Type::kPushes};

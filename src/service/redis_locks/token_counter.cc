@@ -40,20 +40,26 @@ Value Increment(CommandContext& context, Arguments arguments) {
   if (working_set.draws_token()) {
     return Value::Error("ERR a script or transaction can call INCR only once");
   }
-  // A client that was paused between its SET and its INCR would fence off its own successor.
-  if (const AcquiredLock* last = context.last_lock; last != nullptr && !last->resource.empty()) {
-    const WorkingSet::Key lock = working_set.Find(KeyOfLockName(last->resource));
-    if (working_set.Exists(lock) && !working_set.Equals(lock, last->value)) {
-      Value error = Value::Error(
-          "ERR no fencing token: the lock that this connection has just acquired already has "
-          "another holder",
-          Refusal::kLockLost);
-      working_set.NoteRefusal(error.refusal, error.text, lock);
-      return error;
-    }
-  }
   working_set.DrawToken(counter);
   return Value::Integer(context.token);
+}
+
+std::optional<Value> CheckLastLockIsHeld(WorkingSet& working_set, const AcquiredLock& last) {
+  if (last.resource.empty() || !working_set.draws_token()) {
+    return std::nullopt;
+  }
+  const std::vector<core::KeyStep> steps = working_set.BuildSteps();
+  if (std::any_of(steps.begin(), steps.end(), [](const core::KeyStep& step) {
+        return step.action == core::KeyAction::kGrant;
+      })) {
+    return std::nullopt;  // The token is that of the new lock.
+  }
+  if (working_set.Equals(working_set.Find(KeyOfLockName(last.resource)), last.value)) {
+    return std::nullopt;
+  }
+  return Value::Error(
+      "ERR no fencing token: this connection no longer holds the lock that it has acquired last",
+      Refusal::kLockLost);
 }
 
 bool OnlyReturnsToken(RunResult with_placeholder, const RunResult& with_token, std::int64_t token) {

@@ -13,6 +13,10 @@ inline constexpr std::int64_t kTokenPlaceholder = 9'007'199'254'740'881;
 
 Value Increment(CommandContext& context, Arguments arguments);
 
+// Returns an error if the finished run asks for a token on behalf of a lock that has been lost. A
+// client that was paused between its SET and its INCR would otherwise fence off its own successor.
+std::optional<Value> CheckLastLockIsHeld(WorkingSet& working_set, const AcquiredLock& last);
+
 // The reply and the steps of one run of a job.
 struct RunResult {
   Value reply;

@@ -156,6 +156,16 @@ bool WorkingSet::Put(Key key, std::string_view value, Duration ttl) {
   return true;
 }
 
+bool WorkingSet::PutKeepingTtl(Key key, std::string_view value) {
+  const Change* last = LastChange(key);
+  const bool keeps_deadline = Exists(key) && (last == nullptr || last->keeps_deadline);
+  if (!Put(key, value, TtlToKeep(key))) {
+    return false;
+  }
+  changes_.back().keeps_deadline = keeps_deadline;
+  return true;
+}
+
 bool WorkingSet::IsKnown(Key key) {
   return key != kNoLock && entries_[key].was_checked &&
          (entries_[key].value_was_read || LastChange(key) != nullptr || !Exists(key));
@@ -203,6 +213,9 @@ void WorkingSet::NoteRefusal(Refusal reason, std::string_view detail, Key key) {
 }
 
 void WorkingSet::UpdateLastLock(AcquiredLock& last) const {
+  if (draws_token()) {
+    last.resource.clear();
+  }
   for (const Change& change : changes_) {
     if (change.key == kNoLock) {
       continue;
@@ -278,7 +291,9 @@ std::vector<core::KeyStep> WorkingSet::BuildSteps() const {
     }
     step.ttl = change->ttl;
     // A different value may belong to a different holder, which must get a new token.
-    if (held && change->value == state.value) {
+    if (held && change->value == state.value && change->keeps_deadline) {
+      step = {step.resource, step.seen};
+    } else if (held && change->value == state.value) {
       step.action = core::KeyAction::kSetTtl;
     } else {
       step.action = core::KeyAction::kGrant;

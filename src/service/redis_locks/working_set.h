@@ -45,8 +45,6 @@ class WorkingSet {
   std::string ValueOf(Key key);
   // Returns the remaining time of an existing key.
   Duration TimeToLive(Key key);
-  // Returns the `ttl` for Put with which the key keeps its expiry.
-  Duration TtlToKeep(Key key);
   // Returns the value of an existing key, but gives no right to change the key.
   std::string Peek(Key key) const;
   // Returns the fencing token of an existing key. It is 0 if the key is in its lock-delay, or if
@@ -60,6 +58,8 @@ class WorkingSet {
 
   // These return false if the key belongs to another client. A `ttl` of 0 means no expiry.
   bool Put(Key key, std::string_view value, Duration ttl);
+  // A new value begins a new lease, which gets the remaining time counted from its commit.
+  bool PutKeepingTtl(Key key, std::string_view value);
   bool SetTtl(Key key, Duration ttl);
   bool Erase(Key key);
   // Adds a message, which is published if and when the changes are committed. The channel must be a
@@ -122,8 +122,11 @@ class WorkingSet {
     // A message or a token is a step of its own, and has kNoLock as its key.
     std::optional<core::KeyAction> action = std::nullopt;
     std::string resource = {};
+    bool keeps_deadline = false;  // `ttl` matters only if the value is new.
   };
 
+  // Returns the `ttl` for Put with which the key keeps its expiry.
+  Duration TtlToKeep(Key key);
   const Change* LastChange(Key key) const;
   // Notes a refusal if the answer is no.
   bool MayChange(Key key);

@@ -153,6 +153,8 @@ class Restore(Case):
 
         self.output(harness.BINARY, "restore", self.path("backup"), self.path("new"), "--token-floor", "1000",
                     "--block", "60h")
+        self.output(harness.BINARY, "restore", self.path("backup"), self.path("other"), "--token-floor", "1000",
+                    "--block", "365d")
         new = self.server("--resp", self.resp, "--http", http, name="new")
         blocks = {each["namespace"]: each["locks_ms"] for each in new.json("namespace", "blocks")["blocks"]}
         self.assertEqual(round(blocks["default"] / DAY), 3)

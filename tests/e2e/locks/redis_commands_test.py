@@ -322,11 +322,12 @@ class Refusals(ServerCase):
         self.assertEqual(set(refusals(scrape(self.http)).values()), {0})
         self.assertEqual(self.connect(source="127.0.0.2").pipeline(*[("DEL", key)] * 50), [0] * 50)
         self.call.pipeline("DEL native", f"SET a v NX PX {8 * DAY}", ("SETNX", "a", "v" * 2049), "SET a v", "HGET a b",
-                           "EVAL error() 0", "GET", "SELECT 1", "MSETNX a v b v", "SELECT 2", "SETNX a v")
+                           "EVAL error() 0", "GET", "SELECT 1", "MSETNX a v b v", "SELECT 2", "SETNX a v",
+                           "CLIENT TRACKING ON")
         counts = {reason: count for reason, count in refusals(scrape(self.http)).items() if count}
-        self.assertEqual(counts, {"other_address": 50, **dict.fromkeys(
-            ("native_lock", "expiry", "key_or_value", "unconditional_write", "unknown_command", "script_error",
-             "invalid_command", "limit", "fencing_required"), 1)})
+        self.assertEqual(counts, {"other_address": 50, "unknown_command": 2, **dict.fromkeys(
+            ("native_lock", "expiry", "key_or_value", "unconditional_write", "script_error", "invalid_command",
+             "limit", "fencing_required"), 1)})
         log = self.holdfast.logged()
         self.assertCountEqual(re.findall(r"a Redis command was refused reason=(\w+)", log), counts)
         self.assertIn("""key="Task '1'\\x0a\\x1b" principal=anonymous client=redis@127.0.0.2""", log)

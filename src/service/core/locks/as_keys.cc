@@ -154,8 +154,9 @@ KeyNamesView Locks::ListKeys(const Look& look, const ScanKeys& query) const {
          at->first.second.starts_with(prefix);
          ++at) {
       const Resource& resource = resources_[at->second];
-      if (view.names.size() == query.page_size || name_bytes >= kNameBytesPerPage ||
-          ++examined > kEntriesExaminedMax) {
+      // A cursor is valid only while its resource exists, and a free one may soon be forgotten.
+      const bool is_full = view.names.size() == query.page_size || name_bytes >= kNameBytesPerPage;
+      if ((is_full && resource.held) || ++examined > kEntriesExaminedMax) {
         view.next = resource.name;
         view.cursor = ScanCursorOf(at->second, resource);
         return view;

@@ -82,6 +82,13 @@ void RespConnection::Execute(const std::vector<std::string_view>& arguments) {
     if (const auto refused = std::exchange(session_.refused_token, std::nullopt)) {
       loop().AuditDenial("", "AUTH", "", *refused);
     }
+    // Clients send the other subcommands of CLIENT just in case, and work without them.
+    if (arguments.size() > 1 && redis_locks::EqualsKeyword(arguments[0], "CLIENT") &&
+        redis_locks::EqualsKeyword(arguments[1], "TRACKING")) {
+      redis_->ReportRefusal(
+          {redis_locks::Refusal::kUnknownCommand, "CLIENT TRACKING is not supported"},
+          session_.caller);
+    }
     if (session_.quit) {
       stream_.CloseAfterReplies();
     }
