@@ -378,7 +378,8 @@ TEST_F(RedisCommands, AnEndlessLockHasNoTtlAndExcludesHoldMax) {
   AllowEndlessLocks();
   EXPECT_EQ(Execute({"SETNX", "k", "v"}), "1");
   checked.ReplaceBySnapshot();
-  EXPECT_EQ(Execute({"SET", "k", "w", "IFEQ", "v", "KEEPTTL"}), "OK");
+  EXPECT_THAT(Execute({"SET", "k", "w", "IFEQ", "v", "KEEPTTL"}), HasSubstr("endless"));
+  EXPECT_EQ(Execute({"SET", "k", "v", "XX", "KEEPTTL"}), "OK");
   EXPECT_EQ(Execute({"PTTL", "k"}), "-1");
   EXPECT_EQ(Execute({"PEXPIRE", "k", "500"}), "1");
   EXPECT_EQ(Execute({"PTTL", "k"}), "500");
