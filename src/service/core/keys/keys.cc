@@ -19,13 +19,6 @@ bool CanApplyKeyStep(const KeyStep& step, const KeyState& key) {
          (key.status == KeyStatus::kEnding && step.action == KeyAction::kEnd);
 }
 
-Refused KeyLimitRefusal(RefusalCode code, const char* limit, std::uint64_t value) {
-  Refused refused;
-  refused.code = code;
-  refused.limit = limit + ("=" + std::to_string(value));
-  return refused;
-}
-
 // The next region that owns a domain waits only for ttl_max. So in an advisory namespace of a
 // domain, no key may last longer than that.
 bool ExceedsDomainTtl(const Namespace& entry, const ChangeKeys& command) {
@@ -66,7 +59,7 @@ Status Keys::Admit(NamespaceId id, const ChangeKeys& command) const {
 Outcome Keys::Run(Context& context, const Origin& from, const ChangeKeys& command) {
   const Slot tenant = namespaces_.TenantOf(from.name_space, from.principal);
   if (tenant == kNoSlot) {
-    return KeyLimitRefusal(RefusalCode::kStateFull, "tenants", kTenantsMax);
+    return RefusalAtLimit(RefusalCode::kStateFull, "tenants", kTenantsMax);
   }
   requests_.NoteClient(context, tenant, command.client);
   // The id contains a space, so it cannot collide with the id of a native request.
@@ -85,8 +78,8 @@ Outcome Keys::Run(Context& context, const Origin& from, const ChangeKeys& comman
   // front's watermark bounds the number of those records.
   if (!requests_.HasRoom(tenant, request) && command.TakesSpace()) {
     namespaces_.ForgetIfIdle(tenant);
-    return KeyLimitRefusal(RefusalCode::kTenantLimit, "request_bytes_per_tenant",
-                           namespaces_.At(from.name_space).policy.request_bytes_per_tenant);
+    return RefusalAtLimit(RefusalCode::kTenantLimit, "request_bytes_per_tenant",
+                          namespaces_.At(from.name_space).policy.request_bytes_per_tenant);
   }
   const Slot record = requests_.Add(context, tenant, request, command.client);
   Outcome outcome = ApplyChange(context, from.name_space, tenant, command);
@@ -100,8 +93,8 @@ Outcome Keys::Run(Context& context, const Origin& from, const ChangeKeys& comman
 Outcome Keys::ApplyChange(Context& context, NamespaceId id, Slot tenant,
                           const ChangeKeys& command) {
   if (const Namespace& entry = namespaces_.At(id); ExceedsDomainTtl(entry, command)) {
-    return KeyLimitRefusal(RefusalCode::kTenantLimit, "ttl_max_ms",
-                           static_cast<std::uint64_t>(ToMillis(entry.policy.ttl_max)));
+    return RefusalAtLimit(RefusalCode::kTenantLimit, "ttl_max_ms",
+                          static_cast<std::uint64_t>(ToMillis(entry.policy.ttl_max)));
   }
   Locks::Needs needs;
   bool draws_token = false;

@@ -13,13 +13,6 @@
 namespace holdfast::core {
 namespace {
 
-Refused LeaseLimitRefusal(RefusalCode code, const char* limit, std::uint64_t value) {
-  Refused refused;
-  refused.code = code;
-  refused.limit = limit + ("=" + std::to_string(value));
-  return refused;
-}
-
 Look PresentOf(const Context& context, NamespaceId id) {
   return {context.floors, context.now, id};
 }
@@ -181,11 +174,11 @@ Outcome LeaseObjects::Run(Context& context, const Origin& from, const WriteLease
     RemoveClosedNamespaces();
     const auto table = tables_.find(namespaces_.At(id).name);
     if (table != tables_.end() && table->second.entries.size() >= kLeaseObjectsPerNamespaceMax) {
-      return LeaseLimitRefusal(RefusalCode::kTenantLimit, "lease_objects_per_namespace",
-                               kLeaseObjectsPerNamespaceMax);
+      return RefusalAtLimit(RefusalCode::kTenantLimit, "lease_objects_per_namespace",
+                            kLeaseObjectsPerNamespaceMax);
     }
     if (size_ >= kLeaseObjectsMax) {
-      return LeaseLimitRefusal(RefusalCode::kStateFull, "lease_objects", kLeaseObjectsMax);
+      return RefusalAtLimit(RefusalCode::kStateFull, "lease_objects", kLeaseObjectsMax);
     }
   }
   const Policy& policy = namespaces_.At(id).policy;
@@ -195,8 +188,8 @@ Outcome LeaseObjects::Run(Context& context, const Origin& from, const WriteLease
   if (!command.content.holder.empty()) {
     // A shorter lease than the client expects would let it act after another has taken over.
     if (command.ttl > policy.ttl_max) {
-      return LeaseLimitRefusal(RefusalCode::kTenantLimit, "ttl_max_ms",
-                               static_cast<std::uint64_t>(ToMillis(policy.ttl_max)));
+      return RefusalAtLimit(RefusalCode::kTenantLimit, "ttl_max_ms",
+                            static_cast<std::uint64_t>(ToMillis(policy.ttl_max)));
     }
     changed.ttl =
         command.ttl == Duration{} ? policy.ttl_default : std::max(command.ttl, policy.ttl_min);
@@ -216,7 +209,7 @@ Outcome LeaseObjects::Acquire(Context& context, const Origin& from, const WriteL
                               Duration ttl) {
   const Slot tenant = namespaces_.TenantOf(from.name_space, from.principal);
   if (tenant == kNoSlot) {
-    return LeaseLimitRefusal(RefusalCode::kStateFull, "tenants", kTenantsMax);
+    return RefusalAtLimit(RefusalCode::kStateFull, "tenants", kTenantsMax);
   }
   if (std::optional<Refused> refused =
           locks_.WhyNotGrant(context, from.name_space, tenant, {.tokens = 1, .holds = 1})) {

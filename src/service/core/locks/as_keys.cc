@@ -20,6 +20,13 @@ std::uint64_t ScanCursorOf(Slot slot, const Resource& resource) {
 
 }  // namespace
 
+Refused RefusalAtLimit(RefusalCode code, const char* limit, std::uint64_t value) {
+  Refused refused;
+  refused.code = code;
+  refused.limit = limit + ("=" + std::to_string(value));
+  return refused;
+}
+
 // After a recovery, a restored lease may already have been released. It must not be extended,
 // because some clients reacquire a lock by extending it.
 bool Locks::MayExtend(const Look& look, const Resource& resource) const {

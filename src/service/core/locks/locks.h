@@ -30,6 +30,9 @@
 
 namespace holdfast::core {
 
+// Returns a refusal that names the limit which was reached, and its value.
+Refused RefusalAtLimit(RefusalCode code, const char* limit, std::uint64_t value);
+
 class Locks final : public Part {
  public:
   static constexpr std::uint32_t kFirstLevel = LockMessages::kFirstLevel;

@@ -7,19 +7,19 @@
 
 namespace holdfast::resp {
 
-RespConnection::RespConnection(front::Loop& loop, redis_locks::SharedState& redis_state,
-                               Poller& poller, TimeoutMonitor& timeouts, TakePacer& pacer,
-                               const front::AcceptedConnection& arrival, const AgentExtras& extras,
+RespConnection::RespConnection(front::Loop& loop, const Shared& shared,
+                               const front::AcceptedConnection& arrival,
                                std::unique_ptr<tls::ServerSession> tls)
     : front::Call(loop),
-      poller_(poller),
-      pacer_(pacer),
-      extension_(extras.extension),
+      poller_(shared.poller),
+      pacer_(shared.pacer),
+      extension_(shared.extras.extension),
       on_socket_(arrival.on_socket),
-      stream_(*this, {.keep_after_first_command = loop.agent_hooks() != nullptr}, poller, timeouts,
-              arrival.descriptor, Owed(released_step_)) {
-  redis_ = std::make_shared<RedisClient>(loop, redis_state, poller,
-                                         extras.host.empty() ? stream_.PeerAddress() : extras.host,
+      stream_(*this, {.keep_after_first_command = loop.agent_hooks() != nullptr}, shared.poller,
+              shared.timeouts, arrival.descriptor, Owed(released_step_)) {
+  const std::string& host = shared.extras.host;
+  redis_ = std::make_shared<RedisClient>(loop, shared.redis_state, shared.poller,
+                                         host.empty() ? stream_.PeerAddress() : host,
                                          std::bind_front(&RespConnection::OnRedisAnswer, this));
   session_.id = arrival.connection;
   if (loop.authenticator().IsOpen() || loop.agent_hooks() != nullptr) {

@@ -20,10 +20,17 @@ namespace holdfast::resp {
 
 class RespConnection final : public front::Call, private ClientStream::Handler {
  public:
+  // What all connections of a front share. These objects must outlive them.
+  struct Shared {
+    redis_locks::SharedState& redis_state;
+    Poller& poller;
+    TimeoutMonitor& timeouts;
+    TakePacer& pacer;
+    const AgentExtras& extras;
+  };
+
   // Owns itself (service/front/call.h). The loop has admitted it.
-  RespConnection(front::Loop& loop, redis_locks::SharedState& redis_state, Poller& poller,
-                 TimeoutMonitor& timeouts, TakePacer& pacer,
-                 const front::AcceptedConnection& arrival, const AgentExtras& extras,
+  RespConnection(front::Loop& loop, const Shared& shared, const front::AcceptedConnection& arrival,
                  std::unique_ptr<tls::ServerSession> tls);
 
   void OnReply(std::uint32_t cookie, engine::Reply& reply) override;

@@ -101,7 +101,7 @@ class RespFront final : public front::FrontHandle {
       limiter_.Refuse(arrival.descriptor, admitted.error().message);
       return false;
     }
-    new RespConnection(loop_, redis_state_, poller_, timeouts_, pacer_, arrival, extras_,
+    new RespConnection(loop_, {redis_state_, poller_, timeouts_, pacer_, extras_}, arrival,
                        tls_ != nullptr ? tls_->CreateSession() : nullptr);
     return true;
   }
