@@ -133,7 +133,7 @@ void SayHello(Connection& one) {
   if (one.Text({"INFO"}).find("loading:0") == std::string::npos) {
     Fail("INFO has no loading:0");
   }
-  Expect("INCR", one.Text({"INCR", "a"}).substr(0, 19), "ERR unknown command");
+  Expect("LLEN", one.Text({"LLEN", "a"}).substr(0, 19), "ERR unknown command");
 }
 
 void LiveThroughALock(Connection& one, Connection& two) {

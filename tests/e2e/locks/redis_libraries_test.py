@@ -226,7 +226,7 @@ class BesideRedis(ServerCase):
                 ("GETRANGE", key, rng.randint(-8, 8), rng.randint(-8, 8)), ("PTTL", key), ("TTL", key),
                 ("DEL", key, other), ("UNLINK", key), ("PEXPIRE", key, rng.choice([ttl, ttl, 0, -1])),
                 ("EXPIRE", key, ttl // 1000), ("GETDEL", key), ("TYPE", key),
-                ("SET", key, value, "XX", "KEEPTTL"),
+                ("SET", key, f"new {rng.random()}", "XX", "KEEPTTL"),  # For WATCH, the same value is no change.
                 ("SET", key, value, rng.choice(["NX", "XX"]), "GET", "PXAT", int(time.time() * 1000) + ttl)])
 
         for _ in range(200):

@@ -27,7 +27,7 @@ async function courtesies(one) {
   assert.ok((await one.client('ID')) > 0);
   assert.match(await one.info(), /loading:0/);
   assert.ok((await one.command('COUNT')) > 15);
-  await assert.rejects(one.incr('a'), /unknown command/);
+  await assert.rejects(one.hget('a', 'b'), /unknown command/);
 }
 
 async function lifeOfALock(one, two) {
