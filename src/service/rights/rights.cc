@@ -199,7 +199,7 @@ Status Authorize(const Caller& caller, Access access, const Request& request) {
   if (needs_admin && caller.role != Role::kAdmin) {
     const auto* command = std::get_if<core::Command>(&request);
     const bool deletes_lease =
-        command != nullptr && HasBodyOf(*command, core::Types<core::DeleteLease>{});
+        command != nullptr && std::holds_alternative<core::DeleteLease>(command->body);
     return DenialFor(caller, deletes_lease
                                  ? "is not an administrator, and another identity holds the Lease"
                                  : "is not an administrator");

@@ -314,16 +314,14 @@ std::optional<LeaseObject> LeaseObjects::ViewObject(const Look& look,
 
 LeasesView LeaseObjects::Answer(const Look& look, const ReadLeases& query) const {
   constexpr std::size_t kBytesPerPage = std::size_t{512} << 10U;
-  LeasesView view{.version = changes_.Version(EpochOf(namespaces_.Find(query.name_space)))};
-  const auto add = [&](NamespaceId id, const std::string& name) {
-    if (auto object = id == 0 ? std::nullopt : ViewObject({look.floors, look.as_of, id}, name)) {
-      view.version =
-          query.name_space.empty() ? view.version : std::max(view.version, object->version);
+  const NamespaceId id = namespaces_.Find(query.name_space);
+  LeasesView view{.version = changes_.Version(EpochOf(id))};
+  if (!query.name_space.empty() && !query.name.empty()) {
+    if (auto object =
+            id == 0 ? std::nullopt : ViewObject({look.floors, look.as_of, id}, query.name)) {
+      view.version = std::max(view.version, object->version);  // See IsVersionOfLock.
       view.objects.push_back(std::move(*object));
     }
-  };
-  if (!query.name_space.empty() && !query.name.empty()) {
-    add(namespaces_.Find(query.name_space), query.name);
     return view;
   }
   const std::size_t page_size = query.page_size == 0 ? kListPageMax : query.page_size;
@@ -341,7 +339,8 @@ LeasesView LeaseObjects::Answer(const Look& look, const ReadLeases& query) const
         return view;
       }
       bytes += BytesOf(at->second.object);
-      add(table->second.id, at->first);
+      ShowHold(locks_.ViewHold({look.floors, look.as_of, table->second.id}, at->first),
+               view.objects.emplace_back(at->second.object));
     }
   }
   return view;
