@@ -106,6 +106,13 @@ enum class Bug {
   kPotRefillsDuringBlock,      // the pot refills while a recovery blocks its namespace
   kResizeForgivesDebt,         // a new size of a lease ends the debt of its bucket
   kProclaimSkipsIndex,         // a new value does not reach the index of elections
+  kRecordStoredSeparately,     // a stream record is committed after the item that it describes
+  kUnchangedItemIsRecorded,    // a write that changes nothing adds a stream record
+  kExpiryIsNotRecorded,        // an item that expires adds no stream record
+  kSequenceNumberReused,       // after a restart, a stream ignores the numbers that it has used
+  kTrimmedRecordsSkipped,      // an iterator passes over trimmed records without an error
+  kClosedShardGetsRecords,     // records still go to a shard that was closed
+  kIndexKeyLacksAttribute,     // the last attribute of an index's sort key is not in its entries
 };
 
 #ifdef HOLDFAST_PLANTED_BUGS

@@ -1,7 +1,8 @@
 holdfast_module(dynamodb
   SOURCES batch_common.cc batch_get.cc batch_write.cc constraints.cc create_table.cc fingerprint.cc
           item_operations.cc item_request_parser.cc item_responses.cc legacy.cc member_reader.cc
-          query_operations.cc request_targets.cc responses.cc service.cc table_description.cc table_features.cc
+          query_operations.cc request_targets.cc responses.cc service.cc stream_operations.cc
+          table_description.cc table_features.cc
           table_operations.cc table_schema.cc table_settings.cc tags.cc transact_operations.cc update_table.cc
           value_json.cc value_types.cc
   DEPS base expression items json json_reader values

@@ -23,10 +23,11 @@ struct Context {
 
 using Operation = ApiResponse (*)(const Context& context, const JsonObject& request);
 
-// These return null for an unknown name. The lists are in item_operations.cc and
-// table_operations.cc.
+// These return null for an unknown name. The lists are in item_operations.cc, table_operations.cc
+// and stream_operations.cc.
 Operation FindItemOperation(std::string_view name);
 Operation FindTableOperation(std::string_view name);
+Operation FindStreamOperation(std::string_view name);
 
 // Returns a ValidationException.
 ApiResponse ValidationResponse(std::string_view message);

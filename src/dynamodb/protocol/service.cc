@@ -9,15 +9,24 @@
 #include "dynamodb/protocol/operation.h"
 
 namespace holdfast::dynamodb {
+namespace {
+
+Operation FindOperation(const ApiRequest& api_request) {
+  if (api_request.is_streams_api) {
+    return FindStreamOperation(api_request.operation);
+  }
+  const Operation item_operation = FindItemOperation(api_request.operation);
+  return item_operation != nullptr ? item_operation : FindTableOperation(api_request.operation);
+}
+
+}  // namespace
 
 class Service::Operations {
  public:
   Operations(items::Store& store, const Options& options) : store_(store), options_(options) {}
 
   ApiResponse Handle(const ApiRequest& api_request, WallTime now, bool hold) {
-    const Operation item_operation = FindItemOperation(api_request.operation);
-    const Operation operation =
-        item_operation != nullptr ? item_operation : FindTableOperation(api_request.operation);
+    const Operation operation = FindOperation(api_request);
     if (operation == nullptr) {
       return ErrorResponse(400, "UnknownOperationException",
                            "holdfast-dynamodb has no operation " + api_request.operation);
@@ -70,7 +79,8 @@ Service::Service(items::Store& store, const Options& options)
 Service::~Service() = default;
 
 bool Service::IsBulkRead(const std::string& operation) {
-  return operation == "Query" || operation == "Scan" || operation == "BatchGetItem";
+  return operation == "Query" || operation == "Scan" || operation == "BatchGetItem" ||
+         operation == "GetRecords";
 }
 
 ApiResponse Service::Handle(const ApiRequest& api_request, WallTime now, bool hold) {

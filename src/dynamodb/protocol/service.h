@@ -20,6 +20,7 @@ struct ApiRequest {
   std::string account;           // the caller's account, which scopes transaction tokens
   std::string region = "local";  // used in ARNs
   std::string host;              // the host and port that the client used
+  bool is_streams_api = false;   // DynamoDB Streams is a separate API on the same port.
 };
 
 struct ApiResponse {

@@ -20,6 +20,7 @@ namespace {
 using dynamodb::ErrorResponse;
 
 constexpr std::string_view kTarget = "DynamoDB_20120810.";
+constexpr std::string_view kStreamsTarget = "DynamoDBStreams_20120810.";
 constexpr std::string_view kJson = "application/json";
 constexpr std::string_view kAmzJson = "application/x-amz-json-1.0";
 // All callers and all data belong to this one account.
@@ -101,15 +102,17 @@ DecodedRequest DecodeRequest(http::HttpRequest& request, SignatureVerifier& sign
   }
   const std::optional<Coding> coding = ParseCoding(request.Field("content-encoding"));
   const std::string_view target = request.Field("x-amz-target");
+  const bool is_streams_api = target.starts_with(kStreamsTarget);
+  const std::string_view api = is_streams_api ? kStreamsTarget : kTarget;
   const auto signer = signatures.Check(request, now);
   const auto* error = std::get_if<SignatureError>(&signer);
-  if (!target.starts_with(kTarget) || error != nullptr) {
+  if (!target.starts_with(api) || error != nullptr) {
     // DynamoDB reports an unparsable body before these errors.
     if (coding == Coding::kNone && !request.body.empty() && !json::ParseJson(request.body).ok()) {
       return ErrorResponse(400, "SerializationException", "");
     }
-    return target.starts_with(kTarget) ? ErrorResponse(400, error->type, error->message)
-                                       : ErrorResponse(400, "UnknownOperationException", "");
+    return target.starts_with(api) ? ErrorResponse(400, error->type, error->message)
+                                   : ErrorResponse(400, "UnknownOperationException", "");
   }
   if (coding != Coding::kNone) {
     auto plain = coding.has_value()
@@ -120,11 +123,12 @@ DecodedRequest DecodeRequest(http::HttpRequest& request, SignatureVerifier& sign
     }
     request.body = std::move(*plain);
   }
-  return dynamodb::ApiRequest{.operation = std::string(target.substr(kTarget.size())),
+  return dynamodb::ApiRequest{.operation = std::string(target.substr(api.size())),
                               .body = std::move(request.body),
                               .account = std::string(kAccount),
                               .region = std::get<Signer>(signer).region,
-                              .host = std::string(request.Field("host"))};
+                              .host = std::string(request.Field("host")),
+                              .is_streams_api = is_streams_api};
 }
 
 http::HttpResponse ToHttpResponse(const http::HttpRequest& request,
