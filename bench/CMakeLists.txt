@@ -59,6 +59,11 @@ holdfast_program(items_at_scale
   DEPS bench
   LIBS CLI11::CLI11 fmt::fmt)
 
+holdfast_program(item_streams
+  SOURCES item_streams.cc exchange_load.cc item_store.cc
+  DEPS bench
+  LIBS CLI11::CLI11 fmt::fmt)
+
 # Redis locks, Redlock and guards: docs/reference/performance.md.
 holdfast_program(fencing SOURCES fencing.cc DEPS bench client LIBS fmt::fmt absl::synchronization)
 target_compile_definitions(fencing PRIVATE HOLDFAST_GUARDS="${PROJECT_SOURCE_DIR}/guards")

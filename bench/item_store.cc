@@ -15,11 +15,13 @@ namespace holdfast::bench {
 namespace {
 
 constexpr const char* kTable =
-    R"({"TableName":"items","BillingMode":"PAY_PER_REQUEST",)"
+    R"("TableName":"items","BillingMode":"PAY_PER_REQUEST",)"
     R"("AttributeDefinitions":[{"AttributeName":"p","AttributeType":"S"},)"
     R"({"AttributeName":"s","AttributeType":"S"}],)"
     R"("KeySchema":[{"AttributeName":"p","KeyType":"HASH"},)"
-    R"({"AttributeName":"s","KeyType":"RANGE"}]})";
+    R"({"AttributeName":"s","KeyType":"RANGE"}])";
+constexpr const char* kStream =
+    R"(,"StreamSpecification":{"StreamEnabled":true,"StreamViewType":"NEW_AND_OLD_IMAGES"})";
 constexpr std::string_view kKey = R"({"p":{"S":"################"},"s":{"S":"@@"}})";
 constexpr std::string_view kItem =
     R"({"p":{"S":"################"},"s":{"S":"@@"},"customer":{"S":"customer-184"},)"
@@ -34,16 +36,18 @@ constexpr Duration kReadyPoll = Millis(1);
 constexpr int kReadyPolls = 100;
 
 std::string Request(std::string_view operation, std::string_view body) {
+  const bool is_streams_api =
+      operation == "DescribeStream" || operation == "GetShardIterator" || operation == "GetRecords";
   return fmt::format(
       "POST / HTTP/1.1\r\n"
       "Host: 127.0.0.1\r\n"
       "Content-Type: application/x-amz-json-1.0\r\n"
-      "X-Amz-Target: DynamoDB_20120810.{}\r\n"
+      "X-Amz-Target: DynamoDB{}_20120810.{}\r\n"
       "X-Amz-Date: 20260101T000000Z\r\n"
       "Authorization: AWS4-HMAC-SHA256 Credential=bench/20260101/us-east-1/dynamodb/aws4_request, "
       "SignedHeaders=content-type;host;x-amz-date;x-amz-target, Signature={:064}\r\n"
       "Content-Length: {}\r\n\r\n{}",
-      operation, 0, body.size(), body);
+      is_streams_api ? "Streams" : "", operation, 0, body.size(), body);
 }
 
 Exchange MakeExchange(std::string_view operation, std::string_view body,
@@ -136,12 +140,13 @@ Result<std::string> SendRequest(const FileDescriptor& store, std::string_view op
   }
 }
 
-Status CreateTable(int port) {
+Status CreateTable(int port, bool with_stream) {
   const Result<FileDescriptor> store = ConnectTo(port);
   if (!store.ok()) {
     return store.error();
   }
-  if (const Result<std::string> made = SendRequest(*store, "CreateTable", kTable); !made.ok()) {
+  const std::string definition = fmt::format("{{{}{}}}", kTable, with_stream ? kStream : "");
+  if (const Result<std::string> made = SendRequest(*store, "CreateTable", definition); !made.ok()) {
     return made.error();
   }
   for (const LoadTime end = LoadClock::now() + kTableTimeout; LoadClock::now() < end;) {
@@ -186,6 +191,17 @@ Status Fill(int port, std::uint64_t first_partition, std::uint64_t end_partition
 
 Exchange PutItem() {
   return MakeExchange("PutItem", fmt::format(R"({{"TableName":"items","Item":{}}})", kItem));
+}
+
+Exchange PutChangedItem() {
+  return MakeExchange("PutItem",
+                      fmt::format(R"({{"TableName":"items","Item":{},"version":{{"S":"{}"}}}}}})",
+                                  kItem.substr(0, kItem.size() - 1), kPartitionMark));
+}
+
+Exchange GetRecords(std::string_view iterator, int limit) {
+  return MakeExchange("GetRecords",
+                      fmt::format(R"({{"ShardIterator":"{}","Limit":{}}})", iterator, limit));
 }
 
 Exchange GetItem() {

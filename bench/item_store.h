@@ -20,20 +20,24 @@ Result<LocalServer> StartDynalite(const std::string& installation, int port,
                                   const std::string& folder);
 bool HasDynalite(const std::string& installation);
 
-// Sends a request and returns the response body. An error response becomes kUnavailable.
+// Sends a request to DynamoDB's API or to the Streams API, and returns the response body. An error
+// response becomes kUnavailable.
 Result<std::string> SendRequest(const FileDescriptor& store, std::string_view operation,
                                 std::string_view body);
 
 // Creates the empty benchmark table, whose items have 150 bytes, and waits until it is active.
-Status CreateTable(int port);
+// If `with_stream` is true, the table has a stream with new and old images.
+Status CreateTable(int port, bool with_stream = false);
 // Puts all items of the partitions in [first_partition, end_partition).
 Status Fill(int port, std::uint64_t first_partition, std::uint64_t end_partition);
 
 // These return exchanges of one request each. The query reads all items of a partition.
 Exchange PutItem();
+Exchange PutChangedItem();  // It also sets one attribute to the name of a random partition.
 Exchange GetItem();
 Exchange Query();
 Exchange TransactPuts(int count);
+Exchange GetRecords(std::string_view iterator, int limit);
 
 Result<LoadResult> RunItemLoad(int port, int clients, Exchange exchange, Keys& keys,
                                const LoadTimes& times, pid_t server);

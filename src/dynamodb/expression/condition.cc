@@ -179,15 +179,16 @@ std::int64_t CodeUnits(std::string_view text) {
   return units;
 }
 
-class AttributeCollector {
+class PathVisitor {
  public:
+  explicit PathVisitor(const std::function<void(const Path&)>& visit) : visit_(visit) {}
+
   void Add(const Condition& condition) {
     std::visit([this](const auto& node) { Add(node); }, condition.node);
   }
-  std::set<std::string> Take() { return std::move(attributes_); }
 
  private:
-  void Add(const Path& path) { attributes_.insert(path.attribute); }
+  void Add(const Path& path) { visit_(path); }
   void Add(const Value& /*value*/) {}
   void Add(const Operand::SizeOf& size) { Add(size.path); }
   void Add(const Operand& operand) {
@@ -215,7 +216,7 @@ class AttributeCollector {
   void Add(const And& all) { Add(all.children); }
   void Add(const Or& any) { Add(any.children); }
 
-  std::set<std::string> attributes_;
+  const std::function<void(const Path&)>& visit_;
 };
 
 }  // namespace
@@ -240,10 +241,8 @@ bool Matches(const Condition& condition, const values::Map& item) {
   return std::visit([&item](const auto& node) { return Matches(node, item); }, condition.node);
 }
 
-std::set<std::string> ReferencedAttributes(const Condition& condition) {
-  AttributeCollector collector;
-  collector.Add(condition);
-  return collector.Take();
+void ForEachPath(const Condition& condition, const std::function<void(const Path&)>& visit) {
+  PathVisitor(visit).Add(condition);
 }
 
 }  // namespace holdfast::expression

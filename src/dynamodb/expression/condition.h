@@ -3,9 +3,10 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
-#include <set>
 #include <string>
+#include <string_view>
 #include <variant>
 #include <vector>
 
@@ -74,8 +75,8 @@ std::optional<std::int64_t> LengthOf(const values::Value& value);
 // Evaluates the condition. Pass an empty map for an item that does not exist.
 bool Matches(const Condition& condition, const values::Map& item);
 
-// Returns the top-level attributes that the condition reads.
-std::set<std::string> ReferencedAttributes(const Condition& condition);
+// Calls `visit` for each path that the condition reads.
+void ForEachPath(const Condition& condition, const std::function<void(const Path&)>& visit);
 
 // The keys that a Query selects: one partition, and a range of its sort keys.
 struct KeyRange {
@@ -83,13 +84,17 @@ struct KeyRange {
     values::Value value;
     bool inclusive = true;
   };
-  values::Value partition;
+  std::vector<values::Value> partition;  // one value for each attribute of the partition key
+  // The values of the sort key's first attributes. The members below apply to the next attribute.
+  std::vector<values::Value> leading;
   std::optional<Bound> low, high;
   std::optional<values::Value> prefix;  // set by begins_with, instead of bounds
 };
+// The attributes of the key that is queried, in the order of the key schema.
 struct KeyNames {
-  std::string partition;
-  std::string sort;  // empty if there is no sort key
+  std::vector<std::string_view> partition;
+  std::vector<std::string_view> sort;  // empty if there is no sort key
+  bool is_index = false;
 };
 // Rejects conditions that are invalid in a Query on any table. ParseCondition already calls it for
 // a KeyConditionExpression. Errors are kInvalidArgument with DynamoDB's message.

@@ -180,7 +180,7 @@ TEST(Condition, SearchesLongValuesInLinearTime) {
   EXPECT_TRUE(Evaluate("contains(word, :v)", {{":v", S("")}}, item));
 }
 
-TEST(Condition, ListsReferencedAttributes) {
+TEST(Condition, VisitsEveryPath) {
   Substitutions substitutions({{"#and", "and"}}, {{":v", S("S")}});
   const Result<Condition> condition = ParseCondition(
       "FilterExpression",
@@ -188,7 +188,9 @@ TEST(Condition, ListsReferencedAttributes) {
       "AND attribute_type(g, :v) AND begins_with(h, i) AND contains(a, j)",
       substitutions);
   ASSERT_TRUE(condition);
-  EXPECT_EQ(ReferencedAttributes(*condition),
+  std::set<std::string> attributes;
+  ForEachPath(*condition, [&](const Path& path) { attributes.insert(path.attribute); });
+  EXPECT_EQ(attributes,
             (std::set<std::string>{"a", "and", "c", "d", "e", "f", "g", "h", "i", "j"}));
 }
 

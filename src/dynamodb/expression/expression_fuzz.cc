@@ -42,7 +42,7 @@ void Parse(std::string_view text) {
       continue;
     }
     expression::Matches(*condition, Item());
-    expression::ReferencedAttributes(*condition);
+    expression::ForEachPath(*condition, [](const expression::Path& /*path*/) {});
     if (const auto range = expression::ToKeyRange(*condition, {"a", "b"}); !range) {
       RequireMessage(range.error());
     }

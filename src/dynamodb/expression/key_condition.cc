@@ -1,9 +1,12 @@
 // Validates the key condition of a Query and converts it to a range of keys.
 #include <algorithm>
+#include <set>
+#include <span>
 #include <string_view>
 #include <utility>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "common/base/overloaded.h"
 #include "dynamodb/expression/condition.h"
@@ -16,6 +19,7 @@ namespace {
 using values::Value;
 
 constexpr const char* kNoOperator = "Invalid operator used in KeyConditionExpression: {}";
+constexpr const char* kNotSupported = "Query key condition not supported";
 
 constexpr std::string_view kComparators[] = {"=", "<>", "<", "<=", ">", ">="};
 
@@ -187,8 +191,100 @@ void ApplySortKeyClause(const KeyClause& clause, KeyRange& range) {
   }
 }
 
-Error MissingKeyError(const std::string& key) {
-  return ValidationError("Query condition missed key schema element: " + key);
+Error MissingKeyError(std::string_view key) {
+  return ValidationError(fmt::format("Query condition missed key schema element: {}", key));
+}
+
+// Returns null if no clause names the attribute.
+const KeyClause* FindClause(const std::vector<KeyClause>& clauses, std::string_view attribute) {
+  const auto found = std::find_if(clauses.begin(), clauses.end(), [&](const KeyClause& clause) {
+    return clause.attribute() == attribute;
+  });
+  return found == clauses.end() ? nullptr : &*found;
+}
+
+// Appends the value that each of the attributes must equal. Returns the attributes without an
+// equality condition.
+std::vector<std::string_view> CollectEqualities(const std::vector<KeyClause>& clauses,
+                                                std::span<const std::string_view> attributes,
+                                                std::vector<Value>& values) {
+  std::vector<std::string_view> missing;
+  for (const std::string_view attribute : attributes) {
+    const KeyClause* clause = FindClause(clauses, attribute);
+    const auto* equal =
+        clause == nullptr ? nullptr : std::get_if<Compare>(&clause->condition->node);
+    if (equal != nullptr && equal->op == Comparison::kEqual) {
+      values.push_back(*WithAttributeOnLeft(*equal).second);
+    } else {
+      missing.push_back(attribute);
+    }
+  }
+  return missing;
+}
+
+Status CheckClauseCount(std::size_t clauses, const KeyNames& names) {
+  const std::size_t keys = names.partition.size() + names.sort.size();
+  if (clauses <= keys) {
+    return {};
+  }
+  if (names.is_index && clauses == 2) {
+    return ValidationError(kNotSupported);
+  }
+  return ValidationError(
+      fmt::format("The number of query conditions ({}) exceeds the number of key attributes "
+                  "defined in the schema ({})",
+                  clauses, keys));
+}
+
+Status SelectPartition(const std::vector<KeyClause>& clauses, const KeyNames& names,
+                       KeyRange& range) {
+  const std::vector<std::string_view> missing =
+      CollectEqualities(clauses, names.partition, range.partition);
+  if (missing.empty()) {
+    return {};
+  }
+  if (names.partition.size() > 1 || names.sort.size() > 1) {
+    return ValidationError(
+        fmt::format("HASH key attributes {} must have equality conditions specified in the query",
+                    fmt::join(missing, ", ")));
+  }
+  return FindClause(clauses, missing.front()) == nullptr ? MissingKeyError(missing.front())
+                                                         : ValidationError(kNotSupported);
+}
+
+// Only the last sort key attribute that has a condition may have a range. All before it must be
+// compared for equality. The number of clauses and the partition must have been checked.
+Status SelectSortRange(const std::vector<KeyClause>& clauses, const KeyNames& names,
+                       KeyRange& range) {
+  std::size_t used = names.partition.size();
+  const KeyClause* last = nullptr;
+  std::size_t leading = 0;
+  for (std::size_t i = 0; i < names.sort.size(); ++i) {
+    if (const KeyClause* clause = FindClause(clauses, names.sort[i])) {
+      ++used;
+      last = clause;
+      leading = i;
+    }
+  }
+  if (used < clauses.size()) {
+    // A clause names another attribute, so at least one key attribute is left without a clause.
+    return MissingKeyError(*std::find_if(names.sort.begin(), names.sort.end(), [&](auto name) {
+      return FindClause(clauses, name) == nullptr;
+    }));
+  }
+  if (last == nullptr) {
+    return {};
+  }
+  const std::vector<std::string_view> missing =
+      CollectEqualities(clauses, std::span(names.sort).first(leading), range.leading);
+  if (!missing.empty()) {
+    return ValidationError(
+        fmt::format("RANGE key attributes {} must have equality conditions specified in the query "
+                    "because a condition is present on key attribute {}",
+                    fmt::join(missing, ", "), last->attribute()));
+  }
+  ApplySortKeyClause(*last, range);
+  return {};
 }
 
 }  // namespace
@@ -203,33 +299,16 @@ Result<KeyRange> ToKeyRange(const Condition& condition, const KeyNames& names) {
   if (!clauses) {
     return clauses.error();
   }
-  const std::size_t keys = names.sort.empty() ? 1 : 2;
-  if (clauses->size() > keys) {
-    return ValidationError(
-        fmt::format("The number of query conditions ({}) exceeds the number of key attributes "
-                    "defined in the schema ({})",
-                    clauses->size(), keys));
-  }
-  const auto partition =
-      std::find_if(clauses->begin(), clauses->end(),
-                   [&](const KeyClause& clause) { return clause.attribute() == names.partition; });
-  if (partition == clauses->end()) {
-    return MissingKeyError(names.partition);
-  }
-  const auto* const equal = std::get_if<Compare>(&partition->condition->node);
-  if (equal == nullptr || equal->op != Comparison::kEqual) {
-    return ValidationError("Query key condition not supported");
-  }
   KeyRange range;
-  range.partition = *WithAttributeOnLeft(*equal).second;
-  for (const KeyClause& clause : *clauses) {
-    if (&clause == &*partition) {
-      continue;
-    }
-    if (clause.attribute() != names.sort) {
-      return MissingKeyError(names.sort);
-    }
-    ApplySortKeyClause(clause, range);
+  Status status = CheckClauseCount(clauses->size(), names);
+  if (status) {
+    status = SelectPartition(*clauses, names, range);
+  }
+  if (status) {
+    status = SelectSortRange(*clauses, names, range);
+  }
+  if (!status) {
+    return status.error();
   }
   return range;
 }

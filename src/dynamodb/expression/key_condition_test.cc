@@ -69,17 +69,37 @@ TEST(KeyCondition, MustMatchTheKeySchema) {
        }) {
     const Result<Condition> condition = Parse(one.text);
     ASSERT_TRUE(condition) << one.text;
-    EXPECT_EQ(Outcome(ToKeyRange(*condition, {"p", "s"})), one.outcome) << one.text;
+    EXPECT_EQ(Outcome(ToKeyRange(*condition, {{"p"}, {"s"}})), one.outcome) << one.text;
   }
-  EXPECT_EQ(Outcome(ToKeyRange(*Parse("p = :a AND s = :b"), {"p", ""})),
+  EXPECT_EQ(Outcome(ToKeyRange(*Parse("p = :a AND s = :b"), {{"p"}, {}})),
             "The number of query conditions (2) exceeds the number of key attributes defined in "
             "the schema (1)");
+  EXPECT_EQ(Outcome(ToKeyRange(*Parse("p = :a AND s = :b"), {{"p"}, {}, true})), unsupported);
+}
+
+TEST(KeyCondition, UsesSeveralAttributesFromLeftToRight) {
+  const std::string equal = " must have equality conditions specified in the query";
+  const std::string because = equal + " because a condition is present on key attribute ";
+  for (const KeyCase& one : std::vector<KeyCase>{
+           {"q = :a AND p = :a", "OK"},
+           {"p = :a AND q = :a AND x > :a", "OK"},
+           {"begins_with(z, :a) AND y = :a AND x = :a AND p = :a AND q = :a", "OK"},
+           {"p = :a", "HASH key attributes q" + equal},
+           {"p > :a AND x = :a", "HASH key attributes p, q" + equal},
+           {"p = :a AND q = :a AND z = :a", "RANGE key attributes x, y" + because + "z"},
+           {"p = :a AND q = :a AND x > :a AND y = :a", "RANGE key attributes x" + because + "y"},
+           {"p = :a AND q = :a AND x = :a AND s = :a",
+            "Query condition missed key schema element: y"},
+       }) {
+    const KeyNames names{.partition = {"p", "q"}, .sort = {"x", "y", "z"}, .is_index = true};
+    EXPECT_EQ(Outcome(ToKeyRange(*Parse(one.text), names)), one.outcome) << one.text;
+  }
 }
 
 // Formats the range in interval notation.
 std::string Show(const KeyRange& range) {
   const auto text = [](const Value& value) { return *value.As<std::string>(); };
-  std::string shown = text(range.partition) + " ";
+  std::string shown = text(range.partition.front()) + " ";
   if (range.prefix) {
     return shown + text(*range.prefix) + "*";
   }
@@ -103,7 +123,7 @@ TEST(KeyCondition, ConvertsToARange) {
            {"p = :b AND s BETWEEN :a AND :b", "b [a,b]"},
            {"p = :a AND begins_with(s, :b)", "a b*"},
        }) {
-    const Result<KeyRange> range = ToKeyRange(*Parse(one.text), {"p", "s"});
+    const Result<KeyRange> range = ToKeyRange(*Parse(one.text), {{"p"}, {"s"}});
     ASSERT_TRUE(range) << one.text;
     EXPECT_EQ(Show(*range), one.outcome) << one.text;
   }

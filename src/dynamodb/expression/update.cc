@@ -356,6 +356,19 @@ Status UpdateApplier::Finish() {
   return {};
 }
 
+void VisitOperands(const Term& term, const std::function<void(const Path&)>& visit) {
+  std::visit(Overloaded{[&](const Path& path) { visit(path); }, [](const Value& /*value*/) {},
+                        [&](const IfNotExists& fallback) {
+                          visit(fallback.path);
+                          VisitOperands(fallback.otherwise.front(), visit);
+                        },
+                        [&](const auto& pair) {
+                          VisitOperands(pair.parts.front(), visit);
+                          VisitOperands(pair.parts.back(), visit);
+                        }},
+             term.node);
+}
+
 }  // namespace
 
 Status Apply(const Update& update, Map& item) {
@@ -377,6 +390,21 @@ std::vector<Path> UpdatedPaths(const Update& update) {
     }
   }
   return targets;
+}
+
+void ForEachPath(const Update& update, const std::function<void(const Path&)>& visit) {
+  for (const Assignment& assignment : update.set) {
+    visit(assignment.path);
+    VisitOperands(assignment.value, visit);
+  }
+  for (const Path& path : update.remove) {
+    visit(path);
+  }
+  for (const auto* const operands : {&update.add, &update.erase}) {
+    for (const PathValue& operand : *operands) {
+      visit(operand.path);
+    }
+  }
 }
 
 }  // namespace holdfast::expression

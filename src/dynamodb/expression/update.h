@@ -1,6 +1,7 @@
 // The parsed form of an UpdateExpression, and its application to an item.
 #pragma once
 
+#include <functional>
 #include <string>
 #include <variant>
 #include <vector>
@@ -50,11 +51,12 @@ struct Update {
 };
 
 // Applies the update. On failure the item is left in an unspecified state. Terms and list indexes
-// refer to the item before the update. For an item that does not exist, pass an empty map and add
-// the key afterwards.
+// refer to the item before the update. For an item that does not exist, pass its key.
 Status Apply(const Update& update, values::Map& item);
 
 // Returns all paths that the update sets, removes or modifies.
 std::vector<Path> UpdatedPaths(const Update& update);
+// Calls `visit` for each path that the update changes or reads.
+void ForEachPath(const Update& update, const std::function<void(const Path&)>& visit);
 
 }  // namespace holdfast::expression

@@ -1,4 +1,5 @@
-// An immutable snapshot of all table definitions, which the Store publishes for its readers.
+// An immutable snapshot of all table and stream definitions, which the Store publishes for its
+// readers.
 #pragma once
 
 #include <cstdint>
@@ -9,13 +10,14 @@
 #include <string>
 
 #include "dynamodb/items/schema.h"
-#include "dynamodb/items/write_buffer.h"
+#include "dynamodb/items/stream.h"
 
 namespace holdfast::items {
 
 class Catalog {
  public:
   std::map<std::string, std::shared_ptr<const Table>, std::less<>> tables;
+  StreamList streams;
   // The storage keys of items that are locked by held transactions (see Store::Hold).
   std::set<std::string, std::less<>> held;
 

@@ -2,6 +2,7 @@
 #include "dynamodb/items/consistency_check.h"
 
 #include <memory>
+#include <set>
 #include <utility>
 
 #include <fmt/format.h>
@@ -9,6 +10,8 @@
 #include "dynamodb/items/index_updates.h"
 #include "dynamodb/items/keys.h"
 #include "dynamodb/items/layout.h"
+#include "dynamodb/items/stream_record.h"
+#include "dynamodb/items/streams.h"
 #include "dynamodb/items/tables.h"
 #include "dynamodb/values/codec.h"
 
@@ -30,15 +33,54 @@ class Checker {
         return table.error();
       }
       ++report_.tables;
+      if (table->has_enabled_stream()) {
+        enabled_streams_.insert({table->name, table->stream->label});
+      }
       CheckTable(*table);
     }
     if (!cursor->status().ok()) {
       return cursor->status().error();
     }
+    if (const Status checked = CheckStreams(); !checked.ok()) {
+      return checked.error();
+    }
     return std::move(report_);
   }
 
  private:
+  Status CheckStreams() {
+    Streams streams;
+    if (const Status loaded = streams.Load(view_); !loaded.ok()) {
+      return loaded;
+    }
+    for (const std::shared_ptr<const Stream>& stream : streams.all()) {
+      if (stream->enabled() && enabled_streams_.erase(stream->name) == 0) {
+        Report("{}: stream {} is enabled without a table", stream->name.table, stream->name.label);
+      }
+      for (const Shard& shard : stream->shards) {
+        CheckShard(*stream, shard);
+      }
+    }
+    for (const StreamName& name : enabled_streams_) {
+      Report("{}: stream {} is missing", name.table, name.label);
+    }
+    return {};
+  }
+
+  void CheckShard(const Stream& stream, const Shard& shard) {
+    const std::string base = ShardPrefix(stream.id, shard.number);
+    const std::unique_ptr<keyspace::Cursor> cursor = view_.NewCursor();
+    for (cursor->SeekAtLeast(RecordKey(stream.id, shard.number, shard.horizon));
+         cursor->valid() && cursor->key().starts_with(base); cursor->Next()) {
+      const SequenceNumber sequence = SequenceOfRecordKey(cursor->key());
+      if (!DecodeRecord(sequence, cursor->value()).has_value()) {
+        Report("{}: a record of stream {} is damaged", stream.name.table, stream.name.label);
+      } else if (shard.closed.has_value() && sequence > shard.end) {
+        Report("{}: {} has a record after its end", stream.name.table, shard.id);
+      }
+    }
+  }
+
   void CheckTable(const Table& table) {
     Sizes found;
     std::int64_t expiring_items = 0;
@@ -139,6 +181,7 @@ class Checker {
 
   const keyspace::View& view_;
   const std::size_t findings_max_;
+  std::set<StreamName> enabled_streams_;  // according to the tables
   ConsistencyReport report_;
 };
 

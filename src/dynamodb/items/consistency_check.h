@@ -1,5 +1,5 @@
-// Checks that the indexes, expiry records and table sizes in a keyspace match its items. Tests use
-// it, and so does `holdfast-dynamodb --check`.
+// Checks that the indexes, expiry records and table sizes in a keyspace match its items, and that
+// its streams can be read. Tests use it, and so does `holdfast-dynamodb --check`.
 #pragma once
 
 #include <cstdint>

@@ -17,11 +17,11 @@ class CorruptRecords : public StoreTest {
   CorruptRecords() {
     Table definition = TableWith("t", KeyPart{"n", values::Type::kNumber});
     definition.indexes.push_back({.name = "by-g",
-                                  .key = {{"p", values::Type::kString}, KeyPart{"g"}},
+                                  .key = {{{"p", values::Type::kString}}, {{"g"}}},
                                   .local = true,
                                   .projection = ProjectionType::kKeysOnly});
     AddTable(definition);
-    ExpectOk(store_->ChangeTable({.table = "t", .expiry_attribute = "end"}));
+    ExpectOk(store_->ChangeTable({.table = "t", .expiry_attribute = "end"}, kNoon));
     PutItem("t", item_);
     Commit();
     RunMaintenance();
@@ -44,7 +44,7 @@ class CorruptRecords : public StoreTest {
 
 TEST_F(CorruptRecords, AWriteOfAnItemWithoutItsKeyFails) {
   Corrupt(StorageKeyForStoredItem(table_, item_));
-  EXPECT_EQ(ExpectFailure(store_->Write(Put{"t", item_, {}})).code, FailureCode::kStorage);
+  EXPECT_EQ(ExpectFailure(store_->Write(Put{"t", item_, {}}, kNoon)).code, FailureCode::kStorage);
 }
 
 TEST_F(CorruptRecords, AFetchThroughAnIndexEntryWithoutItsKeyFails) {
@@ -55,7 +55,8 @@ TEST_F(CorruptRecords, AFetchThroughAnIndexEntryWithoutItsKeyFails) {
 
 TEST_F(CorruptRecords, BackfillAndExpirySkipAnItemWithoutItsKey) {
   Corrupt(StorageKeyForStoredItem(table_, item_));
-  ExpectOk(store_->ChangeTable({.table = "t", .add = Index{.name = "new", .key = {{"g"}}}}));
+  ExpectOk(store_->ChangeTable(
+      {.table = "t", .add = Index{.name = "new", .key = {.partition = {{"g"}}}}}, kNoon));
   Commit();
   RunMaintenance(kNoon + Seconds(200));
   EXPECT_EQ(store_->FindTable("t")->FindIndex("new")->state, IndexState::kActive);

@@ -2,10 +2,12 @@
 #include "dynamodb/items/keys.h"
 
 #include <algorithm>
+#include <span>
 
 #include <fmt/format.h>
 
 #include "common/base/check.h"
+#include "common/base/planted.h"
 #include "dynamodb/items/layout.h"
 #include "dynamodb/values/codec.h"
 
@@ -19,7 +21,7 @@ std::size_t BytesOf(const values::Value& value) {
     return text->size();
   }
   const auto* binary = value.As<values::Binary>();
-  return binary == nullptr ? 1 : binary->bytes.size();  // A number is never empty.
+  return binary == nullptr ? values::SizeOf(value) : binary->bytes.size();
 }
 
 std::optional<ActionError> CheckEmpty(const KeyPart& part, const values::Value& value) {
@@ -34,22 +36,38 @@ std::optional<ActionError> CheckEmpty(const KeyPart& part, const values::Value& 
                      .rejects_transaction = true};
 }
 
-std::optional<ActionError> CheckLength(const values::Value& partition, const values::Value* sort) {
-  if (BytesOf(partition) > kPartitionKeyBytesMax) {
-    return ActionError{
-        .message = fmt::format(
-            "One or more parameter values were invalid: Size of hashkey has exceeded the "
-            "maximum size limit of{} bytes",
-            kPartitionKeyBytesMax)};
+// Returns the total size of those attributes that the item has.
+std::size_t BytesOf(const std::vector<KeyPart>& parts, const values::Map& item) {
+  std::size_t bytes = 0;
+  for (const KeyPart& part : parts) {
+    const values::Value* value = item.Find(part.name);
+    bytes += value == nullptr ? 0 : BytesOf(*value);
   }
-  if (sort != nullptr && BytesOf(*sort) > kSortKeyBytesMax) {
-    return ActionError{
-        .message = fmt::format(
-            "One or more parameter values were invalid: Aggregated size of all range keys "
-            "has exceeded the size limit of {} bytes",
-            kSortKeyBytesMax)};
+  return bytes;
+}
+
+// Calls `check` for each attribute of the key, and returns the first error.
+template <typename Check>
+std::optional<ActionError> CheckEachPart(const KeySchema& key, const Check& check) {
+  for (const std::vector<KeyPart>* parts : {&key.partition, &key.sort}) {
+    for (const KeyPart& part : *parts) {
+      if (std::optional<ActionError> error = check(part)) {
+        return error;
+      }
+    }
   }
   return std::nullopt;
+}
+
+// Returns whether the item has each attribute of the key with its type, and `accept` its value.
+template <typename Accept>
+bool HasKey(const KeySchema& key, const values::Map& item, const Accept& accept) {
+  const auto has = [&](const KeyPart& part) {
+    const values::Value* value = item.Find(part.name);
+    return value != nullptr && value->type() == part.type && accept(*value);
+  };
+  return std::all_of(key.partition.begin(), key.partition.end(), has) &&
+         std::all_of(key.sort.begin(), key.sort.end(), has);
 }
 
 const values::Value& KeyValue(const KeyPart& part, const values::Map& item) {
@@ -59,35 +77,35 @@ const values::Value& KeyValue(const KeyPart& part, const values::Map& item) {
   return *value;
 }
 
-// Returns null if the schema has no sort key.
-const values::Value* SortKeyValue(const KeySchema& key, const values::Map& item) {
-  return key.sort.has_value() ? &KeyValue(*key.sort, item) : nullptr;
+void AppendOrdered(std::span<const KeyPart> parts, const values::Map& item, std::string& out) {
+  for (const KeyPart& part : parts) {
+    values::AppendOrdered(KeyValue(part, item), out);
+  }
 }
 
-std::string BuildStorageKey(std::string_view base, const values::Value& partition,
-                            const values::Value* sort) {
-  std::string key = PartitionPrefix(base, partition);
-  if (sort != nullptr) {
-    values::AppendOrdered(*sort, key);
-  }
-  return key;
+std::string BuildStorageKey(std::string_view base, const KeySchema& key, const values::Map& item) {
+  constexpr std::size_t kUsualKeyBytes = 64;
+  std::string partition;
+  partition.reserve(kUsualKeyBytes);
+  AppendOrdered(key.partition, item, partition);
+  std::string storage_key = PartitionPrefix(base, partition);
+  const bool omits_last = Planted(Bug::kIndexKeyLacksAttribute) && key.sort.size() > 1;
+  AppendOrdered(std::span(key.sort).first(key.sort.size() - (omits_last ? 1 : 0)), item,
+                storage_key);
+  return storage_key;
 }
 
 // Checks the lengths of the key values, whose types must already match the schema.
-ActionResult<std::string> CheckedStorageKey(const Table& table, const values::Value& partition,
-                                            const values::Value* sort) {
-  if (std::optional<ActionError> empty = CheckEmpty(table.key.partition, partition)) {
-    return std::move(*empty);
+ActionResult<std::string> CheckedStorageKey(const Table& table, const values::Map& item) {
+  std::optional<ActionError> error = CheckEachPart(
+      table.key, [&item](const KeyPart& part) { return CheckEmpty(part, KeyValue(part, item)); });
+  if (!error.has_value()) {
+    error = CheckKeyLength(table.key, item);
   }
-  if (sort != nullptr) {
-    if (std::optional<ActionError> empty = CheckEmpty(*table.key.sort, *sort)) {
-      return std::move(*empty);
-    }
+  if (error.has_value()) {
+    return std::move(*error);
   }
-  if (std::optional<ActionError> too_long = CheckLength(partition, sort)) {
-    return std::move(*too_long);
-  }
-  return BuildStorageKey(ItemPrefix(table.id), partition, sort);
+  return StorageKeyForStoredItem(table, item);
 }
 
 std::optional<ActionError> CheckPart(const KeyPart& part, const values::Map& item) {
@@ -132,104 +150,83 @@ std::optional<ActionError> CheckIndexPart(const Index& index, const KeyPart& par
   return std::nullopt;
 }
 
-void AppendPrimaryKey(const Table& table, const values::Map& item, std::string& out) {
-  values::AppendOrdered(KeyValue(table.key.partition, item), out);
-  if (table.key.sort.has_value()) {
-    values::AppendOrdered(KeyValue(*table.key.sort, item), out);
-  }
-}
-
-void CopyAttribute(const KeyPart& part, const values::Map& from, values::Map& to) {
-  if (const values::Value* value = from.Find(part.name)) {
-    to.Set(part.name, *value);
-  }
-}
-
 void CopyKey(const KeySchema& key, const values::Map& from, values::Map& to) {
-  CopyAttribute(key.partition, from, to);
-  if (key.sort.has_value()) {
-    CopyAttribute(*key.sort, from, to);
+  for (const std::vector<KeyPart>* parts : {&key.partition, &key.sort}) {
+    for (const KeyPart& part : *parts) {
+      if (const values::Value* value = from.Find(part.name)) {
+        to.Set(part.name, *value);
+      }
+    }
   }
 }
 
 }  // namespace
 
+std::optional<ActionError> CheckKeyLength(const KeySchema& key, const values::Map& item) {
+  if (BytesOf(key.partition, item) > kPartitionKeyBytesMax) {
+    const char* rule = key.partition.size() == 1
+                           ? "Size of hashkey has exceeded the maximum size limit of"
+                           : "Aggregated size of all hash keys has exceeded the size limit of ";
+    return ActionError{.message =
+                           fmt::format("One or more parameter values were invalid: {}{} bytes",
+                                       rule, kPartitionKeyBytesMax)};
+  }
+  if (BytesOf(key.sort, item) > kSortKeyBytesMax) {
+    return ActionError{
+        .message = fmt::format(
+            "One or more parameter values were invalid: Aggregated size of all range keys "
+            "has exceeded the size limit of {} bytes",
+            kSortKeyBytesMax)};
+  }
+  return std::nullopt;
+}
+
 ActionResult<std::string> StorageKeyForKey(const Table& table, const values::Map& key) {
-  const values::Value* partition = key.Find(table.key.partition.name);
-  const values::Value* sort = table.key.sort.has_value() ? key.Find(table.key.sort->name) : nullptr;
-  const bool fits =
-      key.size() == (table.key.sort.has_value() ? 2 : 1) && partition != nullptr &&
-      partition->type() == table.key.partition.type &&
-      (!table.key.sort.has_value() || (sort != nullptr && sort->type() == table.key.sort->type));
-  if (!fits) {
+  if (key.size() != 1 + table.key.sort.size() || !HasPrimaryKey(table, key)) {
     return ActionError{.message = kKeyMismatch};
   }
-  return CheckedStorageKey(table, *partition, sort);
+  return CheckedStorageKey(table, key);
 }
 
 ActionResult<std::string> StorageKeyForItem(const Table& table, const values::Map& item) {
-  if (std::optional<ActionError> error = CheckPart(table.key.partition, item)) {
+  if (std::optional<ActionError> error = CheckEachPart(
+          table.key, [&item](const KeyPart& part) { return CheckPart(part, item); })) {
     return std::move(*error);
   }
-  if (table.key.sort.has_value()) {
-    if (std::optional<ActionError> error = CheckPart(*table.key.sort, item)) {
-      return std::move(*error);
-    }
-  }
-  return CheckedStorageKey(table, *item.Find(table.key.partition.name),
-                           table.key.sort.has_value() ? item.Find(table.key.sort->name) : nullptr);
+  return CheckedStorageKey(table, item);
 }
 
 bool HasPrimaryKey(const Table& table, const values::Map& item) {
-  const auto has = [&item](const KeyPart& part) {
-    const values::Value* value = item.Find(part.name);
-    return value != nullptr && value->type() == part.type;
-  };
-  return has(table.key.partition) && (!table.key.sort.has_value() || has(*table.key.sort));
+  return HasKey(table.key, item, [](const values::Value& /*value*/) { return true; });
 }
 
 std::string StorageKeyForStoredItem(const Table& table, const values::Map& item) {
-  return BuildStorageKey(ItemPrefix(table.id), KeyValue(table.key.partition, item),
-                         SortKeyValue(table.key, item));
+  return BuildStorageKey(ItemPrefix(table.id), table.key, item);
 }
 
 std::optional<ActionError> CheckIndexKeys(const Table& table, const values::Map& item) {
   for (const Index& index : table.indexes) {
-    if (std::optional<ActionError> error = CheckIndexPart(index, index.key.partition, item)) {
+    std::optional<ActionError> error = CheckEachPart(
+        index.key, [&](const KeyPart& part) { return CheckIndexPart(index, part, item); });
+    if (!error.has_value() && BytesOf(index.key.partition, item) > 0) {
+      error = CheckKeyLength(index.key, item);
+    }
+    if (error.has_value()) {
       return error;
-    }
-    if (index.key.sort.has_value()) {
-      if (std::optional<ActionError> error = CheckIndexPart(index, *index.key.sort, item)) {
-        return error;
-      }
-    }
-    const values::Value* partition = item.Find(index.key.partition.name);
-    const values::Value* sort =
-        index.key.sort.has_value() ? item.Find(index.key.sort->name) : nullptr;
-    if (partition != nullptr) {
-      if (std::optional<ActionError> error = CheckLength(*partition, sort)) {
-        return error;
-      }
     }
   }
   return std::nullopt;
 }
 
 bool IsInIndex(const Index& index, const values::Map& item) {
-  const auto fits = [&item](const KeyPart& part, std::size_t bytes_max) {
-    const values::Value* value = item.Find(part.name);
-    return value != nullptr && value->type() == part.type && BytesOf(*value) > 0 &&
-           BytesOf(*value) <= bytes_max;
-  };
-  return fits(index.key.partition, kPartitionKeyBytesMax) &&
-         (!index.key.sort.has_value() || fits(*index.key.sort, kSortKeyBytesMax));
+  return HasKey(index.key, item, [](const values::Value& value) { return BytesOf(value) > 0; }) &&
+         !CheckKeyLength(index.key, item).has_value();
 }
 
 std::string IndexEntryKey(const Table& table, const Index& index, const values::Map& item) {
-  std::string key =
-      BuildStorageKey(IndexPrefix(table.id, index.id), KeyValue(index.key.partition, item),
-                      SortKeyValue(index.key, item));
-  AppendPrimaryKey(table, item, key);
+  std::string key = BuildStorageKey(IndexPrefix(table.id, index.id), index.key, item);
+  AppendOrdered(table.key.partition, item, key);
+  AppendOrdered(table.key.sort, item, key);
   return key;
 }
 

@@ -23,6 +23,9 @@ struct ActionError {
 template <typename T>
 using ActionResult = std::variant<T, ActionError>;
 
+// Checks the total size of the partition key's and the sort key's attributes that the item has.
+std::optional<ActionError> CheckKeyLength(const KeySchema& key, const values::Map& item);
+
 // Returns the storage key for the `Key` of a request, which must have exactly the key attributes.
 ActionResult<std::string> StorageKeyForKey(const Table& table, const values::Map& key);
 // Returns the storage key for an item that a request wants to put.

@@ -4,7 +4,6 @@
 #include "common/base/bytes.h"
 #include "common/base/check.h"
 #include "common/base/crc32c.h"
-#include "dynamodb/values/codec.h"
 
 namespace holdfast::items {
 namespace {
@@ -15,6 +14,7 @@ constexpr char kItemTag = 'I';
 constexpr char kEntryTag = 'X';
 constexpr char kExpiryTag = 'E';
 constexpr char kTokenTag = 'K';
+constexpr char kRecordTag = 'R';
 constexpr std::size_t kIdBytes = 4;
 constexpr std::size_t kHashBytes = 4;
 
@@ -93,6 +93,26 @@ std::string TokenAgeKey(std::int64_t completed_ms, std::string_view token_key) {
   return key.append(token_key);
 }
 
+std::string StreamKey(std::uint32_t stream) {
+  return TaggedKey(kStreamTag, stream);
+}
+
+std::string ShardPrefix(std::uint32_t stream, std::uint32_t shard) {
+  std::string key = TaggedKey(kRecordTag, stream);
+  AppendBigEndian(shard, kIdBytes, key);
+  return key;
+}
+
+std::string RecordKey(std::uint32_t stream, std::uint32_t shard, std::uint64_t sequence) {
+  std::string key = ShardPrefix(stream, shard);
+  AppendBigEndian(sequence, sizeof sequence, key);
+  return key;
+}
+
+std::uint64_t SequenceOfRecordKey(std::string_view key) {
+  return ReadBigEndian(key.substr(1 + 2 * kIdBytes));
+}
+
 std::string PrefixEnd(std::string prefix) {
   while (!prefix.empty() && static_cast<unsigned char>(prefix.back()) == 0xff) {
     prefix.pop_back();
@@ -103,16 +123,18 @@ std::string PrefixEnd(std::string prefix) {
   return prefix;
 }
 
-std::string PartitionPrefix(std::string_view base, const values::Value& partition) {
+std::string PartitionPrefix(std::string_view base, std::string_view ordered) {
   constexpr std::size_t kUsualKeyBytes = 64;
-  std::string ordered;
-  ordered.reserve(kUsualKeyBytes);
-  values::AppendOrdered(partition, ordered);
   std::string prefix(base);
   // The spare capacity is for the sort key, which the caller appends.
   prefix.reserve(base.size() + kHashBytes + ordered.size() + kUsualKeyBytes);
   AppendBigEndian(HashOf(ordered), kHashBytes, prefix);
   return prefix.append(ordered);
+}
+
+std::uint32_t PartitionHashOf(std::string_view storage_key) {
+  HF_CHECK(storage_key.starts_with(kItemTag), "the key is that of an item");
+  return static_cast<std::uint32_t>(ReadBigEndian(storage_key.substr(1 + kIdBytes, kHashBytes)));
 }
 
 std::string SegmentBegin(std::string_view base, std::uint32_t segment, std::uint32_t segments) {

@@ -1,5 +1,5 @@
 // The layout of the keyspace (docs/internals/formats/items.md): the keys of table definitions,
-// items, index entries, expiry records and transaction tokens.
+// items, index entries, expiry records, transaction tokens and streams.
 #pragma once
 
 #include <cstdint>
@@ -7,19 +7,18 @@
 #include <string_view>
 #include <vector>
 
-#include "dynamodb/items/schema.h"
-#include "dynamodb/values/value.h"
-
 namespace holdfast::items {
 
-constexpr std::uint64_t kFormatVersion = 1;
+// The newest format that this release reads. A keyspace keeps version 1 until a table needs more
+// (see RequiredFormatVersion), so that an older release can still open it.
+constexpr std::uint64_t kFormatVersion = 2;
 
 std::string FormatKey();  // This record holds the format version and the id of the next table.
 // These records hold a table's definition, and the sizes of the table and its indexes.
 std::string TableKey(std::uint32_t table);
 std::string SizesKey(std::uint32_t table);
-// This record marks all keys with the prefix `range` for removal, after a table or index was
-// dropped.
+// This record marks keys with the prefix `range` for removal: all of them if its value is empty,
+// and otherwise those that are less than its value.
 std::string GarbageKey(std::string_view range);
 
 // These return the common prefix of a table's items, an index's entries, or expiry records.
@@ -33,17 +32,28 @@ std::vector<std::string> DataPrefixes(std::uint32_t table);
 std::string TokenKey(std::string_view account, std::string_view token);
 std::string TokenAgeKey(std::int64_t completed_ms, std::string_view token_key);
 
+// This record holds a stream's definition with its shards.
+std::string StreamKey(std::uint32_t stream);
+// The keys of a shard's records have a common prefix, and end with the sequence number.
+std::string ShardPrefix(std::uint32_t stream, std::uint32_t shard);
+std::string RecordKey(std::uint32_t stream, std::uint32_t shard, std::uint64_t sequence);
+std::uint64_t SequenceOfRecordKey(std::string_view key);
+
 // The first bytes of the kinds of records that other files iterate over.
 constexpr char kTableTag = 'T';
 constexpr char kGarbageTag = 'D';
 constexpr char kTokenAgeTag = 'A';
+constexpr char kStreamTag = 'S';
 
 // Returns the smallest key that is greater than all keys with this prefix.
 std::string PrefixEnd(std::string prefix);
 
 // Returns the prefix of one partition below `base`. Its items are adjacent and ordered by sort key.
 // Partitions are ordered by a hash, so that a scan can be split into segments of similar size.
-std::string PartitionPrefix(std::string_view base, const values::Value& partition);
+// `ordered` is the ordered encoding of the partition key's attributes.
+std::string PartitionPrefix(std::string_view base, std::string_view ordered);
+// Returns the hash of the partition key in an item's storage key.
+std::uint32_t PartitionHashOf(std::string_view storage_key);
 // Returns the first key of a scan segment. For `segment == segments`, it returns the end of the
 // last.
 std::string SegmentBegin(std::string_view base, std::uint32_t segment, std::uint32_t segments);

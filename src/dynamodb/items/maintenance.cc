@@ -6,9 +6,11 @@
 #include <vector>
 
 #include "common/base/check.h"
+#include "common/base/planted.h"
 #include "dynamodb/items/index_updates.h"
 #include "dynamodb/items/keys.h"
 #include "dynamodb/items/layout.h"
+#include "dynamodb/items/stream_record.h"
 #include "dynamodb/items/tokens.h"
 #include "dynamodb/values/codec.h"
 
@@ -19,24 +21,36 @@ namespace {
 // probably mistakes.
 constexpr std::int64_t kExpiryAgeMax = std::int64_t{5} * 365 * 24 * 3600;
 
-// Removes one range of a deleted table or index, since each removal needs its own sync. Returns
-// true if more ranges remain.
-bool RemoveGarbage(keyspace::Keyspace& keyspace, const keyspace::View& view, WriteBuffer& buffer) {
-  const std::unique_ptr<keyspace::Cursor> cursor = view.NewCursor();
-  const std::string tag(1, kGarbageTag);
-  const auto found = [&] { return cursor->valid() && cursor->key().substr(0, 1) == tag; };
-  cursor->SeekAtLeast(tag);
-  if (!found()) {
-    return false;
+// Trimming a shard removes a range of keys, which is too costly to do every second.
+constexpr Duration kTrimInterval = std::chrono::minutes(1);
+
+// Removes one range of deleted keys, since each removal needs its own sync. Returns true if more
+// ranges remain.
+bool RemoveGarbage(keyspace::Keyspace& keyspace, WriteBuffer& buffer) {
+  std::string marker;
+  std::string end;
+  bool more = false;
+  {
+    // The view ends before the removal, because the keyspace keeps the files that a view can see.
+    const std::unique_ptr<keyspace::View> view = keyspace.NewView();
+    const std::unique_ptr<keyspace::Cursor> cursor = view->NewCursor();
+    const auto found = [&] { return cursor->valid() && cursor->key().starts_with(kGarbageTag); };
+    cursor->SeekAtLeast(GarbageKey({}));
+    if (!found()) {
+      return false;
+    }
+    marker = cursor->key();
+    end = cursor->value();
+    cursor->Next();
+    more = found();
   }
-  const std::string range(cursor->key().substr(1));
-  if (keyspace.RemoveRange(range, PrefixEnd(range)).ok()) {
+  const std::string range = marker.substr(1);
+  if (keyspace.RemoveRange(range, end.empty() ? PrefixEnd(range) : end).ok()) {
     WriteSet write_set;
-    write_set.Erase(std::string(cursor->key()));
+    write_set.Erase(std::move(marker));
     buffer.Add(std::move(write_set));
   }
-  cursor->Next();
-  return found();
+  return more;
 }
 
 void BackfillIndexEntry(const Table& table, const Index& index, const values::Map& item,
@@ -65,8 +79,19 @@ std::optional<values::Map> FindExpiredItem(const Table& table, std::int64_t at,
   return expired ? item : std::nullopt;
 }
 
-void DeleteExpiredItems(const keyspace::View& view, const Table& table, WriteBuffer& buffer,
-                        const StorageKeySet& held, std::int64_t now_s, int& limit) {
+// The state on which expired items are deleted.
+struct ExpiryContext {
+  const keyspace::View& view;
+  Streams& streams;
+  WriteBuffer& buffer;
+  const StorageKeySet& held;
+  WallTime now;
+};
+
+void DeleteExpiredItems(const ExpiryContext& context, const Table& table, int& limit) {
+  WriteBuffer& buffer = context.buffer;
+  const std::int64_t now_s =
+      std::chrono::duration_cast<std::chrono::seconds>(context.now.time_since_epoch()).count();
   const std::string base = ExpiryPrefix(table.id, table.expiry_id);
   const auto at = [&base](std::int64_t seconds) {
     std::string key = base;
@@ -75,13 +100,13 @@ void DeleteExpiredItems(const keyspace::View& view, const Table& table, WriteBuf
     return key;
   };
   const std::string end = at(now_s);
-  const std::unique_ptr<keyspace::Cursor> cursor = view.NewCursor();
+  const std::unique_ptr<keyspace::Cursor> cursor = context.view.NewCursor();
   for (cursor->SeekAtLeast(at(now_s - kExpiryAgeMax));
        cursor->valid() && cursor->key() < end && limit > 0; cursor->Next()) {
     const std::string_view rest = cursor->key().substr(base.size());
     const auto seconds = static_cast<std::int64_t>(ReadBigEndian(rest.substr(0, sizeof now_s)));
     const std::string storage_key(rest.substr(std::min(rest.size(), sizeof now_s)));
-    if (held.count(storage_key) > 0) {
+    if (context.held.count(storage_key) > 0) {
       continue;
     }
     --limit;
@@ -92,6 +117,10 @@ void DeleteExpiredItems(const keyspace::View& view, const Table& table, WriteBuf
       write_set.Erase(storage_key);
       write_set.AddSizeDelta(table.id, 0, -1, -static_cast<std::int64_t>(values::SizeOf(*item)));
       AddSecondaryUpdates(table, &*item, nullptr, buffer, write_set, ignored);
+      if (table.has_enabled_stream() && !Planted(Bug::kExpiryIsNotRecorded)) {
+        AddStreamRecord(table, storage_key, {.before = &*item, .expired = true}, write_set);
+        context.streams.Append(std::exchange(write_set.records, {}), context.now, write_set);
+      }
     } else {
       write_set.Erase(std::string(cursor->key()));
     }
@@ -161,19 +190,33 @@ bool Maintenance::BackfillAll(const keyspace::View& view, Tables& tables, WriteB
   return true;
 }
 
+bool Maintenance::TrimStreams(const keyspace::View& view, Streams& streams, WriteBuffer& buffer,
+                              WallTime now) {
+  // The clock may also have been set back.
+  if (std::chrono::abs(now - last_trim_) < kTrimInterval) {
+    return false;
+  }
+  last_trim_ = now;
+  WriteSet write_set;
+  streams.TrimExpired(view, now, write_set);
+  const bool trimmed = !write_set.changes.empty();
+  buffer.Add(std::move(write_set));
+  return trimmed;
+}
+
 bool Maintenance::Run(keyspace::Keyspace& keyspace, Tables& tables, WriteBuffer& buffer,
                       const StorageKeySet& held, WallTime now, int limit) {
   HF_CHECK(buffer.empty(), "maintenance reads a view, which lacks uncommitted writes");
+  // Garbage is removed first, because trimming may write the same marker again with a new value.
+  bool more_garbage = RemoveGarbage(keyspace, buffer);
   const std::unique_ptr<keyspace::View> view = keyspace.NewView();
-  const bool more_garbage = RemoveGarbage(keyspace, *view, buffer);
+  more_garbage = TrimStreams(*view, tables.streams(), buffer, now) || more_garbage;
   if (!BackfillAll(*view, tables, buffer, limit)) {
     return true;
   }
-  const std::int64_t now_s =
-      std::chrono::duration_cast<std::chrono::seconds>(now.time_since_epoch()).count();
   for (const auto& [name, table] : tables.all()) {
     if (!table->expiry_attribute.empty()) {
-      DeleteExpiredItems(*view, *table, buffer, held, now_s, limit);
+      DeleteExpiredItems({*view, tables.streams(), buffer, held, now}, *table, limit);
     }
   }
   WriteSet write_set;

@@ -1,5 +1,5 @@
 // The background work of the store: it backfills new indexes, and deletes the data of dropped
-// tables and indexes, expired items and expired transaction tokens.
+// tables and indexes, expired items, expired transaction tokens and old stream records.
 #pragma once
 
 #include <cstdint>
@@ -22,7 +22,7 @@ class Maintenance {
   bool Run(keyspace::Keyspace& keyspace, Tables& tables, WriteBuffer& buffer,
            const StorageKeySet& held, WallTime now, int limit);
   // Restarts all backfills, which is harmless. Call it after reloading the tables.
-  void Reset() { positions_.clear(); }
+  void Reset() { *this = {}; }
 
  private:
   // Identifies an index, or the expiry records, being built for a table that already has items.
@@ -32,7 +32,10 @@ class Maintenance {
   bool Backfill(const keyspace::View& view, const Table& table, std::uint32_t id,
                 WriteBuffer& buffer, int& limit);
   bool BackfillAll(const keyspace::View& view, Tables& tables, WriteBuffer& buffer, int& limit);
+  // Returns true if it has marked records for removal.
+  bool TrimStreams(const keyspace::View& view, Streams& streams, WriteBuffer& buffer, WallTime now);
 
+  WallTime last_trim_{};
   std::map<BackfillId, std::string> positions_;  // the storage key of the last processed item
 };
 

@@ -1,5 +1,7 @@
 // Runs random requests against the store and against a model, which is a map. After each commit and
-// crash, the items must equal the model, and the consistency check must pass.
+// crash, the items must equal the model, and the consistency check must pass. The table's stream
+// must have exactly one record for each change, so that replaying it rebuilds the table.
+#include <algorithm>
 #include <map>
 #include <random>
 #include <string>
@@ -8,6 +10,7 @@
 
 #include "common/base/planted.h"
 #include "dynamodb/items/consistency_check.h"
+#include "dynamodb/items/test_consumer.h"
 #include "dynamodb/items/test_store.h"
 
 namespace holdfast::items {
@@ -27,20 +30,52 @@ struct Step {
   bool succeeds = true;  // whether its condition holds
 };
 
+// The events of each item's changes in their order, keyed by partition key.
+using History = std::map<std::string, std::vector<StreamEvent>>;
+
+// An item whose time-to-live attribute has this value is due to expire.
+constexpr std::int64_t kPast = 1'799'999'990;
+
+// A copy of the table that is built only from the stream.
+struct Replica {
+  Model items;
+  History history;
+  SequenceNumber newest = 0;
+
+  // Returns false if the record does not continue from the item that the replica has.
+  bool Apply(const StreamRecord& record) {
+    const std::string& key = *record.key.Find("p")->As<std::string>();
+    const auto found = items.find(key);
+    if (record.old_image != (found == items.end() ? std::nullopt : std::optional(found->second))) {
+      return false;
+    }
+    if (record.new_image.has_value()) {
+      items[key] = *record.new_image;
+    } else {
+      items.erase(key);
+    }
+    history[key].push_back(record.event);
+    newest = std::max(newest, record.sequence);
+    return true;
+  }
+};
+
 class ModelRun {
  public:
   explicit ModelRun(std::uint32_t seed) : random_(seed) {
     Table table = TableWith("t");
+    table.stream = {.view = StreamView::kNewAndOldImages};
     const KeyPart x{"x", values::Type::kNumber};
     const KeyPart y{"y", values::Type::kNumber};
-    table.indexes = {{.name = "all", .key = {x, {}}},
-                     {.name = "keys", .key = {x, y}, .projection = ProjectionType::kKeysOnly},
+    table.indexes = {{.name = "all", .key = {.partition = {x}}},
+                     {.name = "keys", .key = {{x}, {y}}, .projection = ProjectionType::kKeysOnly},
                      {.name = "some",
-                      .key = {y, {}},
+                      .key = {.partition = {y}},
                       .projection = ProjectionType::kInclude,
                       .included = {"x"}}};
-    ExpectOk(store_->CreateTable(std::move(table), kNoon));
-    ExpectOk(store_->ChangeTable({.table = "t", .expiry_attribute = "z"}));
+    stream_ = {"t", ExpectOk(store_->CreateTable(std::move(table), kNoon)).stream->label};
+    consumer_ = TestConsumer(stream_);
+    ExpectOk(store_->ChangeTable({.table = "t", .expiry_attribute = "z"}, kNoon));
     EXPECT_TRUE(store_->Commit().ok());
     store_->RunMaintenance(kNoon, 1);
     EXPECT_TRUE(store_->Commit().ok());
@@ -57,16 +92,19 @@ class ModelRun {
         if (std::string error = Below(2) == 0 ? RunTransaction() : RunStep(); !error.empty()) {
           return error;
         }
+        if (Below(8) == 0) {
+          InjectStreamFault();
+        }
       }
       if (Below(5) == 0) {
         store_ = std::move(*Store::Open(*keyspace_));  // simulates a crash
         model_ = committed_;
+        history_ = history_committed_;
         done_ = done_committed_;
       } else if (!store_->Commit().ok()) {
         return "a commit failed";
       }
-      committed_ = model_;
-      done_committed_ = done_;
+      RecordCommit();
       if (std::string error = Compare(); !error.empty()) {
         return error;
       }
@@ -76,21 +114,62 @@ class ModelRun {
       RunMaintenance(1);
     }
     const IndexState late = store_->Read().FindTable("t")->FindIndex("late")->state;
-    return late == IndexState::kActive ? Compare() : "an index is never filled";
+    const std::string error = late == IndexState::kActive ? Compare() : "an index is never filled";
+    return error.empty() ? CheckTrimIsReported() : error;
   }
 
  private:
   // Also enables a time to live, so that both are backfilled while requests continue.
   void AddIndex() {
     TableChange change{.table = "t", .expiry_attribute = "y"};
-    change.add = Index{.name = "late", .key = {{"x", values::Type::kNumber}, {}}};
-    ExpectOk(store_->ChangeTable(change));
+    change.add = Index{.name = "late", .key = {.partition = {{"x", values::Type::kNumber}}}};
+    ExpectOk(store_->ChangeTable(change, kNoon));
     EXPECT_TRUE(store_->Commit().ok());
   }
 
   void RunMaintenance(int limit) {
     store_->RunMaintenance(kNoon, limit);
     EXPECT_TRUE(store_->Commit().ok());
+    // The model allows an item to expire at any time after it is due.
+    const std::string& expiry = store_->FindTable("t")->expiry_attribute;
+    const Model stored = StoredItems();
+    for (const auto& [key, item] : Model(model_)) {
+      const values::Value* time = item.Find(expiry);
+      if (time != nullptr && *time == Number(kPast) && !stored.contains(key)) {
+        model_.erase(key);
+        history_[key].push_back(StreamEvent::kExpire);
+      }
+    }
+    RecordCommit();
+  }
+
+  void RecordCommit() {
+    committed_ = model_;
+    history_committed_ = history_;
+    done_committed_ = done_;
+  }
+
+  // None of these faults may cost the consumer a record, because only what it has read is trimmed.
+  void InjectStreamFault() {
+    ExpectOk(store_->InjectStreamFault({.kind = static_cast<StreamFault::Kind>(Below(3)),
+                                        .stream = stream_,
+                                        .children = 1 + Below(2),
+                                        .through = replica_.newest},
+                                       kNoon));
+  }
+
+  std::string CheckTrimIsReported() {
+    ExpectOk(store_->Write(Put{"t", {{"p", String("unread")}}}, kNoon));
+    EXPECT_TRUE(store_->Commit().ok());
+    ExpectOk(
+        store_->InjectStreamFault({.kind = StreamFault::Kind::kTrim, .stream = stream_}, kNoon));
+    RunMaintenance(1);
+    RunMaintenance(1);
+    const Outcome<std::vector<StreamRecord>> polled = consumer_.Poll(*store_, kNoon);
+    const auto* failure = std::get_if<Failure>(&polled);
+    return failure != nullptr && failure->code == FailureCode::kTrimmed
+               ? ""
+               : "the consumer is not told that it has missed a record";
   }
 
   int Below(int limit) { return static_cast<int>(random_() % static_cast<unsigned>(limit)); }
@@ -101,7 +180,7 @@ class ModelRun {
     const bool exists = found != model_.end();
     const Map key{{"p", String(step.key)}};
     const std::string path = std::vector<std::string>{"x", "y", "z"}[random_() % 3];
-    const Map value{{":v", Number(Below(4))}};
+    const Map value{{":v", Number(Below(8) == 0 ? kPast : Below(4))}};
     std::optional<expression::Condition> condition;
     if (Below(4) == 0) {
       const bool wants = Below(2) == 0;
@@ -134,6 +213,12 @@ class ModelRun {
   }
 
   void Take(const Step& step) {
+    const auto before = model_.find(step.key);
+    if (before == model_.end() ? step.after.has_value() : step.after != before->second) {
+      history_[step.key].push_back(before == model_.end()   ? StreamEvent::kInsert
+                                   : step.after.has_value() ? StreamEvent::kModify
+                                                            : StreamEvent::kRemove);
+    }
     if (step.after.has_value()) {
       model_[step.key] = *step.after;
     } else {
@@ -143,7 +228,7 @@ class ModelRun {
 
   std::string RunStep() {
     const Step step = AnyStep();
-    if (std::holds_alternative<WriteResult>(store_->Write(step.action)) != step.succeeds) {
+    if (std::holds_alternative<WriteResult>(store_->Write(step.action, kNoon)) != step.succeeds) {
       return "a condition was judged wrongly";
     }
     if (step.succeeds) {
@@ -187,15 +272,37 @@ class ModelRun {
     return {};
   }
 
-  std::string Compare() {
+  Model StoredItems() {
     Scan scan;
     scan.table = "t";
     Model found;
     for (const Map& item : ExpectOk(store_->Read().Find(scan)).items) {
       found[*item.Find("p")->As<std::string>()] = item;
     }
-    if (found != model_) {
+    return found;
+  }
+
+  std::string CompareStream() {
+    const Outcome<std::vector<StreamRecord>> polled = consumer_.Poll(*store_, kNoon, 2);
+    if (const auto* failure = std::get_if<Failure>(&polled)) {
+      return failure->message;
+    }
+    for (const StreamRecord& record : std::get<std::vector<StreamRecord>>(polled)) {
+      if (!replica_.Apply(record)) {
+        return "a record is lost, duplicated or out of order";
+      }
+    }
+    return replica_.items != model_       ? "the stream does not rebuild the table"
+           : replica_.history != history_ ? "the records are not the changes of the model"
+                                          : "";
+  }
+
+  std::string Compare() {
+    if (StoredItems() != model_) {
       return "the items are not those of the model";
+    }
+    if (std::string error = CompareStream(); !error.empty()) {
+      return error;
     }
     const Result<ConsistencyReport> checked = CheckConsistency(*keyspace_);
     return !checked.ok()               ? checked.error().message
@@ -208,6 +315,11 @@ class ModelRun {
   std::unique_ptr<Store> store_ = std::move(*Store::Open(*keyspace_));
   Model model_;
   Model committed_;  // the state that survives a crash
+  History history_;
+  History history_committed_;
+  StreamName stream_;
+  TestConsumer consumer_{StreamName()};
+  Replica replica_;
   std::vector<Transaction> sent_;
   std::map<std::string, bool> done_;  // keyed by transaction token
   std::map<std::string, bool> done_committed_;
@@ -234,7 +346,11 @@ TEST_P(PlantedInItems, IsFound) {
 
 INSTANTIATE_TEST_SUITE_P(Items, PlantedInItems,
                          testing::Values(Bug::kKeepsOldEntry, Bug::kDecidesOnCommitted,
-                                         Bug::kHalfTransaction, Bug::kTokenStoredSeparately));
+                                         Bug::kHalfTransaction, Bug::kTokenStoredSeparately,
+                                         Bug::kRecordStoredSeparately,
+                                         Bug::kUnchangedItemIsRecorded, Bug::kExpiryIsNotRecorded,
+                                         Bug::kSequenceNumberReused, Bug::kTrimmedRecordsSkipped,
+                                         Bug::kClosedShardGetsRecords));
 #endif
 
 }  // namespace

@@ -32,10 +32,10 @@ class Queries : public StoreTest {
   Queries() {
     Table table = TableWith("t", KeyPart{"n", values::Type::kNumber});
     table.indexes = {{.name = "g",
-                      .key = {{"x", values::Type::kNumber}, KeyPart{"n", values::Type::kNumber}},
+                      .key = {{{"x", values::Type::kNumber}}, {{"n", values::Type::kNumber}}},
                       .projection = ProjectionType::kKeysOnly},
                      {.name = "l",
-                      .key = {{"p", values::Type::kString}, KeyPart{"x", values::Type::kNumber}},
+                      .key = {{{"p", values::Type::kString}}, {{"x", values::Type::kNumber}}},
                       .local = true,
                       .projection = ProjectionType::kKeysOnly}};
     AddTable(table);
@@ -172,10 +172,11 @@ TEST_F(Queries, IndexesFollowTheirItems) {
   ExpectOk(store_->Write(Update{"t",
                                 {{"p", String("a")}, {"n", Number(1)}},
                                 ParsedUpdate("SET x = :x", {{":x", Number(7)}}),
-                                {}}));
-  ExpectOk(store_->Write(Delete{"t", {{"p", String("a")}, {"n", Number(4)}}, {}}));
+                                {}},
+                         kNoon));
+  ExpectOk(store_->Write(Delete{"t", {{"p", String("a")}, {"n", Number(4)}}, {}}, kNoon));
   ExpectOk(store_->Write(
-      Update{"t", {{"p", String("b")}, {"n", Number(4)}}, ParsedUpdate("REMOVE x"), {}}));
+      Update{"t", {{"p", String("b")}, {"n", Number(4)}}, ParsedUpdate("REMOVE x"), {}}, kNoon));
   Commit();
   Query query = Where("x = :x AND n > :n", {{":x", Number(1)}, {":n", Number(0)}});
   query.index = "g";
@@ -187,8 +188,8 @@ TEST_F(Queries, IndexesFollowTheirItems) {
 
 TEST_F(Queries, ANewIndexIsBackfilled) {
   TableChange change{.table = "t"};
-  change.add = Index{.name = "y", .key = {{"y", values::Type::kNumber}, {}}};
-  ExpectOk(store_->ChangeTable(change));
+  change.add = Index{.name = "y", .key = {.partition = {{"y", values::Type::kNumber}}}};
+  ExpectOk(store_->ChangeTable(change, kNoon));
   PutItem("t", {{"p", String("c")}, {"n", Number(100)}, {"y", Number(20)}});
   Commit();
   Query query = Where("y = :y", {{":y", Number(20)}});
@@ -212,8 +213,8 @@ TEST_F(Queries, BackfillSkipsInvalidIndexKeys) {
   }
   PutItem("old", {{"p", String("number")}, {"x", Number(1)}});
   TableChange change{.table = "old"};
-  change.add = Index{.name = "by x", .key = {{"x", values::Type::kString}, {}}};
-  ExpectOk(store_->ChangeTable(change));
+  change.add = Index{.name = "by x", .key = {.partition = {{"x", values::Type::kString}}}};
+  ExpectOk(store_->ChangeTable(change, kNoon));
   Commit();
   RunMaintenance();
   const Page page = ExpectOk(store_->Read().Find(Scan{.table = "old", .index = "by x"}));

@@ -76,7 +76,7 @@ Outcome<Page> ReadPage(const keyspace::View& view, const RangeRead& read) {
     }
     const bool full = bytes + fetched_bytes >= kPageBytesMax ||
                       (read.limit.has_value() && page.scanned >= *read.limit);
-    if (full) {
+    if (full && !read.selects_one_item) {
       page.last = KeyAttributes(*read.table, read.index, *item);
     }
     if (!read.filter->has_value() || expression::Matches(**read.filter, *item)) {

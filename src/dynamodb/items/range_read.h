@@ -23,6 +23,8 @@ struct RangeRead {
   std::string begin = {};        // the first storage key, inclusive
   std::string end = {};          // the end of the range, exclusive
   bool backward = false;
+  // A Query of a table without a sort key has only one page, whatever its limit.
+  bool selects_one_item = false;
   bool consistent = false;
   const std::optional<expression::Condition>* filter = nullptr;
   const std::optional<std::vector<expression::Path>>* projection = nullptr;

@@ -11,6 +11,8 @@
 #include "common/base/check.h"
 #include "dynamodb/items/catalog.h"
 #include "dynamodb/items/index_updates.h"
+#include "dynamodb/items/key_paths.h"
+#include "dynamodb/items/key_range.h"
 #include "dynamodb/items/keys.h"
 #include "dynamodb/items/layout.h"
 #include "dynamodb/items/range_read.h"
@@ -27,13 +29,9 @@ Failure ValidationFailure(std::string message) {
   return {.code = FailureCode::kValidation, .message = std::move(message)};
 }
 
-bool IsKeyOf(const KeySchema& key, const std::string& name) {
-  return name == key.partition.name || (key.sort.has_value() && name == key.sort->name);
-}
-
 bool IsProjected(const Table& table, const Index& index, const std::string& name) {
-  return index.projection == ProjectionType::kAll || IsKeyOf(table.key, name) ||
-         IsKeyOf(index.key, name) ||
+  return index.projection == ProjectionType::kAll || table.key.Contains(name) ||
+         index.key.Contains(name) ||
          std::find(index.included.begin(), index.included.end(), name) != index.included.end();
 }
 
@@ -48,10 +46,17 @@ Outcome<RangeRead> PrepareRangeRead(const Catalog& catalog, const Request& reque
   if (read.table == nullptr) {
     return Failure{.code = FailureCode::kNotFound, .message = kNoTable};
   }
+  read.index = request.index.empty() ? nullptr : read.table->FindIndex(request.index);
+  for (const std::optional<ActionError>& error :
+       {CheckKeyPaths(*read.table, request.projection),
+        CheckFilterKeyPaths(*read.table, read.index, request.filter)}) {
+    if (error.has_value()) {
+      return ValidationFailure(error->message);
+    }
+  }
   if (request.index.empty()) {
     return read;
   }
-  read.index = read.table->FindIndex(request.index);
   if (read.index == nullptr) {
     return ValidationFailure("The table does not have the specified index: " + request.index);
   }
@@ -87,118 +92,26 @@ Outcome<RangeRead> PrepareRangeRead(const Catalog& catalog, const Request& reque
   return read;
 }
 
-const KeySchema& KeySchemaOf(const RangeRead& read) {
-  return read.index == nullptr ? read.table->key : read.index->key;
+// Validates the key and the projection, and returns the item's storage key.
+ActionResult<std::string> StorageKeyForGet(const Table& table, const Get& get) {
+  if (std::optional<ActionError> error = CheckKeyPaths(table, get.projection)) {
+    return std::move(*error);
+  }
+  return StorageKeyForKey(table, get.key);
 }
 
-std::string KeyPrefixOf(const RangeRead& read) {
-  return read.index == nullptr ? ItemPrefix(read.table->id)
-                               : IndexPrefix(read.table->id, read.index->id);
-}
-
-// Converts ExclusiveStartKey to the storage key at which the previous page ended.
-ActionResult<std::string> StorageKeyForStart(const RangeRead& read, const values::Map& start) {
-  const values::Map key = KeyAttributes(*read.table, read.index, start);
-  const bool fits = key == start && (read.index == nullptr || IsInIndex(*read.index, start));
-  values::Map primary = KeyAttributes(*read.table, nullptr, start);
-  ActionResult<std::string> storage_key = StorageKeyForKey(*read.table, primary);
-  if (!fits || std::holds_alternative<ActionError>(storage_key)) {
-    return ActionError{
-        .message =
-            "The provided starting key is invalid: The provided key element does not "
-            "match the schema"};
+template <typename Request>
+Outcome<Page> ExecuteRangeRead(const Catalog& catalog, const keyspace::View& view,
+                               const Request& request) {
+  Outcome<RangeRead> prepared = PrepareRangeRead(catalog, request);
+  if (auto* failure = std::get_if<Failure>(&prepared)) {
+    return std::move(*failure);
   }
-  return read.index == nullptr ? storage_key : IndexEntryKey(*read.table, *read.index, start);
-}
-
-// Narrows the range to the keys after the previous page. Returns false if `storage_key` is outside
-// it.
-bool ResumeAfter(const std::string& storage_key, RangeRead& read) {
-  if (storage_key < read.begin || storage_key >= read.end) {
-    return false;
+  auto& read = std::get<RangeRead>(prepared);
+  if (std::optional<Failure> failure = SelectRange(request, read)) {
+    return std::move(*failure);
   }
-  if (read.backward) {
-    read.end = storage_key;
-  } else {
-    read.begin = storage_key + '\0';
-  }
-  return true;
-}
-
-std::optional<Failure> CheckType(const KeyPart& part, const values::Value& value) {
-  if (value.type() != part.type) {
-    return ValidationFailure(
-        "One or more parameter values were invalid: Condition parameter type does not match schema "
-        "type");
-  }
-  const auto* text = value.As<std::string>();
-  const auto* binary = value.As<values::Binary>();
-  if ((text != nullptr && text->empty()) || (binary != nullptr && binary->bytes.empty())) {
-    return ValidationFailure(fmt::format(
-        "One or more parameter values are not valid. The AttributeValue for a key attribute "
-        "cannot contain an empty {} value. Key: {}",
-        text != nullptr ? "string" : "binary", part.name));
-  }
-  return std::nullopt;
-}
-
-std::optional<Failure> SetRange(const expression::KeyRange& range, RangeRead& read) {
-  const KeySchema& key = KeySchemaOf(read);
-  HF_CHECK(key.sort.has_value() ||
-               !(range.low.has_value() || range.high.has_value() || range.prefix.has_value()),
-           "only a sort key has a range");
-  if (std::optional<Failure> failure = CheckType(key.partition, range.partition)) {
-    return failure;
-  }
-  const std::string partition = PartitionPrefix(KeyPrefixOf(read), range.partition);
-  read.begin = partition;
-  read.end = PrefixEnd(partition);
-  const auto ordered = [&partition](const values::Value& value) {
-    std::string storage_key = partition;
-    values::AppendOrdered(value, storage_key);
-    return storage_key;
-  };
-  for (const auto* bound : {&range.low, &range.high}) {
-    if (bound->has_value()) {
-      if (std::optional<Failure> failure = CheckType(*key.sort, (*bound)->value)) {
-        return failure;
-      }
-    }
-  }
-  if (range.low.has_value()) {
-    const std::string storage_key = ordered(range.low->value);
-    read.begin = range.low->inclusive ? storage_key : PrefixEnd(storage_key);
-  }
-  if (range.high.has_value()) {
-    const std::string storage_key = ordered(range.high->value);
-    read.end = range.high->inclusive ? PrefixEnd(storage_key) : storage_key;
-  }
-  if (range.prefix.has_value()) {
-    if (std::optional<Failure> failure = CheckType(*key.sort, *range.prefix)) {
-      return failure;
-    }
-    if (range.prefix->type() == values::Type::kNumber) {
-      return ValidationFailure("Query key condition not supported");
-    }
-    read.begin = partition;
-    values::AppendOrderedPrefix(*range.prefix, read.begin);
-    read.end = PrefixEnd(read.begin);
-  }
-  return std::nullopt;
-}
-
-std::optional<Failure> CheckFilter(const Query& query, const KeySchema& key) {
-  if (query.filter.has_value()) {
-    for (const std::string& name : expression::ReferencedAttributes(*query.filter)) {
-      if (IsKeyOf(key, name)) {
-        return ValidationFailure(
-            "Filter Expression can only contain non-primary key attributes: Primary key "
-            "attribute: " +
-            name);
-      }
-    }
-  }
-  return std::nullopt;
+  return ReadPage(view, read);
 }
 
 }  // namespace
@@ -235,15 +148,15 @@ Outcome<GetResult> Reader::Find(const Get& get) const {
   if (table == nullptr) {
     return Failure{.code = FailureCode::kNotFound, .message = kNoTable};
   }
-  const ActionResult<std::string> storage_key = StorageKeyForKey(*table, get.key);
+  const ActionResult<std::string> storage_key = StorageKeyForGet(*table, get);
   if (const auto* error = std::get_if<ActionError>(&storage_key)) {
     return ValidationFailure(error->message);
   }
-  return FindAt(*table, std::get<std::string>(storage_key), get.consistent);
+  return FindAt(*table, std::get<std::string>(storage_key), get, get.consistent);
 }
 
 Outcome<GetResult> Reader::FindAt(const Table& table, const std::string& storage_key,
-                                  bool consistent) const {
+                                  const Get& get, bool consistent) const {
   const Result<std::optional<std::string>> bytes = view_->Get(storage_key);
   if (!bytes.ok()) {
     return Failure{.code = FailureCode::kStorage, .message = bytes.error().message};
@@ -255,9 +168,12 @@ Outcome<GetResult> Reader::FindAt(const Table& table, const std::string& storage
       return Failure{.code = FailureCode::kStorage, .message = "a stored item is damaged"};
     }
   }
-  const std::size_t size = found.item.has_value() ? values::SizeOf(*found.item) : 0;
+  found.bytes = found.item.has_value() ? values::SizeOf(*found.item) : 0;
   found.consumed = {
-      .table = table.name, .writes = false, .table_units = ReadUnits(size, consistent)};
+      .table = table.name, .writes = false, .table_units = ReadUnits(found.bytes, consistent)};
+  if (found.item.has_value() && get.projection.has_value()) {
+    found.item = expression::Project(*found.item, *get.projection);
+  }
   return found;
 }
 
@@ -273,7 +189,7 @@ Outcome<std::vector<GetResult>> Reader::TransactGet(const std::vector<Get>& gets
   std::set<std::string> seen;
   for (std::size_t i = 0; i < gets.size(); ++i) {
     ActionResult<std::string> storage_key =
-        StorageKeyForKey(*catalog_->Find(gets[i].table), gets[i].key);
+        StorageKeyForGet(*catalog_->Find(gets[i].table), gets[i]);
     if (auto* error = std::get_if<ActionError>(&storage_key)) {
       if (error->rejects_transaction) {
         return ValidationFailure(std::move(error->message));
@@ -303,7 +219,7 @@ Outcome<std::vector<GetResult>> Reader::TransactGet(const std::vector<Get>& gets
   HF_CHECK(storage_keys.size() == gets.size(), "each read has a storage key");
   std::vector<GetResult> found;
   for (std::size_t i = 0; i < gets.size(); ++i) {
-    Outcome<GetResult> one = FindAt(*catalog_->Find(gets[i].table), storage_keys[i], true);
+    Outcome<GetResult> one = FindAt(*catalog_->Find(gets[i].table), storage_keys[i], gets[i], true);
     if (auto* failure = std::get_if<Failure>(&one)) {
       return std::move(*failure);
     }
@@ -314,62 +230,24 @@ Outcome<std::vector<GetResult>> Reader::TransactGet(const std::vector<Get>& gets
 }
 
 Outcome<Page> Reader::Find(const Query& query) const {
-  Outcome<RangeRead> prepared = PrepareRangeRead(*catalog_, query);
-  if (auto* failure = std::get_if<Failure>(&prepared)) {
-    return std::move(*failure);
-  }
-  RangeRead& read = std::get<RangeRead>(prepared);
-  read.backward = query.backward;
-  const KeySchema& key = KeySchemaOf(read);
-  const Result<expression::KeyRange> range = expression::ToKeyRange(
-      query.key_condition,
-      {key.partition.name, key.sort.has_value() ? key.sort->name : std::string()});
-  if (!range.ok()) {
-    return ValidationFailure(range.error().message);
-  }
-  if (std::optional<Failure> failure = CheckFilter(query, key)) {
-    return std::move(*failure);
-  }
-  if (std::optional<Failure> failure = SetRange(*range, read)) {
-    return std::move(*failure);
-  }
-  if (query.start_after.has_value()) {
-    const ActionResult<std::string> storage_key = StorageKeyForStart(read, *query.start_after);
-    if (const auto* error = std::get_if<ActionError>(&storage_key)) {
-      return ValidationFailure(error->message);
-    }
-    if (!ResumeAfter(std::get<std::string>(storage_key), read)) {
-      return ValidationFailure(
-          "The provided starting key is outside query boundaries based on provided "
-          "conditions");
-    }
-  }
-  return ReadPage(*view_, read);
+  return ExecuteRangeRead(*catalog_, *view_, query);
 }
 
 Outcome<Page> Reader::Find(const Scan& scan) const {
-  HF_CHECK(scan.segment < scan.segments, "the caller has validated the segment");
-  Outcome<RangeRead> prepared = PrepareRangeRead(*catalog_, scan);
-  if (auto* failure = std::get_if<Failure>(&prepared)) {
-    return std::move(*failure);
-  }
-  RangeRead& read = std::get<RangeRead>(prepared);
-  const std::string base = KeyPrefixOf(read);
-  read.begin = SegmentBegin(base, scan.segment, scan.segments);
-  read.end = SegmentBegin(base, scan.segment + 1, scan.segments);
-  if (scan.start_after.has_value()) {
-    const ActionResult<std::string> storage_key = StorageKeyForStart(read, *scan.start_after);
-    if (const auto* error = std::get_if<ActionError>(&storage_key)) {
-      return ValidationFailure(error->message);
-    }
-    if (!ResumeAfter(std::get<std::string>(storage_key), read)) {
-      return ValidationFailure(
-          fmt::format("The provided starting key is invalid: Invalid ExclusiveStartKey. Please use "
-                      "ExclusiveStartKey with correct Segment. TotalSegments: {} Segment: {}",
-                      scan.segments, scan.segment));
-    }
-  }
-  return ReadPage(*view_, read);
+  return ExecuteRangeRead(*catalog_, *view_, scan);
+}
+
+const StreamList& Reader::streams() const {
+  return catalog_->streams;
+}
+
+Outcome<ShardIterator> Reader::Find(const ShardStart& start, WallTime now) const {
+  return SeekShard(*view_, catalog_->streams, start, now);
+}
+
+Outcome<RecordPage> Reader::Find(const ShardIterator& iterator, std::size_t limit,
+                                 WallTime now) const {
+  return ReadShard(*view_, catalog_->streams, iterator, limit, now);
 }
 
 }  // namespace holdfast::items

@@ -10,6 +10,7 @@
 
 #include "dynamodb/items/requests.h"
 #include "dynamodb/items/schema.h"
+#include "dynamodb/items/shard_read.h"
 #include "dynamodb/keyspace/keyspace.h"
 
 namespace holdfast::items {
@@ -37,8 +38,14 @@ class Reader {
   Outcome<Page> Find(const Query& query) const;
   Outcome<Page> Find(const Scan& scan) const;
 
+  // Returns all streams, including disabled ones and those of deleted tables.
+  const StreamList& streams() const;
+  // See SeekShard and ReadShard.
+  Outcome<ShardIterator> Find(const ShardStart& start, WallTime now) const;
+  Outcome<RecordPage> Find(const ShardIterator& iterator, std::size_t limit, WallTime now) const;
+
  private:
-  Outcome<GetResult> FindAt(const Table& table, const std::string& storage_key,
+  Outcome<GetResult> FindAt(const Table& table, const std::string& storage_key, const Get& get,
                             bool consistent) const;
 
   std::shared_ptr<const Catalog> catalog_;

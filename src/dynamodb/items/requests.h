@@ -60,6 +60,7 @@ struct Get {
   std::string table = {};
   values::Map key = {};
   bool consistent = false;
+  std::optional<std::vector<expression::Path>> projection = {};  // nullopt for all attributes
 };
 
 struct Query {
@@ -107,7 +108,8 @@ struct TransactionResult {
 };
 
 struct GetResult {
-  std::optional<values::Map> item = {};
+  std::optional<values::Map> item = {};  // projected
+  std::size_t bytes = 0;                 // the size of the item before the projection
   ConsumedCapacity consumed;
 };
 
@@ -132,6 +134,8 @@ enum class FailureCode {
   kInProgress,       // A transaction with the same token is held.
   kTokenReused,      // The token was used for a different request.
   kLimitExceeded,
+  kIteratorExpired,
+  kTrimmed,  // Stream records that the reader has not seen are gone.
   kStorage,  // The storage failed, and the outcome is unknown.
 };
 

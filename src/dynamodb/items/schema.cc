@@ -29,9 +29,19 @@ template <class A>
 static void Archive(A& a, KeyPart& part) {
   a(part.name, part.type);
 }
+void Archive(ArchiveWriter& a, KeySchema& key) {
+  a(key.partition.front(), key.sort.empty() ? std::nullopt : std::optional(key.sort.front()));
+}
+void Archive(ArchiveReader& a, KeySchema& key) {
+  std::optional<KeyPart> sort;
+  a(key.partition.emplace_back(), sort);
+  if (sort.has_value()) {
+    key.sort.push_back(std::move(*sort));
+  }
+}
 template <class A>
-static void Archive(A& a, KeySchema& key) {
-  a(key.partition, key.sort);
+static void Archive(A& a, LatestStream& stream) {
+  a(stream.label, stream.view, stream.enabled);
 }
 template <class A>
 static void Archive(A& a, Throughput& throughput) {
@@ -65,7 +75,11 @@ Pairs ToPairs(std::vector<std::string>&& flat) {
   return pairs;
 }
 
-// New fields must be added at the end, with `Later`, so that stored tables stay readable.
+std::vector<KeyPart> WithoutFirst(const std::vector<KeyPart>& parts) {
+  return {parts.begin() + (parts.empty() ? 0 : 1), parts.end()};
+}
+
+// The fields of format 1. A release that knows only that format rejects a record with more.
 template <class A>
 void ArchiveTable(A& a, Table& table, std::vector<std::string>& tags,
                   std::vector<std::string>& passive_settings) {
@@ -76,10 +90,23 @@ void ArchiveTable(A& a, Table& table, std::vector<std::string>& tags,
 
 }  // namespace
 
+bool KeySchema::Contains(std::string_view attribute) const {
+  const auto matches = [attribute](const KeyPart& part) { return part.name == attribute; };
+  return std::any_of(partition.begin(), partition.end(), matches) ||
+         std::any_of(sort.begin(), sort.end(), matches);
+}
+
 const Index* Table::FindIndex(std::string_view index) const {
   const auto found = std::find_if(indexes.begin(), indexes.end(),
                                   [index](const Index& one) { return one.name == index; });
   return found == indexes.end() ? nullptr : &*found;
+}
+
+std::uint64_t RequiredFormatVersion(const Table& table) {
+  const bool has_multi_attribute_key =
+      std::any_of(table.indexes.begin(), table.indexes.end(),
+                  [](const Index& index) { return index.key.is_multi_attribute(); });
+  return has_multi_attribute_key || table.stream.has_value() ? 2 : 1;
 }
 
 std::string EncodeTable(const Table& table) {
@@ -89,6 +116,12 @@ std::string EncodeTable(const Table& table) {
   ArchiveWriter archive(out);
   // The writer does not modify the table.
   ArchiveTable(archive, const_cast<Table&>(table), tags, passive_settings);
+  if (RequiredFormatVersion(table) >= 2) {
+    archive(table.stream);
+    for (const Index& index : table.indexes) {
+      archive(WithoutFirst(index.key.partition), WithoutFirst(index.key.sort));
+    }
+  }
   return out.Take();
 }
 
@@ -99,6 +132,16 @@ Result<Table> DecodeTable(std::string_view bytes) {
   ByteReader in(bytes);
   ArchiveReader archive(in);
   ArchiveTable(archive, table, tags, passive_settings);
+  if (!in.AtEnd()) {
+    archive(table.stream);
+    for (Index& index : table.indexes) {
+      for (std::vector<KeyPart>* parts : {&index.key.partition, &index.key.sort}) {
+        std::vector<KeyPart> further;
+        archive(further);
+        parts->insert(parts->end(), further.begin(), further.end());
+      }
+    }
+  }
   if (!in.ok() || !in.AtEnd()) {
     return CorruptError("the description of a table is damaged");
   }

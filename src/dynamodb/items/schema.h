@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/base/archive.h"
 #include "common/base/time.h"
 #include "dynamodb/values/value.h"
 #include "holdfast/result.h"
@@ -21,11 +22,23 @@ struct KeyPart {
   friend bool operator==(const KeyPart&, const KeyPart&) = default;
 };
 
+// A table or a local index has one partition key attribute, and at most one sort key attribute. A
+// global index may have up to kKeyAttributesMax of each.
 struct KeySchema {
-  KeyPart partition = {};
-  std::optional<KeyPart> sort = {};
+  std::vector<KeyPart> partition = {};
+  std::vector<KeyPart> sort = {};  // empty if there is no sort key
   friend bool operator==(const KeySchema&, const KeySchema&) = default;
+
+  // Returns whether the attribute is part of the partition key or of the sort key.
+  bool Contains(std::string_view attribute) const;
+  bool is_multi_attribute() const { return partition.size() > 1 || sort.size() > 1; }
 };
+// These store only the first attribute of each key, as format 1 does. EncodeTable appends the
+// others.
+void Archive(ArchiveWriter& a, KeySchema& key);
+void Archive(ArchiveReader& a, KeySchema& key);
+constexpr std::size_t kKeyAttributesMax = 4;
+// The limits apply to all attributes of a key together.
 constexpr std::size_t kPartitionKeyBytesMax = 2048;
 constexpr std::size_t kSortKeyBytesMax = 1024;
 
@@ -55,6 +68,19 @@ struct Index {
   std::int64_t bytes = 0;
 };
 
+// What the records of a stream contain besides the item's key. The values are stored.
+enum class StreamView { kKeysOnly, kNewImage, kOldImage, kNewAndOldImages };
+constexpr bool EnumInRange(StreamView view) {
+  return view <= StreamView::kNewAndOldImages;
+}
+
+// The stream that was last enabled on a table. stream.h has its full definition.
+struct LatestStream {
+  std::string label = {};  // The store assigns it.
+  StreamView view = StreamView::kKeysOnly;
+  bool enabled = true;
+};
+
 struct Table {
   std::uint32_t id = 0;  // never reused
   std::string name = {};
@@ -72,12 +98,17 @@ struct Table {
   std::vector<std::pair<std::string, std::string>> tags = {};
   // Settings that have no effect here but that clients read back. Each is a name and a JSON value.
   std::vector<std::pair<std::string, std::string>> passive_settings = {};
+  std::optional<LatestStream> stream = {};  // nullopt if the table has never had one
   std::int64_t count = 0;
   std::int64_t bytes = 0;
 
   // Returns null if the table has no such index.
   const Index* FindIndex(std::string_view index) const;
+  bool has_enabled_stream() const { return stream.has_value() && stream->enabled; }
 };
+
+// Returns the oldest format version that can store the table.
+std::uint64_t RequiredFormatVersion(const Table& table);
 
 // Converts to and from the stored form (docs/internals/formats/items.md), which omits counts and
 // sizes.

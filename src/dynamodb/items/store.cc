@@ -58,18 +58,53 @@ class Store::State {
     HF_CHECK(!commit_in_flight, "only Write, Transact and reads may precede EndCommit");
   }
 
+  // Buffers the changes of a request that has succeeded, together with its stream records.
+  void Accept(WriteSet&& write_set, WallTime now) {
+    if (!write_set.records.empty()) {
+      tables.streams().Append(std::exchange(write_set.records, {}), now,
+                              Planted(Bug::kRecordStoredSeparately) ? late_writes : write_set);
+    }
+    buffer.Add(std::move(write_set));
+  }
+
+  // Runs `change`, which changes tables or streams, and buffers its write set if it succeeds.
+  template <typename Change>
+  auto ChangeDefinitions(const Change& change) -> decltype(change(std::declval<WriteSet&>())) {
+    CheckNoCommitInFlight();
+    if (!RecoverIfNeeded()) {
+      return StorageFailure("the disk cannot be written");
+    }
+    WriteSet write_set;
+    auto outcome = change(write_set);
+    if (!std::holds_alternative<Failure>(outcome)) {
+      buffer.Add(std::move(write_set));
+      tables_changed = true;
+    }
+    return outcome;
+  }
+
   void FlushSizeDeltas() {
     WriteSet sizes;
     tables.ApplySizeDeltas(buffer.size_deltas(), sizes);
     buffer.Add(std::move(sizes));
   }
 
+  // Shows the current definitions to readers. They must have been committed.
   void PublishCatalog() {
-    auto next = std::make_shared<Catalog>();
-    next->tables = tables.all();
-    next->held = held_keys;
+    Publish({.tables = tables.all(), .streams = tables.streams().all(), .held = held_keys});
+  }
+
+  // Shows the held items to readers, but not the definitions, which may be uncommitted.
+  void PublishHeldKeys() {
+    Catalog next = *catalog;
+    next.held = held_keys;
+    Publish(std::move(next));
+  }
+
+  void Publish(Catalog&& next) {
+    auto shared = std::make_shared<const Catalog>(std::move(next));
     const std::lock_guard lock(mutex);
-    catalog = std::move(next);
+    catalog = std::move(shared);
   }
 
   // Returns the outcome if the token is already known, or nullopt if the transaction should run.
@@ -109,7 +144,7 @@ class Store::State {
   Tables tables;
   WriteBuffer buffer;
   Maintenance maintenance;
-  WriteSet late_token_writes;     // used only by the planted Bug::kTokenStoredSeparately
+  WriteSet late_writes;           // what planted bugs postpone until the next commit
   bool needs_recovery = false;    // The last commit failed, so `tables` may differ from the disk.
   bool commit_in_flight = false;  // between BeginCommit and EndCommit
   bool tables_changed = false;    // The published catalog may be out of date.
@@ -134,7 +169,7 @@ Result<std::unique_ptr<Store>> Store::Open(keyspace::Keyspace& keyspace) {
   return std::unique_ptr<Store>(new Store(std::move(state)));
 }
 
-Outcome<WriteResult> Store::Write(const Action& action) {
+Outcome<WriteResult> Store::Write(const Action& action, WallTime now) {
   HF_CHECK(!std::holds_alternative<ConditionCheck>(action),
            "a condition check is part of a transaction");
   State& state = *state_;
@@ -160,7 +195,7 @@ Outcome<WriteResult> Store::Write(const Action& action) {
     return ToFailure(std::move(*error));
   }
   auto& write = std::get<PreparedWrite>(prepared);
-  state.buffer.Add(std::move(write_set));
+  state.Accept(std::move(write_set), now);
   if (const auto* put = std::get_if<Put>(&action)) {
     write.written.after = put->item;
   }
@@ -188,9 +223,9 @@ Outcome<TransactionResult> Store::Transact(const Transaction& transaction, WallT
   auto& plan = std::get<PreparedTransaction>(prepared);
   if (!token.empty()) {
     StoreToken(token, {transaction.fingerprint, now, std::move(plan.replay_units)},
-               Planted(Bug::kTokenStoredSeparately) ? state.late_token_writes : plan.write_set);
+               Planted(Bug::kTokenStoredSeparately) ? state.late_writes : plan.write_set);
   }
-  state.buffer.Add(std::move(plan.write_set));
+  state.Accept(std::move(plan.write_set), now);
   return TransactionResult{.consumed = std::move(plan.consumed)};
 }
 
@@ -227,7 +262,7 @@ Outcome<std::uint64_t> Store::Hold(const Transaction& transaction, WallTime now)
     HF_CHECK(inserted, "at most one held transaction has a token");
   }
   state.held[state.next_held] = {transaction, std::move(storage_keys)};
-  state.PublishCatalog();
+  state.PublishHeldKeys();
   return state.next_held++;
 }
 
@@ -248,46 +283,29 @@ Outcome<TransactionResult> Store::Release(std::uint64_t held, WallTime now) {
   state.held_tokens.erase(TokenKey(released.transaction.account, released.transaction.token));
   HF_CHECK(!state.held.empty() || (state.held_keys.empty() && state.held_tokens.empty()),
            "only held transactions lock items and tokens");
-  state.PublishCatalog();
+  state.PublishHeldKeys();
   return Transact(released.transaction, now);
 }
 
 Outcome<Table> Store::CreateTable(Table table, WallTime now) {
-  state_->CheckNoCommitInFlight();
-  if (!state_->RecoverIfNeeded()) {
-    return StorageFailure("the disk cannot be written");
-  }
-  WriteSet write_set;
-  Outcome<Table> created = state_->tables.Create(std::move(table), now, write_set);
-  state_->buffer.Add(std::move(write_set));
-  state_->tables_changed = true;
-  return created;
+  return state_->ChangeDefinitions(
+      [&](WriteSet& write_set) { return state_->tables.Create(std::move(table), now, write_set); });
 }
 
-Outcome<Table> Store::DeleteTable(const std::string& name) {
-  state_->CheckNoCommitInFlight();
-  if (!state_->RecoverIfNeeded()) {
-    return StorageFailure("the disk cannot be written");
-  }
-  WriteSet write_set;
-  Outcome<Table> deleted = state_->tables.Delete(name, write_set);
-  state_->buffer.Add(std::move(write_set));
-  state_->tables_changed = true;
-  return deleted;
+Outcome<Table> Store::DeleteTable(const std::string& name, WallTime now) {
+  return state_->ChangeDefinitions(
+      [&](WriteSet& write_set) { return state_->tables.Delete(name, now, write_set); });
 }
 
-Outcome<Table> Store::ChangeTable(const TableChange& change) {
-  state_->CheckNoCommitInFlight();
-  if (!state_->RecoverIfNeeded()) {
-    return StorageFailure("the disk cannot be written");
-  }
-  WriteSet write_set;
-  Outcome<Table> changed = state_->tables.Change(change, write_set);
-  if (std::holds_alternative<Table>(changed)) {
-    state_->buffer.Add(std::move(write_set));
-    state_->tables_changed = true;
-  }
-  return changed;
+Outcome<Table> Store::ChangeTable(const TableChange& change, WallTime now) {
+  return state_->ChangeDefinitions(
+      [&](WriteSet& write_set) { return state_->tables.Change(change, now, write_set); });
+}
+
+Outcome<ShardChanges> Store::InjectStreamFault(const StreamFault& fault, WallTime now) {
+  return state_->ChangeDefinitions([&](WriteSet& write_set) {
+    return state_->tables.streams().Inject(fault, *state_->keyspace.NewView(), now, write_set);
+  });
 }
 
 const Table* Store::FindTable(const std::string& name) const {
@@ -314,8 +332,8 @@ Status Store::Commit() {
     state.PublishCatalog();
   }
   state.tables_changed = false;
-  if (Planted(Bug::kTokenStoredSeparately)) {
-    state.buffer.Add(std::exchange(state.late_token_writes, {}));
+  if (Planted(Bug::kTokenStoredSeparately) || Planted(Bug::kRecordStoredSeparately)) {
+    state.buffer.Add(std::exchange(state.late_writes, {}));
   }
   return {};
 }

@@ -30,14 +30,15 @@ class Store {
   // immediately, but a result must not be reported to a client until Commit has succeeded.
 
   // Executes a put, update or delete.
-  Outcome<WriteResult> Write(const Action& action);
+  Outcome<WriteResult> Write(const Action& action, WallTime now);
   // Executes all actions or none. A transaction whose token is known is not executed again.
   Outcome<TransactionResult> Transact(const Transaction& transaction, WallTime now);
 
-  // These return the resulting table. The caller must have validated keys and indexes.
+  // These return the resulting table. The caller must have validated keys and indexes. A new table
+  // gets a stream if `table.stream` is set. A deleted table's stream is disabled.
   Outcome<Table> CreateTable(Table table, WallTime now);
-  Outcome<Table> DeleteTable(const std::string& name);
-  Outcome<Table> ChangeTable(const TableChange& change);
+  Outcome<Table> DeleteTable(const std::string& name, WallTime now);
+  Outcome<Table> ChangeTable(const TableChange& change, WallTime now);
   // Returns the table including uncommitted changes, without sizes, or null if it does not exist.
   // The pointer is valid until a table changes.
   const Table* FindTable(const std::string& name) const;
@@ -55,8 +56,8 @@ class Store {
   void EndCommit(const Status& written);
 
   // Does background work on about `limit` items: it backfills new indexes, and deletes expired
-  // items, expired tokens and the data of dropped tables. Returns true if more work is due. The
-  // caller must commit before and after; with uncommitted writes it does nothing.
+  // items, expired tokens, old stream records and the data of dropped tables. Returns true if more
+  // work is due. The caller must commit before and after; with uncommitted writes it does nothing.
   bool RunMaintenance(WallTime now, int limit);
 
   // ---- Held transactions, for testing clients. A held transaction is validated but not applied.
@@ -68,11 +69,15 @@ class Store {
   // Runs a held transaction, with the same effect and result as if it had not been held.
   Outcome<TransactionResult> Release(std::uint64_t held, WallTime now);
 
+  // ---- Stream faults, for testing consumers. They are committed like changes to tables.
+
+  Outcome<ShardChanges> InjectStreamFault(const StreamFault& fault, WallTime now);
+
   // ---- Reads of committed data. Any thread may call Read.
 
   Reader Read() const;
 
-  // Deletes all tables, items and tokens. It is meant for test suites.
+  // Deletes all tables, items, tokens and streams. It is meant for test suites.
   Status Clear();
 
  private:

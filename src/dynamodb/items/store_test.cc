@@ -33,7 +33,7 @@ TEST_F(Writes, WritesSeeEarlierUncommittedWrites) {
   const Update increment{
       "t", {{"p", String("a")}}, ParsedUpdate("ADD x :one", {{":one", Number(1)}}), {}};
   for (int i = 0; i < 10; ++i) {
-    ExpectOk(store_->Write(increment));
+    ExpectOk(store_->Write(increment, kNoon));
   }
   // Readers do not see uncommitted writes.
   EXPECT_EQ(GetItem("t", {{"p", String("a")}}), std::nullopt);
@@ -44,9 +44,9 @@ TEST_F(Writes, WritesSeeEarlierUncommittedWrites) {
 TEST_F(Writes, WritesContinueDuringATwoStepCommit) {
   const values::Map key = {{"p", String("a")}};
   const Update increment{"t", key, ParsedUpdate("ADD x :one", {{":one", Number(1)}}), {}};
-  ExpectOk(store_->Write(increment));
+  ExpectOk(store_->Write(increment, kNoon));
   const std::function<Status()> write = store_->BeginCommit();
-  ExpectOk(store_->Write(increment));
+  ExpectOk(store_->Write(increment, kNoon));
   store_->EndCommit(write());
   EXPECT_EQ(GetItem("t", key), (Map{{"p", String("a")}, {"x", Number(1)}}));
   Commit();
@@ -73,24 +73,24 @@ TEST_F(Writes, CommitDuringATwoStepCommitAborts) {
 TEST_F(Writes, AFailedConditionReturnsTheItem) {
   PutItem("t", {{"p", String("a")}, {"x", Number(1)}});
   const Failure failure = ExpectFailure(store_->Write(
-      Delete{"t", {{"p", String("a")}}, ParsedCondition("x = :v", {{":v", Number(2)}})}));
+      Delete{"t", {{"p", String("a")}}, ParsedCondition("x = :v", {{":v", Number(2)}})}, kNoon));
   EXPECT_EQ(failure.code, FailureCode::kConditionFailed);
   EXPECT_EQ(failure.message, "The conditional request failed");
   EXPECT_EQ(failure.item, (Map{{"p", String("a")}, {"x", Number(1)}}));
 }
 
 TEST_F(Writes, RemovingAttributesDoesNotCreateAnItem) {
-  ExpectOk(store_->Write(Update{"t", {{"p", String("a")}}, ParsedUpdate("REMOVE x"), {}}));
+  ExpectOk(store_->Write(Update{"t", {{"p", String("a")}}, ParsedUpdate("REMOVE x"), {}}, kNoon));
   Commit();
   EXPECT_EQ(GetItem("t", {{"p", String("a")}}), std::nullopt);
-  ExpectOk(store_->Write(Update{"t", {{"p", String("a")}}, {}, {}}));
+  ExpectOk(store_->Write(Update{"t", {{"p", String("a")}}, {}, {}}, kNoon));
   Commit();
   EXPECT_EQ(GetItem("t", {{"p", String("a")}}), (Map{{"p", String("a")}}));
 }
 
 TEST_F(Writes, InvalidKeysAreRejected) {
   const auto message = [this](const Action& action) {
-    return ExpectFailure(store_->Write(action)).message;
+    return ExpectFailure(store_->Write(action, kNoon)).message;
   };
   EXPECT_EQ(message(Put{"t", {{"x", Number(1)}}, {}}),
             "One or more parameter values were invalid: Missing the key p in the item");
@@ -108,13 +108,13 @@ TEST_F(Writes, InvalidKeysAreRejected) {
             "is part of the key");
   EXPECT_EQ(message(Put{"t", {{"p", String("a")}, {"x", String(std::string(409'600, 'x'))}}, {}}),
             "Item size has exceeded the maximum allowed size");
-  EXPECT_EQ(ExpectFailure(store_->Write(Put{"u", {{"p", String("a")}}, {}})).code,
+  EXPECT_EQ(ExpectFailure(store_->Write(Put{"u", {{"p", String("a")}}, {}}, kNoon)).code,
             FailureCode::kNotFound);
 }
 
 TEST_F(Writes, CapacityIsRoundedUpToKilobytes) {
   const auto units = [this](const Action& action) {
-    return ExpectOk(store_->Write(action)).consumed.total() / 2;
+    return ExpectOk(store_->Write(action, kNoon)).consumed.total() / 2;
   };
   const Map big{{"p", String("a")}, {"x", String(std::string(3000, 'x'))}};
   EXPECT_EQ(units(Put{"t", big, {}}), 3);
@@ -140,7 +140,7 @@ TEST_F(Writes, TableSizesAreTracked) {
   Reopen();
   EXPECT_EQ(store_->Read().FindTable("t")->count, 2);
   EXPECT_EQ(store_->Read().FindTable("t")->bytes, 2 + 5 + 2);
-  ExpectOk(store_->DeleteTable("t"));
+  ExpectOk(store_->DeleteTable("t", kNoon));
   Commit();
   RunMaintenance();
   AddTable(TableWith("t"));
@@ -153,7 +153,7 @@ TEST_F(Writes, TableSizesAreTracked) {
 TEST_F(Writes, ExpiredItemsAreDeleted) {
   PutItem("t", {{"p", String("old")}, {"end", Number(1'800'000'010)}});
   Commit();
-  ExpectOk(store_->ChangeTable({.table = "t", .expiry_attribute = "end"}));
+  ExpectOk(store_->ChangeTable({.table = "t", .expiry_attribute = "end"}, kNoon));
   PutItem("t", {{"p", String("new")}, {"end", Number(1'800'000'020)}});
   PutItem("t", {{"p", String("moved")}, {"end", Number(1'800'000'010)}});
   PutItem("t", {{"p", String("moved")}, {"end", Number(1'800'000'099)}});
@@ -174,14 +174,14 @@ TEST_F(Writes, ExpiredItemsAreDeleted) {
   EXPECT_EQ(left(5), (Names{"old", "new", "moved", "text", "mistake"}));
   EXPECT_EQ(left(15), (Names{"new", "moved", "text", "mistake"}));
   EXPECT_EQ(left(25), (Names{"moved", "text", "mistake"}));
-  ExpectOk(store_->ChangeTable({.table = "t", .expiry_attribute = ""}));
+  ExpectOk(store_->ChangeTable({.table = "t", .expiry_attribute = ""}, kNoon));
   Commit();
   EXPECT_EQ(left(200), (Names{"moved", "text", "mistake"}));
   EXPECT_EQ(store_->Read().FindTable("t")->count, 3);
 }
 
 TEST_F(Writes, HeldItemsDoNotExpire) {
-  ExpectOk(store_->ChangeTable({.table = "t", .expiry_attribute = "end"}));
+  ExpectOk(store_->ChangeTable({.table = "t", .expiry_attribute = "end"}, kNoon));
   Transaction transaction;
   for (int i = 0; i < 20; ++i) {
     const Map key{{"p", String("held" + std::to_string(i))}};

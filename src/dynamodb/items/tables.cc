@@ -16,9 +16,9 @@ Failure NotFoundFailure() {
   return {.code = FailureCode::kNotFound, .message = "Requested resource not found"};
 }
 
-std::string EncodeFormat(std::uint32_t next_id) {
+std::string EncodeFormat(std::uint64_t version, std::uint32_t next_id) {
   ByteWriter out;
-  out.PutVarint(kFormatVersion);
+  out.PutVarint(version);
   out.PutVarint(next_id);
   return out.Take();
 }
@@ -33,14 +33,28 @@ std::string EncodeSizes(const Sizes& sizes) {
   return out.Take();
 }
 
-void CheckKeyTypes(const KeySchema& key) {
+void CheckKey(const KeySchema& key, bool is_global_index) {
   const auto is_valid = [](const KeyPart& part) {
     return part.type == values::Type::kString || part.type == values::Type::kNumber ||
            part.type == values::Type::kBinary;
   };
   // DecodeTable rejects other types, so the store could not be opened again.
-  HF_CHECK(is_valid(key.partition) && (!key.sort.has_value() || is_valid(*key.sort)),
+  HF_CHECK(std::all_of(key.partition.begin(), key.partition.end(), is_valid) &&
+               std::all_of(key.sort.begin(), key.sort.end(), is_valid),
            "a key attribute is a string, number or binary");
+  const std::size_t parts_max = is_global_index ? kKeyAttributesMax : 1;
+  HF_CHECK(
+      !key.partition.empty() && key.partition.size() <= parts_max && key.sort.size() <= parts_max,
+      "only the key of a global index has several attributes");
+}
+
+// Returns false if the table has an enabled stream that `streams` lacks or has as disabled.
+bool MatchesStream(const Table& table, const StreamList& streams) {
+  if (!table.has_enabled_stream()) {
+    return true;
+  }
+  const Stream* stream = FindStream(streams, {table.name, table.stream->label});
+  return stream != nullptr && stream->enabled();
 }
 
 void DropEntries(const Table& table, std::uint32_t index, WriteSet& write_set) {
@@ -82,7 +96,7 @@ std::optional<Failure> ChangeIndexes(Table& table, const TableChange& change, Wr
   if (change.add.has_value()) {
     Index added = *change.add;
     HF_CHECK(!added.local, "local indexes are created with their table");
-    CheckKeyTypes(added.key);
+    CheckKey(added.key, true);
     if (table.FindIndex(added.name) != nullptr) {
       return Failure{.message = "Attempting to create an index which already exists"};
     }
@@ -106,23 +120,29 @@ std::optional<Failure> ChangeIndexes(Table& table, const TableChange& change, Wr
 Status Tables::Load(keyspace::Keyspace& keyspace) {
   by_name_.clear();
   sizes_.clear();
+  streams_ = {};
   next_id_ = 1;
+  format_version_ = 1;
   const Result<std::optional<std::string>> format = keyspace.Get(FormatKey());
   if (!format.ok()) {
     return format.error();
   }
   if (!format->has_value()) {
-    return keyspace.Write({{FormatKey(), EncodeFormat(next_id_)}});
+    return keyspace.Write({{FormatKey(), EncodeFormat(format_version_, next_id_)}});
   }
   ByteReader in(**format);
-  if (in.Varint() != kFormatVersion) {
+  format_version_ = in.Varint();
+  if (format_version_ > kFormatVersion) {
     return UnsupportedError("the data was written by a newer release of holdfast-dynamodb");
   }
   next_id_ = static_cast<std::uint32_t>(in.Varint());
-  if (!in.ok()) {
+  if (!in.ok() || format_version_ == 0) {
     return CorruptError("the record with the format version is damaged");
   }
   const std::unique_ptr<keyspace::View> view = keyspace.NewView();
+  if (const Status loaded = streams_.Load(*view); !loaded.ok()) {
+    return loaded;
+  }
   const std::unique_ptr<keyspace::Cursor> cursor = view->NewCursor();
   const std::string tag(1, kTableTag);
   for (cursor->SeekAtLeast(tag); cursor->valid() && cursor->key().substr(0, 1) == tag;
@@ -133,6 +153,9 @@ Status Tables::Load(keyspace::Keyspace& keyspace) {
     }
     if (const Status loaded = LoadSizes(keyspace, *table); !loaded.ok()) {
       return loaded;
+    }
+    if (!MatchesStream(*table, streams_.all())) {
+      return CorruptError("the stream of table " + table->name + " is missing");
     }
     std::string name = table->name;
     by_name_[std::move(name)] = std::make_shared<const Table>(std::move(*table));
@@ -158,26 +181,29 @@ Outcome<Table> Tables::Create(Table&& table, WallTime now, WriteSet& write_set) 
   if (Find(table.name) != nullptr) {
     return Failure{.code = FailureCode::kInUse, .message = "Table already exists: " + table.name};
   }
-  CheckKeyTypes(table.key);
+  CheckKey(table.key, false);
   HF_CHECK(table.next_index > 0, "index id 0 stands for the table in its sizes");
-  table.id = next_id_++;
+  table.id = NewId(write_set);
   table.created = now;
   for (Index& index : table.indexes) {
-    CheckKeyTypes(index.key);
+    CheckKey(index.key, !index.local);
     HF_CHECK(table.FindIndex(index.name) == &index, "the indexes of a table have distinct names");
     HF_CHECK(!index.local || index.key.partition == table.key.partition,
              "a local index has the partition key of its table");
     index.id = table.next_index++;
     index.state = IndexState::kActive;
   }
-  write_set.Put(FormatKey(), EncodeFormat(next_id_));
+  if (table.stream.has_value()) {
+    const StreamView view = std::exchange(table.stream, std::nullopt)->view;
+    EnableStream(table, view, now, write_set);
+  }
   sizes_[table.id] = {};
   Table copy = table;
   Replace(std::move(table), write_set);
   return copy;
 }
 
-Outcome<Table> Tables::Delete(const std::string& name, WriteSet& write_set) {
+Outcome<Table> Tables::Delete(const std::string& name, WallTime now, WriteSet& write_set) {
   const Table* found = Find(name);
   if (found == nullptr) {
     return Failure{.code = FailureCode::kNotFound,
@@ -189,6 +215,9 @@ Outcome<Table> Tables::Delete(const std::string& name, WriteSet& write_set) {
                        "deletion. Disable deletion protection first."};
   }
   Table table = WithSizes(*found, sizes_[found->id]);
+  if (table.has_enabled_stream()) {
+    streams_.Disable(table, now, write_set);
+  }
   write_set.Erase(TableKey(table.id));
   write_set.Erase(SizesKey(table.id));
   for (const std::string& range : DataPrefixes(table.id)) {
@@ -199,7 +228,7 @@ Outcome<Table> Tables::Delete(const std::string& name, WriteSet& write_set) {
   return table;
 }
 
-Outcome<Table> Tables::Change(const TableChange& change, WriteSet& write_set) {
+Outcome<Table> Tables::Change(const TableChange& change, WallTime now, WriteSet& write_set) {
   const Table* found = Find(change.table);
   if (found == nullptr) {
     return Failure{
@@ -220,12 +249,35 @@ Outcome<Table> Tables::Change(const TableChange& change, WriteSet& write_set) {
   if (std::optional<Failure> failure = ChangeIndexes(table, change, write_set)) {
     return std::move(*failure);
   }
+  // The streams change in memory, so this must come after everything that can fail.
+  if (change.disable_stream) {
+    streams_.Disable(table, now, write_set);
+    table.stream->enabled = false;
+  }
+  if (change.enable_stream.has_value()) {
+    EnableStream(table, *change.enable_stream, now, write_set);
+  }
   Table described = WithSizes(table, sizes_[table.id]);
   Replace(std::move(table), write_set);
   return described;
 }
 
+std::uint32_t Tables::NewId(WriteSet& write_set) {
+  write_set.Put(FormatKey(), EncodeFormat(format_version_, next_id_ + 1));
+  return next_id_++;
+}
+
+void Tables::EnableStream(Table& table, StreamView view, WallTime now, WriteSet& write_set) {
+  HF_CHECK(!table.has_enabled_stream(), "a table has at most one enabled stream");
+  table.stream = {.label = streams_.Open(NewId(write_set), table, view, now, write_set),
+                  .view = view};
+}
+
 void Tables::Replace(Table&& table, WriteSet& write_set) {
+  if (RequiredFormatVersion(table) > format_version_) {
+    format_version_ = RequiredFormatVersion(table);
+    write_set.Put(FormatKey(), EncodeFormat(format_version_, next_id_));
+  }
   write_set.Put(TableKey(table.id), EncodeTable(table));
   std::string name = table.name;
   by_name_[std::move(name)] = std::make_shared<const Table>(std::move(table));

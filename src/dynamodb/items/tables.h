@@ -1,4 +1,5 @@
-// The writer's view of the table definitions and their sizes, including uncommitted changes.
+// The writer's view of the table definitions, their sizes and their streams, including uncommitted
+// changes.
 #pragma once
 
 #include <cstdint>
@@ -9,6 +10,7 @@
 
 #include "dynamodb/items/requests.h"
 #include "dynamodb/items/schema.h"
+#include "dynamodb/items/streams.h"
 #include "dynamodb/items/write_buffer.h"
 #include "dynamodb/keyspace/keyspace.h"
 #include "holdfast/result.h"
@@ -28,6 +30,9 @@ struct TableChange {
   std::optional<Index> add = {};  // a new index, whose id the store assigns
   std::string remove = {};        // the name of an index to delete
   std::vector<std::pair<std::string, Throughput>> index_throughput = {};
+  // A stream may only be enabled if the table has no enabled one, and only be disabled if it has.
+  std::optional<StreamView> enable_stream = {};
+  bool disable_stream = false;
 };
 
 class Tables {
@@ -39,11 +44,12 @@ class Tables {
 
   const Table* Find(std::string_view name) const;
   const ByName& all() const { return by_name_; }
+  Streams& streams() { return streams_; }
 
   // These change the tables in memory and add the corresponding records to `write_set`.
   Outcome<Table> Create(Table&& table, WallTime now, WriteSet& write_set);
-  Outcome<Table> Delete(const std::string& name, WriteSet& write_set);
-  Outcome<Table> Change(const TableChange& change, WriteSet& write_set);
+  Outcome<Table> Delete(const std::string& name, WallTime now, WriteSet& write_set);
+  Outcome<Table> Change(const TableChange& change, WallTime now, WriteSet& write_set);
   // Replaces the definition of an existing table.
   void Replace(Table&& table, WriteSet& write_set);
 
@@ -52,10 +58,15 @@ class Tables {
 
  private:
   Status LoadSizes(keyspace::Keyspace& keyspace, const Table& table);
+  // Returns an unused id for a table or a stream.
+  std::uint32_t NewId(WriteSet& write_set);
+  void EnableStream(Table& table, StreamView view, WallTime now, WriteSet& write_set);
 
   ByName by_name_;
   std::map<std::uint32_t, Sizes> sizes_ = {};  // keyed by table id
+  Streams streams_;
   std::uint32_t next_id_ = 1;
+  std::uint64_t format_version_ = 1;  // It never decreases.
 };
 
 // Decodes the record at SizesKey. Corrupt bytes give wrong sizes, which CheckConsistency reports.

@@ -81,7 +81,7 @@ class StoreTest : public ::testing::Test {
     Commit();
   }
   void PutItem(const std::string& table, values::Map item) {
-    ExpectOk(store_->Write(Put{table, std::move(item), {}}));
+    ExpectOk(store_->Write(Put{table, std::move(item), {}}, kNoon));
   }
   std::optional<values::Map> GetItem(const std::string& table, values::Map key) {
     return ExpectOk(store_->Read().Find(Get{table, std::move(key), true})).item;
@@ -95,7 +95,10 @@ class StoreTest : public ::testing::Test {
 inline Table TableWith(std::string name, std::optional<KeyPart> sort = {}) {
   Table table;
   table.name = std::move(name);
-  table.key = {{"p", values::Type::kString}, std::move(sort)};
+  table.key.partition = {{"p", values::Type::kString}};
+  if (sort.has_value()) {
+    table.key.sort = {*std::move(sort)};
+  }
   return table;
 }
 

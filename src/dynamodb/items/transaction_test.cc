@@ -116,7 +116,7 @@ TEST_F(Transactions, AFailedTransactionDoesNotUseItsToken) {
   PutItem("t", {{"p", String("a")}});
   const Transaction one{.actions = {New("a")}, .token = "T", .fingerprint = "one"};
   ExpectFailure(store_->Transact(one, kNoon));
-  ExpectOk(store_->Write(Delete{"t", {{"p", String("a")}}, {}}));
+  ExpectOk(store_->Write(Delete{"t", {{"p", String("a")}}, {}}, kNoon));
   EXPECT_FALSE(ExpectOk(store_->Transact(one, kNoon)).replayed);
 }
 
@@ -125,7 +125,7 @@ TEST_F(Transactions, AHeldTransactionLocksItsItems) {
   Commit();
   const Transaction one{.actions = {Increment("a")}, .token = "T", .fingerprint = "one"};
   const std::uint64_t held = ExpectOk(store_->Hold(one, kNoon));
-  EXPECT_EQ(ExpectFailure(store_->Write(Put{"t", {{"p", String("a")}}, {}})).code,
+  EXPECT_EQ(ExpectFailure(store_->Write(Put{"t", {{"p", String("a")}}, {}}, kNoon)).code,
             FailureCode::kConflict);
   EXPECT_EQ(
       CodesOf(ExpectFailure(store_->Transact({.actions = {New("b"), Increment("a")}}, kNoon))),
@@ -147,7 +147,7 @@ TEST_F(Transactions, AHeldTransactionLocksItsItems) {
 
 TEST_F(Transactions, CapacityIsTwiceForTheTableAndOnceForIndexes) {
   Table indexed = TableWith("i");
-  indexed.indexes.push_back({.name = "g", .key = {{"x", values::Type::kString}, {}}});
+  indexed.indexes.push_back({.name = "g", .key = {.partition = {{"x", values::Type::kString}}}});
   AddTable(indexed);
   const auto run = [this](const char* x) {
     return ExpectOk(store_->Transact(

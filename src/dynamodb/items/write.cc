@@ -9,6 +9,8 @@
 
 #include "common/base/overloaded.h"
 #include "dynamodb/items/index_updates.h"
+#include "dynamodb/items/key_paths.h"
+#include "dynamodb/items/stream_record.h"
 #include "dynamodb/values/codec.h"
 
 namespace holdfast::items {
@@ -38,8 +40,7 @@ ActionResult<std::optional<values::Map>> LoadItem(const Table& table,
 
 std::optional<ActionError> CheckTargets(const Table& table, const expression::Update& update) {
   for (const expression::Path& path : expression::UpdatedPaths(update)) {
-    if (path.attribute == table.key.partition.name ||
-        (table.key.sort.has_value() && path.attribute == table.key.sort->name)) {
+    if (table.key.Contains(path.attribute)) {
       return ActionError{
           .message =
               fmt::format("One or more parameter values were invalid: Cannot update attribute {}. "
@@ -63,17 +64,13 @@ ActionResult<std::optional<values::Map>> ApplyUpdate(const Update& request,
   if (!before.has_value() && OnlyRemoves(request.update)) {
     return std::optional<values::Map>();
   }
-  // For a new item, the key is added after the update, so expressions do not see it.
+  // A new item starts with its key, which the update's expressions can read.
+  const values::Map& initial = before.has_value() ? *before : request.key;
   values::Map item;
-  if (before.has_value()) {
-    item.Reserve(before->size() + request.update.set.size());
-    item = *before;
-  }
+  item.Reserve(initial.size() + request.update.set.size());
+  item = initial;
   if (const Status applied = expression::Apply(request.update, item); !applied.ok()) {
     return ActionError{.message = applied.error().message};
-  }
-  for (const values::Attribute& part : request.key) {
-    item.Set(part.name, part.value);
   }
   if (values::SizeOf(item) > values::kItemBytesMax) {
     return ActionError{.message = "Item size to update has exceeded the maximum allowed size"};
@@ -124,6 +121,9 @@ const std::string& TableNameOf(const Action& action) {
 }
 
 ActionResult<std::string> StorageKeyForAction(const Table& table, const Action& action) {
+  if (std::optional<ActionError> error = CheckKeyPaths(table, action)) {
+    return std::move(*error);
+  }
   const auto from_key = [&table](const auto& any) { return StorageKeyForKey(table, any.key); };
   return std::visit(
       Overloaded{[&table](const Put& put) -> ActionResult<std::string> {
@@ -191,6 +191,9 @@ ActionResult<PreparedWrite> PrepareWrite(const Table& table, const Action& actio
   if (!std::holds_alternative<ConditionCheck>(action)) {
     AddItemChange(table, storage_key, old_item, new_item, write_set);
     AddSecondaryUpdates(table, old_item.item, item, buffer, write_set, prepared.written.consumed);
+    if (table.has_enabled_stream()) {
+      AddStreamRecord(table, storage_key, {.before = old_item.item, .after = item}, write_set);
+    }
   }
   return prepared;
 }

@@ -1,5 +1,5 @@
 // Computes the effects of one write on one item: it evaluates the condition, and builds the new
-// item and its secondary records. Nothing is applied here.
+// item, its secondary records and its stream record. Nothing is applied here.
 #pragma once
 
 #include <cstddef>

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/check.h"
 #include "common/base/planted.h"
 
 namespace holdfast::items {
@@ -24,6 +25,7 @@ Result<std::optional<std::string>> WriteBuffer::Get(const std::string& key) cons
 }
 
 void WriteBuffer::Add(WriteSet&& write_set) {
+  HF_CHECK(write_set.records.empty(), "stream records are committed together with their items");
   for (keyspace::Change& change : write_set.changes) {
     const auto [position, is_new] = open_.positions.try_emplace(change.key, open_.changes.size());
     if (is_new) {

@@ -25,10 +25,20 @@ struct Size {
 };
 using Sizes = std::map<std::uint32_t, Size>;  // keyed by index id; 0 is the table itself
 
+struct Table;
+
+// A stream record that has no sequence number yet, because its request may still fail.
+struct PendingRecord {
+  const Table* table = nullptr;
+  std::uint32_t partition_hash = 0;  // selects the shard
+  std::string bytes;
+};
+
 // The changes of one request, which take effect atomically.
 struct WriteSet {
   std::vector<keyspace::Change> changes;
   std::map<std::uint32_t, Sizes> size_deltas;  // keyed by table id
+  std::vector<PendingRecord> records;          // Streams::Append turns these into changes.
 
   void Put(std::string key, std::string value) {
     changes.push_back({std::move(key), std::move(value)});

@@ -50,6 +50,23 @@ void CheckReads(const std::vector<TableReads>& tables, const JsonObject& request
   }
 }
 
+// The two styles of projection must not be mixed, even across tables.
+std::optional<ApiResponse> CheckProjectionStyles(const std::vector<TableReads>& tables) {
+  const auto is_used = [&tables](std::string_view member) {
+    return std::any_of(tables.begin(), tables.end(), [member](const TableReads& reads) {
+      RequestErrors unused;
+      return MemberReader(*reads.json, {}, unused).Has(member);
+    });
+  };
+  if (is_used("AttributesToGet") && is_used("ProjectionExpression")) {
+    return ValidationResponse(
+        "Can not use both expression and non-expression parameters in the same request: "
+        "Non-expression parameters: {AttributesToGet} Expression parameters: "
+        "{ProjectionExpression}");
+  }
+  return std::nullopt;
+}
+
 std::optional<ApiResponse> ConvertReads(TableReads& reads) {
   ItemRequestParser parser(*reads.json, OperationKind::kRead);
   reads.projection = parser.ParseProjection();
@@ -76,23 +93,22 @@ std::optional<ApiResponse> CheckKeys(const std::vector<TableReads>& tables,
 std::optional<items::Failure> ReadItems(const items::Reader& reader, TableReads& reads,
                                         std::size_t& bytes, ConsumedByTable& consumed,
                                         JsonWriter& out) {
+  items::Get get{
+      .table = reads.table, .consistent = reads.consistent, .projection = reads.projection};
   for (; reads.processed < reads.keys.size() && bytes < kResponseBytesMax; ++reads.processed) {
-    items::Outcome<items::GetResult> outcome =
-        reader.Find(items::Get{reads.table, reads.keys[reads.processed], reads.consistent});
+    get.key = reads.keys[reads.processed];
+    items::Outcome<items::GetResult> outcome = reader.Find(get);
     if (auto* failure = std::get_if<items::Failure>(&outcome)) {
       return std::move(*failure);
     }
     const auto& found = std::get<items::GetResult>(outcome);
     if (found.item.has_value()) {
-      const std::size_t size = values::SizeOf(*found.item);
-      if (bytes + size > kResponseBytesMax) {
+      if (bytes + found.bytes > kResponseBytesMax) {
         bytes = kResponseBytesMax;
         break;
       }
-      bytes += size;
-      WriteItem(reads.projection.has_value() ? expression::Project(*found.item, *reads.projection)
-                                             : *found.item,
-                out);
+      bytes += found.bytes;
+      WriteItem(*found.item, out);
     }
     AddConsumed(consumed, found.consumed);
   }
@@ -179,6 +195,9 @@ ApiResponse BatchGetItem(const Context& context, const JsonObject& request) {
       return *std::move(rejection);
     }
     keys += reads.keys.size();
+  }
+  if (std::optional<ApiResponse> rejection = CheckProjectionStyles(tables)) {
+    return *std::move(rejection);
   }
   if (keys > kReadsMax) {
     return ValidationResponse("Too many items requested for the BatchGetItem call");

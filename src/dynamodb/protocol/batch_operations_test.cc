@@ -134,5 +134,14 @@ TEST_F(BatchOperations, UpTo16MegabytesAreReadAtOnce) {
             R"({"p":{"S":"41"}},{"p":{"S":"42"}},{"p":{"S":"43"}},{"p":{"S":"44"}}]}}})");
 }
 
+TEST_F(BatchOperations, RejectsDifferentProjectionStylesAcrossTables) {
+  Check(R"(
+BatchGetItem {"RequestItems":{"t01":{"Keys":[{"p":{"S":"a"}}],"ProjectionExpression":"x"},
+  "s01":{"Keys":[{"p":{"S":"a"},"n":{"N":"1"}}],"AttributesToGet":["x"]}}}
+! ValidationException: Can not use both expression and non-expression parameters in the same request:
+  Non-expression parameters: {AttributesToGet} Expression parameters: {ProjectionExpression}
+)");
+}
+
 }  // namespace
 }  // namespace holdfast::dynamodb

@@ -122,7 +122,8 @@ ApiResponse WriteAll(const Context& context, const std::vector<BatchedWrite>& wr
   std::vector<const BatchedWrite*> unprocessed;  // Held transactions have locked these items.
   ItemCollectionMetrics collections(context.store);
   for (const BatchedWrite& write : writes) {
-    const items::Outcome<items::WriteResult> outcome = context.store.Write(write.action);
+    const items::Outcome<items::WriteResult> outcome =
+        context.store.Write(write.action, context.now);
     if (const auto* written = std::get_if<items::WriteResult>(&outcome)) {
       AddConsumed(consumed, written->consumed);
       collections.Add(write.action);

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "common/base/id.h"
+#include "dynamodb/protocol/stream_specification.h"
 #include "dynamodb/protocol/table_description.h"
 #include "dynamodb/protocol/table_operations.h"
 #include "dynamodb/protocol/table_schema.h"
@@ -23,6 +24,7 @@ struct CreateRequest {
   std::optional<std::vector<IndexRequest>> local;
   bool deletion_protected = false;
   SettingsRequest settings;
+  std::optional<StreamSpecification> stream;
   Tags tags;
   bool is_replica = false;
 };
@@ -54,6 +56,7 @@ CreateRequest ReadRequest(const MemberReader& members) {
   request.throughput = ReadThroughput(members);
   request.key = ReadKeySchema(members, 2);
   request.settings = ReadSettings(members);
+  request.stream = ReadStreamSpecification(members);
   request.global = ReadIndexes(members, false, request.settings.throughput);
   request.local = ReadIndexes(members, true, request.settings.throughput);
   request.deletion_protected = members.Bool("DeletionProtectionEnabled").value_or(false);
@@ -98,7 +101,7 @@ std::optional<items::Failure> AddLocalIndexes(const CreateRequest& request, item
   if (request.local->empty()) {
     return InvalidParameters("List of LocalSecondaryIndexes is empty");
   }
-  if (!table.key.sort.has_value()) {
+  if (table.key.sort.empty()) {
     return InvalidParameters(
         "Table KeySchema does not have a range key, which is required when specifying a "
         "LocalSecondaryIndex");
@@ -171,6 +174,18 @@ std::string RandomUuid() {
   return text;
 }
 
+std::optional<items::Failure> AddStream(const StreamSpecification& specification,
+                                        const Context& context, items::Table& table) {
+  items::TableChange change;
+  std::optional<items::Failure> failure = ChangeStream(specification, context, nullptr, change);
+  if (change.enable_stream.has_value()) {
+    table.stream = {.view = *change.enable_stream};
+  }
+  table.passive_settings.insert(table.passive_settings.end(), change.passive_settings.begin(),
+                                change.passive_settings.end());
+  return failure;
+}
+
 items::Outcome<items::Table> MakeTable(const CreateRequest& request, const Context& context) {
   if (std::optional<items::Failure> failure = CheckThroughput(request)) {
     return *std::move(failure);
@@ -211,6 +226,11 @@ items::Outcome<items::Table> MakeTable(const CreateRequest& request, const Conte
   table.passive_settings = std::get<Settings>(std::move(settings));
   if (table.pays_per_request) {
     table.passive_settings.emplace_back(kBilledByRequestSince, FormatEpochSeconds(context.now));
+  }
+  if (request.stream.has_value()) {
+    if (std::optional<items::Failure> error = AddStream(*request.stream, context, table)) {
+      return *std::move(error);
+    }
   }
   return table;
 }

@@ -54,7 +54,7 @@ ApiResponse ExecuteWrite(const Context& context, const items::Action& action,
                          const ReturnOptions& returns) {
   const std::string& table = items::TableNameOf(action);
   const values::Map key = KeyOf(action, context.store.FindTable(table));
-  items::Outcome<items::WriteResult> outcome = context.store.Write(action);
+  items::Outcome<items::WriteResult> outcome = context.store.Write(action, context.now);
   if (auto* failure = std::get_if<items::Failure>(&outcome)) {
     if (!returns.item_on_failure) {
       failure->item.reset();
@@ -171,7 +171,7 @@ ApiResponse GetItem(const Context& context, const JsonObject& request) {
     return *std::move(rejection);
   }
   ItemRequestParser parser(request, OperationKind::kRead);
-  const std::optional<std::vector<expression::Path>> projection = parser.ParseProjection();
+  get.projection = parser.ParseProjection();
   parser.CheckAllPlaceholdersUsed();
   get.key = parser.ParseKey();
   if (std::optional<ApiResponse> rejection = parser.Rejection()) {
@@ -186,8 +186,7 @@ ApiResponse GetItem(const Context& context, const JsonObject& request) {
   out.BeginObject();
   if (found.item.has_value()) {
     out.Name("Item");
-    WriteItem(projection.has_value() ? expression::Project(*found.item, *projection) : *found.item,
-              out);
+    WriteItem(*found.item, out);
   }
   WriteConsumed(found.consumed, capacity, out);
   out.EndObject();

@@ -141,7 +141,7 @@ void ItemCollectionMetrics::Add(const items::Action& action) {
   if (!has_local_index) {
     return;
   }
-  const std::string& name = table->key.partition.name;
+  const std::string& name = table->key.partition.front().name;
   const values::Map key = KeyOf(action, table);
   const values::Value* value = key.Find(name);
   if (value == nullptr) {

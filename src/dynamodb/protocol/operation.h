@@ -34,6 +34,9 @@ ApiResponse ValidationResponse(std::string_view message);
 // Converts a store failure to DynamoDB's error type, HTTP status and additional members.
 ApiResponse FailureResponse(const items::Failure& failure);
 ApiResponse OkResponse(JsonWriter&& writer);
+// These write a member of the current object.
+void WriteText(std::string_view name, std::string_view text, JsonWriter& out);
+void WriteInteger(std::string_view name, std::int64_t number, JsonWriter& out);
 
 // Returns arn:aws:dynamodb:REGION:ACCOUNT:table/NAME.
 std::string TableArn(const Context& context, std::string_view table);

@@ -14,9 +14,12 @@
 namespace holdfast::dynamodb {
 namespace {
 
-constexpr std::array<const char*, 10> kOperations = {
-    "PutItem", "GetItem",      "UpdateItem",     "DeleteItem",         "Query",
-    "Scan",    "BatchGetItem", "BatchWriteItem", "TransactWriteItems", "TransactGetItems"};
+constexpr std::array<const char*, 16> kOperations = {
+    "PutItem",     "GetItem",      "UpdateItem",     "DeleteItem",         "Query",
+    "Scan",        "BatchGetItem", "BatchWriteItem", "TransactWriteItems", "TransactGetItems",
+    "CreateTable", "UpdateTable",  "ListStreams",    "DescribeStream",     "GetShardIterator",
+    "GetRecords"};
+constexpr std::size_t kFirstStreamOperation = 12;
 constexpr WallTime kNow{Seconds(1'800'000'000)};
 
 void Expect(bool holds) {
@@ -31,7 +34,8 @@ void HandleLines(std::string_view input) {
   Expect(store.ok());
   items::Table table;
   table.name = "t01";
-  table.key = {{"p", values::Type::kString}, items::KeyPart{"n", values::Type::kNumber}};
+  table.key = {{{"p", values::Type::kString}}, {{"n", values::Type::kNumber}}};
+  table.stream = {.view = items::StreamView::kNewAndOldImages};
   Expect(std::holds_alternative<items::Table>((*store)->CreateTable(table, kNow)));
   Service service(**store, {});
   while (!input.empty()) {
@@ -41,7 +45,9 @@ void HandleLines(std::string_view input) {
       continue;
     }
     ApiRequest api_request;
-    api_request.operation = kOperations[static_cast<unsigned char>(line[0]) % kOperations.size()];
+    const std::size_t operation = static_cast<unsigned char>(line[0]) % kOperations.size();
+    api_request.operation = kOperations[operation];
+    api_request.is_streams_api = operation >= kFirstStreamOperation;
     api_request.body = line.substr(1);
     Expect((*store)->Commit().ok());
     const ApiResponse response = service.Handle(api_request, kNow);

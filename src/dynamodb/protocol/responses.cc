@@ -87,6 +87,10 @@ const char* ExceptionName(items::FailureCode code) {
       return "IdempotentParameterMismatchException";
     case items::FailureCode::kLimitExceeded:
       return "LimitExceededException";
+    case items::FailureCode::kIteratorExpired:
+      return "ExpiredIteratorException";
+    case items::FailureCode::kTrimmed:
+      return "TrimmedDataAccessException";
     case items::FailureCode::kStorage:
       break;
   }
@@ -132,6 +136,16 @@ ApiResponse OkResponse(JsonWriter&& writer) {
   ApiResponse response;
   response.body = writer.Take();
   return response;
+}
+
+void WriteText(std::string_view name, std::string_view text, JsonWriter& out) {
+  out.Name(name);
+  out.String(text);
+}
+
+void WriteInteger(std::string_view name, std::int64_t number, JsonWriter& out) {
+  out.Name(name);
+  out.Integer(number);
 }
 
 std::string TableArn(const Context& context, std::string_view table) {

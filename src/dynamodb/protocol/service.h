@@ -54,7 +54,7 @@ RequestTargets FindTargets(const ApiRequest& api_request, const items::Store* st
 class Service {
  public:
   struct Options {
-    // Accepts tables that ask for a stream, and describes the stream as disabled.
+    // A request that enables a stream succeeds, but the stream stays disabled.
     bool ignore_streams = false;
   };
   // `store` must outlive the service.

@@ -5,42 +5,18 @@
 
 #include <fmt/format.h>
 
+#include "dynamodb/protocol/stream_names.h"
 #include "dynamodb/protocol/table_schema.h"
+#include "dynamodb/protocol/throughput_history.h"
 
 namespace holdfast::dynamodb {
 namespace {
-
-void WriteText(std::string_view name, std::string_view text, JsonWriter& out) {
-  out.Name(name);
-  out.String(text);
-}
-
-void WriteInteger(std::string_view name, std::int64_t number, JsonWriter& out) {
-  out.Name(name);
-  out.Integer(number);
-}
 
 void WriteSetting(const items::Table& table, std::string_view name, JsonWriter& out) {
   if (const std::string_view value = FindSetting(table, name); !value.empty()) {
     out.Name(name);
     out.Raw(value);
   }
-}
-
-void WriteKey(const items::KeySchema& key, JsonWriter& out) {
-  out.Name("KeySchema");
-  out.BeginArray();
-  const auto element = [&out](const items::KeyPart& part, std::string_view type) {
-    out.BeginObject();
-    WriteText("AttributeName", part.name, out);
-    WriteText("KeyType", type, out);
-    out.EndObject();
-  };
-  element(key.partition, "HASH");
-  if (key.sort.has_value()) {
-    element(*key.sort, "RANGE");
-  }
-  out.EndArray();
 }
 
 void WriteDefinitions(const items::Table& table, JsonWriter& out) {
@@ -55,10 +31,13 @@ void WriteDefinitions(const items::Table& table, JsonWriter& out) {
   out.EndArray();
 }
 
-void WriteThroughput(const items::Throughput& throughput, JsonWriter& out) {
+// `index` is null for the throughput of the table itself.
+void WriteThroughput(const items::Table& table, const items::Index* index, WallTime now,
+                     JsonWriter& out) {
+  const items::Throughput& throughput = index == nullptr ? table.throughput : index->throughput;
   out.Name("ProvisionedThroughput");
   out.BeginObject();
-  WriteInteger("NumberOfDecreasesToday", 0, out);
+  WriteThroughputHistory(table, index == nullptr ? "" : index->name, now, out);
   WriteInteger("ReadCapacityUnits", throughput.read, out);
   WriteInteger("WriteCapacityUnits", throughput.write, out);
   out.EndObject();
@@ -112,11 +91,11 @@ std::string_view IndexStatusOf(const items::Index& index) {
   return "ACTIVE";
 }
 
-void WriteIndex(const items::Table& table, const items::Index& index, const std::string& table_arn,
+void WriteIndex(const items::Table& table, const items::Index& index, const Context& context,
                 std::string_view table_status, JsonWriter& out) {
   out.BeginObject();
   WriteText("IndexName", index.name, out);
-  WriteKey(index.key, out);
+  WriteKeySchema(index.key, out);
   WriteProjection(index, out);
   if (!index.local) {
     const std::string_view status =
@@ -126,7 +105,7 @@ void WriteIndex(const items::Table& table, const items::Index& index, const std:
       out.Name("Backfilling");
       out.Bool(true);
     }
-    WriteThroughput(index.throughput, out);
+    WriteThroughput(table, &index, context.now, out);
     if (const std::string_view limits =
             FindSetting(table, IndexSettingName(index.name, kOnDemandThroughput));
         !limits.empty()) {
@@ -139,11 +118,11 @@ void WriteIndex(const items::Table& table, const items::Index& index, const std:
   }
   WriteInteger("IndexSizeBytes", index.bytes, out);
   WriteInteger("ItemCount", index.count, out);
-  WriteText("IndexArn", table_arn + "/index/" + index.name, out);
+  WriteText("IndexArn", TableArn(context, table.name) + "/index/" + index.name, out);
   out.EndObject();
 }
 
-void DescribeIndexes(const items::Table& table, const std::string& table_arn, bool local,
+void DescribeIndexes(const items::Table& table, const Context& context, bool local,
                      std::string_view table_status, JsonWriter& out) {
   const auto wanted = [local](const items::Index& index) { return index.local == local; };
   if (std::none_of(table.indexes.begin(), table.indexes.end(), wanted)) {
@@ -153,7 +132,7 @@ void DescribeIndexes(const items::Table& table, const std::string& table_arn, bo
   out.BeginArray();
   for (const items::Index& index : table.indexes) {
     if (wanted(index)) {
-      WriteIndex(table, index, table_arn, table_status, out);
+      WriteIndex(table, index, context, table_status, out);
     }
   }
   out.EndArray();
@@ -171,26 +150,44 @@ void WriteBilling(const items::Table& table, JsonWriter& out) {
   out.EndObject();
 }
 
+// The ARN and the label remain after the stream has been disabled.
+void WriteStream(const items::Table& table, const Context& context, JsonWriter& out) {
+  if (!table.stream.has_value()) {
+    return;
+  }
+  if (table.stream->enabled) {
+    out.Name(kStreamSpecification);
+    out.BeginObject();
+    out.Name("StreamEnabled");
+    out.Bool(true);
+    WriteText("StreamViewType", StreamViewName(table.stream->view), out);
+    out.EndObject();
+  }
+  WriteText("LatestStreamLabel", table.stream->label, out);
+  WriteText("LatestStreamArn", StreamArn(context, {table.name, table.stream->label}), out);
+}
+
 // Writes the members that the descriptions of existing and deleted tables share.
-void WriteCommon(const items::Table& table, const std::string& arn, std::string_view status,
+void WriteCommon(const items::Table& table, const Context& context, std::string_view status,
                  JsonWriter& out) {
   WriteText("TableName", table.name, out);
   WriteText("TableStatus", status, out);
-  WriteText("TableArn", arn, out);
+  WriteText("TableArn", TableArn(context, table.name), out);
   WriteText("TableId", table.uuid, out);
   WriteInteger("TableSizeBytes", table.bytes, out);
   WriteInteger("ItemCount", table.count, out);
-  WriteThroughput(table.throughput, out);
+  WriteThroughput(table, nullptr, context.now, out);
   WriteBilling(table, out);
   WriteSetting(table, kTableClassSummary, out);
   out.Name("DeletionProtectionEnabled");
   out.Bool(table.deletion_protected);
+  WriteStream(table, context, out);
 }
 
 }  // namespace
 
 std::string IndexSettingName(std::string_view index, std::string_view setting) {
-  return std::string(index) + "/" + std::string(setting);
+  return index.empty() ? std::string(setting) : fmt::format("{}/{}", index, setting);
 }
 
 std::string FormatEpochSeconds(WallTime time) {
@@ -212,17 +209,30 @@ std::string_view StatusOf(const items::Table& table) {
   return changing ? "UPDATING" : "ACTIVE";
 }
 
+void WriteKeySchema(const items::KeySchema& key, JsonWriter& out) {
+  out.Name("KeySchema");
+  out.BeginArray();
+  for (const auto& [parts, type] : KeyTypes(key)) {
+    for (const items::KeyPart& part : *parts) {
+      out.BeginObject();
+      WriteText("AttributeName", part.name, out);
+      WriteText("KeyType", type, out);
+      out.EndObject();
+    }
+  }
+  out.EndArray();
+}
+
 void WriteTable(const items::Table& table, const Context& context, std::string_view status,
                 JsonWriter& out) {
-  const std::string arn = TableArn(context, table.name);
   out.BeginObject();
   WriteDefinitions(table, out);
-  WriteKey(table.key, out);
-  WriteCommon(table, arn, status, out);
+  WriteKeySchema(table.key, out);
+  WriteCommon(table, context, status, out);
   out.Name("CreationDateTime");
   out.Raw(FormatEpochSeconds(table.created));
-  DescribeIndexes(table, arn, true, status, out);
-  DescribeIndexes(table, arn, false, status, out);
+  DescribeIndexes(table, context, true, status, out);
+  DescribeIndexes(table, context, false, status, out);
   WriteSetting(table, kOnDemandThroughput, out);
   WriteWarmThroughput(table, table.throughput, FindSetting(table, kWarmThroughput), status, out);
   WriteSetting(table, kSseDescription, out);
@@ -232,7 +242,7 @@ void WriteTable(const items::Table& table, const Context& context, std::string_v
 
 void WriteDeletedTable(const items::Table& table, const Context& context, JsonWriter& out) {
   out.BeginObject();
-  WriteCommon(table, TableArn(context, table.name), "DELETING", out);
+  WriteCommon(table, context, "DELETING", out);
   out.EndObject();
 }
 

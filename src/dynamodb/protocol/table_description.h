@@ -15,6 +15,7 @@ constexpr std::string_view kTableClassSummary = "TableClassSummary";
 constexpr std::string_view kSseDescription = "SSEDescription";
 constexpr std::string_view kOnDemandThroughput = "OnDemandThroughput";
 constexpr std::string_view kWarmThroughput = "WarmThroughput";  // stored without its status
+// This is set only for a stream that --ignore-streams has left disabled.
 constexpr std::string_view kStreamSpecification = "StreamSpecification";
 constexpr std::string_view kBilledByRequestSince = "LastUpdateToPayPerRequestDateTime";
 // This is "null" if point-in-time recovery is off.
@@ -23,7 +24,8 @@ constexpr std::string_view kRecoveryPeriod = "RecoveryPeriodInDays";
 // The warm throughput that DynamoDB reports for a new on-demand table or index.
 constexpr items::Throughput kWarmOnDemand{.read = 12'000, .write = 4'000};
 
-// Returns the name of a setting of an index, such as "by_name/WarmThroughput".
+// Returns the name of a setting of an index, such as "by_name/WarmThroughput". If `index` is
+// empty, it returns the name of the table's own setting.
 std::string IndexSettingName(std::string_view index, std::string_view setting);
 
 // Formats a time as a JSON number of seconds since 1970, such as 1700000000.123.
@@ -34,6 +36,9 @@ std::string_view FindSetting(const items::Table& table, std::string_view name);
 
 // Returns "UPDATING" while an index is being backfilled, and otherwise "ACTIVE".
 std::string_view StatusOf(const items::Table& table);
+
+// Writes the member KeySchema.
+void WriteKeySchema(const items::KeySchema& key, JsonWriter& out);
 
 // The caller passes `status`, because CreateTable and UpdateTable report a transitional one.
 void WriteTable(const items::Table& table, const Context& context, std::string_view status,

@@ -88,7 +88,7 @@ ApiResponse UpdateTimeToLive(const Context& context, const JsonObject& json) {
     items::TableChange change;
     change.table = request.table;
     change.expiry_attribute = request.enabled ? request.attribute : "";
-    table = context.store.ChangeTable(change);
+    table = context.store.ChangeTable(change, context.now);
   }
   if (const auto* failure = std::get_if<items::Failure>(&table)) {
     return FailureResponse(*failure);
@@ -159,7 +159,7 @@ ApiResponse UpdateContinuousBackups(const Context& context, const JsonObject& js
   change.table = name;
   change.passive_settings.emplace_back(
       kRecoveryPeriod, enabled ? std::to_string(days.value_or(kRecoveryDaysMax)) : "null");
-  const items::Outcome<items::Table> changed = context.store.ChangeTable(change);
+  const items::Outcome<items::Table> changed = context.store.ChangeTable(change, context.now);
   const auto* table = std::get_if<items::Table>(&changed);
   return table == nullptr ? TableNotFoundResponse(name) : BackupsResponse(*table);
 }

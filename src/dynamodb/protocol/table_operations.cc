@@ -26,7 +26,7 @@ ApiResponse DeleteTable(const Context& context, const JsonObject& json) {
   if (std::optional<ApiResponse> rejection = errors.Rejection()) {
     return *std::move(rejection);
   }
-  const items::Outcome<items::Table> deleted = context.store.DeleteTable(name);
+  const items::Outcome<items::Table> deleted = context.store.DeleteTable(name, context.now);
   if (const auto* failure = std::get_if<items::Failure>(&deleted)) {
     return FailureResponse(*failure);
   }
@@ -181,7 +181,7 @@ constexpr std::pair<std::string_view, Operation> kTableOperations[] = {
 items::Outcome<items::Table> FindUncommittedTable(const Context& context, const std::string& name) {
   items::TableChange no_change;
   no_change.table = name;
-  return context.store.ChangeTable(no_change);
+  return context.store.ChangeTable(no_change, context.now);
 }
 
 items::Outcome<items::Table> FindCommittedTable(const Context& context, const std::string& name) {

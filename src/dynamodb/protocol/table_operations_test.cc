@@ -189,12 +189,6 @@ TEST_F(TableOperations, RejectsInconsistentDefinitions) {
              global(R"({"IndexName":"all_c",)" + Key("c") +
                     R"(,"Projection":{"ProjectionType":"INCLUDE"}})")),
        Invalid("ProjectionType is INCLUDE, but NonKeyAttributes is not specified")},
-      {Table("pcx", "p",
-             global(R"({"IndexName":"all_c","KeySchema":[{"AttributeName":"c","KeyType":"HASH"},)"
-                    R"({"AttributeName":"x","KeyType":"HASH"}],)"
-                    R"("Projection":{"ProjectionType":"ALL"}})")),
-       Invalid("Keys of more than one HASH or more than one RANGE attribute are not supported by "
-               "this server. Index: all_c")},
       {Table("p", "p", R"(,"TableClass":"standard")"),
        "Invalid table-class parameter provided. Please try again with a valid table-class value: "
        "[STANDARD, STANDARD_INFREQUENT_ACCESS]."},
@@ -357,14 +351,16 @@ TEST_F(TableOperations, StoresPassiveSettings) {
               Not(HasSubstr("SSEDescription")));
 }
 
-TEST_F(TableOperations, RejectsStreams) {
+TEST_F(TableOperations, IgnoresStreamsIfAsked) {
   const std::string stream =
-      R"(,"StreamSpecification":{"StreamEnabled":true,"StreamViewType":"NEW_IMAGE"})";
-  EXPECT_THAT(ExpectFailure("CreateTable", Table("p", "p", stream)),
-              AllOf(HasSubstr("ValidationException"), HasSubstr("--ignore-streams")));
+      R"("StreamSpecification":{"StreamEnabled":true,"StreamViewType":"NEW_IMAGE"})";
   options_.ignore_streams = true;
-  EXPECT_THAT(ExpectOk("CreateTable", Table("p", "p", stream)),
-              HasSubstr(R"("StreamSpecification":{"StreamEnabled":false})"));
+  EXPECT_THAT(ExpectOk("CreateTable", Table("p", "p", "," + stream)),
+              AllOf(HasSubstr(R"("StreamSpecification":{"StreamEnabled":false})"),
+                    Not(HasSubstr("LatestStreamArn"))));
+  options_.ignore_streams = false;
+  EXPECT_THAT(ExpectOk("UpdateTable", Change(stream)),
+              AllOf(HasSubstr(stream), Not(HasSubstr(R"("StreamEnabled":false)"))));
 }
 
 TEST_F(TableOperations, TurnsTimeToLiveOnAndOff) {

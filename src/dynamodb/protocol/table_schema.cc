@@ -2,6 +2,7 @@
 #include "dynamodb/protocol/table_schema.h"
 
 #include <algorithm>
+#include <set>
 
 #include <fmt/format.h>
 
@@ -44,10 +45,36 @@ const items::KeyPart* FindDefinition(const Definitions& definitions, std::string
   return found == definitions.end() ? nullptr : &*found;
 }
 
-// `key` must have one or two elements.
+// The key of a table or local index is a HASH element, optionally followed by a RANGE element.
+std::optional<items::Failure> CheckElements(const std::vector<KeyElement>& key, bool is_global) {
+  if (key.size() == 2 && key[0].name == key[1].name && !(is_global && key[1].partition)) {
+    return MakeFailure(
+        "Both the Hash Key and the Range Key element in the KeySchema have the same name");
+  }
+  if (!key[0].partition) {
+    return MakeFailure("Invalid KeySchema: The first KeySchemaElement is not a HASH key type");
+  }
+  if (!is_global && key.size() == 2 && key[1].partition) {
+    return MakeFailure("Invalid KeySchema: The second KeySchemaElement is not a RANGE key type");
+  }
+  std::set<std::string_view> names;
+  for (const KeyElement& element : key) {
+    if (!names.insert(element.name).second) {
+      return MakeFailure("The KeySchema contains multiple key attributes with the same name");
+    }
+  }
+  if (!std::is_partitioned(key.begin(), key.end(),
+                           [](const KeyElement& element) { return element.partition; })) {
+    return InvalidParameters(
+        "All HASH key attributes must precede RANGE key attributes in the KeySchema");
+  }
+  return std::nullopt;
+}
+
+// `key` must have at least one element, and at most two unless it is that of a global index.
 items::Outcome<items::KeySchema> MakeKey(const std::vector<KeyElement>& key,
-                                         const Definitions& definitions) {
-  std::vector<items::KeyPart> parts;
+                                         const Definitions& definitions, bool is_global = false) {
+  items::KeySchema schema;
   for (const KeyElement& element : key) {
     const items::KeyPart* part = FindDefinition(definitions, element.name);
     if (part == nullptr) {
@@ -56,23 +83,18 @@ items::Outcome<items::KeySchema> MakeKey(const std::vector<KeyElement>& key,
                       "Keys: [{}], AttributeDefinitions: [{}]",
                       JoinKeyNames(key), JoinNames(definitions)));
     }
-    parts.push_back(*part);
+    (element.partition ? schema.partition : schema.sort).push_back(*part);
   }
-  if (key.size() == 2 && key[0].name == key[1].name) {
-    return MakeFailure(
-        "Both the Hash Key and the Range Key element in the KeySchema have the same "
-        "name");
+  if (std::optional<items::Failure> failure = CheckElements(key, is_global)) {
+    return *std::move(failure);
   }
-  if (!key[0].partition) {
-    return MakeFailure("Invalid KeySchema: The first KeySchemaElement is not a HASH key type");
+  for (const auto& [parts, type] : KeyTypes(schema)) {
+    if (parts->size() > items::kKeyAttributesMax) {
+      return InvalidParameters(fmt::format(
+          "The KeySchema exceeds the maximum allowed number of {} key attributes", type));
+    }
   }
-  if (key.size() == 1) {
-    return items::KeySchema{.partition = parts[0], .sort = std::nullopt};
-  }
-  if (key[1].partition) {
-    return MakeFailure("Invalid KeySchema: The second KeySchemaElement is not a RANGE key type");
-  }
-  return items::KeySchema{.partition = parts[0], .sort = parts[1]};
+  return schema;
 }
 
 std::optional<items::Failure> ReadProjection(const IndexRequest& request, items::Index& index) {
@@ -151,7 +173,7 @@ std::vector<KeyElement> ReadKeySchema(const MemberReader& owner, std::size_t ele
                    .partition = member.Enum("KeyType", {"HASH", "RANGE"}) == "HASH"});
   }
   owner.constraints().Length(FormatKeySchema(key), owner.PathTo("KeySchema"), key.size(), 1,
-                             elements_max == 0 ? key.size() + 1 : elements_max);
+                             elements_max);
   return key;
 }
 
@@ -174,7 +196,7 @@ IndexRequest ReadIndex(const MemberReader& index, bool local) {
   IndexRequest request;
   index.Require({"Projection", "IndexName"});
   request.name = index.IndexName();
-  request.key = ReadKeySchema(index, local ? 2 : 0);
+  request.key = ReadKeySchema(index, local ? 2 : 2 * items::kKeyAttributesMax);
   if (const std::optional<MemberReader> projection = index.Object("Projection")) {
     request.projection = projection->Enum("ProjectionType", {"ALL", "INCLUDE", "KEYS_ONLY"});
     request.included = projection->Strings("NonKeyAttributes");
@@ -205,13 +227,7 @@ items::Outcome<items::KeySchema> MakeTableKey(const std::vector<KeyElement>& ele
 
 items::Outcome<items::Index> MakeGlobalIndex(const IndexRequest& request,
                                              const Definitions& definitions) {
-  if (request.key.size() > 2 || (request.key.size() == 2 && request.key[1].partition)) {
-    return InvalidParameters(
-        "Keys of more than one HASH or more than one RANGE attribute are not supported by this "
-        "server. Index: " +
-        request.name);
-  }
-  items::Outcome<items::KeySchema> key = MakeKey(request.key, definitions);
+  items::Outcome<items::KeySchema> key = MakeKey(request.key, definitions, true);
   if (auto* failure = std::get_if<items::Failure>(&key)) {
     return std::move(*failure);
   }
@@ -226,15 +242,15 @@ items::Outcome<items::Index> MakeLocalIndex(const IndexRequest& request,
     return std::move(*failure);
   }
   const auto& key = std::get<items::KeySchema>(built);
-  if (!key.sort.has_value()) {
+  if (key.sort.empty()) {
     return InvalidParameters("Index KeySchema does not have a range key for index: " +
                              request.name);
   }
-  if (key.partition.name != table_key.partition.name) {
+  if (key.partition != table_key.partition) {
     return InvalidParameters(
         fmt::format("Index KeySchema does not have the same leading hash key as table KeySchema "
                     "for index: {}. index hash key: {}, table hash key: {}",
-                    request.name, key.partition.name, table_key.partition.name));
+                    request.name, key.partition.front().name, table_key.partition.front().name));
   }
   return MakeIndex(request, key, true);
 }
@@ -267,21 +283,29 @@ std::optional<items::Failure> CheckSameTypes(const items::KeySchema& key,
                     "{}",
                     schema(*before), schema(part))));
   };
-  std::optional<items::Failure> failure = check(key.partition, "HASH");
-  if (!failure.has_value() && key.sort.has_value()) {
-    failure = check(*key.sort, "RANGE");
+  for (const auto& [parts, type] : KeyTypes(key)) {
+    for (const items::KeyPart& part : *parts) {
+      if (std::optional<items::Failure> failure = check(part, type)) {
+        return failure;
+      }
+    }
   }
-  return failure;
+  return std::nullopt;
+}
+
+std::array<TypedKeyParts, 2> KeyTypes(const items::KeySchema& key) {
+  return {{{&key.partition, "HASH"}, {&key.sort, "RANGE"}}};
 }
 
 Definitions UsedDefinitions(const items::Table& table) {
   Definitions used;
   const auto add = [&used](const items::KeySchema& key) {
-    if (FindDefinition(used, key.partition.name) == nullptr) {
-      used.push_back(key.partition);
-    }
-    if (key.sort.has_value() && FindDefinition(used, key.sort->name) == nullptr) {
-      used.push_back(*key.sort);
+    for (const auto& [parts, type] : KeyTypes(key)) {
+      for (const items::KeyPart& part : *parts) {
+        if (FindDefinition(used, part.name) == nullptr) {
+          used.push_back(part);
+        }
+      }
     }
   };
   add(table.key);

@@ -2,6 +2,7 @@
 // functions validate them and convert them to the store's types.
 #pragma once
 
+#include <array>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -35,7 +36,6 @@ constexpr std::size_t kGlobalIndexesMax = 20;
 // ---- Parsing. Errors are recorded in the reader's RequestErrors.
 
 Definitions ReadDefinitions(const MemberReader& request);
-// An `elements_max` of 0 means no limit.
 std::vector<KeyElement> ReadKeySchema(const MemberReader& owner, std::size_t elements_max);
 std::optional<items::Throughput> ReadThroughput(const MemberReader& owner);
 IndexRequest ReadIndex(const MemberReader& index, bool local);
@@ -60,6 +60,14 @@ std::optional<items::Failure> CheckUnits(const items::Throughput& throughput);
 // Checks that the attributes of `key` have the same types as in `definitions`, if they occur there.
 std::optional<items::Failure> CheckSameTypes(const items::KeySchema& key,
                                              const Definitions& definitions);
+
+// The attributes of a partition key or of a sort key, and their KeyType.
+struct TypedKeyParts {
+  const std::vector<items::KeyPart>* parts;
+  std::string_view type;
+};
+// Returns the partition key as "HASH", and then the sort key as "RANGE".
+std::array<TypedKeyParts, 2> KeyTypes(const items::KeySchema& key);
 
 // Returns each attribute that is a key of the table or of an index, without duplicates.
 Definitions UsedDefinitions(const items::Table& table);

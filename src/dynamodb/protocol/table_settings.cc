@@ -79,34 +79,13 @@ std::string DescribeClass(const std::string& table_class, const Context& context
   return out.Take();
 }
 
-items::Outcome<std::string> DescribeStream(const SettingsRequest::Stream& stream,
-                                           const Context& context, const items::Table* old) {
-  if (!stream.enabled) {
-    if (stream.has_view) {
-      return InvalidParameters(old == nullptr
-                                   ? "Table is being created with a stream disabled, "
-                                     "UpdateViewType should not be specified"
-                                   : "If stream is being disabled, then UpdateViewType must not "
-                                     "be specified");
-    }
-    return std::string("null");
-  }
-  if (!context.options.ignore_streams) {
-    return InvalidParameters(
-        "This server has no streams: StreamEnabled must be false. With its option "
-        "--ignore-streams it takes such tables and leaves the stream disabled");
-  }
-  return std::string(R"({"StreamEnabled":false})");
-}
-
 }  // namespace
 
 Settings ReadThroughputSettings(const MemberReader& owner, const std::string& index) {
   Settings settings;
   const auto read = [&](std::string_view name, std::initializer_list<Unit> units) {
     if (const std::optional<MemberReader> object = owner.Object(name)) {
-      settings.emplace_back(index.empty() ? name : IndexSettingName(index, name),
-                            ReadUnits(*object, units));
+      settings.emplace_back(IndexSettingName(index, name), ReadUnits(*object, units));
     }
   };
   read(kOnDemandThroughput, {{"MaxReadRequestUnits"}, {"MaxWriteRequestUnits"}});
@@ -121,14 +100,6 @@ SettingsRequest ReadSettings(const MemberReader& request) {
     settings.encryption = {.enabled = encryption->Bool("Enabled").value_or(false),
                            .type = encryption->Enum("SSEType", {"AES256", "KMS"}),
                            .key = encryption->String("KMSMasterKeyId")};
-  }
-  if (const std::optional<MemberReader> stream = request.Object("StreamSpecification")) {
-    stream->Require({"StreamEnabled"});
-    settings.stream = {.enabled = stream->Bool("StreamEnabled").value_or(false),
-                       .has_view = stream
-                                       ->Enum("StreamViewType", {"OLD_IMAGE", "KEYS_ONLY",
-                                                                 "NEW_AND_OLD_IMAGES", "NEW_IMAGE"})
-                                       .has_value()};
   }
   settings.table_class = request.String("TableClass");
   settings.throughput = ReadThroughputSettings(request);
@@ -147,22 +118,12 @@ items::Outcome<Settings> MakeSettings(const SettingsRequest& request, const Cont
     settings.emplace_back(kTableClassSummary,
                           DescribeClass(*request.table_class, context, old != nullptr));
   }
-  const auto add = [&settings](std::string_view name, items::Outcome<std::string>&& described) {
-    if (auto* failure = std::get_if<items::Failure>(&described)) {
-      return std::optional(std::move(*failure));
-    }
-    settings.emplace_back(name, std::get<std::string>(std::move(described)));
-    return std::optional<items::Failure>();
-  };
-  std::optional<items::Failure> failure;
   if (request.encryption.has_value()) {
-    failure = add(kSseDescription, DescribeEncryption(*request.encryption, context));
-  }
-  if (!failure.has_value() && request.stream.has_value()) {
-    failure = add(kStreamSpecification, DescribeStream(*request.stream, context, old));
-  }
-  if (failure.has_value()) {
-    return *std::move(failure);
+    items::Outcome<std::string> described = DescribeEncryption(*request.encryption, context);
+    if (auto* failure = std::get_if<items::Failure>(&described)) {
+      return std::move(*failure);
+    }
+    settings.emplace_back(kSseDescription, std::get<std::string>(std::move(described)));
   }
   return settings;
 }

@@ -1,5 +1,5 @@
 // Table settings that have no effect here, but that infrastructure tools set and read back:
-// encryption, table class, on-demand and warm throughput, and disabled streams.
+// encryption, table class, and on-demand and warm throughput.
 #pragma once
 
 #include <optional>
@@ -23,13 +23,8 @@ struct SettingsRequest {
     std::optional<std::string> type;
     std::optional<std::string> key;
   };
-  struct Stream {
-    bool enabled = false;
-    bool has_view = false;
-  };
 
   std::optional<Encryption> encryption;
-  std::optional<Stream> stream;
   std::optional<std::string> table_class;
   Settings throughput;  // OnDemandThroughput and WarmThroughput
 };

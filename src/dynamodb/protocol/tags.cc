@@ -79,7 +79,7 @@ ApiResponse SaveTags(const Context& context, const std::string& table, Tags&& ta
   items::TableChange change;
   change.table = table;
   change.tags = std::move(tags);
-  const items::Outcome<items::Table> changed = context.store.ChangeTable(change);
+  const items::Outcome<items::Table> changed = context.store.ChangeTable(change, context.now);
   if (const auto* failure = std::get_if<items::Failure>(&changed)) {
     return FailureResponse(*failure);
   }

@@ -5,9 +5,9 @@
 //   GetItem {"TableName":"t"}
 //   ! ValidationException: 1 validation error detected: ...
 //
-// An indented line continues the previous one, # begins a comment, and "= *" accepts any success.
-// Whitespace in JSON is ignored, but the order of members is not. Each request is committed before
-// the next one.
+// The operations of the Streams API are written like "Streams.GetRecords". An indented line
+// continues the previous one, # begins a comment, and "= *" accepts any success. Whitespace in JSON
+// is ignored, but the order of members is not. Each request is committed before the next one.
 #pragma once
 
 #include <memory>
@@ -50,7 +50,8 @@ CreateTable {"TableName":"s01", "BillingMode":"PAY_PER_REQUEST",
 
   ApiResponse Send(const std::string& operation, const std::string& body) {
     ApiRequest api_request;
-    api_request.operation = operation;
+    api_request.is_streams_api = operation.starts_with("Streams.");
+    api_request.operation = operation.substr(operation.find('.') + 1);
     api_request.body = body;
     api_request.account = "000000000000";
     ApiResponse response = service_->Handle(api_request, now_);

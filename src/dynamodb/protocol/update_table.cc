@@ -3,10 +3,12 @@
 
 #include <fmt/format.h>
 
+#include "dynamodb/protocol/stream_specification.h"
 #include "dynamodb/protocol/table_description.h"
 #include "dynamodb/protocol/table_operations.h"
 #include "dynamodb/protocol/table_schema.h"
 #include "dynamodb/protocol/table_settings.h"
+#include "dynamodb/protocol/throughput_history.h"
 
 namespace holdfast::dynamodb {
 namespace {
@@ -29,6 +31,7 @@ struct UpdateRequest {
   std::optional<items::Throughput> throughput;
   std::vector<IndexUpdate> indexes;
   SettingsRequest settings;
+  std::optional<StreamSpecification> stream;
   std::optional<bool> deletion_protected;
   bool has_replicas = false;
 };
@@ -74,6 +77,7 @@ UpdateRequest ReadUpdateRequest(const MemberReader& members) {
     request.indexes.push_back(ReadIndexUpdate(member));
   }
   request.settings = ReadSettings(members);
+  request.stream = ReadStreamSpecification(members);
   request.deletion_protected = members.Bool("DeletionProtectionEnabled");
   for (const std::string_view name :
        {"ReplicaUpdates", "MultiRegionConsistency", "GlobalTableWitnessUpdates"}) {
@@ -100,7 +104,7 @@ items::Failure UnchangedThroughputFailure(const std::string& what,
 // Checks that the request has a change, and that its changes may be combined.
 std::optional<items::Failure> CheckCombination(const UpdateRequest& request) {
   const bool capacity = request.throughput.has_value() || request.pays_per_request.has_value();
-  const bool stream = request.settings.stream.has_value();
+  const bool stream = request.stream.has_value();
   const bool indexes = !request.indexes.empty();
   const bool creates_or_deletes =
       std::any_of(request.indexes.begin(), request.indexes.end(),
@@ -317,9 +321,13 @@ items::Outcome<items::TableChange> MakeChange(const UpdateRequest& request, cons
   if (!failure.has_value()) {
     failure = ChangeIndexes(request, table, change);
   }
+  if (!failure.has_value() && request.stream.has_value()) {
+    failure = ChangeStream(*request.stream, context, &table, change);
+  }
   if (failure.has_value()) {
     return *std::move(failure);
   }
+  RecordThroughputChanges(table, context.now, change);
   if (change.pays_per_request == true) {
     change.passive_settings.emplace_back(kBilledByRequestSince, FormatEpochSeconds(context.now));
   }
@@ -358,7 +366,7 @@ ApiResponse UpdateTable(const Context& context, const JsonObject& json) {
     if (auto* error = std::get_if<items::Failure>(&change)) {
       return FailureResponse(*error);
     }
-    table = context.store.ChangeTable(std::get<items::TableChange>(change));
+    table = context.store.ChangeTable(std::get<items::TableChange>(change), context.now);
   }
   if (const auto* error = std::get_if<items::Failure>(&table)) {
     return FailureResponse(*error);

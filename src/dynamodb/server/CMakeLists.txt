@@ -2,7 +2,7 @@
 holdfast_module(dynamodb_server
   SOURCES admin.cc content_coding.cc fault_response.cc faults.cc front.cc meter.cc options.cc protocol.cc
           signature.cc
-  DEPS base cmdline dynamodb http json metrics json_reader net
+  DEPS base cmdline dynamodb http items json metrics json_reader net
   LIBS absl::strings fmt::fmt Boost::headers OpenSSL::Crypto PkgConfig::zlib
   TESTS content_coding_test.cc fault_response_test.cc faults_test.cc front_test.cc options_test.cc protocol_test.cc
         signature_test.cc

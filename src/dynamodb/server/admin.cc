@@ -225,12 +225,30 @@ void AdvanceClock(const AdminRequest& admin) {
   });
 }
 
+int HttpStatusOf(items::FailureCode code) {
+  return code == items::FailureCode::kValidation ? 400
+         : code == items::FailureCode::kNotFound ? 404
+         : code == items::FailureCode::kStorage  ? 500
+                                                 : 409;
+}
+
+template <items::StreamFault::Kind kKind>
+void InjectStreamFault(const AdminRequest& admin) {
+  admin.front.InjectStreamFault(
+      kKind, admin.body, [admin](const items::Outcome<std::string>& outcome) {
+        if (const auto* failure = std::get_if<items::Failure>(&outcome)) {
+          return admin.RespondWithError(HttpStatusOf(failure->code), failure->message);
+        }
+        admin.Respond(200, "application/json", std::get<std::string>(outcome) + "\n");
+      });
+}
+
 struct Route {
   std::string_view method;
   std::string_view path;
   void (*run)(const AdminRequest& admin);
 };
-constexpr std::array<Route, 10> kRoutes = {{
+constexpr std::array<Route, 13> kRoutes = {{
     {"GET", "status", GetStatus},
     {"GET", "metrics", GetMetrics},
     {"POST", "reset", Reset},
@@ -241,6 +259,10 @@ constexpr std::array<Route, 10> kRoutes = {{
     {"GET", "held", GetHeld},
     {"POST", "held/release", ReleaseHeld},
     {"POST", "clock", AdvanceClock},
+    {"POST", "streams/split", InjectStreamFault<items::StreamFault::Kind::kSplit>},
+    {"POST", "streams/expire-iterators",
+     InjectStreamFault<items::StreamFault::Kind::kExpireIterators>},
+    {"POST", "streams/trim", InjectStreamFault<items::StreamFault::Kind::kTrim>},
 }};
 
 // Returns whether the client may use the admin API, and sends an error response if not.

@@ -1,5 +1,5 @@
 // The functions of the store and its service that the server uses, so that tests can replace them.
-// Each has the meaning of its counterpart in dynamodb::Service, items::Store or keyspace::Keyspace.
+// Each has the meaning of its counterpart in the protocol, items::Store or keyspace::Keyspace.
 #pragma once
 
 #include <cstdint>
@@ -7,6 +7,7 @@
 #include <string>
 
 #include "common/base/time.h"
+#include "common/json/reader/reader.h"
 #include "dynamodb/protocol/service.h"
 #include "holdfast/result.h"
 
@@ -19,6 +20,9 @@ struct Backend {
   std::function<dynamodb::ApiResponse(std::uint64_t held, WallTime now)> finish_held;
   std::function<bool(const std::string& operation)> is_bulk_read;
   std::function<dynamodb::RequestTargets(const dynamodb::ApiRequest& api_request)> find_targets;
+  std::function<items::Outcome<std::string>(items::StreamFault::Kind kind,
+                                            const json::JsonObject& request, WallTime now)>
+      inject_stream_fault;
 
   std::function<bool()> has_changes;
   std::function<Status()> commit;

@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "common/json/reader/reader.h"
+#include "dynamodb/protocol/member_reader.h"
 
 namespace holdfast::dynamodb_server {
 namespace {
@@ -50,7 +51,12 @@ std::vector<std::string> ListKeyTables(const Json& request) {
       tables.insert(tables.end(), keys == nullptr ? 1 : keys->size(), table.name);
     }
   } else {
-    tables.push_back(StringMember(request, "TableName"));
+    // A request has at most one of these, and an iterator begins with the ARN of its stream.
+    tables.push_back(StringMember(request, "TableName") + StringMember(request, "StreamArn") +
+                     StringMember(request, "ShardIterator"));
+  }
+  for (std::string& table : tables) {
+    table = dynamodb::TableNameFromArn(table).value_or(table);
   }
   return tables;
 }
@@ -86,6 +92,9 @@ dynamodb::ApiResponse MakeResponse(const Fault& fault, const RequestSummary& sum
     return ErrorResponse(400, "TransactionInProgressException",
                          "Transaction from previous request is still in progress");
   }
+  if (fault.kind == FaultKind::kThrottle && summary.is_streams_api) {
+    return ErrorResponse(400, "LimitExceededException", "Rate exceeded");
+  }
   if (fault.kind == FaultKind::kThrottle) {
     return ErrorResponse(
         400, "ProvisionedThroughputExceededException",
@@ -105,7 +114,8 @@ RequestSummary SummarizeRequest(const dynamodb::ApiRequest& api_request,
   }
   RequestSummary summary{.operation = api_request.operation,
                          .targets = {},
-                         .token = StringMember(*request, "ClientRequestToken")};
+                         .token = StringMember(*request, "ClientRequestToken"),
+                         .is_streams_api = api_request.is_streams_api};
   for (std::string& table : ListKeyTables(*request)) {
     const std::size_t index = summary.targets.size();
     summary.targets.push_back(

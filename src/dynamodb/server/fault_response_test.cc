@@ -39,6 +39,14 @@ TEST(FaultResponse, EachKeyHasItsTable) {
   EXPECT_THAT(TargetsOf("{", {"k"}), ElementsAre());
 }
 
+TEST(FaultResponse, AnArnNamesItsTable) {
+  const std::string arn = "arn:aws:dynamodb:local:000000000000:table/orders";
+  EXPECT_THAT(TargetsOf(R"({"TableName":")" + arn + R"("})", {}), ElementsAre("orders "));
+  EXPECT_THAT(TargetsOf(R"({"StreamArn":")" + arn + R"(/stream/1"})", {}), ElementsAre("orders "));
+  EXPECT_THAT(TargetsOf(R"({"ShardIterator":")" + arn + R"(/stream/1|1|AA=="})", {}),
+              ElementsAre("orders "));
+}
+
 TEST(FaultResponse, TheMatchedActionGetsTheConflict) {
   const RequestSummary summary{.operation = "TransactWriteItems",
                                .targets = {{"a", "k"}, {"b", "l"}, {"c", "m"}},

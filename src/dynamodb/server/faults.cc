@@ -156,11 +156,29 @@ Status ReadKind(std::string_view word, FaultRule& rule) {
 }
 
 // The operations that a rule may name, in any letter case.
-constexpr std::array<std::string_view, 19> kOperations = {
-    "PutItem",     "GetItem",       "UpdateItem",       "DeleteItem",         "Query",
-    "Scan",        "BatchGetItem",  "BatchWriteItem",   "TransactWriteItems", "TransactGetItems",
-    "CreateTable", "UpdateTable",   "DeleteTable",      "DescribeTable",      "ListTables",
-    "TagResource", "UntagResource", "UpdateTimeToLive", "DescribeTimeToLive"};
+constexpr std::array<std::string_view, 23> kOperations = {"PutItem",
+                                                          "GetItem",
+                                                          "UpdateItem",
+                                                          "DeleteItem",
+                                                          "Query",
+                                                          "Scan",
+                                                          "BatchGetItem",
+                                                          "BatchWriteItem",
+                                                          "TransactWriteItems",
+                                                          "TransactGetItems",
+                                                          "CreateTable",
+                                                          "UpdateTable",
+                                                          "DeleteTable",
+                                                          "DescribeTable",
+                                                          "ListTables",
+                                                          "TagResource",
+                                                          "UntagResource",
+                                                          "UpdateTimeToLive",
+                                                          "DescribeTimeToLive",
+                                                          "ListStreams",
+                                                          "DescribeStream",
+                                                          "GetShardIterator",
+                                                          "GetRecords"};
 
 Status ReadOperation(std::string_view value, FaultRule& rule) {
   const auto* found =

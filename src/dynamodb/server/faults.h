@@ -42,6 +42,7 @@ struct RequestSummary {
   std::string operation;
   std::vector<Target> targets;  // A transaction has one per action.
   std::string token;
+  bool is_streams_api = false;
 };
 
 struct FaultRule {

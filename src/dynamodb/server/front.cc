@@ -167,6 +167,9 @@ void Front::OnTurnEnd() {
     pending.fail = pending.fail || !committed;
     SendResponse(std::move(pending));
   });
+  for (const auto& done : std::exchange(after_commit_, {})) {
+    done(committed);
+  }
   if (!log_.empty()) {
     std::fwrite(log_.data(), 1, log_.size(), stderr);
     log_.clear();
@@ -294,6 +297,16 @@ void Front::AdvanceClock(Duration by, std::function<void()> done) {
   clock_offset_ += by;
   next_maintenance_ = {};
   after_maintenance_.push_back(std::move(done));
+}
+
+void Front::InjectStreamFault(items::StreamFault::Kind kind, const json::JsonObject& request,
+                              std::function<void(const items::Outcome<std::string>&)> done) {
+  after_commit_.emplace_back([outcome = backend_.inject_stream_fault(kind, request, now()),
+                              done = std::move(done)](bool committed) {
+    done(committed ? outcome
+                   : items::Failure{.code = items::FailureCode::kStorage,
+                                    .message = "the disk cannot be written"});
+  });
 }
 
 Status Front::Reset() {

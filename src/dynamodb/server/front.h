@@ -71,6 +71,10 @@ class Front final : public http::RequestHandler {
   // Advances the store's clock, and calls `done` when all maintenance that became due has finished.
   void AdvanceClock(Duration by, std::function<void()> done);
 
+  // Injects a fault into a stream, and calls `done` with the response when it has been committed.
+  void InjectStreamFault(items::StreamFault::Kind kind, const json::JsonObject& request,
+                         std::function<void(const items::Outcome<std::string>&)> done);
+
   // Deletes all data. The connections of held transactions are closed without a response.
   Status Reset();
   // Copies the data into a new folder on a reader thread, then calls `done` on the loop's thread.
@@ -113,6 +117,7 @@ class Front final : public http::RequestHandler {
 
   // These requests get their response at the end of this iteration.
   std::vector<PendingRequest> executed_;
+  std::vector<std::function<void(bool committed)>> after_commit_;
   std::map<std::uint64_t, PendingRequest> held_;
 
   Duration clock_offset_{0};  // added to the real time

@@ -46,6 +46,11 @@ class FakeStore {
     backend.find_targets = [](const dynamodb::ApiRequest& api_request) {
       return dynamodb::RequestTargets{{"t"}, {"p=\"" + api_request.body + "\""}};
     };
+    backend.inject_stream_fault = [this](items::StreamFault::Kind, const json::JsonObject&,
+                                         WallTime) {
+      changes_.emplace_back("fault");
+      return items::Outcome<std::string>("{}");
+    };
     backend.has_changes = [this] { return !changes_.empty(); };
     backend.commit = [this] { return Commit(); };
     backend.run_maintenance = [this](WallTime now, int) {
@@ -250,6 +255,15 @@ TEST(Front, AFailedCommitFailsTheWritesAndNothingElse) {
   EXPECT_THAT(client.RoundTrip(Request("GetItem")), HasStatus(200));
   running.store.fails = false;
   EXPECT_THAT(client.RoundTrip(Request("PutItem")), HasStatus(200));
+}
+
+TEST(Front, RespondsToAStreamFaultAfterItsCommit) {
+  RunningServer running;
+  Client admin(running);
+  EXPECT_THAT(admin.RoundTrip(Admin("POST", "streams/trim")), HasStatus(200));
+  EXPECT_EQ(running.store.stored, 1U);
+  running.store.fails = true;
+  EXPECT_THAT(admin.RoundTrip(Admin("POST", "streams/split")), HasStatus(500));
 }
 
 TEST(Front, BulkReadsDoNotBlockOtherClients) {

@@ -70,7 +70,7 @@ void AddFlags(cli::Verb& program, Flags& flags) {
              "Inject a fault, such as 'throttle every=10'. Can be repeated")
       .AnyBytes()
       .Flag("--ignore-streams", flags.ignore_streams,
-            "Accept tables that enable a stream, although the stream cannot be read")
+            "Leave the stream of a table disabled when a request enables it")
       .Texts("--access-key", flags.keys,
              "Verify request signatures, and accept this key, given as ID:SECRET. Can be repeated")
       .AnyBytes()
@@ -80,7 +80,8 @@ void AddFlags(cli::Verb& program, Flags& flags) {
             "Accept requests from other machines without access keys, for example in a container")
       .Flag("--allow-anyone", flags.allow_anyone, "Older name of --insecure")
       .Flag("--check", flags.check,
-            "Check that the items, indexes, expiry times and sizes in the data directory are "
+            "Check that the items, indexes, expiry times, sizes and streams in the data directory "
+            "are "
             "consistent, and exit. The exit code is 65 if they are not")
       .Flag("--allow-reset", flags.allow_reset,
             "Allow POST /admin/reset to delete all tables in the data directory");

@@ -250,7 +250,7 @@ items::Action EmbeddedStore::ToAction(const Write& write) {
 
 StoreResponse EmbeddedStore::ApplyWrites(const StoreRequest& request) {
   if (const auto* write = std::get_if<Write>(&request)) {
-    return Translate(items_.Write(ToAction(*write)),
+    return Translate(items_.Write(ToAction(*write), env_.Now()),
                      [](const items::WriteResult& written, StoreResponse& response) {
                        AddCapacity(written.consumed, response);
                      });

@@ -16,6 +16,7 @@
 #include "dynamodb/keyspace/memory_keyspace.h"
 #include "dynamodb/keyspace/rocks_keyspace.h"
 #include "dynamodb/protocol/service.h"
+#include "dynamodb/protocol/stream_faults.h"
 #include "dynamodb/server/backend.h"
 #include "dynamodb/server/front.h"
 #include "dynamodb/server/options.h"
@@ -68,6 +69,10 @@ Backend BackendOf(keyspace::Keyspace& keyspace, items::Store& store, dynamodb::S
       .is_bulk_read = dynamodb::Service::IsBulkRead,
       .find_targets =
           [&](const dynamodb::ApiRequest& call) { return dynamodb::FindTargets(call, &store); },
+      .inject_stream_fault =
+          [&](items::StreamFault::Kind kind, const json::JsonObject& request, WallTime now) {
+            return dynamodb::InjectStreamFault(store, kind, request, now);
+          },
       .has_changes = [&] { return store.has_changes(); },
       .commit = [&] { return store.Commit(); },
       .run_maintenance = [&](WallTime now, int limit) { return store.RunMaintenance(now, limit); },
