@@ -14,9 +14,9 @@ class AwsCli(harness.TestCase):
         self.server = dynamodb.Server("--memory")
         self.addCleanup(self.server.kill)
 
-    def aws(self, *words, fails=False):
+    def aws(self, *words, service="dynamodb", fails=False):
         done = subprocess.run(
-            ["aws", "dynamodb", *words, "--endpoint-url", self.server.url, "--output", "json"], text=True,
+            ["aws", service, *words, "--endpoint-url", self.server.url, "--output", "json"], text=True,
             env={**os.environ, **dynamodb.client_environment(self.folder)}, stdin=subprocess.DEVNULL,
             capture_output=True, timeout=harness.DEADLINE, check=False)
         self.assertEqual(done.returncode != 0, fails, f"{words}: {done.stdout}\n{done.stderr}")
@@ -57,6 +57,31 @@ class AwsCli(harness.TestCase):
         failed = self.aws("transact-write-items", "--transact-items", json.dumps([raised, gone]), fails=True)
         self.assertIn("[None, ConditionalCheckFailed]", failed)
         self.assertEqual(self.aws("delete-table", "--table-name", "orders")["TableDescription"]["ItemCount"], 3)
+
+    def test_a_stream_is_found_and_read(self):
+        def streams(*words, fails=False):
+            return self.aws(*words, service="dynamodbstreams", fails=fails)
+
+        arn = self.aws(
+            "create-table", "--table-name", "orders", "--billing-mode", "PAY_PER_REQUEST",
+            "--attribute-definitions", "AttributeName=id,AttributeType=S",
+            "--key-schema", "AttributeName=id,KeyType=HASH",
+            "--stream-specification", "StreamEnabled=true,StreamViewType=NEW_IMAGE",
+        )["TableDescription"]["LatestStreamArn"]
+        item = {"id": {"S": "1"}, "n": {"N": "1.5"}}
+        self.aws("put-item", "--table-name", "orders", "--item", json.dumps(item))
+
+        self.assertEqual(streams("list-streams", "--table-name", "orders", "--query", "Streams[].StreamArn"), [arn])
+        (shard,) = streams("describe-stream", "--stream-arn", arn)["StreamDescription"]["Shards"]
+        iterator = streams("get-shard-iterator", "--stream-arn", arn, "--shard-id", shard["ShardId"],
+                           "--shard-iterator-type", "TRIM_HORIZON")["ShardIterator"]
+        page = streams("get-records", "--shard-iterator", iterator)
+        self.assertEqual([(record["eventName"], record["dynamodb"]["NewImage"]) for record in page["Records"]],
+                         [("INSERT", item)])
+
+        self.server.admin("POST", "streams/expire-iterators", {"table": "orders"})
+        self.assertIn("(ExpiredIteratorException)",
+                      streams("get-records", "--shard-iterator", page["NextShardIterator"], fails=True))
 
 
 if __name__ == "__main__":

@@ -45,16 +45,23 @@ class Server(harness.Daemon):
     def start(self):
         self.launch([program(), *self.words, "--listen", f"127.0.0.1:{self.port}"], "listening on " + self.url)
 
-    def admin(self, method, path, body=None):
-        """Calls the admin API and returns the decoded response."""
+    def admin_response(self, method, path, body=None, secret=None):
+        """Calls the admin API and returns the status and the decoded response."""
+        headers = {"Content-Type": "application/json"} if body else {}
+        if secret:
+            headers["Authorization"] = "Bearer " + secret
         connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=harness.DEADLINE)
         try:
-            connection.request(method, "/admin/" + path, json.dumps(body) if body else None,
-                               {"Content-Type": "application/json"} if body else {})
+            connection.request(method, "/admin/" + path, json.dumps(body) if body else None, headers)
             response = connection.getresponse()
             text = response.read()
         finally:
             connection.close()
-        if response.status >= 300:
-            raise AssertionError(f"{method} {path}: {response.status} {text}")
-        return json.loads(text) if text else None
+        return response.status, json.loads(text) if text else None
+
+    def admin(self, method, path, body=None):
+        """Calls the admin API and returns the decoded response, which must be a success."""
+        status, response = self.admin_response(method, path, body)
+        if status >= 300:
+            raise AssertionError(f"{method} {path}: {status} {response}")
+        return response
