@@ -116,7 +116,7 @@ class Workload:
         if kind == "put":
             self.tables.put_item(TableName=TABLE, Item=item(first, id=number))
         elif kind == "update":
-            self.tables.update_item(TableName=TABLE, Key=item(first), UpdateExpression="SET id = :id ADD total :id",
+            self.tables.update_item(TableName=TABLE, Key=item(first), UpdateExpression="SET id = :id ADD tally :id",
                                     ExpressionAttributeValues={":id": {"N": str(number)}})
         elif kind == "transaction":
             self.tables.transact_write_items(
@@ -266,7 +266,15 @@ class Durability(ConsumerTestCase):
         self.put("b")
         self.assertEqual(keys_of(self.records(self.arn, "AFTER_SEQUENCE_NUMBER", checkpoint)), ["b"])
 
-    def test_a_checkpoint_newer_than_a_restored_backup_skips_no_later_write(self):
+    def test_a_restore_skips_no_later_write(self):
+        self.assert_resumes_after_restore()
+
+    def test_a_restore_skips_no_later_write_after_the_clock_was_advanced(self):
+        self.advance("5m")
+        self.assert_resumes_after_restore()
+
+    def assert_resumes_after_restore(self):
+        """Restores a backup, and resumes from a checkpoint that is newer than the backup."""
         self.put("saved")
         self.store.admin("POST", "backup", {"folder": self.path("backup")})
         self.put("lost1", "lost2", "lost3")
