@@ -1,5 +1,5 @@
 holdfast_module(json_reader
-  SOURCES reader.cc
+  SOURCES reader.cc scanner.cc
   DEPS base json
   LIBS fmt::fmt PkgConfig::simdjson
-  TESTS reader_test.cc)
+  TESTS reader_test.cc scanner_test.cc)

@@ -104,6 +104,10 @@ void WriteJson(const Json& value, JsonWriter& out) {
                    out.EndArray();
                  },
                  [&out](const JsonObject& object) {
+                   if (!object.unparsed.empty()) {
+                     out.Raw(object.unparsed);
+                     return;
+                   }
                    out.BeginObject();
                    for (const JsonMember& member : object.members) {
                      out.Name(member.name);

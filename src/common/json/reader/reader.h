@@ -25,6 +25,9 @@ struct JsonNumber {
 
 struct JsonObject {
   std::vector<JsonMember> members;  // in input order, including duplicates
+  // A reader of large texts may keep the text of an object here instead of filling `members`, and
+  // read it later with a JsonScanner. ParseJson never does.
+  std::string_view unparsed = {};
 
   // Returns the value of the last member with this name, or null if there is none.
   const Json* Find(std::string_view name) const;
