@@ -105,11 +105,11 @@ std::string Compress(std::string_view plain, Coding coding) {
   return compressed;
 }
 
-std::optional<std::string> Decompress(std::string_view compressed, Coding coding,
-                                      std::size_t bytes_max) {
+std::variant<std::string, DecompressError> Decompress(std::string_view compressed, Coding coding,
+                                                      std::size_t bytes_max) {
   z_stream stream{};
   if (inflateInit2(&stream, WindowBits(coding)) != Z_OK) {
-    return std::nullopt;
+    return DecompressError::kCorrupt;
   }
   stream.next_in = Input(compressed);
   stream.avail_in = static_cast<uInt>(compressed.size());
@@ -129,10 +129,16 @@ std::optional<std::string> Decompress(std::string_view compressed, Coding coding
       state = inflateReset(&stream);
     }
   }
-  const bool complete = state == Z_STREAM_END && stream.avail_in == 0 && size <= bytes_max;
+  const bool complete = state == Z_STREAM_END && stream.avail_in == 0;
   inflateEnd(&stream);
+  if (size > bytes_max) {
+    return DecompressError::kTooLarge;
+  }
+  if (!complete) {
+    return DecompressError::kCorrupt;
+  }
   plain.resize(size);
-  return complete ? std::optional(std::move(plain)) : std::nullopt;
+  return plain;
 }
 
 std::uint32_t Crc32(std::string_view bytes) {

@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <variant>
 
 namespace holdfast::dynamodb_server {
 
@@ -19,9 +20,10 @@ Coding ChooseCoding(std::string_view accept_encoding, std::size_t body_bytes);
 const char* CodingName(Coding coding);
 
 std::string Compress(std::string_view plain, Coding coding);
-// Returns nullopt if the data is corrupt or decompresses to more than `bytes_max`.
-std::optional<std::string> Decompress(std::string_view compressed, Coding coding,
-                                      std::size_t bytes_max);
+enum class DecompressError { kCorrupt, kTooLarge };
+// Stops with kTooLarge as soon as the result exceeds `bytes_max`.
+std::variant<std::string, DecompressError> Decompress(std::string_view compressed, Coding coding,
+                                                      std::size_t bytes_max);
 
 // Returns the checksum for the x-amz-crc32 header.
 std::uint32_t Crc32(std::string_view bytes);

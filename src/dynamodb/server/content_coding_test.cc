@@ -3,12 +3,15 @@
 
 #include <string>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include <gtest/gtest.h>
 
 namespace holdfast::dynamodb_server {
 namespace {
+
+using Outcome = std::variant<std::string, DecompressError>;
 
 constexpr std::size_t kPlenty = 1'000'000;
 
@@ -17,21 +20,22 @@ TEST(ContentCoding, CompressionRoundTrips) {
   for (const Coding coding : {Coding::kGzip, Coding::kDeflate}) {
     const std::string compressed = Compress(plain, coding);
     EXPECT_LT(compressed.size(), 1000U);
-    EXPECT_EQ(Decompress(compressed, coding, kPlenty), plain);
-    EXPECT_EQ(Decompress(compressed, coding, plain.size()), plain);
-    EXPECT_FALSE(Decompress(compressed, coding, plain.size() - 1).has_value());
-    EXPECT_FALSE(
-        Decompress(compressed.substr(0, compressed.size() - 1), coding, kPlenty).has_value());
-    EXPECT_FALSE(Decompress(compressed + "junk", coding, kPlenty).has_value());
-    EXPECT_FALSE(Decompress(plain, coding, kPlenty).has_value());
-    EXPECT_FALSE(Decompress("", coding, kPlenty).has_value());
-    EXPECT_EQ(Decompress(Compress("", coding), coding, kPlenty), "");
+    EXPECT_EQ(Decompress(compressed, coding, kPlenty), Outcome(plain));
+    EXPECT_EQ(Decompress(compressed, coding, plain.size()), Outcome(plain));
+    EXPECT_EQ(Decompress(compressed, coding, plain.size() - 1),
+              Outcome(DecompressError::kTooLarge));
+    EXPECT_EQ(Decompress(compressed.substr(0, compressed.size() - 1), coding, kPlenty),
+              Outcome(DecompressError::kCorrupt));
+    EXPECT_EQ(Decompress(compressed + "junk", coding, kPlenty), Outcome(DecompressError::kCorrupt));
+    EXPECT_EQ(Decompress(plain, coding, kPlenty), Outcome(DecompressError::kCorrupt));
+    EXPECT_EQ(Decompress("", coding, kPlenty), Outcome(DecompressError::kCorrupt));
+    EXPECT_EQ(Decompress(Compress("", coding), coding, kPlenty), Outcome(""));
   }
 }
 
 TEST(ContentCoding, GzipMayHaveSeveralMembers) {
   const std::string parts = Compress("one ", Coding::kGzip) + Compress("two", Coding::kGzip);
-  EXPECT_EQ(Decompress(parts, Coding::kGzip, kPlenty), "one two");
+  EXPECT_EQ(Decompress(parts, Coding::kGzip, kPlenty), Outcome("one two"));
 }
 
 // The expected codings are those that DynamoDB was observed to choose.

@@ -11,7 +11,7 @@
 #include <fmt/format.h>
 
 #include "common/base/text.h"
-#include "common/json/reader/reader.h"
+#include "common/json/reader/scanner.h"
 #include "dynamodb/server/content_coding.h"
 
 namespace holdfast::dynamodb_server {
@@ -108,7 +108,7 @@ DecodedRequest DecodeRequest(http::HttpRequest& request, SignatureVerifier& sign
   const auto* error = std::get_if<SignatureError>(&signer);
   if (!target.starts_with(api) || error != nullptr) {
     // DynamoDB reports an unparsable body before these errors.
-    if (coding == Coding::kNone && !request.body.empty() && !json::ParseJson(request.body).ok()) {
+    if (coding == Coding::kNone && !request.body.empty() && !json::CheckJson(request.body).ok()) {
       return ErrorResponse(400, "SerializationException", "");
     }
     return target.starts_with(api) ? ErrorResponse(400, error->type, error->message)
@@ -117,11 +117,15 @@ DecodedRequest DecodeRequest(http::HttpRequest& request, SignatureVerifier& sign
   if (coding != Coding::kNone) {
     auto plain = coding.has_value()
                      ? Decompress(request.body, *coding, http::RequestReader::kBodyMax)
-                     : std::nullopt;
-    if (!plain.has_value()) {
+                     : DecompressError::kCorrupt;
+    if (const auto* failure = std::get_if<DecompressError>(&plain)) {
+      if (*failure == DecompressError::kTooLarge) {
+        return PlainResponse(request, 413, "");  // An uncompressed body gets the same response.
+      }
+      // DynamoDB also responds with 500 to a corrupt body and to an unknown coding.
       return ErrorResponse(500, "InternalServerError", "The request body cannot be unpacked");
     }
-    request.body = std::move(*plain);
+    request.body = std::get<std::string>(std::move(plain));
   }
   return dynamodb::ApiRequest{.operation = std::string(target.substr(api.size())),
                               .body = std::move(request.body),

@@ -106,8 +106,7 @@ TEST(Protocol, DecompressesBodies) {
   }
   const std::string bomb =
       Compress(std::string(http::RequestReader::kBodyMax + 1, ' '), Coding::kGzip);
-  EXPECT_EQ(DescribeRejection(With(HttpRequestOf(bomb), "content-encoding", "gzip")),
-            "500 InternalServerError");
+  EXPECT_EQ(DescribeRejection(With(HttpRequestOf(bomb), "content-encoding", "gzip")), "413 ");
 }
 
 TEST(Protocol, RespondsToHealthChecks) {
@@ -146,7 +145,8 @@ TEST(Protocol, ChecksumCoversTheSentBody) {
   response.body = std::string(5000, 'x');
   const http::HttpResponse big =
       ToHttpResponse(With(HttpRequestOf(), "accept-encoding", "gzip"), response);
-  EXPECT_EQ(Decompress(big.body, Coding::kGzip, 5000), std::string(5000, 'x'));
+  EXPECT_EQ(std::get<std::string>(Decompress(big.body, Coding::kGzip, 5000)),
+            std::string(5000, 'x'));
   EXPECT_THAT(big.fields, HasSubstr("Content-Encoding: gzip\r\n"));
   EXPECT_THAT(big.fields, HasSubstr("x-amz-crc32: " + std::to_string(Crc32(big.body)) + "\r\n"));
 }
