@@ -318,7 +318,8 @@ TEST(Substitutions, ChecksPlaceholders) {
   EXPECT_EQ(check({{"#" + std::string(255, 'a'), "b"}}, {}),
             "ExpressionAttributeNames contains invalid key: The expression attribute map contains "
             "a key that is too long; size of key: 256");
-  EXPECT_NE(check({{"#a", std::string(65'536, 'a')}}, {}).find("65535"), std::string::npos);
+  EXPECT_NE(check({{"#a", std::string(65'536, 'a')}}, {}).find("less than 65536 bytes"),
+            std::string::npos);
 }
 
 TEST(Substitutions, ReportsUnusedPlaceholders) {

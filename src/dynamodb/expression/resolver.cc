@@ -14,6 +14,7 @@
 
 #include "dynamodb/expression/errors.h"
 #include "dynamodb/expression/reserved_words.h"
+#include "dynamodb/values/limits.h"
 
 namespace holdfast::expression {
 namespace {
@@ -23,6 +24,9 @@ namespace {
 constexpr std::size_t kExpandedNameBytesMax = std::size_t{1} << 20U;
 constexpr std::size_t kValueBytesMax = std::size_t{16} << 20U;
 constexpr const char* kTooLong = "Expression size has exceeded the maximum allowed size;";
+
+// Each name and each list index of a path is one level.
+constexpr std::size_t kPathLevelsMax = 32;
 
 struct FunctionRule {
   std::string_view name;
@@ -125,9 +129,14 @@ Result<Path> Resolver::ResolvePath(const Instruction& instruction) {
       path.steps.emplace_back(*index);
       ++token;
     } else {
-      return path;
+      break;
     }
   }
+  if (const std::size_t levels = 1 + path.steps.size(); levels > kPathLevelsMax) {
+    return ValidationError(
+        fmt::format("The document path has too many nesting levels; nesting levels: {}", levels));
+  }
+  return path;
 }
 
 Result<values::Value> Resolver::ResolveValue(const Instruction& instruction) {
@@ -138,7 +147,7 @@ Result<values::Value> Resolver::ResolveValue(const Instruction& instruction) {
         Text(instruction)));
   }
   value_bytes_ += values::SizeOf(*value);
-  if (value_bytes_ > kValueBytesMax) {
+  if (value_bytes_ > kValueBytesMax || substitutions_.value_memory() > values::kMemberMemoryMax) {
     return ValidationError(kTooLong);
   }
   return *value;

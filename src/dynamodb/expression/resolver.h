@@ -29,8 +29,8 @@ class Resolver {
   TokenKind KindOfToken(const Instruction& instruction) const {
     return tokens_[instruction.token].kind;
   }
-  // These substitute placeholders. They fail for an undefined placeholder or a reserved word, and
-  // if the substitutions grow too large.
+  // These substitute placeholders. They fail for an undefined placeholder or a reserved word, for
+  // a path of more than 32 levels, and if the substitutions grow too large.
   Result<Path> ResolvePath(const Instruction& instruction);
   Result<values::Value> ResolveValue(const Instruction& instruction);
 

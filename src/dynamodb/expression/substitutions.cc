@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "dynamodb/expression/errors.h"
+#include "dynamodb/values/limits.h"
 
 namespace holdfast::expression {
 namespace {
@@ -14,7 +15,6 @@ namespace {
 constexpr const char* kNames = "ExpressionAttributeNames";
 constexpr const char* kValues = "ExpressionAttributeValues";
 constexpr std::size_t kPlaceholderBytesMax = 255;
-constexpr std::size_t kNameBytesMax = 65'535;
 
 bool IsPlaceholder(std::string_view key, char mark) {
   return key.size() > 1 && key.front() == mark &&
@@ -43,10 +43,8 @@ Status CheckName(std::string_view key, std::string_view name) {
     return ValidationError(
         fmt::format("{} contains invalid value: Empty attribute name for key {}", kNames, key));
   }
-  if (name.size() > kNameBytesMax) {
-    return ValidationError(
-        fmt::format("{} contains invalid value: An attribute name has at most {} bytes; key: {}",
-                    kNames, kNameBytesMax, key));
+  if (name.size() > values::kNameBytesMax) {
+    return ValidationError(fmt::format("{} for key {}", values::kNameTooLarge, key));
   }
   return {};
 }
@@ -76,21 +74,25 @@ const std::string* Substitutions::Name(std::string_view placeholder) {
   if (name == names_.end()) {
     return nullptr;
   }
-  Use(placeholder);
+  Use(placeholder, name->second.size());
   return &name->second;
 }
 
 const values::Value* Substitutions::Value(std::string_view placeholder) {
   const values::Value* const value = std::as_const(values_).Find(placeholder);
   if (value != nullptr) {
-    Use(placeholder);
+    const std::size_t memory = values::SizeOf(*value) + values::MemberMemoryOf(*value);
+    value_memory_ += memory;
+    Use(placeholder, memory);
   }
   return value;
 }
 
-void Substitutions::Use(std::string_view placeholder) {
+void Substitutions::Use(std::string_view placeholder, std::size_t memory) {
   if (used_.find(placeholder) == used_.end()) {
     used_.emplace(placeholder);
+  } else {
+    repeated_memory_ += memory;
   }
 }
 

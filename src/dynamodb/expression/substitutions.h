@@ -2,6 +2,7 @@
 // placeholder that is defined but not used.
 #pragma once
 
+#include <cstddef>
 #include <map>
 #include <set>
 #include <string>
@@ -30,12 +31,19 @@ class Substitutions {
   // Fails if a placeholder is unused. Call it after parsing all expressions of the request.
   Status CheckAllUsed() const;
 
+  // An expression holds a copy for each use of a placeholder. These return the estimated memory of
+  // the copies of all values so far, and of the copies of names and values after their first use.
+  std::size_t value_memory() const { return value_memory_; }
+  std::size_t repeated_memory() const { return repeated_memory_; }
+
  private:
-  void Use(std::string_view placeholder);
+  void Use(std::string_view placeholder, std::size_t memory);
 
   std::map<std::string, std::string> names_;
   values::Map values_;
   std::set<std::string, std::less<>> used_;
+  std::size_t value_memory_ = 0;
+  std::size_t repeated_memory_ = 0;
 };
 
 }  // namespace holdfast::expression

@@ -8,6 +8,26 @@
 namespace holdfast::dynamodb {
 namespace {
 
+// These bound the message for a request with very many violations, or with very long values.
+constexpr std::size_t kListedViolationsMax = 300;
+constexpr std::size_t kQuotedBytesMax = 16'384;
+
+// Cuts a long text at the start of a UTF-8 character.
+std::string Abbreviate(std::string_view text) {
+  if (text.size() <= kQuotedBytesMax) {
+    return std::string(text);
+  }
+  std::size_t size = kQuotedBytesMax;
+  while (size > 0 && (static_cast<unsigned char>(text[size]) & 0xC0U) == 0x80U) {
+    --size;
+  }
+  return fmt::format("{}...", text.substr(0, size));
+}
+
+std::string Quote(std::string_view text) {
+  return fmt::format("'{}'", Abbreviate(text));
+}
+
 std::string LengthLimit(std::size_t length, std::size_t low, std::size_t high) {
   return length < low ? fmt::format("have length greater than or equal to {}", low)
                       : fmt::format("have length less than or equal to {}", high);
@@ -16,8 +36,11 @@ std::string LengthLimit(std::size_t length, std::size_t low, std::size_t high) {
 }  // namespace
 
 void Constraints::Add(std::string_view shown, std::string_view path, std::string_view constraint) {
+  if (++count_ > kListedViolationsMax) {
+    return;
+  }
   violations_.push_back(fmt::format("Value {}{}at '{}' failed to satisfy constraint: {}", shown,
-                                    shown.empty() ? "" : " ", path, constraint));
+                                    shown.empty() ? "" : " ", Abbreviate(path), constraint));
 }
 
 void Constraints::AddMember(std::string_view shown, std::string_view path, std::string_view must) {
@@ -31,7 +54,7 @@ void Constraints::NotNull(std::string_view path) {
 void Constraints::Enum(std::string_view value, std::string_view path,
                        std::initializer_list<std::string_view> allowed) {
   if (std::find(allowed.begin(), allowed.end(), value) == allowed.end()) {
-    AddMember(fmt::format("'{}'", value), path,
+    AddMember(Quote(value), path,
               fmt::format("satisfy enum value set: [{}]", fmt::join(allowed, ", ")));
   }
 }
@@ -39,7 +62,7 @@ void Constraints::Enum(std::string_view value, std::string_view path,
 void Constraints::Length(std::string_view shown, std::string_view path, std::size_t length,
                          std::size_t low, std::size_t high) {
   if (length < low || length > high) {
-    AddMember(fmt::format("'{}'", shown), path, LengthLimit(length, low, high));
+    AddMember(Quote(shown), path, LengthLimit(length, low, high));
   }
 }
 
@@ -62,8 +85,7 @@ void Constraints::Range(std::int64_t value, std::string_view path, std::optional
 }
 
 void Constraints::Pattern(std::string_view value, std::string_view path, std::string_view pattern) {
-  AddMember(fmt::format("'{}'", value), path,
-            fmt::format("satisfy regular expression pattern: {}", pattern));
+  AddMember(Quote(value), path, fmt::format("satisfy regular expression pattern: {}", pattern));
 }
 
 void Constraints::Name(std::string_view value, std::string_view path) {
@@ -74,7 +96,7 @@ void Constraints::Name(std::string_view value, std::string_view path) {
 }
 
 void Constraints::MapKeys(std::string_view shown, std::string_view path) {
-  Add(fmt::format("'{}'", shown), path,
+  Add(Quote(shown), path,
       fmt::format(
           "Map keys must satisfy constraint: [Member must have length less than or equal to "
           "{}, Member must have length greater than or equal to {}, Member must satisfy "
@@ -84,7 +106,7 @@ void Constraints::MapKeys(std::string_view shown, std::string_view path) {
 
 void Constraints::MapValues(std::string_view shown, std::string_view path, std::size_t low,
                             std::size_t high) {
-  Add(fmt::format("'{}'", shown), path,
+  Add(Quote(shown), path,
       fmt::format("Map value must satisfy constraint: [Member must have length less than or equal "
                   "to {}, Member must have length greater than or equal to {}]",
                   high, low));
@@ -94,10 +116,9 @@ Status Constraints::Check() const {
   if (violations_.empty()) {
     return {};
   }
-  return InvalidArgument(
-      "request", "the API of DynamoDB",
-      fmt::format("{} validation error{} detected: {}", violations_.size(),
-                  violations_.size() == 1 ? "" : "s", fmt::join(violations_, "; ")));
+  return InvalidArgument("request", "the API of DynamoDB",
+                         fmt::format("{} validation error{} detected: {}", count_,
+                                     count_ == 1 ? "" : "s", fmt::join(violations_, "; ")));
 }
 
 }  // namespace holdfast::dynamodb

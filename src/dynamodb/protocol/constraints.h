@@ -55,7 +55,8 @@ class Constraints {
  private:
   void Add(std::string_view shown, std::string_view path, std::string_view constraint);
   void AddMember(std::string_view shown, std::string_view path, std::string_view must);
-  std::vector<std::string> violations_;
+  std::vector<std::string> violations_;  // only the first ones, if there are very many
+  std::size_t count_ = 0;
 };
 
 }  // namespace holdfast::dynamodb

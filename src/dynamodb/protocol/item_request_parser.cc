@@ -12,6 +12,7 @@
 #include "dynamodb/protocol/legacy.h"
 #include "dynamodb/protocol/operation.h"
 #include "dynamodb/protocol/value_types.h"
+#include "dynamodb/values/limits.h"
 
 namespace holdfast::dynamodb {
 namespace {
@@ -181,9 +182,10 @@ ItemRequestParser::ItemRequestParser(const JsonObject& json, OperationKind kind)
 
 void ItemRequestParser::Fail(std::string_view message) {
   if (error_.empty()) {
-    error_ = kind_ == OperationKind::kWrite
-                 ? fmt::format("1 validation error detected: {}", message)
-                 : std::string(message);
+    const bool has_prefix =
+        kind_ == OperationKind::kWrite && message != kItemTooLarge && message != kUpdateTooLarge;
+    error_ =
+        has_prefix ? fmt::format("1 validation error detected: {}", message) : std::string(message);
   }
 }
 
@@ -222,8 +224,14 @@ void ItemRequestParser::CheckPlaceholders(const std::vector<std::string_view>& e
 void ItemRequestParser::ReadPlaceholders() {
   std::map<std::string, std::string> names;
   if (const Json* json = FindNonNull(json_, kNames)) {
+    std::size_t bytes = 0;
     for (const JsonMember& member : json->As<JsonObject>()->members) {
-      names[member.name] = *member.value.As<std::string>();
+      const std::string& name = *member.value.As<std::string>();
+      bytes += member.name.size() + name.size();
+      if (bytes > kSubstitutionBytesMax) {
+        return Fail("ExpressionAttributeNames exceeds max size");
+      }
+      names[member.name] = name;
     }
     if (names.empty()) {
       return Fail("ExpressionAttributeNames must not be empty");
@@ -231,25 +239,18 @@ void ItemRequestParser::ReadPlaceholders() {
   }
   values::Map values;
   if (const Json* json = FindNonNull(json_, kValues)) {
-    for (const JsonMember& member : json->As<JsonObject>()->members) {
-      Result<values::Value> value = ValueFromJson(member.value, MessageStyleOf(kind_));
-      if (!value.ok()) {
-        return Fail(
-            UsesOlderMessages(kind_)
-                ? fmt::format("ExpressionAttributeValues contains invalid value: {} for key {}",
-                              value.error().message, member.name)
-                : value.error().message);
-      }
-      values.Set(member.name, std::move(*value));
-    }
+    values = ValueOrFail(PlaceholderValuesFromJson(*json->As<JsonObject>(), MessageStyleOf(kind_)));
     if (values.empty()) {
-      return Fail("ExpressionAttributeValues must not be empty");
+      return Fail("ExpressionAttributeValues must not be empty");  // An earlier error is kept.
     }
   }
   bytes_ += values::SizeOf(values);
   substitutions_ = expression::Substitutions(std::move(names), std::move(values));
   if (const Status valid = substitutions_.Check(); !valid) {
-    Fail(valid.error().message);
+    const std::string& message = valid.error().message;
+    Fail(kind_ == OperationKind::kTransaction && message.starts_with(values::kNameTooLarge)
+             ? fmt::format("{} contains invalid value: {}", kNames, message)
+             : message);
   }
 }
 
@@ -304,35 +305,37 @@ void ItemRequestParser::CheckAllPlaceholdersUsed() {
 }
 
 values::Map ItemRequestParser::ParseKey(std::string_view parameter) {
-  return ParseAttributes(FindNonNull(json_, parameter));
+  return ParseKeyAttributes(FindNonNull(json_, parameter));
 }
 
 std::vector<values::Map> ItemRequestParser::ParseKeys() {
   std::vector<values::Map> keys;
   if (const Json* list = FindNonNull(json_, "Keys")) {
     for (const Json& key : *list->As<JsonArray>()) {
-      keys.push_back(ParseAttributes(&key));
+      keys.push_back(ParseKeyAttributes(&key));
     }
   }
   return keys;
 }
 
 values::Map ItemRequestParser::ParseItem() {
-  const std::size_t others = bytes_;
-  values::Map item = ParseAttributes(FindNonNull(json_, "Item"));
-  if (bytes_ - others > values::kItemBytesMax && error_.empty()) {
-    error_ = "Item size has exceeded the maximum allowed size";
-  }
-  return item;
-}
-
-values::Map ItemRequestParser::ParseAttributes(const Json* json) {
+  const Json* json = FindNonNull(json_, "Item");
   if (json == nullptr || !error_.empty()) {
     return {};
   }
-  values::Map item = ValueOrFail(ItemFromJson(*json->As<JsonObject>(), MessageStyleOf(kind_)));
+  values::Map item = ValueOrFail(
+      ItemFromJson(*json->As<JsonObject>(), MessageStyleOf(kind_), values::kItemBytesMax));
   bytes_ += values::SizeOf(item);
   return item;
+}
+
+values::Map ItemRequestParser::ParseKeyAttributes(const Json* json) {
+  if (json == nullptr || !error_.empty()) {
+    return {};
+  }
+  values::Map key = ValueOrFail(KeyFromJson(*json->As<JsonObject>(), MessageStyleOf(kind_)));
+  bytes_ += values::SizeOf(key);
+  return key;
 }
 
 }  // namespace holdfast::dynamodb

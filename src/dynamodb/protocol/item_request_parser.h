@@ -74,12 +74,14 @@ class ItemRequestParser {
 
   // Returns the total size of the parsed items, keys and values, as DynamoDB counts it.
   std::size_t bytes() const { return bytes_; }
+  // Returns the memory that the expressions occupy because they use placeholders more than once.
+  std::size_t repeated_memory() const { return substitutions_.repeated_memory(); }
 
  private:
   void CheckLegacyNotMixed(const std::vector<std::string_view>& expressions);
   void CheckPlaceholders(const std::vector<std::string_view>& expressions);
   void ReadPlaceholders();
-  values::Map ParseAttributes(const Json* json);
+  values::Map ParseKeyAttributes(const Json* json);
   // Returns the value, or records the error and returns an empty value.
   template <typename T>
   T ValueOrFail(Result<T>&& result);

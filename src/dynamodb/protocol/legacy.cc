@@ -11,6 +11,7 @@
 
 #include <fmt/format.h>
 
+#include "dynamodb/values/limits.h"
 #include "dynamodb/values/value.h"
 
 namespace holdfast::dynamodb {
@@ -23,8 +24,6 @@ using values::Type;
 using values::Value;
 using Values = std::vector<Value>;
 
-constexpr std::size_t kNameBytesMax = 65'535;
-
 Error LegacyError(std::string message) {
   return InvalidArgument({}, {}, std::move(message));
 }
@@ -32,6 +31,15 @@ template <typename... Args>
 Error InvalidLegacyParameter(fmt::format_string<Args...> format, Args&&... args) {
   return LegacyError("One or more parameter values were invalid: " +
                      fmt::format(format, std::forward<Args>(args)...));
+}
+
+Status CheckAttributeName(std::string_view name) {
+  if (name.empty()) {
+    return InvalidLegacyParameter("An attribute name has 1 to {} bytes", values::kNameBytesMax);
+  }
+  return name.size() > values::kNameBytesMax
+             ? Status(LegacyError(std::string(values::kNameTooLarge)))
+             : Status();
 }
 
 // ---- JSON.
@@ -50,8 +58,8 @@ Result<Entries> ReadEntries(const JsonObject& request, std::string_view paramete
   Entries entries;
   if (const auto* const object = FindMember<JsonObject>(request, parameter)) {
     for (const JsonMember& member : object->members) {
-      if (member.name.empty() || member.name.size() > kNameBytesMax) {
-        return InvalidLegacyParameter("An attribute name has 1 to {} bytes", kNameBytesMax);
+      if (const Status status = CheckAttributeName(member.name); !status) {
+        return status.error();
       }
       if (const auto* const entry = member.value.As<JsonObject>()) {
         entries[member.name] = entry;
@@ -267,8 +275,9 @@ Status CheckOperatorOfEntries(const JsonObject& request, std::size_t entries) {
                            "two or more elements");
 }
 
+// `room` is the size that the remaining values to store may have.
 Status AddUpdate(std::string_view attribute, const JsonObject& entry, MessageStyle style,
-                 expression::Update& update) {
+                 std::size_t& room, expression::Update& update) {
   const auto* const text = FindMember<std::string>(entry, "Action");
   const std::string_view action = text == nullptr ? "PUT" : std::string_view(*text);
   if (action != "PUT" && action != "ADD" && action != "DELETE") {
@@ -287,10 +296,13 @@ Status AddUpdate(std::string_view attribute, const JsonObject& entry, MessageSty
     update.remove.push_back(std::move(path));
     return {};
   }
-  Result<Value> value = ValueFromJson(*json, style);
+  const bool stores = action != "DELETE";
+  Result<Value> value = ValueFromJson(*json, style, stores ? room : kNoSizeLimit);
   if (!value) {
-    return value.error();
+    return value.error().message == kItemTooLarge ? LegacyError(std::string(kUpdateTooLarge))
+                                                  : value.error();
   }
+  room -= stores ? values::SizeOf(*value) : 0;
   const Type type = value->type();
   const bool is_set =
       type == Type::kStringSet || type == Type::kNumberSet || type == Type::kBinarySet;
@@ -354,8 +366,9 @@ Result<expression::Update> LegacyUpdate(const JsonObject& request, MessageStyle 
   }
   expression::Update update;
   update.legacy = true;
+  std::size_t room = values::kItemBytesMax;
   for (const auto& [attribute, entry] : *entries) {
-    if (const Status status = AddUpdate(attribute, *entry, style, update); !status) {
+    if (const Status status = AddUpdate(attribute, *entry, style, room, update); !status) {
       return status.error();
     }
   }
@@ -379,8 +392,8 @@ Result<std::optional<std::vector<Path>>> LegacyProjection(const JsonObject& requ
     if (name == nullptr) {
       continue;
     }
-    if (name->empty() || name->size() > kNameBytesMax) {
-      return InvalidLegacyParameter("An attribute name has 1 to {} bytes", kNameBytesMax);
+    if (const Status status = CheckAttributeName(*name); !status) {
+      return status.error();
     }
     if (!seen.insert(*name).second) {
       return InvalidLegacyParameter("Duplicate value in attribute name: {}", *name);

@@ -16,6 +16,10 @@
 
 namespace holdfast::dynamodb {
 
+// LegacyUpdate fails with this message as soon as the values to store exceed the size of an item.
+inline constexpr std::string_view kUpdateTooLarge =
+    "Item size to update has exceeded the maximum allowed size";
+
 // `parameter` is Expected, QueryFilter, ScanFilter or KeyConditions. ConditionalOperator joins the
 // entries of the first three. Returns nullopt if the request has no such condition.
 Result<std::optional<expression::Condition>> LegacyCondition(

@@ -66,6 +66,7 @@ class MemberReader {
   // container type.
   void ReportWrongType(const Json& value, std::string_view wanted) const;
   void ReportWrongType(std::string text) const;
+  bool has_wrong_type() const { return !errors_->wrong_type.empty(); }
 
  private:
   const Json* Find(std::string_view name) const;

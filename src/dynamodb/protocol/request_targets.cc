@@ -4,11 +4,15 @@
 #include "dynamodb/items/keys.h"
 #include "dynamodb/items/schema.h"
 #include "dynamodb/protocol/item_responses.h"
+#include "dynamodb/protocol/request_json.h"
 #include "dynamodb/protocol/service.h"
 #include "dynamodb/protocol/value_json.h"
 
 namespace holdfast::dynamodb {
 namespace {
+
+// No valid request has more tables or items.
+constexpr std::size_t kTargetsMax = 100;
 
 // Returns the attributes whose type and size allow them to be part of a key. Which of them really
 // are depends on the table.
@@ -73,13 +77,18 @@ class TargetFinder {
   }
 
   void AddTable(const std::string& name) {
-    if (std::find(targets_.tables.begin(), targets_.tables.end(), name) == targets_.tables.end()) {
+    if (targets_.tables.size() < kTargetsMax &&
+        std::find(targets_.tables.begin(), targets_.tables.end(), name) == targets_.tables.end()) {
       targets_.tables.push_back(name);
     }
   }
 
   void AddKey(const JsonObject& attributes, const std::string& table) {
-    const Result<values::Map> item = ItemFromJson(attributes);
+    if (targets_.keys.size() == kTargetsMax) {
+      return;
+    }
+    const Result<values::Map> item =
+        ItemFromJson(attributes, MessageStyle::kCurrent, values::kItemBytesMax);
     const items::Table* known = store_ == nullptr ? nullptr : store_->FindTable(table);
     targets_.keys.push_back(!item.ok() ? std::string()
                             : known == nullptr
@@ -95,7 +104,7 @@ class TargetFinder {
 
 RequestTargets FindTargets(const ApiRequest& api_request, const items::Store* store) {
   TargetFinder finder(store);
-  if (const Result<Json> body = ParseJson(api_request.body); body.ok()) {
+  if (const Result<Json> body = ParseRequest(api_request.body); body.ok()) {
     finder.Visit(*body, {});
   }
   return finder.Take();

@@ -7,6 +7,7 @@
 #include "dynamodb/protocol/item_operations.h"
 #include "dynamodb/protocol/json.h"
 #include "dynamodb/protocol/operation.h"
+#include "dynamodb/protocol/request_json.h"
 
 namespace holdfast::dynamodb {
 namespace {
@@ -31,7 +32,7 @@ class Service::Operations {
       return ErrorResponse(400, "UnknownOperationException",
                            "holdfast-dynamodb has no operation " + api_request.operation);
     }
-    Result<Json> body = ParseJson(api_request.body);
+    const Result<Json> body = ParseRequest(api_request.body);
     if (!body.ok()) {
       return ErrorResponse(400, "SerializationException", body.error().message);
     }
@@ -41,7 +42,7 @@ class Service::Operations {
     }
     ApiResponse response = operation({store_, options_, api_request, now, hold}, *request);
     if (response.held.has_value()) {
-      held_.emplace(*response.held, Held{api_request, std::move(*body)});
+      held_.emplace(*response.held, api_request);
       return response;
     }
     if (const Json* table = request->Find("TableName");
@@ -57,21 +58,17 @@ class Service::Operations {
     if (found == held_.end()) {
       return ErrorResponse(500, "InternalServerError", "no such transaction is held");
     }
-    const Held finished = std::move(found->second);
+    const ApiRequest finished = std::move(found->second);
     held_.erase(found);
-    return FinishTransactWriteItems({store_, options_, finished.api_request, now},
-                                    *finished.request.As<JsonObject>(), held);
+    const Result<Json> body = ParseRequest(finished.body);  // Handle has accepted it.
+    return FinishTransactWriteItems({store_, options_, finished, now}, *body->As<JsonObject>(),
+                                    held);
   }
 
  private:
-  struct Held {
-    ApiRequest api_request;
-    Json request;
-  };
-
   items::Store& store_;
   const Options options_;
-  std::map<std::uint64_t, Held> held_;
+  std::map<std::uint64_t, ApiRequest> held_;
 };
 
 Service::Service(items::Store& store, const Options& options)

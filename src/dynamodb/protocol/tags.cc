@@ -2,6 +2,8 @@
 #include "dynamodb/protocol/tags.h"
 
 #include <algorithm>
+#include <set>
+#include <string_view>
 
 #include "dynamodb/protocol/table_operations.h"
 #include "dynamodb/protocol/table_schema.h"
@@ -100,8 +102,8 @@ Tags ReadTags(const MemberReader& request) {
 }
 
 std::optional<items::Failure> CheckTags(const Tags& tags) {
-  for (auto tag = tags.begin(); tag != tags.end(); ++tag) {
-    const auto& [key, value] = *tag;
+  std::set<std::string_view> keys;
+  for (const auto& [key, value] : tags) {
     if (key.empty() || !IsTagText(key, kKeyMax)) {
       return MakeFailure("The Tag Key provided is invalid, Key: " + ShowTagText(key));
     }
@@ -111,7 +113,7 @@ std::optional<items::Failure> CheckTags(const Tags& tags) {
     if (key.starts_with("aws:")) {
       return MakeFailure("Tag Key cannot be prefixed with aws:, Key: " + key);
     }
-    if (std::any_of(tags.begin(), tag, [&k = key](const auto& one) { return one.first == k; })) {
+    if (!keys.insert(key).second) {
       return MakeFailure("Duplicate Tag Keys provided as input: Duplicate Tag Key found " + key);
     }
   }

@@ -18,6 +18,9 @@ constexpr std::size_t kActionsMax = 100;
 constexpr std::size_t kTokenMax = 36;
 constexpr std::size_t kBytesMax = std::size_t{4} << 20U;
 constexpr std::string_view kTooLarge = "Transaction payload size cannot exceed 4 MB";
+// Expressions hold a copy for each use of a placeholder. This bounds the memory of the copies after
+// the first, in all actions together.
+constexpr std::size_t kRepeatedMemoryMax = std::size_t{20} << 20U;
 
 // Returns the elements of TransactItems, and records an error if it is absent or invalid.
 std::vector<MemberReader> ReadTransactItems(const MemberReader& members) {
@@ -86,6 +89,7 @@ items::Action ParseAction(const ActionRequest& requested, ItemRequestParser& par
 std::optional<ApiResponse> ParseActions(const std::vector<ActionRequest>& all,
                                         std::vector<items::Action>& actions) {
   std::size_t bytes = 0;
+  std::size_t repeated_memory = 0;
   for (const ActionRequest& requested : all) {
     ItemRequestParser parser(*requested.json, OperationKind::kTransaction);
     actions.push_back(ParseAction(requested, parser));
@@ -93,8 +97,12 @@ std::optional<ApiResponse> ParseActions(const std::vector<ActionRequest>& all,
       return rejection;
     }
     bytes += parser.bytes();
+    repeated_memory += parser.repeated_memory();
+    if (bytes > kBytesMax || repeated_memory > kRepeatedMemoryMax) {
+      return ValidationResponse(kTooLarge);
+    }
   }
-  return bytes > kBytesMax ? std::optional(ValidationResponse(kTooLarge)) : std::nullopt;
+  return std::nullopt;
 }
 
 ApiResponse TransactionResponse(const items::TransactionResult& transacted, CapacityDetail capacity,

@@ -4,16 +4,14 @@
 #include <array>
 #include <type_traits>
 
+#include "dynamodb/values/limits.h"
+
 namespace holdfast::values {
 namespace {
 
-constexpr std::array<const char*, 10> kTypeNames{"S", "N", "B",  "BOOL", "NULL",
-                                                 "M", "L", "SS", "NS",   "BS"};
+constexpr std::array<std::string_view, 10> kTypeNames{"S", "N", "B",  "BOOL", "NULL",
+                                                      "M", "L", "SS", "NS",   "BS"};
 static_assert(kTypeNames.size() == std::variant_size_v<decltype(Value::data)>);
-
-// The overhead that DynamoDB counts for a map or list, and for each of its members.
-constexpr std::size_t kContainerBytes = 3;
-constexpr std::size_t kMemberBytes = 1;
 
 constexpr std::size_t kFewAttributes = 16;
 
@@ -62,7 +60,7 @@ struct NameBefore {
 }  // namespace
 
 const char* TypeName(Type type) {
-  return kTypeNames[static_cast<std::size_t>(type)];
+  return kTypeNames[static_cast<std::size_t>(type)].data();  // The literals end with a zero.
 }
 
 std::optional<Type> ParseType(std::string_view name) {
@@ -156,6 +154,26 @@ std::size_t SizeOf(const Map& item) {
     size += attribute.name.size() + SizeOf(attribute.value);
   }
   return size;
+}
+
+std::size_t MemberMemoryOf(const Value& value) {
+  std::size_t bytes = 0;
+  if (const auto* map = value.As<Map>()) {
+    for (const Attribute& attribute : *map) {
+      bytes += sizeof attribute + MemberMemoryOf(attribute.value);
+    }
+  } else if (const auto* list = value.As<List>()) {
+    for (const Value& member : *list) {
+      bytes += sizeof member + MemberMemoryOf(member);
+    }
+  } else if (const auto* strings = value.As<StringSet>()) {
+    bytes = sizeof(std::string) * strings->members.size();
+  } else if (const auto* numbers = value.As<NumberSet>()) {
+    bytes = sizeof(Decimal) * numbers->members.size();
+  } else if (const auto* binaries = value.As<BinarySet>()) {
+    bytes = sizeof(std::string) * binaries->members.size();
+  }
+  return bytes;
 }
 
 int DepthOf(const Value& value) {
