@@ -2,6 +2,8 @@
 // item. The caller adds the name of the request parameter to error messages.
 #pragma once
 
+#include <cstddef>
+
 #include "dynamodb/expression/condition.h"
 #include "dynamodb/expression/postfix.h"
 #include "dynamodb/expression/resolver.h"
@@ -9,6 +11,9 @@
 #include "holdfast/result.h"
 
 namespace holdfast::expression {
+
+// Fails if an expression has more operators and function calls than DynamoDB allows.
+Status CheckOperatorCount(std::size_t operators);
 
 Result<Condition> BuildCondition(const Program& program, Resolver& resolver);
 Result<Update> BuildUpdate(const Program& program, Resolver& resolver);

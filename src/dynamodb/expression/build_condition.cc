@@ -134,9 +134,8 @@ class ConditionBuilder {
         conditions_.back() = Condition{};
       }
     }
-    if (operators > kOperatorsMax) {
-      return ValidationError(
-          fmt::format("The expression contains too many operators; operator count: {}", operators));
+    if (const Status status = CheckOperatorCount(operators); !status) {
+      return status.error();
     }
     return std::move(conditions_.back());
   }
@@ -324,6 +323,14 @@ Status ConditionBuilder::ProcessTypeTest(Operands operands) {
 }
 
 }  // namespace
+
+Status CheckOperatorCount(std::size_t operators) {
+  if (operators > kOperatorsMax) {
+    return ValidationError(
+        fmt::format("The expression contains too many operators; operator count: {}", operators));
+  }
+  return {};
+}
 
 Result<Condition> BuildCondition(const Program& program, Resolver& resolver) {
   return ConditionBuilder(resolver).Run(program);

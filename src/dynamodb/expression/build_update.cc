@@ -220,7 +220,15 @@ std::vector<const Path*> UpdateBuilder::TargetsAsWritten(const Program& program)
 }  // namespace
 
 Result<Update> BuildUpdate(const Program& program, Resolver& resolver) {
-  return UpdateBuilder(resolver).Run(program);
+  Result<Update> update = UpdateBuilder(resolver).Run(program);
+  const auto operators = std::count_if(program.begin(), program.end(), [](const Instruction& one) {
+    return one.kind == Instruction::Kind::kSum || one.kind == Instruction::Kind::kCall;
+  });
+  if (const Status status = CheckOperatorCount(static_cast<std::size_t>(operators));
+      update && !status) {
+    return status.error();
+  }
+  return update;
 }
 
 }  // namespace holdfast::expression

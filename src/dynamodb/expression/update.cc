@@ -270,7 +270,14 @@ class UpdateApplier {
 
 Status UpdateApplier::Prepare() {
   writes_.reserve(update_.set.size());
+  std::size_t bytes = 0;
   for (const Assignment& assignment : update_.set) {
+    // A short expression can copy a large attribute hundreds of times, so stop as soon as the
+    // values no longer fit into an item. The caller checks the size of the result.
+    bytes += writes_.empty() ? 0 : values::SizeOf(writes_.back().value);
+    if (bytes > values::kItemBytesMax) {
+      return ValidationError("Item size to update has exceeded the maximum allowed size");
+    }
     Result<Value> value = Evaluate(assignment.value, item_);
     if (!value) {
       return value.error();

@@ -218,6 +218,7 @@ Outcome<std::vector<GetResult>> Reader::TransactGet(const std::vector<Get>& gets
   }
   HF_CHECK(storage_keys.size() == gets.size(), "each read has a storage key");
   std::vector<GetResult> found;
+  std::size_t bytes = 0;
   for (std::size_t i = 0; i < gets.size(); ++i) {
     Outcome<GetResult> one = FindAt(*catalog_->Find(gets[i].table), storage_keys[i], gets[i], true);
     if (auto* failure = std::get_if<Failure>(&one)) {
@@ -225,6 +226,10 @@ Outcome<std::vector<GetResult>> Reader::TransactGet(const std::vector<Get>& gets
     }
     found.push_back(std::get<GetResult>(std::move(one)));
     found.back().consumed.table_units *= 2;
+    bytes += found.back().bytes;
+    if (bytes > kTransactionBytesMax) {
+      return ValidationFailure(std::string(kTransactionTooLarge));
+    }
   }
   return found;
 }

@@ -32,7 +32,8 @@ class Reader {
   // Reads one item. A missing item is not a failure.
   Outcome<GetResult> Find(const Get& get) const;
   // Reads several items and returns them in request order. If a key is invalid or an item is locked
-  // by a held transaction, the whole call fails with kCanceled.
+  // by a held transaction, the whole call fails with kCanceled. If the items together have more
+  // than kTransactionBytesMax, it fails with kValidation.
   Outcome<std::vector<GetResult>> TransactGet(const std::vector<Get>& gets) const;
   // These read one page, which ends at the limit or after 1 MB of items, counted before filtering.
   Outcome<Page> Find(const Query& query) const;

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <variant>
 #include <vector>
 
@@ -45,6 +46,10 @@ struct ConditionCheck {
   std::optional<expression::Condition> condition = {};
 };
 using Action = std::variant<Put, Update, Delete, ConditionCheck>;
+
+// The limit for the payload of a write transaction, and for the items of a read transaction.
+constexpr std::size_t kTransactionBytesMax = std::size_t{4} << 20U;
+constexpr std::string_view kTransactionTooLarge = "Transaction payload size cannot exceed 4 MB";
 
 struct Transaction {
   std::vector<Action> actions = {};

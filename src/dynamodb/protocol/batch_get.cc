@@ -195,12 +195,12 @@ ApiResponse BatchGetItem(const Context& context, const JsonObject& request) {
       return *std::move(rejection);
     }
     keys += reads.keys.size();
+    if (keys > kReadsMax) {
+      return ValidationResponse("Too many items requested for the BatchGetItem call");
+    }
   }
   if (std::optional<ApiResponse> rejection = CheckProjectionStyles(tables)) {
     return *std::move(rejection);
-  }
-  if (keys > kReadsMax) {
-    return ValidationResponse("Too many items requested for the BatchGetItem call");
   }
   const items::Reader reader = context.store.Read();
   if (std::optional<ApiResponse> rejection = CheckKeys(tables, reader)) {

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "common/json/reader/scanner.h"
 #include "dynamodb/keyspace/memory_keyspace.h"
 #include "dynamodb/protocol/json.h"
 #include "dynamodb/protocol/service.h"
@@ -53,6 +54,8 @@ void HandleLines(std::string_view input) {
     const ApiResponse response = service.Handle(api_request, kNow);
     Expect(response.status == 200 || response.status == 400);
     Expect(ParseJson(response.body).ok());
+    // Only large requests use the scanner, so it is compared with the parser here.
+    Expect(json::CheckJson(api_request.body).ok() == ParseJson(api_request.body).ok());
     FindTargets(api_request);
   }
 }

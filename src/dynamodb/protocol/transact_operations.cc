@@ -16,8 +16,9 @@ namespace {
 
 constexpr std::size_t kActionsMax = 100;
 constexpr std::size_t kTokenMax = 36;
-constexpr std::size_t kBytesMax = std::size_t{4} << 20U;
-constexpr std::string_view kTooLarge = "Transaction payload size cannot exceed 4 MB";
+// Expressions hold a copy for each use of a placeholder. This bounds the memory of the copies after
+// the first, in all actions together.
+constexpr std::size_t kRepeatedMemoryMax = std::size_t{20} << 20U;
 
 // Returns the elements of TransactItems, and records an error if it is absent or invalid.
 std::vector<MemberReader> ReadTransactItems(const MemberReader& members) {
@@ -86,6 +87,7 @@ items::Action ParseAction(const ActionRequest& requested, ItemRequestParser& par
 std::optional<ApiResponse> ParseActions(const std::vector<ActionRequest>& all,
                                         std::vector<items::Action>& actions) {
   std::size_t bytes = 0;
+  std::size_t repeated_memory = 0;
   for (const ActionRequest& requested : all) {
     ItemRequestParser parser(*requested.json, OperationKind::kTransaction);
     actions.push_back(ParseAction(requested, parser));
@@ -93,8 +95,12 @@ std::optional<ApiResponse> ParseActions(const std::vector<ActionRequest>& all,
       return rejection;
     }
     bytes += parser.bytes();
+    repeated_memory += parser.repeated_memory();
+    if (bytes > items::kTransactionBytesMax || repeated_memory > kRepeatedMemoryMax) {
+      return ValidationResponse(items::kTransactionTooLarge);
+    }
   }
-  return bytes > kBytesMax ? std::optional(ValidationResponse(kTooLarge)) : std::nullopt;
+  return std::nullopt;
 }
 
 ApiResponse TransactionResponse(const items::TransactionResult& transacted, CapacityDetail capacity,
@@ -194,14 +200,11 @@ ApiResponse Transact(const Context& context, const JsonObject& request,
 
 // ---- TransactGetItems.
 
-using Projection = std::optional<std::vector<expression::Path>>;
-
 std::optional<ApiResponse> ParseActions(const std::vector<MemberReader>& all,
-                                        std::vector<items::Get>& gets,
-                                        std::vector<Projection>& projections) {
+                                        std::vector<items::Get>& gets) {
   for (std::size_t i = 0; i < all.size(); ++i) {
     ItemRequestParser parser(all[i].json(), OperationKind::kTransaction);
-    projections.push_back(parser.ParseProjection());
+    gets[i].projection = parser.ParseProjection();
     parser.CheckAllPlaceholdersUsed();
     gets[i].key = parser.ParseKey();
     if (std::optional<ApiResponse> rejection = parser.Rejection()) {
@@ -211,37 +214,24 @@ std::optional<ApiResponse> ParseActions(const std::vector<MemberReader>& all,
   return std::nullopt;
 }
 
-ApiResponse TransactGetResponse(const std::vector<items::GetResult>& all,
-                                const std::vector<Projection>& projections,
-                                CapacityDetail capacity) {
-  std::size_t bytes = 0;
+ApiResponse TransactGetResponse(const std::vector<items::GetResult>& all, CapacityDetail capacity) {
   ConsumedByTable consumed;
   JsonWriter out;
   out.BeginObject();
   out.Name("Responses");
   out.BeginArray();
-  for (std::size_t i = 0; i < all.size(); ++i) {
-    const items::GetResult& found = all[i];
+  for (const items::GetResult& found : all) {
     AddConsumed(consumed, found.consumed);
     out.BeginObject();
-    if (found.item.has_value()) {
-      bytes += values::SizeOf(*found.item);
-      const Projection& paths = projections[i];
-      const values::Map item =
-          paths.has_value() ? expression::Project(*found.item, *paths) : *found.item;
-      if (!item.empty()) {
-        out.Name("Item");
-        WriteItem(item, out);
-      }
+    if (found.item.has_value() && !found.item->empty()) {
+      out.Name("Item");
+      WriteItem(*found.item, out);
     }
     out.EndObject();
   }
   out.EndArray();
   WriteConsumed(consumed, capacity, true, out);
   out.EndObject();
-  if (bytes > kBytesMax) {
-    return ValidationResponse(kTooLarge);
-  }
   ApiResponse response = OkResponse(std::move(out));
   response.half_units = TotalUnits(consumed);
   return response;
@@ -276,17 +266,16 @@ ApiResponse TransactGetItems(const Context& context, const JsonObject& request) 
   if (std::optional<ApiResponse> rejection = errors.Rejection()) {
     return *std::move(rejection);
   }
-  std::vector<Projection> projections;
-  if (std::optional<ApiResponse> rejection = ParseActions(all, gets, projections)) {
+  if (std::optional<ApiResponse> rejection = ParseActions(all, gets)) {
     return *std::move(rejection);
   }
   items::Outcome<std::vector<items::GetResult>> outcome = context.store.Read().TransactGet(gets);
   const auto* failure = std::get_if<items::Failure>(&outcome);
-  return WithTarget(failure != nullptr
-                        ? FailureResponse(*failure)
-                        : TransactGetResponse(std::get<std::vector<items::GetResult>>(outcome),
-                                              projections, capacity),
-                    gets.front().table, gets.front().key);
+  return WithTarget(
+      failure != nullptr
+          ? FailureResponse(*failure)
+          : TransactGetResponse(std::get<std::vector<items::GetResult>>(outcome), capacity),
+      gets.front().table, gets.front().key);
 }
 
 }  // namespace holdfast::dynamodb

@@ -19,6 +19,7 @@
 #include "common/http/monitoring.h"
 #include "common/http/problem.h"
 #include "common/json/reader/reader.h"
+#include "dynamodb/protocol/request_json.h"
 #include "dynamodb/server/front.h"
 
 namespace holdfast::dynamodb_server {
@@ -298,7 +299,7 @@ bool ReadBody(AdminRequest& admin) {
     admin.RespondWithError(415, "the body must be JSON, with Content-Type: application/json");
     return false;
   }
-  Result<json::Json> json = json::ParseJson(request.body);
+  Result<json::Json> json = dynamodb::ParseRequest(request.body);
   auto* object = json.ok() ? std::get_if<json::JsonObject>(&json->data) : nullptr;
   if (object == nullptr) {
     admin.RespondWithError(400, "the body is not a JSON object");

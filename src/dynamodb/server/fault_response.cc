@@ -10,6 +10,7 @@
 
 #include "common/json/reader/reader.h"
 #include "dynamodb/protocol/member_reader.h"
+#include "dynamodb/protocol/request_json.h"
 
 namespace holdfast::dynamodb_server {
 namespace {
@@ -48,7 +49,12 @@ std::vector<std::string> ListKeyTables(const Json& request) {
     for (const json::JsonMember& table : batch->members) {
       const auto* reads = Member<JsonArray>(table.value, "Keys");
       const auto* keys = reads != nullptr ? reads : table.value.As<JsonArray>();
-      tables.insert(tables.end(), keys == nullptr ? 1 : keys->size(), table.name);
+      // No valid batch has more keys or a longer name, so the limits only bound the memory.
+      constexpr std::size_t kKeysMax = 100;
+      constexpr std::size_t kNameBytesMax = 1024;
+      tables.insert(tables.end(),
+                    std::min(keys == nullptr ? 1 : keys->size(), kKeysMax - tables.size()),
+                    table.name.substr(0, kNameBytesMax));
     }
   } else {
     // A request has at most one of these, and an iterator begins with the ARN of its stream.
@@ -108,7 +114,7 @@ dynamodb::ApiResponse MakeResponse(const Fault& fault, const RequestSummary& sum
 
 RequestSummary SummarizeRequest(const dynamodb::ApiRequest& api_request,
                                 const dynamodb::RequestTargets& targets) {
-  const Result<Json> request = json::ParseJson(api_request.body);
+  const Result<Json> request = dynamodb::ParseRequest(api_request.body);
   if (!request.ok()) {
     return {.operation = api_request.operation, .targets = {}, .token = {}};
   }
