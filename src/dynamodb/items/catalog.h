@@ -9,6 +9,7 @@
 #include <set>
 #include <string>
 
+#include "dynamodb/items/clock_advances.h"
 #include "dynamodb/items/schema.h"
 #include "dynamodb/items/stream.h"
 
@@ -18,6 +19,7 @@ class Catalog {
  public:
   std::map<std::string, std::shared_ptr<const Table>, std::less<>> tables;
   StreamList streams;
+  ClockAdvances clock;
   // The storage keys of items that are locked by held transactions (see Store::Hold).
   std::set<std::string, std::less<>> held;
 

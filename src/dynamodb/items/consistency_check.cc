@@ -24,6 +24,9 @@ class Checker {
       : view_(view), findings_max_(findings_max) {}
 
   Result<ConsistencyReport> Run() {
+    if (const Result<std::optional<Format>> format = ReadFormat(view_); !format.ok()) {
+      return format.error();
+    }
     const std::string tag(1, kTableTag);
     const std::unique_ptr<keyspace::Cursor> cursor = view_.NewCursor();
     for (cursor->SeekAtLeast(tag); cursor->valid() && cursor->key().substr(0, 1) == tag;

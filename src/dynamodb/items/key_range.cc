@@ -51,11 +51,11 @@ std::optional<Failure> ResumeAfter(const values::Map& start, std::string outside
     return ValidationFailure(error->message);
   }
   const auto& storage_key = std::get<std::string>(found);
+  if (read.selects_one_item) {
+    return ValidationFailure("The provided exclusive start key is invalid");
+  }
   if (storage_key < read.begin || storage_key >= read.end) {
     return ValidationFailure(std::move(outside));
-  }
-  if (read.selects_one_item) {
-    return ValidationFailure("The query can return at most one row and cannot be restarted");
   }
   if (read.backward) {
     read.end = storage_key;

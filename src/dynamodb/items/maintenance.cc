@@ -161,14 +161,22 @@ bool Maintenance::Backfill(const keyspace::View& view, const Table& table, std::
 
 bool Maintenance::BackfillAll(const keyspace::View& view, Tables& tables, WriteBuffer& buffer,
                               int& limit) {
-  const Tables::ByName all = tables.all();  // This is a copy, because the loop replaces tables.
-  for (const auto& [name, before] : all) {
+  std::vector<std::shared_ptr<const Table>> unfinished;  // The loop below replaces tables.
+  for (const auto& [name, table] : tables.all()) {
+    if (!table->expiry_backfilled ||
+        std::any_of(table->indexes.begin(), table->indexes.end(),
+                    [](const Index& index) { return index.state == IndexState::kCreating; })) {
+      unfinished.push_back(table);
+    }
+  }
+  for (const std::shared_ptr<const Table>& before : unfinished) {
     Table table = *before;
     // Each completed backfill is recorded immediately, because the next one may reach the limit.
     const auto finish = [&] {
       WriteSet write_set;
       tables.Replace(Table(table), write_set);
       buffer.Add(std::move(write_set));
+      changed_definitions_ = true;
     };
     for (Index& index : table.indexes) {
       if (index.state == IndexState::kCreating) {
@@ -192,7 +200,7 @@ bool Maintenance::BackfillAll(const keyspace::View& view, Tables& tables, WriteB
 
 bool Maintenance::TrimStreams(const keyspace::View& view, Streams& streams, WriteBuffer& buffer,
                               WallTime now) {
-  // The clock may also have been set back.
+  // The system clock may have been set back.
   if (std::chrono::abs(now - last_trim_) < kTrimInterval) {
     return false;
   }
@@ -201,12 +209,14 @@ bool Maintenance::TrimStreams(const keyspace::View& view, Streams& streams, Writ
   streams.TrimExpired(view, now, write_set);
   const bool trimmed = !write_set.changes.empty();
   buffer.Add(std::move(write_set));
+  changed_definitions_ = changed_definitions_ || trimmed;
   return trimmed;
 }
 
 bool Maintenance::Run(keyspace::Keyspace& keyspace, Tables& tables, WriteBuffer& buffer,
                       const StorageKeySet& held, WallTime now, int limit) {
   HF_CHECK(buffer.empty(), "maintenance reads a view, which lacks uncommitted writes");
+  changed_definitions_ = false;
   // Garbage is removed first, because trimming may write the same marker again with a new value.
   bool more_garbage = RemoveGarbage(keyspace, buffer);
   const std::unique_ptr<keyspace::View> view = keyspace.NewView();

@@ -21,6 +21,10 @@ class Maintenance {
   // `held` do not expire. Returns true if more work is due.
   bool Run(keyspace::Keyspace& keyspace, Tables& tables, WriteBuffer& buffer,
            const StorageKeySet& held, WallTime now, int limit);
+  // Returns whether the last Run has changed the definition of a table or stream.
+  bool changed_definitions() const { return changed_definitions_; }
+  // Makes the next Run trim the streams, which it otherwise does once a minute.
+  void TrimSoon() { last_trim_ = {}; }
   // Restarts all backfills, which is harmless. Call it after reloading the tables.
   void Reset() { *this = {}; }
 
@@ -35,6 +39,7 @@ class Maintenance {
   // Returns true if it has marked records for removal.
   bool TrimStreams(const keyspace::View& view, Streams& streams, WriteBuffer& buffer, WallTime now);
 
+  bool changed_definitions_ = false;
   WallTime last_trim_{};
   std::map<BackfillId, std::string> positions_;  // the storage key of the last processed item
 };

@@ -9,7 +9,6 @@
 #include <fmt/ranges.h>
 
 #include "common/base/check.h"
-#include "dynamodb/items/catalog.h"
 #include "dynamodb/items/index_updates.h"
 #include "dynamodb/items/key_paths.h"
 #include "dynamodb/items/key_range.h"
@@ -46,17 +45,13 @@ Outcome<RangeRead> PrepareRangeRead(const Catalog& catalog, const Request& reque
   if (read.table == nullptr) {
     return Failure{.code = FailureCode::kNotFound, .message = kNoTable};
   }
-  read.index = request.index.empty() ? nullptr : read.table->FindIndex(request.index);
-  for (const std::optional<ActionError>& error :
-       {CheckKeyPaths(*read.table, request.projection),
-        CheckFilterKeyPaths(*read.table, read.index, request.filter)}) {
-    if (error.has_value()) {
-      return ValidationFailure(error->message);
-    }
+  if (const std::optional<ActionError> error = CheckKeyPaths(*read.table, request.projection)) {
+    return ValidationFailure(error->message);
   }
   if (request.index.empty()) {
     return read;
   }
+  read.index = read.table->FindIndex(request.index);
   if (read.index == nullptr) {
     return ValidationFailure("The table does not have the specified index: " + request.index);
   }
@@ -110,6 +105,10 @@ Outcome<Page> ExecuteRangeRead(const Catalog& catalog, const keyspace::View& vie
   auto& read = std::get<RangeRead>(prepared);
   if (std::optional<Failure> failure = SelectRange(request, read)) {
     return std::move(*failure);
+  }
+  if (const std::optional<ActionError> error =
+          CheckFilterKeyPaths(*read.table, read.index, request.filter)) {
+    return ValidationFailure(error->message);
   }
   return ReadPage(view, read);
 }
@@ -246,13 +245,13 @@ const StreamList& Reader::streams() const {
   return catalog_->streams;
 }
 
-Outcome<ShardIterator> Reader::Find(const ShardStart& start, WallTime now) const {
-  return SeekShard(*view_, catalog_->streams, start, now);
+Outcome<ShardIterator> Reader::SeekShard(const ShardStart& start, WallTime now) const {
+  return items::SeekShard(*view_, *catalog_, start, now);
 }
 
-Outcome<RecordPage> Reader::Find(const ShardIterator& iterator, std::size_t limit,
-                                 WallTime now) const {
-  return ReadShard(*view_, catalog_->streams, iterator, limit, now);
+Outcome<RecordPage> Reader::ReadShard(const ShardIterator& iterator, std::size_t limit,
+                                      WallTime now) const {
+  return items::ReadShard(*view_, *catalog_, iterator, limit, now);
 }
 
 }  // namespace holdfast::items

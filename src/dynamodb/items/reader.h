@@ -8,14 +8,13 @@
 #include <string>
 #include <vector>
 
+#include "dynamodb/items/catalog.h"
 #include "dynamodb/items/requests.h"
 #include "dynamodb/items/schema.h"
 #include "dynamodb/items/shard_read.h"
 #include "dynamodb/keyspace/keyspace.h"
 
 namespace holdfast::items {
-
-class Catalog;
 
 class Reader {
  public:
@@ -41,9 +40,10 @@ class Reader {
 
   // Returns all streams, including disabled ones and those of deleted tables.
   const StreamList& streams() const;
-  // See SeekShard and ReadShard.
-  Outcome<ShardIterator> Find(const ShardStart& start, WallTime now) const;
-  Outcome<RecordPage> Find(const ShardIterator& iterator, std::size_t limit, WallTime now) const;
+  // shard_read.h describes these.
+  Outcome<ShardIterator> SeekShard(const ShardStart& start, WallTime now) const;
+  Outcome<RecordPage> ReadShard(const ShardIterator& iterator, std::size_t limit,
+                                WallTime now) const;
 
  private:
   Outcome<GetResult> FindAt(const Table& table, const std::string& storage_key, const Get& get,

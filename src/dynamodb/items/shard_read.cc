@@ -19,30 +19,35 @@ Failure TrimmedFailure() {
           .message = "The data you are trying to access has been trimmed"};
 }
 
-bool HasExpired(const ShardIterator& iterator, const Stream& stream, WallTime now) {
-  // An iterator is from the future if the store's clock was advanced before a restart.
+bool HasExpired(const ShardIterator& iterator, const Stream& stream, const ClockAdvances& clock,
+                WallTime now) {
+  // An iterator is from the future if the system clock has been set back.
   return iterator.generation != stream.iterator_generation ||
-         iterator.issued < now - kIteratorLifetime || iterator.issued > now;
+         iterator.issued < clock.RealTimeAt(now - kIteratorLifetime) ||
+         iterator.issued > clock.RealTimeAt(now);
 }
 
-// `latest` is the position after the shard's last record.
+// `end_position` is the position after the shard's last record.
 Outcome<SequenceNumber> FindPosition(const Shard& shard, const ShardStart& start,
-                                     SequenceNumber latest, WallTime now) {
+                                     SequenceNumber end_position, const ClockAdvances& clock,
+                                     WallTime now) {
   if (start.kind == ShardStart::Kind::kOldest || start.kind == ShardStart::Kind::kLatest) {
-    return start.kind == ShardStart::Kind::kOldest ? shard.horizon : latest;
+    return start.kind == ShardStart::Kind::kOldest ? shard.horizon : end_position;
   }
   if (start.kind == ShardStart::Kind::kTime) {
     if (start.time > now) {
       return Failure{.message = "Invalid Timestamp: it must not be in the future"};
     }
-    return std::max(shard.horizon,
-                    SequenceNumberAt(std::chrono::ceil<std::chrono::seconds>(start.time)));
+    const WallTime second = std::chrono::ceil<std::chrono::seconds>(start.time);
+    // The position is at most the end, so that no record which is written later is skipped.
+    return std::clamp(SequenceNumberAt(clock.RealTimeAt(second)), shard.horizon, end_position);
   }
   // A number after the last record but in the past may be that of a record which a restore has
   // lost. A number in the future would make the iterator skip records that are yet to be written.
-  const SequenceNumber highest = shard.closed.has_value()
-                                     ? std::max(shard.end, SequenceNumberAt(*shard.closed))
-                                     : std::max({shard.start, latest - 1, SequenceNumberAt(now)});
+  const SequenceNumber highest =
+      shard.closed.has_value()
+          ? std::max(shard.end, SequenceNumberAt(*shard.closed))
+          : std::max({shard.start, end_position - 1, SequenceNumberAt(clock.RealTimeAt(now))});
   if (start.sequence < shard.start || start.sequence > highest) {
     return Failure{.message =
                        "Invalid SequenceNumber: it is not in the range of shard " + shard.id};
@@ -83,9 +88,9 @@ Result<SequenceNumber> PositionAfterRecords(const keyspace::View& view, const St
   return has_records ? SequenceOfRecordKey(cursor->key()) + 1 : shard.horizon;
 }
 
-Outcome<ShardIterator> SeekShard(const keyspace::View& view, const StreamList& streams,
+Outcome<ShardIterator> SeekShard(const keyspace::View& view, const Catalog& catalog,
                                  const ShardStart& start, WallTime now) {
-  const Stream* stream = FindStream(streams, start.stream);
+  const Stream* stream = FindStream(catalog.streams, start.stream);
   if (stream == nullptr) {
     return StreamNotFoundFailure(start.stream);
   }
@@ -94,29 +99,29 @@ Outcome<ShardIterator> SeekShard(const keyspace::View& view, const StreamList& s
     return Failure{.code = FailureCode::kNotFound,
                    .message = "Requested resource not found: Shard does not exist"};
   }
-  const Result<SequenceNumber> latest = PositionAfterRecords(view, *stream, *shard);
-  if (!latest.ok()) {
-    return Failure{.code = FailureCode::kStorage, .message = latest.error().message};
+  const Result<SequenceNumber> end_position = PositionAfterRecords(view, *stream, *shard);
+  if (!end_position.ok()) {
+    return Failure{.code = FailureCode::kStorage, .message = end_position.error().message};
   }
-  Outcome<SequenceNumber> position = FindPosition(*shard, start, *latest, now);
+  Outcome<SequenceNumber> position = FindPosition(*shard, start, *end_position, catalog.clock, now);
   if (auto* failure = std::get_if<Failure>(&position)) {
     return std::move(*failure);
   }
   return ShardIterator{.stream = start.stream,
                        .shard = start.shard,
                        .position = std::get<SequenceNumber>(position),
-                       .issued = now,
+                       .issued = catalog.clock.RealTimeAt(now),
                        .generation = stream->iterator_generation};
 }
 
-Outcome<RecordPage> ReadShard(const keyspace::View& view, const StreamList& streams,
+Outcome<RecordPage> ReadShard(const keyspace::View& view, const Catalog& catalog,
                               const ShardIterator& iterator, std::size_t limit, WallTime now) {
   HF_CHECK(limit > 0, "the caller has validated the limit");
-  const Stream* stream = FindStream(streams, iterator.stream);
+  const Stream* stream = FindStream(catalog.streams, iterator.stream);
   if (stream == nullptr) {
     return StreamNotFoundFailure(iterator.stream);
   }
-  if (HasExpired(iterator, *stream, now)) {
+  if (HasExpired(iterator, *stream, catalog.clock, now)) {
     return Failure{.code = FailureCode::kIteratorExpired,
                    .message = "Iterator expired. Request a new one with GetShardIterator"};
   }
@@ -127,7 +132,7 @@ Outcome<RecordPage> ReadShard(const keyspace::View& view, const StreamList& stre
   }
   RecordPage page;
   ShardIterator next = iterator;
-  next.issued = now;
+  next.issued = catalog.clock.RealTimeAt(now);
   const std::string end = PrefixEnd(ShardPrefix(stream->id, shard->number));
   const std::unique_ptr<keyspace::Cursor> cursor = view.NewCursorBelow(end);
   const auto has_more = [&] { return cursor->valid() && cursor->key() < end; };

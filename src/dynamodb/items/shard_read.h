@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "common/base/time.h"
+#include "dynamodb/items/catalog.h"
 #include "dynamodb/items/requests.h"
 #include "dynamodb/items/stream.h"
 #include "dynamodb/items/stream_record.h"
@@ -23,8 +24,8 @@ constexpr std::size_t kRecordPageBytesMax = std::size_t{1} << 20U;
 struct ShardIterator {
   StreamName stream = {};
   std::string shard = {};
-  SequenceNumber position = 0;  // The next record is the first with at least this number.
-  WallTime issued{};
+  SequenceNumber position = 0;   // The next record is the first with at least this number.
+  WallTime issued{};             // the real time
   std::uint64_t generation = 0;  // see Stream::iterator_generation
 };
 
@@ -35,8 +36,8 @@ struct ShardStart {
   std::string shard = {};
   Kind kind = Kind::kOldest;
   SequenceNumber sequence = 0;  // for kAt and kAfter
-  WallTime
-      time{};  // kTime starts at the first record whose time, in whole seconds, is not earlier.
+  // kTime starts at the first record whose time, in whole seconds, is not before this one.
+  WallTime time{};
 };
 
 struct RecordPage {
@@ -44,14 +45,14 @@ struct RecordPage {
   std::optional<ShardIterator> next = {};  // nullopt at the end of a closed shard
 };
 
-// `view` must be at least as new as `streams`. Fails with kNotFound, kTrimmed, or kValidation for a
+// `view` must be at least as new as `catalog`. Fails with kNotFound, kTrimmed, or kValidation for a
 // sequence number that cannot belong to the shard or a time in the future.
-Outcome<ShardIterator> SeekShard(const keyspace::View& view, const StreamList& streams,
+Outcome<ShardIterator> SeekShard(const keyspace::View& view, const Catalog& catalog,
                                  const ShardStart& start, WallTime now);
 // Reads at most `limit` records and kRecordPageBytesMax bytes. It never skips a record: if the next
 // one has been trimmed, it fails with kTrimmed. It may also fail with kIteratorExpired or
 // kNotFound.
-Outcome<RecordPage> ReadShard(const keyspace::View& view, const StreamList& streams,
+Outcome<RecordPage> ReadShard(const keyspace::View& view, const Catalog& catalog,
                               const ShardIterator& iterator, std::size_t limit, WallTime now);
 
 // Returns the number that follows the shard's last untrimmed record below `below`, or the shard's

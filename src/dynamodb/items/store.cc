@@ -91,12 +91,16 @@ class Store::State {
 
   // Shows the current definitions to readers. They must have been committed.
   void PublishCatalog() {
-    Publish({.tables = tables.all(), .streams = tables.streams().all(), .held = held_keys});
+    Publish({.tables = tables.all(),
+             .streams = tables.streams().all(),
+             .clock = tables.streams().clock(),
+             .held = held_keys});
   }
 
-  // Shows the held items to readers, but not the definitions, which may be uncommitted.
-  void PublishHeldKeys() {
+  // Shows readers the state that is not stored, but not the definitions, which may be uncommitted.
+  void PublishVolatileState() {
     Catalog next = *catalog;
+    next.clock = tables.streams().clock();
     next.held = held_keys;
     Publish(std::move(next));
   }
@@ -262,7 +266,7 @@ Outcome<std::uint64_t> Store::Hold(const Transaction& transaction, WallTime now)
     HF_CHECK(inserted, "at most one held transaction has a token");
   }
   state.held[state.next_held] = {transaction, std::move(storage_keys)};
-  state.PublishHeldKeys();
+  state.PublishVolatileState();
   return state.next_held++;
 }
 
@@ -283,7 +287,7 @@ Outcome<TransactionResult> Store::Release(std::uint64_t held, WallTime now) {
   state.held_tokens.erase(TokenKey(released.transaction.account, released.transaction.token));
   HF_CHECK(!state.held.empty() || (state.held_keys.empty() && state.held_tokens.empty()),
            "only held transactions lock items and tokens");
-  state.PublishHeldKeys();
+  state.PublishVolatileState();
   return Transact(released.transaction, now);
 }
 
@@ -306,6 +310,12 @@ Outcome<ShardChanges> Store::InjectStreamFault(const StreamFault& fault, WallTim
   return state_->ChangeDefinitions([&](WriteSet& write_set) {
     return state_->tables.streams().Inject(fault, *state_->keyspace.NewView(), now, write_set);
   });
+}
+
+void Store::AdvanceClock(WallTime now, Duration by) {
+  state_->tables.streams().clock().Add(now, by);
+  state_->maintenance.TrimSoon();
+  state_->PublishVolatileState();
 }
 
 const Table* Store::FindTable(const std::string& name) const {
@@ -365,7 +375,7 @@ bool Store::RunMaintenance(WallTime now, int limit) {
   state.buffer.Clear();
   const bool more = state.maintenance.Run(state.keyspace, state.tables, state.buffer,
                                           state.held_keys, now, limit);
-  state.tables_changed = true;
+  state.tables_changed = state.tables_changed || state.maintenance.changed_definitions();
   return more;
 }
 

@@ -69,9 +69,13 @@ class Store {
   // Runs a held transaction, with the same effect and result as if it had not been held.
   Outcome<TransactionResult> Release(std::uint64_t held, WallTime now);
 
-  // ---- Stream faults, for testing consumers. They are committed like changes to tables.
+  // ---- Streams, for testing consumers.
 
+  // The fault is committed like a change to a table.
   Outcome<ShardChanges> InjectStreamFault(const StreamFault& fault, WallTime now);
+  // Announces that the times which the caller passes will be ahead of the real time by a further
+  // `by`. `now` is the time before that advance.
+  void AdvanceClock(WallTime now, Duration by);
 
   // ---- Reads of committed data. Any thread may call Read.
 

@@ -17,12 +17,12 @@
 
 namespace holdfast::items {
 
-// Sequence numbers rise within a stream, and are never below the time at which they were assigned,
-// in nanoseconds since 1970. The age of a record therefore follows from its key. A store that was
-// restored from a backup also does not reuse the numbers that consumers have seen since the backup.
+// A sequence number is the real time of its write in nanoseconds since 1970, or the stream's
+// previous number plus one if that is greater. Trimming therefore finds old records by their keys,
+// and a store that was restored from a backup does not reuse the numbers that were lost.
 using SequenceNumber = std::uint64_t;
 constexpr SequenceNumber kSequenceNumberMax = std::numeric_limits<std::int64_t>::max();
-// Returns the lowest sequence number that may be assigned at this time.
+// Returns the lowest sequence number that may be assigned at this real time.
 SequenceNumber SequenceNumberAt(WallTime time);
 
 // Records and closed shards are kept for this long. A stream ends with its last shard.
@@ -40,8 +40,8 @@ struct Shard {
   // The records below this number have been trimmed. It equals `start` until the first one is, and
   // then it directly follows the number of the last trimmed record.
   SequenceNumber horizon = 0;
-  std::optional<WallTime> closed = {};
-  SequenceNumber end = 0;  // No record of a closed shard has a greater number.
+  std::optional<WallTime> closed = {};  // the real time
+  SequenceNumber end = 0;               // No record of a closed shard has a greater number.
 
   bool Covers(std::uint32_t hash) const { return first_hash <= hash && hash <= last_hash; }
 };

@@ -24,7 +24,8 @@ std::string LabelAt(WallTime time) {
   return label;
 }
 
-// The counter is not stored, which saves a write in each commit.
+// Returns the highest sequence number that the stream has assigned. It is not stored separately,
+// which saves a write in each commit.
 Result<SequenceNumber> FindLastSequenceNumber(const keyspace::View& view, const Stream& stream) {
   SequenceNumber last = 0;
   for (const Shard& shard : stream.shards) {
@@ -176,7 +177,7 @@ void Streams::Append(std::vector<PendingRecord>&& records, WallTime now, WriteSe
 }
 
 void Streams::TrimExpired(const keyspace::View& view, WallTime now, WriteSet& write_set) {
-  const WallTime oldest = now - kStreamRetention;
+  const WallTime oldest = clock_.RealTimeAt(now - kStreamRetention);
   for (const std::shared_ptr<const Stream>& before : StreamList(list_)) {
     Stream stream = *before;
     if (TrimStream(view, stream, oldest, write_set)) {
@@ -225,7 +226,7 @@ const Stream& Streams::EnabledStream(const Table& table) const {
 
 SequenceNumber Streams::NextSequenceNumber(const Stream& stream, WallTime now) {
   SequenceNumber& last = last_sequence_.at(stream.id);
-  last = std::max(last + 1, SequenceNumberAt(now));
+  last = std::max(last + 1, SequenceNumberAt(clock_.RealTimeAt(now)));
   return last;
 }
 
@@ -240,7 +241,7 @@ void Streams::OpenShard(Stream& stream, Shard&& shard, WallTime now) {
 }
 
 void Streams::CloseShard(const Stream& stream, Shard& shard, WallTime now) const {
-  shard.closed = now;
+  shard.closed = clock_.RealTimeAt(now);
   shard.end = last_sequence_.at(stream.id);
 }
 

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "common/base/time.h"
+#include "dynamodb/items/clock_advances.h"
 #include "dynamodb/items/requests.h"
 #include "dynamodb/items/schema.h"
 #include "dynamodb/items/stream.h"
@@ -33,13 +34,15 @@ struct ShardChanges {
   std::vector<std::string> opened = {};
 };
 
-// The methods that take a write set change the streams in memory, and add the corresponding
-// records to it. A `view` must show everything that is committed.
+// The methods that take a write set change the streams in memory, and add the same changes to the
+// write set. A `view` must show everything that is committed.
 class Streams {
  public:
   Status Load(const keyspace::View& view);
 
   const StreamList& all() const { return list_; }
+  // Load keeps the advances, because they belong to the process.
+  ClockAdvances& clock() { return clock_; }
 
   // Creates a stream with one shard for the table, and returns its label. `id` must be unused.
   std::string Open(std::uint32_t id, const Table& table, StreamView view, WallTime now,
@@ -69,6 +72,7 @@ class Streams {
   void Save(Stream&& stream, WriteSet& write_set);
 
   StreamList list_;
+  ClockAdvances clock_;
   // The highest number that each enabled stream has assigned, keyed by stream id.
   std::map<std::uint32_t, SequenceNumber> last_sequence_;
 };

@@ -31,11 +31,11 @@ class StreamsTest : public StoreTest {
   Stream Described() { return *FindStream(store_->Read().streams(), name_); }
   Outcome<ShardIterator> Seek(ShardStart::Kind kind, SequenceNumber sequence = 0,
                               WallTime now = kNoon) {
-    return store_->Read().Find(ShardStart{name_, Described().shards.front().id, kind, sequence},
-                               now);
+    return store_->Read().SeekShard(
+        ShardStart{name_, Described().shards.front().id, kind, sequence}, now);
   }
   RecordPage Read(const ShardIterator& iterator, WallTime now = kNoon) {
-    return ExpectOk(store_->Read().Find(iterator, 1000, now));
+    return ExpectOk(store_->Read().ReadShard(iterator, 1000, now));
   }
   std::vector<StreamRecord> ReadAll(WallTime now = kNoon) {
     return ExpectOk(TestConsumer(name_).Poll(*store_, now));
@@ -145,22 +145,27 @@ TEST_F(StreamsTest, TimeSelectsRecordsByTheirWholeSecond) {
   const WallTime now = kNoon + minutes(1);
   const auto keys_since = [&](WallTime time) {
     const ShardStart start{name_, Described().shards[0].id, ShardStart::Kind::kTime, 0, time};
-    return KeysOf(Read(ExpectOk(store_->Read().Find(start, now)), now).records);
+    return KeysOf(Read(ExpectOk(store_->Read().SeekShard(start, now)), now).records);
   };
   EXPECT_EQ(keys_since(kNoon), "ab");
   EXPECT_EQ(keys_since(kNoon + Millis(500)), "b");
   Inject({.kind = StreamFault::Kind::kTrim, .through = ReadAll().front().sequence});
   EXPECT_EQ(keys_since(kNoon - hours(1)), "b");
+  const WallTime fraction = now + Millis(100);
+  const ShardIterator waiting = ExpectOk(store_->Read().SeekShard(
+      {name_, Described().shards[0].id, ShardStart::Kind::kTime, 0, fraction}, fraction));
+  PutAt(fraction, "c");
+  EXPECT_EQ(KeysOf(Read(waiting, fraction).records), "c");
 }
 
 TEST_F(StreamsTest, IteratorLastsFifteenMinutes) {
   AddStreamTable();
   const ShardIterator first = ExpectOk(Seek(ShardStart::Kind::kOldest));
   const ShardIterator second = *Read(first, kNoon + minutes(15)).next;
-  EXPECT_EQ(ExpectFailure(store_->Read().Find(first, 1, kNoon + minutes(16))).code,
+  EXPECT_EQ(ExpectFailure(store_->Read().ReadShard(first, 1, kNoon + minutes(16))).code,
             FailureCode::kIteratorExpired);
   EXPECT_TRUE(Read(second, kNoon + minutes(16)).next.has_value());
-  EXPECT_EQ(ExpectFailure(store_->Read().Find(second, 1, kNoon)).code,
+  EXPECT_EQ(ExpectFailure(store_->Read().ReadShard(second, 1, kNoon)).code,
             FailureCode::kIteratorExpired)
       << "the clock was set back";
 }
@@ -232,7 +237,7 @@ TEST_F(StreamsTest, SplitDividesTheKeysAmongTheChildren) {
   for (const std::string& child : changes.opened) {
     EXPECT_EQ(Described().FindShard(child)->parent_id, changes.closed.at(0));
     const auto count =
-        Read(ExpectOk(store_->Read().Find(ShardStart{name_, child}, kNoon))).records.size();
+        Read(ExpectOk(store_->Read().SeekShard(ShardStart{name_, child}, kNoon))).records.size();
     EXPECT_TRUE(count > 0 && count < 40) << count;
   }
   EXPECT_EQ(
@@ -273,6 +278,40 @@ TEST_F(StreamsTest, RestoredStoreDoesNotReuseSequenceNumbers) {
   EXPECT_EQ(KeysOf(ExpectOk(consumer.Poll(*store_, kNoon + hours(1)))), "d");
 }
 
+TEST_F(StreamsTest, AdvanceAgesOnlyWhatExistsAlready) {
+  AddStreamTable();
+  PutAt(kNoon + minutes(1), "a");
+  const ShardIterator iterator = ExpectOk(Seek(ShardStart::Kind::kLatest, 0, kNoon + minutes(1)));
+  store_->AdvanceClock(kNoon + minutes(2), hours(10));
+  PutAt(kNoon + hours(10) + minutes(3), "b");
+  EXPECT_EQ(
+      ExpectFailure(store_->Read().ReadShard(iterator, 1, kNoon + hours(10) + minutes(3))).code,
+      FailureCode::kIteratorExpired);
+  store_->AdvanceClock(kNoon + hours(10) + minutes(4), hours(20));
+  const WallTime now = kNoon + hours(30) + minutes(5);
+  RunMaintenance(now);
+  EXPECT_EQ(KeysOf(ReadAll(now)), "b");
+  store_->AdvanceClock(now, hours(4) - minutes(2) - Seconds(10));
+  RunMaintenance(kNoon + hours(34) + minutes(3) - Seconds(10));
+  EXPECT_EQ(Dump("R").size(), 1U);
+  store_->AdvanceClock(kNoon + hours(34) + minutes(3) - Seconds(9), Seconds(20));
+  RunMaintenance(kNoon + hours(34) + minutes(3) + Seconds(12));
+  EXPECT_EQ(Dump("R").size(), 0U) << "an advance does not wait for the next minute";
+}
+
+TEST_F(StreamsTest, RestartForgetsTheAdvances) {
+  AddStreamTable();
+  store_->AdvanceClock(kNoon + minutes(1), hours(48));
+  PutAt(kNoon + hours(48) + minutes(2), "a");
+  Inject({.children = 1}, kNoon + hours(48) + minutes(2));
+  Reopen();
+  PutAt(kNoon + minutes(3), "b");
+  EXPECT_EQ(ReadAll(kNoon + minutes(3)).back().sequence, SequenceNumberAt(kNoon + minutes(3)));
+  RunMaintenance(kNoon + hours(25));
+  EXPECT_EQ(Dump("R").size(), 0U);
+  EXPECT_EQ(Described().shards.size(), 1U);
+}
+
 TEST_F(StreamsTest, OnlyTheNewFeaturesRaiseTheFormatVersion) {
   Table indexed = TableWith("indexed");
   indexed.indexes.push_back({.name = "one", .key = {{{"x"}}, {{"y"}}}});
@@ -289,6 +328,9 @@ TEST_F(StreamsTest, OnlyTheNewFeaturesRaiseTheFormatVersion) {
   AddStreamTable();
   AddTable(TableWith("plain"));
   EXPECT_EQ(StoredFormatVersion(), 2);
+  ASSERT_TRUE(keyspace_->Write({{FormatKey(), "\3\1"}}).ok());
+  EXPECT_EQ(Store::Open(*keyspace_).error().code, ErrorCode::kUnsupported);
+  EXPECT_EQ(CheckConsistency(*keyspace_).error().code, ErrorCode::kUnsupported);
 }
 
 TEST_F(StreamsTest, DamageIsReported) {

@@ -16,10 +16,10 @@ Failure NotFoundFailure() {
   return {.code = FailureCode::kNotFound, .message = "Requested resource not found"};
 }
 
-std::string EncodeFormat(std::uint64_t version, std::uint32_t next_id) {
+std::string EncodeFormat(const Format& format) {
   ByteWriter out;
-  out.PutVarint(version);
-  out.PutVarint(next_id);
+  out.PutVarint(format.version);
+  out.PutVarint(format.next_id);
   return out.Take();
 }
 
@@ -117,31 +117,37 @@ std::optional<Failure> ChangeIndexes(Table& table, const TableChange& change, Wr
 
 }  // namespace
 
+Result<std::optional<Format>> ReadFormat(const keyspace::View& view) {
+  const Result<std::optional<std::string>> bytes = view.Get(FormatKey());
+  if (!bytes.ok()) {
+    return bytes.error();
+  }
+  if (!bytes->has_value()) {
+    return std::optional<Format>();
+  }
+  ByteReader in(**bytes);
+  Format format{.version = in.Varint()};
+  if (format.version > kFormatVersion) {
+    return UnsupportedError("the data was written by a newer release of holdfast-dynamodb");
+  }
+  format.next_id = static_cast<std::uint32_t>(in.Varint());
+  if (!in.ok() || format.version == 0) {
+    return CorruptError("the record with the format version is damaged");
+  }
+  return std::optional(format);
+}
+
 Status Tables::Load(keyspace::Keyspace& keyspace) {
   by_name_.clear();
   sizes_.clear();
-  streams_ = {};
-  next_id_ = 1;
-  format_version_ = 1;
-  const Result<std::optional<std::string>> format = keyspace.Get(FormatKey());
-  if (!format.ok()) {
-    return format.error();
-  }
-  if (!format->has_value()) {
-    return keyspace.Write({{FormatKey(), EncodeFormat(format_version_, next_id_)}});
-  }
-  ByteReader in(**format);
-  format_version_ = in.Varint();
-  if (format_version_ > kFormatVersion) {
-    return UnsupportedError("the data was written by a newer release of holdfast-dynamodb");
-  }
-  next_id_ = static_cast<std::uint32_t>(in.Varint());
-  if (!in.ok() || format_version_ == 0) {
-    return CorruptError("the record with the format version is damaged");
-  }
   const std::unique_ptr<keyspace::View> view = keyspace.NewView();
-  if (const Status loaded = streams_.Load(*view); !loaded.ok()) {
+  const Result<std::optional<Format>> format = ReadFormat(*view);
+  if (const Status loaded = format.ok() ? streams_.Load(*view) : format.error(); !loaded.ok()) {
     return loaded;
+  }
+  format_ = format->value_or(Format());
+  if (!format->has_value()) {
+    return keyspace.Write({{FormatKey(), EncodeFormat(format_)}});
   }
   const std::unique_ptr<keyspace::Cursor> cursor = view->NewCursor();
   const std::string tag(1, kTableTag);
@@ -263,8 +269,9 @@ Outcome<Table> Tables::Change(const TableChange& change, WallTime now, WriteSet&
 }
 
 std::uint32_t Tables::NewId(WriteSet& write_set) {
-  write_set.Put(FormatKey(), EncodeFormat(format_version_, next_id_ + 1));
-  return next_id_++;
+  const std::uint32_t id = format_.next_id++;
+  write_set.Put(FormatKey(), EncodeFormat(format_));
+  return id;
 }
 
 void Tables::EnableStream(Table& table, StreamView view, WallTime now, WriteSet& write_set) {
@@ -274,9 +281,9 @@ void Tables::EnableStream(Table& table, StreamView view, WallTime now, WriteSet&
 }
 
 void Tables::Replace(Table&& table, WriteSet& write_set) {
-  if (RequiredFormatVersion(table) > format_version_) {
-    format_version_ = RequiredFormatVersion(table);
-    write_set.Put(FormatKey(), EncodeFormat(format_version_, next_id_));
+  if (RequiredFormatVersion(table) > format_.version) {
+    format_.version = RequiredFormatVersion(table);
+    write_set.Put(FormatKey(), EncodeFormat(format_));
   }
   write_set.Put(TableKey(table.id), EncodeTable(table));
   std::string name = table.name;

@@ -35,6 +35,14 @@ struct TableChange {
   bool disable_stream = false;
 };
 
+// The record at FormatKey. Neither number ever decreases.
+struct Format {
+  std::uint64_t version = 1;
+  std::uint32_t next_id = 1;  // for the next table or stream
+};
+// Returns nullopt for an empty keyspace. Fails with kUnsupported if a newer release wrote the data.
+Result<std::optional<Format>> ReadFormat(const keyspace::View& view);
+
 class Tables {
  public:
   using ByName = std::map<std::string, std::shared_ptr<const Table>, std::less<>>;
@@ -65,8 +73,7 @@ class Tables {
   ByName by_name_;
   std::map<std::uint32_t, Sizes> sizes_ = {};  // keyed by table id
   Streams streams_;
-  std::uint32_t next_id_ = 1;
-  std::uint64_t format_version_ = 1;  // It never decreases.
+  Format format_;
 };
 
 // Decodes the record at SizesKey. Corrupt bytes give wrong sizes, which CheckConsistency reports.

@@ -57,7 +57,7 @@ class TestConsumer {
                                WallTime now) const {
     const Progress& progress = shards_.at(shard);
     if (progress.iterator.has_value()) {
-      Outcome<RecordPage> page = reader.Find(*progress.iterator, limit, now);
+      Outcome<RecordPage> page = reader.ReadShard(*progress.iterator, limit, now);
       const auto* failure = std::get_if<Failure>(&page);
       if (failure == nullptr || failure->code != FailureCode::kIteratorExpired) {
         return page;
@@ -66,11 +66,11 @@ class TestConsumer {
     const auto kind =
         progress.checkpoint.has_value() ? ShardStart::Kind::kAfter : ShardStart::Kind::kOldest;
     Outcome<ShardIterator> iterator =
-        reader.Find(ShardStart{stream_, shard, kind, progress.checkpoint.value_or(0)}, now);
+        reader.SeekShard(ShardStart{stream_, shard, kind, progress.checkpoint.value_or(0)}, now);
     if (auto* failure = std::get_if<Failure>(&iterator)) {
       return std::move(*failure);
     }
-    return reader.Find(std::get<ShardIterator>(iterator), limit, now);
+    return reader.ReadShard(std::get<ShardIterator>(iterator), limit, now);
   }
 
   StreamName stream_;

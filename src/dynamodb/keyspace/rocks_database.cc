@@ -2,12 +2,16 @@
 #include "dynamodb/keyspace/rocks_database.h"
 
 #include <algorithm>
+#include <array>
+#include <cstdarg>
+#include <cstdio>
 #include <filesystem>
 #include <system_error>
 
 #include <fcntl.h>
 #include <rocksdb/cache.h>
 #include <rocksdb/db.h>
+#include <rocksdb/env.h>
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/perf_level.h>
 #include <rocksdb/slice_transform.h>
@@ -16,7 +20,10 @@
 #include <unistd.h>
 
 #include "common/base/errors.h"
+#include "common/base/escape.h"
 #include "common/base/file_descriptor.h"
+#include "common/base/log.h"
+#include "common/base/text.h"
 
 namespace holdfast::keyspace {
 namespace {
@@ -72,6 +79,27 @@ rocksdb::BlockBasedTableOptions TableOptions(const std::shared_ptr<rocksdb::Cach
   return table;
 }
 
+// Replaces the file LOG in the data directory. Debian builds RocksDB with assertions, and one of
+// them ends the process at the first message after a write to that file has failed, as on a full
+// disk.
+class ForwardingLogger final : public rocksdb::Logger {
+ public:
+  ForwardingLogger() : rocksdb::Logger(rocksdb::WARN_LEVEL) {}
+
+  // The levels are low, because the keyspace also returns each error that affects a request.
+  void Logv(rocksdb::InfoLogLevel level, const char* format, va_list arguments) override {
+    const log::Level ours =
+        level == rocksdb::WARN_LEVEL ? log::Level::kDebug : log::Level::kWarning;
+    if (level >= rocksdb::WARN_LEVEL && level != rocksdb::HEADER_LEVEL && log::Enabled(ours)) {
+      std::array<char, 1024> text{};
+      std::vsnprintf(text.data(), text.size(), format, arguments);
+      log::Write(ours, "RocksDB: " + EscapeLine(Trim(text.data())));
+    }
+  }
+  // RocksDB uses this form for the list of its options.
+  void Logv(const char* /*format*/, va_list /*arguments*/) override {}
+};
+
 rocksdb::Options DatabaseOptions(const RocksOptions& tuning) {
   rocksdb::Options options;
   options.create_if_missing = true;
@@ -114,9 +142,7 @@ rocksdb::Options DatabaseOptions(const RocksOptions& tuning) {
 
   options.max_bgerror_resume_count = 0;  // After an error, Recover reopens the database instead.
 
-  options.info_log_level = rocksdb::WARN_LEVEL;
-  options.max_log_file_size = kMiB;
-  options.keep_log_file_num = 2;
+  options.info_log = std::make_shared<ForwardingLogger>();
   options.stats_dump_period_sec = 0;
   options.stats_persist_period_sec = 0;
   return options;

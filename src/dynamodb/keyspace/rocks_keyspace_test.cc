@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <csignal>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -15,6 +16,7 @@
 #include <poll.h>
 #include <spawn.h>
 #include <sys/mount.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -293,6 +295,23 @@ TEST(RocksKeyspaceTest, CorruptionErrorsNameTheFile) {
     EXPECT_EQ(error.code, ErrorCode::kCorrupt);
     EXPECT_NE(error.message.find(damaged), std::string::npos) << error.message;
   }
+}
+
+TEST(RocksKeyspaceTest, RecoversAfterNoFileCouldGrow) {
+  const TestFolder folder;
+  const auto keyspace = Open(folder / "data");
+  ASSERT_TRUE(keyspace->Write(NumberedWrite(1)).ok());
+  rlimit original{};
+  getrlimit(RLIMIT_FSIZE, &original);
+  const rlimit tiny{.rlim_cur = 1, .rlim_max = original.rlim_max};
+  const auto handler = std::signal(SIGXFSZ, SIG_IGN);
+  setrlimit(RLIMIT_FSIZE, &tiny);
+  const Status written = keyspace->Write(NumberedWrite(2));
+  setrlimit(RLIMIT_FSIZE, &original);
+  std::signal(SIGXFSZ, handler);
+  EXPECT_FALSE(written.ok());
+  ASSERT_TRUE(keyspace->Recover().ok());
+  EXPECT_TRUE(keyspace->Write(NumberedWrite(2)).ok());
 }
 
 // ---- A small private disk that the test can fill.

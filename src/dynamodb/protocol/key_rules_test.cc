@@ -150,6 +150,9 @@ TEST_F(KeyRules, RejectsPathsIntoKeysInEveryOperation) {
 # The key of an index that is not read is an ordinary attribute for a filter.
 Scan {"TableName":"s01","FilterExpression":"g.x = a"}
 = *
+Query {"TableName":"s01","KeyConditionExpression":"p = :p","FilterExpression":"p[1] = :p",
+  "ExpressionAttributeValues":{":p":{"S":"a"}}}
+! ValidationException: Filter Expression can only contain non-primary key attributes: Primary key attribute: p
 )");
 }
 
@@ -162,7 +165,7 @@ Query {"TableName":"t01","KeyConditionExpression":"p = :p","Limit":1,
 = {"Items":[{"p":{"S":"a"}}],"Count":1,"ScannedCount":1}
 Query {"TableName":"t01","KeyConditionExpression":"p = :p","ExclusiveStartKey":{"p":{"S":"a"}},
   "ExpressionAttributeValues":{":p":{"S":"a"}}}
-! ValidationException: The query can return at most one row and cannot be restarted
+! ValidationException: The provided exclusive start key is invalid
 Query {"TableName":"s01","IndexName":"by-g","KeyConditionExpression":"g = :p AND p = :p",
   "ExpressionAttributeValues":{":p":{"S":"a"}}}
 ! ValidationException: Query key condition not supported

@@ -220,7 +220,7 @@ std::optional<ApiResponse> SetSequenceNumber(const std::string& text, items::Sha
   }
   const std::optional<items::SequenceNumber> sequence = ParseSequenceNumber(text);
   if (!sequence.has_value()) {
-    return ValidationResponse("Invalid SequenceNumber: " + text + " is not one of this store");
+    return ValidationResponse("Invalid SequenceNumber: " + text + " was not issued by this store");
   }
   start.sequence = *sequence;
   return std::nullopt;
@@ -268,7 +268,8 @@ ApiResponse GetShardIterator(const Context& context, const JsonObject& request) 
   if (rejection.has_value()) {
     return WithTable(*std::move(rejection), start.stream);
   }
-  const items::Outcome<items::ShardIterator> found = context.store.Read().Find(start, context.now);
+  const items::Outcome<items::ShardIterator> found =
+      context.store.Read().SeekShard(start, context.now);
   if (const auto* failure = std::get_if<items::Failure>(&found)) {
     return WithTable(FailureResponse(*failure), start.stream);
   }
@@ -340,7 +341,7 @@ ApiResponse GetRecords(const Context& context, const JsonObject& request) {
   }
   const items::Reader reader = context.store.Read();
   const items::Outcome<items::RecordPage> outcome =
-      reader.Find(*iterator, static_cast<std::size_t>(limit), context.now);
+      reader.ReadShard(*iterator, static_cast<std::size_t>(limit), context.now);
   if (const auto* failure = std::get_if<items::Failure>(&outcome)) {
     return WithTable(FailureResponse(*failure), iterator->stream);
   }

@@ -180,7 +180,7 @@ Streams.GetShardIterator {"StreamArn":"$ARN","ShardId":"$SHARD","ShardIteratorTy
 = *
 Streams.GetShardIterator {"StreamArn":"$ARN","ShardId":"$SHARD","ShardIteratorType":"AT_SEQUENCE_NUMBER",
   "SequenceNumber":"199999999999999999999"}
-! ValidationException: Invalid SequenceNumber: 199999999999999999999 is not one of this store
+! ValidationException: Invalid SequenceNumber: 199999999999999999999 was not issued by this store
 )");
 }
 

@@ -217,6 +217,10 @@ void AdvanceClock(const AdminRequest& admin) {
     return admin.RespondWithError(
         400, R"(the body must give a time of up to four years: {"advance": "11m"})");
   }
+  constexpr WallTime kYear2200{Seconds(7'258'118'400)};  // A WallTime overflows in the year 2262.
+  if (admin.front.now() + *by >= kYear2200) {
+    return admin.RespondWithError(409, "the clock cannot be advanced beyond the year 2199");
+  }
   admin.front.AdvanceClock(*by, [admin] {
     JsonWriter json;
     json.BeginObject();

@@ -27,6 +27,7 @@ struct Backend {
   std::function<bool()> has_changes;
   std::function<Status()> commit;
   std::function<bool(WallTime now, int limit)> run_maintenance;
+  std::function<void(WallTime now, Duration by)> advance_clock;
   std::function<Status()> clear;
 
   std::function<Status(const std::string& folder)> copy_to;  // called from any thread

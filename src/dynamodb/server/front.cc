@@ -294,6 +294,7 @@ WallTime Front::now() const {
 }
 
 void Front::AdvanceClock(Duration by, std::function<void()> done) {
+  backend_.advance_clock(now(), by);
   clock_offset_ += by;
   next_maintenance_ = {};
   after_maintenance_.push_back(std::move(done));

@@ -57,6 +57,7 @@ class FakeStore {
       maintenance_until = now;
       return ++maintenance_runs % 3 != 0;
     };
+    backend.advance_clock = [](WallTime, Duration) {};
     backend.clear = [this] {
       stored = 0;
       return Status();
@@ -264,6 +265,17 @@ TEST(Front, RespondsToAStreamFaultAfterItsCommit) {
   EXPECT_EQ(running.store.stored, 1U);
   running.store.fails = true;
   EXPECT_THAT(admin.RoundTrip(Admin("POST", "streams/split")), HasStatus(500));
+}
+
+TEST(Front, ClockStopsBeforeItOverflows) {
+  RunningServer running;
+  Client admin(running);
+  std::string response;
+  for (int i = 0; i < 60; ++i) {
+    response = admin.RoundTrip(Admin("POST", "clock", R"({"advance":"35000h"})"));
+  }
+  EXPECT_THAT(response, HasStatus(409));
+  EXPECT_THAT(admin.RoundTrip(Admin("GET", "status")), HasSubstr(R"("time":"219)"));
 }
 
 TEST(Front, BulkReadsDoNotBlockOtherClients) {

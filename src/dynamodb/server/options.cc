@@ -81,8 +81,7 @@ void AddFlags(cli::Verb& program, Flags& flags) {
       .Flag("--allow-anyone", flags.allow_anyone, "Older name of --insecure")
       .Flag("--check", flags.check,
             "Check that the items, indexes, expiry times, sizes and streams in the data directory "
-            "are "
-            "consistent, and exit. The exit code is 65 if they are not")
+            "are consistent, and exit. The exit code is 65 if they are not")
       .Flag("--allow-reset", flags.allow_reset,
             "Allow POST /admin/reset to delete all tables in the data directory");
 }

@@ -76,6 +76,7 @@ Backend BackendOf(keyspace::Keyspace& keyspace, items::Store& store, dynamodb::S
       .has_changes = [&] { return store.has_changes(); },
       .commit = [&] { return store.Commit(); },
       .run_maintenance = [&](WallTime now, int limit) { return store.RunMaintenance(now, limit); },
+      .advance_clock = [&](WallTime now, Duration by) { store.AdvanceClock(now, by); },
       .clear = [&] { return store.Clear(); },
       .copy_to = [&](const std::string& folder) { return keyspace.CopyTo(folder); },
       .disk_bytes = [&] { return keyspace.DiskBytes(); },

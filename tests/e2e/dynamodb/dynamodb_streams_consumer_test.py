@@ -266,22 +266,15 @@ class Durability(ConsumerTestCase):
         self.put("b")
         self.assertEqual(keys_of(self.records(self.arn, "AFTER_SEQUENCE_NUMBER", checkpoint)), ["b"])
 
-    def test_a_restore_refuses_positions_from_an_advanced_clock(self):
-        self.store.admin("POST", "backup", {"folder": self.path("backup")})
-        self.advance("5m")
-        self.put("lost")
-        checkpoint = sequence_number(self.records(self.arn)[0])
-        iterator = self.iterator(self.arn, "LATEST")
-        self.store.kill()
-
-        self.start("--data-dir", self.path("backup"))
-        self.put("new")
-        self.assertRaises(self.streams.exceptions.ExpiredIteratorException, self.read, iterator)
-        with self.assertRaisesRegex(botocore.exceptions.ClientError, "Invalid SequenceNumber"):
-            self.iterator(self.arn, "AFTER_SEQUENCE_NUMBER", checkpoint)
-        self.assertEqual(keys_of(self.records(self.arn)), ["new"])
-
     def test_a_restore_skips_no_later_write(self):
+        self.assert_resumes_after_restore()
+
+    def test_a_restore_skips_no_later_write_after_the_clock_was_advanced(self):
+        self.advance("5m")
+        self.assert_resumes_after_restore()
+
+    def assert_resumes_after_restore(self):
+        """Restores a backup, and resumes from a checkpoint that is newer than the backup."""
         self.put("saved")
         self.store.admin("POST", "backup", {"folder": self.path("backup")})
         self.put("lost1", "lost2", "lost3")
