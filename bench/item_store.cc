@@ -2,6 +2,7 @@
 #include "item_store.h"
 
 #include <atomic>
+#include <filesystem>
 #include <mutex>
 #include <thread>
 #include <utility>
@@ -98,6 +99,13 @@ Status FillPartition(const FileDescriptor& store, std::uint64_t partition) {
 }
 
 }  // namespace
+
+void AddStoreOptions(CLI::App& app, const char* program, std::string& holdfast,
+                     std::string& work_dir) {
+  holdfast = std::filesystem::absolute(program).parent_path().string() + "/holdfast-dynamodb";
+  app.add_option("--holdfast", holdfast, "Path of holdfast-dynamodb (next to this program)");
+  app.add_option("--work-dir", work_dir, "Directory for the data; must be on a disk (.)");
+}
 
 Result<LocalServer> StartHoldfast(const std::string& program, int port, const std::string& folder) {
   return LocalServer::Start(

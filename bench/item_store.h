@@ -6,12 +6,19 @@
 #include <string>
 #include <string_view>
 
+#include <CLI/CLI.hpp>
+
 #include "common/process/local_server.h"
 #include "exchange_load.h"
 #include "holdfast/result.h"
 #include "tools/load/load_loop.h"
 
 namespace holdfast::bench {
+
+// Adds the flags --holdfast and --work-dir. `program` is the path of the running benchmark, next to
+// which holdfast-dynamodb is expected by default.
+void AddStoreOptions(CLI::App& app, const char* program, std::string& holdfast,
+                     std::string& work_dir);
 
 // `folder` is the data directory. The log file is written next to it.
 Result<LocalServer> StartHoldfast(const std::string& program, int port, const std::string& folder);

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
-#include <filesystem>
 #include <string>
 #include <utility>
 #include <vector>
@@ -238,13 +237,9 @@ Status Run(Options options) {
 int main(int argc, char** argv) {
   namespace bench = holdfast::bench;
   bench::Options options;
-  options.holdfast =
-      std::filesystem::absolute(argv[0]).parent_path().string() + "/holdfast-dynamodb";
   CLI::App app("The streams of holdfast-dynamodb: puts with and without one, and GetRecords.",
                "item_streams");
-  app.add_option("--holdfast", options.holdfast,
-                 "Path of holdfast-dynamodb (next to this program)");
-  app.add_option("--work-dir", options.work_dir, "Directory for the data; must be on a disk (.)");
+  bench::AddStoreOptions(app, argv[0], options.holdfast, options.work_dir);
   app.add_option("--records", options.records, "Stream sizes to measure (10000,10000000)")
       ->delimiter(',')
       ->check(CLI::Range(1000, 1'000'000'000));

@@ -176,13 +176,9 @@ Status Run(Options options) {
 int main(int argc, char** argv) {
   namespace bench = holdfast::bench;
   bench::Options options;
-  options.holdfast =
-      std::filesystem::absolute(argv[0]).parent_path().string() + "/holdfast-dynamodb";
   CLI::App app("holdfast-dynamodb with many items: start, memory, gets and queries.",
                "items_at_scale");
-  app.add_option("--holdfast", options.holdfast,
-                 "Path of holdfast-dynamodb (next to this program)");
-  app.add_option("--work-dir", options.work_dir, "Directory for the data; must be on a disk (.)");
+  bench::AddStoreOptions(app, argv[0], options.holdfast, options.work_dir);
   app.add_option("--items", options.items, "Table sizes to measure (1000000,10000000)")
       ->delimiter(',')
       ->check(CLI::Range(100, 1'000'000'000));

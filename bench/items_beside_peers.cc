@@ -2,7 +2,6 @@
 // transactions of four puts with PostgreSQL and a bare fdatasync. All servers run on loopback and
 // store their data on the same disk.
 #include <algorithm>
-#include <filesystem>
 #include <functional>
 #include <iterator>
 #include <optional>
@@ -321,17 +320,13 @@ class Bench {
 int main(int argc, char** argv) {
   namespace bench = holdfast::bench;
   bench::Options options;
-  options.holdfast =
-      std::filesystem::absolute(argv[0]).parent_path().string() + "/holdfast-dynamodb";
   CLI::App app("Items in holdfast-dynamodb, dynalite and PostgreSQL, in one run.",
                "items_beside_peers");
-  app.add_option("--holdfast", options.holdfast,
-                 "Path of holdfast-dynamodb (next to this program)");
+  bench::AddStoreOptions(app, argv[0], options.holdfast, options.work_dir);
   app.add_option("--dynalite", options.dynalite,
                  "The DIR of `npm install --prefix DIR dynalite@4`");
   app.add_option("--postgres", options.postgres,
                  "Folder of initdb and postgres (/usr/lib/postgresql/15/bin)");
-  app.add_option("--work-dir", options.work_dir, "Directory for the data; must be on a disk (.)");
   app.add_option("--clients", options.clients, "Numbers of clients, one connection each (1,16,64)")
       ->delimiter(',')
       ->check(CLI::Range(1, 1000));
