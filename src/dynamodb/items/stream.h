@@ -2,13 +2,13 @@
 // into shards by the hash of their partition key.
 #pragma once
 
-#include <compare>
 #include <cstdint>
 #include <limits>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <vector>
 
 #include "common/base/time.h"
@@ -50,7 +50,10 @@ struct Shard {
 struct StreamName {
   std::string table = {};
   std::string label = {};  // the time of creation, such as 2026-12-29T09:30:00.125
-  friend std::strong_ordering operator<=>(const StreamName&, const StreamName&) = default;
+  friend bool operator==(const StreamName&, const StreamName&) = default;
+  friend bool operator<(const StreamName& a, const StreamName& b) {
+    return std::tie(a.table, a.label) < std::tie(b.table, b.label);
+  }
 };
 
 struct Stream {
