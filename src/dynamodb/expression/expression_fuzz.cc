@@ -43,7 +43,7 @@ void Parse(std::string_view text) {
     }
     expression::Matches(*condition, Item());
     expression::ForEachPath(*condition, [](const expression::Path& /*path*/) {});
-    if (const auto range = expression::ToKeyRange(*condition, {"a", "b"}); !range) {
+    if (const auto range = expression::ToKeyRange(*condition, {{"a"}, {"b"}}); !range) {
       RequireMessage(range.error());
     }
   }

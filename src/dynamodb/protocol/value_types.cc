@@ -38,7 +38,7 @@ class TypeChecker {
 
   template <typename Node>
   void CheckValueList(Node& node) const {
-    CheckList(node, [this](auto& element) { CheckValue(element); });
+    CheckList(node, [&](auto& element) { CheckValue(element); });
   }
 
   template <typename Node>
@@ -85,7 +85,7 @@ class TypeChecker {
 
   template <typename Node>
   void CheckHasType(Type type, Node& node) const {
-    const auto check_string = [this](auto& one) { CheckKind(one, JsonKind::kString, "String"); };
+    const auto check_string = [&](auto& one) { CheckKind(one, JsonKind::kString, "String"); };
     switch (type) {
       case Type::kString:
       case Type::kNumber:
