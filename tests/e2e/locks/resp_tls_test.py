@@ -397,7 +397,7 @@ class Standby(resp_tls.TestCase):
         self.assertEqual(client.call("SET", "mine/job", "v", "NX", "PX", 300000), "OK")
         self.assertRegex(str(client.call("SET", "other", "v", "NX", "PX", 300000)), "^NOPERM ")
         self.assertEqual(nodes["leader"].json("describe", "mine/job", *access)["holder"]["principal"], "app")
-        self.assertEqual(nodes["leader"].stop(), 0)
+        self.assertEqual(nodes["leader"].stop(), 0, nodes["leader"].logged())
         harness.wait_until(lambda: client.call("GET", "mine/job") == "v", nodes["standby"].logged)
 
 
