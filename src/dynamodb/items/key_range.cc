@@ -15,10 +15,6 @@
 namespace holdfast::items {
 namespace {
 
-Failure ValidationFailure(std::string message) {
-  return {.code = FailureCode::kValidation, .message = std::move(message)};
-}
-
 const KeySchema& KeySchemaOf(const RangeRead& read) {
   return read.index == nullptr ? read.table->key : read.index->key;
 }

@@ -24,6 +24,13 @@ std::string TaggedKey(char tag, std::uint32_t id) {
   return key;
 }
 
+// `part` identifies an index or another part of the table or stream `id`.
+std::string TaggedKey(char tag, std::uint32_t id, std::uint32_t part) {
+  std::string key = TaggedKey(tag, id);
+  AppendBigEndian(part, kIdBytes, key);
+  return key;
+}
+
 std::uint32_t HashOf(std::string_view ordered) {
   return Crc32c(ordered);
 }
@@ -66,14 +73,10 @@ std::string ItemPrefix(std::uint32_t table) {
   return TaggedKey(kItemTag, table);
 }
 std::string IndexPrefix(std::uint32_t table, std::uint32_t index) {
-  std::string key = TaggedKey(kEntryTag, table);
-  AppendBigEndian(index, kIdBytes, key);
-  return key;
+  return TaggedKey(kEntryTag, table, index);
 }
 std::string ExpiryPrefix(std::uint32_t table, std::uint32_t expiry) {
-  std::string key = TaggedKey(kExpiryTag, table);
-  AppendBigEndian(expiry, kIdBytes, key);
-  return key;
+  return TaggedKey(kExpiryTag, table, expiry);
 }
 std::vector<std::string> DataPrefixes(std::uint32_t table) {
   return {TaggedKey(kItemTag, table), TaggedKey(kEntryTag, table), TaggedKey(kExpiryTag, table)};
@@ -98,9 +101,7 @@ std::string StreamKey(std::uint32_t stream) {
 }
 
 std::string ShardPrefix(std::uint32_t stream, std::uint32_t shard) {
-  std::string key = TaggedKey(kRecordTag, stream);
-  AppendBigEndian(shard, kIdBytes, key);
-  return key;
+  return TaggedKey(kRecordTag, stream, shard);
 }
 
 std::string RecordKey(std::uint32_t stream, std::uint32_t shard, std::uint64_t sequence) {

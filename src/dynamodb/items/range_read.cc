@@ -13,7 +13,7 @@ namespace holdfast::items {
 namespace {
 
 Failure CorruptItemFailure() {
-  return {.code = FailureCode::kStorage, .message = "a stored item is damaged"};
+  return StorageFailure("a stored item is damaged");
 }
 
 // Reads the table item that an index entry refers to. Returns nullopt if either is corrupt.
@@ -89,7 +89,7 @@ Outcome<Page> ReadPage(const keyspace::View& view, const RangeRead& read) {
     }
   }
   if (!cursor->status().ok()) {
-    return Failure{.code = FailureCode::kStorage, .message = cursor->status().error().message};
+    return StorageFailure(cursor->status().error().message);
   }
   SetConsumedCapacity(read, bytes, fetched, page);
   return page;

@@ -24,10 +24,6 @@ namespace {
 
 constexpr const char* kNoTable = "Requested resource not found";
 
-Failure ValidationFailure(std::string message) {
-  return {.code = FailureCode::kValidation, .message = std::move(message)};
-}
-
 bool IsProjected(const Table& table, const Index& index, const std::string& name) {
   return index.projection == ProjectionType::kAll || table.key.Contains(name) ||
          index.key.Contains(name) ||
@@ -158,13 +154,13 @@ Outcome<GetResult> Reader::FindAt(const Table& table, const std::string& storage
                                   const Get& get, bool consistent) const {
   const Result<std::optional<std::string>> bytes = view_->Get(storage_key);
   if (!bytes.ok()) {
-    return Failure{.code = FailureCode::kStorage, .message = bytes.error().message};
+    return StorageFailure(bytes.error().message);
   }
   GetResult found;
   if (bytes->has_value()) {
     found.item = values::Decode(**bytes);
     if (!found.item.has_value()) {
-      return Failure{.code = FailureCode::kStorage, .message = "a stored item is damaged"};
+      return StorageFailure("a stored item is damaged");
     }
   }
   found.bytes = found.item.has_value() ? values::SizeOf(*found.item) : 0;

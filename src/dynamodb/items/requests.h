@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -164,6 +165,13 @@ struct Failure {
   std::optional<values::Map> item = {};          // the current item, for kConditionFailed
   std::vector<CancellationReason> reasons = {};  // one per action, for kCanceled
 };
+
+inline Failure ValidationFailure(std::string message) {
+  return {.code = FailureCode::kValidation, .message = std::move(message)};
+}
+inline Failure StorageFailure(std::string message) {
+  return {.code = FailureCode::kStorage, .message = std::move(message)};
+}
 
 template <typename T>
 using Outcome = std::variant<T, Failure>;

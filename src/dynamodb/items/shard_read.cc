@@ -101,7 +101,7 @@ Outcome<ShardIterator> SeekShard(const keyspace::View& view, const Catalog& cata
   }
   const Result<SequenceNumber> end_position = PositionAfterRecords(view, *stream, *shard);
   if (!end_position.ok()) {
-    return Failure{.code = FailureCode::kStorage, .message = end_position.error().message};
+    return StorageFailure(end_position.error().message);
   }
   Outcome<SequenceNumber> position = FindPosition(*shard, start, *end_position, catalog.clock, now);
   if (auto* failure = std::get_if<Failure>(&position)) {
@@ -142,7 +142,7 @@ Outcome<RecordPage> ReadShard(const keyspace::View& view, const Catalog& catalog
     std::optional<StreamRecord> record =
         DecodeRecord(SequenceOfRecordKey(cursor->key()), cursor->value());
     if (!record.has_value()) {
-      return Failure{.code = FailureCode::kStorage, .message = "a stream record is damaged"};
+      return StorageFailure("a stream record is damaged");
     }
     bytes += record->bytes;
     if (bytes > kRecordPageBytesMax && !page.records.empty()) {
@@ -152,7 +152,7 @@ Outcome<RecordPage> ReadShard(const keyspace::View& view, const Catalog& catalog
     page.records.push_back(std::move(*record));
   }
   if (!cursor->status().ok()) {
-    return Failure{.code = FailureCode::kStorage, .message = cursor->status().error().message};
+    return StorageFailure(cursor->status().error().message);
   }
   if (has_more() || !shard->closed.has_value()) {
     page.next = std::move(next);

@@ -18,10 +18,6 @@
 namespace holdfast::items {
 namespace {
 
-Failure StorageFailure(const std::string& message) {
-  return {.code = FailureCode::kStorage, .message = message};
-}
-
 Failure ToFailure(ActionError&& error) {
   return {.code = error.code, .message = std::move(error.message), .item = std::move(error.item)};
 }

@@ -206,7 +206,7 @@ Outcome<ShardChanges> Streams::Inject(const StreamFault& fault, const keyspace::
       for (Shard& shard : stream.shards) {
         const Result<bool> trimmed = TrimShard(view, stream, shard, fault.through + 1, write_set);
         if (!trimmed.ok()) {
-          return Failure{.code = FailureCode::kStorage, .message = trimmed.error().message};
+          return StorageFailure(trimmed.error().message);
         }
       }
       break;

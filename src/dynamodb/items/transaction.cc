@@ -148,7 +148,7 @@ Outcome<PreparedTransaction> PrepareTransaction(const Transaction& transaction,
                                                         target.storage_key, buffer, plan.write_set);
     if (auto* error = std::get_if<ActionError>(&prepared)) {
       if (error->code == FailureCode::kStorage) {
-        return Failure{.code = FailureCode::kStorage, .message = std::move(error->message)};
+        return StorageFailure(std::move(error->message));
       }
       const bool last = error->code == FailureCode::kValidation;
       reasons[i] = ToReason(std::move(*error));
