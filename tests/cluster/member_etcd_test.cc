@@ -234,6 +234,31 @@ TEST(Member, TheLogIsTrimmedBehindSnapshotsInTwoZonesAndALateNodeGetsOne) {
   EXPECT_EQ(cluster.violation(), "");
 }
 
+TEST(Member, ALongLogIsDeletedInStepsAndANewLeaderDeletesWhatTheLastOneLeft) {
+  sim::Cluster cluster(10, 3);
+  cluster.options.snapshot_bytes = 30'000;
+  StartAll(cluster, 3);
+  const auto count_below = [&](std::uint64_t index) {
+    const journal::etcd::Layout layout("/t");
+    return std::count_if(
+        cluster.store().pairs().begin(), cluster.store().pairs().end(),
+        [&](const auto& pair) { return layout.IndexOfSlot(pair.first).value_or(index) < index; });
+  };
+  const auto first_index = [&] { return cluster.member(cluster.Leader()).Look().first_index; };
+  ASSERT_TRUE(cluster.RunUntil([&] { return first_index() > 500; }, Seconds(2000)));
+  const std::uint64_t first = first_index();
+  ASSERT_TRUE(cluster.RunUntil([&] { return count_below(first) < 400; }, Seconds(5)));
+  EXPECT_GT(count_below(first), 0) << "one request has deleted everything";
+  const int old_leader = cluster.Leader();
+  cluster.Kill(old_leader);
+  cluster.Start(old_leader);
+  ASSERT_TRUE(cluster.RunUntil([&] { return cluster.Leader() >= 0 && first_index() > first; },
+                               Seconds(2000)));
+  cluster.RunFor(Seconds(5));
+  EXPECT_EQ(count_below(first_index()), 0);
+  EXPECT_EQ(cluster.violation(), "");
+}
+
 TEST(Member, BeforeEtcdIsFullNothingNewIsGrantedAndTheRestGoesOn) {
   sim::Cluster cluster(20, 2);
   StartAll(cluster, 2);

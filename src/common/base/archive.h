@@ -195,7 +195,7 @@ class ArchiveReader {
       GetOther(field);
     }
   }
-  void GetOther(std::string& text) { text = std::string(in_.String()); }
+  void GetOther(std::string& text) { text.assign(in_.String()); }
   template <std::size_t N>
   void GetOther(std::array<std::uint8_t, N>& bytes) {
     in_.Raw(bytes.data(), N);
@@ -211,7 +211,7 @@ class ArchiveReader {
   template <typename T>
   void GetOther(std::vector<T>& items) {
     const std::uint64_t count = in_.Varint();
-    if (count > in_.remaining()) {  // every item takes at least one byte
+    if (!in_.Has(count)) {  // every item takes at least one byte
       in_.Fail();
       return;
     }

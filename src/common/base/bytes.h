@@ -7,6 +7,7 @@
 #include <array>
 #include <cstdint>
 #include <cstring>
+#include <functional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -16,11 +17,11 @@ namespace holdfast {
 class ByteWriter {
  public:
   void PutVarint(std::uint64_t value) {
-    while (value >= 0x80) {
-      out_.push_back(static_cast<char>(static_cast<unsigned char>(value) | 0x80U));
-      value >>= 7U;
+    if (value < 0x80) {
+      out_.push_back(static_cast<char>(value));
+    } else {
+      PutLongVarint(value);
     }
-    out_.push_back(static_cast<char>(value));
   }
   void PutSigned(std::int64_t value) {
     PutVarint((static_cast<std::uint64_t>(value) << 1U) ^ static_cast<std::uint64_t>(value >> 63));
@@ -39,6 +40,8 @@ class ByteWriter {
   void Clear() { out_.clear(); }
 
  private:
+  void PutLongVarint(std::uint64_t value);
+
   std::string out_;
 };
 
@@ -46,24 +49,21 @@ class ByteReader {
  public:
   // `bytes` must outlive the reader.
   explicit ByteReader(std::string_view bytes) : rest_(bytes) {}
+  // Reads bytes that need not fit into memory at once. `source` returns the next piece, or an empty
+  // one at the end, and must outlive the reader. A result of String() is then valid only until the
+  // next call of the reader.
+  using Source = std::function<std::string_view()>;
+  explicit ByteReader(const Source* source) : source_(source) {}
+  ByteReader(const ByteReader&) = delete;
+  ByteReader& operator=(const ByteReader&) = delete;
 
   std::uint64_t Varint() {
-    std::uint64_t value = 0;
-    for (unsigned shift = 0; shift < 64; shift += 7) {
-      if (rest_.empty()) {
-        return Fail();
-      }
-      const auto byte = static_cast<unsigned char>(rest_.front());
-      rest_.remove_prefix(1);
-      if (shift == 63 && byte > 1) {
-        return Fail();
-      }
-      value |= static_cast<std::uint64_t>(byte & 0x7fU) << shift;
-      if ((byte & 0x80U) == 0) {
-        return value;
-      }
+    if (rest_.empty() || static_cast<unsigned char>(rest_.front()) >= 0x80) {
+      return LongVarint();
     }
-    return Fail();
+    const auto value = static_cast<unsigned char>(rest_.front());
+    rest_.remove_prefix(1);
+    return value;
   }
   std::int64_t Signed() {
     const std::uint64_t raw = Varint();
@@ -71,7 +71,7 @@ class ByteReader {
   }
   std::string_view String() {
     const std::uint64_t size = Varint();
-    if (size > rest_.size()) {
+    if (!Has(size)) {
       Fail();
       return {};
     }
@@ -80,7 +80,7 @@ class ByteReader {
     return text;
   }
   void Raw(void* data, std::size_t size) {
-    if (size > rest_.size()) {
+    if (!Has(size)) {
       Fail();
       std::memset(data, 0, size);
       return;
@@ -92,14 +92,23 @@ class ByteReader {
   std::uint64_t Fail() {
     failed_ = true;
     rest_ = {};
+    source_ = nullptr;
     return 0;
   }
 
   bool ok() const { return !failed_; }
-  bool AtEnd() const { return rest_.empty(); }
-  std::size_t remaining() const { return rest_.size(); }
+  bool AtEnd() { return !Has(1); }
+  // Returns whether at least this many bytes are left.
+  bool Has(std::uint64_t size) { return size <= rest_.size() || Refill(size); }
+  // Returns the unread bytes of a reader without a source.
+  std::string_view rest() const { return rest_; }
 
  private:
+  std::uint64_t LongVarint();
+  bool Refill(std::uint64_t size);
+
+  const Source* source_ = nullptr;  // It is null if `rest_` is all that is left.
+  std::string window_;              // With a source, `rest_` is the end of this.
   std::string_view rest_;
   bool failed_ = false;
 };

@@ -5,33 +5,19 @@
 #include <sys/random.h>
 
 #include "common/base/check.h"
+#include "common/base/hex.h"
 
 namespace holdfast {
 namespace {
 
-constexpr char kHexDigits[] = "0123456789abcdef";
 // A veiled id is this and the bytes of the fingerprint.
 constexpr std::string_view kVeil = "veiled-id:";
 
 template <std::size_t N>
 std::string HexOf(const std::array<std::uint8_t, N>& bytes, std::size_t count) {
   std::string text(2 * count, '0');
-  char* digit = text.data();
-  for (std::size_t i = 0; i < count; ++i) {
-    *digit++ = kHexDigits[bytes[i] >> 4U];
-    *digit++ = kHexDigits[bytes[i] & 15U];
-  }
+  EncodeHex(std::span(bytes).first(count), text.data());
   return text;
-}
-
-int HexValue(char digit) {
-  if (digit >= '0' && digit <= '9') {
-    return digit - '0';
-  }
-  if (digit >= 'a' && digit <= 'f') {
-    return digit - 'a' + 10;
-  }
-  return -1;
 }
 
 std::array<std::uint8_t, SHA256_DIGEST_LENGTH> Sha256(std::string_view bytes) {
@@ -56,18 +42,7 @@ std::string ToHex(const Id128& id) {
 
 std::optional<Id128> ParseId(std::string_view text) {
   Id128 id{};
-  if (text.size() != 2 * id.size()) {
-    return std::nullopt;
-  }
-  for (std::size_t i = 0; i < id.size(); ++i) {
-    const int high = HexValue(text[2 * i]);
-    const int low = HexValue(text[2 * i + 1]);
-    if (high < 0 || low < 0) {
-      return std::nullopt;
-    }
-    id[i] = static_cast<std::uint8_t>(high * 16 + low);
-  }
-  return id;
+  return DecodeHex(text, id) ? std::optional(id) : std::nullopt;
 }
 
 std::string Fingerprint(std::string_view capability) {

@@ -6,19 +6,23 @@
 
 #include <openssl/sha.h>
 
+#include "common/base/hex.h"
 #include "common/base/percent_decode.h"
 #include "common/base/utf8.h"
 
 namespace holdfast {
 namespace {
 
-constexpr std::string_view kHexDigits = "0123456789abcdef";
 // An error message quotes at most this many bytes of a name.
 constexpr std::size_t kQuotedBytesMax = 64;
 
+bool IsLetterOrDigit(char c) {
+  return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9');
+}
+
 bool MayStay(std::string_view key, std::size_t at) {
   const char c = key[at];
-  if ((c >= 'a' && c <= 'z') || (c >= '0' && c <= '9')) {
+  if (IsLetterOrDigit(c)) {
     return true;
   }
   if (at == 0) {
@@ -38,7 +42,7 @@ bool MayStay(std::string_view key, std::size_t at) {
 // Returns whether the text is its own key and its own name in every spelling.
 bool IsPlain(std::string_view text) {
   for (std::size_t at = 0; at < text.size(); ++at) {
-    if (!MayStay(text, at)) {
+    if (!IsLetterOrDigit(text[at]) && !MayStay(text, at)) {
       return false;
     }
   }
@@ -46,8 +50,8 @@ bool IsPlain(std::string_view text) {
 }
 
 void AppendHex(std::string& text, unsigned char byte) {
-  text += kHexDigits[byte / 16];
-  text += kHexDigits[byte % 16];
+  text += kHexAlphabet[byte / 16];
+  text += kHexAlphabet[byte % 16];
 }
 
 void AppendEscape(std::string& text, char byte) {
@@ -104,7 +108,7 @@ bool BeginsEscapedName(std::string_view text) {
   if (text.ends_with('%')) {
     text.remove_suffix(1);
   } else if (text.size() >= 2 && text[text.size() - 2] == '%' &&
-             kHexDigits.find(text.back()) != std::string_view::npos) {
+             kHexAlphabet.find(text.back()) != std::string_view::npos) {
     text.remove_suffix(2);
   }
   const std::string key = KeyOfLockName(text);
@@ -114,6 +118,9 @@ bool BeginsEscapedName(std::string_view text) {
 }  // namespace
 
 std::string LockNameOfKey(std::string_view key) {
+  if (IsPlain(key)) {
+    return std::string(key);
+  }
   std::string name;
   name.reserve(key.size());
   for (std::size_t at = 0; at < key.size(); ++at) {

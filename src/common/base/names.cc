@@ -95,6 +95,11 @@ Status ValidateLabel(std::string_view name, const char* field) {
 }
 
 Status ValidateNamespace(std::string_view name) {
+  // Every request is checked, and most names have nothing but letters.
+  if (!name.empty() && name.size() <= kNamespaceBytesMax &&
+      std::all_of(name.begin(), name.end(), [](char c) { return IsLowerOrDigit(c); })) {
+    return {};
+  }
   const std::string_view domain = DomainOf(name);
   if (domain.empty() || name.size() > kNamespaceBytesMax) {
     return ValidateLabel(name, "namespace");

@@ -113,6 +113,8 @@ enum class Bug {
   kTrimmedRecordsSkipped,      // an iterator passes over trimmed records without an error
   kClosedShardGetsRecords,     // records still go to a shard that was closed
   kIndexKeyLacksAttribute,     // the last attribute of an index's sort key is not in its entries
+  kHeldLockStaysUnsorted,      // a lock that is in use does not reach the order of names
+  kPackedRequestsGoFirst,      // packed request ids are forgotten before older ones that are not
 };
 
 #ifdef HOLDFAST_PLANTED_BUGS

@@ -63,7 +63,8 @@ std::size_t PrintableLength(std::string_view text) {
 
 bool IsPrintable(std::string_view text) {
   while (!text.empty()) {
-    const std::size_t size = PrintableLength(text);
+    const bool is_ascii = text.front() >= ' ' && text.front() <= '~';
+    const std::size_t size = is_ascii ? 1 : PrintableLength(text);
     if (size == 0) {
       return false;
     }

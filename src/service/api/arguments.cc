@@ -10,26 +10,11 @@ constexpr std::uint64_t kMillisMax = std::uint64_t{30} * 365 * 24 * 3600 * 1000;
 
 }  // namespace
 
-bool EqualsIgnoringCase(std::string_view text, std::string_view capitals) {
-  return text.size() == capitals.size() &&
-         std::equal(text.begin(), text.end(), capitals.begin(), [](char c, char capital) {
-           return (c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c) == capital;
-         });
-}
-
 void ArgumentReader::Fail(Error error) {
   if (status_.ok()) {
     status_ = std::move(error);
   }
   next_ = rest_.size();
-}
-
-bool ArgumentReader::Take(std::string_view capitals) {
-  if (AtEnd() || !EqualsIgnoringCase(rest_[next_], capitals)) {
-    return false;
-  }
-  ++next_;
-  return true;
 }
 
 std::string_view ArgumentReader::Text(const char* field) {

@@ -1,11 +1,12 @@
 // Reads the arguments of a call of RESP from left to right, and keeps the first error.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 #include "common/base/id.h"
 #include "common/base/time.h"
@@ -15,16 +16,28 @@
 
 namespace holdfast::api {
 
-bool EqualsIgnoringCase(std::string_view text, std::string_view capitals);
+// It is inline because most comparisons end at the lengths.
+inline bool EqualsIgnoringCase(std::string_view text, std::string_view capitals) {
+  return text.size() == capitals.size() &&
+         std::equal(text.begin(), text.end(), capitals.begin(), [](char c, char capital) {
+           return (c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c) == capital;
+         });
+}
 
 class ArgumentReader {
  public:
   // `arguments` must outlive the reader.
-  explicit ArgumentReader(const std::vector<std::string_view>& arguments) : rest_(arguments) {}
+  explicit ArgumentReader(std::span<const std::string_view> arguments) : rest_(arguments) {}
 
   bool AtEnd() const { return next_ == rest_.size(); }
   // Whether the next argument is this word, in any case; moves behind it if so.
-  bool Take(std::string_view capitals);
+  bool Take(std::string_view capitals) {
+    if (AtEnd() || !EqualsIgnoringCase(rest_[next_], capitals)) {
+      return false;
+    }
+    ++next_;
+    return true;
+  }
   // The next argument; an error that names `field` if there is none.
   std::string_view Text(const char* field);
   // 0 or more.
@@ -75,7 +88,7 @@ class ArgumentReader {
   const Status& status() const { return status_; }
 
  private:
-  const std::vector<std::string_view>& rest_;
+  const std::span<const std::string_view> rest_;
   std::size_t next_ = 0;
   Status status_;
 };

@@ -15,9 +15,7 @@ Result<RespRequest> Plain(ArgumentReader& reader, const std::string& principal) 
   if (!request.ok()) {
     return request.error();
   }
-  RespRequest call;
-  call.request = std::move(*request);
-  return call;
+  return RespRequest{std::move(*request), {}};
 }
 
 }  // namespace holdfast::api

@@ -16,9 +16,9 @@ bool TakeAcquireOption(ArgumentReader& reader, core::Acquire& acquire) {
   } else if (reader.Take("WAIT")) {
     acquire.wait = reader.Time("wait");
   } else if (reader.Take("OWNER")) {
-    acquire.owner = std::string(reader.Text("owner"));
+    acquire.owner = reader.Text("owner");
   } else if (reader.Take("REQUEST")) {
-    acquire.request_id = std::string(reader.Text("request_id"));
+    acquire.request_id = reader.Text("request_id");
   } else if (reader.Take("SESSION")) {
     acquire.session = reader.Id("session_id");
   } else if (reader.Take("META")) {
@@ -34,13 +34,13 @@ bool TakeAcquireOption(ArgumentReader& reader, core::Acquire& acquire) {
 
 template <bool kCampaign>
 Result<RespRequest> ReadRespAcquire(ArgumentReader& reader, const std::string& principal) {
-  RespRequest call;
   core::Acquire acquire;
+  bool async = false;
   acquire.resource = EscapedLockName(reader.Text("resource"));
   acquire.campaign = kCampaign;
   std::string name_space = reader.Options([&] {
     if (reader.Take("ASYNC")) {
-      call.async = true;
+      async = true;
     } else if (kCampaign && reader.Take("VALUE")) {
       acquire.value = std::string(reader.Text("value"));
     } else {
@@ -57,14 +57,13 @@ Result<RespRequest> ReadRespAcquire(ArgumentReader& reader, const std::string& p
   }
   std::sort(acquire.metadata.begin(), acquire.metadata.end(),
             [](const auto& a, const auto& b) { return a.key < b.key; });
-  call.request_id = acquire.request_id;
-  call.waits = acquire.wait > Duration{};
+  std::string request_id = acquire.request_id;
+  const bool waits = acquire.wait > Duration{};
   auto request = reader.Finish(core::Command{principal, std::move(name_space), std::move(acquire)});
   if (!request.ok()) {
     return request.error();
   }
-  call.request = std::move(*request);
-  return call;
+  return RespRequest{std::move(*request), std::move(request_id), waits, async};
 }
 
 // `Body` is Renew or Release.

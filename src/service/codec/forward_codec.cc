@@ -21,7 +21,7 @@ holdfast::Error Damaged() {
 
 // What a variant and its number were read into, if it was all there was.
 template <typename Message, typename Variant>
-Result<Message> Finish(VariantRead read, Variant variant, const ByteReader& in) {
+Result<Message> Finish(VariantRead read, Variant variant, ByteReader& in) {
   if (read == VariantRead::kUnknown) {
     return holdfast::Error{
         ErrorCode::kUnsupported,

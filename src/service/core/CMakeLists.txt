@@ -1,20 +1,21 @@
 holdfast_module(core
-  SOURCES checks.cc event.cc facts.cc grace.cc machine.cc machine_snapshot.cc one_of.cc terms.cc validate.cc
+  SOURCES checks.cc event.cc facts.cc grace.cc machine.cc machine_snapshot.cc one_of.cc slot_index.cc terms.cc
+          validate.cc
           central/bucket_table.cc central/central_pools.cc central/central_quota.cc central/limit_meter.cc
           central/limit_spec.cc central/messages.cc
           domains/domains.cc domains/messages.cc inspection/inspection.cc inspection/messages.cc
           inspection/search_scope.cc keys/keys.cc keys/messages.cc locks/acquire.cc locks/as_keys.cc
           locks/changes.cc locks/indexes.cc locks/locks.cc locks/messages.cc locks/process.cc locks/reads.cc
           kubernetes/lease_changes.cc kubernetes/lease_objects.cc kubernetes/messages.cc
-          locks/domain_support.cc locks/for_kubernetes.cc locks/snapshot.cc
+          locks/domain_support.cc locks/for_kubernetes.cc locks/name_order.cc locks/snapshot.cc
           log/messages.cc namespaces/messages.cc namespaces/namespaces.cc namespaces/policy.cc quota/agents.cc
           quota/acknowledge_offer.cc
           quota/messages.cc quota/quota.cc quota/snapshot.cc recovery/messages.cc recovery/promises.cc
-          recovery/recovery.cc requests/requests.cc requests/snapshot.cc sessions/messages.cc
-          sessions/sessions.cc
+          recovery/recovery.cc requests/packed_records.cc requests/requests.cc requests/snapshot.cc
+          sessions/messages.cc sessions/sessions.cc
   DEPS base
   LIBS absl::btree absl::flat_hash_map absl::flat_hash_set
   TESTS central/central_quota_test.cc inspection/inspection_test.cc
         domains/domains_test.cc grace_test.cc hash_test.cc machine_test.cc quota/quota_test.cc
-        recovery/recovery_test.cc requests_test.cc slab_test.cc slot_index_test.cc snapshot_test.cc
-        timers_test.cc validate_test.cc)
+        recovery/recovery_test.cc representation_test.cc requests_test.cc slab_test.cc slot_index_test.cc
+        snapshot_test.cc timers_test.cc validate_test.cc)

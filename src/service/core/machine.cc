@@ -53,10 +53,12 @@ Duration Machine::TimeLeftBy(const Look& look, const Body& body, const First& fi
   }
 }
 
-Machine::Machine(std::uint32_t feature_level)
+Machine::Machine(std::uint32_t feature_level, BlockSharer sharer)
     : feature_level_(feature_level),
       timers_(std::make_unique<Timers>()),
-      parts_(std::make_unique<Parts>()) {}
+      parts_(std::make_unique<Parts>()) {
+  parts().requests.ShareBlocksThrough(std::move(sharer));
+}
 
 Machine::~Machine() = default;
 

@@ -13,6 +13,7 @@
 
 #include "common/base/id.h"
 #include "holdfast/result.h"
+#include "service/core/block_sharer.h"
 #include "service/core/command.h"
 #include "service/core/event.h"
 #include "service/core/grace.h"
@@ -33,7 +34,7 @@ class Timers;
 class Machine {
  public:
   // The level of a log that begins now is 1; tests begin with lower ones.
-  explicit Machine(std::uint32_t feature_level = 1);
+  explicit Machine(std::uint32_t feature_level = 1, BlockSharer sharer = {});
   ~Machine();
   Machine(const Machine&) = delete;
   Machine& operator=(const Machine&) = delete;
@@ -75,8 +76,12 @@ class Machine {
 
   // The snapshot, in pieces; equal states give equal bytes.
   void Save(const Saver::Sink& sink) const;
+  // Returns a function that produces what Save would produce now. It is much quicker than Save, and
+  // the function may be called on any thread while this machine goes on.
+  Saver::Producer Capture() const;
   // kCorrupt if the bytes are not a snapshot, kUnsupported if it needs a newer build.
   static Result<std::unique_ptr<Machine>> Load(std::string_view bytes);
+  static Result<std::unique_ptr<Machine>> Load(ByteReader& in, BlockSharer sharer);
   // Hash of the snapshot. Slow: for tests and for snapshots.
   Id128 Digest() const;
 
@@ -99,6 +104,7 @@ class Machine {
   CountsView Answer(const Look& look, const GetCounts& query) const;
   static StepDownView Answer(const Look& look, const StepDown& query);
   void Trace(const Applied& out);
+  void Write(Saver& saver) const;
 
   // Each finds the part that takes a message, while the program is built: one that no part takes
   // does not compile.

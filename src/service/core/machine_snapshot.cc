@@ -16,6 +16,24 @@ constexpr std::uint32_t kStateFormatWithRecovery = 2;
 
 void Machine::Save(const Saver::Sink& sink) const {
   Saver saver(sink);
+  Write(saver);
+}
+
+Saver::Producer Machine::Capture() const {
+  auto sections = std::make_shared<std::vector<Saver::Producer>>();
+  const Saver::Sink keep = [&sections](std::string_view piece) {
+    sections->emplace_back([bytes = std::string(piece)](const Saver::Sink& sink) { sink(bytes); });
+  };
+  Saver saver(keep, sections.get());
+  Write(saver);
+  return [sections](const Saver::Sink& sink) {
+    for (const Saver::Producer& section : *sections) {
+      section(sink);
+    }
+  };
+}
+
+void Machine::Write(Saver& saver) const {
   const bool recovering = parts().recovery.IsInProgress(now_);
   saver(recovering ? kStateFormatWithRecovery : kStateFormat, feature_level_, now_, wall_, index_,
         epoch_, trace_, floors_.starts());
@@ -31,8 +49,12 @@ void Machine::Save(const Saver::Sink& sink) const {
 
 Result<std::unique_ptr<Machine>> Machine::Load(std::string_view bytes) {
   ByteReader in(bytes);
+  return Load(in, {});
+}
+
+Result<std::unique_ptr<Machine>> Machine::Load(ByteReader& in, BlockSharer sharer) {
   ArchiveReader reader(in);
-  auto machine = std::make_unique<Machine>();
+  auto machine = std::make_unique<Machine>(1, std::move(sharer));
   std::uint32_t format = 0;
   std::vector<EpochFloors::Start> starts;
   reader(format, machine->feature_level_);

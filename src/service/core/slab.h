@@ -44,6 +44,8 @@ class Slab {
   }
   // Whether the slot may be read. It may have been freed, and then holds a default object.
   bool IsValid(Slot slot) const { return slot != kNoSlot && slot <= used_; }
+  // Every slot is below this.
+  std::size_t slot_limit() const { return std::size_t{used_} + 1; }
   std::size_t size() const { return used_ - free_.size(); }
 
  private:

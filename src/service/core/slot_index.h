@@ -1,76 +1,86 @@
-// Finds objects of a slab by key. Holds only slots, so a look-up touches little memory beside the
-// object itself; the key and its hash (`T::hash`) stay in the object. Many small tables instead of
-// one: growing one of them is short, and a table of a million entries must not stop the engine
-// while it doubles.
+// Finds objects by key. An entry is one word with the object's location, such as its slot, and a
+// part of its hash. Growing and erasing therefore touch no object, and a look-up usually touches
+// one cache line and the object that it finds. Many small tables instead of one: growing one of
+// them is short, and a table of a million entries must not stop the engine while it doubles.
+//
+// The tables use linear probing and grow by a quarter. Abseil's tables double, so they would need
+// up to twice the memory for the largest index of the server.
 #pragma once
 
 #include <array>
+#include <cstddef>
 #include <cstdint>
+#include <vector>
 
-#include "absl/container/flat_hash_set.h"
-#include "service/core/slab.h"
+#include "service/core/hash.h"
 
 namespace holdfast::core {
 
-template <typename T>
 class SlotIndex {
  public:
-  // `slab` must outlive the index.
-  explicit SlotIndex(const Slab<T>& slab) : shards_(MakeShards(slab)) {}
+  // A location is above 0, and has at most this many bits.
+  static constexpr unsigned kLocationBits = 38;
+  using Location = std::uint64_t;
 
-  // The object with this hash for which `matches(object)` is true; kNoSlot without one.
+  SlotIndex() = default;
+  SlotIndex(const SlotIndex&) = delete;
+  SlotIndex& operator=(const SlotIndex&) = delete;
+
+  // Returns the location with this hash for which `matches(location)` is true, or 0.
   template <typename Matches>
-  Slot Find(std::uint64_t hash, const Matches& matches) const {
-    const Shard& shard = shards_[hash >> 58U];
-    const auto found = shard.find(Probe<Matches>{hash, matches});
-    return found == shard.end() ? kNoSlot : *found;
+  Location Find(std::uint64_t hash, const Matches& matches) const {
+    const auto [shard, tag] = Split(hash);
+    const Table& table = tables_[shard];
+    if (table.used == 0) {
+      return 0;
+    }
+    for (std::size_t at = table.HomeOf(tag); table.entries[at] != 0; at = table.After(at)) {
+      const Entry entry = table.entries[at];
+      if ((entry & ~kLocationMask) == tag && matches(entry & kLocationMask)) {
+        return entry & kLocationMask;
+      }
+    }
+    return 0;
   }
+  // Starts to fetch the memory that the next use of this hash will need.
+  void Prefetch(std::uint64_t hash) const;
   // The object's key and hash do not change while it is in the index.
-  void Insert(std::uint64_t hash, Slot slot) {
-    shards_[hash >> 58U].insert(slot);
-    ++size_;
-  }
-  void Erase(std::uint64_t hash, Slot slot) {
-    shards_[hash >> 58U].erase(slot);
-    --size_;
-  }
+  void Insert(std::uint64_t hash, Location location);
+  void Erase(std::uint64_t hash, Location location);
+  // Makes room for about this many further entries.
+  void Reserve(std::size_t more);
   std::size_t size() const { return size_; }
 
  private:
-  template <typename Matches>
-  struct Probe {
-    std::uint64_t hash;
-    const Matches& matches;
-  };
-  struct Hash {
-    using is_transparent = void;
-    const Slab<T>* slab;
-    std::size_t operator()(Slot slot) const { return (*slab)[slot].hash; }
-    template <typename Matches>
-    std::size_t operator()(const Probe<Matches>& probe) const {
-      return probe.hash;
-    }
-  };
-  struct Equal {
-    using is_transparent = void;
-    const Slab<T>* slab;
-    bool operator()(Slot a, Slot b) const { return a == b; }
-    template <typename Matches>
-    bool operator()(Slot a, const Probe<Matches>& probe) const {
-      const T& object = (*slab)[a];
-      return object.hash == probe.hash && probe.matches(object);
-    }
-  };
-  using Shard = absl::flat_hash_set<Slot, Hash, Equal>;
-  static constexpr std::size_t kShards = 64;  // by the six highest bits of the hash
+  // The bits above the location are the entry's tag. 0 is an empty place.
+  using Entry = std::uint64_t;
+  static constexpr Entry kLocationMask = (Entry{1} << kLocationBits) - 1;
+  static constexpr std::size_t kShards = 64;
 
-  static std::array<Shard, kShards> MakeShards(const Slab<T>& slab) {
-    std::array<Shard, kShards> shards;
-    shards.fill(Shard(0, Hash{&slab}, Equal{&slab}));
-    return shards;
+  struct Table {
+    std::vector<Entry> entries;
+    std::size_t used = 0;
+
+    std::size_t HomeOf(Entry entry) const {
+      return (entry >> kLocationBits) * entries.size() >> (64 - kLocationBits);
+    }
+    std::size_t After(std::size_t at) const { return at + 1 == entries.size() ? 0 : at + 1; }
+    void Place(Entry entry);
+    void MakeRoomFor(std::size_t count);
+  };
+  struct Key {
+    std::size_t shard;
+    Entry tag;
+  };
+
+  // Clients choose the keys, and could choose some that crowd into one part of a table. The address
+  // of the index differs between processes, and hides which those are. No result depends on it.
+  Key Split(std::uint64_t hash) const {
+    const std::uint64_t salted = Mix64(hash ^ reinterpret_cast<std::uintptr_t>(this));
+    return {salted % kShards, salted & ~kLocationMask};
   }
 
-  std::array<Shard, kShards> shards_;
+  std::array<Table, kShards> tables_;
   std::size_t size_ = 0;
 };
 

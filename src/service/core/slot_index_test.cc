@@ -1,8 +1,12 @@
 #include "service/core/slot_index.h"
 
+#include <random>
 #include <string>
+#include <vector>
 
 #include <gtest/gtest.h>
+
+#include "service/core/slab.h"
 
 namespace holdfast::core {
 namespace {
@@ -20,12 +24,13 @@ class SlotIndexTest : public testing::Test {
     index_.Insert(hash, slot);
     return slot;
   }
-  Slot Find(const std::string& name, std::uint64_t hash) const {
-    return index_.Find(hash, [&](const Item& item) { return item.name == name; });
+  SlotIndex::Location Find(const std::string& name, std::uint64_t hash) const {
+    return index_.Find(hash,
+                       [&](auto slot) { return slab_[static_cast<Slot>(slot)].name == name; });
   }
 
   Slab<Item> slab_;
-  SlotIndex<Item> index_{slab_};
+  SlotIndex index_;
 };
 
 TEST_F(SlotIndexTest, TellsApartWhatHasTheSameHash) {
@@ -49,6 +54,32 @@ TEST_F(SlotIndexTest, FindsEachInEveryShard) {
     ASSERT_NE(Find(std::to_string(i), i << 58U | i), kNoSlot);
   }
   EXPECT_EQ(index_.size(), 640U);
+}
+
+// Few different hashes make long runs of entries, which also wrap around the end of a table.
+TEST_F(SlotIndexTest, AgreesWithAListWhileEntriesComeAndGo) {
+  for (const std::uint64_t hashes : {50U, 100'000U}) {
+    std::mt19937_64 random(hashes);
+    std::vector<Slot> live;
+    for (int step = 0; step < 20'000; ++step) {
+      if (live.size() < 2000 && random() % 5 < 3) {
+        live.push_back(Add(std::to_string(step), random() % hashes));
+      } else if (!live.empty()) {
+        std::swap(live[random() % live.size()], live.back());
+        const Item& item = slab_[live.back()];
+        ASSERT_EQ(Find(item.name, item.hash), live.back());
+        index_.Erase(item.hash, live.back());
+        ASSERT_EQ(Find(item.name, item.hash), kNoSlot);
+        live.pop_back();
+      }
+    }
+    index_.Reserve(10'000);
+    for (const Slot slot : live) {
+      ASSERT_EQ(Find(slab_[slot].name, slab_[slot].hash), slot);
+      index_.Erase(slab_[slot].hash, slot);
+    }
+    EXPECT_EQ(index_.size(), 0U);
+  }
 }
 
 }  // namespace

@@ -32,7 +32,8 @@ EmbeddedRunner::EmbeddedRunner(Clock& clock, const RunnerOptions& options)
     : clock_(clock), options_(options), observers_(options.observers) {}
 
 Status EmbeddedRunner::Open(storage::FileSystem& files) {
-  Result<Recovered> recovered = Recover(files, options_.data_directory, options_.journal);
+  Result<Recovered> recovered = Recover(files, options_.data_directory, options_.journal,
+                                        {blocks_.sharer(), std::launch::async});
   if (!recovered.ok()) {
     return recovered.error();
   }
@@ -63,10 +64,10 @@ Status EmbeddedRunner::Open(storage::FileSystem& files) {
                    {}};
     }
   }
-  shadow_ = std::make_unique<Shadow>(
-      files, *journal_, clock_,
-      ShadowOptions{options_.data_directory, options_.snapshot_bytes, options_.snapshots_kept},
-      recovered->snapshot);
+  shadow_ = std::make_unique<Shadow>(files, *journal_, clock_,
+                                     ShadowOptions{options_.data_directory, options_.snapshot_bytes,
+                                                   options_.snapshots_kept, blocks_.sharer()},
+                                     recovered->snapshot);
   ticker_ = std::thread([this] {
     pthread_setname_np(pthread_self(), "ticker");
     TickLoop();

@@ -22,6 +22,7 @@
 #include "common/storage/file_system.h"
 #include "holdfast/result.h"
 #include "service/engine/batch_meter.h"
+#include "service/engine/block_pool.h"
 #include "service/engine/engine.h"
 #include "service/engine/front.h"
 #include "service/engine/front_table.h"
@@ -40,7 +41,7 @@ struct RunnerOptions {
   std::vector<Observer*> observers;  // from the first batch on, which says that an epoch begins
   Duration tick = Millis(200);
   std::uint64_t snapshot_bytes = std::uint64_t{256}
-                                 << 20U;  // a snapshot after so many bytes of log
+                                 << 20U;  // a snapshot after at most so many bytes of log
   std::size_t snapshots_kept = 2;
 };
 
@@ -78,6 +79,7 @@ class EmbeddedRunner : public Runner {
   WatchHub watches_;
   std::vector<Observer*> observers_;
   BootTime started_at_{};
+  BlockPool blocks_;
 
   // Only the driver, under drive_mutex_.
   mutable std::mutex drive_mutex_;

@@ -143,7 +143,7 @@ void Engine::ForgetAbandoned() {
 const std::vector<journal::Entry>& Engine::Seal(Clock& clock) {
   HF_CHECK(!in_flight_, "one batch is in flight at a time");
   in_flight_ = true;
-  batch_ = core::Batch{};
+  batch_.commands.clear();
   reply_to_.clear();
   std::move(reads_.begin(), reads_.end(), std::back_inserter(sealed_reads_));
   reads_.clear();
@@ -186,7 +186,7 @@ const std::vector<journal::Entry>& Engine::Seal(Clock& clock) {
 void Engine::Encode() {
   ByteWriter payload;
   codec::EncodeBatch(batch_, machine_->feature_level(), payload);
-  const std::string bytes = payload.Take();
+  std::string bytes = payload.Take();
   const std::size_t fragments = (bytes.size() + entry_bytes_max_ - 1) / entry_bytes_max_;
   entries_.clear();
   Id128 previous = last_.hash;
@@ -198,9 +198,11 @@ void Engine::Encode() {
     entry.previous_hash = previous;
     entry.fragment = static_cast<std::uint32_t>(i);
     entry.fragments = static_cast<std::uint32_t>(fragments);
-    entry.payload = bytes.substr(i * entry_bytes_max_, entry_bytes_max_);
+    entry.payload = fragments == 1 ? std::exchange(bytes, {})
+                                   : bytes.substr(i * entry_bytes_max_, entry_bytes_max_);
     previous = journal::EntryHash(entry);
   }
+  last_entry_hash_ = previous;
   batch_.index = last_.index + fragments;
 }
 
@@ -209,7 +211,7 @@ void Engine::Committed() {
   in_flight_ = false;
   epoch_pending_ = false;
   recovery_.reset();
-  last_ = journal::Position{batch_.index, epoch_, journal::EntryHash(entries_.back())};
+  last_ = journal::Position{batch_.index, epoch_, last_entry_hash_};
   timer_.Commit(batch_.time);
   machine_->Apply(batch_, applied_);
   ++stats_.batches;

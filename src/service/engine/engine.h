@@ -164,6 +164,7 @@ class Engine {
   core::Batch batch_;
   std::vector<ReplyTo> reply_to_;  // one for each command of batch_
   std::vector<journal::Entry> entries_;
+  Id128 last_entry_hash_{};
   core::Applied applied_;
 
   // Requests abandoned before their command was applied. Kept until everything that had been

@@ -34,7 +34,8 @@ class FrontTable {
     output.replies.clear();
     for (auto& [id, replies] : deliveries_) {
       if (!replies.empty()) {
-        fronts_.at(id)->OnReplies(std::exchange(replies, {}));
+        fronts_.at(id)->OnReplies(std::move(replies));
+        replies.clear();  // Its memory is used again, unless the front has taken it.
       }
     }
   }

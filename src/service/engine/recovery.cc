@@ -1,6 +1,7 @@
 #include "service/engine/recovery.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "common/base/log.h"
@@ -11,78 +12,143 @@
 namespace holdfast::engine {
 namespace {
 
-constexpr std::size_t kReadBytes = std::size_t{4} << 20U;
+constexpr std::size_t kReadBytes = std::size_t{1} << 20U;
 
-struct Loaded {
-  std::unique_ptr<core::Machine> machine;
-  journal::SnapshotHeader header;
-};
-
-Result<Loaded> LoadSnapshot(journal::SnapshotStore& store, std::uint64_t index) {
-  Result<journal::Snapshot> snapshot = store.Load(index);
-  if (!snapshot.ok()) {
-    return snapshot.error();
+// Returns about the next megabyte of the payload, and an empty string at its end.
+Result<std::string> ReadPayload(journal::SnapshotReader& file, bool& at_end) {
+  std::string bytes;
+  bytes.reserve(2 * kReadBytes);
+  while (!at_end && bytes.size() < kReadBytes) {
+    const Result<std::string_view> piece = file.Next();
+    if (!piece.ok()) {
+      return piece.error();
+    }
+    at_end = piece->empty();
+    bytes += *piece;
   }
-  Result<std::unique_ptr<core::Machine>> machine = core::Machine::Load(snapshot->payload);
-  if (!machine.ok()) {
-    return machine.error();
-  }
-  return Loaded{std::move(machine.value()), snapshot->header};
+  return bytes;
 }
 
-// The newest that loads; an empty state without any.
-Result<Loaded> LoadNewest(journal::SnapshotStore& store) {
-  Result<std::vector<std::uint64_t>> indexes = store.List();
+// Calls `on_supported` once the machine has accepted the snapshot's format and feature level. It
+// has done so before it returns a state.
+Result<LoadedState> Decode(journal::SnapshotReader& file, const LoadOptions& load,
+                           std::function<void()> on_supported = {}) {
+  bool at_end = false;
+  const auto read_ahead = [&] {
+    return std::async(load.launch, ReadPayload, std::ref(file), std::ref(at_end));
+  };
+  std::future<Result<std::string>> next = read_ahead();
+  Result<std::string> piece = std::string();
+  const ByteReader::Source source = [&] {
+    // The format is at the beginning of the first piece, so the machine has read past it.
+    if (on_supported && !piece->empty()) {
+      std::exchange(on_supported, {})();
+    }
+    piece = next.get();
+    if (!piece.ok() || piece->empty()) {
+      return std::string_view();
+    }
+    next = read_ahead();
+    return std::string_view(*piece);
+  };
+  // A machine is returned only if it has seen the end of the source, and so a complete file.
+  ByteReader in(&source);
+  Result<std::unique_ptr<core::Machine>> machine = core::Machine::Load(in, load.sharer);
+  if (!piece.ok() || !machine.ok()) {
+    return !piece.ok() ? piece.error() : machine.error();
+  }
+  return LoadedState{std::move(*machine), file.header()};
+}
+
+using OpenedJournal = Result<std::unique_ptr<journal::FileJournal>>;
+using OpenJournal = std::function<OpenedJournal(const journal::SnapshotHeader&)>;
+
+Result<Recovered> Combine(LoadedState&& state, OpenedJournal&& journal) {
+  if (!journal.ok()) {
+    return journal.error();
+  }
+  return Recovered{std::move(state.machine), std::move(*journal), state.header};
+}
+
+// Loads the newest snapshot that is intact, or the empty state without any. The journal that must
+// continue it is opened meanwhile. That rewrites its tail, so it waits until the snapshot is known
+// not to come from a newer release.
+Result<Recovered> LoadNewest(journal::SnapshotStore& store, const OpenJournal& open_journal,
+                             const LoadOptions& load) {
+  const Result<std::vector<std::uint64_t>> indexes = store.List();
   if (!indexes.ok()) {
     return indexes.error();
   }
   for (auto index = indexes->rbegin(); index != indexes->rend(); ++index) {
-    Result<Loaded> loaded = LoadSnapshot(store, *index);
-    if (loaded.ok() || loaded.error().code == ErrorCode::kUnsupported) {
-      return loaded;
+    Result<journal::SnapshotReader> file = store.Open(*index);
+    std::future<OpenedJournal> journal;
+    const journal::SnapshotHeader header = file.ok() ? file->header() : journal::SnapshotHeader{};
+    const auto begin_opening = [&] { journal = std::async(load.launch, open_journal, header); };
+    Result<LoadedState> state = file.ok() ? Decode(*file, load, begin_opening) : file.error();
+    if (journal.valid()) {
+      journal.wait();  // Without threads, this opens it even if the state is not used.
+    }
+    if (state.ok()) {
+      return Combine(std::move(*state), journal.get());
+    }
+    if (state.error().code == ErrorCode::kUnsupported) {
+      return state.error();
     }
     log::Error("skipped a snapshot that cannot be loaded index={} error=\"{}\"", *index,
-               loaded.error().message);
+               state.error().message);
   }
-  return Loaded{std::make_unique<core::Machine>(), {}};
+  return Combine(LoadState(store, 0, load).value(), open_journal({}));
 }
 
-}  // namespace
-
-Result<Recovered> Recover(storage::FileSystem& files, const std::string& directory,
-                          const journal::FileJournalOptions& options) {
-  Loaded loaded{std::make_unique<core::Machine>(), {}};
-  if (files.Exists(directory)) {
-    journal::SnapshotStore store(files, directory);
-    Result<Loaded> newest = LoadNewest(store);
-    if (!newest.ok()) {
-      return newest.error();
-    }
-    loaded = std::move(newest.value());
-  }
-  Result<std::unique_ptr<journal::FileJournal>> opened =
-      journal::FileJournal::Open(files, directory, loaded.header, options);
-  if (!opened.ok()) {
-    return opened.error();
-  }
-  Recovered recovered{std::move(loaded.machine), std::move(opened.value()), loaded.header};
+// Applies the entries after the snapshot. The next ones are read meanwhile.
+Status ReplayJournal(Recovered& recovered, std::launch launch) {
+  const auto read_ahead = [&](std::uint64_t index) {
+    return std::async(launch, &journal::FileJournal::Read, recovered.journal.get(), index,
+                      kReadBytes);
+  };
   Replayer replayer(*recovered.machine);
-  const std::uint64_t last = recovered.journal->Last().index;
-  for (std::uint64_t index = loaded.header.index + 1; index <= last;) {
-    const Result<std::vector<journal::Entry>> entries = recovered.journal->Read(index, kReadBytes);
-    if (!entries.ok()) {
-      return entries.error();
+  for (auto next = read_ahead(recovered.snapshot.index + 1);;) {
+    const Result<std::vector<journal::Entry>> entries = next.get();
+    if (!entries.ok() || entries->empty()) {
+      return entries.ok() ? Status() : entries.error();
     }
+    next = read_ahead(entries->back().index + 1);
     for (const journal::Entry& entry : *entries) {
       if (Status fed = replayer.Feed(entry); !fed.ok()) {
         return fed.error().WithContext("entry " + std::to_string(entry.index));
       }
     }
-    index = entries->back().index + 1;
   }
-  log::Info("recovered snapshot={} last_index={} state_time_ms={} token={}", loaded.header.index,
-            last, ToMillis(recovered.machine->now().time_since_epoch()),
-            recovered.machine->last_token());
+}
+
+}  // namespace
+
+Result<LoadedState> LoadState(journal::SnapshotStore& store, std::uint64_t index,
+                              const LoadOptions& load) {
+  if (index == 0) {
+    return LoadedState{std::make_unique<core::Machine>(1, load.sharer), {}};
+  }
+  Result<journal::SnapshotReader> file = store.Open(index);
+  return file.ok() ? Decode(*file, load) : file.error();
+}
+
+Result<Recovered> Recover(storage::FileSystem& files, const std::string& directory,
+                          const journal::FileJournalOptions& options, const LoadOptions& load) {
+  journal::SnapshotStore store(files, directory);
+  const OpenJournal open_journal = [&](const journal::SnapshotHeader& snapshot) {
+    return journal::FileJournal::Open(files, directory, snapshot, options);
+  };
+  Result<Recovered> recovered = LoadNewest(store, open_journal, load);
+  if (!recovered.ok()) {
+    return recovered;
+  }
+  if (Status replayed = ReplayJournal(*recovered, load.launch); !replayed.ok()) {
+    return replayed.error();
+  }
+  const core::Machine& machine = *recovered->machine;
+  log::Info("recovered snapshot={} last_index={} state_time_ms={} token={}",
+            recovered->snapshot.index, recovered->journal->Last().index,
+            ToMillis(machine.now().time_since_epoch()), machine.last_token());
   return recovered;
 }
 

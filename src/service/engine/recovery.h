@@ -1,6 +1,7 @@
 // From a data directory to a state: the newest snapshot that loads, and the log after it.
 #pragma once
 
+#include <future>
 #include <memory>
 #include <string>
 
@@ -12,6 +13,23 @@
 
 namespace holdfast::engine {
 
+struct LoadOptions {
+  core::BlockSharer sharer = {};
+  // With std::launch::async, other threads read and check the files while this one builds the
+  // state. The default takes the same steps on the calling thread, as a simulation needs.
+  std::launch launch = std::launch::deferred;
+};
+
+struct LoadedState {
+  std::unique_ptr<core::Machine> machine;
+  journal::SnapshotHeader header;
+};
+
+// Decodes a snapshot while it is read. Index 0 stands for the empty state at the start of a log.
+// The errors are those of SnapshotStore::Load and Machine::Load.
+Result<LoadedState> LoadState(journal::SnapshotStore& store, std::uint64_t index,
+                              const LoadOptions& load = {});
+
 struct Recovered {
   std::unique_ptr<core::Machine> machine;
   std::unique_ptr<journal::FileJournal> journal;
@@ -22,7 +40,7 @@ struct Recovered {
 // load is passed over with a warning as long as the log reaches back to an older one. kUnsupported:
 // written by a newer build.
 Result<Recovered> Recover(storage::FileSystem& files, const std::string& directory,
-                          const journal::FileJournalOptions& options);
+                          const journal::FileJournalOptions& options, const LoadOptions& load = {});
 
 // Feeds log entries to a machine, in order: puts fragments together and applies whole batches. An
 // incomplete run of fragments is void when another batch begins after it.

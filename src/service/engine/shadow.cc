@@ -17,9 +17,15 @@ constexpr std::size_t kReadBytes = std::size_t{1} << 20U;
 constexpr auto kInterval = std::chrono::milliseconds(20);
 // A snapshot keeps a core busy for a while: the engine and the fronts go first.
 constexpr int kNiceness = 10;
+constexpr std::uint64_t kYieldingLagMax = 256;  // entries
 constexpr Duration kChoresAgain = Seconds(30);  // after a failure, such as for want of space
 
 }  // namespace
+
+std::uint64_t SnapshotInterval(std::uint64_t limit, std::uint64_t last_snapshot_bytes) {
+  constexpr std::uint64_t kLeast = std::uint64_t{32} << 20U;
+  return std::min(limit, std::max({kLeast, limit / 8, last_snapshot_bytes / 4}));
+}
 
 Shadow::Shadow(storage::FileSystem& files, journal::FileJournal& journal, Clock& clock,
                const ShadowOptions& options, const journal::SnapshotHeader& start)
@@ -58,22 +64,17 @@ ShadowStats Shadow::Stats() const {
 
 void Shadow::Run() {
   // Its own copy from the disk: starting it does not stop the engine.
-  machine_ = std::make_unique<core::Machine>();
-  if (start_.index > 0) {
-    journal::SnapshotStore store(files_, options_.directory);
-    Result<journal::Snapshot> snapshot = store.Load(start_.index);
-    HF_CHECK(snapshot.ok(), "the snapshot that recovery loaded does not load again");
-    Result<std::unique_ptr<core::Machine>> machine = core::Machine::Load(snapshot->payload);
-    HF_CHECK(machine.ok(), "the snapshot that recovery decoded does not decode again");
-    machine_ = std::move(machine.value());
-  }
+  journal::SnapshotStore store(files_, options_.directory);
+  Result<LoadedState> state = LoadState(store, start_.index, {options_.sharer});
+  HF_CHECK(state.ok(), "the snapshot that recovery loaded does not load again");
+  machine_ = std::move(state->machine);
   replayer_ = std::make_unique<Replayer>(*machine_);
   while (WaitForWork()) {
     if (Status done = Follow(); !done.ok()) {
       HF_CHECK(stopping_, "the shadow cannot read what the engine wrote");
       return;
     }
-    if (bytes_since_snapshot_ >= options_.snapshot_bytes) {
+    if (bytes_since_snapshot_ >= SnapshotInterval(options_.snapshot_bytes, last_snapshot_bytes_)) {
       if (Status done = Snapshot(); !done.ok() && !stopping_) {
         log::Error("snapshot failed error=\"{}\"", done.error().message);
         bytes_since_snapshot_ /= 2;  // try again after some more log
@@ -117,6 +118,11 @@ Status Shadow::Follow() {
       bytes_since_snapshot_ += entry.payload.size();
       next_index_ = entry.index + 1;
       last_entry_ = std::move(entry);
+      // Despite its low priority, this thread would finish its time slice while a front waits for
+      // the core. It yields only when it has nearly caught up, so a busy machine cannot starve it.
+      if (target - last_entry_.index < kYieldingLagMax) {
+        std::this_thread::yield();
+      }
     }
     const std::lock_guard lock(mutex_);
     stats_.index = next_index_ - 1;
@@ -165,6 +171,7 @@ Status Shadow::Snapshot() {
     return finished;
   }
   bytes_since_snapshot_ = 0;
+  last_snapshot_bytes_ = bytes;
   {
     const std::lock_guard lock(mutex_);
     stats_.snapshot_index = header.index;

@@ -29,9 +29,15 @@ namespace holdfast::engine {
 struct ShadowOptions {
   std::string directory;
   std::uint64_t snapshot_bytes = std::uint64_t{256}
-                                 << 20U;  // a snapshot after so many bytes of log
+                                 << 20U;  // a snapshot after at most so many bytes of log
   std::size_t snapshots_kept = 2;
+  core::BlockSharer sharer;  // This is the one that the engine's state uses.
 };
+
+// Returns after how many bytes of log the next snapshot is due: a quarter of the last snapshot, but
+// at least 32 MiB and an eighth of `limit`, and at most `limit`. A restart replays those bytes,
+// which then takes no longer than to load the snapshot.
+std::uint64_t SnapshotInterval(std::uint64_t limit, std::uint64_t last_snapshot_bytes);
 
 struct ShadowStats {
   std::uint64_t index = 0;
@@ -75,6 +81,7 @@ class Shadow {
   journal::Entry last_entry_;
   std::uint64_t next_index_ = 1;
   std::uint64_t bytes_since_snapshot_ = 0;
+  std::uint64_t last_snapshot_bytes_ = start_.payload_bytes;
 
   // Under mutex_.
   mutable std::mutex mutex_;

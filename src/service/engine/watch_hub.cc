@@ -272,7 +272,7 @@ void WatchHub::Keep(std::uint64_t index, WallTime at, core::Event& event) {
   history_from_ = past.index;
   past.index = index;
   past.at = at;
-  std::swap(past.event, event);
+  past.event = std::move(event);
 }
 
 void WatchHub::Publish(std::uint64_t index, WallTime at, std::vector<core::Event>& events) {

@@ -18,6 +18,8 @@ constexpr std::uint32_t kVersion = 1;
 constexpr std::size_t kPreambleBytes = 16;     // magic, version, CRC of both
 constexpr std::size_t kChunkHeaderBytes = 12;  // size, CRC, kind, three zeros
 constexpr std::size_t kFooterBytes = 4 + 16;   // count and hash of the chunks before it
+// The window ends within the next chunk, whose beginning is then read twice, so it is small.
+constexpr std::size_t kReadAheadBytes = std::size_t{16} << 10U;
 constexpr std::size_t kFlushBytes = std::size_t{1} << 20U;
 
 // Over the number of the chunk, its kind and its bytes.
@@ -102,8 +104,7 @@ Error ChunkReader::Corrupt(std::uint64_t offset, const char* reason) const {
 // The bytes at offset_, which moves behind them.
 Result<std::string_view> ChunkReader::Bytes(std::uint64_t size) {
   if (offset_ + size > window_offset_ + window_.size()) {
-    auto bytes =
-        file_.ReadAt(offset_, static_cast<std::size_t>(std::max<std::uint64_t>(size, kFlushBytes)));
+    auto bytes = file_.ReadAt(offset_, static_cast<std::size_t>(size + kReadAheadBytes));
     if (!bytes.ok()) {
       return bytes.error();
     }

@@ -14,6 +14,7 @@ namespace holdfast::journal {
 namespace {
 
 constexpr std::size_t kPieceBytes = std::size_t{256} << 10U;
+constexpr const char* kMisplacedHeader = "the header is missing or misplaced";
 
 class FileSnapshotWriter final : public SnapshotWriter {
  public:
@@ -93,6 +94,59 @@ class FileSnapshotWriter final : public SnapshotWriter {
 
 }  // namespace
 
+SnapshotReader::SnapshotReader(std::unique_ptr<storage::File> file, std::string path)
+    : file_(std::move(file)), path_(std::move(path)), chunks_(*file_, path_, kSnapshotMagic) {}
+
+Result<SnapshotReader> SnapshotReader::Open(storage::FileSystem& files, std::string path,
+                                            std::uint64_t index) {
+  auto file = files.Open(path, true);
+  if (!file.ok()) {
+    return file.error();
+  }
+  SnapshotReader reader(std::move(*file), std::move(path));
+  const Result<Chunk> chunk = reader.chunks_.Next();
+  if (!chunk.ok()) {
+    return chunk.error();
+  }
+  if (chunk->kind != ChunkKind::kHeader) {
+    return reader.Corrupt(*chunk, kMisplacedHeader);
+  }
+  ByteReader bytes(chunk->bytes);
+  ArchiveReader archive(bytes);
+  archive(reader.header_);
+  if (!bytes.ok() || !bytes.AtEnd() || reader.header_.index != index) {
+    return reader.Corrupt(*chunk, "the header cannot be decoded");
+  }
+  return reader;
+}
+
+Result<std::string_view> SnapshotReader::Next() {
+  while (true) {
+    const Result<Chunk> chunk = chunks_.Next();
+    if (!chunk.ok()) {
+      return chunk.error();
+    }
+    switch (chunk->kind) {
+      case ChunkKind::kHeader:
+        return Corrupt(*chunk, kMisplacedHeader);
+      case ChunkKind::kEntry:
+        return Corrupt(*chunk, "a snapshot must not contain log entries");
+      case ChunkKind::kFooter:
+        return std::string_view();
+      case ChunkKind::kPayload:
+        header_.payload_bytes += chunk->bytes.size();
+        if (!chunk->bytes.empty()) {
+          return chunk->bytes;
+        }
+    }
+  }
+}
+
+Error SnapshotReader::Corrupt(const Chunk& chunk, const char* reason) const {
+  return Error{
+      ErrorCode::kCorrupt, fmt::format("{} at offset {}: {}", path_, chunk.offset, reason), {}, {}};
+}
+
 SnapshotStore::SnapshotStore(storage::FileSystem& files, std::string directory)
     : files_(files), directory_(std::move(directory)) {}
 
@@ -119,47 +173,25 @@ Result<std::vector<std::uint64_t>> SnapshotStore::List() {
   return std::move(content->snapshots);
 }
 
+Result<SnapshotReader> SnapshotStore::Open(std::uint64_t index) {
+  return SnapshotReader::Open(files_, PathIn(directory_, SnapshotName(index)), index);
+}
+
 Result<Snapshot> SnapshotStore::Load(std::uint64_t index) {
-  const std::string path = PathIn(directory_, SnapshotName(index));
-  const auto file = files_.Open(path, true);
-  if (!file.ok()) {
-    return file.error();
+  Result<SnapshotReader> reader = Open(index);
+  if (!reader.ok()) {
+    return reader.error();
   }
-  ChunkReader reader(**file, path, kSnapshotMagic);
-  const auto wrong = [&](std::uint64_t offset, const char* reason) {
-    return Error{
-        ErrorCode::kCorrupt, fmt::format("{} at offset {}: {}", path, offset, reason), {}, {}};
-  };
-  Snapshot snapshot;
-  bool has_header = false;
+  std::string payload;
   while (true) {
-    const auto chunk = reader.Next();
-    if (!chunk.ok()) {
-      return chunk.error();
+    const Result<std::string_view> piece = reader->Next();
+    if (!piece.ok()) {
+      return piece.error();
     }
-    if (has_header != (chunk->kind != ChunkKind::kHeader)) {
-      return wrong(chunk->offset, "the header is missing or misplaced");
+    if (piece->empty()) {
+      return Snapshot{reader->header(), std::move(payload)};
     }
-    switch (chunk->kind) {
-      case ChunkKind::kHeader: {
-        ByteReader bytes(chunk->bytes);
-        ArchiveReader archive(bytes);
-        archive(snapshot.header);
-        if (!bytes.ok() || !bytes.AtEnd() || snapshot.header.index != index) {
-          return wrong(chunk->offset, "the header cannot be decoded");
-        }
-        has_header = true;
-        break;
-      }
-      case ChunkKind::kPayload:
-        snapshot.payload.append(chunk->bytes);
-        break;
-      case ChunkKind::kFooter:
-        snapshot.header.payload_bytes = snapshot.payload.size();
-        return snapshot;
-      case ChunkKind::kEntry:
-        return wrong(chunk->offset, "a snapshot must not contain log entries");
-    }
+    payload += *piece;
   }
 }
 

@@ -13,6 +13,7 @@
 #include "common/base/time.h"
 #include "common/storage/file_system.h"
 #include "holdfast/result.h"
+#include "service/journal/chunk_file.h"
 
 namespace holdfast::journal {
 
@@ -41,6 +42,29 @@ class SnapshotWriter {
   virtual Status Finish() = 0;
 };
 
+// Reads one snapshot in pieces, so that its payload is never in memory as a whole.
+class SnapshotReader {
+ public:
+  // Reads the header. Errors are as for SnapshotStore::Load.
+  static Result<SnapshotReader> Open(storage::FileSystem& files, std::string path,
+                                     std::uint64_t index);
+
+  // Its `payload_bytes` counts what has been read so far.
+  const SnapshotHeader& header() const { return header_; }
+  // Returns the next piece of the payload, which is valid until the next call. An empty piece is
+  // the end, and only then is the file known to be complete.
+  Result<std::string_view> Next();
+
+ private:
+  SnapshotReader(std::unique_ptr<storage::File> file, std::string path);
+  Error Corrupt(const Chunk& chunk, const char* reason) const;
+
+  std::unique_ptr<storage::File> file_;
+  std::string path_;
+  ChunkReader chunks_;
+  SnapshotHeader header_;
+};
+
 struct Snapshot {
   SnapshotHeader header;
   std::string payload;
@@ -59,6 +83,7 @@ class SnapshotStore {
   Result<std::vector<std::uint64_t>> List();
   // kCorrupt names the file and the offset of the damage.
   Result<Snapshot> Load(std::uint64_t index);
+  Result<SnapshotReader> Open(std::uint64_t index);
   // The newest snapshot that can be loaded; one with index 0 and no payload if there is none. What
   // could not be loaded is logged.
   Result<Snapshot> LoadNewest();

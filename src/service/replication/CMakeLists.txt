@@ -4,6 +4,6 @@ holdfast_module(replication
           replicated_runner.cc router.cc saved_state.cc snapshot_transfer.cc trim_plan.cc
   DEPS base codec core engine journal storage
   LIBS absl::flat_hash_map fmt::fmt
-  TESTS detector_test.cc forwarder_test.cc piece_buffer_test.cc snapshot_transfer_test.cc state_traces_test.cc
+  TESTS detector_test.cc forwarder_test.cc node_directory_test.cc snapshot_transfer_test.cc state_traces_test.cc
         trim_plan_test.cc
   TEST_DEPS storage_testing)

@@ -347,9 +347,7 @@ class Recovery {
       header.epoch = end_.last.epoch;
       header.entry_hash = end_.last.hash;
       header.time = machine_->now();
-      std::string payload;
-      machine_->Save([&](std::string_view piece) { payload.append(piece); });
-      if (Status saved = directory_->Save(header, {payload}); !saved.ok()) {
+      if (Status saved = directory_->Save(header, machine_->Capture()); !saved.ok()) {
         return saved;
       }
     }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <charconv>
 
 #include <fmt/core.h>
 
@@ -22,6 +23,13 @@ Error Corrupt(const KeyValue& pair, const char* what) {
 
 std::string Layout::Slot(std::uint64_t index) const {
   return fmt::format("{}/log/{:016x}", prefix_, index);
+}
+
+std::optional<std::uint64_t> Layout::IndexOfSlot(std::string_view key) const {
+  const std::string_view digits = key.substr(std::min(Slots().size(), key.size()));
+  std::uint64_t index = 0;
+  std::from_chars(digits.data(), digits.data() + digits.size(), index, 16);
+  return Slot(index) == key ? std::optional(index) : std::nullopt;
 }
 
 std::int64_t RequiredSpareEntries(const EpochRecord& record) {

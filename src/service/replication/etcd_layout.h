@@ -38,6 +38,8 @@ class Layout {
   std::string Trim() const { return prefix_ + "/trim"; }
   std::string Floor() const { return prefix_ + "/floor"; }
   std::string Slot(std::uint64_t index) const;
+  // Returns nothing if the key is not one that Slot returns.
+  std::optional<std::uint64_t> IndexOfSlot(std::string_view key) const;
   std::string Slots() const { return prefix_ + "/log/"; }
   std::string Node(const std::string& name) const { return Nodes() + name; }
   std::string Nodes() const { return prefix_ + "/node/"; }

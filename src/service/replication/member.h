@@ -88,7 +88,7 @@ class MemberHost {
   virtual void OnRole(Role role) = 0;
   // To be kept on this node's disk, before any answer that comes out of this turn leaves it.
   virtual void Remember(const LogMemory& memory) = 0;
-  // Serialises the state before it returns, writes it where it likes, and then calls
+  // Captures the state before it returns, writes it where it likes, and then calls
   // OnSnapshotSaved.
   virtual void SaveSnapshot(const journal::SnapshotHeader& header,
                             const core::Machine& machine) = 0;
@@ -232,7 +232,9 @@ class Member {
   void ConsiderTrim();
   void OnVerifyTrim(const etcd::TxnResult& result);
   void FindTrimmed();
-  void DeleteTrimmed(const etcd::TxnResult& found);
+  void OnFindTrimmed(const etcd::TxnResult& found);
+  void DeleteTrimmed();
+  void OnDeleteTrimmed();
   void ConsiderSnapshot();
   std::uint64_t SnapshotDelay() const;
   void ConsiderStore();

@@ -86,6 +86,14 @@ struct BatchInFlight {
   const journal::Entry& entry() const { return (*entries)[next]; }
 };
 
+// The progress of deleting the entries below the trim record from etcd.
+struct Deletion {
+  std::uint64_t from = 0;  // No entry below this is left.
+  std::uint64_t to = 0;    // The next request deletes the entries below this.
+  BootTime sent_at{};
+  BootTime next_at{};
+};
+
 struct Leading {
   Leading(std::unique_ptr<core::Machine> machine, const journal::Position& last,
           const EngineOptions& options, BootTime now)
@@ -99,6 +107,7 @@ struct Leading {
   std::size_t last_batch_bytes = 0;
   std::uint64_t reserving = 0;  // The token floor that is being reserved.
   std::optional<TrimPlan> trim_plan;
+  std::optional<Deletion> deletion;
   bool stepping_down = false;
   etcd::ChangeCause hand_over;  // Why it steps down.
 };

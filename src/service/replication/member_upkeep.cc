@@ -1,5 +1,5 @@
 // What a Member does beside the log: it says that it lives, makes snapshots, and as the leader
-// trims the log. All of it on a lane of its own that appends never wait for.
+// trims the log. All of it is on a lane of its own, so that no append is queued behind it here.
 #include <algorithm>
 #include <iterator>
 #include <set>
@@ -12,7 +12,10 @@
 namespace holdfast::engine {
 namespace {
 
-constexpr std::int64_t kDeletedAtOnce = 500;
+// One deletion and its pause last about as long as nine appends, so deleting easily keeps up.
+constexpr std::uint64_t kDeletedAtOnce = 128;
+constexpr int kDeletePauseFactor = 8;
+constexpr Duration kDeletePauseMax = Millis(200);
 constexpr Duration kStoreAgain = Seconds(1);  // after a look before the log was known
 
 }  // namespace
@@ -46,8 +49,12 @@ void Member::Upkeep() {
   if (side_.chore == Chore::kNone && now_ >= beats_.next_at) {
     Beat();
   }
+  const bool deletes = leading_ && leading_->deletion.has_value();
+  if (side_.chore == Chore::kNone && deletes && now_ >= leading_->deletion->next_at) {
+    DeleteTrimmed();
+  }
   if (side_.chore == Chore::kNone) {
-    WakeAt(beats_.next_at);
+    WakeAt(deletes ? std::min(beats_.next_at, leading_->deletion->next_at) : beats_.next_at);
   }
 }
 
@@ -100,10 +107,10 @@ void Member::OnChore(const etcd::Answer& answer) {
       FindTrimmed();
       break;
     case Chore::kFindTrimmed:
-      DeleteTrimmed(*result);
+      OnFindTrimmed(*result);
       break;
     case Chore::kDeleteTrimmed:
-      FindTrimmed();
+      OnDeleteTrimmed();
       break;
     case Chore::kNone:
     case Chore::kBeat:
@@ -248,21 +255,48 @@ void Member::MoveFirstIndex(std::uint64_t first_index) {
 // The record stands before anything is deleted; what a dead leader left behind is found here too.
 void Member::FindTrimmed() {
   etcd::Txn txn;
-  txn.then = {
-      etcd::Get{layout_.Slot(0), layout_.Slot(known_.trim.first_index), kDeletedAtOnce, true}};
+  txn.then = {etcd::Get{layout_.Slot(0), layout_.Slot(known_.trim.first_index), 1, true}};
   SendChore(Chore::kFindTrimmed, txn);
 }
 
-void Member::DeleteTrimmed(const etcd::TxnResult& found) {
-  if (found.gets.empty() || found.gets[0].empty()) {
-    log::Info("the log was trimmed first_index={}", known_.trim.first_index);
-    leading_->trim_plan.reset();
+void Member::OnFindTrimmed(const etcd::TxnResult& found) {
+  const etcd::KeyValue* oldest = etcd::FirstOf(found, 0);
+  leading_->trim_plan.reset();
+  if (oldest == nullptr) {
+    leading_->deletion.reset();
     return;
   }
+  // If the key is not that of an entry, one request deletes everything.
+  const std::optional<std::uint64_t> index = layout_.IndexOfSlot(oldest->key);
+  leading_->deletion = {
+      .from = index.value_or(0),
+      .to = index.has_value() ? *index + kDeletedAtOnce : known_.trim.first_index};
+  DeleteTrimmed();
+}
+
+// etcd applies one request at a time, so appends wait for each of these. They are therefore small,
+// and take only a small share of etcd's time. A range must not begin earlier than it has to,
+// because etcd also walks over the deleted keys in it that it has not compacted yet.
+void Member::DeleteTrimmed() {
+  Deletion& deletion = *leading_->deletion;
+  deletion.to = std::min(deletion.to, known_.trim.first_index);
+  deletion.sent_at = now_;
+  deletion.next_at = now_ + options_.call_timeout;  // This is for the case that it fails.
   etcd::Txn txn;
   txn.guards = {leading_->appender->guard()};
-  txn.then = {etcd::Delete{layout_.Slot(0), found.gets[0].back().key + '\0'}};
+  txn.then = {etcd::Delete{layout_.Slot(deletion.from), layout_.Slot(deletion.to)}};
   SendChore(Chore::kDeleteTrimmed, txn);
+}
+
+void Member::OnDeleteTrimmed() {
+  Deletion& deletion = *leading_->deletion;
+  deletion.from = std::exchange(deletion.to, deletion.to + kDeletedAtOnce);
+  deletion.next_at =
+      now_ + std::min(kDeletePauseFactor * (now_ - deletion.sent_at), kDeletePauseMax);
+  if (deletion.from >= known_.trim.first_index) {
+    log::Info("the log was trimmed first_index={}", known_.trim.first_index);
+    leading_->deletion.reset();
+  }
 }
 
 // Standbys make the snapshots: saving holds up whoever does it. A leader that has no standby, or

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "common/base/log.h"
 #include "service/journal/layout.h"
 
 namespace holdfast::engine {
@@ -81,22 +82,25 @@ Status NodeDirectory::SetLogId(const Id128& log_id) {
 
 Result<NodeDirectory::State> NodeDirectory::Load() {
   journal::SnapshotStore store(files_, directory_);
-  Result<journal::Snapshot> snapshot = store.LoadNewest();
-  if (!snapshot.ok()) {
-    return snapshot.error();
+  const Result<std::vector<std::uint64_t>> indexes = store.List();
+  if (!indexes.ok()) {
+    return indexes.error();
   }
-  if (snapshot->header.index == 0) {
-    return State{std::make_unique<core::Machine>(), {}};
+  for (auto index = indexes->rbegin(); index != indexes->rend(); ++index) {
+    Result<State> state = LoadState(store, *index);
+    // The log makes up for a file that is damaged or gone. An intact file that cannot be decoded
+    // means a bug, which an older state would only hide.
+    if (state.ok() || (state.error().code != ErrorCode::kNotFound &&
+                       (state.error().code != ErrorCode::kCorrupt || store.Load(*index).ok()))) {
+      return state;
+    }
+    log::Warning("a snapshot cannot be loaded error=\"{}\"", state.error().message);
   }
-  Result<std::unique_ptr<core::Machine>> machine = core::Machine::Load(snapshot->payload);
-  if (!machine.ok()) {
-    return machine.error();
-  }
-  return State{std::move(*machine), snapshot->header};
+  return LoadState(store, 0);
 }
 
 Status NodeDirectory::Save(const journal::SnapshotHeader& header,
-                           const std::vector<std::string_view>& pieces,
+                           const core::Saver::Producer& payload,
                            const std::function<void()>& pause) {
   constexpr std::size_t kPiece = std::size_t{1} << 20U;
   journal::SnapshotStore store(files_, directory_);
@@ -104,15 +108,21 @@ Status NodeDirectory::Save(const journal::SnapshotHeader& header,
   if (!writer.ok()) {
     return writer.error();
   }
-  for (const std::string_view piece : pieces) {
-    for (std::size_t at = 0; at < piece.size(); at += kPiece) {
-      if (Status written = (*writer)->Write(piece.substr(at, kPiece)); !written.ok()) {
-        return written;
-      }
-      if (pause) {
+  Status written;
+  std::size_t since_pause = 0;
+  payload([&](std::string_view piece) {
+    for (std::size_t at = 0; at < piece.size() && written.ok(); at += kPiece) {
+      const std::string_view part = piece.substr(at, kPiece);
+      written = (*writer)->Write(part);
+      since_pause += part.size();
+      if (pause && since_pause >= kPiece) {
+        since_pause -= kPiece;
         pause();
       }
     }
+  });
+  if (!written.ok()) {
+    return written;
   }
   if (Status finished = (*writer)->Finish(); !finished.ok()) {
     return finished;

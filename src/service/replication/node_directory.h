@@ -5,13 +5,12 @@
 #include <functional>
 #include <memory>
 #include <string>
-#include <string_view>
-#include <vector>
 
 #include "common/base/id.h"
 #include "common/storage/file_system.h"
 #include "holdfast/result.h"
 #include "service/core/machine.h"
+#include "service/engine/recovery.h"
 #include "service/journal/snapshot_store.h"
 
 namespace holdfast::engine {
@@ -27,15 +26,12 @@ class NodeDirectory {
   const Id128& log_id() const { return log_id_; }
   Status SetLogId(const Id128& log_id);
 
-  struct State {
-    std::unique_ptr<core::Machine> machine;
-    journal::SnapshotHeader header;
-  };
+  using State = LoadedState;
   // The newest snapshot that loads; the empty state without any.
   Result<State> Load();
   // Durable when it returns. The two newest are kept. `pause`, if there is one, runs after every
   // megabyte, which is synced by itself: whoever shares the disk gets his turn.
-  Status Save(const journal::SnapshotHeader& header, const std::vector<std::string_view>& pieces,
+  Status Save(const journal::SnapshotHeader& header, const core::Saver::Producer& payload,
               const std::function<void()>& pause = {});
 
  private:

@@ -354,9 +354,9 @@ void ReplicatedRunner::Remember(const LogMemory& memory) {
   }
 }
 
-// A standby serialises its state at once, which nobody notices. A leader must not stop for it: its
+// A standby captures its state at once, which nobody notices. A leader must not stop for it: its
 // state is made once more, from this node's last snapshot and the log. If that fails, because the
-// log does not reach back so far or the snapshot is damaged, the next one is serialised at once.
+// log does not reach back so far or the snapshot is damaged, the next one is captured at once.
 void ReplicatedRunner::SaveSnapshot(const journal::SnapshotHeader& header,
                                     const core::Machine& machine) {
   if (member_->role() == Role::kLeading && rebuilds_) {
@@ -368,11 +368,13 @@ void ReplicatedRunner::SaveSnapshot(const journal::SnapshotHeader& header,
     return;
   }
   const BootTime begun = clock_.Now();
-  Serialise(machine);
-  log::Info("state serialised index={} bytes={} held_up_ms={}", header.index,
-            snapshot_buffer_.size(), ToMillis(clock_.Now() - begun));
+  core::Saver::Producer payload = machine.Capture();
+  log::Info("state serialised index={} held_up_ms={}", header.index,
+            ToMillis(clock_.Now() - begun));
   rebuilds_ = true;
-  Chore([this, header] { OnSaved(header, SaveSlowly(header, snapshot_buffer_.View())); });
+  Chore([this, header, payload = std::move(payload)] {
+    OnSaved(header, SaveSlowly(header, payload));
+  });
 }
 
 Status ReplicatedRunner::SaveFromLog(const journal::SnapshotHeader& header, std::uint64_t trace) {
@@ -394,14 +396,9 @@ Status ReplicatedRunner::SaveFromLog(const journal::SnapshotHeader& header, std:
   }
   HF_CHECK(state->machine->trace() == trace,
            "the log gives another state than the leader has (I10)");
-  Serialise(*state->machine);
+  const core::Saver::Producer payload = state->machine->Capture();
   state->machine.reset();
-  return SaveSlowly(header, snapshot_buffer_.View());
-}
-
-void ReplicatedRunner::Serialise(const core::Machine& machine) {
-  snapshot_buffer_.Clear();
-  machine.Save([this](std::string_view piece) { snapshot_buffer_.Append(piece); });
+  return SaveSlowly(header, payload);
 }
 
 etcd::Answer ReplicatedRunner::ListForChore(const etcd::Txn& txn) {
@@ -464,7 +461,9 @@ void ReplicatedRunner::Fetch(std::uint64_t index, const std::vector<std::string>
       TellNowAndThen("cannot load a peer's snapshot", address, machine.error());
       continue;
     }
-    if (const Status saved = SaveSlowly(snapshot->header, {snapshot->payload}); !saved.ok()) {
+    if (const Status saved =
+            SaveSlowly(snapshot->header, core::Saver::ProducerOf(snapshot->payload));
+        !saved.ok()) {
       TellNowAndThen("cannot save a peer's snapshot", address, saved.error());
       continue;
     }
@@ -489,9 +488,9 @@ Result<SnapshotSender> ReplicatedRunner::SendSnapshot(const SnapshotRequest& req
 // A snapshot of hundreds of megabytes, written as fast as the disk takes it, would hold up every
 // append of an etcd member on the same disk for seconds. It gets a quarter of the disk's time.
 Status ReplicatedRunner::SaveSlowly(const journal::SnapshotHeader& header,
-                                    const std::vector<std::string_view>& pieces) {
+                                    const core::Saver::Producer& payload) {
   BootTime begun = clock_.Now();
-  return directory_->Save(header, pieces, [this, &begun] {
+  return directory_->Save(header, payload, [this, &begun] {
     const Duration pause =
         std::clamp<Duration>(3 * (clock_.Now() - begun), kSavePauseMin, kSavePauseMax);
     std::unique_lock lock(chores_mutex_);

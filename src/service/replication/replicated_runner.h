@@ -28,7 +28,6 @@
 #include "service/replication/log_memory.h"
 #include "service/replication/member.h"
 #include "service/replication/node_directory.h"
-#include "service/replication/piece_buffer.h"
 #include "service/replication/ports.h"
 #include "service/replication/router.h"
 #include "service/replication/snapshot_transfer.h"
@@ -117,11 +116,9 @@ class ReplicatedRunner : public Runner, private MemberHost, private PortSink {
   void Chores();
   bool ChoresStop();
   void Chore(std::function<void()> work);
-  Status SaveSlowly(const journal::SnapshotHeader& header,
-                    const std::vector<std::string_view>& pieces);
+  Status SaveSlowly(const journal::SnapshotHeader& header, const core::Saver::Producer& payload);
   void Fetch(std::uint64_t index, const std::vector<std::string>& addresses);
   void TellNowAndThen(const std::string& what, const std::string& address, const Error& error);
-  void Serialise(const core::Machine& machine);
   Status SaveFromLog(const journal::SnapshotHeader& header, std::uint64_t trace);
   etcd::Answer ListForChore(const etcd::Txn& txn);
   void OnSaved(const journal::SnapshotHeader& header, const Status& saved);
@@ -132,10 +129,6 @@ class ReplicatedRunner : public Runner, private MemberHost, private PortSink {
   WatchHub watches_;
   BatchMeter meter_;
   BootTime started_at_{};
-
-  // Of the snapshot that is being made, one at a time: filled by whoever drives or by the chores
-  // thread, written by the latter.
-  PieceBuffer snapshot_buffer_;
 
   // Only whoever drives.
   std::unique_ptr<Member> member_;

@@ -64,7 +64,7 @@ void AddGeneralSettings(SettingsTable& table, Config& config) {
               "The size of one journal file.");
   table.Bytes("snapshot_bytes", config.snapshot_bytes, 1024 * kKiB, 1024 * kGiB,
               "The server writes a snapshot each time the log has grown by this much. It limits "
-              "disk use and restart time.");
+              "disk use and restart time. A single server with a small state writes one earlier.");
   table.Bytes("batch_bytes", config.batch_bytes, 64 * kKiB, 1024 * kKiB,
               "The size limit of one append to the journal. Operations that do not fit go into the "
               "next append.");

@@ -1,8 +1,8 @@
 #include "tools/bench/resp_wire.h"
 
+#include <algorithm>
 #include <charconv>
 #include <cstddef>
-#include <iterator>
 
 #include <fmt/format.h>
 
@@ -12,18 +12,27 @@ namespace {
 constexpr std::string_view kCompareAndDelete =
     "if redis.call('get',KEYS[1])==ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end";
 
+void AppendLength(std::string& out, char kind, std::size_t length) {
+  const fmt::format_int digits(length);
+  out += kind;
+  out.append(digits.data(), digits.size()).append("\r\n");
+}
+
 }  // namespace
 
 void AppendCommand(std::string& out, std::initializer_list<std::string_view> words) {
-  fmt::format_to(std::back_inserter(out), "*{}\r\n", words.size());
+  AppendLength(out, '*', words.size());
   for (const std::string_view word : words) {
-    fmt::format_to(std::back_inserter(out), "${}\r\n{}\r\n", word.size(), word);
+    AppendLength(out, '$', word.size());
+    out.append(word).append("\r\n");
   }
 }
 
 std::optional<Reply> TakeReply(std::string_view& in) {
-  const std::size_t line_end = in.find("\r\n");
-  if (line_end == std::string_view::npos) {
+  // Most lines have a few bytes, for which this is quicker than `in.find`.
+  const auto line_end =
+      static_cast<std::size_t>(std::find(in.begin(), in.end(), '\r') - in.begin());
+  if (line_end + 2 > in.size()) {
     return std::nullopt;
   }
   Reply reply{.kind = in[0], .text = in.substr(1, line_end - 1)};

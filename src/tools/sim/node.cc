@@ -190,9 +190,7 @@ void Node::Remember(const engine::LogMemory& seen) {
 }
 
 void Node::SaveSnapshot(const journal::SnapshotHeader& header, const core::Machine& machine) {
-  std::string bytes;
-  machine.Save([&](std::string_view piece) { bytes += piece; });
-  cluster.scheduler_.In(kDisk, [this, header, bytes = std::move(bytes), life_then = life] {
+  cluster.scheduler_.In(kDisk, [this, header, payload = machine.Capture(), life_then = life] {
     if (life != life_then) {
       return;
     }
@@ -200,7 +198,7 @@ void Node::SaveSnapshot(const journal::SnapshotHeader& header, const core::Machi
       files->FailNextSync();
       cluster.Count("snapshot sync failed");
     }
-    const bool saved = directory->Save(header, {bytes}).ok();
+    const bool saved = directory->Save(header, payload).ok();
     cluster.Deliver(*this,
                     [header, saved](Node& node) { node.member->OnSnapshotSaved(header, saved); });
   });
@@ -311,7 +309,7 @@ void Node::InstallSnapshot(journal::Snapshot&& snapshot) {
     cluster.Violated("I10: a snapshot does not load: " + machine.error().message);
     return;
   }
-  if (!directory->Save(snapshot.header, {snapshot.payload}).ok()) {
+  if (!directory->Save(snapshot.header, core::Saver::ProducerOf(snapshot.payload)).ok()) {
     AskNextSource();
     return;
   }

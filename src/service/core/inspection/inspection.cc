@@ -109,10 +109,10 @@ class Inspection::LockScan {
   std::optional<Cursor> ByName() {
     const std::size_t in_use = locks_.indexes_.in_use_at_most();
     if (in_use > kEntriesExaminedMax / 4) {
-      return WalkNames(locks_.ordered_);
+      return WalkNames(locks_.names_.InUse());
     }
     budget_.LimitWork(in_use);
-    const std::optional<Cursor> next = WalkNames(locks_.ordered_);
+    const std::optional<Cursor> next = WalkNames(locks_.names_.InUse());
     return next.has_value() && budget_.is_out_of_work() ? SortThoseInUse(*next) : next;
   }
 
@@ -183,14 +183,14 @@ class Inspection::LockScan {
     Slot at = (of_session ? sessions_.At(session).holds : locks_.indexes_.by_age()).first;
     if (locks_.resources_.IsValid(from_.slot)) {
       const Resource& next = locks_.resources_[from_.slot];
-      if (next.held && next.lease.token == from_.slot_token &&
-          (!of_session || next.lease.session == session)) {
+      if (next.held && next.lease->token == from_.slot_token &&
+          (!of_session || next.lease->session == session)) {
         at = from_.slot;
       }
     }
     while (at != kNoSlot) {
       const Resource& resource = locks_.resources_[at];
-      const Token token = resource.lease.token;
+      const Token token = resource.lease->token;
       if (!budget_.Examine() ||
           (token >= from_.position && scope_.Covers(resource) && !Consider(resource))) {
         return Cursor{.position = std::max(from_.position, token), .slot = at, .slot_token = token};
@@ -217,11 +217,11 @@ class Inspection::LockScan {
   // Most resources of a long scan fail this test, so it copies nothing.
   bool PassesFilters(const Resource& resource) const {
     if (!needs_holder_) {
-      return resource.held || resource.delayed || resource.queue != nullptr;
+      return resource.in_use();
     }
-    return resource.held && ContainsText(resource.lease.owner, query_.owner) &&
-           (!query_.elections || !resource.value.empty()) &&
-           IsOnHost(resource.lease.metadata, query_.host);
+    return resource.held && ContainsText(resource.lease->owner, query_.owner) &&
+           (!query_.elections || !resource.lease->value.empty()) &&
+           IsOnHost(resource.lease->metadata, query_.host);
   }
 
   // Adds a covered resource to the page if it matches. Returns false if it does not fit.
@@ -235,7 +235,11 @@ class Inspection::LockScan {
                       : lock.state == ResourceState::kFree && lock.queue_length == 0) {
       return true;
     }
-    if (!budget_.AddRow(resource.name.size() + resource.value.size(), resource.lease.metadata)) {
+    const bool fits = resource.held
+                          ? budget_.AddRow(resource.name.size() + resource.lease->value.size(),
+                                           resource.lease->metadata)
+                          : budget_.AddRow(resource.name.size(), {});
+    if (!fits) {
       return false;
     }
     page_.rows.push_back({std::string(scope_.NameOf(resource.name_space)), std::move(lock)});
@@ -285,7 +289,8 @@ View Inspection::Answer(const Look& look, const ListWaits& query) const {
     if (matches) {
       page.rows.push_back({std::string(scope.NameOf(resource.name_space)), resource.name,
                            locks_.ViewWaiter(waiter, look.as_of), waiter.metadata,
-                           resource.lease.owner, resource.queue->all.size});
+                           resource.held ? resource.lease->owner : std::string(),
+                           resource.queue->all.size});
     }
   }
   return page;

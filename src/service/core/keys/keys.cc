@@ -170,7 +170,7 @@ void Keys::Publish(Context& context, NamespaceId id, const ChangeKeys& command) 
 }
 
 KeysFlushed Keys::Run(Context& context, const Origin& from, const FlushKeys& command) {
-  KeyNamesView page = locks_.ListKeys(
+  KeyNamesView page = locks_.ListKeysForCommand(
       {context.floors, context.now, from.name_space},
       {.name_space = {}, .prefixes = {""}, .from = command.from, .page_size = kListPageMax});
   for (const std::string& name : page.names) {

@@ -158,7 +158,7 @@ Outcome Locks::RefuseOrQueue(Context& context, const Acquire& command, Slot slot
                              Slot session, Slot record) {
   const Resource& resource = resources_[slot];
   if (session != kNoSlot) {
-    if (resource.held && resource.lease.session == session) {
+    if (resource.held && resource.lease->session == session) {
       return Refuse(context, RefusalCode::kAlreadyHeld, slot, record);
     }
     if (IsWaiting(slot, session)) {
@@ -272,7 +272,7 @@ Outcome Locks::Repeat(Context& context, NamespaceId id, const Acquire& command, 
   }
   if (kind == RecordKind::kGranted) {
     if (slot != kNoSlot && resources_[slot].held &&
-        resources_[slot].lease.id == requests_.At(record).capability) {
+        resources_[slot].lease->id == requests_.At(record).capability) {
       return RepeatGrant(context, resources_[slot], requests_.At(record));
     }
     Refused ended;
@@ -286,8 +286,9 @@ Outcome Locks::Repeat(Context& context, NamespaceId id, const Acquire& command, 
     cancelled.code = RefusalCode::kCancelled;
     return cancelled;
   }
-  if (requests_.At(record).code ==
-      RefusalCode::kNone) {  // only where a planted bug forgets refusals
+  // This is a refusal that a planted bug has forgotten, or a session with the same fingerprint.
+  if (requests_.At(record).code == RefusalCode::kNone) {
+    HF_CHECK(!IsFinal(requests_.At(record)), "a record that is decided again is not a packed copy");
     return Decide(context, id, command, requests_.At(record).tenant, record);
   }
   Refused refused = Refuse(context, requests_.At(record).code, slot, kNoSlot);
@@ -303,13 +304,13 @@ Outcome Locks::Repeat(Context& context, NamespaceId id, const Acquire& command, 
 // This cannot happen to a lease that lasts for as long as its request may be retried.
 Outcome Locks::RepeatGrant(Context& context, const Resource& resource, const Record& record) const {
   Refused refused;
-  if (OnRecoveredSession(resource.lease)) {
+  if (OnRecoveredSession(*resource.lease)) {
     refused.code = RefusalCode::kEnded;
     refused.cause = Cause::kSessionExpired;
     return refused;
   }
   if (const Duration block = RecoveryBlock(resource.name_space, context.now);
-      block > Duration{} && resource.lease.deadline < record.expires_at) {
+      block > Duration{} && resource.lease->deadline < record.expires_at) {
     refused.code = RefusalCode::kGrantsBlocked;
     refused.retry_after = block;
     return refused;
@@ -446,10 +447,10 @@ Cancelled Locks::Run(Context& context, const Origin& from, const Cancel& command
     return Cancelled{CancelResult::kAlreadyOver};
   }
   const Resource& resource = resources_[settled];
-  if (!resource.held || resource.lease.id != lease_id) {
+  if (!resource.held || resource.lease->id != lease_id) {
     return Cancelled{CancelResult::kAlreadyOver};
   }
-  if (!resource.lease.provisional && !Planted(Bug::kLateCancelEndsLease)) {
+  if (!resource.lease->provisional && !Planted(Bug::kLateCancelEndsLease)) {
     return Cancelled{CancelResult::kStillGranted};
   }
   EndAndHandOver(context, settled, LeaseEnd{context.now, Cause::kCancelled}, /*delay=*/false);

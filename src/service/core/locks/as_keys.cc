@@ -30,7 +30,7 @@ Refused RefusalAtLimit(RefusalCode code, const char* limit, std::uint64_t value)
 // After a recovery, a restored lease may already have been released. It must not be extended,
 // because some clients reacquire a lock by extending it.
 bool Locks::MayExtend(const Look& look, const Resource& resource) const {
-  const Lease& lease = resource.lease;
+  const Lease& lease = *resource.lease;
   const Duration hold_max = PolicyOf(resource).hold_max;
   return !GrantsBlocked(look.as_of) && RecoveryBlock(look.name_space, look.as_of) <= Duration{} &&
          !lease.revoking && (hold_max <= Duration{} || lease.granted_at + hold_max >= look.as_of);
@@ -48,7 +48,7 @@ KeyState Locks::ViewKey(const Look& look, const std::string& name) const {
                ? KeyState{}
                : KeyState{KeyStatus::kDelayed, {resource.last_token}, view.delay_left};
   }
-  const Lease& lease = resource.lease;
+  const Lease& lease = *resource.lease;
   const Duration left = EndOf(look.floors, resource).at - look.as_of;
   if (resource.key_value == nullptr) {
     return {KeyStatus::kNative, {lease.token}, left};
@@ -100,7 +100,7 @@ void Locks::GrantKey(Context& context, Slot tenant, const KeyStep& step, const s
   const Slot slot = FindOrAdd(namespaces_.TenantAt(tenant).name_space, step.resource);
   Resource& resource = resources_[slot];
   // The grant time is kept, so that a holder cannot evade the hold limit by changing its value.
-  const Timestamp since = resource.held ? resource.lease.granted_at : context.now;
+  const Timestamp since = resource.held ? resource.lease->granted_at : context.now;
   if (resource.held) {
     End(context, slot, {context.now, Cause::kReleased});
   }
@@ -116,12 +116,12 @@ void Locks::GrantKey(Context& context, Slot tenant, const KeyStep& step, const s
   resource.key_value = std::make_unique<std::string>(step.value);
   Begin(context, slot, {lease_id, tenant, kNoSlot, lifetime, &owner, &metadata, &no_proclamation},
         Cause::kAcquired);
-  resource.lease.granted_at = since;
+  resource.lease->granted_at = since;
 }
 
 void Locks::RetimeKey(Context& context, NamespaceId id, const KeyStep& step) {
   const Slot slot = Find(id, step.resource);
-  Lease& lease = resources_[slot].lease;
+  Lease& lease = *resources_[slot].lease;
   lease.ttl = step.Lifetime(PolicyOf(resources_[slot]).redis.endless_locks);
   lease.promise = lease.ttl;
   lease.renewed_at = context.now;
@@ -139,11 +139,12 @@ void Locks::EndKey(Context& context, NamespaceId id, const std::string& name) {
 void Locks::BreakKey(Context& context, NamespaceId id, const std::string& name,
                      const char* reason) {
   const Slot slot = Find(id, name);
-  resources_[slot].lease.reason = reason;
+  resources_[slot].lease->reason = reason;
   EndAndHandOver(context, slot, {context.now, Cause::kBroken}, /*delay=*/false);
 }
 
-KeyNamesView Locks::ListKeys(const Look& look, const ScanKeys& query) const {
+KeyNamesView Locks::ListKeys(const Look& look, const ScanKeys& query,
+                             const ResourcesByName& names) const {
   // This bounds the time that a front needs to match the names of a page with a pattern.
   constexpr std::size_t kNameBytesPerPage = std::size_t{128} << 10U;
   std::string_view from = query.from;
@@ -156,8 +157,8 @@ KeyNamesView Locks::ListKeys(const Look& look, const ScanKeys& query) const {
   std::size_t examined = 0;
   std::size_t name_bytes = 0;
   for (const std::string_view prefix : query.prefixes) {
-    for (auto at = ordered_.lower_bound(ResourceKeyView(look.name_space, std::max(prefix, from)));
-         at != ordered_.end() && at->first.first == look.name_space &&
+    for (auto at = names.lower_bound(ResourceKeyView(look.name_space, std::max(prefix, from)));
+         at != names.end() && at->first.first == look.name_space &&
          at->first.second.starts_with(prefix);
          ++at) {
       const Resource& resource = resources_[at->second];
@@ -195,7 +196,7 @@ Outcome Locks::Allot(Context& context, NamespaceId id, const std::string& name) 
 }
 
 void Locks::SaveKeyValues(Saver& saver) const {
-  for (const auto& [key, slot] : ordered_) {
+  for (const auto& [key, slot] : names_.InUse()) {
     if (const auto& value = resources_[slot].key_value; value != nullptr) {
       saver(key.first, key.second, *value);
     }
@@ -210,7 +211,7 @@ void Locks::LoadKeyValues(ArchiveReader& reader) {
     auto value = std::make_unique<std::string>();
     reader(name, *value);
     const Slot slot = Find(id, name);
-    if (slot == kNoSlot || !resources_[slot].held || resources_[slot].lease.session != kNoSlot) {
+    if (slot == kNoSlot || !resources_[slot].held || resources_[slot].lease->session != kNoSlot) {
       return reader.Fail();
     }
     resources_[slot].key_value = std::move(value);

@@ -31,18 +31,20 @@ Outcome Locks::Run(Context& context, const Origin& from, const Renew& command) {
   const NamespaceId id = from.name_space;
   const Slot slot = Find(id, command.resource);
   if (Planted(Bug::kExpiredRenews) && slot != kNoSlot && !resources_[slot].held &&
-      !resources_[slot].delayed && resources_[slot].lease.id == command.lease_id) {
+      !resources_[slot].delayed &&
+      HowItEnded(resources_[slot], command.lease_id) != Cause::kNeverHeld) {
     const std::string none;
-    const Lease over = resources_[slot].lease;
+    const std::vector<MetadataEntry> metadata;
     Begin(context, slot,
-          Claim{over.id, over.tenant, kNoSlot, over.ttl, &none, &over.metadata, &none},
+          Claim{command.lease_id, namespaces_.TenantOf(id, from.principal), kNoSlot,
+                PolicyOf(resources_[slot]).ttl_default, &none, &metadata, &none},
           Cause::kAcquired);
   }
-  if (slot == kNoSlot || !resources_[slot].held || resources_[slot].lease.id != command.lease_id) {
+  if (slot == kNoSlot || !resources_[slot].held || resources_[slot].lease->id != command.lease_id) {
     return NotCurrent(id, command.resource, command.lease_id);
   }
   Resource& resource = resources_[slot];
-  Lease& lease = resource.lease;
+  Lease& lease = *resource.lease;
   if (OnRecoveredSession(lease) && !OnEndedSession(lease)) {
     return NotRenewed{Cause::kSessionExpired, {}, {}};
   }
@@ -98,7 +100,7 @@ Released Locks::Run(Context& context, const Origin& from, const Release& command
   }
   const Resource& resource = resources_[slot];
   const bool current =
-      resource.held && (resource.lease.id == command.lease_id || Planted(Bug::kOldLeaseReleases));
+      resource.held && (resource.lease->id == command.lease_id || Planted(Bug::kOldLeaseReleases));
   if (!current) {
     const Cause cause = HowItEnded(resource, command.lease_id);
     return Released{cause == Cause::kReleased, cause};
@@ -114,19 +116,19 @@ Proclaimed Locks::Run(Context& context, const Origin& from, const Proclaim& comm
     return Proclaimed{false, Cause::kNeverHeld};
   }
   const Slot slot = Settle(context, known);
-  if (slot == kNoSlot || !resources_[slot].held || resources_[slot].lease.id != command.lease_id) {
+  if (slot == kNoSlot || !resources_[slot].held || resources_[slot].lease->id != command.lease_id) {
     return Proclaimed{false, NotCurrent(id, command.resource, command.lease_id).cause};
   }
   Resource& resource = resources_[slot];
-  if (OnRecoveredSession(resource.lease)) {
+  if (OnRecoveredSession(*resource.lease)) {
     return Proclaimed{false, Cause::kSessionExpired};
   }
-  resource.value = command.value;
+  resource.lease->value = command.value;
   if (!Planted(Bug::kProclaimSkipsIndex)) {
     indexes_.OnValueChanged(slot);
   }
-  Emit(context, resource, EventKind::kProclaimed, Cause::kNone, resource.lease.tenant,
-       resource.lease.owner);
+  Emit(context, resource, EventKind::kProclaimed, Cause::kNone, resource.lease->tenant,
+       resource.lease->owner);
   return Proclaimed{true, Cause::kNone};
 }
 
@@ -159,7 +161,7 @@ Broken Locks::Run(Context& context, const Origin& from, const Break& command) {
     return broken;
   }
   if (command.now) {
-    resource.lease.reason = command.reason;
+    resource.lease->reason = command.reason;
     broken.result = BreakResult::kEndedNow;
     EndAndHandOver(context, slot, LeaseEnd{context.now, Cause::kBroken}, /*delay=*/false);
     return broken;
@@ -172,10 +174,10 @@ Broken Locks::Run(Context& context, const Origin& from, const Break& command) {
 void Locks::Revoke(Context& context, Slot slot, const std::string& reason) {
   Resource& resource = resources_[slot];
   Freeze(context, slot);
-  resource.lease.reason = reason;
-  resource.lease.revoking = true;
-  Emit(context, resource, EventKind::kRevoking, Cause::kBroken, resource.lease.tenant,
-       resource.lease.owner);
+  resource.lease->reason = reason;
+  resource.lease->revoking = true;
+  Emit(context, resource, EventKind::kRevoking, Cause::kBroken, resource.lease->tenant,
+       resource.lease->owner);
   context.out.events.back().reason = reason;
 }
 

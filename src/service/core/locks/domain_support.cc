@@ -42,9 +42,10 @@ std::optional<Refused> Locks::WhyBarred(Context& context, NamespaceId id, std::s
 // Returns false if the batch's budget is used up first; `next` then says where to continue.
 template <typename Act>
 bool Locks::Sweep(Context& context, NamespaceId id, std::string& next, const Act& act) {
+  const ResourcesByName& names = names_.AllOf(id);
   while (true) {
-    const auto at = ordered_.lower_bound(ResourceKeyView(id, next));
-    if (at == ordered_.end() || at->first.first != id) {
+    const auto at = names.lower_bound(ResourceKeyView(id, next));
+    if (at == names.end() || at->first.first != id) {
       return true;
     }
     if (context.due_left == 0) {
@@ -76,7 +77,7 @@ bool Locks::RevokeAll(Context& context, NamespaceId id, const std::string& reaso
                       std::string& next) {
   return Sweep(context, id, next, [&](Slot slot) {
     const Resource& resource = resources_[slot];
-    if (resource.held && !resource.lease.revoking &&
+    if (resource.held && !resource.lease->revoking &&
         !IsOver(context.floors, resource, context.now)) {
       Revoke(context, slot, reason);
     }
@@ -89,10 +90,11 @@ Duration Locks::LongestTtlIn(NamespaceId id) const {
   if (entry.holds == 0 && entry.waiters == 0) {
     return longest;
   }
-  for (auto at = ordered_.lower_bound(ResourceKeyView(id, {}));
-       at != ordered_.end() && at->first.first == id; ++at) {
+  const ResourcesByName& names = names_.InUse();
+  for (auto at = names.lower_bound(ResourceKeyView(id, {}));
+       at != names.end() && at->first.first == id; ++at) {
     const Resource& resource = resources_[at->second];
-    longest = std::max(longest, resource.held ? resource.lease.ttl : Duration{});
+    longest = std::max(longest, resource.held ? resource.lease->ttl : Duration{});
     for (Slot waiter = resource.queue == nullptr ? kNoSlot : resource.queue->all.first;
          waiter != kNoSlot; waiter = waiters_[waiter].in_queue.next) {
       longest = std::max(longest, waiters_[waiter].ttl);

@@ -26,7 +26,7 @@ std::optional<Locks::Hold> Locks::ViewHold(const Look& look, const std::string& 
     return std::nullopt;
   }
   const Resource& resource = resources_[slot];
-  const Lease& lease = resource.lease;
+  const Lease& lease = *resource.lease;
   const Timestamp renewed_at =
       lease.session == kNoSlot ? lease.renewed_at : sessions_.At(lease.session).renewed_at;
   return Hold{.token = lease.token,
@@ -46,17 +46,17 @@ Token Locks::GrantForKubernetes(Context& context, Slot tenant, const WriteLease&
   HF_CHECK(slot != kNoSlot && !resources_[slot].delayed, "the caller has checked the grant");
   const std::string owner = OwnerOfHolder(command.content.holder);
   const std::vector<MetadataEntry> metadata{{"kind", "Kubernetes Lease"}};
-  resources_[slot].lease.of_kubernetes = true;
   // With the holder as its value, the lock is an election that native observers can follow.
   return Begin(context, slot,
-               {command.lease_id, tenant, kNoSlot, ttl, &owner, &metadata, &command.content.holder},
+               {command.lease_id, tenant, kNoSlot, ttl, &owner, &metadata, &command.content.holder,
+                /*of_kubernetes=*/true},
                Cause::kAcquired)
       .token;
 }
 
 void Locks::SaveKubernetesHolds(Saver& saver) const {
-  for (const auto& [key, slot] : ordered_) {
-    if (resources_[slot].lease.of_kubernetes) {
+  for (const auto& [key, slot] : names_.InUse()) {
+    if (resources_[slot].held && resources_[slot].lease->of_kubernetes) {
       saver(key.first, key.second);
     }
   }
@@ -72,7 +72,7 @@ void Locks::LoadKubernetesHolds(ArchiveReader& reader) {
     if (slot == kNoSlot || !resources_[slot].held) {
       return reader.Fail();
     }
-    resources_[slot].lease.of_kubernetes = true;
+    resources_[slot].lease->of_kubernetes = true;
   }
 }
 

@@ -5,8 +5,10 @@
 
 #include <array>
 #include <cstdint>
+#include <deque>
 #include <memory>
 #include <string>
+#include <string_view>
 
 #include "common/base/check.h"
 #include "common/base/id.h"
@@ -22,26 +24,48 @@ struct Transition {
   WallTime at{};
   Token token = 0;
   Id128 lease_id{};
-  std::string owner;
-  std::unique_ptr<std::string> reason;  // only for breaks
-  std::uint64_t previous = 0;           // position of the resource's transition before, 0: none
+  std::uint64_t previous = 0;  // position of the resource's transition before, 0: none
   Slot resource = kNoSlot;
   Cause cause = Cause::kNone;  // kAcquired and kHandedOver begin a lease, the others end it
+  // History keeps the owner, and after it the reason of a break, outside of the transition.
+  std::uint16_t owner_bytes = 0;
+  std::uint16_t reason_bytes = 0;
+  std::uint32_t text_at = 0;
 };
+static_assert(sizeof(Transition) <= 64, "a transition takes one cache line");
 
 class History {
  public:
   bool full() const { return size_ == kTransitionsMax; }
-  // The next transition, to be filled; all its fields hold what an older one left there. Not while
-  // full. Positions start at 1 and only rise.
-  Transition& Add() {
+  // Returns whether a transition can have this owner and this reason. The texts of a full ring then
+  // have at most 2 GiB, so an offset has 32 bits.
+  static bool Fits(std::string_view owner, std::string_view reason) {
+    constexpr std::size_t kTextBytesMax = 4096;
+    return owner.size() <= kTextBytesMax && reason.size() <= kTextBytesMax;
+  }
+  // Not while full. Positions start at 1 and only rise.
+  void Add(Transition transition, std::string_view owner, std::string_view reason) {
     HF_CHECK(!full(), "the oldest transition is dropped first");
+    HF_CHECK(Fits(owner, reason), "texts are bounded");
+    transition.owner_bytes = static_cast<std::uint16_t>(owner.size());
+    transition.reason_bytes = static_cast<std::uint16_t>(reason.size());
+    transition.text_at = texts_begin_ + static_cast<std::uint32_t>(texts_.size());
+    texts_.insert(texts_.end(), owner.begin(), owner.end());
+    if (!reason.empty()) {
+      texts_.insert(texts_.end(), reason.begin(), reason.end());
+    }
     const std::uint64_t position = first_ + size_++;
     auto& chunk = chunks_[ChunkOf(position)];
     if (chunk == nullptr) {
       chunk = std::make_unique<Chunk>();
     }
-    return (*chunk)[position % kChunk];
+    (*chunk)[position % kChunk] = transition;
+  }
+  std::string OwnerOf(const Transition& transition) const {
+    return TextAt(transition.text_at, transition.owner_bytes);
+  }
+  std::string ReasonOf(const Transition& transition) const {
+    return TextAt(transition.text_at + transition.owner_bytes, transition.reason_bytes);
   }
   bool Has(std::uint64_t position) const { return position >= first_ && position < first_ + size_; }
   const Transition& At(std::uint64_t position) const {
@@ -52,10 +76,13 @@ class History {
   std::uint64_t last() const { return first_ + size_ - 1; }
   // Removes the oldest, and gives the resource that it belonged to.
   Slot DropOldest() {
-    const Slot resource = At(first_).resource;
+    const Transition& oldest = At(first_);
+    const std::uint32_t bytes = std::uint32_t{oldest.owner_bytes} + oldest.reason_bytes;
+    texts_.erase(texts_.begin(), texts_.begin() + bytes);
+    texts_begin_ += bytes;
     ++first_;
     --size_;
-    return resource;
+    return oldest.resource;
   }
   void Restore(std::uint64_t first) { first_ = first; }
 
@@ -65,11 +92,18 @@ class History {
   static_assert(kTransitionsMax % kChunk == 0);
   using Chunk = std::array<Transition, kChunk>;
   static std::uint64_t ChunkOf(std::uint64_t position) { return position / kChunk % kChunks; }
+  std::string TextAt(std::uint32_t at, std::uint16_t bytes) const {
+    const auto begin = texts_.begin() + (at - texts_begin_);
+    return {begin, begin + bytes};
+  }
 
   // A ring in chunks, so that growing moves nothing; what is dropped is written over.
   std::array<std::unique_ptr<Chunk>, kChunks> chunks_;
   std::uint64_t first_ = 1;
   std::size_t size_ = 0;
+  // The texts of all transitions, oldest first. Their offsets wrap around at 32 bits.
+  std::deque<char> texts_;
+  std::uint32_t texts_begin_ = 0;
 };
 
 }  // namespace holdfast::core

@@ -8,14 +8,14 @@ namespace holdfast::core {
 
 void LockIndexes::AddHeld(Slot slot) {
   PushBack<Resource, &Resource::by_age>(resources_, by_age_, slot);
-  if (!resources_[slot].value.empty()) {
+  if (!resources_[slot].lease->value.empty()) {
     OnValueChanged(slot);
   }
 }
 
 void LockIndexes::RemoveHeld(Slot slot) {
   Unlink<Resource, &Resource::by_age>(resources_, by_age_, slot);
-  if (!resources_[slot].value.empty()) {
+  if (!resources_[slot].lease->value.empty()) {
     RemoveElection(resources_[slot]);
   }
 }
@@ -23,7 +23,7 @@ void LockIndexes::RemoveHeld(Slot slot) {
 void LockIndexes::OnValueChanged(Slot slot) {
   const Resource& resource = resources_[slot];
   HF_CHECK(resource.held, "only a holder proclaims a value");
-  if (resource.value.empty()) {
+  if (resource.lease->value.empty()) {
     RemoveElection(resource);
   } else {
     elections_.emplace(ResourceKey(resource.name_space, resource.name), slot);
@@ -65,13 +65,13 @@ std::vector<Slot> LockIndexes::ListInUse() const {
   return slots;
 }
 
-void LockIndexes::Build(const ResourcesByName& all) {
+void LockIndexes::Build(const std::vector<Slot>& all) {
   HF_CHECK(by_age_.empty() && queues_.empty(), "the indexes are built only once");
   std::vector<std::pair<Token, Slot>> held;
-  for (const auto& [key, slot] : all) {
+  for (const Slot slot : all) {
     const Resource& resource = resources_[slot];
     if (resource.held) {
-      held.emplace_back(resource.lease.token, slot);
+      held.emplace_back(resource.lease->token, slot);
     }
     if (resource.queue != nullptr) {
       OnQueueChanged(slot, 0, resource.queue->all.size);
@@ -84,20 +84,22 @@ void LockIndexes::Build(const ResourcesByName& all) {
   }
 }
 
-std::string LockIndexes::FindInconsistency(const ResourcesByName& all) const {
+std::string LockIndexes::FindInconsistency(const std::vector<Slot>& all) const {
   std::size_t held = 0;
   std::size_t queues = 0;
   std::size_t elections = 0;
   std::size_t delayed = 0;
-  for (const auto& [key, slot] : all) {
+  for (const Slot slot : all) {
     const Resource& resource = resources_[slot];
     held += resource.held ? 1 : 0;
     queues += resource.queue != nullptr ? 1 : 0;
     delayed += resource.delayed ? 1 : 0;
-    elections += resource.value.empty() ? 0 : 1;
+    const bool is_election = resource.held && !resource.lease->value.empty();
+    elections += is_election ? 1 : 0;
     if ((resource.queue != nullptr &&
          !queues_.contains(std::pair(resource.queue->all.size, slot))) ||
-        (!resource.value.empty() && !elections_.contains(key)) ||
+        (is_election &&
+         !elections_.contains(ResourceKeyView(resource.name_space, resource.name))) ||
         (resource.delayed && !delayed_.contains(slot))) {
       return resource.name + " is missing from an index";
     }
@@ -109,7 +111,7 @@ std::string LockIndexes::FindInconsistency(const ResourcesByName& all) const {
   Token previous = 0;
   for (Slot at = by_age_.first; at != kNoSlot; at = resources_[at].by_age.next) {
     const Resource& resource = resources_[at];
-    if (!resource.held || std::exchange(previous, resource.lease.token) >= resource.lease.token) {
+    if (!resource.held || std::exchange(previous, resource.lease->token) >= resource.lease->token) {
       return resource.name + " is out of place in the list of held locks";
     }
   }

@@ -34,7 +34,7 @@ class LockIndexes {
   // Call this after the resource's lock-delay has begun or ended.
   void OnDelayChanged(Slot slot);
   // Fills the empty indexes after a snapshot has been loaded.
-  void Build(const ResourcesByName& all);
+  void Build(const std::vector<Slot>& all);
 
   // The held resources, linked through Resource::by_age. Tokens only rise, so the list is in the
   // order of both the grants and their tokens.
@@ -50,7 +50,7 @@ class LockIndexes {
   std::vector<Slot> ListInUse() const;
 
   // Returns the first difference from what the resources say, or an empty string. Slow.
-  std::string FindInconsistency(const ResourcesByName& all) const;
+  std::string FindInconsistency(const std::vector<Slot>& all) const;
 
  private:
   void RemoveElection(const Resource& resource);

@@ -19,9 +19,10 @@ bool IsRevocation(Cause cause) {
 }  // namespace
 
 Slot Locks::Find(NamespaceId id, std::string_view name) const {
-  return index_.Find(Hash64(name, id), [&](const Resource& resource) {
+  return static_cast<Slot>(index_.Find(Hash64(name, id), [&](SlotIndex::Location location) {
+    const Resource& resource = resources_[static_cast<Slot>(location)];
     return resource.name_space == id && resource.name == name;
-  });
+  }));
 }
 
 Slot Locks::FindOrAdd(NamespaceId id, const std::string& name) {
@@ -36,7 +37,7 @@ Slot Locks::FindOrAdd(NamespaceId id, const std::string& name) {
   resources_[slot].name_space = id;
   resources_[slot].hash = Hash64(name, id);
   index_.Insert(resources_[slot].hash, slot);
-  ordered_.emplace(ResourceKey(id, name), slot);
+  names_.Add(slot);
   namespaces_.Keep(id);
   return slot;
 }
@@ -44,18 +45,18 @@ Slot Locks::FindOrAdd(NamespaceId id, const std::string& name) {
 void Locks::ForgetIfIdle(Slot slot) {
   const Resource& resource = resources_[slot];
   // Most have a history: then the rest of the resource is not even fetched from memory.
-  if (resource.transitions > 0 || resource.held || resource.delayed || resource.queue != nullptr) {
+  if (resource.transitions > 0 || resource.in_use()) {
     return;
   }
   const NamespaceId id = resource.name_space;
   index_.Erase(resource.hash, slot);
-  ordered_.erase(ordered_.find(ResourceKeyView(id, resource.name)));
+  names_.Remove(slot);
   resources_.Free(slot);
   namespaces_.Drop(id);
 }
 
 Locks::LeaseEnd Locks::EndOf(const EpochFloors& floors, const Resource& resource) const {
-  const Lease& lease = resource.lease;
+  const Lease& lease = *resource.lease;
   const Cause own = lease.revoking      ? Cause::kBroken
                     : lease.provisional ? Cause::kUnconfirmed
                                         : Cause::kExpired;
@@ -95,7 +96,8 @@ Slot Locks::Settle(Context& context, Slot slot) {
 Granted Locks::Begin(Context& context, Slot slot, const Claim& claim, Cause cause) {
   Resource& resource = resources_[slot];
   HF_CHECK(!resource.held && last_token_ < kTokenMax, "a lease begins on a free resource");
-  Lease& lease = resource.lease;
+  resource.lease = std::make_unique<Lease>();
+  Lease& lease = *resource.lease;
   lease.id = claim.lease_id;
   lease.token = ++last_token_;
   if (Planted(Bug::kTokenPerResource)) {
@@ -111,12 +113,13 @@ Granted Locks::Begin(Context& context, Slot slot, const Claim& claim, Cause caus
   lease.granted_at = context.now;
   lease.renewed_at = context.now;
   lease.deadline = context.now + lease.promise;
-  lease.timer_at = Timestamp{};
   lease.since = context.wall;
+  lease.value = *claim.value;
+  lease.of_kubernetes = claim.of_kubernetes;
   resource.held = true;
   resource.last_token = lease.token;
-  resource.value = *claim.value;
   indexes_.AddHeld(slot);
+  names_.OnInUse(slot);
 
   ++holds_;
   ++namespaces_.TenantAt(claim.tenant).holds;
@@ -138,15 +141,16 @@ Granted Locks::Begin(Context& context, Slot slot, const Claim& claim, Cause caus
 
 Granted Locks::GrantOf(const Context& context, const Resource& resource) const {
   const Duration remaining = EndOf(context.floors, resource).at - context.now;
-  return Granted{
-      resource.lease.id,          resource.lease.token,          resource.lease.ttl,      remaining,
-      resource.lease.provisional, PolicyOf(resource).protection, context.wall + remaining};
+  return Granted{resource.lease->id,          resource.lease->token,
+                 resource.lease->ttl,         remaining,
+                 resource.lease->provisional, PolicyOf(resource).protection,
+                 context.wall + remaining};
 }
 
 // Ends the lease and nothing else: who comes next is HandOver's business.
 void Locks::End(Context& context, Slot slot, const LeaseEnd& end) {
   Resource& resource = resources_[slot];
-  Lease& lease = resource.lease;
+  Lease& lease = *resource.lease;
   CancelLeaseTimer(context, slot);
   if (lease.session != kNoSlot) {
     Session& session = sessions_.At(lease.session);
@@ -167,15 +171,7 @@ void Locks::End(Context& context, Slot slot, const LeaseEnd& end) {
   namespaces_.Unreference(lease.tenant);
   indexes_.RemoveHeld(slot);
   resource.held = false;
-  // Keeps the capacity of the strings for the next lease.
-  lease.owner.clear();
-  lease.metadata.clear();
-  lease.reason.clear();
-  lease.session = kNoSlot;
-  lease.revoking = false;
-  lease.frozen = false;
-  lease.of_kubernetes = false;
-  resource.value.clear();
+  resource.lease = nullptr;
   resource.key_value = nullptr;
 }
 
@@ -188,7 +184,7 @@ std::optional<Timestamp> Locks::DelayAfter(const Resource& resource, const Lease
                              end.cause == Cause::kBroken;
   // Redis libraries give up waiting before a lock-delay would be over. Kubernetes electors keep a
   // margin of their own, which is the time from their renew deadline to the end of the lease.
-  if (!may_still_act || resource.key_value != nullptr || resource.lease.of_kubernetes ||
+  if (!may_still_act || resource.key_value != nullptr || resource.lease->of_kubernetes ||
       lock_delay <= Duration{} || end.at + lock_delay < at) {
     return std::nullopt;
   }
@@ -269,14 +265,14 @@ void Locks::HandOver(Context& context, Slot slot) {
 }
 
 void Locks::SetLeaseTimer(Context& context, Slot slot, Timestamp at) {
-  Lease& lease = resources_[slot].lease;
+  Lease& lease = *resources_[slot].lease;
   lease.timer_at = at;
   lease.has_timer = true;
   context.timers.Set(Timer{at, TimerKind::kLease, lease.token, slot});
 }
 
 void Locks::CancelLeaseTimer(Context& context, Slot slot) {
-  Lease& lease = resources_[slot].lease;
+  Lease& lease = *resources_[slot].lease;
   if (lease.has_timer) {
     context.timers.Cancel(lease.timer_at, TimerKind::kLease, lease.token);
     lease.has_timer = false;
@@ -285,7 +281,7 @@ void Locks::CancelLeaseTimer(Context& context, Slot slot) {
 
 void Locks::OnLeaseTimer(Context& context, Slot slot) {
   Resource& resource = resources_[slot];
-  Lease& lease = resource.lease;
+  Lease& lease = *resource.lease;
   lease.has_timer = false;
   if (OnEndedSession(lease)) {
     return;  // it ends with the other holds of its session
@@ -312,7 +308,7 @@ void Locks::OnLeaseTimer(Context& context, Slot slot) {
 
 // From now on the session's keepalives do not extend this hold: it keeps the promise that it has.
 void Locks::Freeze(Context& context, Slot slot) {
-  Lease& lease = resources_[slot].lease;
+  Lease& lease = *resources_[slot].lease;
   if (lease.session == kNoSlot || lease.frozen) {
     return;
   }
@@ -335,16 +331,14 @@ void Locks::Note(Context& context, Slot slot, Cause cause, const std::string& re
     ForgetIfIdle(oldest);
   }
   Resource& resource = resources_[slot];
-  Transition& transition = history_.Add();
-  transition.index = context.index;
-  transition.at = context.wall;
-  transition.cause = cause;
-  transition.token = resource.lease.token;
-  transition.lease_id = resource.lease.id;
-  transition.owner = resource.lease.owner;
-  transition.reason = reason.empty() ? nullptr : std::make_unique<std::string>(reason);
-  transition.resource = slot;
-  transition.previous = resource.last_transition;
+  history_.Add({.index = context.index,
+                .at = context.wall,
+                .token = resource.lease->token,
+                .lease_id = resource.lease->id,
+                .previous = resource.last_transition,
+                .resource = slot,
+                .cause = cause},
+               resource.lease->owner, reason);
   resource.last_transition = history_.last();
   ++resource.transitions;
 }
@@ -360,10 +354,10 @@ void Locks::Emit(Context& context, const Resource& resource, EventKind kind, Cau
   event.owner = owner;
   if (kind != EventKind::kWaiting &&
       kind != EventKind::kWaiterLeft) {  // a waiter has no lease; the holder's is not its own
-    event.token = resource.lease.token;
-    event.capability = resource.lease.id;
-    event.value = resource.value;
-    event.of_key = resource.key_value != nullptr || resource.lease.of_kubernetes;
+    event.token = resource.lease->token;
+    event.capability = resource.lease->id;
+    event.value = resource.lease->value;
+    event.of_key = resource.key_value != nullptr || resource.lease->of_kubernetes;
   }
 }
 

@@ -16,10 +16,10 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
-#include "absl/container/flat_hash_map.h"
 #include "service/core/context.h"
 #include "service/core/locks/history.h"
 #include "service/core/locks/indexes.h"
+#include "service/core/locks/name_order.h"
 #include "service/core/locks/resource.h"
 #include "service/core/namespaces/namespaces.h"
 #include "service/core/part.h"
@@ -80,7 +80,13 @@ class Locks final : public Part {
   void RetimeKey(Context& context, NamespaceId id, const KeyStep& step);
   void EndKey(Context& context, NamespaceId id, const std::string& name);
   void BreakKey(Context& context, NamespaceId id, const std::string& name, const char* reason);
-  KeyNamesView ListKeys(const Look& look, const ScanKeys& query) const;
+  KeyNamesView ListKeys(const Look& look, const ScanKeys& query) const {
+    return ListKeys(look, query, names_.InUse());
+  }
+  // The same for a command, whose page must end at the same resource on every node.
+  KeyNamesView ListKeysForCommand(const Look& look, const ScanKeys& query) const {
+    return ListKeys(look, query, names_.AllOf(look.name_space));
+  }
   Token DrawToken();
   Outcome Allot(Context& context, NamespaceId id, const std::string& name);
   void SaveKeyValues(Saver& saver) const;
@@ -140,6 +146,7 @@ class Locks final : public Part {
     const std::string* owner = nullptr;
     const std::vector<MetadataEntry>* metadata = nullptr;
     const std::string* value = nullptr;
+    bool of_kubernetes = false;
   };
   struct LeaseEnd {
     Timestamp at{};
@@ -156,7 +163,7 @@ class Locks final : public Part {
   // locks.cc
   LeaseEnd EndOf(const EpochFloors& floors, const Resource& resource) const;
   bool IsOver(const EpochFloors& floors, const Resource& resource, Timestamp at) const {
-    return resource.held && (EndOf(floors, resource).at < at || OnEndedSession(resource.lease));
+    return resource.held && (EndOf(floors, resource).at < at || OnEndedSession(*resource.lease));
   }
   // Until when the lock-delay after this end lasts; nothing if there is none, or if it is over at
   // `at`.
@@ -232,6 +239,8 @@ class Locks final : public Part {
 
   // as_keys.cc. Whether a lease that its holder names by a value, not by its id, may be extended.
   bool MayExtend(const Look& look, const Resource& resource) const;
+  KeyNamesView ListKeys(const Look& look, const ScanKeys& query,
+                        const ResourcesByName& names) const;
 
   // domain_support.cc. For about how long a recovery or a domain keeps a namespace from granting so
   // many tokens.
@@ -248,8 +257,7 @@ class Locks final : public Part {
                          Timestamp as_of) const;
 
   // snapshot.cc
-  using Ordinals =
-      absl::flat_hash_map<Slot, std::uint64_t>;  // a resource's place in the order of names
+  using Ordinals = std::vector<std::uint32_t>;  // by slot: the place in the order of names
   void SaveResource(Saver& saver, const Resource& resource) const;
   void SaveWaiters(Saver& saver, const Resource& resource) const;
   void SaveHistory(Saver& saver, const Ordinals& ordinals) const;
@@ -266,8 +274,9 @@ class Locks final : public Part {
   Requests& requests_;
   const Recovery& recovery_;
   Slab<Resource> resources_;
-  SlotIndex<Resource> index_{resources_};  // look-up
-  ResourcesByName ordered_;                // lists and snapshots
+  SlotIndex index_;  // look-up
+  // It is for lists and snapshots, which sort what they need. That changes nothing in the state.
+  mutable NameOrder names_{resources_};
   LockIndexes indexes_{resources_};
   Slab<Waiter> waiters_;
   absl::btree_map<WaiterId, Slot> waiter_by_id_;

@@ -9,7 +9,7 @@ namespace holdfast::core {
 
 HolderView Locks::ViewHolder(const EpochFloors& floors, const Resource& resource,
                              Timestamp as_of) const {
-  const Lease& lease = resource.lease;
+  const Lease& lease = *resource.lease;
   HolderView view;
   view.owner = lease.owner;
   view.principal = namespaces_.TenantAt(lease.tenant).principal;
@@ -43,7 +43,7 @@ ResourceView Locks::ViewShort(const EpochFloors& floors, const Resource& resourc
     if (!IsOver(floors, resource, as_of)) {
       view.state = ResourceState::kTaken;
       view.holder = std::make_unique<HolderView>(ViewHolder(floors, resource, as_of));
-      view.value = resource.value;
+      view.value = resource.lease->value;
     } else if (const auto until = DelayAfter(resource, end, as_of); until.has_value()) {
       // Not processed yet, but nobody would be granted it either.
       view.state = ResourceState::kDelayed;
@@ -78,9 +78,9 @@ ResourceView Locks::Answer(const Look& look, const Describe& query) const {
        history_.Has(position) && view.transitions.size() < kTransitionsShown;
        position = history_.At(position).previous) {
     const Transition& transition = history_.At(position);
-    view.transitions.push_back(TransitionView{
-        transition.index, transition.at, transition.cause, transition.token, transition.owner,
-        transition.reason == nullptr ? std::string() : *transition.reason});
+    view.transitions.push_back(TransitionView{transition.index, transition.at, transition.cause,
+                                              transition.token, history_.OwnerOf(transition),
+                                              history_.ReasonOf(transition)});
   }
   return view;
 }
@@ -96,8 +96,9 @@ ListView Locks::Answer(const Look& look, const List& query) const {
       query.page_size == 0 ? 100 : std::min<std::size_t>(query.page_size, kListPageMax);
   const std::string& start = std::max(query.prefix, query.after);
   std::size_t seen = 0;
-  for (auto at = ordered_.lower_bound(ResourceKeyView(look.name_space, start));
-       at != ordered_.end(); ++at) {
+  const ResourcesByName& names = names_.InUse();
+  for (auto at = names.lower_bound(ResourceKeyView(look.name_space, start)); at != names.end();
+       ++at) {
     const auto& [name_space, name] = at->first;
     if (name_space != look.name_space || name.compare(0, query.prefix.size(), query.prefix) != 0) {
       return view;
@@ -127,7 +128,7 @@ TokenView Locks::Answer(const Look& look, const CheckToken& query) const {
   }
   const Slot slot = Find(look.name_space, query.resource);
   const bool current = slot != kNoSlot && resources_[slot].held &&
-                       resources_[slot].lease.token == query.token &&
+                       resources_[slot].lease->token == query.token &&
                        !IsOver(look.floors, resources_[slot], look.as_of);
   return TokenView{current ? TokenVerdict::kCurrent : TokenVerdict::kOld};
 }
@@ -141,10 +142,10 @@ LeaderView Locks::Answer(const Look& look, const Leader& query) const {
   }
   const Resource& resource = resources_[slot];
   view.vacant = false;
-  view.value = resource.value;
-  view.token = resource.lease.token;
-  view.owner = resource.lease.owner;
-  view.since = resource.lease.since;
+  view.value = resource.lease->value;
+  view.token = resource.lease->token;
+  view.owner = resource.lease->owner;
+  view.since = resource.lease->since;
   view.left = std::max(EndOf(look.floors, resource).at - look.as_of, Duration{});
   return view;
 }
@@ -157,7 +158,7 @@ void Locks::AddPromises(Promises& promises) const {
 
 Duration Locks::TimeLeft(const Look& look, const Renew& command) const {
   const Slot slot = Find(look.name_space, command.resource);
-  if (slot == kNoSlot || !resources_[slot].held || resources_[slot].lease.id != command.lease_id) {
+  if (slot == kNoSlot || !resources_[slot].held || resources_[slot].lease->id != command.lease_id) {
     return Duration{};
   }
   return std::max(EndOf(look.floors, resources_[slot]).at - look.as_of, Duration{});

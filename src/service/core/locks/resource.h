@@ -37,6 +37,7 @@ struct Lease {
   bool of_kubernetes = false;  // It was taken through a Lease object (core/kubernetes).
   WallTime since{};
   std::string reason;  // revoking: the administrator's words
+  std::string value;   // of an election
 };
 
 struct Waiter {
@@ -70,18 +71,22 @@ struct alignas(64) Resource {  // of a cache line, since each look-up fetches it
   std::uint64_t hash = 0;  // of namespace and name, for the index
   NamespaceId name_space = 0;
   bool held = false;
-  Lease lease;
-  std::string value;                       // of an election
-  std::unique_ptr<std::string> key_value;  // while it is held as a key (core/keys)
   bool delayed = false;
+  // It is null unless the resource is held. Most resources are kept only for their history.
+  std::unique_ptr<Lease> lease;
+  std::unique_ptr<std::string> key_value;  // while it is held as a key (core/keys)
   Timestamp delay_until{};
   Token last_token = 0;
   std::unique_ptr<WaitQueue> queue;   // only while somebody waits
   std::uint64_t last_transition = 0;  // position in History; 0: none
   std::uint32_t transitions = 0;      // how many History still holds
+  std::uint32_t unsorted_at = 0;      // It is 0 once NameOrder has sorted the resource.
   SlotLink on_session;
   SlotLink by_age;  // Among the held resources; see LockIndexes.
+
+  bool in_use() const { return held || delayed || queue != nullptr; }
 };
+static_assert(sizeof(Resource) <= 128, "a resource takes two cache lines");
 
 using ResourceKey = std::pair<NamespaceId, std::string>;
 using ResourceKeyView = std::pair<NamespaceId, std::string_view>;

@@ -19,10 +19,11 @@ bool IsLinked(const SlotList& list, const SlotLink& link, Slot slot) {
 }  // namespace
 
 void Locks::Save(Saver& saver) const {
-  saver(last_token_, last_waiter_, blocked_until_, static_cast<std::uint64_t>(ordered_.size()));
-  Ordinals ordinals;
-  for (const auto& [key, slot] : ordered_) {
-    ordinals.emplace(slot, ordinals.size());
+  saver(last_token_, last_waiter_, blocked_until_, static_cast<std::uint64_t>(resources_.size()));
+  Ordinals ordinals(resources_.slot_limit());
+  std::uint32_t count = 0;
+  for (const Slot slot : names_.ListAll()) {
+    ordinals[slot] = count++;
     SaveResource(saver, resources_[slot]);
   }
   SaveHistory(saver, ordinals);
@@ -33,13 +34,12 @@ void Locks::SaveResource(Saver& saver, const Resource& resource) const {
   saver(resource.name_space, resource.name, resource.held, resource.delayed, resource.delay_until,
         resource.last_token, resource.last_transition, resource.transitions);
   if (resource.held) {
-    const Lease& lease = resource.lease;
+    const Lease& lease = *resource.lease;
     const std::uint64_t session = lease.session == kNoSlot ? 0 : sessions_.At(lease.session).number;
     saver(lease.id, lease.token, lease.owner, lease.metadata,
           namespaces_.TenantAt(lease.tenant).principal, session, lease.ttl, lease.promise,
           lease.granted_at, lease.renewed_at, lease.deadline, lease.timer_at, lease.has_timer,
-          lease.provisional, lease.revoking, lease.frozen, lease.since, lease.reason,
-          resource.value);
+          lease.provisional, lease.revoking, lease.frozen, lease.since, lease.reason, lease.value);
   }
   SaveWaiters(saver, resource);
 }
@@ -66,8 +66,8 @@ void Locks::SaveHistory(Saver& saver, const Ordinals& ordinals) const {
   for (std::uint64_t position = history_.first(); history_.Has(position); ++position) {
     const Transition& transition = history_.At(position);
     saver(transition.index, transition.at, transition.cause, transition.token, transition.lease_id,
-          transition.owner, transition.reason == nullptr ? std::string() : *transition.reason,
-          ordinals.find(transition.resource)->second, transition.previous);
+          history_.OwnerOf(transition), history_.ReasonOf(transition),
+          ordinals[transition.resource], transition.previous);
   }
 }
 
@@ -78,7 +78,7 @@ void Locks::SaveSessionLists(Saver& saver, const Ordinals& ordinals) const {
           static_cast<std::uint64_t>(session.waits.size));
     for (Slot slot = session.holds.first; slot != kNoSlot;
          slot = resources_[slot].on_session.next) {
-      saver(ordinals.find(slot)->second);
+      saver(ordinals[slot]);
     }
     for (Slot slot = session.waits.first; slot != kNoSlot; slot = waiters_[slot].on_session.next) {
       saver(waiters_[slot].id);
@@ -96,7 +96,7 @@ void Locks::Load(ArchiveReader& reader, Timers& timers) {
   LoadHistory(reader, slots);
   LoadSessionLists(reader, slots);
   if (reader.ok()) {
-    indexes_.Build(ordered_);
+    indexes_.Build(slots);
   }
 }
 
@@ -108,8 +108,9 @@ Slot Locks::LoadResource(ArchiveReader& reader, Timers& timers) {
     reader.Fail();
     return kNoSlot;
   }
+  const std::size_t before = resources_.size();
   const Slot slot = FindOrAdd(id, name);
-  if (slot == kNoSlot) {
+  if (resources_.size() == before) {  // The table is full, or the name was listed before.
     reader.Fail();
     return kNoSlot;
   }
@@ -124,20 +125,24 @@ Slot Locks::LoadResource(ArchiveReader& reader, Timers& timers) {
     timers.Set(Timer{resource.delay_until, TimerKind::kDelay, resource.last_token, slot});
   }
   LoadWaiters(reader, timers, slot);
+  if (resource.in_use()) {
+    names_.OnInUse(slot);
+  }
   return slot;
 }
 
 void Locks::LoadLease(ArchiveReader& reader, Timers& timers, Slot slot) {
   Resource& resource = resources_[slot];
-  Lease& lease = resource.lease;
+  resource.lease = std::make_unique<Lease>();
+  Lease& lease = *resource.lease;
   std::string principal;
   std::uint64_t session = 0;
   reader(lease.id, lease.token, lease.owner, lease.metadata, principal, session, lease.ttl,
          lease.promise, lease.granted_at, lease.renewed_at, lease.deadline, lease.timer_at,
          lease.has_timer, lease.provisional, lease.revoking, lease.frozen, lease.since,
-         lease.reason, resource.value);
+         lease.reason, lease.value);
   lease.session = session == 0 ? kNoSlot : sessions_.ByNumber(session);
-  if (session != 0 && lease.session == kNoSlot) {
+  if ((session != 0 && lease.session == kNoSlot) || !History::Fits(lease.owner, lease.reason)) {
     reader.Fail();
   }
   lease.tenant = namespaces_.TenantOf(resource.name_space, principal);
@@ -170,7 +175,8 @@ void Locks::LoadWaiters(ArchiveReader& reader, Timers& timers, Slot slot) {
     waiter.tenant = namespaces_.TenantOf(resource.name_space, principal);
     waiter.record = requests_.Find(waiter.tenant, request_id);
     waiter.session = session == 0 ? kNoSlot : sessions_.ByNumber(session);
-    if (waiter.record == kNoSlot || (session != 0 && waiter.session == kNoSlot)) {
+    if (waiter.record == kNoSlot || requests_.At(waiter.record).kind != RecordKind::kWaiting ||
+        (session != 0 && waiter.session == kNoSlot) || !History::Fits(waiter.owner, {})) {
       reader.Fail();
       return;
     }
@@ -193,24 +199,23 @@ void Locks::LoadHistory(ArchiveReader& reader, const std::vector<Slot>& slots) {
   std::uint64_t count = 0;
   reader(first, count);
   history_.Restore(first);
+  std::string owner;
+  std::string reason;
   for (std::uint64_t i = 0; i < count && reader.ok(); ++i) {
     if (history_.full()) {
       reader.Fail();
       return;
     }
-    Transition& transition = history_.Add();
-    std::string reason;
+    Transition transition;
     std::uint64_t ordinal = 0;
     reader(transition.index, transition.at, transition.cause, transition.token, transition.lease_id,
-           transition.owner, reason, ordinal, transition.previous);
-    if (ordinal >= slots.size()) {
+           owner, reason, ordinal, transition.previous);
+    if (ordinal >= slots.size() || !History::Fits(owner, reason)) {
       reader.Fail();
       return;
     }
     transition.resource = slots[ordinal];
-    if (!reason.empty()) {
-      transition.reason = std::make_unique<std::string>(reason);
-    }
+    history_.Add(transition, owner, reason);
   }
 }
 
@@ -223,8 +228,8 @@ void Locks::LoadSessionLists(ArchiveReader& reader, const std::vector<Slot>& slo
     for (std::uint64_t i = 0; i < holds && reader.ok(); ++i) {
       std::uint64_t ordinal = 0;
       reader(ordinal);
-      const bool known =
-          ordinal < slots.size() && resources_[slots[ordinal]].lease.session == session_slot;
+      const bool known = ordinal < slots.size() && resources_[slots[ordinal]].held &&
+                         resources_[slots[ordinal]].lease->session == session_slot;
       if (!known ||
           IsLinked(session.holds, resources_[slots[ordinal]].on_session, slots[ordinal])) {
         reader.Fail();
@@ -250,8 +255,11 @@ void Locks::LoadSessionLists(ArchiveReader& reader, const std::vector<Slot>& slo
 std::string Locks::FindInconsistency(Slot slot, const Timers& timers,
                                      const EpochFloors& floors) const {
   const Resource& resource = resources_[slot];
-  const Lease& lease = resource.lease;
+  if (resource.held != (resource.lease != nullptr)) {
+    return resource.name + " is held without a lease, or has a lease without being held";
+  }
   if (resource.held) {
+    const Lease& lease = *resource.lease;
     const bool needs_timer = HasOwnEnd(lease) && !OnEndedSession(lease);
     if (lease.has_timer != timers.Has(lease.timer_at, TimerKind::kLease, lease.token) ||
         (needs_timer && !lease.has_timer)) {
@@ -309,7 +317,11 @@ std::string Locks::FindInconsistency(const Timers& timers, const EpochFloors& fl
   absl::btree_set<Token> tokens;
   std::size_t holds = 0;
   std::size_t transitions = 0;
-  for (const auto& [key, slot] : ordered_) {
+  if (std::string wrong = names_.FindInconsistency(); !wrong.empty()) {
+    return wrong;
+  }
+  const std::vector<Slot> all = names_.ListAll();
+  for (const Slot slot : all) {
     const Resource& resource = resources_[slot];
     if (std::string wrong = FindInconsistency(slot, timers, floors); !wrong.empty()) {
       return wrong;
@@ -317,8 +329,8 @@ std::string Locks::FindInconsistency(const Timers& timers, const EpochFloors& fl
     transitions += resource.transitions;
     if (resource.held) {
       ++holds;
-      ++usage[resource.lease.tenant].first;
-      if (!tokens.insert(resource.lease.token).second) {
+      ++usage[resource.lease->tenant].first;
+      if (!tokens.insert(resource.lease->token).second) {
         return "two leases have the same token";
       }
     }
@@ -333,11 +345,11 @@ std::string Locks::FindInconsistency(const Timers& timers, const EpochFloors& fl
     }
   }
   if (holds != holds_ || waiter_by_id_.size() != waiters_.size() ||
-      transitions != history_.size() || ordered_.size() != resources_.size() ||
+      transitions != history_.size() || all.size() != resources_.size() ||
       index_.size() != resources_.size()) {
     return "holds, waiters, transitions or resources are miscounted";
   }
-  return indexes_.FindInconsistency(ordered_);
+  return indexes_.FindInconsistency(all);
 }
 
 }  // namespace holdfast::core

@@ -213,6 +213,14 @@ Slot Namespaces::TenantOf(NamespaceId id, std::string_view principal) {
   return slot;
 }
 
+Namespaces::Principals Namespaces::principals() const {
+  Principals principals;
+  for (Slot slot = kNoSlot + 1; tenants_.IsValid(slot); ++slot) {
+    principals.emplace(slot, tenants_[slot].principal);
+  }
+  return principals;
+}
+
 void Namespaces::Unreference(Slot tenant) {
   --tenants_[tenant].references;
   ForgetIfIdle(tenant);

@@ -100,6 +100,9 @@ class Namespaces final : public Part {
   Slot TenantOf(NamespaceId id, std::string_view principal);
   Tenant& TenantAt(Slot slot) { return tenants_[slot]; }
   const Tenant& TenantAt(Slot slot) const { return tenants_[slot]; }
+  // Returns a copy of the principal of every tenant, by its slot.
+  using Principals = absl::flat_hash_map<Slot, std::string>;
+  Principals principals() const;
   // Everything that names a tenant holds one reference; a tenant without any is forgotten.
   void Reference(Slot tenant) { ++tenants_[tenant].references; }
   void Unreference(Slot tenant);

@@ -14,9 +14,13 @@ constexpr int kForgottenAtOnce = 64;
 }  // namespace
 
 Slot Requests::Find(Slot tenant, std::string_view request_id) const {
-  return index_.Find(HashOf(tenant, request_id), [&](const Record& record) {
+  const std::uint64_t hash = HashOfRequest(tenant, request_id);
+  const auto slot = static_cast<Slot>(index_.Find(hash, [&](SlotIndex::Location location) {
+    const Record& record = records_[static_cast<Slot>(location)];
     return record.tenant == tenant && record.request_id == request_id;
-  });
+  }));
+  return slot == kNoSlot && packed_.Find(hash, tenant, request_id, unpacked_) ? kUnpackedSlot
+                                                                              : slot;
 }
 
 bool Requests::HasRoom(Slot tenant, std::string_view request_id) const {
@@ -29,8 +33,8 @@ Slot Requests::Add(Context& context, Slot tenant, std::string_view request_id,
                    const ClientContext& client) {
   const Slot slot = records_.Add();
   Record& record = records_[slot];
-  record.request_id = std::string(request_id);
-  record.hash = HashOf(tenant, request_id);
+  record.request_id.assign(request_id);
+  record.hash = HashOfRequest(tenant, request_id);
   record.tenant = tenant;
   index_.Insert(record.hash, slot);
   if (!client.client_id.empty()) {
@@ -40,9 +44,7 @@ Slot Requests::Add(Context& context, Slot tenant, std::string_view request_id,
       PushBack<Record, &Record::by_client>(records_, clients_[record.client].records, slot);
     }
   }
-  namespaces_.TenantAt(tenant).request_bytes += CostOf(record);
-  namespaces_.Reference(tenant);
-  namespaces_.Keep(NamespaceOf(tenant));
+  Charge(record);
   const NamespaceId id = NamespaceOf(tenant);
   record.expires_at =
       std::max(AgesOf(id).newest_record, context.now + namespaces_.At(id).policy.request_memory);
@@ -52,9 +54,68 @@ Slot Requests::Add(Context& context, Slot tenant, std::string_view request_id,
 }
 
 void Requests::PushRecord(Slot slot) {
-  Ages& ages = AgesOf(NamespaceOf(records_[slot].tenant));
+  const NamespaceId id = NamespaceOf(records_[slot].tenant);
+  Ages& ages = AgesOf(id);
   ages.newest_record = records_[slot].expires_at;
+  records_[slot].packed_before = kAfterAllPacked;
   PushBack<Record, &Record::by_age>(records_, ages.records, slot);
+  if (with_new_records_.empty() || with_new_records_.back() != id) {
+    with_new_records_.push_back(id);
+  }
+}
+
+void Requests::OnBatchEnd(Context& /*context*/) {
+  for (const NamespaceId id : with_new_records_) {
+    if (const auto found = ages_.find(id); found != ages_.end()) {
+      PackNewRecords(*found->second);
+    }
+  }
+  with_new_records_.clear();
+  packed_.EndPushes();
+}
+
+void Requests::PackNewRecords(Ages& ages) {
+  Slot next = kNoSlot;
+  for (Slot slot = ages.records.last;
+       slot != kNoSlot && records_[slot].packed_before == kAfterAllPacked;
+       slot = records_[slot].by_age.previous) {
+    next = slot;
+  }
+  while (next != kNoSlot) {
+    const Slot slot = next;
+    Record& record = records_[slot];
+    next = record.by_age.next;
+    record.packed_before = ages.packed.pushed;
+    if (IsFinal(record)) {
+      packed_.Push(ages.packed, record);
+      index_.Erase(record.hash, slot);
+      Unlink<Record, &Record::by_age>(records_, ages.records, slot);
+      records_.Free(slot);
+    }
+  }
+}
+
+bool Requests::IsOldestPacked(const Ages& ages) const {
+  return !ages.packed.empty() && (ages.records.empty() || Planted(Bug::kPackedRequestsGoFirst) ||
+                                  records_[ages.records.first].packed_before > ages.packed.popped);
+}
+
+Timestamp Requests::FirstExpiry(const Ages& ages) const {
+  return IsOldestPacked(ages) ? packed_.FirstExpiry(ages.packed)
+                              : records_[ages.records.first].expires_at;
+}
+
+void Requests::Charge(const Record& record) {
+  namespaces_.TenantAt(record.tenant).request_bytes += CostOf(record);
+  namespaces_.Reference(record.tenant);
+  namespaces_.Keep(NamespaceOf(record.tenant));
+}
+
+void Requests::Refund(const Record& record) {
+  const NamespaceId id = NamespaceOf(record.tenant);
+  namespaces_.TenantAt(record.tenant).request_bytes -= CostOf(record);
+  namespaces_.Unreference(record.tenant);
+  namespaces_.Drop(id);
 }
 
 void Requests::Touch(Context& context, Slot slot) {
@@ -70,24 +131,21 @@ void Requests::Touch(Context& context, Slot slot) {
 
 void Requests::Remove(Slot slot) {
   Record& record = records_[slot];
-  const Slot tenant = record.tenant;
-  const NamespaceId id = NamespaceOf(tenant);
+  const NamespaceId id = NamespaceOf(record.tenant);
   index_.Erase(record.hash, slot);
   if (record.client != kNoSlot) {
     Unlink<Record, &Record::by_client>(records_, clients_[record.client].records, slot);
   }
   Unlink<Record, &Record::by_age>(records_, AgesOf(id).records, slot);
-  namespaces_.TenantAt(tenant).request_bytes -= CostOf(record);
+  Refund(record);
   records_.Free(slot);
-  namespaces_.Unreference(tenant);
-  namespaces_.Drop(id);
 }
 
 void Requests::ArmRecords(Context& context, NamespaceId id) {
   Ages& ages = AgesOf(id);
-  if (!ages.record_timer && !ages.records.empty()) {
+  if (!ages.record_timer && ages.has_records()) {
     ages.record_timer = true;
-    ages.record_timer_at = records_[ages.records.first].expires_at;
+    ages.record_timer_at = FirstExpiry(ages);
     context.timers.Set(Timer{ages.record_timer_at, TimerKind::kForgetRequests, id, kNoSlot});
   }
 }
@@ -103,7 +161,7 @@ void Requests::ArmClients(Context& context, NamespaceId id) {
 
 void Requests::DropIfUnused(NamespaceId id) {
   const Ages& ages = AgesOf(id);
-  if (ages.records.empty() && ages.clients.empty() && !ages.record_timer && !ages.client_timer) {
+  if (!ages.has_records() && ages.clients.empty() && !ages.record_timer && !ages.client_timer) {
     ages_.erase(id);
     recent_ages_ = nullptr;
   }
@@ -124,14 +182,17 @@ bool Requests::OnTimer(Context& context, const Timer& timer) {
 void Requests::OnForgetRequests(Context& context, NamespaceId id) {
   Ages& ages = AgesOf(id);
   ages.record_timer = false;
-  while (!ages.records.empty()) {
-    const Slot slot = ages.records.first;
-    if (records_[slot].expires_at >= context.now || context.due_left == 0) {
+  while (ages.has_records()) {
+    if (FirstExpiry(ages) >= context.now || context.due_left == 0) {
       ArmRecords(context, id);
       return;
     }
     --context.due_left;
-    if (records_[slot].kind == RecordKind::kWaiting) {
+    const Slot slot = ages.records.first;
+    if (IsOldestPacked(ages)) {
+      packed_.Pop(ages.packed, unpacked_);
+      Refund(unpacked_);
+    } else if (records_[slot].kind == RecordKind::kWaiting) {
       Touch(context, slot);  // a request in the queue is not decided yet
     } else {
       Remove(slot);

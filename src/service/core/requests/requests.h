@@ -2,9 +2,14 @@
 // memory after it was decided, or until its client says that it has seen the answer (the
 // watermark). The budget of a tenant is in bytes; when it is full new requests are refused and
 // nothing is evicted.
+//
+// A record begins as an object in a slab. If it is final at the end of its batch, it moves into
+// PackedRecords, where it takes a third of the memory. The two kinds form one order of age, and no
+// result depends on the kind of a record.
 #pragma once
 
 #include <cstdint>
+#include <limits>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -18,39 +23,11 @@
 #include "service/core/hash.h"
 #include "service/core/namespaces/namespaces.h"
 #include "service/core/part.h"
+#include "service/core/requests/packed_records.h"
+#include "service/core/requests/record.h"
 #include "service/core/slot_index.h"
 
 namespace holdfast::core {
-
-enum class RecordKind : std::uint8_t {
-  kWaiting = 1,    // `waiter` has the request
-  kGranted = 2,    // `capability` is the lease id, `token` its token
-  kRefused = 3,    // `code`
-  kCancelled = 4,  // withdrawn, perhaps before it arrived
-  kSession = 5,    // `capability` is the session id
-};
-constexpr bool EnumInRange(RecordKind kind) {
-  return kind >= RecordKind::kWaiting && kind <= RecordKind::kSession;
-}
-
-struct Record {
-  std::string request_id;
-  std::uint64_t hash = 0;  // of tenant and request id, for the index
-  std::uint64_t fingerprint =
-      0;  // of the request's parameters; 0 for a request that was cancelled before it arrived
-  RecordKind kind = RecordKind::kRefused;
-  RefusalCode code = RefusalCode::kNone;
-  Token token = 0;
-  Id128 capability{};
-  WaiterId waiter = 0;
-  Slot tenant = kNoSlot;
-  Slot client = kNoSlot;
-  std::uint64_t sequence = 0;
-  std::uint64_t canceller = 0;  // hash of what a cancel must name: resource and owner
-  Timestamp expires_at{};
-  SlotLink by_age;     // within the namespace, oldest decision first
-  SlotLink by_client;  // within the client, in order of arrival
-};
 
 class Requests final : public Part {
  public:
@@ -61,10 +38,14 @@ class Requests final : public Part {
 
   explicit Requests(Namespaces& namespaces) : namespaces_(namespaces) {}
 
-  // kNoSlot: not remembered.
+  void ShareBlocksThrough(BlockSharer sharer) { packed_.ShareBlocksThrough(std::move(sharer)); }
+
+  // Returns kNoSlot if the request is not remembered. The slot of a waiting request is valid until
+  // the end of the batch that decides it. For a final record, the slot may be that of a copy, which
+  // must not be changed. It is valid until the next call of Find, or until records are forgotten.
   Slot Find(Slot tenant, std::string_view request_id) const;
-  Record& At(Slot slot) { return records_[slot]; }
-  const Record& At(Slot slot) const { return records_[slot]; }
+  Record& At(Slot slot) { return slot == kUnpackedSlot ? unpacked_ : records_[slot]; }
+  const Record& At(Slot slot) const { return slot == kUnpackedSlot ? unpacked_ : records_[slot]; }
 
   // Notes what the client says it has seen, and frees those records. Done once for each command
   // with a client context.
@@ -84,16 +65,23 @@ class Requests final : public Part {
   void AddPromises(Promises& /*promises*/) const override {}
   void OnRecovery(Context& /*context*/) override {}
   bool OnTimer(Context& context, const Timer& timer) override;
+  // Packs the records that the batch has made final.
+  void OnBatchEnd(Context& context) override;
   // What is due, within the context's budget.
   void OnForgetRequests(Context& context, NamespaceId id);
 
-  std::size_t size() const { return records_.size(); }
+  std::size_t size() const { return records_.size() + packed_.size(); }
 
   void Save(Saver& saver) const override;
   void Load(ArchiveReader& reader, Timers& timers) override;
   std::string FindInconsistency(const Timers& timers, const EpochFloors& floors) const override;
 
  private:
+  static constexpr Slot kUnpackedSlot = std::numeric_limits<Slot>::max();
+  // Record::packed_before has this value until the end of the batch that made the record the
+  // newest.
+  static constexpr std::uint64_t kAfterAllPacked = std::numeric_limits<std::uint64_t>::max();
+
   struct Client {
     std::string client_id;
     Slot tenant = kNoSlot;
@@ -105,6 +93,7 @@ class Requests final : public Part {
   // Ordered by expiry: expiry times only rise within a list, also when the policy is shortened.
   struct Ages {
     SlotList records;
+    PackedRecords::Queue packed;
     Timestamp newest_record{};
     bool record_timer = false;  // a kForgetRequests timer is set, at `record_timer_at`
     Timestamp record_timer_at{};
@@ -112,10 +101,22 @@ class Requests final : public Part {
     Timestamp newest_client{};
     bool client_timer = false;
     Timestamp client_timer_at{};
+
+    bool has_records() const { return !records.empty() || !packed.empty(); }
   };
-  static std::uint64_t HashOf(Slot tenant, std::string_view request_id) {
-    return Hash64(request_id, tenant);
-  }
+  // A copy of the records of one namespace, which any thread may read.
+  struct RecordsByAge {
+    PackedRecords::Copy packed;
+    std::uint64_t first_packed = 0;  // This many packed records were forgotten before.
+    std::vector<Record> others;
+
+    // Calls `visit` with each record of either kind, oldest first.
+    void ForEach(const std::function<void(const Record&)>& visit) const;
+  };
+  using SharedPrincipals = std::shared_ptr<const Namespaces::Principals>;
+  // Maps the position of a record in its namespace's part of a snapshot to its slot.
+  using SlotsByPosition = absl::flat_hash_map<std::uint64_t, Slot>;
+
   void OnForgetClients(Context& context, NamespaceId id);
   Ages& AgesOf(NamespaceId id);
   Slot FindClient(Slot tenant, const std::string& client_id) const;
@@ -128,9 +129,17 @@ class Requests final : public Part {
   void ArmClients(Context& context, NamespaceId id);
   void DropIfUnused(NamespaceId id);
   void Remove(Slot slot);
+  void Charge(const Record& record);
+  void Refund(const Record& record);
+  void PackNewRecords(Ages& ages);
+  bool IsOldestPacked(const Ages& ages) const;
+  Timestamp FirstExpiry(const Ages& ages) const;
   NamespaceId NamespaceOf(Slot tenant) const { return namespaces_.TenantAt(tenant).name_space; }
-  Slot LoadRecord(ArchiveReader& reader, NamespaceId id);
-  void LoadClient(ArchiveReader& reader, NamespaceId id, const std::vector<Slot>& slots);
+  void SaveRecords(Saver& saver, const Ages& ages, const SharedPrincipals& principals) const;
+  RecordsByAge CopyRecords(const Ages& ages) const;
+  void SaveClients(Saver& saver, const Ages& ages) const;
+  SlotsByPosition LoadRecords(ArchiveReader& reader, NamespaceId id, std::uint64_t count);
+  void LoadClient(ArchiveReader& reader, NamespaceId id, const SlotsByPosition& slots);
   static std::uint64_t CostOf(const Record& record) {
     return kRecordBytes + record.request_id.size();
   }
@@ -149,7 +158,11 @@ class Requests final : public Part {
 
   Namespaces& namespaces_;
   Slab<Record> records_;
-  SlotIndex<Record> index_{records_};
+  SlotIndex index_;
+  PackedRecords packed_;
+  mutable Record unpacked_;
+  // The namespaces that this batch has added records to. One may be listed several times.
+  std::vector<NamespaceId> with_new_records_;
   Slab<Client> clients_;
   absl::flat_hash_map<ClientKey, Slot, HashClient, EqualClient> client_by_key_;
   absl::btree_map<NamespaceId, std::unique_ptr<Ages>> ages_;

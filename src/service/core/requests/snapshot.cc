@@ -1,10 +1,22 @@
 // The snapshot section of Requests, and its self-check.
+#include <algorithm>
+
 #include "absl/container/btree_map.h"
 #include "absl/container/flat_hash_map.h"
 #include "common/base/planted.h"
+#include "service/core/limits.h"
 #include "service/core/requests/requests.h"
 
 namespace holdfast::core {
+namespace {
+
+// The longest are the IDs that Keys makes of a client ID, a space and a sequence number.
+constexpr std::size_t kStoredIdBytesMax = kClientIdBytesMax + 1 + 20;
+static_assert(kStoredIdBytesMax >= kRequestIdBytesMax);
+// The count of records in a damaged snapshot must not take much memory.
+constexpr std::uint64_t kReservedMax = 4'000'000;
+
+}  // namespace
 
 // Namespaces in order of their ids; in each, records oldest first, then clients most idle first. A
 // client names its records by their position in the namespace's list, since the order of a client's
@@ -15,33 +27,71 @@ void Requests::Save(Saver& saver) const {
   if (sections == 0) {
     return;
   }
+  const auto principals = std::make_shared<const Namespaces::Principals>(namespaces_.principals());
   for (const auto& [id, entry] : ages_) {
     const Ages& ages = *entry;
     saver(id, ages.newest_record, ages.record_timer, ages.record_timer_at, ages.newest_client,
-          ages.client_timer, ages.client_timer_at, static_cast<std::uint64_t>(ages.records.size));
-    absl::flat_hash_map<Slot, std::uint64_t> position;
-    std::uint64_t count = 0;
-    for (Slot slot = ages.records.first; slot != kNoSlot; slot = records_[slot].by_age.next) {
-      const Record& record = records_[slot];
-      saver(namespaces_.TenantAt(record.tenant).principal, record.request_id, record.fingerprint,
-            record.kind, record.code, record.token, record.capability, record.waiter,
-            record.sequence, record.canceller, record.expires_at);
-      if (record.client != kNoSlot) {
-        position[slot] = count;
-      }
-      ++count;
+          ages.client_timer, ages.client_timer_at, ages.records.size + ages.packed.size());
+    SaveRecords(saver, ages, principals);
+    SaveClients(saver, ages);
+  }
+}
+
+// The packed records are nearly all of a large snapshot, so their encoding can be deferred.
+void Requests::SaveRecords(Saver& saver, const Ages& ages,
+                           const SharedPrincipals& principals) const {
+  saver.AddDeferrable([records = CopyRecords(ages), principals](Saver& out) {
+    records.ForEach([&](const Record& record) {
+      out(principals->at(record.tenant), record.request_id, record.fingerprint, record.kind,
+          record.code, record.token, record.capability, record.waiter, record.sequence,
+          record.canceller, record.expires_at);
+    });
+  });
+}
+
+void Requests::SaveClients(Saver& saver, const Ages& ages) const {
+  absl::flat_hash_map<Slot, std::uint64_t> position;
+  std::uint64_t count = 0;
+  for (Slot slot = ages.records.first; slot != kNoSlot; slot = records_[slot].by_age.next) {
+    const Record& record = records_[slot];
+    if (record.client != kNoSlot) {
+      position[slot] =
+          count + std::min(record.packed_before, ages.packed.pushed) - ages.packed.popped;
     }
-    saver(static_cast<std::uint64_t>(ages.clients.size));
-    for (Slot slot = ages.clients.first; slot != kNoSlot; slot = clients_[slot].by_age.next) {
-      const Client& client = clients_[slot];
-      saver(namespaces_.TenantAt(client.tenant).principal, client.client_id, client.watermark,
-            client.expires_at, static_cast<std::uint64_t>(client.records.size));
-      for (Slot record = client.records.first; record != kNoSlot;
-           record = records_[record].by_client.next) {
-        saver(position[record]);
-      }
+    ++count;
+  }
+  saver(static_cast<std::uint64_t>(ages.clients.size));
+  for (Slot slot = ages.clients.first; slot != kNoSlot; slot = clients_[slot].by_age.next) {
+    const Client& client = clients_[slot];
+    saver(namespaces_.TenantAt(client.tenant).principal, client.client_id, client.watermark,
+          client.expires_at, static_cast<std::uint64_t>(client.records.size));
+    for (Slot record = client.records.first; record != kNoSlot;
+         record = records_[record].by_client.next) {
+      saver(position[record]);
     }
   }
+}
+
+Requests::RecordsByAge Requests::CopyRecords(const Ages& ages) const {
+  RecordsByAge copy{packed_.CopyOf(ages.packed), ages.packed.popped, {}};
+  copy.others.reserve(ages.records.size);
+  for (Slot slot = ages.records.first; slot != kNoSlot; slot = records_[slot].by_age.next) {
+    copy.others.push_back(records_[slot]);
+  }
+  return copy;
+}
+
+void Requests::RecordsByAge::ForEach(const std::function<void(const Record&)>& visit) const {
+  auto other = others.begin();
+  std::uint64_t number = first_packed;
+  packed.ForEach([&](const Record& record) {
+    for (; other != others.end() && other->packed_before <= number; ++other) {
+      visit(*other);
+    }
+    visit(record);
+    ++number;
+  });
+  std::for_each(other, others.end(), visit);
 }
 
 void Requests::Load(ArchiveReader& reader, Timers& timers) {
@@ -64,37 +114,49 @@ void Requests::Load(ArchiveReader& reader, Timers& timers) {
     if (loaded.client_timer) {
       timers.Set(Timer{loaded.client_timer_at, TimerKind::kForgetClients, id, kNoSlot});
     }
-    std::vector<Slot> slots;
-    for (std::uint64_t i = 0; i < record_count && reader.ok(); ++i) {
-      slots.push_back(LoadRecord(reader, id));
-    }
+    const SlotsByPosition slots = LoadRecords(reader, id, record_count);
     std::uint64_t client_count = 0;
     reader(client_count);
     for (std::uint64_t i = 0; i < client_count && reader.ok(); ++i) {
       LoadClient(reader, id, slots);
     }
-    AgesOf(id).newest_record = loaded.newest_record;
     AgesOf(id).newest_client = loaded.newest_client;
   }
 }
 
-Slot Requests::LoadRecord(ArchiveReader& reader, NamespaceId id) {
+Requests::SlotsByPosition Requests::LoadRecords(ArchiveReader& reader, NamespaceId id,
+                                                std::uint64_t count) {
+  Ages& ages = AgesOf(id);
+  SlotsByPosition slots;
   std::string principal;
-  const Slot slot = records_.Add();
-  Record& record = records_[slot];
-  reader(principal, record.request_id, record.fingerprint, record.kind, record.code, record.token,
-         record.capability, record.waiter, record.sequence, record.canceller, record.expires_at);
-  record.tenant = namespaces_.TenantOf(id, principal);
-  record.hash = HashOf(record.tenant, record.request_id);
-  index_.Insert(record.hash, slot);
-  namespaces_.TenantAt(record.tenant).request_bytes += CostOf(record);
-  namespaces_.Reference(record.tenant);
-  namespaces_.Keep(id);
-  PushRecord(slot);
-  return slot;
+  Record record;
+  packed_.Reserve(std::min(count, kReservedMax));
+  for (std::uint64_t position = 0; position < count; ++position) {
+    reader(principal, record.request_id, record.fingerprint, record.kind, record.code, record.token,
+           record.capability, record.waiter, record.sequence, record.canceller, record.expires_at);
+    record.tenant = reader.ok() ? namespaces_.TenantOf(id, principal) : kNoSlot;
+    if (record.tenant == kNoSlot || record.request_id.size() > kStoredIdBytesMax) {
+      reader.Fail();
+      break;
+    }
+    record.hash = HashOfRequest(record.tenant, record.request_id);
+    Charge(record);
+    if (IsFinal(record)) {
+      packed_.Push(ages.packed, record);
+      continue;
+    }
+    const Slot slot = records_.Add();
+    records_[slot] = record;
+    records_[slot].packed_before = ages.packed.pushed;
+    index_.Insert(record.hash, slot);
+    PushBack<Record, &Record::by_age>(records_, ages.records, slot);
+    slots.emplace(position, slot);
+  }
+  packed_.EndPushes();
+  return slots;
 }
 
-void Requests::LoadClient(ArchiveReader& reader, NamespaceId id, const std::vector<Slot>& slots) {
+void Requests::LoadClient(ArchiveReader& reader, NamespaceId id, const SlotsByPosition& slots) {
   if (!namespaces_.Exists(id)) {
     reader.Fail();
     return;
@@ -113,12 +175,13 @@ void Requests::LoadClient(ArchiveReader& reader, NamespaceId id, const std::vect
   for (std::uint64_t i = 0; i < count && reader.ok(); ++i) {
     std::uint64_t position = 0;
     reader(position);
-    if (position >= slots.size() || records_[slots[position]].client != kNoSlot) {
+    const auto found = slots.find(position);
+    if (found == slots.end() || records_[found->second].client != kNoSlot) {
       reader.Fail();
       return;
     }
-    records_[slots[position]].client = slot;
-    PushBack<Record, &Record::by_client>(records_, client.records, slots[position]);
+    records_[found->second].client = slot;
+    PushBack<Record, &Record::by_client>(records_, client.records, found->second);
   }
 }
 
@@ -128,19 +191,23 @@ std::string Requests::FindInconsistency(const Timers& timers, const EpochFloors&
   for (const auto& [id, entry] : ages_) {
     const Ages& ages = *entry;
     Timestamp last{};
-    for (Slot slot = ages.records.first; slot != kNoSlot; slot = records_[slot].by_age.next) {
-      const Record& record = records_[slot];
-      if (record.expires_at < last) {
-        return "request ids are out of order of expiry";
+    std::string wrong;
+    CopyRecords(ages).ForEach([&](const Record& record) {
+      const Slot found = Find(record.tenant, record.request_id);
+      if (std::exchange(last, record.expires_at) > record.expires_at) {
+        wrong = "request ids are out of order of expiry";
+      } else if (found == kNoSlot || At(found).expires_at != record.expires_at) {
+        wrong = "a remembered request id is not in the index";
+      } else if (record.expires_at < ages.record_timer_at) {
+        wrong = "a request id expires before the timer that forgets it";
       }
-      last = record.expires_at;
       bytes[record.tenant] += CostOf(record);
       ++counted;
-      if (Find(record.tenant, record.request_id) != slot) {
-        return "a remembered request id is not in the index";
-      }
+    });
+    if (!wrong.empty()) {
+      return wrong;
     }
-    if (!ages.records.empty() &&
+    if (ages.has_records() &&
         (!ages.record_timer || !timers.Has(ages.record_timer_at, TimerKind::kForgetRequests, id))) {
       return "request ids without a timer that forgets them";
     }
@@ -151,7 +218,7 @@ std::string Requests::FindInconsistency(const Timers& timers, const EpochFloors&
       return "clients without a timer that forgets them";
     }
   }
-  if (counted != records_.size()) {
+  if (counted != size()) {
     return "a remembered request id is in no list";
   }
   for (const auto& [tenant, sum] : bytes) {

@@ -1,5 +1,6 @@
 #include "service/front/grpc/stream_call.h"
 
+#include <cstddef>
 #include <deque>
 #include <memory>
 #include <optional>
@@ -21,15 +22,20 @@ namespace {
 constexpr std::size_t kResultFrameBytes = std::size_t{1}
                                           << 20U;  // well below a client's default limit of 4 MiB
 
+// Room for a frame with one operation or result. The arena then allocates nothing for it.
+constexpr std::size_t kFirstBlockBytes = 768;
+
 // A frame that was read. Operations that are answered at once stay in it until they are.
 struct InFrame {
-  google::protobuf::Arena arena;
+  alignas(std::max_align_t) char first_block[kFirstBlockBytes];
+  google::protobuf::Arena arena{first_block, kFirstBlockBytes};
   v1::OperationFrame* frame = google::protobuf::Arena::CreateMessage<v1::OperationFrame>(&arena);
 };
 
 // A frame that is being filled with results.
 struct OutFrame {
-  google::protobuf::Arena arena;
+  alignas(std::max_align_t) char first_block[kFirstBlockBytes];
+  google::protobuf::Arena arena{first_block, kFirstBlockBytes};
   v1::ResultFrame* frame = google::protobuf::Arena::CreateMessage<v1::ResultFrame>(&arena);
   std::size_t bytes = 0;
 

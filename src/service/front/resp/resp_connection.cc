@@ -110,8 +110,7 @@ void RespConnection::Execute(const std::vector<std::string_view>& arguments) {
     }
     return;
   }
-  const std::vector<std::string_view> rest(arguments.begin() + 1, arguments.end());
-  auto call = ReadCall(*verb, rest, session_.caller->principal);
+  auto call = ReadCall(*verb, std::span(arguments).subspan(1), session_.caller->principal);
   if (!call.ok()) {
     return AnswerError(call.error());
   }
@@ -200,10 +199,12 @@ void RespConnection::OnReply(std::uint32_t cookie, engine::Reply& reply) {
   } else {
     slot.tag = 0;
     received_at_ = reply.waited ? loop().clock().Now() : received_at_;  // that was no trouble
-    RespWriter writer(slot.reply, slot.version);
     if (slot.watch != nullptr) {
+      RespWriter writer(slot.reply, slot.version);
       Subscribe(slot, reply, writer);
     } else {
+      // The first reply that is owed needs no buffer of its own.
+      RespWriter writer(&slot == &slots_.front() ? stream_.output() : slot.reply, slot.version);
       WriteReply(slot.request_id, reply, writer);
       lists_ -= slot.lists ? 1 : 0;
     }

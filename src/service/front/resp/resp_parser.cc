@@ -9,6 +9,17 @@ namespace {
 // "*1024\r\n" is far shorter; what is longer is not a number that could be in range.
 constexpr std::size_t kNumberBytesMax = 16;
 
+// Nearly every length has one or two digits. Returns the size of such a line, or 0 for any other.
+std::size_t ParseShortNumber(std::string_view line, long& number) {
+  const auto is_digit = [](char c) { return c >= '0' && c <= '9'; };
+  if (line.size() < 5 || !is_digit(line[1])) {
+    return 0;
+  }
+  const std::size_t end = is_digit(line[2]) ? 3 : 2;
+  number = end == 3 ? (line[1] - '0') * 10 + (line[2] - '0') : line[1] - '0';
+  return line[end] == '\r' && line[end + 1] == '\n' ? end + 2 : 0;
+}
+
 }  // namespace
 
 RespParser::Result RespParser::Break(const char* why) {
@@ -55,12 +66,13 @@ RespParser::Result RespParser::ParseInline(std::string_view input) {
 RespParser::Result RespParser::ParseNumber(std::string_view input, std::size_t& offset,
                                            std::size_t max, const char* too_large, long& number) {
   const std::string_view rest = input.substr(offset);
-  // The line is a few bytes long, for which `find` with its calls of memchr and memcmp is slow.
-  const std::string_view head = rest.substr(0, kNumberBytesMax);
-  const auto ends_line = [](char first, char second) { return first == '\r' && second == '\n'; };
-  const auto end = static_cast<std::size_t>(
-      std::adjacent_find(head.begin(), head.end(), ends_line) - head.begin());
-  if (end == head.size()) {
+  if (const std::size_t line = ParseShortNumber(rest, number);
+      line > 0 && static_cast<std::size_t>(number) <= max) {
+    offset += line;
+    return Result::kCommand;
+  }
+  const std::size_t end = rest.substr(0, kNumberBytesMax).find("\r\n");
+  if (end == std::string_view::npos) {
     return rest.size() < kNumberBytesMax ? Result::kNeedMore : Break(too_large);
   }
   const auto [stopped, failed] = std::from_chars(rest.data() + 1, rest.data() + end, number);
@@ -103,7 +115,7 @@ RespParser::Result RespParser::ParseArray(std::string_view input) {
     if (input.size() < offset + bytes + 2) {
       return Result::kNeedMore;
     }
-    if (input.substr(offset + bytes, 2) != "\r\n") {
+    if (input[offset + bytes] != '\r' || input[offset + bytes + 1] != '\n') {
       return Break("expected the end of a bulk string");
     }
     arguments_.push_back(input.substr(offset, bytes));

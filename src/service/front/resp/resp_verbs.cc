@@ -16,7 +16,7 @@ const std::vector<RespVerb>& AllVerbs() {
     std::vector<RespVerb> all;
     for (const api::Row& row : api::Table()) {
       if (row.resp != nullptr) {
-        all.push_back({row.resp, row.verb.access});
+        all.push_back({row.resp, row.verb.access, row.resp->name});
       }
     }
     return all;
@@ -45,15 +45,14 @@ const std::vector<RespCommand>& AllCommands() {
 
 const RespVerb* FindVerb(std::string_view name) {
   for (const RespVerb& verb : AllVerbs()) {
-    if (api::EqualsIgnoringCase(name, verb.call->name)) {
+    if (api::EqualsIgnoringCase(name, verb.name)) {
       return &verb;
     }
   }
   return nullptr;
 }
 
-Result<api::RespRequest> ReadCall(const RespVerb& verb,
-                                  const std::vector<std::string_view>& arguments,
+Result<api::RespRequest> ReadCall(const RespVerb& verb, std::span<const std::string_view> arguments,
                                   const std::string& principal) {
   const api::RespCall& call = *verb.call;
   if (arguments.size() < call.positional) {

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -24,6 +25,7 @@ namespace holdfast::resp {
 struct RespVerb {
   const api::RespCall* call;
   api::Access access;
+  std::string_view name;  // The call's name, whose length is then computed only once.
 };
 
 // The verb with this name, in any case; null if it is none of ours.
@@ -34,8 +36,7 @@ const std::vector<RespCommand>& AllCommands();
 
 // `arguments` without the name. kInvalidArgument names the argument and its limit. What it returns
 // has passed core::Validate.
-Result<api::RespRequest> ReadCall(const RespVerb& verb,
-                                  const std::vector<std::string_view>& arguments,
+Result<api::RespRequest> ReadCall(const RespVerb& verb, std::span<const std::string_view> arguments,
                                   const std::string& principal);
 // The answer to such a call, or its error (resp_error.h). `request_id` as in the RespRequest.
 void WriteReply(const std::string& request_id, engine::Reply& reply, RespWriter& writer);

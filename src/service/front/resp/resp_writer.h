@@ -27,19 +27,24 @@ class RespWriter {
     EndLine();
   }
   void Integer(std::int64_t value) { Number(':', value); }
-  void Bulk(std::string_view bytes) {
-    Number('$', static_cast<std::int64_t>(bytes.size()));
-    out_ += bytes;
-    EndLine();
-  }
+  void Bulk(std::string_view bytes) { Bulk({}, bytes, {}); }
   void Bulk(std::string_view a, std::string_view b, std::string_view c) {
-    Number('$', static_cast<std::int64_t>(a.size() + b.size() + c.size()));
-    for (const std::string_view piece : {a, b, c}) {
-      if (!piece.empty()) {
-        out_ += piece;
-      }
+    const std::size_t size = a.size() + b.size() + c.size();
+    if (size > kShortBytesMax) {
+      Number('$', static_cast<std::int64_t>(size));
+      out_.append(a).append(b).append(c);
+      return EndLine();
     }
-    EndLine();
+    // Most of a reply is short keys and values. It is much quicker to append each in one piece.
+    char line[kShortBytesMax + sizeof "$99\r\n\r\n"];
+    char* end = line;
+    *end++ = '$';
+    if (size >= 10) {
+      *end++ = static_cast<char>('0' + size / 10);
+    }
+    *end++ = static_cast<char>('0' + size % 10);
+    end = Put("\r\n", Put(c, Put(b, Put(a, Put("\r\n", end)))));
+    out_.append(line, static_cast<std::size_t>(end - line));
   }
   void Null() { out_ += version_ == 3 ? "_\r\n" : "$-1\r\n"; }
   void Array(std::size_t size) { Number('*', static_cast<std::int64_t>(size)); }
@@ -57,6 +62,9 @@ class RespWriter {
   void Push(std::size_t size) { Number('>', static_cast<std::int64_t>(size)); }
 
  private:
+  static constexpr std::size_t kShortBytesMax = 99;
+
+  static char* Put(std::string_view text, char* to) { return to + text.copy(to, text.size()); }
   void EndLine() {
     out_ += '\r';
     out_ += '\n';

@@ -95,7 +95,8 @@ class [[nodiscard]] Result {
 // Success without a value, or an Error.
 class [[nodiscard]] Status {
  public:
-  Status() = default;
+  // With a defaulted constructor, every `return {}` would first fill the unused Error with zeros.
+  Status() noexcept : error_(std::nullopt) {}
   Status(Error error) : error_(std::move(error)) {}  // NOLINT(google-explicit-constructor)
 
   bool ok() const { return !error_.has_value(); }

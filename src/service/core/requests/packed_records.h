@@ -1,0 +1,87 @@
+// The final records of requests, packed one after the other into blocks of bytes.
+//
+// A busy service remembers millions of requests, and most of them are only waiting to expire. They
+// expire in the order in which they were packed, so they need no links. A full block never changes,
+// which lets a snapshot and another copy of the state refer to it instead of copying it. The packed
+// form is never stored, so it may change in any release.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "common/base/bytes.h"
+#include "service/core/block_sharer.h"
+#include "service/core/requests/record.h"
+#include "service/core/slab.h"
+#include "service/core/slot_index.h"
+
+namespace holdfast::core {
+
+class PackedRecords {
+ public:
+  // The packed records of one namespace, oldest first.
+  struct Queue {
+    std::deque<Slot> blocks;  // Only the last one may not be full.
+    std::size_t offset = 0;   // This is where the oldest record begins in the first block.
+    std::uint64_t pushed = 0;
+    std::uint64_t popped = 0;
+
+    std::uint64_t size() const { return pushed - popped; }
+    bool empty() const { return pushed == popped; }
+  };
+
+  // The records that a queue had at one moment. Any thread may read them.
+  class Copy {
+   public:
+    // Calls `visit` with each record, oldest first. The record is valid only during the call.
+    void ForEach(const std::function<void(const Record&)>& visit) const;
+
+   private:
+    friend class PackedRecords;
+    std::vector<SharedBlock> blocks_;
+    std::size_t offset_ = 0;
+  };
+
+  void ShareBlocksThrough(BlockSharer sharer) { sharer_ = std::move(sharer); }
+
+  // Prepares for about this many further records.
+  void Reserve(std::size_t more) { index_.Reserve(more); }
+  // The record must be final, and have its hash. After the last of a series of pushes, call
+  // EndPushes before any other method.
+  void Push(Queue& queue, const Record& record);
+  void EndPushes();
+  // Removes the oldest record, and unpacks it into `out`. The queue must not be empty.
+  void Pop(Queue& queue, Record& out);
+  // The queue must not be empty.
+  Timestamp FirstExpiry(const Queue& queue) const;
+  // Unpacks the record of this request into `out`. Returns false if there is none.
+  bool Find(std::uint64_t hash, Slot tenant, std::string_view request_id, Record& out) const;
+  Copy CopyOf(const Queue& queue) const;
+
+  std::size_t size() const { return index_.size(); }
+
+ private:
+  struct Block {
+    std::string growing;  // These are the bytes until the block is full.
+    SharedBlock full;
+
+    std::string_view bytes() const { return full != nullptr ? *full : growing; }
+  };
+
+  void Seal(Block& block) const;
+  std::string_view FrontOf(const Queue& queue) const;
+
+  Slab<Block> blocks_;
+  SlotIndex index_;  // A location is the slot of a block and an offset in it.
+  // These hashes and locations enter the index a little later, so that their cache misses overlap.
+  std::vector<std::pair<std::uint64_t, SlotIndex::Location>> unindexed_;
+  BlockSharer sharer_;
+  ByteWriter packed_;  // It is a member so that packing allocates nothing.
+};
+
+}  // namespace holdfast::core

@@ -1,0 +1,99 @@
+// Loading a state while other threads read its files.
+#include "service/engine/recovery.h"
+
+#include <string>
+
+#include <gtest/gtest.h>
+
+#include "common/storage/testing/simulated_file_system.h"
+#include "service/engine/shadow.h"
+#include "service/journal/layout.h"
+
+namespace holdfast::engine {
+namespace {
+
+class LoadStateTest : public testing::TestWithParam<std::launch> {
+ protected:
+  // The snapshot has more than one piece.
+  LoadStateTest() {
+    core::Batch batch{.index = 7, .commands = {}};
+    for (int i = 0; i < 600; ++i) {
+      core::Acquire acquire;
+      acquire.resource = acquire.request_id = std::to_string(i);
+      acquire.value = std::string(1000, 'v');
+      acquire.metadata = {{"k", std::string(1000, 'm')}};
+      batch.commands.push_back({"p", "default", std::move(acquire)});
+    }
+    core::Applied applied;
+    machine_.Apply(batch, applied);
+    machine_.Save([this](std::string_view piece) { payload_ += piece; });
+    EXPECT_TRUE(files_.CreateDirectory("data").ok());
+  }
+
+  void Write(const std::string& payload) {
+    const auto writer = store_.Begin({.index = 7}).value();
+    EXPECT_TRUE(writer->Write(payload).ok() && writer->Finish().ok());
+  }
+  Result<LoadedState> Load() { return LoadState(store_, 7, {.launch = GetParam()}); }
+
+  storage::SimulatedFileSystem files_;
+  journal::SnapshotStore store_{files_, "data"};
+  core::Machine machine_;
+  std::string payload_;
+};
+
+TEST_P(LoadStateTest, GivesTheStateThatWasSaved) {
+  Write(payload_);
+  const LoadedState state = Load().value();
+  EXPECT_EQ(state.machine->Digest(), machine_.Digest());
+  EXPECT_EQ(state.header.payload_bytes, payload_.size());
+  EXPECT_GT(payload_.size(), std::size_t{1} << 20U);
+}
+
+TEST_P(LoadStateTest, RefusesAFileWithDamageAnywhereEvenAfterThePayload) {
+  for (const std::size_t from_end : {1U, 100U, 1'100'000U}) {
+    Write(payload_);
+    const auto file = files_.Open(journal::PathIn("data", journal::SnapshotName(7)), false).value();
+    const std::uint64_t offset = file->Size().value() - from_end;
+    const std::string flipped(1, static_cast<char>(file->ReadAt(offset, 1).value()[0] ^ 1));
+    ASSERT_TRUE(file->WriteAt(offset, flipped).ok());
+    const Result<LoadedState> state = Load();
+    ASSERT_FALSE(state.ok()) << from_end;
+    EXPECT_NE(state.error().message.find("at offset"), std::string::npos) << state.error().message;
+  }
+}
+
+TEST_P(LoadStateTest, RefusesAnIntactFileWhosePayloadIsTooShortOrTooLong) {
+  for (const std::string& payload : {payload_.substr(0, payload_.size() - 1), payload_ + '\0'}) {
+    Write(payload);
+    EXPECT_EQ(Load().error().code, ErrorCode::kCorrupt);
+  }
+}
+
+TEST_P(LoadStateTest, ARecoveryChangesNoFileIfTheSnapshotIsFromANewerRelease) {
+  payload_[0] = 99;
+  Write(payload_);
+  const std::string left_over = journal::PathIn("data", "blank-1.tmp");
+  ASSERT_TRUE(files_.Create(left_over).ok());
+  EXPECT_EQ(Recover(files_, "data", {}, {.launch = GetParam()}).error().code,
+            ErrorCode::kUnsupported);
+  EXPECT_TRUE(files_.Open(left_over, true).ok());
+}
+
+INSTANTIATE_TEST_SUITE_P(Launch, LoadStateTest,
+                         testing::Values(std::launch::deferred, std::launch::async),
+                         [](const auto& tested) {
+                           return tested.param == std::launch::async ? "Threads" : "Inline";
+                         });
+
+TEST(SnapshotInterval, GrowsWithTheStateUpToTheSetting) {
+  constexpr std::uint64_t kMiB = std::uint64_t{1} << 20U;
+  EXPECT_EQ(SnapshotInterval(256 * kMiB, 0), 32 * kMiB);
+  EXPECT_EQ(SnapshotInterval(256 * kMiB, 400 * kMiB), 100 * kMiB);
+  EXPECT_EQ(SnapshotInterval(256 * kMiB, 4000 * kMiB), 256 * kMiB);
+  EXPECT_EQ(SnapshotInterval(kMiB, 400 * kMiB), kMiB);
+  EXPECT_EQ(SnapshotInterval(8192 * kMiB, 0), 1024 * kMiB);
+}
+
+}  // namespace
+}  // namespace holdfast::engine
