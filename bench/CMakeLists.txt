@@ -44,9 +44,21 @@ holdfast_program(quota_beside_redis
 # The quota modes against their targets: docs/reference/benchmarks.md.
 holdfast_program(quota_modes
   SOURCES quota_modes.cc quota_modes_latency.cc quota_modes_memory.cc quota_modes_shared.cc quota_modes_speed.cc
-          decision_load.cc quota_testbed.cc
+          decision_load.cc quota_testbed.cc rounds.cc
   DEPS bench
   LIBS CLI11::CLI11 fmt::fmt)
+
+# Locks against their targets: docs/reference/benchmarks.md.
+holdfast_program(lock_targets
+  SOURCES lock_targets.cc lock_targets_load.cc lock_targets_rates.cc lock_targets_report.cc core_load.cc rounds.cc
+  DEPS bench core
+  LIBS absl::synchronization CLI11::CLI11 fmt::fmt)
+
+holdfast_program(echo_server
+  SOURCES echo_server.cc
+  DEPS bench grpc storage
+  LIBS absl::synchronization CLI11::CLI11)
+add_dependencies(lock_targets echo_server)
 
 # Items beside dynalite and PostgreSQL: docs/reference/performance.md.
 holdfast_program(items_beside_peers

@@ -14,9 +14,13 @@ namespace holdfast::bench {
 
 inline std::atomic<bool> was_interrupted = false;
 
+// A second SIGINT ends the program at once, for measurements that cannot be interrupted.
 inline void CatchInterrupts() {
   for (const int number : {SIGINT, SIGTERM, SIGHUP, SIGPIPE}) {
-    std::signal(number, [](int /*number*/) { was_interrupted = true; });
+    std::signal(number, [](int /*number*/) {
+      was_interrupted = true;
+      std::signal(SIGINT, SIG_DFL);
+    });
   }
 }
 

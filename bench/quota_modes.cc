@@ -3,7 +3,6 @@
 #include "quota_modes.h"
 
 #include <algorithm>
-#include <chrono>
 #include <cstdio>
 #include <filesystem>
 
@@ -23,13 +22,6 @@ struct Scenario {
 constexpr Scenario kScenarios[] = {{"first", MeasureFirstRequest}, {"central", MeasureCentral},
                                    {"local", MeasureLocal},        {"memory", MeasureMemory},
                                    {"churn", MeasureChurn},        {"locks", MeasureLocks}};
-
-void AddSecondsOption(CLI::App& app, const char* name, Duration& time, const char* help) {
-  const auto set = [&time](double seconds) {
-    time = std::chrono::round<Duration>(std::chrono::duration<double>(seconds));
-  };
-  app.add_option_function<double>(name, set, help)->check(CLI::Range(0.1, 120.0));
-}
 
 void AddOptions(CLI::App& app, ModesOptions& options, std::vector<std::string>& scenarios) {
   std::vector<std::string> names;

@@ -1,10 +1,7 @@
 // The scenarios of quota_modes, and what they share. See docs/reference/benchmarks.md.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
-#include <functional>
-#include <initializer_list>
 #include <string>
 #include <vector>
 
@@ -12,6 +9,7 @@
 #include "decision_load.h"
 #include "holdfast/result.h"
 #include "quota_testbed.h"
+#include "rounds.h"
 
 namespace holdfast::bench {
 
@@ -47,24 +45,6 @@ Status MeasureLocks(const ModesOptions& options, Findings& findings);
 inline constexpr Duration kWarmUp = Millis(300);
 inline constexpr LoadShape kUnpipelined{.connections = 64, .outstanding = 1};
 inline constexpr LoadShape kPipelined{.connections = 16, .outstanding = 64};
-
-// One value for each round.
-struct Samples {
-  std::vector<double> values;
-
-  // There must be at least one value.
-  double Median() const;
-  // Divides the values of each round.
-  Samples DividedBy(const Samples& other) const;
-  // Returns the median and the range, such as "1.20 (1.10..1.32)".
-  std::string ToString() const;
-};
-
-// Calls `measure` for each row once per round. Every round starts with a different row.
-Status RunRounds(int rounds, std::size_t rows, const std::function<Status(std::size_t)>& measure);
-
-// Prints the title and the head of a Markdown table.
-void PrintTableHead(const std::string& title, std::initializer_list<const char*> columns);
 
 // These two targets use the same limit. It admits every request of a run, and refills so slowly
 // that a bucket does not become full again. The first sends CL.THROTTLE to `process`. The second

@@ -1,15 +1,13 @@
-// Implements what the scenarios of quota_modes share: statistics, limits and preloading.
+// Implements what the scenarios of quota_modes share: limits and preloading.
 #include <algorithm>
 #include <cstdio>
 #include <utility>
 
 #include <fmt/format.h>
 
-#include "common/base/check.h"
 #include "common/base/errors.h"
 #include "interrupt.h"
 #include "quota_modes.h"
-#include "tools/bench/median.h"
 #include "tools/bench/metrics_text.h"
 
 namespace holdfast::bench {
@@ -48,42 +46,6 @@ Result<std::string> CountKeysAsText(const DecisionTarget& target, const Process*
 }
 
 }  // namespace
-
-double Samples::Median() const {
-  HF_CHECK(!values.empty(), "a median needs a value");
-  return bench::Median(values);
-}
-
-Samples Samples::DividedBy(const Samples& other) const {
-  HF_CHECK(values.size() == other.values.size(), "both sides have the same rounds");
-  Samples ratios;
-  for (std::size_t i = 0; i < values.size(); ++i) {
-    ratios.values.push_back(values[i] / other.values[i]);
-  }
-  return ratios;
-}
-
-std::string Samples::ToString() const {
-  const double median = Median();
-  const auto [least, most] = std::minmax_element(values.begin(), values.end());
-  return fmt::format("{:.2f} ({:.2f}..{:.2f})", median, *least, *most);
-}
-
-Status RunRounds(int rounds, std::size_t rows, const std::function<Status(std::size_t)>& measure) {
-  for (int round = 0; round < rounds; ++round) {
-    for (std::size_t i = 0; i < rows; ++i) {
-      if (Status done = measure((i + static_cast<std::size_t>(round)) % rows); !done.ok()) {
-        return done;
-      }
-    }
-  }
-  return {};
-}
-
-void PrintTableHead(const std::string& title, std::initializer_list<const char*> columns) {
-  const std::vector<std::string_view> rules(columns.size(), "---");
-  fmt::print("\n{}\n\n| {} |\n|{}|\n", title, fmt::join(columns, " | "), fmt::join(rules, "|"));
-}
 
 DecisionTarget ThrottleTarget(std::string name, const Process& process) {
   return {.name = std::move(name),

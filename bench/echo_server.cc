@@ -1,0 +1,227 @@
+// A server that does nothing but commit and respond. It shows what the network, gRPC and the disk
+// cost without any lock service behind them, which bounds the rates in lock_targets.
+//
+// It takes the command line of `holdfast server`. Like that, it reads all requests that are ready,
+// writes and syncs a preallocated file once, and then responds to them. Every request succeeds.
+#include <array>
+#include <filesystem>
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <CLI/CLI.hpp>
+#include <grpcpp/grpcpp.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/epoll.h>
+#include <sys/socket.h>
+
+#include "absl/synchronization/mutex.h"
+#include "common/base/check.h"
+#include "common/base/file_descriptor.h"
+#include "common/grpc/queue.h"
+#include "common/net/listen.h"
+#include "common/storage/posix_file_system.h"
+#include "holdfast/v1/stream.grpc.pb.h"
+#include "tools/bench/resp_wire.h"
+
+namespace holdfast::bench {
+namespace {
+
+// Writes as much for each request as Holdfast's journal does.
+class Log {
+ public:
+  explicit Log(const std::string& path) : file_(storage::PosixFileSystem().Create(path).value()) {
+    HF_CHECK(file_->WriteAt(0, zeros_).ok() && file_->Sync().ok(), "the disk has room");
+  }
+
+  void Commit(std::size_t requests) {
+    constexpr std::size_t kRequestsPerSector = 6;
+    const std::size_t bytes = (requests / kRequestsPerSector + 1) * storage::kSectorBytes;
+    offset_ = offset_ + bytes > zeros_.size() ? 0 : offset_;
+    const Status written = file_->WriteAt(offset_, std::string_view(zeros_).substr(0, bytes));
+    HF_CHECK(written.ok() && file_->Sync().ok(), "the disk works");
+    offset_ += bytes;
+  }
+
+ private:
+  const std::string zeros_ = std::string(std::size_t{1} << 20U, '\0');
+  const std::unique_ptr<storage::File> file_;
+  std::size_t offset_ = 0;
+};
+
+// Serves the commands of RespSystem::kRedis.
+class RespEcho {
+ public:
+  RespEcho(const std::string& address, Log& log)
+      : listener_(net::Listen(address).value().descriptor), log_(log) {
+    Watch(listener_.get());
+  }
+
+  [[noreturn]] void Run() {
+    while (true) {
+      for (bool any = Poll(-1); any; any = Poll(0)) {
+      }
+      if (requests_ > 0) {
+        log_.Commit(std::exchange(requests_, 0));
+      }
+      for (const auto& [descriptor, replies] : replies_) {
+        send(descriptor, replies.data(), replies.size(), MSG_NOSIGNAL);
+      }
+      replies_.clear();
+    }
+  }
+
+ private:
+  struct Client {
+    FileDescriptor socket;
+    std::string input;
+  };
+
+  void Watch(int descriptor) const {
+    epoll_event event{EPOLLIN, {.fd = descriptor}};
+    HF_CHECK(epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, descriptor, &event) == 0, "epoll has room");
+  }
+
+  bool Poll(int millis) {
+    std::array<epoll_event, 256> events;
+    const int count = epoll_wait(epoll_.get(), events.data(), events.size(), millis);
+    for (int i = 0; i < count; ++i) {
+      const int descriptor = events[static_cast<std::size_t>(i)].data.fd;
+      descriptor == listener_.get() ? Accept() : Read(descriptor);
+    }
+    return count > 0;
+  }
+
+  void Accept() {
+    if (const int descriptor = accept(listener_.get(), nullptr, nullptr); descriptor >= 0) {
+      const int on = 1;
+      setsockopt(descriptor, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+      clients_.emplace(descriptor, Client{FileDescriptor(descriptor), {}});
+      Watch(descriptor);
+    }
+  }
+
+  void Read(int descriptor) {
+    std::array<char, 16384> buffer;
+    const ssize_t size = recv(descriptor, buffer.data(), buffer.size(), 0);
+    if (size <= 0) {
+      std::erase_if(replies_, [descriptor](const auto& owed) { return owed.first == descriptor; });
+      clients_.erase(descriptor);
+      return;
+    }
+    std::string& input = clients_.at(descriptor).input;
+    input.append(buffer.data(), static_cast<std::size_t>(size));
+    std::string& replies = replies_.emplace_back(descriptor, std::string()).second;
+    std::string_view rest = input;
+    // A command has the same encoding as a reply that is an array.
+    while (std::optional<Reply> command = TakeReply(rest)) {
+      const std::string_view name = TakeReply(command->text).value_or(Reply{}).text;
+      replies += name == "SET"       ? "+OK\r\n"
+                 : name == "EVALSHA" ? ":1\r\n"
+                 : name == "SCRIPT"  ? "$1\r\n0\r\n"
+                                     : "+PONG\r\n";
+      ++requests_;
+    }
+    input.erase(0, input.size() - rest.size());
+  }
+
+  const FileDescriptor epoll_{epoll_create1(EPOLL_CLOEXEC)};
+  const FileDescriptor listener_;
+  Log& log_;
+  std::map<int, Client> clients_;
+  std::vector<std::pair<int, std::string>> replies_;
+  std::size_t requests_ = 0;
+};
+
+// Serves acquires and releases on streams that have one frame in flight.
+class GrpcEcho {
+ public:
+  GrpcEcho(const std::string& address, Log& log) : log_(log) {
+    queue_.server_builder().AddListeningPort(address, grpc::InsecureServerCredentials());
+    server_ = queue_.server_builder().RegisterService(&service_).BuildAndStart();
+    HF_CHECK(server_ != nullptr, "the gRPC port is free");
+    queue_.Run([this] {
+      queue_.SetTurnEnd([this] { EndTurn(); });
+      new Stream(*this);
+    });
+  }
+
+ private:
+  // It deletes itself when its client has gone.
+  struct Stream {
+    explicit Stream(GrpcEcho& owner) : echo(owner) {
+      auto* queue = echo.queue_.get();
+      echo.service_.RequestStream(&context, &stream, queue, queue, opened.tag());
+    }
+    void OnOpened(bool ok) {
+      new Stream(echo);
+      OnWritten(ok);
+    }
+    void OnRead(bool ok) { ok ? echo.ready_.push_back(this) : delete this; }
+    void OnWritten(bool ok) { ok ? stream.Read(&in, read.tag()) : delete this; }
+    void Respond() {
+      out.Clear();
+      for (const v1::Operation& operation : in.operations()) {
+        v1::OperationResult& result = *out.add_results();
+        result.set_tag(operation.tag());
+        if (operation.has_acquire()) {
+          result.mutable_acquire()->mutable_granted()->set_lease_id(std::string(32, 'a'));
+        } else {
+          result.mutable_release()->set_released(true);
+        }
+      }
+      stream.Write(out, written.tag());
+    }
+
+    GrpcEcho& echo;
+    grpc::ServerContext context;
+    grpc::ServerAsyncReaderWriter<v1::ResultFrame, v1::OperationFrame> stream{&context};
+    v1::OperationFrame in;
+    v1::ResultFrame out;
+    rpc::Event<Stream> opened{*this, &Stream::OnOpened};
+    rpc::Event<Stream> read{*this, &Stream::OnRead};
+    rpc::Event<Stream> written{*this, &Stream::OnWritten};
+  };
+
+  void EndTurn() {
+    if (!ready_.empty()) {
+      log_.Commit(ready_.size());
+    }
+    for (Stream* stream : ready_) {
+      stream->Respond();
+    }
+    ready_.clear();
+  }
+
+  Log& log_;
+  v1::Operations::AsyncService service_;
+  rpc::Queue queue_;
+  std::unique_ptr<grpc::Server> server_;
+  std::vector<Stream*> ready_;
+};
+
+}  // namespace
+}  // namespace holdfast::bench
+
+int main(int argc, char** argv) {
+  namespace bench = holdfast::bench;
+  // Holdfast's programs turn this off too. It would make gRPC slower.
+  absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
+  std::string directory;
+  std::string grpc_address;
+  std::string resp_address;
+  CLI::App app("Commit and respond to lock requests without deciding them.", "echo_server");
+  CLI::App& server = *app.require_subcommand()->add_subcommand("server", "Run until a signal");
+  server.add_option("--data-dir", directory, "New directory for the log")->required();
+  server.add_option("--listen", grpc_address, "HOST:PORT for gRPC")->required();
+  server.add_option("--resp", resp_address, "HOST:PORT for RESP")->required();
+  CLI11_PARSE(app, argc, argv);
+  std::filesystem::create_directories(directory);
+  bench::Log grpc_log(directory + "/grpc");
+  bench::Log resp_log(directory + "/resp");
+  const bench::GrpcEcho grpc_echo(grpc_address, grpc_log);
+  bench::RespEcho(resp_address, resp_log).Run();
+}

@@ -1,0 +1,108 @@
+// Measures locks against their performance targets, with their peers and an earlier build in the
+// same run. It starts its own servers on loopback. See docs/reference/benchmarks.md.
+#include "lock_targets.h"
+
+#include <algorithm>
+#include <cstdio>
+#include <fstream>
+
+#include <CLI/CLI.hpp>
+#include <fmt/core.h>
+
+#include "absl/synchronization/mutex.h"
+#include "common/process/local_server.h"
+#include "common/process/program_path.h"
+#include "interrupt.h"
+
+namespace holdfast::bench {
+namespace {
+
+struct Scenario {
+  const char* name;
+  Status (*measure)(const TargetsOptions&, TargetRows&);
+};
+constexpr Scenario kScenarios[] = {{"capacity", MeasureCapacity},
+                                   {"full", MeasureFullServer},
+                                   {"server", MeasureOneServer},
+                                   {"cluster", MeasureCluster},
+                                   {"core", MeasureStateMachine}};
+
+void AddOptions(CLI::App& app, TargetsOptions& options, std::vector<std::string>& scenarios) {
+  std::vector<std::string> names;
+  for (const Scenario& scenario : kScenarios) {
+    names.emplace_back(scenario.name);
+  }
+  app.add_option("scenarios", scenarios, "Scenarios to run (all)")->check(CLI::IsMember(names));
+  app.add_option("--holdfast", options.holdfast, "Path of holdfast (next to this program)")
+      ->check(CLI::ExistingFile);
+  app.add_option("--baseline", options.baseline, "Path of an earlier holdfast to compare with")
+      ->check(CLI::ExistingFile);
+  app.add_option("--work-dir", options.work_dir, "Directory for the data; must be on a disk (.)");
+  app.add_option("--rounds", options.rounds, "Number of rounds; medians are reported (10)")
+      ->check(CLI::Range(1, 100));
+  AddSecondsOption(app, "--seconds", options.measured, "Duration of a measurement in a round (1)");
+  app.add_option("--long-runs", options.long_runs, "Number of runs of capacity and full (3)")
+      ->check(CLI::Range(1, 20));
+  app.add_option("--scale", options.scale, "Share of the design load, for a trial (1)")
+      ->check(CLI::Range(0.01, 1.0));
+}
+
+// Returns whether every scenario could be measured. One that fails does not stop the others.
+bool RunScenarios(const TargetsOptions& options, const std::vector<std::string>& names,
+                  TargetRows& rows) {
+  bool is_complete = true;
+  for (const Scenario& scenario : kScenarios) {
+    if (!names.empty() && std::ranges::find(names, scenario.name) == names.end()) {
+      continue;
+    }
+    const Status done = scenario.measure(options, rows);
+    std::fflush(stdout);
+    if (was_interrupted) {
+      fmt::print(stderr, "lock_targets: interrupted\n");
+      return false;
+    }
+    if (!done.ok()) {
+      fmt::print(stderr, "lock_targets: {}: {}\n", scenario.name, done.error().message);
+      is_complete = false;
+    }
+  }
+  return is_complete;
+}
+
+}  // namespace
+}  // namespace holdfast::bench
+
+int main(int argc, char** argv) {
+  namespace bench = holdfast::bench;
+  // Holdfast's programs turn this off too. It would make gRPC slower.
+  absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
+  bench::TargetsOptions options;
+  options.holdfast = holdfast::cli::PathBeside("holdfast");
+  options.echo_server = holdfast::cli::PathBeside("echo_server");
+  std::vector<std::string> scenarios;
+  std::string chart_path;
+  CLI::App app("Measure locks against their targets, with their peers in the same run.",
+               "lock_targets");
+  bench::AddOptions(app, options, scenarios);
+  app.add_option("--plot", chart_path, "Write a chart of the results to this file as SVG");
+  CLI11_PARSE(app, argc, argv);
+  if (const holdfast::Status on_disk = bench::CheckOnDisk(options.work_dir); !on_disk.ok()) {
+    fmt::print(stderr, "lock_targets: {}\n", on_disk.error().message);
+    return 1;
+  }
+  // This finds a path that cannot be written before the measurements, and keeps an earlier chart.
+  if (!chart_path.empty() && !std::ofstream(chart_path, std::ios::app)) {
+    fmt::print(stderr, "lock_targets: cannot write {}\n", chart_path);
+    return 1;
+  }
+  bench::CatchInterrupts();
+  bench::TargetRows rows;
+  const bool is_complete = bench::RunScenarios(options, scenarios, rows);
+  bench::PrintTargets(rows);
+  if (!chart_path.empty() && !rows.empty() &&
+      !(std::ofstream(chart_path) << bench::ChartOfTargets(rows) << std::flush)) {
+    fmt::print(stderr, "lock_targets: cannot write {}\n", chart_path);
+    return 1;
+  }
+  return is_complete ? 0 : 1;
+}
