@@ -1,5 +1,6 @@
 // The scenarios of lock_targets that compare rates: one server with Redis, a cluster with etcd, and
 // the state machine with itself.
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <map>
@@ -131,7 +132,7 @@ Status RunServerRound(const TargetsOptions& options, int round, Results& results
     }
     servers.emplace_back(system, std::move(*server));
   }
-  std::ranges::rotate(servers, servers.begin() + round % std::ssize(servers));
+  std::rotate(servers.begin(), servers.begin() + round % std::ssize(servers), servers.end());
   for (const Load load : {Load::kNative, Load::kSetNx, Load::kPipelined, Load::kStreams}) {
     for (const auto& [system, server] : servers) {
       if (system == System::kPeer && load == Load::kStreams) {

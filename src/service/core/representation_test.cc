@@ -10,6 +10,7 @@
 #include "common/base/planted.h"
 #include "service/core/limits.h"
 #include "service/core/machine.h"
+#include "service/core/requests/record.h"
 
 namespace holdfast::core {
 namespace {
