@@ -2,7 +2,6 @@
 // same run. It starts its own servers on loopback. See docs/reference/benchmarks.md.
 #include "lock_targets.h"
 
-#include <algorithm>
 #include <cstdio>
 #include <fstream>
 
@@ -17,22 +16,15 @@
 namespace holdfast::bench {
 namespace {
 
-struct Scenario {
-  const char* name;
-  Status (*measure)(const TargetsOptions&, TargetRows&);
-};
-constexpr Scenario kScenarios[] = {{"capacity", MeasureCapacity},
-                                   {"full", MeasureFullServer},
-                                   {"server", MeasureOneServer},
-                                   {"cluster", MeasureCluster},
-                                   {"core", MeasureStateMachine}};
+std::vector<Scenario> Scenarios(const TargetsOptions& options, TargetRows& rows) {
+  return {{"capacity", [&] { return MeasureCapacity(options, rows); }},
+          {"full", [&] { return MeasureFullServer(options, rows); }},
+          {"server", [&] { return MeasureOneServer(options, rows); }},
+          {"cluster", [&] { return MeasureCluster(options, rows); }},
+          {"core", [&] { return MeasureStateMachine(options, rows); }}};
+}
 
-void AddOptions(CLI::App& app, TargetsOptions& options, std::vector<std::string>& scenarios) {
-  std::vector<std::string> names;
-  for (const Scenario& scenario : kScenarios) {
-    names.emplace_back(scenario.name);
-  }
-  app.add_option("scenarios", scenarios, "Scenarios to run (all)")->check(CLI::IsMember(names));
+void AddOptions(CLI::App& app, TargetsOptions& options) {
   app.add_option("--holdfast", options.holdfast, "Path of holdfast (next to this program)")
       ->check(CLI::ExistingFile);
   app.add_option("--baseline", options.baseline, "Path of an earlier holdfast to compare with")
@@ -47,28 +39,6 @@ void AddOptions(CLI::App& app, TargetsOptions& options, std::vector<std::string>
       ->check(CLI::Range(0.01, 1.0));
 }
 
-// Returns whether every scenario could be measured. One that fails does not stop the others.
-bool RunScenarios(const TargetsOptions& options, const std::vector<std::string>& names,
-                  TargetRows& rows) {
-  bool is_complete = true;
-  for (const Scenario& scenario : kScenarios) {
-    if (!names.empty() && std::ranges::find(names, scenario.name) == names.end()) {
-      continue;
-    }
-    const Status done = scenario.measure(options, rows);
-    std::fflush(stdout);
-    if (was_interrupted) {
-      fmt::print(stderr, "lock_targets: interrupted\n");
-      return false;
-    }
-    if (!done.ok()) {
-      fmt::print(stderr, "lock_targets: {}: {}\n", scenario.name, done.error().message);
-      is_complete = false;
-    }
-  }
-  return is_complete;
-}
-
 }  // namespace
 }  // namespace holdfast::bench
 
@@ -79,11 +49,14 @@ int main(int argc, char** argv) {
   bench::TargetsOptions options;
   options.holdfast = holdfast::cli::PathBeside("holdfast");
   options.echo_server = holdfast::cli::PathBeside("echo_server");
-  std::vector<std::string> scenarios;
+  bench::TargetRows rows;
+  const std::vector<bench::Scenario> scenarios = bench::Scenarios(options, rows);
+  std::vector<std::string> chosen;
   std::string chart_path;
   CLI::App app("Measure locks against their targets, with their peers in the same run.",
                "lock_targets");
-  bench::AddOptions(app, options, scenarios);
+  bench::AddScenariosArgument(app, scenarios, chosen);
+  bench::AddOptions(app, options);
   app.add_option("--plot", chart_path, "Write a chart of the results to this file as SVG");
   CLI11_PARSE(app, argc, argv);
   if (const holdfast::Status on_disk = bench::CheckOnDisk(options.work_dir); !on_disk.ok()) {
@@ -96,8 +69,7 @@ int main(int argc, char** argv) {
     return 1;
   }
   bench::CatchInterrupts();
-  bench::TargetRows rows;
-  const bool is_complete = bench::RunScenarios(options, scenarios, rows);
+  const bool is_complete = bench::RunScenarios("lock_targets", scenarios, chosen).empty();
   bench::PrintTargets(rows);
   if (!chart_path.empty() && !rows.empty() &&
       !(std::ofstream(chart_path) << bench::ChartOfTargets(rows) << std::flush)) {

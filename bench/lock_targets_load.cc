@@ -14,7 +14,6 @@
 #include "interrupt.h"
 #include "lock_targets.h"
 #include "tools/bench/capacity_bench.h"
-#include "tools/bench/median.h"
 #include "tools/bench/peer_load.h"
 #include "tools/bench/peer_servers.h"
 
@@ -173,7 +172,7 @@ Status MeasureCapacity(const TargetsOptions& options, TargetRows& rows) {
                 .now = {},
                 .target_factor = 1.0 / 3,
                 .every_run_must_meet = true,
-                .bound_name = "the median 10 s of a run"};
+                .bound_name = "a plain write to the same etcd"};
   // A run takes six minutes, so the baseline runs only between the others.
   for (int run = 0; run < 2 * options.long_runs - 1 || run < 2; ++run) {
     const bool is_baseline = run % 2 == 1;
@@ -188,11 +187,7 @@ Status MeasureCapacity(const TargetsOptions& options, TargetRows& rows) {
     const LoadResult& load = report->loads.uncontended.load;
     (is_baseline ? row.baseline : row.now).values.push_back(load.acquire.p99_ms);
     if (!is_baseline) {
-      std::vector<double> windows;
-      for (const LoadWindow& window : load.windows) {
-        windows.push_back(window.acquire.p99_ms);
-      }
-      row.bound.values.push_back(Median(windows));
+      row.bound.values.push_back(report->figures.etcd_write.p99_ms);
     }
   }
   rows.push_back(std::move(row));

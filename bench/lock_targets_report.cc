@@ -24,9 +24,9 @@ double Attainment(const TargetRow& row, double value, double target) {
   return row.better == Better::kHigher ? value / target : target / value;
 }
 
-double JudgedValue(const TargetRow& row) {
-  const auto [least, most] = std::ranges::minmax(row.now.values);
-  return !row.every_run_must_meet ? row.now.Median() : row.better == Better::kHigher ? least : most;
+double JudgedValue(const TargetRow& row, const Samples& samples) {
+  const auto [least, most] = std::ranges::minmax(samples.values);
+  return !row.every_run_must_meet ? samples.Median() : row.better == Better::kHigher ? least : most;
 }
 
 std::string Number(double value) {
@@ -47,13 +47,12 @@ void PrintTargets(const TargetRows& rows) {
   PrintTableHead("Targets", {"figure", "baseline", "now", "target", "result", "bound"});
   for (const TargetRow& row : rows) {
     const std::optional<double> target = TargetOf(row);
-    const char* result = !target.has_value()                               ? "needs --baseline"
-                         : Attainment(row, JudgedValue(row), *target) >= 1 ? "met"
-                                                                           : "MISSED";
+    const char* result = !target.has_value() ? "needs --baseline"
+                         : Attainment(row, JudgedValue(row, row.now), *target) >= 1 ? "met"
+                                                                                    : "MISSED";
     const std::string bound =
-        row.bound.values.empty()
-            ? ""
-            : fmt::format("{}{}: {}", Number(row.bound.Median()), row.unit, row.bound_name);
+        row.bound.values.empty() ? ""
+                                 : fmt::format("{}: {}", Cell(row.bound, row.unit), row.bound_name);
     fmt::print("| {} | {} | {} | {} | {} | {} |\n", row.name, Cell(row.baseline, row.unit),
                Cell(row.now, row.unit), target.has_value() ? Number(*target) + row.unit : "",
                result, bound);
@@ -75,10 +74,10 @@ std::string ChartOfTargets(const TargetRows& rows) {
       bars.rows.push_back(
           {label, {{style, 0, Attainment(row, value, *target), Number(value) + row.unit}}});
     };
-    const double value = JudgedValue(row);
+    const double value = JudgedValue(row, row.now);
     add(row.name, Attainment(row, value, *target) >= 1 ? kMet : kMissed, value);
     if (!row.baseline.values.empty()) {
-      add("", kBaseline, row.baseline.Median());
+      add("", kBaseline, JudgedValue(row, row.baseline));
     }
   }
   plot::Axis axis{.max = kShownMax};

@@ -2,7 +2,6 @@
 // Redis in the same run. It starts its own servers on loopback. See docs/reference/benchmarks.md.
 #include "quota_modes.h"
 
-#include <algorithm>
 #include <cstdio>
 #include <filesystem>
 
@@ -15,20 +14,16 @@
 namespace holdfast::bench {
 namespace {
 
-struct Scenario {
-  const char* name;
-  Status (*measure)(const ModesOptions&, Findings&);
-};
-constexpr Scenario kScenarios[] = {{"first", MeasureFirstRequest}, {"central", MeasureCentral},
-                                   {"local", MeasureLocal},        {"memory", MeasureMemory},
-                                   {"churn", MeasureChurn},        {"locks", MeasureLocks}};
+std::vector<Scenario> Scenarios(const ModesOptions& options, Findings& findings) {
+  return {{"first", [&] { return MeasureFirstRequest(options, findings); }},
+          {"central", [&] { return MeasureCentral(options, findings); }},
+          {"local", [&] { return MeasureLocal(options, findings); }},
+          {"memory", [&] { return MeasureMemory(options, findings); }},
+          {"churn", [&] { return MeasureChurn(options, findings); }},
+          {"locks", [&] { return MeasureLocks(options, findings); }}};
+}
 
-void AddOptions(CLI::App& app, ModesOptions& options, std::vector<std::string>& scenarios) {
-  std::vector<std::string> names;
-  for (const Scenario& scenario : kScenarios) {
-    names.emplace_back(scenario.name);
-  }
-  app.add_option("scenarios", scenarios, "Scenarios to run (all)")->check(CLI::IsMember(names));
+void AddOptions(CLI::App& app, ModesOptions& options) {
   app.add_option("--holdfast", options.testbed.holdfast, "Path of holdfast (next to this program)");
   app.add_option("--redis", options.testbed.redis, "Path of Redis (redis-server)");
   app.add_option("--work-dir", options.testbed.work_dir,
@@ -49,32 +44,15 @@ void AddOptions(CLI::App& app, ModesOptions& options, std::vector<std::string>& 
                    "Seconds that memory waits for the server to shrink (60)");
 }
 
-// Returns whether every scenario could be measured. One that fails does not stop the others.
-bool RunScenarios(const ModesOptions& options, const std::vector<std::string>& names) {
-  Findings findings;
-  bool is_complete = true;
-  for (const Scenario& scenario : kScenarios) {
-    if (!names.empty() && std::ranges::find(names, scenario.name) == names.end()) {
-      continue;
-    }
-    const Status done = scenario.measure(options, findings);
-    std::fflush(stdout);
-    if (was_interrupted) {
-      fmt::print(stderr, "quota_modes: interrupted\n");
-      return false;
-    }
-    if (!done.ok()) {
-      fmt::print(stderr, "quota_modes: {}: {}\n", scenario.name, done.error().message);
-      findings.push_back({.subject = scenario.name, .measured = "failed", .target = "a result"});
-      is_complete = false;
-    }
+void PrintFindings(Findings findings, const std::vector<std::string>& failed) {
+  for (const std::string& scenario : failed) {
+    findings.push_back({.subject = scenario, .measured = "failed", .target = "a result"});
   }
   PrintTableHead("Targets", {"subject", "measured", "target", "result"});
   for (const Finding& finding : findings) {
     fmt::print("| {} | {} | {} | {} |\n", finding.subject, finding.measured, finding.target,
                finding.is_met ? "met" : "MISSED");
   }
-  return is_complete;
 }
 
 }  // namespace
@@ -84,10 +62,13 @@ int main(int argc, char** argv) {
   namespace bench = holdfast::bench;
   bench::ModesOptions options;
   options.testbed.holdfast = std::filesystem::absolute(argv[0]).parent_path() / "holdfast";
-  std::vector<std::string> scenarios;
+  bench::Findings findings;
+  const std::vector<bench::Scenario> scenarios = bench::Scenarios(options, findings);
+  std::vector<std::string> chosen;
   CLI::App app("Measure the quota modes against their targets, with Redis in the same run.",
                "quota_modes");
-  bench::AddOptions(app, options, scenarios);
+  bench::AddScenariosArgument(app, scenarios, chosen);
+  bench::AddOptions(app, options);
   CLI11_PARSE(app, argc, argv);
   if (const holdfast::Status on_disk = bench::CheckOnDisk(options.testbed.work_dir);
       !on_disk.ok()) {
@@ -95,5 +76,9 @@ int main(int argc, char** argv) {
     return 1;
   }
   bench::CatchInterrupts();
-  return bench::RunScenarios(options, scenarios) ? 0 : 1;
+  const std::vector<std::string> failed = bench::RunScenarios("quota_modes", scenarios, chosen);
+  if (!bench::was_interrupted) {
+    bench::PrintFindings(findings, failed);
+  }
+  return failed.empty() ? 0 : 1;
 }

@@ -44,6 +44,38 @@ Status RunRounds(int rounds, std::size_t rows, const std::function<Status(std::s
   return {};
 }
 
+void AddScenariosArgument(CLI::App& app, const std::vector<Scenario>& scenarios,
+                          std::vector<std::string>& chosen) {
+  std::vector<std::string> names;
+  names.reserve(scenarios.size());
+  for (const Scenario& scenario : scenarios) {
+    names.emplace_back(scenario.name);
+  }
+  app.add_option("scenarios", chosen, "Scenarios to run (all)")->check(CLI::IsMember(names));
+}
+
+std::vector<std::string> RunScenarios(const char* program, const std::vector<Scenario>& scenarios,
+                                      const std::vector<std::string>& chosen) {
+  std::vector<std::string> failed;
+  for (const Scenario& scenario : scenarios) {
+    if (!chosen.empty() && std::ranges::find(chosen, scenario.name) == chosen.end()) {
+      continue;
+    }
+    const Status done = scenario.measure();
+    std::fflush(stdout);
+    if (was_interrupted) {
+      fmt::print(stderr, "{}: interrupted\n", program);
+      failed.emplace_back(scenario.name);
+      break;
+    }
+    if (!done.ok()) {
+      fmt::print(stderr, "{}: {}: {}\n", program, scenario.name, done.error().message);
+      failed.emplace_back(scenario.name);
+    }
+  }
+  return failed;
+}
+
 void PrintTableHead(const std::string& title, std::initializer_list<const char*> columns) {
   const std::vector<std::string_view> rules(columns.size(), "---");
   fmt::print("\n{}\n\n| {} |\n|{}|\n", title, fmt::join(columns, " | "), fmt::join(rules, "|"));

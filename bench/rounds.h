@@ -1,4 +1,4 @@
-// Measures in alternating rounds, and reports the medians as Markdown tables.
+// Runs scenarios, measures in alternating rounds, and reports the medians as Markdown tables.
 #pragma once
 
 #include <cstddef>
@@ -30,6 +30,20 @@ struct Samples {
 
 // Calls `measure` for each row once per round. Every round starts with a different row.
 Status RunRounds(int rounds, std::size_t rows, const std::function<Status(std::size_t)>& measure);
+
+struct Scenario {
+  const char* name;
+  std::function<Status()> measure;
+};
+
+// Adds the positional argument that chooses among the scenarios.
+void AddScenariosArgument(CLI::App& app, const std::vector<Scenario>& scenarios,
+                          std::vector<std::string>& chosen);
+
+// Runs the chosen scenarios, or all if none is chosen, and returns the names of those that failed.
+// Only an interruption stops the others. Errors are printed after the name of the `program`.
+std::vector<std::string> RunScenarios(const char* program, const std::vector<Scenario>& scenarios,
+                                      const std::vector<std::string>& chosen);
 
 // Prints the title and the head of a Markdown table.
 void PrintTableHead(const std::string& title, std::initializer_list<const char*> columns);

@@ -1,6 +1,7 @@
 // Tests how nodes handle an etcd that is down, slow, full, replaced or damaged, and how they manage
 // the log in it.
 #include <algorithm>
+#include <optional>
 #include <vector>
 
 #include <gtest/gtest.h>
@@ -45,6 +46,23 @@ TEST(Member, AnElectionOfEtcdDeposesNobody) {
     cluster.RunFor(outage + Seconds(3));
     EXPECT_EQ(cluster.Leader(), leader) << "after " << ToMillis(outage) << " ms";
     EXPECT_EQ(cluster.member(leader).Look().epoch, 1U) << "after " << ToMillis(outage) << " ms";
+    EXPECT_EQ(cluster.violation(), "");
+  }
+}
+
+// The simulated members hold what they are sent until the election ends. Real ones lose it, which
+// is why this test loses every request during the pause.
+TEST(Member, AnAppendCommitsSoonAfterEtcdStopsLosingIt) {
+  for (Duration outage = Millis(500); outage <= Millis(1800); outage += Millis(30)) {
+    sim::Cluster cluster(static_cast<std::uint64_t>(ToMillis(outage)), 1);
+    StartAll(cluster, 1);
+    cluster.RunFor(Seconds(1));
+    cluster.CutOff(0, outage);
+    ASSERT_TRUE(cluster.Propose(1, AcquireOf("a", "r1")));
+    cluster.RunFor(outage + Millis(90));
+    const std::optional<Reply> reply = cluster.TakeReply(1);
+    ASSERT_TRUE(reply.has_value()) << "after " << ToMillis(outage) << " ms";
+    EXPECT_TRUE(std::holds_alternative<core::Outcome>(reply->answer));
     EXPECT_EQ(cluster.violation(), "");
   }
 }

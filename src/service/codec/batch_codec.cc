@@ -1,5 +1,6 @@
 #include "service/codec/batch_codec.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "common/base/archive.h"
@@ -15,6 +16,8 @@ namespace {
 constexpr std::uint8_t kNewPrincipal = 1;
 constexpr std::uint8_t kNewNamespace = 2;
 constexpr std::uint8_t kDomainEpoch = 4;  // from feature level 4
+// The count of commands in a damaged batch must not take much memory.
+constexpr std::uint64_t kReservedMax = 4096;
 
 Error Corrupt(const char* what) {
   return Error{ErrorCode::kCorrupt, std::string("cannot decode a batch: ") + what, {}, {}};
@@ -92,6 +95,7 @@ Result<DecodedBatch> DecodeBatch(std::string_view bytes) {
   }
   reader(batch.epoch, batch.time, batch.wall);
   const std::uint64_t count = in.Varint();
+  batch.commands.reserve(std::min(count, kReservedMax));
   std::string principal;
   std::string name_space;
   for (std::uint64_t i = 0; i < count && in.ok(); ++i) {
@@ -103,7 +107,9 @@ Result<DecodedBatch> DecodeBatch(std::string_view bytes) {
     if ((flags & kNewNamespace) != 0) {
       reader(name_space);
     }
-    core::Command command{principal, name_space, {}};
+    core::Command& command = batch.commands.emplace_back();
+    command.principal = principal;
+    command.name_space = name_space;
     if ((flags & kDomainEpoch) != 0) {
       reader(command.domain_epoch);
     }
@@ -111,7 +117,6 @@ Result<DecodedBatch> DecodeBatch(std::string_view bytes) {
     if (read != VariantRead::kOk) {
       return read == VariantRead::kUnknown ? NewerCommand() : Corrupt("a command is damaged");
     }
-    batch.commands.push_back(std::move(command));
   }
   if (!in.ok() || !in.AtEnd()) {
     return Corrupt("bytes are missing or left over");

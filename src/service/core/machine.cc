@@ -91,6 +91,7 @@ void Machine::Apply(const Batch& batch, Applied& out) {
   index_ = batch.index;
   epoch_ = batch.epoch;
 
+  parts().locks.Prefetch(batch);
   if (!batch.commands.empty()) {
     if (const auto* start = std::get_if<EpochStart>(&batch.commands.front().body);
         start != nullptr) {

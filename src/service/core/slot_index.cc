@@ -39,9 +39,13 @@ void SlotIndex::Prefetch(std::uint64_t hash) const {
 void SlotIndex::Insert(std::uint64_t hash, Location location) {
   HF_CHECK(location > 0 && location <= kLocationMask, "a location fits into an entry");
   const auto [shard, tag] = Split(hash);
+  InsertEntry(shard, tag | location);
+}
+
+void SlotIndex::InsertEntry(std::size_t shard, Entry entry) {
   Table& table = tables_[shard];
   table.MakeRoomFor(++table.used);
-  table.Place(tag | location);
+  table.Place(entry);
   ++size_;
 }
 
@@ -67,12 +71,35 @@ void SlotIndex::Erase(std::uint64_t hash, Location location) {
   --size_;
 }
 
-void SlotIndex::Reserve(std::size_t more) {
+SlotIndex::Filler::Filler(SlotIndex& index, std::size_t expected) : index_(index) {
   // The entries do not spread quite evenly over the tables.
-  const std::size_t each = more / kShards + more / kShards / 32;
-  for (Table& table : tables_) {
+  const std::size_t each = expected / kShards + expected / kShards / 32;
+  for (Table& table : index_.tables_) {
     table.MakeRoomFor(table.used + each);
   }
+}
+
+SlotIndex::Filler::~Filler() {
+  for (std::size_t shard = 0; shard < kShards; ++shard) {
+    Flush(shard);
+  }
+}
+
+void SlotIndex::Filler::Insert(std::uint64_t hash, Location location) {
+  constexpr std::size_t kCollectedMax = 4096;
+  HF_CHECK(location > 0 && location <= kLocationMask, "a location fits into an entry");
+  const auto [shard, tag] = index_.Split(hash);
+  collected_[shard].push_back(tag | location);
+  if (collected_[shard].size() == kCollectedMax) {
+    Flush(shard);
+  }
+}
+
+void SlotIndex::Filler::Flush(std::size_t shard) {
+  for (const Entry entry : collected_[shard]) {
+    index_.InsertEntry(shard, entry);
+  }
+  collected_[shard].clear();
 }
 
 }  // namespace holdfast::core

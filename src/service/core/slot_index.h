@@ -22,6 +22,8 @@ class SlotIndex {
   static constexpr unsigned kLocationBits = 38;
   using Location = std::uint64_t;
 
+  class Filler;
+
   SlotIndex() = default;
   SlotIndex(const SlotIndex&) = delete;
   SlotIndex& operator=(const SlotIndex&) = delete;
@@ -47,8 +49,6 @@ class SlotIndex {
   // The object's key and hash do not change while it is in the index.
   void Insert(std::uint64_t hash, Location location);
   void Erase(std::uint64_t hash, Location location);
-  // Makes room for about this many further entries.
-  void Reserve(std::size_t more);
   std::size_t size() const { return size_; }
 
  private:
@@ -80,8 +80,29 @@ class SlotIndex {
     return {salted % kShards, salted & ~kLocationMask};
   }
 
+  void InsertEntry(std::size_t shard, Entry entry);
+
   std::array<Table, kShards> tables_;
   std::size_t size_ = 0;
+};
+
+// Inserts many entries with few cache misses, by collecting those of each table. They may be
+// missing from the index until the filler is destroyed.
+class SlotIndex::Filler {
+ public:
+  // Makes room for about `expected` further entries.
+  Filler(SlotIndex& index, std::size_t expected);
+  ~Filler();
+  Filler(const Filler&) = delete;
+  Filler& operator=(const Filler&) = delete;
+
+  void Insert(std::uint64_t hash, Location location);
+
+ private:
+  void Flush(std::size_t shard);
+
+  SlotIndex& index_;
+  std::array<std::vector<Entry>, kShards> collected_;
 };
 
 }  // namespace holdfast::core

@@ -56,6 +56,20 @@ TEST_F(SlotIndexTest, FindsEachInEveryShard) {
   EXPECT_EQ(index_.size(), 640U);
 }
 
+TEST_F(SlotIndexTest, AFillerInsertsEverythingEvenIfItExpectedLess) {
+  constexpr std::uint64_t kCount = 300'000;  // Tables are filled both early and at the end.
+  {
+    SlotIndex::Filler filler(index_, kCount / 3);
+    for (std::uint64_t i = 1; i <= kCount; ++i) {
+      filler.Insert(i, i);
+    }
+  }
+  EXPECT_EQ(index_.size(), kCount);
+  for (std::uint64_t i = 1; i <= kCount; ++i) {
+    ASSERT_EQ(index_.Find(i, [&](auto location) { return location == i; }), i);
+  }
+}
+
 // Few different hashes make long runs of entries, which also wrap around the end of a table.
 TEST_F(SlotIndexTest, AgreesWithAListWhileEntriesComeAndGo) {
   for (const std::uint64_t hashes : {50U, 100'000U}) {
@@ -73,7 +87,7 @@ TEST_F(SlotIndexTest, AgreesWithAListWhileEntriesComeAndGo) {
         live.pop_back();
       }
     }
-    index_.Reserve(10'000);
+    { const SlotIndex::Filler makes_room(index_, 10'000); }
     for (const Slot slot : live) {
       ASSERT_EQ(Find(slab_[slot].name, slab_[slot].hash), slot);
       index_.Erase(slab_[slot].hash, slot);

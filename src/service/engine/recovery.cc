@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <functional>
 #include <utility>
+#include <vector>
 
 #include "common/base/log.h"
 #include "common/base/planted.h"
@@ -100,22 +101,69 @@ Result<Recovered> LoadNewest(journal::SnapshotStore& store, const OpenJournal& o
   return Combine(LoadState(store, 0, load).value(), open_journal({}));
 }
 
-// Applies the entries after the snapshot. The next ones are read meanwhile.
-Status ReplayJournal(Recovered& recovered, std::launch launch) {
-  const auto read_ahead = [&](std::uint64_t index) {
-    return std::async(launch, &journal::FileJournal::Read, recovered.journal.get(), index,
-                      kReadBytes);
-  };
-  Replayer replayer(*recovered.machine);
-  for (auto next = read_ahead(recovered.snapshot.index + 1);;) {
-    const Result<std::vector<journal::Entry>> entries = next.get();
-    if (!entries.ok() || entries->empty()) {
-      return entries.ok() ? Status() : entries.error();
+Status ApplyNext(core::Machine& machine, const core::Batch& batch, core::Applied& applied) {
+  if (batch.time < machine.now() || batch.epoch < machine.epoch() ||
+      batch.time - machine.now() > core::kTimeStepMax) {
+    return Error{ErrorCode::kCorrupt, "a batch does not follow the previous batch", {}, {}};
+  }
+  machine.Apply(batch, applied);
+  return {};
+}
+
+Error AtEntry(const Error& error, std::uint64_t index) {
+  return error.WithContext("entry " + std::to_string(index));
+}
+
+// Reads a journal's batches, in pieces.
+class JournalBatches {
+ public:
+  JournalBatches(const journal::Journal& journal, std::uint64_t first_index)
+      : journal_(journal), next_index_(first_index) {}
+
+  // Returns the next batches, and none at the end.
+  Result<std::vector<core::Batch>> Read() {
+    // Decoded commands take several times the space of their entries.
+    constexpr std::size_t kPieceBytes = kReadBytes / 4;
+    std::vector<core::Batch> batches;
+    while (batches.empty() && next_index_ <= journal_.Last().index) {
+      const Result<std::vector<journal::Entry>> entries = journal_.Read(next_index_, kPieceBytes);
+      if (!entries.ok()) {
+        return entries.error();
+      }
+      for (const journal::Entry& entry : *entries) {
+        Result<std::optional<core::Batch>> batch = assembler_.Add(entry);
+        if (!batch.ok()) {
+          return AtEntry(batch.error(), entry.index);
+        }
+        if (batch->has_value()) {
+          batches.push_back(std::move(**batch));
+        }
+        next_index_ = entry.index + 1;
+      }
     }
-    next = read_ahead(entries->back().index + 1);
-    for (const journal::Entry& entry : *entries) {
-      if (Status fed = replayer.Feed(entry); !fed.ok()) {
-        return fed.error().WithContext("entry " + std::to_string(entry.index));
+    return batches;
+  }
+
+ private:
+  const journal::Journal& journal_;
+  std::uint64_t next_index_;
+  BatchAssembler assembler_;
+};
+
+// Applies the entries after the snapshot. The next ones are read and decoded meanwhile.
+Status ReplayJournal(Recovered& recovered, std::launch launch) {
+  JournalBatches source(*recovered.journal, recovered.snapshot.index + 1);
+  const auto read_ahead = [&] { return std::async(launch, &JournalBatches::Read, &source); };
+  core::Applied applied;
+  for (auto next = read_ahead();;) {
+    const Result<std::vector<core::Batch>> batches = next.get();
+    if (!batches.ok() || batches->empty()) {
+      return batches.ok() ? Status() : batches.error();
+    }
+    next = read_ahead();
+    for (const core::Batch& batch : *batches) {
+      if (Status done = ApplyNext(*recovered.machine, batch, applied); !done.ok()) {
+        return AtEntry(done.error(), batch.index);
       }
     }
   }
@@ -152,35 +200,39 @@ Result<Recovered> Recover(storage::FileSystem& files, const std::string& directo
   return recovered;
 }
 
-Status Replayer::Feed(const journal::Entry& entry) {
-  completed_ = false;
+Result<std::optional<core::Batch>> BatchAssembler::Add(const journal::Entry& entry) {
   if (entry.fragment == 0 && !Planted(Bug::kAppliesIncomplete)) {
     bytes_.clear();
     next_fragment_ = 0;
   }
   if (entry.fragment != next_fragment_) {
-    return {};  // the rest of a run whose beginning is void
+    return std::optional<core::Batch>();  // the rest of a run whose beginning is void
   }
   bytes_ += entry.payload;
   ++next_fragment_;
   if (next_fragment_ < entry.fragments) {
-    return {};
+    return std::optional<core::Batch>();
   }
   Result<codec::DecodedBatch> decoded = codec::DecodeBatch(bytes_);
   if (!decoded.ok()) {
     return decoded.error();
   }
-  decoded->batch.index = entry.index;
-  if (decoded->batch.time < machine_.now() || decoded->batch.epoch < machine_.epoch() ||
-      decoded->batch.time - machine_.now() > core::kTimeStepMax) {
-    return Error{ErrorCode::kCorrupt, "a batch does not follow the previous batch", {}, {}};
-  }
-  batch_ = std::move(decoded->batch);
-  machine_.Apply(batch_, applied_);
-  completed_ = true;
   bytes_.clear();
   next_fragment_ = 0;
-  return {};
+  decoded->batch.index = entry.index;
+  return std::optional(std::move(decoded->batch));
+}
+
+Status Replayer::Feed(const journal::Entry& entry) {
+  completed_ = false;
+  Result<std::optional<core::Batch>> batch = assembler_.Add(entry);
+  if (!batch.ok() || !batch->has_value()) {
+    return batch.ok() ? Status() : batch.error();
+  }
+  batch_ = std::move(**batch);
+  Status done = ApplyNext(machine_, batch_, applied_);
+  completed_ = done.ok();
+  return done;
 }
 
 }  // namespace holdfast::engine

@@ -3,6 +3,7 @@
 
 #include <future>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "common/storage/file_system.h"
@@ -42,8 +43,20 @@ struct Recovered {
 Result<Recovered> Recover(storage::FileSystem& files, const std::string& directory,
                           const journal::FileJournalOptions& options, const LoadOptions& load = {});
 
-// Feeds log entries to a machine, in order: puts fragments together and applies whole batches. An
-// incomplete run of fragments is void when another batch begins after it.
+// Turns log entries into batches. An incomplete run of fragments is void when another batch begins
+// after it.
+class BatchAssembler {
+ public:
+  // Takes the next entry, and returns the batch that it completes, if any. The error is kCorrupt or
+  // kUnsupported if that batch does not decode.
+  Result<std::optional<core::Batch>> Add(const journal::Entry& entry);
+
+ private:
+  std::string bytes_;
+  std::uint32_t next_fragment_ = 0;
+};
+
+// Feeds log entries to a machine, in order, and applies whole batches.
 class Replayer {
  public:
   explicit Replayer(core::Machine& machine) : machine_(machine) {}
@@ -58,8 +71,7 @@ class Replayer {
 
  private:
   core::Machine& machine_;
-  std::string bytes_;
-  std::uint32_t next_fragment_ = 0;
+  BatchAssembler assembler_;
   bool completed_ = false;
   core::Batch batch_;
   core::Applied applied_;

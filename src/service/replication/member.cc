@@ -17,6 +17,8 @@ constexpr Duration kBackoffMin = Millis(20);
 constexpr Duration kBackoffMax = Millis(500);
 // Of an append: when etcd commits again, the standbys must hear the leader before they suspect it.
 constexpr Duration kAppendBackoffMax = Millis(100);
+constexpr Duration kHedgeInterval = Millis(50);
+constexpr std::size_t kHedgedBytesMax = std::size_t{64} << 10U;
 constexpr Duration kStandbyLooks = Millis(25);
 // A standby that was not run for this long knows nothing about the leader's silence.
 constexpr Duration kOwnPause = Millis(250);
@@ -197,7 +199,9 @@ void Member::OnAnswer(CallId id, const etcd::Answer& answer) {
   if (role_ == Role::kFailed || !CheckCluster(answer)) {
     return;
   }
-  if (id == main_.call) {
+  const bool is_hedge_result = std::holds_alternative<etcd::TxnResult>(answer) &&
+                               std::ranges::find(main_.hedges, id) != main_.hedges.end();
+  if (id == main_.call || is_hedge_result) {
     main_.call = 0;
     OnStep(answer);
   } else if (id == side_.call) {
@@ -269,6 +273,7 @@ void Member::Advance() {
       break;
     case Role::kLeading:
       RefuseIfSilent();
+      HedgeAppend();
       DriveLeader();
       break;
     case Role::kTakingOver:
@@ -305,7 +310,7 @@ void Member::ConsiderTakeover() {
   }
 }
 
-// The main lane: one call at a time, sent again until it is answered. What is sent is made from
+// The main lane: one step at a time, sent again until it is answered. What is sent is made from
 // what this node knows, so sending again is always right; appends and takeovers keep their bytes.
 void Member::Begin(Step step) {
   main_ = {.step = step, .began_at = now_};
@@ -322,12 +327,15 @@ void Member::SendStep() {
   const int doublings = main_.step == Step::kProbe ? (tries + 1) / 2
                         : tries % 2 == 0           ? 0
                                                    : (tries + 3) / 4;
-  // An etcd that has been slow of late gets more time at once.
-  const Duration first =
-      std::clamp(main_.step == Step::kAppend ? 4 * rhythm_.commit_time : Duration::zero(),
-                 options_.append_timeout, options_.call_timeout);
-  host_.Send(main_.call, TxnOf(main_.step),
-             std::min(first * (1 << std::min(doublings, 10)), options_.append_timeout_max));
+  host_.Send(
+      main_.call, TxnOf(main_.step),
+      std::min(FirstTimeout() * (1 << std::min(doublings, 10)), options_.append_timeout_max));
+}
+
+// An etcd that has been slow of late gets more time at once.
+Duration Member::FirstTimeout() const {
+  return std::clamp(main_.step == Step::kAppend ? 4 * rhythm_.commit_time : Duration::zero(),
+                    options_.append_timeout, options_.call_timeout);
 }
 
 // The limit counts entries, what matters are bytes: of small ones more are asked for, so that a
@@ -349,6 +357,26 @@ void Member::Again() {
   main_.backoff = std::clamp(main_.backoff * 2, kBackoffMin,
                              main_.step == Step::kAppend ? kAppendBackoffMax : kBackoffMax);
   main_.retry_at = now_ + main_.backoff;
+  if (main_.step == Step::kAppend && !main_.hedge_at.has_value()) {
+    main_.hedge_at = main_.retry_at + kHedgeInterval;
+  }
+}
+
+// Until an etcd member notices that its leader is dead, it forwards appends to that leader, and
+// they are lost without a response. Only a send after that moment can succeed, so the append is
+// sent often. The regular tries keep their timeouts, because etcd may only be slow. For the same
+// reason, hedges are limited to small entries and to about the duration of an election.
+void Member::HedgeAppend() {
+  if (!main_.hedge_at.has_value() || refusing_ ||
+      leading_->batch->entry().payload.size() > kHedgedBytesMax) {
+    return;
+  }
+  if (now_ >= *main_.hedge_at) {
+    main_.hedge_at = now_ + std::max(kHedgeInterval, rhythm_.commit_time);
+    main_.hedges.push_back(next_call_++);
+    host_.Send(main_.hedges.back(), TxnOf(Step::kAppend), FirstTimeout());
+  }
+  WakeAt(*main_.hedge_at);
 }
 
 void Member::OnStep(const etcd::Answer& answer) {

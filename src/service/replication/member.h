@@ -251,6 +251,8 @@ class Member {
   void OnChore(const etcd::Answer& answer);
   void PlanNextList(const std::vector<etcd::KeyValue>& slots);
   void Again();
+  void HedgeAppend();
+  Duration FirstTimeout() const;
   void NoteFailure(const Error& error);
   void BecomeRole(Role role);
   void EndWatch();

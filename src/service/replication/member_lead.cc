@@ -133,7 +133,7 @@ void Member::SplitFiner(const Error& refusal) {
       "etcd rejects entries of this size, so larger batches will be split bytes={} error=\"{}\"",
       size, refusal.message);
   // A part of the batch is in the log, or an earlier send may be: members can have other limits.
-  if (leading_->batch->next > 0 || main_.tries > 1) {
+  if (leading_->batch->next > 0 || main_.tries > 1 || !main_.hedges.empty()) {
     Resign("etcd rejected an entry as too large");
     return;
   }

@@ -26,8 +26,8 @@ namespace etcd = journal::etcd;
 using CallId = std::uint64_t;
 using EtcdWatchId = std::uint64_t;
 
-// The steps of the main lane, which has one call to etcd at a time and retries it until it gets a
-// response.
+// The steps of the main lane, which has one transaction at a time and repeats it until etcd
+// responds.
 enum class Step : std::uint8_t {
   kNone,
   kReadRecords,
@@ -48,6 +48,9 @@ struct MainLane {
   BootTime retry_at{};
   int tries = 0;
   Duration backoff{};
+  // Further calls that carry the same append. A response to any of them ends the step.
+  std::vector<CallId> hedges = {};
+  std::optional<BootTime> hedge_at = {};  // It is set once a try of an append has failed.
 };
 
 // The steps of the background lane. Only a leader runs those other than the heartbeat.

@@ -41,7 +41,7 @@ TEST(CapacityBench, CarriesASmallLoadOverTheDeathOfEtcdsLeader) {
   for (const double figure :
        {figures.commits, figures.commit_seconds, figures.log_bytes, figures.etcd_fsyncs,
         figures.etcd_backend_commits, figures.etcd_client_bytes, figures.etcd_peer_bytes,
-        figures.waits, figures.cancelled_waits, figures.expired_leases,
+        figures.etcd_write.p99_ms, figures.waits, figures.cancelled_waits, figures.expired_leases,
         figures.machine_cpu_percent}) {
     EXPECT_GT(figure, 0) << text;
   }

@@ -7,6 +7,8 @@
 #include <fmt/core.h>
 #include <unistd.h>
 
+#include "tools/bench/etcd_probe.h"
+
 namespace holdfast::bench {
 namespace {
 
@@ -74,6 +76,10 @@ CapacityMeter::CapacityMeter(const ClusterServers* cluster)
   }
   processes_.push_back({"client", getpid(), {}, {}, 0});
   SampleAll();
+  etcd_probe_ =
+      std::jthread([this, endpoints = cluster_->EtcdEndpoints()](const std::stop_token& stop) {
+        etcd_write_ = ProbeEtcd(endpoints, stop);
+      });
 }
 
 void CapacityMeter::SampleProcesses() {
@@ -133,6 +139,9 @@ ClusterFigures CapacityMeter::Finish() {
     figures.processes.push_back({process.name, 100 * process.cpu.risen() / nanos,
                                  process.resident_most, process.written.risen()});
   }
+  etcd_probe_.request_stop();
+  etcd_probe_.join();
+  figures.etcd_write = etcd_write_;
   return figures;
 }
 

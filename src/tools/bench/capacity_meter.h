@@ -5,6 +5,7 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -45,6 +46,7 @@ struct ClusterFigures {
   double etcd_backend_commits = 0;
   double etcd_client_bytes = 0;  // received from clients
   double etcd_peer_bytes = 0;    // sent to other members
+  LatencySummary etcd_write;     // A separate client measures it; see ProbeEtcd.
   double machine_cpu_percent = 0;
   int cores = 1;
   std::vector<ProcessFigures> processes;  // etcd's, the nodes', and the client, which is this one
@@ -73,6 +75,7 @@ class CapacityMeter {
   void BeforeKill() { SampleAll(); }
   void AfterRestart(int member);
 
+  // It may be called only once.
   ClusterFigures Finish();
 
  private:
@@ -93,6 +96,8 @@ class CapacityMeter {
   std::vector<Process> processes_;
   Counters node_;
   Counters etcd_;
+  LatencySummary etcd_write_;  // It is set when `etcd_probe_` has ended.
+  std::jthread etcd_probe_;
 };
 
 }  // namespace holdfast::bench

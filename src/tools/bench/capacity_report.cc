@@ -52,6 +52,8 @@ Json OfFigures(const CapacityLoads& loads, const ClusterFigures& figures) {
       {"log_bytes_per_operation", PerOperation(loads, figures.log_bytes)},
       {"etcd_fsyncs_per_operation", PerOperation(loads, figures.etcd_fsyncs)},
       {"etcd_fsync_ms", figures.EtcdFsyncMs()},
+      {"etcd_write_p50_ms", figures.etcd_write.p50_ms},
+      {"etcd_write_p99_ms", figures.etcd_write.p99_ms},
       {"etcd_backend_commits_per_operation", PerOperation(loads, figures.etcd_backend_commits)},
       {"etcd_client_bytes_per_operation", PerOperation(loads, figures.etcd_client_bytes)},
       {"etcd_peer_bytes_per_operation", PerOperation(loads, figures.etcd_peer_bytes)},
@@ -127,6 +129,7 @@ std::string TextOfLoads(const CapacityReport& report) {
   text += LatencyLine("renew", uncontended.renew);
   text += LatencyLine("release", uncontended.release);
   text += LatencyLine("acquire, contended", contended.acquire);
+  text += LatencyLine("a write to etcd", report.figures.etcd_write);
   text += "p99 of an uncontended acquire in each 10 s, ms:";
   for (const LoadWindow& window : uncontended.windows) {
     text += fmt::format(" {:.0f}", window.acquire.p99_ms);

@@ -222,6 +222,14 @@ std::string ClusterServers::NodeEndpoint(int node) const {
   return Address(nodes_[Index(node)].port);
 }
 
+std::vector<std::string> ClusterServers::EtcdEndpoints() const {
+  std::vector<std::string> endpoints;
+  for (const Process& member : etcd_) {
+    endpoints.push_back(Address(member.port));
+  }
+  return endpoints;
+}
+
 std::optional<int> ClusterServers::EtcdLeader() const {
   for (int member = 0; member < kSize; ++member) {
     if (EtcdPid(member) == 0) {

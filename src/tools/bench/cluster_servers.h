@@ -41,6 +41,7 @@ class ClusterServers {
   Result<Metrics> NodeMetrics(int node) const;
   // HOST:PORT of its gRPC listener.
   std::string NodeEndpoint(int node) const;
+  std::vector<std::string> EtcdEndpoints() const;
   int EtcdPort(int member) const { return etcd_[Index(member)].port; }
   int RespPort(int node) const { return nodes_[Index(node)].resp_port; }
   // None while nobody leads, or who leads does not answer.

@@ -52,14 +52,21 @@ const etcd::Put* AppendOf(const etcd::Txn& txn) {
 
 void Cluster::Send(Node& node, engine::CallId id, const etcd::Txn& txn, Duration timeout) {
   const auto answered = std::make_shared<bool>(false);
-  const auto answer = [this, &node, id, answered, life = node.life](etcd::Answer&& given) {
+  const int at = node.etcd_member;
+  BootTime& newest_answered = node.etcd_answered[static_cast<std::size_t>(at)];
+  const BootTime sent_at = now();
+  const auto answer = [this, &node, &newest_answered, id, answered, sent_at,
+                       life = node.life](etcd::Answer&& given) {
     if (!std::exchange(*answered, true) && node.life == life) {
+      if (std::holds_alternative<etcd::TxnResult>(given)) {
+        newest_answered = std::max(newest_answered, sent_at);
+      }
       Deliver(node, [id, given = std::move(given)](Node& to) { to.member->OnAnswer(id, given); });
     }
   };
-  const int at = node.etcd_member;
-  const auto unknown = [answer, answered, &node, at] {
-    if (!*answered && node.etcd_member == at) {
+  // It chooses the next member as the real client does.
+  const auto unknown = [answer, answered, &node, &newest_answered, at, sent_at] {
+    if (!*answered && node.etcd_member == at && sent_at >= newest_answered) {
       node.etcd_member = (at + 1) % kEtcdMembers;
     }
     answer(etcd::Failure{etcd::Certainty::kUnknown,

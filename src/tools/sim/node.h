@@ -1,6 +1,7 @@
 // One node of a simulated cluster: its process (member and router), its disk and its clocks.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -95,6 +96,8 @@ class Node : public engine::MemberHost, public Clock, public engine::LeaderPort 
   std::unique_ptr<engine::RequestInterceptor> interceptor;
   engine::EngineOutput output;
   int etcd_member = number % kEtcdMembers;  // that it asks; the next one after a failure
+  // When the newest request was sent that each member of etcd has answered.
+  std::array<BootTime, kEtcdMembers> etcd_answered{};
   bool append_in_flight = false;
   engine::EtcdWatchId watch = 0;
   int watch_member = 0;

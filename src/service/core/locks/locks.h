@@ -33,6 +33,8 @@ namespace holdfast::core {
 // Returns a refusal that names the limit which was reached, and its value.
 Refused RefusalAtLimit(RefusalCode code, const char* limit, std::uint64_t value);
 
+struct Batch;
+
 class Locks final : public Part {
  public:
   static constexpr std::uint32_t kFirstLevel = LockMessages::kFirstLevel;
@@ -50,6 +52,9 @@ class Locks final : public Part {
   Done Run(Context& context, const Origin& from, const Detach& command);
   Done Run(Context& context, const Origin& from, const RecoverState& command);
   Status Admit(NamespaceId id, const Acquire& command) const;
+
+  // Starts to fetch the memory that the batch will need. No result depends on it.
+  void Prefetch(const Batch& batch) const;
 
   // Every waiter is detached.
   void OnEpochStart(Context& context) override;

@@ -190,23 +190,25 @@ void Namespaces::AddPromises(Promises& promises) const {
   }
 }
 
-Slot Namespaces::TenantOf(NamespaceId id, std::string_view principal) {
+Slot Namespaces::FindTenant(NamespaceId id, std::string_view principal) const {
   if (recent_tenant_ != kNoSlot && recent_namespace_ == id &&
       tenants_[recent_tenant_].principal == principal) {
     return recent_tenant_;
   }
-  TenantKey key{id, std::string(principal)};
-  Slot slot = kNoSlot;
-  if (const auto found = tenant_by_key_.find(key); found != tenant_by_key_.end()) {
-    slot = found->second;
-  } else {
+  const auto found = tenant_by_key_.find(TenantKey{id, std::string(principal)});
+  return found == tenant_by_key_.end() ? kNoSlot : found->second;
+}
+
+Slot Namespaces::TenantOf(NamespaceId id, std::string_view principal) {
+  Slot slot = FindTenant(id, principal);
+  if (slot == kNoSlot) {
     if (tenant_by_key_.size() >= kTenantsMax) {
       return kNoSlot;
     }
     slot = tenants_.Add();
     tenants_[slot].principal = std::string(principal);
     tenants_[slot].name_space = id;
-    tenant_by_key_.emplace(std::move(key), slot);
+    tenant_by_key_.emplace(TenantKey{id, std::string(principal)}, slot);
   }
   recent_namespace_ = id;
   recent_tenant_ = slot;

@@ -98,6 +98,8 @@ class Namespaces final : public Part {
 
   // Finds or makes; kNoSlot when the table of tenants is full.
   Slot TenantOf(NamespaceId id, std::string_view principal);
+  // Returns kNoSlot if the tenant does not exist.
+  Slot FindTenant(NamespaceId id, std::string_view principal) const;
   Tenant& TenantAt(Slot slot) { return tenants_[slot]; }
   const Tenant& TenantAt(Slot slot) const { return tenants_[slot]; }
   // Returns a copy of the principal of every tenant, by its slot.

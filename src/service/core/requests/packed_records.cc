@@ -14,7 +14,6 @@ namespace {
 // With the zero that ends a string, a block is exactly one of the allocator's sizes.
 constexpr unsigned kOffsetBits = 13;
 constexpr std::size_t kBlockBytesMax = (std::size_t{1} << kOffsetBits) - 1;
-constexpr std::size_t kUnindexedMax = 64;
 
 // Every packed record begins with this, as it is in memory.
 struct [[gnu::packed]] FixedFields {
@@ -120,20 +119,14 @@ void PackedRecords::Push(Queue& queue, const Record& record) {
     blocks_[queue.blocks.back()].growing.reserve(kBlockBytesMax);
   }
   std::string& bytes = blocks_[queue.blocks.back()].growing;
-  if (unindexed_.size() == kUnindexedMax) {
-    EndPushes();
+  const SlotIndex::Location location = LocationOf(queue.blocks.back(), bytes.size());
+  if (filler_.has_value()) {
+    filler_->Insert(record.hash, location);
+  } else {
+    index_.Insert(record.hash, location);
   }
-  index_.Prefetch(record.hash);
-  unindexed_.emplace_back(record.hash, LocationOf(queue.blocks.back(), bytes.size()));
   bytes += packed_.bytes();
   ++queue.pushed;
-}
-
-void PackedRecords::EndPushes() {
-  for (const auto& [hash, location] : unindexed_) {
-    index_.Insert(hash, location);
-  }
-  unindexed_.clear();
 }
 
 void PackedRecords::Seal(Block& block) const {
@@ -154,7 +147,7 @@ Timestamp PackedRecords::FirstExpiry(const Queue& queue) const {
 }
 
 void PackedRecords::Pop(Queue& queue, Record& out) {
-  HF_CHECK(unindexed_.empty(), "the pushes have ended");
+  HF_CHECK(!filler_.has_value(), "the load has ended");
   const std::string_view front = FrontOf(queue);
   const std::string_view rest = Unpack(front, out);
   index_.Erase(HashOfRequest(out.tenant, out.request_id),
@@ -172,7 +165,7 @@ void PackedRecords::Pop(Queue& queue, Record& out) {
 
 bool PackedRecords::Find(std::uint64_t hash, Slot tenant, std::string_view request_id,
                          Record& out) const {
-  HF_CHECK(unindexed_.empty(), "the pushes have ended");
+  HF_CHECK(!filler_.has_value(), "the load has ended");
   return index_.Find(hash, [&](SlotIndex::Location location) {
     const Block& block = blocks_[static_cast<Slot>(location >> kOffsetBits)];
     Unpack(block.bytes().substr(location & kBlockBytesMax), out);

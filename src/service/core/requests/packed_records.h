@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -49,16 +50,16 @@ class PackedRecords {
 
   void ShareBlocksThrough(BlockSharer sharer) { sharer_ = std::move(sharer); }
 
-  // Prepares for about this many further records.
-  void Reserve(std::size_t more) { index_.Reserve(more); }
-  // The record must be final, and have its hash. After the last of a series of pushes, call
-  // EndPushes before any other method.
+  // Speeds up the pushes of about `count` records. Only Push may be called until EndLoad.
+  void BeginLoad(std::size_t count) { filler_.emplace(index_, count); }
+  void EndLoad() { filler_.reset(); }
+  // The record must be final, and have its hash.
   void Push(Queue& queue, const Record& record);
-  void EndPushes();
   // Removes the oldest record, and unpacks it into `out`. The queue must not be empty.
   void Pop(Queue& queue, Record& out);
   // The queue must not be empty.
   Timestamp FirstExpiry(const Queue& queue) const;
+  void Prefetch(std::uint64_t hash) const { index_.Prefetch(hash); }
   // Unpacks the record of this request into `out`. Returns false if there is none.
   bool Find(std::uint64_t hash, Slot tenant, std::string_view request_id, Record& out) const;
   Copy CopyOf(const Queue& queue) const;
@@ -78,8 +79,7 @@ class PackedRecords {
 
   Slab<Block> blocks_;
   SlotIndex index_;  // A location is the slot of a block and an offset in it.
-  // These hashes and locations enter the index a little later, so that their cache misses overlap.
-  std::vector<std::pair<std::uint64_t, SlotIndex::Location>> unindexed_;
+  std::optional<SlotIndex::Filler> filler_;
   BlockSharer sharer_;
   ByteWriter packed_;  // It is a member so that packing allocates nothing.
 };

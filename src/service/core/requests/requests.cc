@@ -71,7 +71,6 @@ void Requests::OnBatchEnd(Context& /*context*/) {
     }
   }
   with_new_records_.clear();
-  packed_.EndPushes();
 }
 
 void Requests::PackNewRecords(Ages& ages) {

@@ -44,6 +44,10 @@ class Requests final : public Part {
   // the end of the batch that decides it. For a final record, the slot may be that of a copy, which
   // must not be changed. It is valid until the next call of Find, or until records are forgotten.
   Slot Find(Slot tenant, std::string_view request_id) const;
+  // Starts to fetch the memory that Find will need.
+  void Prefetch(Slot tenant, std::string_view request_id) const {
+    packed_.Prefetch(HashOfRequest(tenant, request_id));
+  }
   Record& At(Slot slot) { return slot == kUnpackedSlot ? unpacked_ : records_[slot]; }
   const Record& At(Slot slot) const { return slot == kUnpackedSlot ? unpacked_ : records_[slot]; }
 

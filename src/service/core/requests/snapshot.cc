@@ -16,6 +16,12 @@ static_assert(kStoredIdBytesMax >= kRequestIdBytesMax);
 // The count of records in a damaged snapshot must not take much memory.
 constexpr std::uint64_t kReservedMax = 4'000'000;
 
+// A restart calls this millions of times, but g++ stops inlining in a large translation unit.
+[[gnu::flatten]] void ReadRecord(ArchiveReader& reader, std::string& principal, Record& record) {
+  reader(principal, record.request_id, record.fingerprint, record.kind, record.code, record.token,
+         record.capability, record.waiter, record.sequence, record.canceller, record.expires_at);
+}
+
 }  // namespace
 
 // Namespaces in order of their ids; in each, records oldest first, then clients most idle first. A
@@ -130,10 +136,9 @@ Requests::SlotsByPosition Requests::LoadRecords(ArchiveReader& reader, Namespace
   SlotsByPosition slots;
   std::string principal;
   Record record;
-  packed_.Reserve(std::min(count, kReservedMax));
+  packed_.BeginLoad(std::min(count, kReservedMax));
   for (std::uint64_t position = 0; position < count; ++position) {
-    reader(principal, record.request_id, record.fingerprint, record.kind, record.code, record.token,
-           record.capability, record.waiter, record.sequence, record.canceller, record.expires_at);
+    ReadRecord(reader, principal, record);
     record.tenant = reader.ok() ? namespaces_.TenantOf(id, principal) : kNoSlot;
     if (record.tenant == kNoSlot || record.request_id.size() > kStoredIdBytesMax) {
       reader.Fail();
@@ -152,7 +157,7 @@ Requests::SlotsByPosition Requests::LoadRecords(ArchiveReader& reader, Namespace
     PushBack<Record, &Record::by_age>(records_, ages.records, slot);
     slots.emplace(position, slot);
   }
-  packed_.EndPushes();
+  packed_.EndLoad();
   return slots;
 }
 

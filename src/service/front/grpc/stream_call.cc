@@ -1,6 +1,5 @@
 #include "service/front/grpc/stream_call.h"
 
-#include <cstddef>
 #include <deque>
 #include <memory>
 #include <optional>
@@ -22,20 +21,15 @@ namespace {
 constexpr std::size_t kResultFrameBytes = std::size_t{1}
                                           << 20U;  // well below a client's default limit of 4 MiB
 
-// Room for a frame with one operation or result. The arena then allocates nothing for it.
-constexpr std::size_t kFirstBlockBytes = 768;
-
 // A frame that was read. Operations that are answered at once stay in it until they are.
 struct InFrame {
-  alignas(std::max_align_t) char first_block[kFirstBlockBytes];
-  google::protobuf::Arena arena{first_block, kFirstBlockBytes};
+  google::protobuf::Arena arena;
   v1::OperationFrame* frame = google::protobuf::Arena::CreateMessage<v1::OperationFrame>(&arena);
 };
 
 // A frame that is being filled with results.
 struct OutFrame {
-  alignas(std::max_align_t) char first_block[kFirstBlockBytes];
-  google::protobuf::Arena arena{first_block, kFirstBlockBytes};
+  google::protobuf::Arena arena;
   v1::ResultFrame* frame = google::protobuf::Arena::CreateMessage<v1::ResultFrame>(&arena);
   std::size_t bytes = 0;
 

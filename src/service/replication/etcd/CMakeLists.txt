@@ -9,3 +9,8 @@ holdfast_module(etcd
   DEPS base etcd_stubs grpc replication tls
   LIBS fmt::fmt
   TESTS convert_test.cc login_test.cc versions_test.cc)
+
+holdfast_test(holdfast_etcd_client_test
+  SOURCES client_test.cc
+  DEPS etcd process
+  LABELS integration)

@@ -1,5 +1,7 @@
 #include "service/replication/etcd/client.h"
 
+#include <algorithm>
+#include <array>
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
@@ -57,6 +59,7 @@ struct TxnCall : Tag {
   GrpcClient* client = nullptr;
   std::uint64_t id = 0;
   std::size_t endpoint = 0;
+  std::uint64_t number = 0;  // Calls are numbered in the order in which they are sent.
   grpc::ClientContext context;
   pb::TxnResponse response;
   grpc::Status status;
@@ -155,6 +158,7 @@ class GrpcClient : public Client {
     call->reader = pb::KV::NewStub(channels_[call->endpoint])
                        ->PrepareAsyncTxn(&call->context, RequestOf(txn), queue_);
     call->reader->StartCall();
+    call->number = ++calls_sent_;
     calls_.insert(call.get());
     open_calls_.Add();
     TxnCall* tag = call.release();
@@ -235,10 +239,15 @@ class GrpcClient : public Client {
   }
 
   void OnTxn(TxnCall& call) {
+    std::uint64_t& last_answered = last_answered_[call.endpoint];
     if (call.status.ok()) {
+      last_answered = std::max(last_answered, call.number);
       handlers_.on_answer(call.id, ResultOf(std::move(call.response)));
     } else if (!Closing()) {
-      Failed(call.endpoint, call.status);
+      // A call that was lost in an election times out when its endpoint already works again.
+      if (call.number > last_answered) {
+        Failed(call.endpoint, call.status);
+      }
       handlers_.on_answer(call.id, FailureOf(Explained(call.status), options_.tls,
                                              !options_.files.certificate.empty()));
     }
@@ -499,7 +508,11 @@ class GrpcClient : public Client {
   std::atomic<std::uint64_t> failed_{0};  // endpoints, a bit each, since the last Health
   std::uint64_t leader_term_ = 0;         // only Health
 
+  // The number of the newest call that each endpoint has answered. Only the queue's thread uses it.
+  std::array<std::uint64_t, kEndpointsMax> last_answered_{};
+
   std::mutex mutex_;
+  std::uint64_t calls_sent_ = 0;
   std::set<TxnCall*> calls_;
   WatchCall* watch_ = nullptr;  // the one that counts
   LoginCall* login_ = nullptr;

@@ -1,6 +1,6 @@
 // The gRPC shell around the replicated journal: carries its transactions and its watch to an etcd
 // cluster, over one completion queue. It decides nothing but which endpoint to ask: the first that
-// works, and the next one after each failure.
+// works, and the next one after each failure, unless that endpoint has answered a later request.
 #pragma once
 
 #include <functional>
