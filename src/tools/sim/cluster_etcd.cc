@@ -48,6 +48,21 @@ const etcd::Put* AppendOf(const etcd::Txn& txn) {
   return nullptr;
 }
 
+// Returns etcd's error if it rejects the transaction at once. A limit of 0 bytes means none.
+std::optional<etcd::Failure> RefusalOf(const etcd::Txn& txn, bool is_damaged,
+                                       std::size_t bytes_max) {
+  if (is_damaged) {
+    return etcd::Failure{etcd::Certainty::kFatal,
+                         Error{ErrorCode::kCorrupt, "corrupt cluster", {}, {}}};
+  }
+  const etcd::Put* append = AppendOf(txn);
+  if (append != nullptr && bytes_max > 0 && append->value.size() > bytes_max) {
+    return etcd::Failure{etcd::Certainty::kTooLarge,
+                         Error{ErrorCode::kUnavailable, "request is too large", {}, {}}};
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 void Cluster::Send(Node& node, engine::CallId id, const etcd::Txn& txn, Duration timeout) {
@@ -74,19 +89,8 @@ void Cluster::Send(Node& node, engine::CallId id, const etcd::Txn& txn, Duration
   };
   node.append_in_flight = node.append_in_flight || AppendOf(txn) != nullptr;
   scheduler_.In(timeout, unknown);
-  if (etcd_damaged_) {
-    scheduler_.In(Delay(), [answer] {
-      answer(etcd::Failure{etcd::Certainty::kFatal,
-                           Error{ErrorCode::kCorrupt, "corrupt cluster", {}, {}}});
-    });
-    return;
-  }
-  if (const etcd::Put* append = AppendOf(txn);
-      append != nullptr && etcd_bytes_max > 0 && append->value.size() > etcd_bytes_max) {
-    scheduler_.In(Delay(), [answer] {
-      answer(etcd::Failure{etcd::Certainty::kTooLarge,
-                           Error{ErrorCode::kUnavailable, "request is too large", {}, {}}});
-    });
+  if (const auto refusal = RefusalOf(txn, etcd_damaged_, etcd_bytes_max); refusal.has_value()) {
+    scheduler_.In(Delay(), [answer, refusal] { answer(*refusal); });
     return;
   }
   if (now() < node.cut_off_until) {
