@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 
 #include "common/storage/testing/simulated_file_system.h"
+#include "service/codec/batch_codec.h"
 #include "service/engine/shadow.h"
 #include "service/journal/layout.h"
 
@@ -16,16 +17,15 @@ class LoadStateTest : public testing::TestWithParam<std::launch> {
  protected:
   // The snapshot has more than one piece.
   LoadStateTest() {
-    core::Batch batch{.index = 7, .commands = {}};
     for (int i = 0; i < 600; ++i) {
       core::Acquire acquire;
       acquire.resource = acquire.request_id = std::to_string(i);
       acquire.value = std::string(1000, 'v');
       acquire.metadata = {{"k", std::string(1000, 'm')}};
-      batch.commands.push_back({"p", "default", std::move(acquire)});
+      batch_.commands.push_back({"p", "default", std::move(acquire)});
     }
     core::Applied applied;
-    machine_.Apply(batch, applied);
+    machine_.Apply(batch_, applied);
     machine_.Save([this](std::string_view piece) { payload_ += piece; });
     EXPECT_TRUE(files_.CreateDirectory("data").ok());
   }
@@ -36,6 +36,30 @@ class LoadStateTest : public testing::TestWithParam<std::launch> {
   }
   Result<LoadedState> Load() { return LoadState(store_, 7, {.launch = GetParam()}); }
 
+  // Appends the batch as seven fragments, which recovery reads in several pieces. Returns the
+  // journal.
+  std::unique_ptr<journal::FileJournal> AppendBatch() {
+    ByteWriter encoded;
+    codec::EncodeBatch(batch_, 1, encoded);
+    std::unique_ptr<journal::FileJournal> log =
+        journal::FileJournal::Open(files_, "data", {}, {}).value();
+    const std::size_t size = encoded.size() / 7 + 1;
+    for (std::uint32_t i = 0; i < 7; ++i) {
+      Append(*log, i, 7, encoded.bytes().substr(i * size, size));
+    }
+    return log;
+  }
+  static void Append(journal::Journal& log, std::uint32_t fragment, std::uint32_t fragments,
+                     std::string payload) {
+    EXPECT_TRUE(log.Append({{.index = log.Last().index + 1,
+                             .previous_hash = log.Last().hash,
+                             .fragment = fragment,
+                             .fragments = fragments,
+                             .payload = std::move(payload)}})
+                    .ok());
+  }
+
+  core::Batch batch_{.index = 7, .commands = {}};
   storage::SimulatedFileSystem files_;
   journal::SnapshotStore store_{files_, "data"};
   core::Machine machine_;
@@ -78,6 +102,20 @@ TEST_P(LoadStateTest, ARecoveryChangesNoFileIfTheSnapshotIsFromANewerRelease) {
   EXPECT_EQ(Recover(files_, "data", {}, {.launch = GetParam()}).error().code,
             ErrorCode::kUnsupported);
   EXPECT_TRUE(files_.Open(left_over, true).ok());
+}
+
+TEST_P(LoadStateTest, ARecoveryJoinsFragmentsAndIgnoresAnIncompleteLastBatch) {
+  Append(*AppendBatch(), 0, 2, "the first half");
+  const Recovered recovered = Recover(files_, "data", {}, {.launch = GetParam()}).value();
+  EXPECT_EQ(recovered.machine->Digest(), machine_.Digest());
+  EXPECT_EQ(recovered.journal->Last().index, 8U);
+}
+
+TEST_P(LoadStateTest, ARecoveryNamesTheEntryThatDoesNotDecode) {
+  Append(*AppendBatch(), 0, 1, "\x01");
+  const Error error = Recover(files_, "data", {}, {.launch = GetParam()}).error();
+  EXPECT_EQ(error.code, ErrorCode::kCorrupt);
+  EXPECT_NE(error.message.find("entry 8"), std::string::npos) << error.message;
 }
 
 INSTANTIATE_TEST_SUITE_P(Launch, LoadStateTest,
