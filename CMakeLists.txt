@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(holdfast VERSION 0.1.0 LANGUAGES CXX)
+project(holdfast VERSION 0.2.0 LANGUAGES CXX)
 
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
@@ -71,7 +71,7 @@ add_folders(common json/reader fetch)
 add_folders(dynamodb values expression keyspace items protocol server)
 add_folders(orders core store aws api server admin)
 add_folders(tools load bench orders_bench demo/orders)
-add_folders(programs bench dynamodb orders)
+add_folders(programs bench dynamodb orders launcher)
 
 # Test doubles and simulators, which no installed program links.
 add_folders(common storage/testing)

@@ -82,6 +82,17 @@ function(holdfast_module name)
   endif()
 endfunction()
 
+if(NOT HOLDFAST_CLIENT_ONLY)
+  set(commit_source "${PROJECT_BINARY_DIR}/commit.cc")
+  add_custom_target(holdfast_find_commit
+    COMMAND "${CMAKE_COMMAND}" "-DSOURCE_DIR=${PROJECT_SOURCE_DIR}" "-DOUTPUT=${commit_source}"
+            -P "${CMAKE_CURRENT_LIST_DIR}/HoldfastCommit.cmake"
+    BYPRODUCTS "${commit_source}"
+    COMMENT "Looking up the commit"
+    VERBATIM)
+  add_library(holdfast_commit OBJECT "${commit_source}")
+endif()
+
 function(holdfast_program name)
   cmake_parse_arguments(PARSE_ARGV 1 arg "" "" "SOURCES;DEPS;LIBS")
   if(arg_UNPARSED_ARGUMENTS)
@@ -91,7 +102,7 @@ function(holdfast_program name)
   add_executable(${name} ${arg_SOURCES})
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
   holdfast_unite(${name} ${arg_SOURCES})
-  _holdfast_configure(${name} PRIVATE DEPS ${arg_DEPS} LIBS ${arg_LIBS})
+  _holdfast_configure(${name} PRIVATE DEPS commit ${arg_DEPS} LIBS ${arg_LIBS})
   _holdfast_precompile_for(${name} ${arg_DEPS} ${arg_LIBS})
   if(NOT HOLDFAST_SANITIZE AND NOT HOLDFAST_FUZZ)
     target_link_libraries(${name} PRIVATE PkgConfig::jemalloc)

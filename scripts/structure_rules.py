@@ -38,6 +38,7 @@ ARROWS: dict[str, str] = {
                          "tools/verify tools/quota_sim",
     "programs/bench": "common tools/bench tools/load programs/holdfast",
     "programs/dynamodb": "common dynamodb",
+    "programs/launcher": "",
     "programs/orders": "common orders tools/demo tools/load tools/orders_bench",
 }
 

@@ -12,6 +12,7 @@ holdfast_test(holdfast_integration_server_test
   DEPS server_fixture
   LIBS nlohmann_json::nlohmann_json
   LABELS integration threaded)
+target_compile_definitions(holdfast_integration_server_test PRIVATE HOLDFAST_VERSION="${PROJECT_VERSION}")
 holdfast_test(holdfast_integration_signals_test
   SOURCES signals_test.cc
   DEPS server_fixture

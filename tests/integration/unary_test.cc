@@ -209,7 +209,7 @@ TEST_F(UnaryTest, StatusAndFeatureLevel) {
   Acquire("a");
   v1::GetStatusResponse status;
   ASSERT_TRUE(Call(*admin_, &v1::Admin::Stub::GetStatus, v1::GetStatusRequest(), status).ok());
-  EXPECT_EQ(status.version(), "0.1.0");
+  EXPECT_EQ(status.version(), HOLDFAST_VERSION);
   EXPECT_EQ(status.role(), "leader");
   EXPECT_EQ(status.holds(), 1U);
   EXPECT_GE(status.fencing_token(), 1U);

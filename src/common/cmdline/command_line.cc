@@ -9,6 +9,7 @@
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
+#include "common/base/build_commit.h"
 #include "common/base/endpoints.h"
 #include "common/base/log.h"
 #include "common/base/value_text.h"
@@ -33,7 +34,7 @@ constexpr const char* kRootFooter =
     "  holdfast lock backup -- ./backup.sh               run a command under a lock\n\n"
     "`holdfast COMMAND --help` describes a command, with defaults in parentheses.\n"
     "The manual starts at docs/README.md, and docs/reference/cli.md describes `-o json`.\n"
-    "The Debian package installs both under /usr/share/doc/holdfast/.";
+    "Both are installed in share/doc/holdfast/, below /usr or the unpacked tarball.";
 
 constexpr int kPort = 7420;
 constexpr std::size_t kHelpWidth = 88;
@@ -439,7 +440,8 @@ CommandLine::CommandLine(const char* program, const char* purpose, const char* f
   root_->require_subcommand(1);
   root_->footer(footer);
   root_->set_help_flag("-h,--help", "Print this help and exit");
-  root_->set_version_flag("--version", HOLDFAST_VERSION);
+  root_->set_version_flag("--version", HOLDFAST_VERSION,
+                          "Print the version and the commit, and exit");
   root_->formatter(std::make_shared<HelpFormat>());
 }
 
@@ -533,7 +535,7 @@ int CommandLine::Run(int argc, const char* const* argv) {
     PrintRaw(app->help());
     return kDone;
   } catch (const CLI::CallForVersion&) {
-    PrintRaw(root_->get_name() + " " + HOLDFAST_VERSION + "\n");
+    PrintRaw(root_->get_name() + " " HOLDFAST_VERSION " (commit " + BuildCommit() + ")\n");
     return kDone;
   } catch (const CLI::ParseError& error) {
     return Refuse(InvalidArgument("", "", Explain(*root_, words, error.what())));

@@ -9,10 +9,3 @@ holdfast_module(api
   TESTS alarms_test.cc auth_test.cc convert_test.cc table_test.cc
   TEST_LABELS unit threaded)
 target_compile_definitions(holdfast_api PRIVATE HOLDFAST_VERSION="${PROJECT_VERSION}")
-# Of the last configuration: a commit alone does not build anything anew.
-execute_process(COMMAND git describe --always --dirty --exclude=*
-                WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}"
-                OUTPUT_VARIABLE HOLDFAST_BUILD OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
-target_sources(holdfast_api PRIVATE build_id.cc)
-set_source_files_properties(build_id.cc PROPERTIES COMPILE_DEFINITIONS
-                            "HOLDFAST_BUILD=\"${HOLDFAST_BUILD}\"")

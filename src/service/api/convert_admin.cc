@@ -2,10 +2,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/build_commit.h"
 #include "common/base/clock.h"
 #include "holdfast/v1/admin.pb.h"
 #include "service/api/alarms.h"
-#include "service/api/build_id.h"
 #include "service/api/fields.h"
 #include "service/engine/runner.h"
 #include "service/observe/audit.h"
@@ -420,7 +420,7 @@ void Complete(const Surroundings& server, const Caller& /*caller*/,
   const WallTime wall = server.clock.Wall();
   WriteDuration(server.telemetry.recommended_ttl_min(), *response.mutable_recommended_ttl_min());
   WriteTime(wall, *response.mutable_wall());
-  response.set_build(BuildId());
+  response.set_build(BuildCommit());
   response.set_problem(stats.accepting_writes ? "" : "the log cannot be written");
   if (server.is_agent) {
     response.set_role("agent");

@@ -493,7 +493,7 @@ class Program(harness.TestCase):
             self.assertIn(f"holdfast {verb}", answer.out)
             self.assertIn("Example:", answer.out)
             self.assertIn("Exit codes:", answer.out)
-        self.assertRegex(harness.run("--version").out, r"^holdfast \d+\.\d+\.\d+\n$")
+        self.assertRegex(harness.run("--version").out, r"^holdfast \d+\.\d+\.\d+ \(commit [\w-]+\)\n$")
 
 
 if __name__ == "__main__":

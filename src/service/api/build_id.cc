@@ -1,9 +1,0 @@
-#include "service/api/build_id.h"
-
-namespace holdfast::api {
-
-const char* BuildId() {
-  return HOLDFAST_BUILD;
-}
-
-}  // namespace holdfast::api
