@@ -231,7 +231,9 @@ std::string CompletionScript(const std::string& shell) {
            "  found=(\"${(@f)$(COMP_LINE=\"${(j: :)words[1,CURRENT]}\" holdfast __complete)}\")\n"
            "  [[ -n $found ]] && compadd -a found || _files\n"
            "}\n"
-           "compdef _holdfast holdfast\n";
+           // zsh runs an installed file as the body of the function, at the first completion.
+           "if [[ $funcstack[1] == _holdfast ]]; then _holdfast; else compdef _holdfast holdfast; "
+           "fi\n";
   }
   if (shell == "fish") {
     return "complete -c holdfast -a '(env COMP_LINE=(commandline -cp) holdfast __complete)'\n";

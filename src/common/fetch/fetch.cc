@@ -24,10 +24,19 @@ void InitializeCurl() {
   HF_CHECK(started == CURLE_OK, "libcurl can be initialized");
 }
 
-bool HasCaBundle(CURL* handle) {
-  const char* path = nullptr;
-  return curl_easy_getinfo(handle, CURLINFO_CAINFO, &path) == CURLE_OK && path != nullptr &&
-         access(path, R_OK) == 0;
+// Returns the file with the system's root certificates, or an empty string. libcurl knows only the
+// path on the distribution that it was built for, but the tarball takes it to other distributions.
+std::string FindCaBundle(CURL* handle) {
+  const char* built_in = nullptr;
+  curl_easy_getinfo(handle, CURLINFO_CAINFO, &built_in);
+  for (const char* path :
+       {built_in, "/etc/pki/tls/certs/ca-bundle.crt",
+        "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", "/etc/ssl/ca-bundle.pem"}) {
+    if (path != nullptr && access(path, R_OK) == 0) {
+      return path;
+    }
+  }
+  return "";
 }
 
 using Url = std::unique_ptr<CURLU, void (*)(CURLU*)>;
@@ -113,15 +122,16 @@ Transfer::Transfer(Request&& request) : request_(std::move(request)) {
   }
   // If a directory of CAs is configured as well, libcurl parses the whole CA bundle again for each
   // connection.
-  static const bool has_bundle = HasCaBundle(handle_);
-  if (has_bundle || !request_.trust.ca.empty()) {
+  static const std::string system_bundle = FindCaBundle(handle_);
+  const std::string& bundle = request_.trust.ca.empty() ? system_bundle : request_.trust.ca;
+  if (!bundle.empty()) {
     curl_easy_setopt(handle_, CURLOPT_CAPATH, nullptr);
   }
   if (!request_.trust.ca.empty()) {
     // By default libcurl keeps what it has read for a day, and would miss a replaced CA.
     curl_easy_setopt(handle_, CURLOPT_CA_CACHE_TIMEOUT, kCaCacheSeconds);
   }
-  SetUnlessEmpty(CURLOPT_CAINFO, request_.trust.ca);
+  SetUnlessEmpty(CURLOPT_CAINFO, bundle);
   SetUnlessEmpty(CURLOPT_SSLCERT, request_.trust.certificate);
   SetUnlessEmpty(CURLOPT_SSLKEY, request_.trust.key);
 }

@@ -9,6 +9,7 @@
 #include "common/base/errors.h"
 #include "common/base/text_file.h"
 #include "common/csv/cell.h"
+#include "common/process/program_path.h"
 #include "orders/admin/stock_import.h"
 #include "programs/orders/admin_flags.h"
 #include "programs/orders/commands.h"
@@ -197,6 +198,7 @@ Result<StockFile> LoadStockFile(ImportFlags& flags) {
                ? InvalidArgument("file", "a file that can be read", bytes.error().message)
                : bytes.error();
   }
+  cli::UseBundledEncodings();
   return ParseStockFile(*bytes, flags.file);
 }
 
