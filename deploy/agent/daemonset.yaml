@@ -1,4 +1,5 @@
 # kubectl apply -n holdfast -f deploy/agent/daemonset.yaml
+# Its namespace, and that of its clients, must allow hostPath volumes, which only the `privileged` profile does.
 # One agent on each node, for the cluster of deploy/kubernetes. It has no identity of its own: each pod
 # brings its token. A pod mounts the folder, not the socket, which is recreated at each start:
 #
@@ -24,7 +25,7 @@ spec:
       initContainers:
         # The kubelet makes both folders for root.
         - name: folders
-          image: holdfast
+          image: holdfast:0.2.0
           command: [chown, "7420", /run/holdfast, /var/lib/holdfast]
           securityContext:
             runAsUser: 0
@@ -34,7 +35,7 @@ spec:
             - {name: state, mountPath: /var/lib/holdfast}
       containers:
         - name: agent
-          image: holdfast
+          image: holdfast:0.2.0
           command: [holdfast, agent]
           args:
             - --sessions

@@ -18,9 +18,10 @@ spec:
         runAsNonRoot: true
         runAsUser: 7420
         fsGroup: 7420
+        seccompProfile: {type: RuntimeDefault}
       initContainers:
         - name: agent
-          image: holdfast
+          image: holdfast:0.2.0
           restartPolicy: Always
           command: [holdfast, agent]
           args:
@@ -42,16 +43,24 @@ spec:
             httpGet: {path: /healthz, port: metrics}
             periodSeconds: 10
             failureThreshold: 6
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: socket, mountPath: /run/holdfast}
             - {name: tls, mountPath: /etc/holdfast/tls, readOnly: true}
             - {name: token, mountPath: /etc/holdfast/token, readOnly: true}
       containers:
         - name: worker
-          image: holdfast
+          image: holdfast:0.2.0
           command: [sh, -c, "while sleep 5; do holdfast lock jobs/report -- date; done"]
           env:
             - {name: HOLDFAST_ENDPOINTS, value: "unix:/run/holdfast/agent.sock"}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: socket, mountPath: /run/holdfast}
       volumes:

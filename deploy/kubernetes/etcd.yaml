@@ -33,6 +33,7 @@ spec:
         runAsUser: 2379
         fsGroup: 2379
         fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -70,6 +71,10 @@ spec:
           resources:
             requests: {cpu: "1", memory: 2Gi}
             limits: {memory: 4Gi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/etcd}
   volumeClaimTemplates:

@@ -41,6 +41,7 @@ spec:
         runAsNonRoot: true
         runAsUser: 7420
         fsGroup: 7420
+        seccompProfile: {type: RuntimeDefault}
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:

@@ -1,7 +1,8 @@
 # kubectl apply -k deploy/kubernetes
-# Three Holdfast nodes over an etcd of their own, each in a zone of its own. Needs two images, made
-# from deploy/docker (Dockerfile, Dockerfile.etcd), and two secrets: `holdfast-tls` with tls.crt,
-# tls.key and ca.crt, and `holdfast-token` with the key `admin`, a bearer token of at least 16 bytes.
+# Three Holdfast nodes over an etcd of their own, each in a zone of its own. They need the image of the
+# release and that of deploy/docker/Dockerfile.etcd. Push both to your registry, and add its name below as `newName`.
+# They also need two secrets: `holdfast-tls` with tls.crt, tls.key and ca.crt, and `holdfast-token` with the key
+# `admin`, a bearer token of at least 16 bytes.
 # The certificate must be valid for both clients and servers, and have these names:
 #   *.holdfast.holdfast.svc        the nodes (POD.SERVICE.NAMESPACE.svc)
 #   holdfast-client                for clients in this namespace
@@ -18,6 +19,6 @@ configMapGenerator:
     files: [holdfast.toml]
 images:
   - name: holdfast
-    newTag: latest
+    newTag: 0.2.0
   - name: holdfast-etcd
-    newTag: latest
+    newTag: "3.4"

@@ -1,0 +1,65 @@
+{{/* The configuration file of the servers. A JSON string, list of strings or boolean is also valid TOML. */}}
+{{- define "holdfast.config" -}}
+{{- $tls := include "holdfast.tlsSecret" . -}}
+data_dir = "/var/lib/holdfast/data"
+listen = "0.0.0.0:7420"
+http_listen = "0.0.0.0:7422"
+insecure = {{ .Values.insecure }}
+{{- if .Values.server.resp }}
+resp_listen = "0.0.0.0:7421"
+resp_tls = {{ not (empty $tls) }}
+{{- end }}
+{{- if $tls }}
+
+[tls]
+cert = "/etc/holdfast/tls/tls.crt"
+key = "/etc/holdfast/tls/tls.key"
+{{- end }}
+{{- if eq .Values.mode "cluster" }}
+{{- $etcd := .Values.etcd }}
+
+[etcd]
+endpoints = {{ join "," $etcd.endpoints | toJson }}
+prefix = {{ $etcd.prefix | default (printf "/holdfast.%s.%s" .Release.Namespace (include "holdfast.name" .)) | toJson }}
+quota_bytes = {{ toJson $etcd.quotaBytes }}
+{{- if $etcd.tlsSecretName }}
+ca = "/etc/holdfast/etcd-tls/ca.crt"
+{{- end }}
+{{- if $etcd.clientCertificate }}
+cert = "/etc/holdfast/etcd-tls/tls.crt"
+key = "/etc/holdfast/etcd-tls/tls.key"
+{{- end }}
+{{- if $etcd.user }}
+user = {{ toJson $etcd.user }}
+password_file = "/etc/holdfast/etcd-password/password"
+{{- end }}
+
+[node]
+listen = "0.0.0.0:7430"
+{{- if $tls }}
+ca = "/etc/holdfast/tls/ca.crt"
+cert = "/etc/holdfast/tls/tls.crt"
+key = "/etc/holdfast/tls/tls.key"
+# The CA may also sign the certificates of other workloads, which must not be able to act as nodes.
+peers = {{ include "holdfast.host" . | toJson }}
+{{- end }}
+
+[ttl]
+failover = "2s"
+{{- end }}
+{{- range .Values.auth.identities }}
+
+[[identity]]
+token_file = {{ printf "/etc/holdfast/tokens/%s" .name | toJson }}
+{{- range $key, $value := omit . "allow" }}
+{{ $key }} = {{ toJson $value }}
+{{- end }}
+{{- if hasKey . "allow" }}
+allow = [
+  {{- range .allow }}
+  { prefix = {{ toJson .prefix }}, verbs = {{ toJson .verbs }} },
+  {{- end }}
+]
+{{- end }}
+{{- end }}
+{{- end -}}

@@ -1,0 +1,49 @@
+{{- /* Refuses combinations of values that values.schema.json cannot explain well. It renders nothing. */ -}}
+{{- $values := .Values }}
+{{- if include "holdfast.isServer" . }}
+  {{- if not (or $values.insecure (include "holdfast.tlsSecret" .)) }}
+    {{- fail "a server needs tls.secretName or tls.certManager.issuerRef; for a trial, set insecure=true" }}
+  {{- end }}
+  {{- if not (or $values.insecure $values.auth.identities) }}
+    {{- fail "a server needs auth.identities; for a trial, set insecure=true" }}
+  {{- end }}
+  {{- if ne (empty $values.auth.identities) (empty $values.auth.secretName) }}
+    {{- fail "set both auth.identities and auth.secretName, which is the secret with their tokens" }}
+  {{- end }}
+  {{- if and $values.tls.certManager.issuerRef (not $values.tls.certManager.issuerRef.name) }}
+    {{- fail "tls.certManager.issuerRef needs a name" }}
+  {{- end }}
+  {{- $names := list }}
+  {{- range $values.auth.identities }}
+    {{- $names = append $names .name }}
+  {{- end }}
+  {{- if and $values.serviceMonitor.enabled $names (not (has $values.serviceMonitor.identity $names)) }}
+    {{- fail (printf "serviceMonitor.identity is %s, which is not in auth.identities" $values.serviceMonitor.identity) }}
+  {{- end }}
+  {{- if hasKey $values.server.settings "tls.client_ca" }}
+    {{- fail "the chart does not support tls.client_ca, because its probes cannot present a certificate" }}
+  {{- end }}
+{{- else if not $values.agent.endpoints }}
+  {{- fail "an agent needs agent.endpoints" }}
+{{- end }}
+{{- if eq $values.mode "cluster" }}
+  {{- if not $values.etcd.endpoints }}
+    {{- fail "a cluster needs etcd.endpoints" }}
+  {{- end }}
+  {{- if and $values.etcd.clientCertificate (not $values.etcd.tlsSecretName) }}
+    {{- fail "etcd.clientCertificate needs etcd.tlsSecretName" }}
+  {{- end }}
+  {{- if ne (empty $values.etcd.user) (empty $values.etcd.passwordSecretName) }}
+    {{- fail "set both etcd.user and etcd.passwordSecretName" }}
+  {{- end }}
+{{- else if $values.etcd.endpoints }}
+  {{- fail "etcd.endpoints is used only with mode=cluster" }}
+{{- end }}
+{{- if ne $values.mode "sidecar" }}
+  {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "holdfast.name" .) }}
+    {{- $installed := get .spec.selector.matchLabels "app.kubernetes.io/component" }}
+    {{- if and $installed (ne $installed $values.mode) }}
+      {{- fail (printf "the mode cannot change from %s to %s, because fencing tokens would start again at 1" $installed $values.mode) }}
+    {{- end }}
+  {{- end }}
+{{- end }}

@@ -1,0 +1,135 @@
+{{- if include "holdfast.isServer" . }}
+{{- $name := include "holdfast.name" . }}
+{{- $tls := include "holdfast.tlsSecret" . }}
+{{- $scheme := empty $tls | ternary "HTTP" "HTTPS" }}
+{{- $cluster := eq .Values.mode "cluster" }}
+{{- $secrets := dict "tls" $tls "tokens" .Values.auth.secretName }}
+{{- if $cluster }}
+{{- $secrets = merge $secrets (dict "etcd-tls" .Values.etcd.tlsSecretName "etcd-password" .Values.etcd.passwordSecretName) }}
+{{- end }}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}
+  labels: {{- include "holdfast.labels" . | nindent 4 }}
+data:
+  holdfast.toml: |
+    {{- include "holdfast.config" . | nindent 4 }}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  labels: {{- include "holdfast.labels" . | nindent 4 }}
+spec:
+  serviceName: {{ $name }}-pods
+  replicas: {{ $cluster | ternary .Values.cluster.replicas 1 }}
+  # A node is not ready until the cluster has a leader, so none may wait for another to start.
+  podManagementPolicy: Parallel
+  minReadySeconds: 10
+  selector:
+    matchLabels: {{- include "holdfast.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "holdfast.podLabels" . | nindent 8 }}
+      {{- /* A server reads its settings only when it starts, so a change must replace the pods. */}}
+      annotations: {{ merge (dict "checksum/config" (include "holdfast.config" . | sha256sum)) .Values.podAnnotations | toJson }}
+    spec:
+      {{- include "holdfast.podSettings" . | nindent 6 }}
+      # On SIGTERM a leader hands over, and then waits for open calls for stop_timeout.
+      terminationGracePeriodSeconds: 30
+      securityContext:
+        fsGroup: 7420
+        fsGroupChangePolicy: OnRootMismatch
+      {{- if $cluster }}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: {{ quote .Values.cluster.topologyKey }}
+              labelSelector:
+                matchLabels: {{- include "holdfast.selector" . | nindent 18 }}
+      {{- end }}
+      containers:
+        - name: holdfast
+          {{- include "holdfast.image" . | nindent 10 }}
+          env:
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+          command: [holdfast, server]
+          args:
+            - --config=/etc/holdfast/config/holdfast.toml
+            {{- if $cluster }}
+            - --node=$(POD_NAME)
+            # Each node is in a zone of its own, because of the anti-affinity.
+            - --zone=$(POD_NAME)
+            - --set=node.address=$(POD_NAME).{{ include "holdfast.podDomain" . }}:7430
+            - --set=node.client_address=$(POD_NAME).{{ include "holdfast.podDomain" . }}:7420
+            {{- end }}
+            {{- range $key, $value := .Values.server.settings }}
+            {{- /* Helm reads numbers as floats, and only toJson prints a large one without an exponent. */}}
+            - {{ printf "--set=%s=%s" $key (kindIs "string" $value | ternary $value (toJson $value)) | quote }}
+            {{- end }}
+          ports:
+            - {name: grpc, containerPort: 7420}
+            {{- if .Values.server.resp }}
+            - {name: resp, containerPort: 7421}
+            {{- end }}
+            - {name: http, containerPort: 7422}
+            {{- if $cluster }}
+            - {name: peer, containerPort: 7430}
+            {{- end }}
+          # A server may need a while to load a large state.
+          startupProbe:
+            httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}}
+            periodSeconds: 1
+            failureThreshold: 300
+          readinessProbe:
+            httpGet: {path: /readyz, port: http, scheme: {{ $scheme }}}
+            periodSeconds: 2
+          livenessProbe:
+            httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}}
+            periodSeconds: 10
+            failureThreshold: 6
+          resources: {{ toJson .Values.server.resources }}
+          {{- include "holdfast.containerSecurity" . | nindent 10 }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/holdfast}
+            - {name: config, mountPath: /etc/holdfast/config, readOnly: true}
+            {{- range $volume, $secret := $secrets }}
+            {{- if $secret }}
+            - {name: {{ $volume }}, mountPath: /etc/holdfast/{{ $volume }}, readOnly: true}
+            {{- end }}
+            {{- end }}
+      volumes:
+        - name: config
+          configMap: {name: {{ $name }}}
+        {{- range $volume, $secret := $secrets }}
+        {{- if $secret }}
+        - name: {{ $volume }}
+          secret: {secretName: {{ quote $secret }}, defaultMode: 288}  # 0440
+        {{- end }}
+        {{- end }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.server.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ quote .Values.server.storage.size }}}
+{{- /* A budget for a single server could only allow its eviction, or block every drain of its machine. */}}
+{{- if $cluster }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ $name }}
+  labels: {{- include "holdfast.labels" . | nindent 4 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{- include "holdfast.selector" . | nindent 6 }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,119 @@
+# docs/operating/kubernetes.md explains how to install this chart.
+
+# What the release runs. It cannot be changed between single and cluster later.
+#   single   One server with a volume.
+#   cluster  Several nodes that store their log in an existing etcd.
+#   agent    An agent on each Kubernetes node, for the servers in agent.endpoints.
+#   sidecar  Nothing. A chart that depends on this one includes the agent in its own pods.
+mode: single
+
+# The name of the objects. By default it is the release's name, followed by "-holdfast" unless it contains that word.
+fullnameOverride: ""
+
+image:
+  # The image is in no public registry. Push it to yours, and name that repository here.
+  repository: holdfast
+  # By default, the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  # The names of the secrets with which the image is pulled.
+  pullSecrets: []
+
+# Lets servers run without TLS or without identities. Use it only for a trial.
+insecure: false
+
+# The certificate of the servers. Nodes also present it to each other.
+tls:
+  # An existing secret with tls.crt, tls.key and ca.crt.
+  secretName: ""
+  # Or an issuer with which cert-manager creates that secret, such as {name: internal-ca, kind: ClusterIssuer}.
+  # It must fill in ca.crt, as the CA issuer does and ACME issuers do not.
+  certManager:
+    issuerRef: {}
+    # Names that the certificate needs besides those within the cluster.
+    extraDnsNames: []
+    clusterDomain: cluster.local
+
+auth:
+  # An existing secret that has a key for each identity, with its tokens.
+  secretName: ""
+  # Each entry is an [[identity]] table of the server's configuration, without its token_file:
+  #   - {name: admin, role: admin}
+  #   - {name: billing, namespaces: [payments], allow: [{prefix: orders/, verbs: lock}]}
+  identities: []
+
+server:
+  # Also serves the Redis protocol, on port 7421. It uses TLS if the other ports do.
+  resp: false
+  # Further settings, such as {log_level: debug, ttl.recovery: 30s}. docs/reference/configuration.md lists them.
+  settings: {}
+  storage:
+    size: 10Gi
+    # By default, the cluster's default storage class.
+    className: ""
+  resources:
+    requests: {cpu: "1", memory: 1Gi}
+    limits: {memory: 4Gi}
+
+cluster:
+  replicas: 3
+  # No two nodes run where this label has the same value. In a Kubernetes cluster with fewer zones than nodes, use
+  # kubernetes.io/hostname.
+  topologyKey: topology.kubernetes.io/zone
+
+etcd:
+  # The members, each as HOST:PORT. A cluster needs at least one.
+  endpoints: []
+  # The prefix of the cluster's keys. By default it is /holdfast.NAMESPACE.NAME, so that releases can share an etcd.
+  prefix: ""
+  # This must equal --quota-backend-bytes of the members.
+  quotaBytes: 2GiB
+  # A secret with the ca.crt of etcd. Without it, connections to etcd do not use TLS.
+  tlsSecretName: ""
+  # Presents tls.crt and tls.key of that secret to etcd.
+  clientCertificate: false
+  # The user name for etcd, and a secret with the key `password`.
+  user: ""
+  passwordSecretName: ""
+
+agent:
+  # The servers, each as HOST:PORT. The modes agent and sidecar need at least one.
+  endpoints: []
+  # A secret with the ca.crt of the servers. Without it, the agent does not use TLS.
+  caSecretName: ""
+  # A secret with the agent's token, under the key tokenKey. Whoever can open the socket acts with that token.
+  # Without it, each client sends its own.
+  tokenSecretName: ""
+  tokenKey: token
+  # A ConfigMap with files of rate limit rules.
+  rulesConfigMap: ""
+  # Further flags of `holdfast agent`, such as [--region=eu].
+  extraArgs: []
+  # The DaemonSet puts its socket in the folder socket/ below this path, and its state in state/.
+  hostPath: /run/holdfast
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+
+# Limits who can connect to the pods. Each entry is a peer of a NetworkPolicy, and an empty list allows nobody.
+networkPolicy:
+  enabled: true
+  # Who may use the API of the servers. The default is every pod of the release's namespace.
+  clients:
+    - podSelector: {}
+  # Who else may connect to the port that serves /metrics, such as the namespace of Prometheus.
+  monitoring: []
+
+# Creates a ServiceMonitor for the Prometheus operator.
+serviceMonitor:
+  enabled: false
+  interval: 15s
+  # The labels by which your Prometheus selects it.
+  labels: {}
+  # The entry of auth.identities as which Prometheus reads the metrics of the servers.
+  identity: prometheus
+
+podAnnotations: {}
+podLabels: {}
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
