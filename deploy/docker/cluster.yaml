@@ -1,18 +1,16 @@
-# docker compose -f deploy/docker/cluster.yaml up --build
+# Load the image of the release first (docs/operating/containers.md), and then run:
+#   docker compose -f deploy/docker/cluster.yaml up --build
 # Three nodes over three etcd members on one machine: to try it out, not to survive its loss. Clients:
 # HOLDFAST_ENDPOINTS=127.0.0.1:7420,127.0.0.1:7520,127.0.0.1:7620
 # The flags of etcd are explained in docs/operating/cluster.md#configure-etcd.
 x-etcd: &etcd
   build:
-    context: ../..
-    dockerfile: deploy/docker/Dockerfile.etcd
-  image: holdfast-etcd
+    context: .
+    dockerfile: Dockerfile.etcd
+  image: holdfast-etcd:3.4
   restart: on-failure
 x-node: &node
-  build:
-    context: ../..
-    dockerfile: deploy/docker/Dockerfile
-  image: holdfast
+  image: holdfast:0.2.0
   depends_on: [etcd0, etcd1, etcd2]
   # stop_timeout of the server (5s), after the hand-over.
   stop_grace_period: 30s

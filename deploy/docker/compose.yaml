@@ -1,10 +1,8 @@
-# docker compose -f deploy/docker/compose.yaml up --build
+# Load the image of the release first (docs/operating/containers.md), and then run:
+#   docker compose -f deploy/docker/compose.yaml up
 services:
   holdfast:
-    build:
-      context: ../..
-      dockerfile: deploy/docker/Dockerfile
-    image: holdfast
+    image: holdfast:0.2.0
     # Inside of the container the server must listen to all addresses; `ports` lets only this machine
     # in. For others set up TLS and identities, and drop --insecure.
     command:

@@ -1,0 +1,93 @@
+#!/usr/bin/env python3
+"""Makes the files of a release from a finished build. `./dev release` builds the programs and then runs this."""
+
+import argparse
+import pathlib
+import shutil
+import sys
+import tempfile
+
+from release import image, tarball, versions
+from release.build import CHECKOUT, Build, ReleaseError, compress, run, sha256_of
+
+PARTS = ("tarball", "image", "debian", "chart", "clients")
+# Debian's Python has the packages that build the wheel.
+DEBIAN_PYTHON = "/usr/bin/python3"
+
+
+def write_debian_packages(build: Build, scratch: pathlib.Path, output: pathlib.Path) -> None:
+    run("env", f"SOURCE_DATE_EPOCH={build.seconds}", "cpack", "--config", build.folder / "CPackConfig.cmake",
+        "-B", scratch)
+    for package in scratch.glob("*.deb"):
+        shutil.copy(package, output)
+
+
+def write_chart(build: Build, output: pathlib.Path) -> None:
+    """A packaged chart is an archive of its folder, so this needs no Helm."""
+    archive = build.make_tar(CHECKOUT / "deploy/helm/holdfast", "holdfast")
+    (output / f"holdfast-{build.version}.tgz").write_bytes(compress(archive))
+
+
+def write_clients(build: Build, scratch: pathlib.Path, output: pathlib.Path) -> None:
+    """Packs copies of the libraries, so that no leftover of an earlier build gets in."""
+    leftovers = shutil.ignore_patterns("node_modules", "build", "dist", "*.tgz", "*.egg-info", "__pycache__")
+    for language in ("python", "typescript"):
+        shutil.copytree(CHECKOUT / "clients" / language, scratch / language, ignore=leftovers)
+    run("env", f"SOURCE_DATE_EPOCH={build.seconds}", DEBIAN_PYTHON, "-m", "build", "--no-isolation", "--outdir", output,
+        scratch / "python")
+    run("npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", cwd=scratch / "typescript")
+    run("npm", "pack", "--pack-destination", output, cwd=scratch / "typescript")
+    run(CHECKOUT / "clients/go/pack.py", scratch / "go")
+    name = f"holdfast-go-{build.version}"
+    (output / f"{name}.tar.gz").write_bytes(compress(build.make_tar(scratch / "go", name)))
+
+
+def make_release(build: Build, parts: list[str], scratch: pathlib.Path, output: pathlib.Path) -> None:
+    if problems := versions.find_mismatches(CHECKOUT, build.version):
+        raise ReleaseError("the versions differ:\n" + "\n".join(problems))
+    if "tarball" in parts or "image" in parts:
+        unpacked = scratch / "tarball"
+        packages = tarball.assemble(build, unpacked)
+        if "tarball" in parts:
+            tarball.write(build, unpacked, packages, output)
+        if "image" in parts:
+            image.write(build, unpacked, packages, scratch / "image", output)
+    if "debian" in parts:
+        write_debian_packages(build, scratch / "debian", output)
+    if "chart" in parts:
+        write_chart(build, output)
+    if "clients" in parts:
+        write_clients(build, scratch / "clients", output)
+    lines = [f"{sha256_of(path)}  {path.name}\n" for path in sorted(output.iterdir())]
+    (output / "SHA256SUMS").write_text("".join(lines), "utf-8")
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("build", type=pathlib.Path, help="the folder with the built programs")
+    parser.add_argument("output", type=pathlib.Path, help="the folder for the release, which must not exist yet")
+    parser.add_argument("--only", nargs="+", choices=PARTS, default=PARTS, help="make only these parts")
+    arguments = parser.parse_args()
+    try:
+        if arguments.output.exists():
+            raise ReleaseError(f"{arguments.output} already exists")
+        build = Build.read(arguments.build)
+        # The output appears only when it is complete.
+        with tempfile.TemporaryDirectory(prefix="release-", dir=arguments.output.resolve().parent) as folder:
+            staged = pathlib.Path(folder, "output")
+            staged.mkdir()
+            make_release(build, arguments.only, pathlib.Path(folder), staged)
+            staged.rename(arguments.output)
+    except (ReleaseError, OSError) as error:
+        print(f"make_release.py: {error}", file=sys.stderr)
+        return 1
+    print(f"Holdfast {build.version} (commit {build.commit}) is in {arguments.output}:")
+    for path in sorted(arguments.output.iterdir()):
+        print(f"{path.stat().st_size / 1e6:8.2f} MB  {path.name}")
+    if build.commit.endswith(("-dirty", "unknown")):
+        print("Do not publish these files, because they were not built from a clean commit.")
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,1 @@
+"""The parts of scripts/make_release.py. docs/internals/releasing.md describes what they produce."""

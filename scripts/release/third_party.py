@@ -1,0 +1,94 @@
+"""Finds out whose code an artifact contains, and writes their licences and the software bill of materials (SBOM)."""
+
+import dataclasses
+import json
+import pathlib
+import re
+import shutil
+import urllib.parse
+import uuid
+from collections.abc import Iterable
+
+from release.build import CHECKOUT, Build, ReleaseError, run
+
+# esbuild is a dependency of the console too, but none of its code is in the bundle.
+CONSOLE_LIBRARIES = ("preact", "uplot")
+NOTICE = """This folder has the copyright notices and licences of the third-party code in this release of Holdfast.
+The notices of Debian's packages refer to /usr/share/common-licenses, of which common-licenses/ is a copy.
+
+The libraries in lib/holdfast/ are Debian 12's, unchanged, and can be replaced. The launchers in bin/ are linked
+statically with glibc and libstdc++. `apt-get source NAME=VERSION` or https://snapshot.debian.org provides the sources
+of Debian's packages, and the npm registry provides those of the others.
+
+"""
+
+
+@dataclasses.dataclass(frozen=True, order=True)
+class Package:
+    name: str
+    version: str
+    purl: str  # The package URL, by which scanners look up vulnerabilities.
+    source: str  # The name and version of the source package, as NAME=VERSION.
+    licence: pathlib.Path
+
+
+def debian_package(name: str) -> Package:
+    fields = "${Package} ${Version} ${Architecture} ${source:Package} ${source:Version}"
+    name, version, architecture, source, source_version = run("dpkg-query", "-W", "-f", fields, name).split()
+    quote = urllib.parse.quote
+    purl = (f"pkg:deb/debian/{quote(name)}@{quote(version)}?arch={architecture}&distro=debian-12"
+            f"&upstream={quote(f'{source}@{source_version}')}")
+    return Package(name, version, purl, f"{source}={source_version}", pathlib.Path("/usr/share/doc", name, "copyright"))
+
+
+def owners_of(libraries: Iterable[pathlib.Path]) -> set[Package]:
+    """Returns the Debian packages that installed these shared libraries."""
+    # /lib is a link to /usr/lib, and dpkg knows each file by only one of its two paths.
+    rows = (line.partition(": ") for line in run("dpkg-query", "--search", "*.so.*").splitlines())
+    owners = {path.removeprefix("/usr"): package for package, _, path in rows}
+    paths = {str(path.resolve()).removeprefix("/usr") for path in libraries}
+    if unknown := paths - owners.keys():
+        raise ReleaseError(f"no Debian package has installed {sorted(unknown)}")
+    return {debian_package(name) for name in {owners[path] for path in paths}}
+
+
+def compiled_in(build: Build, bundled: set[Package]) -> set[Package]:
+    """Returns the libraries that are part of the programs themselves, and not among the bundled shared libraries."""
+    groups = re.findall(r"^# (?:server|stores):.*\n((?:.+\n)+)", (CHECKOUT / "scripts/packages.txt").read_text(), re.M)
+    sources = {package.source for package in bundled}
+    headers = [debian_package(name) for name in "".join(groups).split() if name.endswith("-dev")]
+    packages = {package for package in headers if package.source not in sources}
+    for name in CONSOLE_LIBRARIES:
+        folder = build.folder / "console/node_modules" / name
+        version = json.loads((folder / "package.json").read_text("utf-8"))["version"]
+        packages.add(Package(name, version, f"pkg:npm/{name}@{version}", f"{name}={version}", folder / "LICENSE"))
+    return packages
+
+
+def add_licences(folder: pathlib.Path, packages: set[Package]) -> None:
+    """Copies the licences into `folder`, and adds the packages to the list in its README."""
+    if not folder.exists():
+        shutil.copytree("/usr/share/common-licenses", folder / "common-licenses", symlinks=True)
+        (folder / "README").write_text(NOTICE, "utf-8")
+    with (folder / "README").open("a", encoding="utf-8") as notice:
+        for source, licence in sorted({package.source: package.licence for package in sorted(packages)}.items()):
+            shutil.copyfile(licence, folder / (source.partition("=")[0] + ".txt"))
+            notice.write(source + "\n")
+
+
+def make_sbom(build: Build, kind: str, packages: set[Package]) -> str:
+    """Returns a CycloneDX 1.5 document. `kind` is "application" or "container"."""
+    components = [{"type": "library", "bom-ref": package.purl, "name": package.name, "version": package.version,
+                   "purl": package.purl} for package in sorted(packages)]
+    identity = json.dumps([build.name, build.commit, kind, components])
+    return json.dumps({
+        "bomFormat": "CycloneDX",
+        "specVersion": "1.5",
+        "serialNumber": uuid.uuid5(uuid.NAMESPACE_URL, identity).urn,
+        "version": 1,
+        "metadata": {"timestamp": build.timestamp, "component": {
+            "type": kind, "bom-ref": "holdfast", "name": "holdfast", "version": build.version,
+            "properties": [{"name": "holdfast:commit", "value": build.commit}]}},
+        "components": [{"type": "operating-system", "name": "debian", "version": "12"}, *components],
+        "dependencies": [{"ref": "holdfast", "dependsOn": [package.purl for package in sorted(packages)]}],
+    }, indent=2) + "\n"
