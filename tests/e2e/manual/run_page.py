@@ -124,13 +124,18 @@ def isolate():
     return [*words, "sh", "-c", '"$@"; exit', "sh", sys.executable, with_loopback.__file__]
 
 
-def follow(page):
-    """Runs the text of a page, and raises an AssertionError at the first step that goes differently."""
+def make_script(page):
+    """Returns the steps of a page, and a bash script that runs them."""
     steps = parse(page)
     if not steps:
         raise AssertionError("the page has no commands")
     steps.append(Step(page.count("\n"), "wait_until '[ -z \"$(jobs -pr)\" ] # all background programs have ended'"))
-    script = PROLOGUE + "".join(f"printf '\\n\\036'\n{step.script}\n" for step in steps)
+    return steps, PROLOGUE + "".join(f"printf '\\n\\036'\n{step.script}\n" for step in steps)
+
+
+def follow(page):
+    """Runs the text of a page, and raises an AssertionError at the first step that goes differently."""
+    steps, script = make_script(page)
     with tempfile.TemporaryDirectory() as folder:
         scratch = pathlib.Path(folder)
         (scratch / "holdfast").mkdir()
@@ -150,7 +155,12 @@ def follow(page):
                                       timeout=PAGE_DEADLINE, check=False).returncode
             except subprocess.TimeoutExpired:
                 code = None
-        outputs = (scratch / "output").read_text("utf-8", "replace").split("\036")[1:]
+        compare(steps, (scratch / "output").read_text("utf-8", "replace"), code)
+
+
+def compare(steps, printed, code):
+    """Checks what the script of these steps has printed, and its exit code, which is None after a timeout."""
+    outputs = printed.split("\036")[1:]
     for number, (step, output) in enumerate(zip(steps, outputs), 1):
         print(f"--- line {step.line}\n{step.script.strip()}\n--- output\n{output.strip()}", flush=True)
         if code != 0 and number == len(outputs):

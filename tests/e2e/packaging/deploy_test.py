@@ -1,6 +1,5 @@
 """The Kubernetes base and the compose file of a cluster, read: no engine is needed."""
 
-import json
 import os
 import re
 import subprocess
@@ -9,6 +8,7 @@ import urllib.request
 
 from lib import agents
 from lib import harness
+from lib import release
 
 REPOSITORY = harness.REPOSITORY
 KUBERNETES = os.path.join(REPOSITORY, "deploy/kubernetes")
@@ -30,11 +30,8 @@ channel.unary_unary("/grpc.health.v1.Health/Check")(b"", timeout=30)
 
 
 def documents(path):
-    # Debian's Python has Debian's YAML parser.
-    convert = "import json, sys, yaml; json.dump(list(yaml.safe_load_all(sys.stdin)), sys.stdout)"
     with open(path, encoding="utf-8") as file:
-        return json.loads(subprocess.run(["/usr/bin/python3", "-c", convert], stdin=file,
-                                         stdout=subprocess.PIPE, check=True).stdout)
+        return release.yaml_documents(file.read())
 
 
 def flags_of(verb):
@@ -216,7 +213,9 @@ class Compose(Case):
         self.assertEqual(3, len(nodes))
         self.assertEqual(6, len(compose["services"]))
         for name, one in compose["services"].items():
-            self.assertTrue(os.path.isfile(os.path.join(REPOSITORY, one["build"]["dockerfile"])))
+            if name not in nodes:
+                build = os.path.join(os.path.dirname(COMPOSE), one["build"]["context"], one["build"]["dockerfile"])
+                self.assertTrue(os.path.isfile(build))
             for volume in one["volumes"]:
                 self.assertIn(volume.split(":")[0], compose["volumes"])
             for argument in one["command"]:

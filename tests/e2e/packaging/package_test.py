@@ -1,4 +1,4 @@
-"""The Debian package: made from this build tree, looked at, and (as root) installed, run and purged."""
+"""The Debian packages: made from this build tree, looked at, and (as root) installed, run and purged."""
 
 import glob
 import fcntl
@@ -14,20 +14,13 @@ import tarfile
 import tempfile
 import unittest
 
-from lib import harness
+from lib import harness, kubernetes, release
+from lib.release import output_of
 
 REPOSITORY = harness.REPOSITORY
 UNIT = "lib/systemd/system/holdfast.service"
 CONFIGURATION = "/etc/holdfast/holdfast.toml"
 STATE = "/var/lib/holdfast"
-
-
-def output_of(*words, **options):
-    done = subprocess.run(words, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                          check=False, **options)
-    if done.returncode != 0:
-        raise AssertionError(f"{shlex.join(words)}: exit {done.returncode}\n{done.stdout}")
-    return done.stdout
 
 
 def settings_of(unit):
@@ -37,21 +30,18 @@ def settings_of(unit):
     return dict(line.split("=", 1) for line in lines)
 
 
-def build_package(folder):
-    tree = os.path.dirname(harness.BINARY)
-    output_of("cpack", "--config", os.path.join(tree, "CPackConfig.cmake"), "-B", folder, timeout=300)
-    package, = glob.glob(os.path.join(folder, "holdfast_*.deb"))
-    return package
-
-
 PACKAGE = None
+STORES = ("holdfast-dynamodb", "holdfast-orders")
 
 
 def setUpModule():
     global PACKAGE
-    folder = tempfile.mkdtemp(prefix="holdfast-package-")
-    unittest.addModuleCleanup(shutil.rmtree, folder, ignore_errors=True)
-    PACKAGE = build_package(folder)
+    PACKAGE = str(release.only(release.files("debian"), "holdfast_*.deb"))
+
+
+def package_of(name):
+    package, = glob.glob(os.path.join(os.path.dirname(PACKAGE), f"{name}_*.deb"))
+    return package
 
 
 class Contents(harness.TestCase):
@@ -75,6 +65,11 @@ class Contents(harness.TestCase):
                            (CONFIGURATION[1:], 0o644), (UNIT, 0o644), ("lib/systemd/system/holdfast-agent.socket", 0o644),
                            ("etc/logrotate.d/holdfast", 0o644),
                            ("usr/share/man/man1/holdfast.1.gz", 0o644),
+                           ("usr/share/bash-completion/completions/holdfast", 0o644),
+                           ("usr/share/zsh/vendor-completions/_holdfast", 0o644),
+                           ("usr/share/fish/vendor_completions.d/holdfast.fish", 0o644),
+                           ("usr/share/holdfast/prometheus/alerts.yml", 0o644),
+                           ("usr/share/holdfast/grafana/holdfast.json", 0o644),
                            ("usr/share/holdfast/secure_cluster.py", 0o755),
                            ("usr/share/doc/holdfast/copyright", 0o644)):
             self.assertIn(name, members)
@@ -100,6 +95,8 @@ class Contents(harness.TestCase):
         self.assertIn("libcurl4", output_of("dpkg-deb", "--field", package, "Depends"))
         listing = output_of("dpkg-deb", "--contents", package)
         for name in ("bin/holdfast-orders", "share/man/man1/holdfast-orders.1.gz",
+                     "share/bash-completion/completions/holdfast-orders", "share/holdfast/prometheus/orders.yml",
+                     "share/holdfast/grafana/orders.json",
                      "share/doc/holdfast-orders/orders.openapi.yaml"):
             self.assertIn(f" ./usr/{name}\n", listing)
 
@@ -111,6 +108,9 @@ class Contents(harness.TestCase):
             package, = glob.glob(os.path.join(os.path.dirname(PACKAGE), f"{name}_*.deb"))
             listing = output_of("dpkg-deb", "--contents", package)
             self.assertEqual([page for page in pages if f" ./usr/share/doc/{name}/{page}\n" not in listing], [])
+
+    def test_lintian_finds_no_error_and_no_warning(self):
+        output_of("lintian", "--fail-on", "error,warning", PACKAGE, *map(package_of, STORES))
 
     def test_control_file(self):
         control = self.control("control")
@@ -125,9 +125,9 @@ class Contents(harness.TestCase):
         self.assertIn(version, built)
 
     def test_configuration_files(self):
-        inside = {os.path.join("/", os.path.relpath(os.path.join(folder, file), self.tree))
-                  for folder, _, files in os.walk(os.path.join(self.tree, "etc")) for file in files}
-        self.assertEqual(set(self.control("conffiles").split()), inside)
+        for package in (PACKAGE, *map(package_of, STORES)):
+            inside = re.findall(r"^-.* \.(/etc/.*)$", output_of("dpkg-deb", "--contents", package), re.M)
+            self.assertEqual(set(output_of("dpkg-deb", "--info", package, "conffiles").split()), set(inside))
 
     def test_the_configuration_is_accepted(self):
         printed = output_of(harness.BINARY, "server", "--config", self.tree + CONFIGURATION, "--print-config")
@@ -140,6 +140,19 @@ class Contents(harness.TestCase):
         printed = output_of(harness.BINARY, "server", "--config", self.path("all.toml"), "--print-config")
         for part in ('resp_listen = "127.0.0.1:', 'http_listen = "127.0.0.1:', "[[identity]]", "server.key"):
             self.assertIn(part, printed)
+
+    def test_the_examples_in_the_configuration_of_orders_are_accepted(self):
+        with open(os.path.join(REPOSITORY, "deploy/orders/orders.toml"), encoding="utf-8") as file:
+            everything = re.sub(r"^# (?=\w+ = |\[)", "", file.read(), flags=re.M)
+        with open(self.path("orders.toml"), "w", encoding="utf-8") as file:
+            file.write(re.sub(r"/(etc|var/lib)/holdfast-orders", self.folder, everything))
+        with open(self.path("checkout.token"), "w", encoding="ascii") as file:
+            file.write("the-token-of-the-checkout")
+        kubernetes.make_certificate(self.folder, "server")
+        service = harness.Daemon(self.path("orders.log"))
+        service.launch([harness.BINARY + "-orders", "serve", "--config", self.path("orders.toml"), "--events",
+                        self.path("events"), "--listen", f"127.0.0.1:{harness.free_port()}"], "listening on https")
+        self.assertEqual(service.stop(), 0)
 
     def test_maintainer_scripts(self):
         for name in ("postinst", "prerm", "postrm"):
@@ -172,8 +185,8 @@ class Contents(harness.TestCase):
         self.assertIn("NoSuchSetting", output_of("systemd-analyze", "verify", "--man=no", copy))
 
 
-def installed():
-    done = subprocess.run(["dpkg-query", "-W", "-f=${db:Status-Status}", "holdfast"], text=True,
+def installed(name="holdfast"):
+    done = subprocess.run(["dpkg-query", "-W", "-f=${db:Status-Status}", name], text=True,
                           stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, check=False)
     return done.stdout if done.returncode == 0 else ""
 
@@ -194,16 +207,27 @@ def traces():
     paths = ["/usr/bin/holdfast", "/usr/bin/holdfast-bench", "/etc/holdfast", "/etc/logrotate.d/holdfast", STATE,
              "/var/log/holdfast", "/usr/share/holdfast", "/usr/share/doc/holdfast", "/" + UNIT,
              "/etc/systemd/system/multi-user.target.wants/holdfast.service",
-             "/etc/systemd/system/holdfast.service"]
+             "/etc/systemd/system/holdfast.service", "/etc/default/holdfast-agent"]
+    paths += [f"{folder}/{name}" for name in STORES for folder in ("/etc", "/etc/default", "/usr/bin", "/var/lib")]
     found = [path for path in paths if os.path.lexists(path)]
-    found += [entry.pw_name for entry in pwd.getpwall() if entry.pw_name == "holdfast"]
+    found += [entry.pw_name for entry in pwd.getpwall() if entry.pw_name in ("holdfast", *STORES)]
     with open("/etc/group", encoding="utf-8") as file:
         found += [line for line in file if line.startswith("holdfast:")]
     return found
 
 
+def command_of(unit):
+    """Returns the command of an installed unit, with the variables of its file in /etc/default, and those."""
+    variables = {}
+    if "EnvironmentFile" in unit:
+        variables = {name: value.strip('"') for name, value in settings_of(unit["EnvironmentFile"][1:]).items()}
+    return shlex.split(re.sub(r"\$(\w+)", lambda name: variables[name[1]], unit["ExecStart"])), variables
+
+
 @unittest.skipUnless(os.geteuid() == 0, "installing needs root")
-class Installation(harness.TestCase):
+class OnThisMachine(harness.TestCase):
+    """Installs packages on this machine, unless it has a Holdfast, and removes every trace of them afterwards."""
+
     def setUp(self):
         super().setUp()
         # There is one such machine for all checkouts on it.
@@ -213,38 +237,42 @@ class Installation(harness.TestCase):
         if installed() or traces():
             self.skipTest(f"there is a Holdfast on this machine: {traces()}")
         self.addCleanup(self.purge)
-        dpkg("-i", PACKAGE)
         self.address = f"127.0.0.1:{harness.free_port()}"
-        self.process = None
 
     def purge(self):
-        if installed():
-            dpkg("--purge", "holdfast")
+        for name in ("holdfast", *STORES):
+            if installed(name):
+                dpkg("--purge", name)
+        for name in STORES:
+            shutil.rmtree("/var/lib/" + name, ignore_errors=True)
+            subprocess.run(["deluser", "--quiet", "--system", name], capture_output=True, check=False)
+
+    def run_unit(self, name, ready, *words):
+        """Starts the command of an installed unit, as its user and without privileges, as systemd would."""
+        unit = settings_of(f"/lib/systemd/system/{name}.service")
+        state = "/var/lib/" + unit["StateDirectory"]
+        user = pwd.getpwnam(unit.get("User", "nobody"))
+        if "DynamicUser" in unit:
+            state = self.path(name)
+            os.chmod(self.folder, 0o755)
+        os.makedirs(state, mode=int(unit["StateDirectoryMode"], 8), exist_ok=True)
+        os.chown(state, user.pw_uid, user.pw_gid)
+        command, variables = command_of(unit)
+        service = harness.Daemon(self.path(name + ".log"))
+        service.launch(["setpriv", f"--reuid={user.pw_uid}", f"--regid={user.pw_gid}", "--init-groups",
+                        "--no-new-privs", "--inh-caps=-all", "--bounding-set=-all",
+                        *(word.replace("${STATE_DIRECTORY}", state) for word in (*command, *words))],
+                       ready, variables, umask=int(unit["UMask"], 8), cwd="/")
+        self.addCleanup(service.kill)
+        return service
 
     def start(self):
-        """The command of the installed unit, as its user and without privileges, as systemd would."""
-        unit = settings_of("/" + UNIT)
-        self.assertEqual(unit["StateDirectory"], os.path.basename(STATE))
-        os.makedirs(STATE, mode=int(unit["StateDirectoryMode"], 8), exist_ok=True)
-        shutil.chown(STATE, unit["User"], unit["Group"])
-        command = shlex.split(unit["ExecStart"])
-        self.process = subprocess.Popen(
-            ["setpriv", f"--reuid={unit['User']}", f"--regid={unit['Group']}", "--init-groups",
-             "--no-new-privs", "--inh-caps=-all", "--bounding-set=-all", *command, "--listen", self.address],
-            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, umask=int(unit["UMask"], 8), cwd="/",
-            env=harness.clean_environment())
-        self.addCleanup(self.kill)
-        harness.wait_until(lambda: self.holdfast("status").code == 0, "the installed server answers")
-
-    def kill(self):
-        if self.process.poll() is None:
-            self.process.kill()
-        self.process.wait()
+        self.server = self.run_unit("holdfast", None, "--listen", self.address)
+        harness.wait_until(lambda: self.holdfast("status").code == 0, self.server.logged)
 
     def stop(self):
-        name = settings_of("/" + UNIT)["KillSignal"]
-        self.process.send_signal(getattr(signal, name))
-        self.assertEqual(self.process.wait(timeout=harness.DEADLINE), 0)
+        self.server.process.send_signal(getattr(signal, settings_of("/" + UNIT)["KillSignal"]))
+        self.assertEqual(self.server.process.wait(timeout=harness.DEADLINE), 0)
 
     def holdfast(self, *words):
         done = subprocess.run(["/usr/bin/holdfast", *words, "--endpoints", self.address, "-o", "json"],
@@ -252,7 +280,33 @@ class Installation(harness.TestCase):
                               env=harness.clean_environment(), timeout=harness.DEADLINE)
         return harness.Answer(done.returncode, done.stdout, done.stderr)
 
+
+class Installation(OnThisMachine):
+    def test_the_agent_starts_with_its_defaults(self):
+        dpkg("-i", PACKAGE)
+        self.assertEqual(output_of("systemd-analyze", "verify", "/lib/systemd/system/holdfast-agent.service"), "")
+        self.start()
+        socket = self.path("holdfast-agent/agent.sock")
+        self.run_unit("holdfast-agent", "agent is ready", "--socket", socket, "--endpoints", self.address)
+        self.assertIn("GRANTED", output_of("/usr/bin/holdfast", "acquire", "a", "--endpoints", "unix:" + socket))
+
+    def test_a_store_is_not_enabled_and_its_data_outlives_a_purge(self):
+        for name in STORES:
+            with self.subTest(name):
+                dpkg("-i", package_of(name))
+                self.assertEqual(output_of("systemd-analyze", "verify", "--man=no", name + ".service"), "")
+                self.assertEqual(glob.glob(f"/etc/systemd/system/*/{name}.service"), [])
+                # The default port may be in use, so this edits the file that an administrator would edit.
+                edited = "/etc/holdfast-orders/orders.toml" if name == "holdfast-orders" else "/etc/default/" + name
+                output_of("sed", "-i", "-E", f"s/127.0.0.1:[0-9]+/{self.address}/", edited)
+                service = self.run_unit(name, "listening on http://" + self.address)
+                self.assertEqual(service.stop(), 0)
+                self.assertIn("keeping the data", dpkg("--purge", name))
+                self.assertEqual(pwd.getpwuid(os.stat(f"/var/lib/{name}/data/CURRENT").st_uid).pw_name, name)
+                self.assertFalse(os.path.exists(edited))
+
     def test_from_installation_to_purge(self):
+        dpkg("-i", PACKAGE)
         self.assertEqual(output_of("systemd-analyze", "verify", "--man=no", "/" + UNIT), "")
         self.assertEqual(output_of("dpkg", "--verify", "holdfast"), "")
         self.assertEqual(pwd.getpwnam("holdfast").pw_dir, STATE)

@@ -1,0 +1,62 @@
+"""The variants of the Helm chart that the tests cover, and calls of Helm."""
+
+import json
+import pathlib
+import subprocess
+
+from lib import harness, kubernetes, release
+
+SECURE = {
+    "tls": {"secretName": "holdfast-tls"},
+    "auth": {"secretName": "holdfast-tokens", "identities": [
+        {"name": "admin", "role": "admin"},
+        {"name": "prometheus", "role": "reader"},
+        {"name": "billing", "namespaces": ["default"], "allow": [{"prefix": 'Orders/"é"/', "verbs": "lock"}]}]},
+}
+AGENT = {"endpoints": ["holdfast.locks.svc:7420"], "caSecretName": "holdfast-tls"}
+VARIANTS = {
+    "trial": {"insecure": True},
+    "single": {**SECURE, "server": {"resp": True, "settings": {"max_calls": 1000000, "ttl.recovery": "30s"}},
+               "image": {"repository": "registry.example/holdfast", "pullSecrets": ["registry"]},
+               "podLabels": {"team": "1"}, "podAnnotations": {"note": "a: b"}, "nodeSelector": {"disk": "fast"},
+               "tolerations": [{"key": "locks", "operator": "Exists"}], "networkPolicy": {"clients": []}},
+    "cluster": {**SECURE, "mode": "cluster",
+                "etcd": {"endpoints": ["etcd.locks.svc:2379"], "tlsSecretName": "etcd-tls", "clientCertificate": True,
+                         "user": "holdfast", "passwordSecretName": "etcd-password"},
+                "networkPolicy": {"monitoring": [{"namespaceSelector": {"matchLabels": {"name": "monitoring"}}}]}},
+    "agent": {"mode": "agent", "agent": AGENT},
+}
+SIDECAR = {"mode": "sidecar",
+           "agent": {**AGENT, "tokenSecretName": "holdfast-tokens", "tokenKey": "admin", "rulesConfigMap": "rules"}}
+
+
+def run(*words, values=None, env=None):
+    done = subprocess.run([kubernetes.program("helm"), *words, *(["--values", "-"] if values else [])],
+                          input=json.dumps(values), capture_output=True, text=True, check=False,
+                          env={"KUBECONFIG": "/nonexistent", "HOME": "/nonexistent", **(env or {})})
+    return harness.Answer(done.returncode, done.stdout, done.stderr)
+
+
+def render(chart, values, name="holdfast"):
+    answer = run("template", name, chart, "--namespace", "locks", values=values)
+    if answer.code != 0:
+        raise AssertionError(answer)
+    return release.yaml_documents(answer.out)
+
+
+def of_kind(objects, kind):
+    return [one for one in objects if one["kind"] == kind]
+
+
+def make_parent_chart(folder, chart):
+    """Returns a chart with the Deployment that the manual shows for the sidecar."""
+    parent = pathlib.Path(folder, "worker")
+    for name in ("charts", "templates"):
+        (parent / name).mkdir(parents=True)
+    (parent / "charts" / chart.name).write_bytes(chart.read_bytes())
+    (parent / "Chart.yaml").write_text(json.dumps({"apiVersion": "v2", "name": "worker", "version": "1.0.0",
+                                                   "dependencies": [{"name": "holdfast", "version": release.VERSION}]}))
+    page = (release.CHECKOUT / "docs/operating/kubernetes.md").read_text("utf-8")
+    (parent / "templates/worker.yaml").write_text(page.partition("```yaml\napiVersion: apps/v1\n")[2]
+                                                  .partition("```")[0] + "apiVersion: apps/v1\n")
+    return parent

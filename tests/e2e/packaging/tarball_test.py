@@ -1,0 +1,245 @@
+"""The portable tarball and its install script, in a root file system that has no shared library at all."""
+
+import functools
+import http.server
+import json
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import threading
+import time
+
+from lib import containers, harness, release
+from lib.release import CHECKOUT, PROGRAMS, VERSION, only, output_of
+from manual import run_page
+
+RELEASE = INSTALLED = ROOT = pathlib.Path()
+# The pages leave these blocks to this test, because the test of a page has no release.
+LEFT_TO_THIS_TEST = "<!-- not run: tests/e2e/packaging/tarball_test.py runs it -->\n"
+
+
+def setUpModule():
+    global RELEASE, INSTALLED, ROOT
+    RELEASE = release.files("tarball")
+    folder = release.module_folder()
+    INSTALLED, ROOT = folder / "prefix", folder / "root"
+    output_of("sh", RELEASE / "install.sh", "--prefix", INSTALLED)
+    # Two static programs stand in for the shell and the basic tools of some distribution.
+    for name in ("bin", "etc"):
+        (ROOT / name).mkdir(parents=True)
+    shutil.copy("/bin/busybox", ROOT / "bin")
+    shutil.copy("/bin/bash-static", ROOT / "bin/bash")
+    for applet in set(output_of("/bin/busybox", "--list").split()) - {"busybox"}:
+        (ROOT / "bin" / applet).symlink_to("busybox")
+
+
+class MinimalSystem(harness.TestCase):
+    def writable(self, name):
+        folder = pathlib.Path(self.path(name))
+        folder.mkdir()
+        folder.chmod(0o777)
+        return folder, "rw"
+
+    def follow(self, page):
+        """Runs a page as a user who is not root, in a folder with the files of the release. Returns the seconds."""
+        self.assertIn(LEFT_TO_THIS_TEST, page)
+        steps, script = run_page.make_script(page.replace(LEFT_TO_THIS_TEST, ""))
+        home = self.writable("home")
+        for path in RELEASE.iterdir():
+            (home[0] / path.name).symlink_to("/release/" + path.name)
+        container = containers.Container(
+            self, ROOT, ["bash", "-c", "cd; " + script], user="1000:1000", env=["PATH=/bin", "HOME=/home/a user"],
+            mounts={"/release": (RELEASE, "ro"), "/home/a user": home, "/tmp": self.writable("tmp")})
+        began = time.monotonic()
+        code = container.finish(run_page.PAGE_DEADLINE)
+        run_page.compare(steps, container.logged(), code)
+        return time.monotonic() - began
+
+    def test_the_quick_start_of_the_readme(self):
+        page = (CHECKOUT / "README.md").read_text("utf-8")
+        seconds = self.follow(page.partition("\n## Quick start\n")[2].partition("\n### ")[0])
+        print(f"from the tarball to a first lock: {seconds:.1f} s")
+
+    def test_the_install_page_and_the_first_tutorial(self):
+        install = (CHECKOUT / "docs/start/install.md").read_text("utf-8").partition("\n## Other ways")[0]
+        self.follow(install + (CHECKOUT / "docs/start/first-lock.md").read_text("utf-8"))
+
+    def test_all_programs_with_tls_and_dns(self):
+        """The root certificate is where Red Hat's systems have theirs, which Debian's libraries do not know."""
+        names = {"locks.test": "10.77.0.2", "orders.test": "10.77.0.3", "items.test": "10.77.0.4"}
+        network = containers.Network(self, names)
+        secrets = containers.make_certificates(pathlib.Path(self.path("secrets")), names)
+        (secrets / "token").write_text("a-token-of-an-administrator")
+        (secrets / "secure.toml").write_text(
+            '[tls]\ncert = "/secrets/tls.crt"\nkey = "/secrets/tls.key"\n'
+            '[[identity]]\nname = "admin"\nrole = "admin"\ntoken_file = "/secrets/token"\n')
+        (secrets / "stock.csv").write_bytes("sku;quantity;currency;note\nrope;3;EUR;für 5 €\n".encode("windows-1252"))
+
+        def start(address, ready, command):
+            mounts = {str(INSTALLED): (INSTALLED, "ro"), "/secrets": (secrets, "ro"), "/tmp": self.writable(address),
+                      "/etc/pki/tls/certs/ca-bundle.crt": (secrets / "ca.crt", "ro")}
+            env = [f"PATH={INSTALLED}/bin:/bin", "HOLDFAST_TOKEN_FILE=/secrets/token", "AWS_REGION=eu-west-1",
+                   "AWS_ACCESS_KEY_ID=id", "AWS_SECRET_ACCESS_KEY=secret"]
+            return containers.Container(self, ROOT, ["sh", "-c", command], env=env, mounts=mounts,
+                                        host=network.add_host(address)).start(ready)
+
+        start(names["locks.test"], "holdfast is ready",
+              "exec holdfast server --config /secrets/secure.toml --data-dir /tmp/data --listen 0.0.0.0:7420")
+        items = start(names["items.test"], "listening",
+                      "exec holdfast-dynamodb --data-dir /tmp/data --listen 0.0.0.0:8000 --access-key id:secret")
+        store = "--store dynamodb --endpoint http://items.test:8000"
+        start(names["orders.test"], "listening on", f"holdfast-orders setup {store} && "
+              f"exec holdfast-orders serve {store} --config /secrets/secure.toml --listen 0.0.0.0:7450")
+
+        locks = ("--endpoints", "locks.test:7420", "--tls")
+        self.assertEqual(items.output("holdfast", "lock", "a", *locks, "--", "sh", "-c", "echo $HOLDFAST_FENCE"),
+                         "1@a\n")
+        self.assertTrue(json.loads(items.output("holdfast", "doctor", *locks, "-o", "json"))["sound"])
+        items.output("holdfast", "bench", "locks", *locks, "--clients", "2", "--warm-up", "10ms", "--duration", "100ms")
+        for endpoint in ("10.77.0.2:7420", "unknown.test:7420"):  # The certificate has no IP address.
+            self.assertEqual(items.execute("holdfast", "status", "--endpoints", endpoint, "--tls", "--timeout",
+                                           "1s").code, 69, endpoint)
+        orders = ("--server", "https://orders.test:7450")
+        items.output("holdfast-orders", "import", "/secrets/stock.csv", "--encoding", "windows-1252", *orders)
+        self.assertIn("für 5 €", items.output("holdfast-orders", "export", *orders))
+
+
+class Launcher(harness.TestCase):
+    def test_every_program_has_the_version_and_the_commit(self):
+        expected = output_of(harness.BINARY, "--version").partition(" ")[2]
+        self.assertRegex(expected, rf"^{re.escape(VERSION)} \(commit [\w-]+\)\n$")
+        for program in PROGRAMS:
+            self.assertEqual(output_of(INSTALLED / "bin" / program, "--version").partition(" ")[2], expected)
+
+    def test_a_server_has_its_name_and_loads_no_library_of_the_system(self):
+        server = harness.Daemon(self.path("log"))
+        server.launch([INSTALLED / "bin/holdfast", "server", "--data-dir", self.path("data"), "--listen",
+                       f"127.0.0.1:{harness.free_port()}"], "holdfast is ready",
+                      {"LD_LIBRARY_PATH": "/usr/lib/" + output_of("gcc", "-print-multiarch").strip()})
+        self.addCleanup(server.kill)
+        process = pathlib.Path("/proc", str(server.process.pid))
+        self.assertEqual((process / "comm").read_text(), "holdfast\n")
+        libraries = set(re.findall(r" (/\S+\.so[.\d]*)$", (process / "maps").read_text(), re.M))
+        self.assertGreater(len(libraries), 20)
+        self.assertEqual([path for path in libraries if not path.startswith(str(INSTALLED))], [])
+        self.assertEqual(server.stop(), 0)
+
+    def test_the_command_of_a_lock_gets_only_the_variables_of_the_lock(self):
+        server = self.server()
+        printed = output_of(INSTALLED / "bin/holdfast", "lock", "a", "--endpoints", server.address, "--",
+                            "/usr/bin/env", env={"a.b": "c"})
+        self.assertEqual([line for line in printed.splitlines() if not line.startswith("HOLDFAST_")], ["a.b=c"])
+
+    def test_a_program_can_start_itself_again(self):
+        self.assertIn("assertions hold", output_of(INSTALLED / "bin/holdfast", "demo"))
+
+    def test_a_copy_says_what_it_lacks(self):
+        copy = shutil.copy(INSTALLED / "bin/holdfast", self.folder)
+        done = subprocess.run([copy, "--version"], capture_output=True, text=True, check=False)
+        self.assertEqual(done.returncode, 69)
+        self.assertIn("symbolic link instead of a copy", done.stderr)
+
+
+class Contents(harness.TestCase):
+    def test_each_command_is_in_the_man_page(self):
+        for program in ("holdfast-bench", "holdfast-dynamodb", "holdfast-orders"):
+            page = output_of("zcat", INSTALLED / f"share/man/man1/{program}.1.gz").replace("\\-", "-")
+            self.assertEqual(output_of("groff", "-man", "-ww", "-z", input=page), "")
+            usage = output_of(INSTALLED / "bin" / program, "--help")
+            names = re.findall(r"^  ([a-z-]+) (?=[A-Z]|  )", usage, re.M)
+            self.assertGreater(len(names), 2)
+            self.assertEqual([name for name in names if not re.search(rf"^\.B\w? .*{name}", page, re.M)], [], program)
+
+    def test_the_shells_find_the_completions(self):
+        env = {"PATH": f"{INSTALLED}/bin:/usr/bin", "HOME": self.folder, "XDG_DATA_DIRS": f"{INSTALLED}/share"}
+        for line, expected in (("holdfast acq", "acquire"), ("holdfast-orders reconc", "reconcile"),
+                               ("holdfast-dynamodb --mem", "--memory")):
+            program = line.split()[0]
+            self.assertEqual(output_of("fish", "-c", f"complete -C '{line}'", env=env).split(), [expected])
+            self.assertIn(f"-C '{program} __complete' {program}", output_of(
+                "bash", "-c", f". /usr/share/bash-completion/bash_completion; __load_completion {program}; complete -p",
+                env=env))
+            # This calls the function that zsh would call for the first Tab, and shows what it offers.
+            self.assertEqual(output_of("zsh", "-f", "-c", f"""
+                fpath=({INSTALLED}/share/zsh/site-functions $fpath); autoload -Uz compinit; compinit -D -u
+                compadd() {{ print -r -- ${{(P)2}} }}; words=({line}); CURRENT=2; $_comps[{program}]""", env=env),
+                             expected + "\n")
+
+    def test_it_has_the_guards_and_the_files_for_operators(self):
+        guards = output_of("git", "ls-files", "guards", cwd=CHECKOUT).split()
+        for name in (*guards, "prometheus/alerts.yml", "prometheus/orders.yml", "grafana/holdfast.json",
+                     "grafana/orders.json", "systemd/holdfast.toml", "../doc/holdfast/docs/README.md"):
+            self.assertTrue((INSTALLED / "share/holdfast" / name).is_file(), name)
+        units = list((INSTALLED / "share/holdfast/systemd").glob("*.service"))
+        self.assertEqual({re.search(r"^ExecStart=(\S+)", unit.read_text(), re.M)[1] for unit in units},
+                         set(PROGRAMS) - {"holdfast-bench"})
+
+    def test_the_sbom_and_the_licences_cover_every_library(self):
+        sbom = json.loads(only(RELEASE, f"*-{os.uname().machine}.cdx.json").read_text())
+        self.assertEqual((sbom["bomFormat"], sbom["metadata"]["component"]["version"]), ("CycloneDX", VERSION))
+        packages = {one["name"]: one for one in sbom["components"] if one["type"] == "library"}
+        self.assertLessEqual({"libboost1.81-dev", "libcli11-dev", "nlohmann-json3-dev", "preact", "uplot"}, set(packages))
+        debian = [name for name, one in packages.items() if one["purl"].startswith("pkg:deb/")]
+        shipped = {os.path.basename(path) for path in output_of("dpkg-query", "--listfiles", *debian).splitlines()}
+        bundled = {path.name for path in (INSTALLED / f"lib/holdfast-{VERSION}/lib/holdfast").glob("**/*.so*")}
+        self.assertIn("libc.so.6", bundled)
+        self.assertEqual(bundled - shipped, set())
+        licences = INSTALLED / "share/doc/holdfast/licenses"
+        for name in (*output_of("dpkg-query", "-W", "-f=${source:Package}\n", *debian).split(), "preact", "uplot"):
+            self.assertRegex((licences / f"{name}.txt").read_text("utf-8"), "(?i)copyright|licen[cs]e")
+
+
+class InstallScript(harness.TestCase):
+    def setUp(self):
+        super().setUp()
+        self.prefix = pathlib.Path(self.path("a prefix: $HOME's"))
+        self.source = pathlib.Path(self.path("source"))
+        self.source.mkdir()
+        self.tarball = pathlib.Path(shutil.copy(only(RELEASE, "holdfast-*-linux-*.tar.gz"), self.source))
+        self.sums = pathlib.Path(shutil.copy(RELEASE / "SHA256SUMS", self.source))
+
+    def install(self, *words):
+        done = subprocess.run(["sh", RELEASE / "install.sh", "--prefix", self.prefix, *words], capture_output=True,
+                              text=True, check=False, env={"PATH": "/usr/bin:/bin"})
+        return harness.Answer(done.returncode, done.stdout, done.stderr)
+
+    def assert_refused(self, answer, code, reason):
+        self.assertEqual(answer.code, code, answer)
+        self.assertIn(reason, answer.err)
+        self.assertEqual([path for path in self.prefix.rglob("*") if path.name != "lib"], [])
+
+    def test_a_damaged_tarball_installs_nothing(self):
+        with self.tarball.open("ab") as file:
+            file.write(b"\0")  # tar would still accept it.
+        self.assert_refused(self.install(self.source), 65, "does not match its checksum")
+
+    def test_a_missing_checksum_installs_nothing(self):
+        self.sums.write_text("")
+        self.assert_refused(self.install(self.source), 69, "does not list " + self.tarball.name)
+        self.sums.unlink()
+        self.assert_refused(self.install(self.source), 69, "cannot get SHA256SUMS")
+        self.assert_refused(self.install("--force"), 64, "no option --force")
+
+    def test_it_downloads_and_installs_again_while_a_server_runs(self):
+        handler = functools.partial(http.server.SimpleHTTPRequestHandler, directory=self.source)
+        web = self.enterContext(http.server.HTTPServer(("127.0.0.1", harness.free_port()), handler))
+        threading.Thread(target=web.serve_forever, daemon=True).start()
+        self.addCleanup(web.shutdown)
+        url = f"http://127.0.0.1:{web.server_port}/"
+        self.assert_refused(self.install(url + "other"), 69, "cannot get SHA256SUMS")
+        self.assertIn("not on your PATH", self.install(url).out)
+
+        server, address = harness.Daemon(self.path("log")), f"127.0.0.1:{harness.free_port()}"
+        holdfast = self.prefix / "bin/holdfast"
+        server.launch([holdfast, "server", "--data-dir", self.path("data"), "--listen", address], "holdfast is ready")
+        self.addCleanup(server.kill)
+        self.sums.write_text(self.sums.read_text().replace("\n", "\r\n"))  # As a mail or Windows may leave it.
+        self.assertEqual(self.install(self.tarball).code, 0)
+        self.assertIn("GRANTED", output_of(holdfast, "acquire", "a", "--endpoints", address))
+        self.assertEqual(os.listdir(self.prefix / "lib"), [f"holdfast-{VERSION}"])
+
+
+if __name__ == "__main__":
+    harness.main()

@@ -1,0 +1,166 @@
+"""Upgrades a cluster and its agents from release 98848d7 to the tarball, under load, in the order of the manual.
+
+`./dev release --test` runs this. It needs that release's program in HOLDFAST_PREVIOUS. The clients keep that release.
+"""
+
+import contextlib
+import http.client
+import itertools
+import json
+import os
+import signal
+import threading
+import time
+from unittest import mock
+
+from lib import agents, cluster, harness, release
+from lib.release import VERSION, output_of
+
+RATE, BURST = 100, 50
+PREVIOUS = CURRENT = ""
+
+
+def setUpModule():
+    global PREVIOUS, CURRENT
+    prefix = release.module_folder()
+    output_of("sh", release.files("tarball") / "install.sh", "--prefix", prefix)
+    PREVIOUS, CURRENT = os.environ["HOLDFAST_PREVIOUS"], str(prefix / "bin/holdfast")
+
+
+class Load(threading.Thread):
+    """Repeats an attempt, and records when each successful one began and ended, and its result."""
+
+    def __init__(self, attempt):
+        super().__init__()
+        self.attempt, self.successes, self.stopped = attempt, [], threading.Event()
+        self.start()
+
+    def run(self):
+        while not self.stopped.wait(0.002):
+            began = time.monotonic()
+            # An agent that restarts closes its connections, and its socket is gone for a moment.
+            with contextlib.suppress(OSError, http.client.HTTPException):
+                if result := self.attempt():
+                    self.successes.append((began, time.monotonic(), result))
+
+    def stop(self):
+        self.stopped.set()
+        self.join()
+
+    def longest_gap(self):
+        return max(later[1] - earlier[1] for earlier, later in itertools.pairwise(self.successes))
+
+
+def post(agent, target, **body):
+    with contextlib.closing(agents.Http(agent.path)) as connection:
+        connection.request("POST", target, json.dumps(body), {"Content-Type": "application/json"})
+        response = connection.getresponse()
+        return json.load(response) if response.status == 200 else {}
+
+
+def take_turn(agent):
+    """Acquires and releases the lock for which both agents compete, and returns its fencing token."""
+    grant = post(agent, "/v1/locks/acquire", resource="shared", ttl="5s", wait="5s")
+    if grant.get("outcome") != "GRANTED":
+        return None
+    post(agent, "/v1/locks/release", resource="shared", lease_id=grant["lease_id"])
+    return int(grant["fencing_token"])
+
+
+class RollingUpgrade(agents.TestCase):
+    def setUp(self):
+        super().setUp()
+        self.enterContext(mock.patch.object(harness, "BINARY", PREVIOUS))
+        self.cluster = cluster.Cluster()
+        self.addCleanup(self.cluster.close)
+        self.cluster.json("feature-level", "3")
+        self.cluster.json("namespace", "set", "default", "--lock-delay", "0s")
+        self.cluster.json("quota", "create", "api", "--rate", f"{RATE}/s", "--burst", str(BURST), "--regions", "eu,us")
+        self.agents = [self.agent(self.cluster.endpoints, "--region", region, "--state-dir", self.path(region),
+                                  "--http", f"127.0.0.1:{harness.free_port()}", name=region) for region in ("eu", "us")]
+
+    def start_load(self, attempt):
+        load = Load(attempt)
+        self.addCleanup(load.stop)
+        return load
+
+    def wait_for_progress(self, loads):
+        goals = [len(load.successes) + 100 for load in loads]
+        harness.wait_until(lambda: all(len(load.successes) >= goal for load, goal in zip(loads, goals)),
+                           lambda: f"{goals} in {[len(load.successes) for load in loads]}\n{self.cluster.logged()}")
+
+    def upgrade(self, process):
+        self.assertEqual(process.stop(), 0)
+        with mock.patch.object(harness, "BINARY", CURRENT):
+            process.start()
+
+    def test_nodes_then_agents_then_the_feature_level(self):
+        verify = harness.Background(["verify", "--endpoints", self.cluster.endpoints, "--duration", "10m", "--quiet",
+                                     "--clients", "4", "--history", self.path("history"), "-o", "json"])
+        self.addCleanup(verify.close)
+        holders = []
+        for number, endpoints in enumerate((self.cluster.endpoints, *(agent.address for agent in self.agents))):
+            holders.append(harness.Background(["lock", f"held/{number}", "--ttl", "15s", "--endpoints", endpoints, "--",
+                                               "sh", "-c", "echo $HOLDFAST_FENCING_TOKEN; exec tail -f /dev/null"]))
+            self.addCleanup(holders[-1].close)
+            holders[-1].wait_line(bool, "a grant")
+        turns = [self.start_load(lambda agent=agent: take_turn(agent)) for agent in self.agents]
+        quota = [self.start_load(lambda agent=agent: post(agent, "/v1/allow", pool="api")) for agent in self.agents]
+        self.wait_for_progress(turns + quota)
+
+        leader = self.cluster.wait_leader()
+        for number in sorted(range(3), key=lambda number: number == leader):
+            with mock.patch.object(harness, "BINARY", CURRENT):
+                self.assertNotEqual(self.cluster.run("feature-level", "5").code, 0, "an old node is still running")
+            self.upgrade(self.cluster.nodes[number])
+            harness.wait_until(lambda: (status := self.cluster.status(number)) and status["role"] in ("standby", "leader")
+                               and status["version"] == VERSION, self.cluster.logged)
+            self.wait_for_progress(turns + quota)
+        for agent in self.agents:
+            self.upgrade(agent)
+            self.wait_for_progress(turns + quota)
+        with mock.patch.object(harness, "BINARY", CURRENT):
+            self.cluster.json("feature-level", "5")
+            self.cluster.json("quota", "create", "users", "--mode", "central", "--per-key", "--rate", "1/h")
+        self.assertEqual([bool(post(agent, "/v1/allow", pool="users", key="a")) for agent in self.agents], [True, False])
+        self.wait_for_progress(turns + quota)
+
+        for load in turns + quota:
+            load.stop()
+        for number, holder in enumerate(holders):
+            self.assertIsNone(holder.process.poll(), f"holder {number} lost its lock")
+            self.assertEqual(self.cluster.json("describe", f"held/{number}")["holder"]["fencing_token"], holder.lines[0])
+            holder.send(signal.SIGTERM)
+            holder.wait()
+        verify.send(signal.SIGINT)
+        verify.wait()
+        report = self.cluster.json("verify", "--check", self.path("history"))
+        grants = self.assert_tokens_rise(turns)
+        admitted = self.assert_within_the_limit(quota)
+        print(f"\nverify: {report}\n{grants} grants through agents, at most {max(map(Load.longest_gap, turns)):.2f} s "
+              f"apart; {admitted} requests admitted, at most {max(map(Load.longest_gap, quota)):.2f} s apart")
+
+    def assert_tokens_rise(self, loads):
+        """A turn that began after another had ended must have a higher token."""
+        turns = sorted((success for load in loads for success in load.successes), key=lambda turn: turn[2])
+        self.assertEqual(len({token for _, _, token in turns}), len(turns))
+        latest_begin = 0
+        for began, ended, token in turns:
+            self.assertGreater(ended, latest_begin, f"token {token} was granted before a lower one")
+            latest_begin = max(latest_begin, began)
+        return len(turns)
+
+    def assert_within_the_limit(self, loads):
+        """Checks the bound of a leased pool in every interval that begins and ends with an admitted request."""
+        admitted = sorted((success[:2] for load in loads for success in load.successes), key=lambda times: times[1])
+        for start, _ in admitted:
+            count = 0
+            for began, ended in admitted:
+                count += began >= start
+                if count > BURST + RATE * max(0, ended - start):
+                    self.fail(f"{count} requests were admitted in {ended - start:.3f} s")
+        return len(admitted)
+
+
+if __name__ == "__main__":
+    harness.main()
