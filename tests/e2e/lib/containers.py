@@ -75,10 +75,18 @@ class Network(Namespace):
         self.configure("link add hub type bridge", f"addr add {GATEWAY}/24 dev hub", "link set hub up")
         self.resolver = pathlib.Path(case.path("resolv.conf"))
         self.resolver.write_text(f"nameserver {GATEWAY}\n" + (search and f"search {search}\noptions ndots:5\n"))
-        dns = harness.Daemon(case.path("dnsmasq.log"))
-        dns.launch(self.enter("dnsmasq", "--no-daemon", "--conf-file=", "--no-resolv", "--no-hosts", "--address=/#/",
-                              *(f"--host-record={name},{address}" for name, address in names.items())), "started")
-        case.addCleanup(dns.kill)
+        self.names, self.dns = {}, harness.Daemon(case.path("dnsmasq.log"))
+        self.publish(names)
+        case.addCleanup(self.dns.kill)
+
+    def publish(self, names):
+        """Adds these names to the DNS server, or changes their addresses."""
+        self.names.update(names)
+        if self.dns.process:
+            self.dns.kill()
+        records = [f"--host-record={name},{address}" for name, address in self.names.items()]
+        self.dns.launch(self.enter("dnsmasq", "--no-daemon", "--conf-file=", "--no-resolv", "--no-hosts",
+                                   "--address=/#/", *records), "started")
 
     def add_host(self, address):
         host, link = Namespace(self.case), "host" + address.rpartition(".")[2]

@@ -1,5 +1,6 @@
 """Runs the pods that the Helm chart renders, unchanged, as containers of the release's image."""
 
+import itertools
 import json
 import pathlib
 
@@ -9,7 +10,6 @@ from lib.release import VERSION, output_of
 
 CHART = IMAGE = None
 SERVICE = "holdfast.locks.svc"
-ADDRESSES = ["10.77.0.10", "10.77.0.11", "10.77.0.12"]
 TOKENS = {name: f"the-token-of-{name}\n" for name in ("admin", "prometheus", "billing")}
 RULES = {"limits.yaml": "limits: [{name: logins, rate: 1/min, burst: 1}]"}
 
@@ -23,11 +23,8 @@ def setUpModule():
 class Pods(harness.TestCase):
     def setUp(self):
         super().setUp()
-        # The service has no load balancer here, so its name leads to the first pod.
-        names = {"etcd.locks.svc": containers.GATEWAY, SERVICE: ADDRESSES[0],
-                 **{f"holdfast-{number}.holdfast-pods.locks.svc": address for number, address in enumerate(ADDRESSES)}}
-        self.network = containers.Network(self, {name + ".cluster.local": address for name, address in names.items()},
-                                          search="locks.svc.cluster.local svc.cluster.local cluster.local")
+        self.network = containers.Network(self, {}, search="locks.svc.cluster.local svc.cluster.local cluster.local")
+        self.addresses = (f"10.77.0.{number}" for number in itertools.count(100))
         self.files = {"holdfast-tokens": TOKENS, "etcd-password": {"password": "secret"}, "rules": RULES}
         self.machine = pods.Machine(self, IMAGE, self.network, self.files)
         # The certificate gets the names that the chart would request from cert-manager.
@@ -45,27 +42,39 @@ class Pods(harness.TestCase):
         self.files.update({one["metadata"]["name"]: one["data"] for one in of_kind(self.objects, "ConfigMap")})
 
     def start_server(self, number=0):
+        """Each pod gets a new address. The service has no load balancer here, so it leads to the newest pod."""
+        self.address = next(self.addresses)
+        names = (SERVICE, f"holdfast-{number}.holdfast-pods.locks.svc")
+        self.network.publish({name + ".cluster.local": self.address for name in names})
         spec = pods.pod_spec(of_kind(self.objects, "StatefulSet")[0])
-        return self.machine.start(f"holdfast-{number}", spec, ADDRESSES[number])["holdfast"]
+        return self.machine.start(f"holdfast-{number}", spec, self.address)["holdfast"]
 
     def start_etcd(self):
-        """It requires a client certificate, and a user whose rights end at the release's default prefix."""
-        tls = self.add_certificate("etcd-tls", ["etcd.locks.svc", "localhost"])
-        etcd = harness.Daemon(self.path("etcd.log"))
-        etcd.launch(self.network.enter(
+        """Starts etcd at a new address. It requires a client certificate."""
+        address, tls = next(self.addresses), self.path("etcd-tls")
+        self.network.publish({"etcd.locks.svc.cluster.local": address})
+        self.etcd_host, self.etcd = self.network.add_host(address), harness.Daemon(self.path("etcd.log"))
+        self.etcd.launch(self.etcd_host.enter(
             "etcd", "--data-dir", self.path("etcd"), "--listen-client-urls=https://0.0.0.0:2379",
             "--advertise-client-urls=https://etcd.locks.svc:2379", f"--cert-file={tls}/tls.crt",
             f"--key-file={tls}/tls.key", f"--trusted-ca-file={tls}/ca.crt", "--client-cert-auth"), "serving client")
-        self.addCleanup(etcd.kill)
+        self.addCleanup(self.etcd.kill)
+
+    def start_cluster(self, size):
+        """The rights of the nodes in etcd end at the release's default prefix."""
+        tls = self.add_certificate("etcd-tls", ["etcd.locks.svc", "localhost"])
+        self.start_etcd()
         for command in ("user add root:root", "user add holdfast:secret", "role add holdfast",
                         "role grant-permission holdfast --prefix readwrite /holdfast.locks.holdfast/",
                         "user grant-role holdfast holdfast", "auth enable"):
-            output_of(*self.network.enter("etcdctl", "--endpoints=https://localhost:2379", f"--cacert={tls}/ca.crt",
-                                          f"--cert={tls}/tls.crt", f"--key={tls}/tls.key", *command.split()), env={})
+            output_of(*self.etcd_host.enter("etcdctl", "--endpoints=https://localhost:2379", f"--cacert={tls}/ca.crt",
+                                            f"--cert={tls}/tls.crt", f"--key={tls}/tls.key", *command.split()), env={})
+        self.render(VARIANTS["cluster"])
+        return [self.start_server(number) for number in range(size)]
 
     def holdfast(self, pod, *words, identity="admin", endpoints=SERVICE + ":7420"):
         return pod.execute("holdfast", *words, "--endpoints", endpoints, "--ca", "/etc/holdfast/tls/ca.crt",
-                           "--token-file", f"/etc/holdfast/tokens/{identity}", "--timeout", "30s", "-o", "json")
+                           "--token-file", f"/etc/holdfast/tokens/{identity}", "--timeout", "15s", "-o", "json")
 
     def test_a_trial(self):
         self.render(VARIANTS["trial"])
@@ -82,20 +91,18 @@ class Pods(harness.TestCase):
         ca, token = endpoint["tlsConfig"]["ca"]["secret"], endpoint["authorization"]["credentials"]
         ca_file, name = self.path(f"{ca['name']}/{ca['key']}"), endpoint["tlsConfig"]["serverName"]
         self.assertIn(f'holdfast_build_info{{version="{VERSION}"}}', output_of(*self.network.enter(
-            "curl", "--noproxy", "*", "-sSf", "--cacert", ca_file, "--resolve", f"{name}:7422:{ADDRESSES[0]}",
+            "curl", "--noproxy", "*", "-sSf", "--cacert", ca_file, "--resolve", f"{name}:7422:{self.address}",
             "--oauth2-bearer", self.files[token["name"]][token["key"]].strip(),
             f"{endpoint['scheme']}://{name}:7422/metrics")))
         self.assertEqual(output_of(*self.network.enter(
-            "redis-cli", "--tls", "--cacert", ca_file, "-h", ADDRESSES[0], "-p", "7421", "PING"),
+            "redis-cli", "--tls", "--cacert", ca_file, "-h", self.address, "-p", "7421", "PING"),
             env={"REDISCLI_AUTH": TOKENS["admin"].strip()}), "PONG\n")
 
         server.kill()
         self.assertEqual(self.holdfast(self.start_server(), "describe", 'Orders/"é"/1').json["state"], "TAKEN")
 
     def test_a_cluster_keeps_a_lock_while_its_pods_are_replaced(self):
-        self.start_etcd()
-        self.render(VARIANTS["cluster"])
-        nodes = [self.start_server(number) for number in range(3)]
+        nodes = self.start_cluster(3)
         lease = self.holdfast(nodes[0], "acquire", "a", "--ttl", "10m").json["lease_id"]
         for number in (2, 1, 0):
             self.assertEqual(nodes[number].stop(), 0)
@@ -108,6 +115,23 @@ class Pods(harness.TestCase):
             self.assertEqual(renewed.code, 0, renewed)
             roles.append(self.holdfast(nodes[0], "status", endpoints=own).json["role"])
         self.assertEqual(sorted(roles), ["leader", "standby", "standby"])
+
+    def test_a_node_follows_its_leader_and_etcd_to_new_addresses(self):
+        """The timeout of the requests is shorter than the 30 s for which gRPC would keep an address by default."""
+        leader, standby = self.start_cluster(2)
+
+        def ask_standby(*words):
+            answer = self.holdfast(standby, *words, endpoints="holdfast-1.holdfast-pods.locks.svc:7420")
+            self.assertEqual(answer.code, 0, f"{answer}\n{standby.logged()}")
+
+        ask_standby("acquire", "a")
+        self.assertEqual(leader.stop(), 0)
+        self.start_server(0)
+        ask_standby("step-down")
+        ask_standby("acquire", "b")
+        self.etcd.stop()
+        self.start_etcd()
+        ask_standby("acquire", "c")
 
     def test_the_daemon_set(self):
         self.render(VARIANTS["single"])

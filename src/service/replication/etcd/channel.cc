@@ -11,6 +11,8 @@ constexpr int kKeepaliveTimeoutMs = 3'000;
 constexpr int kConnectTimeoutMs = 1'000;
 constexpr int kWideConnectTimeoutMs = 3'000;
 constexpr int kReconnectMaxMs = 2'000;
+// A member can come back at another IP address, as a pod does. gRPC's default is 30 s.
+constexpr int kResolveIntervalMs = 1'000;
 
 }  // namespace
 
@@ -27,6 +29,7 @@ std::shared_ptr<grpc::Channel> CreateEtcdChannel(
   arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS,
                    wide_area ? kWideConnectTimeoutMs : kConnectTimeoutMs);
   arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, kReconnectMaxMs);
+  arguments.SetInt(GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, kResolveIntervalMs);
   arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 0);  // Only the journal knows what may be sent again.
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
   // An HTTP proxy in the environment is not meant for etcd.

@@ -25,6 +25,11 @@ namespace pb = internal::v1;
 constexpr int kKeepaliveMs = 2'000;
 constexpr int kKeepaliveTimeoutMs = 1'000;
 // A snapshot that does not move for this long is asked for elsewhere.
+// A node can come back at another IP address, as a pod does. By default, gRPC resolves a name again
+// only after 30 s, and after up to 2 minutes if the name did not exist for a while. The second wait
+// cannot be configured, so a channel that fails is replaced.
+constexpr int kResolveIntervalMs = 1'000;
+constexpr std::chrono::seconds kReplaceChannelInterval{3};
 constexpr std::chrono::seconds kFetchPatience{60};
 
 // To a leader. What waits in it is bounded by the requests that the forwarder has open.
@@ -175,11 +180,21 @@ class GrpcPeerPort : public engine::PeerPort {
     }
   }
 
+  struct CachedChannel {
+    std::shared_ptr<grpc::Channel> channel;
+    std::chrono::steady_clock::time_point created;
+  };
+
   std::shared_ptr<grpc::Channel> ChannelTo(const std::string& address) {
     const std::lock_guard lock(mutex_);
-    std::shared_ptr<grpc::Channel>& channel = channels_[address];
-    if (channel == nullptr) {
+    auto& [channel, created] = channels_[address];
+    const auto now = std::chrono::steady_clock::now();
+    if (channel == nullptr ||
+        (now - created >= kReplaceChannelInterval &&
+         channel->GetState(/*try_to_connect=*/false) == GRPC_CHANNEL_TRANSIENT_FAILURE)) {
+      created = now;
       grpc::ChannelArguments arguments;
+      arguments.SetInt(GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, kResolveIntervalMs);
       arguments.SetMaxReceiveMessageSize(-1);
       arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, kKeepaliveMs);
       arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, kKeepaliveTimeoutMs);
@@ -201,7 +216,7 @@ class GrpcPeerPort : public engine::PeerPort {
   const LinkEndHandler on_end_;
   std::shared_ptr<grpc::ChannelCredentials> credentials_;
   std::mutex mutex_;
-  std::map<std::string, std::shared_ptr<grpc::Channel>> channels_;  // of the cluster's nodes
+  std::map<std::string, CachedChannel> channels_;  // of the cluster's nodes
   std::shared_ptr<Link> link_;
   std::uint64_t link_id_ = 0;
   grpc::ClientContext* fetching_ = nullptr;
