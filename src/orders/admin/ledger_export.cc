@@ -143,7 +143,7 @@ Task<Result<ExportSummary>> ExportLedger(RetryingSender& sender, ExportOptions o
   ExportSummary summary;
   std::string next;
   Result<ExportedPage> page = co_await ReadLedgerPage(sender, options, true, next);
-  // Tables of the released format have no index by time, but they can be scanned.
+  // Tables of format 1 have no index by time, but they can be scanned.
   if (!page.ok() && page.error().code == ErrorCode::kInvalidArgument && options.since.empty() &&
       options.until.empty()) {
     summary.sorted = false;

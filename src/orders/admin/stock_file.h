@@ -48,7 +48,7 @@ struct StockFile {
   // These two are as in the options.
   bool add = false;
   std::vector<std::string> extra_currencies;
-  // Whether the rows are counts or have references, which the released tables cannot store.
+  // Whether the rows are counts or have references, which tables of format 1 cannot store.
   bool needs_format_2 = false;
   // A digest of the values of all rows, which every key contains.
   std::string id;

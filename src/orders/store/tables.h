@@ -37,7 +37,7 @@ class Tables {
     bool restored = false;
     bool has_lists = true;  // The table and the index that release 98848d7 lacked are usable.
   };
-  // Examines the tables. Returns kNotFound if one of the released tables is missing, and
+  // Examines the tables. Returns kNotFound if a table of format 1 is missing, and
   // kUnsupported if they belong to another program or a newer release.
   Task<Result<Inspection>> Inspect();
   // Must be called with the result of Inspect() before anything is written. It refuses tables that

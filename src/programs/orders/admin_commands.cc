@@ -228,7 +228,7 @@ void AddStoreCommands(cli::CommandLine& line, const std::shared_ptr<AdminOptions
       Purpose::kMaintain, RunBackup)
       .Path("FOLDER", options->subject, "The folder to create; it can be used as a data directory")
       .Required()
-      .Example("holdfast-orders backup /backups/orders-2026-01-31")
+      .Example("holdfast-orders backup /var/lib/holdfast-orders/backup-2026-01-31")
       .Exits({cli::kOutcomeUnknown});
   AddCommand(line, options, "replay",
              "Send the events of a range of time again, with the same ids.", Purpose::kChange,

@@ -90,7 +90,7 @@ std::vector<LeaderChange> ChangesAfterTakeover(const EpochRecord& previous, cons
 inline constexpr const char* kRecoveryNode = "recover";
 
 // The number of spare entries that an etcd which holds this record must have, unless it was
-// restored from a backup. Use it instead of the stored number, which the released `migrate` left
+// restored from a backup. Use it instead of the stored number, which `migrate` of 0.1.0 left
 // uninitialised.
 std::int64_t RequiredSpareEntries(const EpochRecord& record);
 

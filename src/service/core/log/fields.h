@@ -72,7 +72,7 @@ template <typename A>
 void Archive(A& a, CountsView& v) {
   a(v.resources, v.holds, v.waiters, v.sessions, v.request_ids, v.last_token, v.time,
     v.feature_level, v.expiry_lag, v.grants_blocked_for);
-  // Released agents get this view too, and refuse trailing bytes. Released nodes never ask for it.
+  // Agents of 0.1.0 get this view too, and refuse trailing bytes. Its nodes never ask for it.
   if (A::kReading || v.feature_level_max != 0) {
     a.Later(v.feature_level_max);
   }

@@ -2,7 +2,7 @@
 // namespace, and which sessions and quota agents are from the recovered state. The parts consult
 // it.
 //
-// It is not a Part, because it exists at every feature level and released programs do not know it.
+// It is not a Part, because it exists at every feature level and release 0.1.0 does not know it.
 // A snapshot contains it only while it matters (docs/internals/formats/state.md).
 #pragma once
 
@@ -27,7 +27,7 @@ class Recovery {
   void Begin(Timestamp now, const BeginRecovery& command);
   Outcome Run(Context& context, const Origin& from, const LiftBlock& command);
   // A lift is journaled only while a block runs. So no log gets this command unless it has a
-  // BeginRecovery already, and a released program can still read every other log.
+  // BeginRecovery already, and release 0.1.0 can still read every other log.
   Status Admit(const Look& look, const std::string& principal, const LiftBlock& command) const;
   // An alias would pass a name's requests to a domain, which knows nothing of the name's block.
   Status Admit(const Look& look, const std::string& principal, const SetAlias& command) const;
