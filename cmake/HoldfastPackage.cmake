@@ -4,7 +4,7 @@
 #   dynamodb  holdfast-dynamodb
 #   orders    holdfast-orders, with its alert rules and its dashboard
 #   proto     the .proto files, below their include root share/holdfast/proto
-#   manual    the README, the changelog and docs/
+#   manual    the README, the changelog, docs/, the examples and the guides of the client libraries
 #
 # Each program comes with its man page and shell completions. A program that was not built is left out.
 # HoldfastDebian.cmake and scripts/make_release.py assemble their artifacts from these components.
@@ -66,7 +66,11 @@ install(DIRECTORY "${PROJECT_SOURCE_DIR}/proto/holdfast" "${PROJECT_SOURCE_DIR}/
 
 function(_holdfast_install_manual destination component)
   install(FILES README.md CHANGELOG.md DESTINATION "${destination}" COMPONENT ${component} EXCLUDE_FROM_ALL)
-  install(DIRECTORY docs DESTINATION "${destination}" COMPONENT ${component} EXCLUDE_FROM_ALL)
+  install(DIRECTORY docs examples DESTINATION "${destination}" COMPONENT ${component} EXCLUDE_FROM_ALL
+          REGEX "/(node_modules|build|__pycache__)$" EXCLUDE)
+  foreach(folder IN ITEMS clients clients/go clients/python clients/typescript)
+    install(FILES ${folder}/README.md DESTINATION "${destination}/${folder}" COMPONENT ${component} EXCLUDE_FROM_ALL)
+  endforeach()
 endfunction()
 _holdfast_install_manual(${CMAKE_INSTALL_DOCDIR} manual)
 

@@ -44,6 +44,7 @@ link() {
     printf 'Keeping the folder %s. The new files are in %s.\n' "${prefix}/$1" "${home}/$1"
     return
   fi
+  [ ! -e "${prefix}/$1" ] || [ -L "${prefix}/$1" ] || printf 'Replacing %s.\n' "${prefix}/$1"
   mkdir -p "$(dirname "${prefix}/$1")"
   ln -sfn "${home}/$1" "${prefix}/$1"
 }
@@ -55,6 +56,7 @@ main() {
     case $1 in
       -h | --help) usage && exit 0 ;;
       --prefix=?*) prefix=${1#*=} ;;
+      --prefix=) fail 64 "--prefix needs a folder" ;;
       --prefix)
         [ -n "${2:-}" ] || fail 64 "--prefix needs a folder"
         prefix=$2
@@ -63,7 +65,7 @@ main() {
       -*) fail 64 "there is no option $1; see --help" ;;
       *)
         [ -z "${source}" ] || fail 64 "there is more than one source: ${source} and $1"
-        source=$1
+        source=${1#file://}
         ;;
     esac
     shift

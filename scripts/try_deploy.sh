@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # usage: scripts/try_deploy.sh [compose] [unit]        (both)
 #
-# Runs what deploy/ has: `compose` both compose files with the images that they build, `unit` the
-# Debian package and its unit under a systemd. Not part of CI: it takes a container engine and ten
-# minutes, since an image contains a release build. As root, with podman, podman-compose, runc,
+# Runs the files that `./dev release` has put into build/dist: `compose` the image with both compose
+# files, `unit` the Debian packages and their units under a systemd. Not part of CI: it takes a
+# container engine and several minutes. As root, with podman, podman-compose, runc,
 # containernetworking-plugins and golang-github-containernetworking-plugin-dnsname; where no registry
 # can be reached, debootstrap makes the base image.
 set -euo pipefail
@@ -56,7 +56,8 @@ make_base() {
 
 # holdfast WORDS...: the program of the image, as a client on this machine.
 holdfast() {
-  podman run --rm --network host --env HOLDFAST_ENDPOINTS --entrypoint holdfast holdfast "$@"
+  podman run --rm --network host --ulimit "nofile=$(ulimit -Hn)" --ulimit nproc=4096 --no-healthcheck \
+    --env HOLDFAST_ENDPOINTS --entrypoint holdfast "${image}" "$@"
 }
 
 is_held() {
@@ -80,8 +81,8 @@ down() {
 compose() {
   make_base
   say "images"
-  podman build --network host --format docker -q -f deploy/docker/Dockerfile -t holdfast .
-  podman build --network host --format docker -q -f deploy/docker/Dockerfile.etcd -t holdfast-etcd .
+  image=$(podman pull --quiet "docker-archive:$(echo build/dist/holdfast-*.oci.tar)")
+  podman build --network host --format docker -q -f deploy/docker/Dockerfile.etcd -t holdfast-etcd:3.4 deploy/docker
 
   say "one server"
   export HOLDFAST_ENDPOINTS=127.0.0.1:7420
@@ -113,13 +114,12 @@ in_unit() {
 
 unit() {
   make_base
-  say "the Debian package under systemd"
-  ./dev package
-  cp build/release/holdfast_*.deb "${scratch}/holdfast.deb"
+  say "the Debian packages under systemd"
+  cp build/dist/*.deb "${scratch}"
   cat >"${scratch}/Dockerfile" <<'EOF'
 FROM debian:bookworm-slim
-COPY holdfast.deb /tmp/
-RUN apt-get update && apt-get install -y --no-install-recommends systemd systemd-sysv /tmp/holdfast.deb
+COPY *.deb /tmp/
+RUN apt-get update && apt-get install -y --no-install-recommends systemd systemd-sysv /tmp/*.deb
 STOPSIGNAL SIGRTMIN+3
 CMD ["/sbin/init"]
 EOF
@@ -133,9 +133,19 @@ EOF
   eventually is_held in_unit holdfast
   in_unit systemctl reload holdfast
   is_held in_unit holdfast
-  in_unit systemd-analyze security holdfast --no-pager | tail -n 1
-  in_unit systemctl stop holdfast
-  in_unit systemctl show holdfast -p Result | grep success
+  in_unit systemctl enable --now holdfast-agent holdfast-orders holdfast-dynamodb
+  eventually in_unit holdfast lock local --endpoints unix:/run/holdfast-agent.sock -- true
+  eventually in_unit holdfast-orders list
+  in_unit systemctl reload holdfast-orders
+  in_unit holdfast-orders backup /var/lib/holdfast-orders/backup
+  eventually in_unit env AWS_ACCESS_KEY_ID=id AWS_SECRET_ACCESS_KEY=secret \
+    holdfast-orders setup --store dynamodb --region eu-west-1 --endpoint http://127.0.0.1:8000
+  local name
+  for name in holdfast-agent holdfast-orders holdfast-dynamodb holdfast; do
+    in_unit systemd-analyze security "${name}" --no-pager | tail -n 1
+    in_unit systemctl stop "${name}"
+    in_unit systemctl show "${name}" -p Result | grep success
+  done
 }
 
 if [[ $# -eq 0 ]]; then

@@ -9,6 +9,8 @@ x-etcd: &etcd
     dockerfile: Dockerfile.etcd
   image: holdfast-etcd:3.4
   restart: on-failure
+  ulimits:
+    nofile: 131072
 x-node: &node
   image: holdfast:0.2.0
   depends_on: [etcd0, etcd1, etcd2]
@@ -19,6 +21,8 @@ x-node: &node
   tmpfs: [/tmp]
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
+  ulimits:
+    nofile: 131072
 services:
   etcd0:
     <<: *etcd

@@ -25,7 +25,8 @@ def run(*words: str | pathlib.Path, cwd: pathlib.Path | None = None) -> str:
     """Returns the standard output of a command that must succeed."""
     done = subprocess.run(words, cwd=cwd, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
     if done.returncode != 0:
-        raise ReleaseError(f"`{shlex.join(map(str, words))}` exited with {done.returncode}:\n{done.stdout}{done.stderr}")
+        command = shlex.join(map(str, words))
+        raise ReleaseError(f"`{command}` exited with {done.returncode}:\n{done.stdout}{done.stderr}")
     return done.stdout
 
 

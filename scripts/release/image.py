@@ -34,7 +34,7 @@ CONFIG = {
 
 def assemble(unpacked: pathlib.Path, root: pathlib.Path) -> set[third_party.Package]:
     """Creates the root file system in `root`, and returns the packages that it adds to those of the tarball."""
-    omitted = shutil.ignore_patterns("docs", "man", "systemd", "bash-completion", "zsh", "fish")
+    omitted = shutil.ignore_patterns("docs", "examples", "clients", "man", "systemd", "bash-completion", "zsh", "fish")
     shutil.copytree(unpacked, root / "usr", symlinks=True, ignore=omitted)
     # The launchers are identical, and an archive stores a hard link only once.
     for name in PROGRAMS[1:]:
@@ -94,7 +94,7 @@ def write_layout(build: Build, root: pathlib.Path, layout: pathlib.Path) -> None
     documents = {
         "oci-layout": {"imageLayoutVersion": "1.0.0"},
         "index.json": {"schemaVersion": 2, "mediaType": "application/vnd.oci.image.index.v1+json",
-                       "manifests": [{**manifest, "platform": platform, "annotations": names}]},
+                       "manifests": [manifest | {"platform": platform, "annotations": names}]},
         # `docker load` reads this file instead, unless Docker stores its images in containerd.
         "manifest.json": [{"Config": path_of(config["digest"]), "RepoTags": [f"holdfast:{build.version}"],
                            "Layers": [path_of(layer["digest"])]}],

@@ -8,6 +8,7 @@
 mode: single
 
 # The name of the objects. By default it is the release's name, followed by "-holdfast" unless it contains that word.
+# The volumes and the default etcd.prefix depend on it, so it cannot be changed later.
 fullnameOverride: ""
 
 image:
@@ -15,6 +16,8 @@ image:
   repository: holdfast
   # By default, the chart's appVersion.
   tag: ""
+  # Pins the image, as in "sha256:...". The tag then only labels it.
+  digest: ""
   pullPolicy: IfNotPresent
   # The names of the secrets with which the image is pulled.
   pullSecrets: []
@@ -47,6 +50,7 @@ server:
   resp: false
   # Further settings, such as {log_level: debug, ttl.recovery: 30s}. docs/reference/configuration.md lists them.
   settings: {}
+  # Kubernetes does not let an upgrade change these. To grow a volume, edit its PersistentVolumeClaim.
   storage:
     size: 10Gi
     # By default, the cluster's default storage class.

@@ -57,7 +57,8 @@ class ApiServer(harness.TestCase):
         self.assertTrue(workloads)
         return self.kubectl("create", "-n", namespace, "--dry-run=server", "--validate=strict", "-f", "-", objects=[
             {"apiVersion": "v1", "kind": "Pod", "spec": pods.pod_spec(one),
-             "metadata": {**one["spec"]["template"]["metadata"], "name": one["metadata"]["name"]}} for one in workloads])
+             "metadata": {**one["spec"]["template"]["metadata"], "name": one["metadata"]["name"]}}
+            for one in workloads])
 
     def apply(self, namespace, objects):
         self.succeeds(self.kubectl("apply", "-n", namespace, "--dry-run=server", "--validate=strict", "-f", "-",
@@ -75,7 +76,8 @@ class ApiServer(harness.TestCase):
                 self.succeeds(self.helm("install", "holdfast", CHART, "-n", variant, values=values))
                 self.succeeds(self.helm("upgrade", "holdfast", CHART, "-n", variant, "--reuse-values", "--set",
                                         "image.tag=next"))
-                self.assertIn("holdfast:next", self.succeeds(self.kubectl("get", "sts,ds", "-n", variant, "-o", "wide")))
+                workloads = self.succeeds(self.kubectl("get", "sts,ds", "-n", variant, "-o", "wide"))
+                self.assertIn("holdfast:next", workloads)
 
     def test_the_sidecar_is_restricted_and_the_daemon_set_is_not(self):
         self.make_namespace("workers")
@@ -89,12 +91,16 @@ class ApiServer(harness.TestCase):
         # The controller labels each pod with this name, a dash and a hash of 10 characters.
         self.assertLessEqual(len(workload["metadata"]["name"]), 63 - 11)
 
-    def test_a_single_server_cannot_become_a_cluster(self):
+    def test_an_upgrade_cannot_leave_the_state_behind(self):
         self.make_namespace("changed")
         self.succeeds(self.helm("install", "holdfast", CHART, "-n", "changed", values=VARIANTS["single"]))
         refused = self.helm("upgrade", "holdfast", CHART, "-n", "changed", values=VARIANTS["cluster"])
         self.assertIn("the mode cannot change from single to cluster", refused.err)
-        self.assertNotIn("etcd", self.succeeds(self.kubectl("get", "configmap/holdfast", "-n", "changed", "-o", "yaml")))
+        refused = self.helm("upgrade", "holdfast", CHART, "-n", "changed", "--reuse-values", "--set=fullnameOverride=b")
+        self.assertIn("the name cannot change from holdfast to b", refused.err)
+        self.succeeds(self.helm("install", "another", CHART, "-n", "changed", values=VARIANTS["cluster"]))
+        config = self.succeeds(self.kubectl("get", "configmap/holdfast", "-n", "changed", "-o", "yaml"))
+        self.assertNotIn("etcd", config)
 
     def test_the_values_and_commands_of_the_manual(self):
         page = (CHECKOUT / "docs/operating/kubernetes.md").read_text("utf-8")
@@ -135,7 +141,7 @@ class Rendering(unittest.TestCase):
                 ({**cluster, "etcd": {"endpoints": ["etcd"]}}, "endpoints"),
                 ({**cluster, "etcd": {"endpoints": ["etcd:2379"], "user": "me"}}, "set both etcd.user"),
                 ({**cluster, "serviceMonitor": {"enabled": True, "identity": "nobody"}}, "not in auth.identities"),
-                ({**cluster, "server": {"settings": {"tls.client_ca": "ca"}}}, "probes")):
+                ({**cluster, "server": {"settings": {"tls": {"client_ca": "ca"}}}}, "probes")):
             with self.subTest(cause):
                 answer = helm.run("template", "holdfast", CHART, values=values)
                 self.assertNotEqual(answer.code, 0)
@@ -150,9 +156,23 @@ class Rendering(unittest.TestCase):
                          [[{"podSelector": nodes}]])
         self.assertEqual(of_kind(objects, "PodDisruptionBudget")[0]["spec"], {"maxUnavailable": 1, "selector": nodes})
 
-    def test_an_empty_list_of_clients_allows_nobody(self):
+    def test_an_empty_list_of_clients_allows_no_other_pod(self):
         policy, = of_kind(helm.render(CHART, VARIANTS["single"]), "NetworkPolicy")
+        self.assertEqual([rule["from"] for rule in policy["spec"]["ingress"]],
+                         [[{"podSelector": policy["spec"]["podSelector"]}]])
+        policy, = of_kind(helm.render(CHART, VARIANTS["agent"]), "NetworkPolicy")
         self.assertEqual((policy["spec"]["policyTypes"], policy["spec"]["ingress"]), (["Ingress"], None))
+
+    def test_values_as_people_write_them(self):
+        digest = "sha256:" + "0" * 64
+        workload, = of_kind(helm.render(CHART, {
+            "insecure": True, "podLabels": None, "podAnnotations": None, "image": {"tag": 20261229, "digest": digest},
+            "server": {"settings": {"ttl": {"recovery": "30s"}, "max_calls": 1000000}}}), "StatefulSet")
+        container, = pods.pod_spec(workload)["containers"]
+        self.assertEqual(container["image"], "holdfast:20261229@" + digest)
+        self.assertEqual(container["args"][1:], ["--set=max_calls=1000000", "--set=ttl.recovery=30s"])
+        self.assertTrue(helm.render(CHART, {"insecure": True, "server": {"settings": None}}))
+        self.assertIn("must begin with a letter", helm.run("template", "1st", CHART, "--set=insecure=true").err)
 
     def test_the_service_monitor_finds_each_pod_once(self):
         for variant, job in (("cluster", "holdfast"), ("agent", "holdfast-agent")):

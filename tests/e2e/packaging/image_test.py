@@ -29,7 +29,8 @@ class Archive(harness.TestCase):
 
     def test_the_sbom_lists_what_the_image_adds(self):
         sbom = json.loads(only(RELEASE, "*.oci.cdx.json").read_text())
-        self.assertLessEqual({"busybox-static", "ca-certificates", "libc6"}, {one["name"] for one in sbom["components"]})
+        self.assertLessEqual({"busybox-static", "ca-certificates", "libc6"},
+                             {one["name"] for one in sbom["components"]})
         self.assertTrue((IMAGE.root / "usr/share/doc/holdfast/licenses/busybox.txt").is_file())
 
     def test_it_has_no_privileged_files_and_only_public_roots(self):
@@ -72,13 +73,15 @@ class Running(harness.TestCase):
         document, = release.yaml_documents((CHECKOUT / "deploy/docker/compose.yaml").read_text("utf-8"))
         service = document["services"]["holdfast"]
         volumes = dict(volume.split(":") for volume in service["volumes"])
-        self.assertEqual((set(volumes), set(volumes.values())), (set(document["volumes"]), set(IMAGE.config["Volumes"])))
+        self.assertEqual(set(volumes), set(document["volumes"]))
+        self.assertEqual(set(volumes.values()), set(IMAGE.config["Volumes"]))
         ports = [name.removesuffix("/tcp") for name in IMAGE.config["ExposedPorts"]]
         self.assertEqual(service["ports"], [f"127.0.0.1:{port}:{port}" for port in ports])
         network = containers.Network(self, {})
         server = self.container(IMAGE.config["Entrypoint"] + service["command"], host=network.add_host("10.77.0.2"))
         server.start("holdfast is ready").output(*service["healthcheck"]["test"][1:])
-        self.assertIn("GRANTED", output_of(*network.enter(harness.BINARY, "acquire", "a", "--endpoints", "10.77.0.2:7420")))
+        self.assertIn("GRANTED", output_of(*network.enter(harness.BINARY, "acquire", "a", "--endpoints",
+                                                          "10.77.0.2:7420")))
         self.assertEqual(output_of(*network.enter("redis-cli", "-h", "10.77.0.2", "-p", "7421", "PING")), "PONG\n")
         self.assertEqual(output_of(*network.enter("curl", "--noproxy", "*", "-sf", "10.77.0.2:7422/readyz")), "ready\n")
 

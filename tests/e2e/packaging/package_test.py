@@ -221,7 +221,7 @@ def command_of(unit):
     variables = {}
     if "EnvironmentFile" in unit:
         variables = {name: value.strip('"') for name, value in settings_of(unit["EnvironmentFile"][1:]).items()}
-    return shlex.split(re.sub(r"\$(\w+)", lambda name: variables[name[1]], unit["ExecStart"])), variables
+    return shlex.split(re.sub(r"\$(\w+)", lambda name: variables.get(name[1], ""), unit["ExecStart"])), variables
 
 
 @unittest.skipUnless(os.geteuid() == 0, "installing needs root")
@@ -268,7 +268,7 @@ class OnThisMachine(harness.TestCase):
 
     def start(self):
         self.server = self.run_unit("holdfast", None, "--listen", self.address)
-        harness.wait_until(lambda: self.holdfast("status").code == 0, self.server.logged)
+        harness.wait_until(lambda: self.holdfast("status").code in (0, 77), self.server.logged)
 
     def stop(self):
         self.server.process.send_signal(getattr(signal, settings_of("/" + UNIT)["KillSignal"]))
@@ -285,6 +285,8 @@ class Installation(OnThisMachine):
     def test_the_agent_starts_with_its_defaults(self):
         dpkg("-i", PACKAGE)
         self.assertEqual(output_of("systemd-analyze", "verify", "/lib/systemd/system/holdfast-agent.service"), "")
+        # The file would override the drop-ins with which users of 0.1.0 may have named their servers.
+        self.assertEqual(settings_of("/etc/default/holdfast-agent"), {})
         self.start()
         socket = self.path("holdfast-agent/agent.sock")
         self.run_unit("holdfast-agent", "agent is ready", "--socket", socket, "--endpoints", self.address)

@@ -26,12 +26,13 @@ class Files(harness.TestCase):
     def test_the_python_package(self):
         output_of("/usr/bin/python3", "-m", "pip", "--isolated", "install", "--no-index", "--target", self.folder,
                   only(RELEASE, "*.whl"))
-        self.assertEqual(output_of(sys.executable, "-c", "import holdfast; print(holdfast.__version__)", cwd=self.folder),
-                         VERSION + "\n")
+        printed = output_of(sys.executable, "-c", "import holdfast; print(holdfast.__version__)", cwd=self.folder)
+        self.assertEqual(printed, VERSION + "\n")
 
     def test_the_npm_package(self):
         pathlib.Path(self.path("package.json")).write_text("{}")
-        output_of("npm", "install", "--offline", "--no-audit", RELEASE / f"holdfast-client-{VERSION}.tgz", cwd=self.folder)
+        output_of("npm", "install", "--offline", "--no-audit", RELEASE / f"holdfast-client-{VERSION}.tgz",
+                  cwd=self.folder)
         self.assertEqual(output_of("node", "-e", "import('holdfast-client').then(m => console.log(typeof m.Client))",
                                    cwd=self.folder), "function\n")
 
@@ -51,7 +52,8 @@ class Versions(harness.TestCase):
             shutil.copytree(CHECKOUT / name, copy / name, ignore=shutil.ignore_patterns("node_modules"))
         shutil.copy(CHECKOUT / "CMakeLists.txt", copy)
         (copy / "README.md").write_text("Run holdfast:0.0.9.")
-        for name, old, new in (("clients/go/doc.go", VERSION, "0.0.9"), ("deploy/agent/sidecar.yaml", ":" + VERSION, "")):
+        for name, old, new in (("clients/go/doc.go", VERSION, "0.0.9"),
+                               ("deploy/agent/sidecar.yaml", ":" + VERSION, "")):
             (copy / name).write_text((copy / name).read_text().replace(old, new))
         done = subprocess.run([sys.executable, copy / "scripts/make_release.py", os.path.dirname(harness.BINARY),
                                copy / "release"], capture_output=True, text=True, check=False)

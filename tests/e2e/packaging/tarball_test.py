@@ -78,9 +78,10 @@ class MinimalSystem(harness.TestCase):
         (secrets / "stock.csv").write_bytes("sku;quantity;currency;note\nrope;3;EUR;für 5 €\n".encode("windows-1252"))
 
         def start(address, ready, command):
-            mounts = {str(INSTALLED): (INSTALLED, "ro"), "/secrets": (secrets, "ro"), "/tmp": self.writable(address),
+            mounts = {"/opt/holdfast": (INSTALLED / f"lib/holdfast-{VERSION}", "ro"), "/secrets": (secrets, "ro"),
+                      "/tmp": self.writable(address),
                       "/etc/pki/tls/certs/ca-bundle.crt": (secrets / "ca.crt", "ro")}
-            env = [f"PATH={INSTALLED}/bin:/bin", "HOLDFAST_TOKEN_FILE=/secrets/token", "AWS_REGION=eu-west-1",
+            env = ["PATH=/opt/holdfast/bin:/bin", "HOLDFAST_TOKEN_FILE=/secrets/token", "AWS_REGION=eu-west-1",
                    "AWS_ACCESS_KEY_ID=id", "AWS_SECRET_ACCESS_KEY=secret"]
             return containers.Container(self, ROOT, ["sh", "-c", command], env=env, mounts=mounts,
                                         host=network.add_host(address)).start(ready)
@@ -97,7 +98,9 @@ class MinimalSystem(harness.TestCase):
         self.assertEqual(items.output("holdfast", "lock", "a", *locks, "--", "sh", "-c", "echo $HOLDFAST_FENCE"),
                          "1@a\n")
         self.assertTrue(json.loads(items.output("holdfast", "doctor", *locks, "-o", "json"))["sound"])
-        items.output("holdfast", "bench", "locks", *locks, "--clients", "2", "--warm-up", "10ms", "--duration", "100ms")
+        # The benchmark supports neither TLS nor tokens, so it gets a server of its own.
+        items.output("sh", "-ec", "unset HOLDFAST_TOKEN_FILE; holdfast server --data-dir /tmp/locks & "
+                     "trap 'kill $!' EXIT; holdfast status; holdfast bench locks --warm-up 10ms --duration 100ms")
         for endpoint in ("10.77.0.2:7420", "unknown.test:7420"):  # The certificate has no IP address.
             self.assertEqual(items.execute("holdfast", "status", "--endpoints", endpoint, "--tls", "--timeout",
                                            "1s").code, 69, endpoint)
@@ -180,7 +183,8 @@ class Contents(harness.TestCase):
         sbom = json.loads(only(RELEASE, f"*-{os.uname().machine}.cdx.json").read_text())
         self.assertEqual((sbom["bomFormat"], sbom["metadata"]["component"]["version"]), ("CycloneDX", VERSION))
         packages = {one["name"]: one for one in sbom["components"] if one["type"] == "library"}
-        self.assertLessEqual({"libboost1.81-dev", "libcli11-dev", "nlohmann-json3-dev", "preact", "uplot"}, set(packages))
+        self.assertLessEqual({"libboost1.81-dev", "libcli11-dev", "nlohmann-json3-dev", "preact", "uplot"},
+                             set(packages))
         debian = [name for name, one in packages.items() if one["purl"].startswith("pkg:deb/")]
         shipped = {os.path.basename(path) for path in output_of("dpkg-query", "--listfiles", *debian).splitlines()}
         bundled = {path.name for path in (INSTALLED / f"lib/holdfast-{VERSION}/lib/holdfast").glob("**/*.so*")}

@@ -5,7 +5,6 @@
 
 import contextlib
 import http.client
-import itertools
 import json
 import os
 import signal
@@ -47,9 +46,6 @@ class Load(threading.Thread):
         self.stopped.set()
         self.join()
 
-    def longest_gap(self):
-        return max(later[1] - earlier[1] for earlier, later in itertools.pairwise(self.successes))
-
 
 def post(agent, target, **body):
     with contextlib.closing(agents.Http(agent.path)) as connection:
@@ -60,8 +56,8 @@ def post(agent, target, **body):
 
 def take_turn(agent):
     """Acquires and releases the lock for which both agents compete, and returns its fencing token."""
-    grant = post(agent, "/v1/locks/acquire", resource="shared", ttl="5s", wait="5s")
-    if grant.get("outcome") != "GRANTED":
+    grant = post(agent, "/v1/locks/acquire", resource="shared", ttl="5s", wait="5s").get("granted")
+    if grant is None:
         return None
     post(agent, "/v1/locks/release", resource="shared", lease_id=grant["lease_id"])
     return int(grant["fencing_token"])
@@ -113,8 +109,8 @@ class RollingUpgrade(agents.TestCase):
             with mock.patch.object(harness, "BINARY", CURRENT):
                 self.assertNotEqual(self.cluster.run("feature-level", "5").code, 0, "an old node is still running")
             self.upgrade(self.cluster.nodes[number])
-            harness.wait_until(lambda: (status := self.cluster.status(number)) and status["role"] in ("standby", "leader")
-                               and status["version"] == VERSION, self.cluster.logged)
+            harness.wait_until(lambda: (status := self.cluster.status(number)) and status["version"] == VERSION
+                               and status["role"] in ("standby", "leader"), self.cluster.logged)
             self.wait_for_progress(turns + quota)
         for agent in self.agents:
             self.upgrade(agent)
@@ -122,23 +118,26 @@ class RollingUpgrade(agents.TestCase):
         with mock.patch.object(harness, "BINARY", CURRENT):
             self.cluster.json("feature-level", "5")
             self.cluster.json("quota", "create", "users", "--mode", "central", "--per-key", "--rate", "1/h")
-        self.assertEqual([bool(post(agent, "/v1/allow", pool="users", key="a")) for agent in self.agents], [True, False])
+        decisions = [bool(post(agent, "/v1/allow", pool="users", key="a")) for agent in self.agents]
+        self.assertEqual(decisions, [True, False])
         self.wait_for_progress(turns + quota)
 
         for load in turns + quota:
             load.stop()
         for number, holder in enumerate(holders):
             self.assertIsNone(holder.process.poll(), f"holder {number} lost its lock")
-            self.assertEqual(self.cluster.json("describe", f"held/{number}")["holder"]["fencing_token"], holder.lines[0])
+            described = self.cluster.json("describe", f"held/{number}")
+            self.assertEqual(described["holder"]["fencing_token"], holder.lines[0])
             holder.send(signal.SIGTERM)
             holder.wait()
         verify.send(signal.SIGINT)
         verify.wait()
         report = self.cluster.json("verify", "--check", self.path("history"))
+        self.assertEqual(report["verdict"], "SOUND", report)
         grants = self.assert_tokens_rise(turns)
         admitted = self.assert_within_the_limit(quota)
-        print(f"\nverify: {report}\n{grants} grants through agents, at most {max(map(Load.longest_gap, turns)):.2f} s "
-              f"apart; {admitted} requests admitted, at most {max(map(Load.longest_gap, quota)):.2f} s apart")
+        print(f"\n{report['operations']} operations verified, {grants} grants through agents, and {admitted} requests "
+              "admitted within the limit")
 
     def assert_tokens_rise(self, loads):
         """A turn that began after another had ended must have a higher token."""

@@ -17,11 +17,17 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end -}}
 
 {{- define "holdfast.podLabels" -}}
-{{- merge (include "holdfast.labels" . | fromYaml) .Values.podLabels | toYaml -}}
+{{- merge (include "holdfast.labels" . | fromYaml) (.Values.podLabels | default dict) | toYaml -}}
+{{- end -}}
+
+{{/* Prints a string, a number or a boolean. Helm reads numbers as floats, which `toString` may give an exponent. */}}
+{{- define "holdfast.text" -}}
+{{- kindIs "string" . | ternary . (toJson .) -}}
 {{- end -}}
 
 {{- define "holdfast.image" -}}
-image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+{{- $tag := include "holdfast.text" (.Values.image.tag | default .Chart.AppVersion) -}}
+image: {{ list (printf "%s:%s" .Values.image.repository $tag) .Values.image.digest | compact | join "@" | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 {{- end -}}
 

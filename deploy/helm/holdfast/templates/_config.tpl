@@ -1,3 +1,16 @@
+{{/* server.settings as flat JSON. `--set server.settings.ttl.recovery=30s` makes a nested map of one setting. */}}
+{{- define "holdfast.settings" -}}
+{{- $flat := dict -}}
+{{- range $key, $value := .Values.server.settings -}}
+  {{- if kindIs "map" $value -}}
+    {{- range $name, $inner := $value }}{{ $_ := set $flat (printf "%s.%s" $key $name) $inner }}{{ end -}}
+  {{- else -}}
+    {{- $_ := set $flat $key $value -}}
+  {{- end -}}
+{{- end -}}
+{{- toJson $flat -}}
+{{- end -}}
+
 {{/* The configuration file of the servers. A JSON string, list of strings or boolean is also valid TOML. */}}
 {{- define "holdfast.config" -}}
 {{- $tls := include "holdfast.tlsSecret" . -}}

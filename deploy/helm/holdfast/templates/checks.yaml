@@ -20,7 +20,7 @@
   {{- if and $values.serviceMonitor.enabled $names (not (has $values.serviceMonitor.identity $names)) }}
     {{- fail (printf "serviceMonitor.identity is %s, which is not in auth.identities" $values.serviceMonitor.identity) }}
   {{- end }}
-  {{- if hasKey $values.server.settings "tls.client_ca" }}
+  {{- if hasKey (include "holdfast.settings" . | fromJson) "tls.client_ca" }}
     {{- fail "the chart does not support tls.client_ca, because its probes cannot present a certificate" }}
   {{- end }}
 {{- else if not $values.agent.endpoints }}
@@ -40,10 +40,20 @@
   {{- fail "etcd.endpoints is used only with mode=cluster" }}
 {{- end }}
 {{- if ne $values.mode "sidecar" }}
-  {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "holdfast.name" .) }}
-    {{- $installed := get .spec.selector.matchLabels "app.kubernetes.io/component" }}
-    {{- if and $installed (ne $installed $values.mode) }}
-      {{- fail (printf "the mode cannot change from %s to %s, because fencing tokens would start again at 1" $installed $values.mode) }}
+  {{- $name := include "holdfast.name" . }}
+  {{- if not (regexMatch "^[a-z]" $name) }}
+    {{- fail "the name of a service must begin with a letter; choose another release name, or set fullnameOverride" }}
+  {{- end }}
+  {{- /* Another mode or name means other volumes or another log, whose fencing tokens would start at 1. */}}
+  {{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
+    {{- $labels := .spec.selector.matchLabels | default dict }}
+    {{- $mode := get $labels "app.kubernetes.io/component" }}
+    {{- if and (eq (get $labels "app.kubernetes.io/name") "holdfast") (eq (get $labels "app.kubernetes.io/instance") $.Release.Name) }}
+      {{- if ne $mode $values.mode }}
+        {{- fail (printf "the mode cannot change from %s to %s, because fencing tokens would start again at 1" $mode $values.mode) }}
+      {{- else if ne .metadata.name $name }}
+        {{- fail (printf "the name cannot change from %s to %s, because fencing tokens would start again at 1" .metadata.name $name) }}
+      {{- end }}
     {{- end }}
   {{- end }}
 {{- end }}

@@ -19,7 +19,8 @@ spec:
     - from: {{ toJson . }}
       ports: [{port: {{ empty $server | ternary 7440 7422 }}}]
     {{- end }}
-    {{- if eq .Values.mode "cluster" }}
+    {{- if $server }}
+    # The nodes reach each other, and `kubectl exec` can run the command line against the service.
     - from:
         - podSelector:
             matchLabels: {{- include "holdfast.selector" . | nindent 14 }}

@@ -26,14 +26,13 @@ spec:
   replicas: {{ $cluster | ternary .Values.cluster.replicas 1 }}
   # A node is not ready until the cluster has a leader, so none may wait for another to start.
   podManagementPolicy: Parallel
-  minReadySeconds: 10
   selector:
     matchLabels: {{- include "holdfast.selector" . | nindent 6 }}
   template:
     metadata:
       labels: {{- include "holdfast.podLabels" . | nindent 8 }}
       {{- /* A server reads its settings only when it starts, so a change must replace the pods. */}}
-      annotations: {{ merge (dict "checksum/config" (include "holdfast.config" . | sha256sum)) .Values.podAnnotations | toJson }}
+      annotations: {{ merge (dict "checksum/config" (include "holdfast.config" . | sha256sum)) (.Values.podAnnotations | default dict) | toJson }}
     spec:
       {{- include "holdfast.podSettings" . | nindent 6 }}
       # On SIGTERM a leader hands over, and then waits for open calls for stop_timeout.
@@ -65,9 +64,8 @@ spec:
             - --set=node.address=$(POD_NAME).{{ include "holdfast.podDomain" . }}:7430
             - --set=node.client_address=$(POD_NAME).{{ include "holdfast.podDomain" . }}:7420
             {{- end }}
-            {{- range $key, $value := .Values.server.settings }}
-            {{- /* Helm reads numbers as floats, and only toJson prints a large one without an exponent. */}}
-            - {{ printf "--set=%s=%s" $key (kindIs "string" $value | ternary $value (toJson $value)) | quote }}
+            {{- range $key, $value := include "holdfast.settings" . | fromJson }}
+            - {{ printf "--set=%s=%s" $key (include "holdfast.text" $value) | quote }}
             {{- end }}
           ports:
             - {name: grpc, containerPort: 7420}
@@ -86,6 +84,11 @@ spec:
           readinessProbe:
             httpGet: {path: /readyz, port: http, scheme: {{ $scheme }}}
             periodSeconds: 2
+            {{- if $cluster }}
+            # A rollout stops the next pod as soon as this one is ready, because a parallel StatefulSet may ignore
+            # minReadySeconds. The delay lets clients and the other nodes find this one first.
+            initialDelaySeconds: 15
+            {{- end }}
           livenessProbe:
             httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}}
             periodSeconds: 10
