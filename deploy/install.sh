@@ -89,8 +89,10 @@ main() {
 
   name=holdfast-${version}-$(uname -s | tr '[:upper:]' '[:lower:]')-$(uname -m)
   fetch SHA256SUMS
-  expected=$(tr -d '\r' <"${scratch}/SHA256SUMS" | sed -n "s/^\([0-9a-f]\{64\}\) [ *]${name}\.tar\.gz\$/\1/p")
-  [ -n "${expected}" ] || fail 69 "SHA256SUMS does not list ${name}.tar.gz, so this release has no build for this machine"
+  expected=$(tr '\r' '\n' <"${scratch}/SHA256SUMS" |
+    sed -n "s/^\([0-9a-f]\{64\}\) [ *]${name}\.tar\.gz[[:blank:]]*\$/\1/p")
+  [ -n "${expected}" ] ||
+    fail 69 "SHA256SUMS does not list ${name}.tar.gz; it is damaged, or the release has no build for this machine"
   fetch "${name}.tar.gz"
   actual=$(sha256sum <"${scratch}/${name}.tar.gz")
   [ "${actual%% *}" = "${expected}" ] ||

@@ -239,7 +239,7 @@ class InstallScript(harness.TestCase):
         holdfast = self.prefix / "bin/holdfast"
         server.launch([holdfast, "server", "--data-dir", self.path("data"), "--listen", address], "holdfast is ready")
         self.addCleanup(server.kill)
-        self.sums.write_text(self.sums.read_text().replace("\n", "\r\n"))  # As a mail or Windows may leave it.
+        self.sums.write_text(self.sums.read_text().replace("\n", " \r\n"))  # As a mail or Windows may leave it.
         self.assertEqual(self.install(self.tarball).code, 0)
         self.assertIn("GRANTED", output_of(holdfast, "acquire", "a", "--endpoints", address))
         self.assertEqual(os.listdir(self.prefix / "lib"), [f"holdfast-{VERSION}"])
