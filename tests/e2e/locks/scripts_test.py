@@ -238,7 +238,7 @@ class Elections(TerminalCase):
 
 class Mistakes(TerminalCase):
     def test_ways_to_ask_for_help(self) -> None:
-        self.assertRegex(self.call("holdfast version").out, r"^holdfast \d+\.\d+\.\d+\n$")
+        self.assertRegex(self.call("holdfast version").out, r"^holdfast \d+\.\d+\.\d+ \(commit [\w-]+\)\n$")
         self.assertEqual(self.call("holdfast help lock").out, self.call("holdfast lock --help").out)
         self.assertEqual(self.call("holdfast help").out, self.call("holdfast --help").out)
         self.assertEqual(self.call("holdfast status --json").json["role"], "leader")
