@@ -6,7 +6,7 @@
 #   proto     the .proto files, below their include root share/holdfast/proto
 #   manual    the README, the changelog, docs/, the examples and the guides of the client libraries
 #
-# Each program comes with its man page and shell completions. A program that was not built is left out.
+# The components also have the man pages and shell completions of their programs, even of one that was not built.
 # HoldfastDebian.cmake and scripts/make_release.py assemble their artifacts from these components.
 
 include(GNUInstallDirs)

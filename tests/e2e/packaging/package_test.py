@@ -84,14 +84,14 @@ class Contents(harness.TestCase):
         """Whoever runs locks needs no RocksDB."""
         with open(os.path.join(self.tree, "DEBIAN/control"), encoding="utf-8") as file:
             self.assertNotIn("rocksdb", file.read())
-        package, = glob.glob(os.path.join(os.path.dirname(PACKAGE), "holdfast-dynamodb_*.deb"))
+        package = package_of("holdfast-dynamodb")
         self.assertIn("librocksdb7.8", output_of("dpkg-deb", "--field", package, "Depends"))
         listing = output_of("dpkg-deb", "--contents", package)
         for name in ("./usr/bin/holdfast-dynamodb", "./usr/share/man/man1/holdfast-dynamodb.1.gz"):
             self.assertRegex(listing, rf" {re.escape(name)}\n")
 
     def test_orders_is_a_package_of_its_own(self):
-        package, = glob.glob(os.path.join(os.path.dirname(PACKAGE), "holdfast-orders_*.deb"))
+        package = package_of("holdfast-orders")
         self.assertIn("libcurl4", output_of("dpkg-deb", "--field", package, "Depends"))
         listing = output_of("dpkg-deb", "--contents", package)
         for name in ("bin/holdfast-orders", "share/man/man1/holdfast-orders.1.gz",
@@ -105,8 +105,7 @@ class Contents(harness.TestCase):
         pages = glob.glob("docs/**/*.*", root_dir=REPOSITORY, recursive=True)
         self.assertIn("docs/README.md", pages)
         for name in ("holdfast", "holdfast-dynamodb", "holdfast-orders"):
-            package, = glob.glob(os.path.join(os.path.dirname(PACKAGE), f"{name}_*.deb"))
-            listing = output_of("dpkg-deb", "--contents", package)
+            listing = output_of("dpkg-deb", "--contents", package_of(name))
             self.assertEqual([page for page in pages if f" ./usr/share/doc/{name}/{page}\n" not in listing], [])
 
     def test_lintian_finds_no_error_and_no_warning(self):
@@ -266,9 +265,11 @@ class OnThisMachine(harness.TestCase):
         self.addCleanup(service.kill)
         return service
 
-    def start(self):
+    def start(self, status_code=0):
+        """`status_code` is the exit code of `holdfast status` without a token, once the server is ready."""
+        self.assertEqual(settings_of("/" + UNIT)["StateDirectory"], os.path.basename(STATE))
         self.server = self.run_unit("holdfast", None, "--listen", self.address)
-        harness.wait_until(lambda: self.holdfast("status").code in (0, 77), self.server.logged)
+        harness.wait_until(lambda: self.holdfast("status").code == status_code, self.server.logged)
 
     def stop(self):
         self.server.process.send_signal(getattr(signal, settings_of("/" + UNIT)["KillSignal"]))

@@ -75,7 +75,7 @@ class Upgrade(package_test.OnThisMachine):
             connection.call("AUTH", TOKEN)
             return connection.call(*words)
 
-        self.start()
+        self.start(status_code=77)
         self.call("namespace", "create", "jobs")
         held = self.call("acquire", "report", "-n", "jobs", "--ttl", "10m")
         self.call("quota", "create", "api", "--rate", "100/s", "--burst", "200", "--regions", "eu")
@@ -88,7 +88,7 @@ class Upgrade(package_test.OnThisMachine):
             # These options give the default answer to dpkg's question. The old server runs until postinst restarts it.
             dpkg("--force-confdef", "--force-confold", "-i", package)
             self.stop()
-            self.start()
+            self.start(status_code=77)
             self.assertEqual({path: path.read_text() for path in edited}, edited)
             status = self.call("status")
             self.assertEqual((status["version"], status["feature_level"]), (version, before["feature_level"]))
