@@ -43,6 +43,7 @@ TOP_DIRECTORIES = {key.split("/")[0] for key in rules.ARROWS}
 CORE = "service/core"
 MAP = "docs/internals/repository.md"
 PACKAGES = "scripts/packages.txt"
+FUZZ_INPUT = re.compile(r"tests/fuzz/\w+/")  # These files may contain any bytes, such as tabs.
 HASHED = re.compile(r"absl::(?:flat|node)_hash_(?:map|set)\s*<")
 INCLUDE = re.compile(r'^\s*#\s*include\s*[<"]([^">]+)[">]', re.M)
 
@@ -83,6 +84,8 @@ class Checker:
         self.uses = {}  # for each library, those that it includes outside of its tests
         self.texts = {}
         for path in sorted(paths):
+            if FUZZ_INPUT.match(path):
+                continue
             try:
                 with open(os.path.join(root, path), encoding="utf-8") as file:
                     self.texts[path] = file.read()

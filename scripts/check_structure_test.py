@@ -168,6 +168,10 @@ class Habits(unittest.TestCase):
                          ["1: a path of one machine"])
         self.assertEqual(messages("src/common/base/a.cc", "// see docs/work/x\n"), [])
 
+    def test_fuzz_inputs_may_contain_anything(self):
+        files = {"tests/fuzz/csv_fuzz/tabs": "a\tb\n", "tests/fuzz/README.md": "a\tb\n"}
+        self.assertEqual(findings(files), ["tests/fuzz/README.md:1: a tab"])
+
     def test_sleeps_in_tests(self):
         for code in ["std::this_thread::sle" "ep_for(x);", "usle" "ep(1);"]:
             self.assertNotEqual(messages("src/common/base/a_test.cc", code + "\n"), [], code)
