@@ -115,6 +115,8 @@ enum class Bug {
   kIndexKeyLacksAttribute,     // the last attribute of an index's sort key is not in its entries
   kHeldLockStaysUnsorted,      // a lock that is in use does not reach the order of names
   kPackedRequestsGoFirst,      // packed request ids are forgotten before older ones that are not
+  kFormerLeaderProclaims,      // a proclamation does not compare the lease ID
+  kHandOverDropsValue,         // a candidate that had to wait is elected without its value
 };
 
 #ifdef HOLDFAST_PLANTED_BUGS

@@ -1,6 +1,7 @@
 #include "tools/check/history_checker.h"
 
 #include "tools/check/central_rules.h"
+#include "tools/check/election_rules.h"
 #include "tools/check/lock_rules.h"
 #include "tools/check/quota_rules.h"
 
@@ -11,6 +12,7 @@ HistoryChecker::HistoryChecker() {
   rules_.push_back(std::make_unique<LockRules>());
   rules_.push_back(std::make_unique<QuotaRules>());
   rules_.push_back(std::make_unique<CentralRules>());
+  rules_.push_back(std::make_unique<ElectionRules>());
 }
 
 std::string HistoryChecker::Observe(const core::Batch& batch, const core::Applied& applied,

@@ -35,6 +35,13 @@ core::Acquire AcquireOf(const std::string& resource, std::uint32_t lease, Durati
   return acquire;
 }
 
+core::Acquire CampaignOf(const std::string& value, std::uint32_t lease) {
+  core::Acquire acquire = AcquireOf("e", lease, Seconds(60));
+  acquire.campaign = true;
+  acquire.value = value;
+  return acquire;
+}
+
 class PlantedTest : public testing::Test {
  protected:
   void Run(std::vector<core::CommandBody> bodies, Duration step = {},
@@ -79,6 +86,21 @@ TEST_F(PlantedTest, OldLeaseReleases) {
   ExpectCaught(Bug::kOldLeaseReleases, "I4", [&] {
     Run({AcquireOf("a", 1), AcquireOf("a", 2, Seconds(60)), core::Release{"a", IdOf(1)}});
     Run({core::Release{"a", IdOf(1)}});
+  });
+}
+
+TEST_F(PlantedTest, FormerLeaderProclaims) {
+  ExpectCaught(Bug::kFormerLeaderProclaims, "I4: the value of e", [&] {
+    Run({CampaignOf("a", 1), CampaignOf("b", 2), core::Proclaim{"e", IdOf(1), "a2"}});
+    Run({core::Release{"e", IdOf(1)}});
+    Run({core::Proclaim{"e", IdOf(1), "late"}});
+  });
+}
+
+TEST_F(PlantedTest, HandOverDropsValue) {
+  ExpectCaught(Bug::kHandOverDropsValue, "election: e has the value", [&] {
+    Run({CampaignOf("a", 1), CampaignOf("b", 2)});
+    Run({core::Release{"e", IdOf(1)}});
   });
 }
 

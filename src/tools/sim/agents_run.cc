@@ -384,6 +384,7 @@ const std::vector<std::string>& RareEventsOfAgents() {
                                                   "agent's session expired",
                                                   "holds taken up after a restart",
                                                   "hold lost",
+                                                  "value proclaimed",
                                                   "lock of a dead process released",
                                                   "suspicion refuted",
                                                   "member found dead",

@@ -72,6 +72,7 @@ class Client {
 
   // Returns the time on the client's own clock, which may run too fast or too slow.
   BootTime Now() const { return clocks_.Boot(site_.now()); }
+  const std::string& name_space() const { return name_space_; }
   bool IsPaused() const { return site_.now() < paused_until_; }
   // Schedules a call of Turn, unless an earlier one is scheduled. The time is on the scheduler's
   // clock.

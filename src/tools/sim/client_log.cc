@@ -75,16 +75,19 @@ void Write(const client::CloseSessionResult& result, ClientOp& op) {
 
 void Write(const client::RawReply& /*reply*/, ClientOp& /*op*/) {}
 
+void DescribeAcquire(const client::AcquireRequest& request, ClientOp& op) {
+  op.kind = ClientOpKind::kAcquire;
+  op.resource = request.resource;
+  op.request_id = request.request_id;
+  op.session = request.session_id;
+  op.ttl = request.ttl.value_or(Duration{});
+  op.wait = request.wait;
+}
+
 void Describe(const client::Request& request, ClientOp& op) {
   std::visit(Overloaded{
-                 [&](const client::AcquireRequest& r) {
-                   op.kind = ClientOpKind::kAcquire;
-                   op.resource = r.resource;
-                   op.request_id = r.request_id;
-                   op.session = r.session_id;
-                   op.ttl = r.ttl.value_or(Duration{});
-                   op.wait = r.wait;
-                 },
+                 [&](const client::AcquireRequest& r) { DescribeAcquire(r, op); },
+                 [&](const client::CampaignRequest& r) { DescribeAcquire(r.acquire, op); },
                  [&](const client::RenewRequest& r) {
                    op.kind = ClientOpKind::kRenew;
                    op.resource = r.resource;

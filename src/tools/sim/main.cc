@@ -36,12 +36,14 @@ struct Flags {
   bool regions = false;
   bool agents = false;
   bool mixed = false;
+  bool ignore_rare_events = false;
 };
 
 struct Options : SeedOptions {
   Duration faults_for{};
   std::string json;
   RunKind kind = RunKind::kClusters;
+  bool ignore_rare_events = false;
 };
 
 struct Total {
@@ -197,7 +199,7 @@ int Report(const Options& options, const Total& total, double seconds) {
                                   : options.kind == RunKind::kMixed  ? RareEventsOfMixedRuns()
                                                                      : RareEvents()) {
     // A single seed is a replay, which cannot contain every rare event.
-    if (total.seeds > 1 && !total.counts.contains(event)) {
+    if (total.seeds > 1 && !options.ignore_rare_events && !total.counts.contains(event)) {
       fmt::print("never happened: {}\n", event);
       missing = true;
     }
@@ -233,7 +235,7 @@ int RunProgram(const Flags& flags, const SeedOptions& seed_options) {
                        : flags.regions ? RunKind::kRegions
                                        : RunKind::kClusters;
   const Options options{seed_options, Seconds(static_cast<std::int64_t>(faults_seconds)),
-                        flags.json, kind};
+                        flags.json, kind, flags.ignore_rare_events};
   log::SetLevel(options.log ? log::Level::kInfo : log::Level::kNone);
   if (!options.planted.empty()) {
     return RunPlanted(options);
@@ -266,6 +268,8 @@ int Main(std::vector<const char*> arguments) {
         .Flag("--agents", flags.agents, "Simulate processes behind agents, and gossip")
         .Flag("--mixed", flags.mixed,
               "Combine features with restores, failovers, upgrades and policy changes")
+        .Flag("--ignore-rare-events", flags.ignore_rare_events,
+              "Do not fail if an expected rare event occurs in none of the seeds")
         .Number("--members", flags.members, "Only measure the gossip of this many members")
         .Path("--json", flags.json, "Write the report to this file");
   };

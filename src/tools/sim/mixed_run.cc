@@ -319,6 +319,7 @@ const std::vector<std::string>& RareEventsOfMixedRuns() {
                                                   "domain released",
                                                   "leader deposed",
                                                   "agent killed",
+                                                  "value proclaimed",
                                                   "take admitted",
                                                   "central pools restored",
                                                   kForgottenState};

@@ -60,6 +60,8 @@ inline const std::vector<PlantedBug>& PlantedBugs() {
       {"key-evicted-at-limit", Bug::kKeyEvictedAtLimit},
       {"limit-change-refills", Bug::kLimitChangeRefills},
       {"local-eviction-uncounted", Bug::kLocalEvictionUncounted},
+      {"former-leader-proclaims", Bug::kFormerLeaderProclaims},
+      {"hand-over-drops-value", Bug::kHandOverDropsValue},
       {"promoted-early", Bug::kPromotedEarly, RunKind::kRegions},
       {"served-past-validity", Bug::kServedPastValidity, RunKind::kRegions},
       {"validity-from-retry", Bug::kValidityFromRetry, RunKind::kRegions},

@@ -268,6 +268,8 @@ const std::vector<std::string>& RareEvents() {
                                                   "hold lost",
                                                   "waiter attached again",
                                                   "mass expiry",
+                                                  "value proclaimed",
+                                                  "former leader's value refused",
                                                   "change of keys found made",
                                                   "take spent without a response",
                                                   "take admitted without the service",

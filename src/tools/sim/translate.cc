@@ -128,6 +128,12 @@ core::Command CommandOf(const client::Request& request, const std::string& princ
   core::CommandBody body = std::visit(
       Overloaded{
           [](const client::AcquireRequest& r) -> core::CommandBody { return AcquireFrom(r); },
+          [](const client::CampaignRequest& r) -> core::CommandBody {
+            core::Acquire acquire = AcquireFrom(r.acquire);
+            acquire.campaign = true;
+            acquire.value = r.value;
+            return acquire;
+          },
           [](const client::RenewRequest& r) -> core::CommandBody {
             return core::Renew{r.resource, IdOf(r.lease_id)};
           },
@@ -169,6 +175,10 @@ std::variant<client::Reply, client::Failure> ReplyOf(const client::Request& requ
   std::visit(Overloaded{[&](const client::AcquireRequest& r) {
                           resource = r.resource;
                           request_id = r.request_id;
+                        },
+                        [&](const client::CampaignRequest& r) {
+                          resource = r.acquire.resource;
+                          request_id = r.acquire.request_id;
                         },
                         [&](const client::RenewRequest& r) { resource = r.resource; },
                         [&](const client::ReleaseRequest& r) { resource = r.resource; },

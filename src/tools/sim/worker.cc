@@ -5,6 +5,8 @@
 
 #include <fmt/core.h>
 
+#include "common/base/id.h"
+
 namespace holdfast::sim {
 namespace {
 
@@ -185,6 +187,11 @@ void Worker::Wish() {
   } else {
     goal.acquire.ttl = ttl;
   }
+  // Candidates and plain holders compete for the same resources, as the API allows.
+  job->campaigns = dice_.OneIn(3);
+  if (job->campaigns) {
+    goal.value = fmt::format("{}/{}", name_, job->id);
+  }
   job->lock = std::make_unique<client::LockFlow>(
       *shared_, goal, flow, job->session,
       [this, job = job.get()](const client::LockUpdate& update) { OnLock(*job, update); }, now);
@@ -238,6 +245,10 @@ std::string Worker::Describe() const {
 void Worker::Work(Job& job) {
   const BootTime now = Now();
   const LockState state = job.lock->current().state;
+  // This comes before the check of the lease, so a leader also proclaims after it has lost it.
+  if (job.campaigns && job.write_at <= now && dice_.OneIn(5)) {
+    Proclaim(job);
+  }
   if (state == LockState::kHeld && !job.works) {
     job.works = true;
     job.write_at = now;
@@ -265,6 +276,23 @@ void Worker::Work(Job& job) {
     job.release_at = client::kNever;
     job.lock->Release(now);
   }
+}
+
+// check::ElectionRules judges the outcome in the log, so the worker only counts it.
+void Worker::Proclaim(const Job& job) {
+  const std::optional<client::Grant>& grant = job.lock->current().grant;
+  if (!grant.has_value()) {
+    return;
+  }
+  const core::Proclaim proclaim{job.resource, ParseId(grant->lease_id).value_or(Id128{}),
+                                fmt::format("{}/{}/{}", name_, job.id, operations_)};
+  const int node = static_cast<int>(dice_.Below(static_cast<std::uint64_t>(site_.size())));
+  SendCommand(node, {name_, name_space(), proclaim}, [this](const engine::Reply& reply) {
+    if (const auto* outcome =
+            std::get_if<core::Proclaimed>(std::get_if<core::Outcome>(&reply.answer))) {
+      site_.Count(outcome->proclaimed ? "value proclaimed" : "former leader's value refused");
+    }
+  });
 }
 
 client::Machine* Worker::MachineOf(std::uint64_t job) {

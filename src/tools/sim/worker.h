@@ -1,5 +1,5 @@
-// A simulated client of locks and sessions, and the work that it does under its locks against
-// resources that check tokens.
+// A simulated client of locks, elections and sessions, and the work that it does under its locks
+// against resources that check tokens.
 #pragma once
 
 #include <cstdint>
@@ -68,6 +68,7 @@ class Worker : public Client {
     std::unique_ptr<client::LockFlow> lock;
     BootTime release_at = client::kNever;
     BootTime write_at = client::kNever;
+    bool campaigns = false;
     bool works = false;    // it has been held
     bool forgets = false;  // never releases
     client::LockState lock_state = client::LockState::kAcquiring;
@@ -83,6 +84,7 @@ class Worker : public Client {
   void OnLock(Job& job, const client::LockUpdate& update);
   void Wish();
   void Work(Job& job);
+  void Proclaim(const Job& job);
 
   Resources& resources_;
   const Options options_;

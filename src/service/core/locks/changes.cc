@@ -116,7 +116,8 @@ Proclaimed Locks::Run(Context& context, const Origin& from, const Proclaim& comm
     return Proclaimed{false, Cause::kNeverHeld};
   }
   const Slot slot = Settle(context, known);
-  if (slot == kNoSlot || !resources_[slot].held || resources_[slot].lease->id != command.lease_id) {
+  if (slot == kNoSlot || !resources_[slot].held ||
+      (resources_[slot].lease->id != command.lease_id && !Planted(Bug::kFormerLeaderProclaims))) {
     return Proclaimed{false, NotCurrent(id, command.resource, command.lease_id).cause};
   }
   Resource& resource = resources_[slot];

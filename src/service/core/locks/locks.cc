@@ -115,6 +115,9 @@ Granted Locks::Begin(Context& context, Slot slot, const Claim& claim, Cause caus
   lease.deadline = context.now + lease.promise;
   lease.since = context.wall;
   lease.value = *claim.value;
+  if (cause == Cause::kHandedOver && Planted(Bug::kHandOverDropsValue)) {
+    lease.value.clear();
+  }
   lease.of_kubernetes = claim.of_kubernetes;
   resource.held = true;
   resource.last_token = lease.token;
