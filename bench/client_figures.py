@@ -106,6 +106,7 @@ def main() -> None:
     harness.BINARY = os.path.abspath(options.holdfast)
     subprocess.run([os.path.join(ROOT, "scripts", "install_deps.sh"), "--clients", "--clientpeers", "etcd-server",
                     "python3-redis", "redis-server"], stdout=sys.stderr, check=True)
+    subprocess.run([os.path.join(ROOT, "scripts", "install_etcd.sh")], stdout=sys.stderr, check=True)
     with contextlib.ExitStack() as stack:
         folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="holdfast-clients-", dir=options.work_dir))
         addresses = start_servers(stack, folder)

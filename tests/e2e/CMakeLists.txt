@@ -30,13 +30,23 @@ set(needed_by_chart_pods holdfast-launcher)
 set(needed_by_image holdfast-launcher)
 set(needed_by_tarball holdfast-launcher)
 
+# etcd 3.5 is the default. These tests run a second time with Debian 12's etcd 3.4, as e2e.NAME_etcd34.
+set(also_on_etcd_3_4 cluster cluster_access cluster_went_back manual_cluster manual_secure_setup)
+
+function(e2e_test name)
+  set(needs holdfast holdfast-bench holdfast-dynamodb holdfast-orders ${needed_by_${name}})
+  holdfast_command_test(e2e.${name} COMMAND ${ARGN} NEEDS ${needs})
+  set_tests_properties(e2e.${name} PROPERTIES ENVIRONMENT "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}")
+  if(name IN_LIST also_on_etcd_3_4)
+    e2e_test(${name}_etcd34 ${ARGN})
+    set_property(TEST e2e.${name}_etcd34 APPEND PROPERTY ENVIRONMENT HOLDFAST_ETCD=3.4)
+  endif()
+endfunction()
+
 file(GLOB programs RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" CONFIGURE_DEPENDS "*/*_test.py")
 foreach(program IN LISTS programs)
   string(REGEX REPLACE ".*/(.*)_test\\.py$" "\\1" name "${program}")
-  holdfast_command_test(e2e.${name}
-    COMMAND Python3::Interpreter tests/e2e/${program} $<TARGET_FILE:holdfast>
-    NEEDS holdfast holdfast-bench holdfast-dynamodb holdfast-orders ${needed_by_${name}})
-  set_tests_properties(e2e.${name} PROPERTIES ENVIRONMENT "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}")
+  e2e_test(${name} Python3::Interpreter tests/e2e/${program} $<TARGET_FILE:holdfast>)
 endforeach()
 
 # The commands of these pages of the manual are run as they are written.
@@ -47,9 +57,7 @@ foreach(page IN LISTS pages ITEMS README.md docs/operating/cluster.md docs/opera
   get_filename_component(name "${page}" NAME_WE)
   string(REPLACE "-" "_" name "${name}")
   string(TOLOWER "${name}" name)
-  holdfast_command_test(e2e.manual_${name}
-    COMMAND tests/e2e/run tests/e2e/manual/run_page.py $<TARGET_FILE:holdfast> ${page}
-    NEEDS holdfast holdfast-bench holdfast-dynamodb holdfast-orders)
+  e2e_test(manual_${name} Python3::Interpreter tests/e2e/manual/run_page.py $<TARGET_FILE:holdfast> ${page})
 endforeach()
 
 # 20,000 sessions need the whole machine.

@@ -24,6 +24,14 @@ QUICK_ELECTIONS = ("--heartbeat-interval", "50", "--election-timeout", "500")
 ELECTION_PATIENCE = 120.0  # seconds
 
 
+def etcd_program(folder):
+    """A test must not pass with whichever etcd happens to be on the PATH."""
+    program = os.path.join(folder, "etcd")
+    if not os.path.exists(program):
+        raise AssertionError(f"{program} is missing: run ./dev deps")
+    return program
+
+
 class Etcd:
     """A cluster of real etcd members."""
 
@@ -33,6 +41,7 @@ class Etcd:
         self.clients = [f"127.0.0.1:{harness.free_port()}" for _ in range(size)]
         self.listens = [f"127.0.0.1:{harness.free_port()}" for _ in range(size)]
         self.processes = [None] * size
+        self.programs = [etcd_program(harness.ETCD_FOLDER)] * size
         self.peers, self.peer_links = self.listens, []
         self.token = folder
         if links is not None:
@@ -58,7 +67,7 @@ class Etcd:
         client = f"http://{self.clients[number]}"
         with open(os.path.join(self.folder, f"etcd{number}.log"), "ab") as log:
             self.processes[number] = subprocess.Popen(
-                ["etcd", "--name", f"e{number}", "--data-dir", self.data_dir(number),
+                [self.programs[number], "--name", f"e{number}", "--data-dir", self.data_dir(number),
                  "--listen-client-urls", client, "--advertise-client-urls", client,
                  "--listen-peer-urls", f"http://{self.listens[number]}",
                  "--initial-advertise-peer-urls", f"http://{self.peers[number]}",

@@ -33,6 +33,16 @@ SECONDS_UNTIL_TRACEBACK = 840
 DIFF_ITEMS_MAX = 50
 
 
+def etcd_folder(version):
+    """Returns where scripts/install_etcd.sh puts the programs of etcd "3.4" or "3.5"."""
+    return os.path.join(REPOSITORY, "build", "etcd", version)
+
+
+# Every program that a test starts finds this etcd first.
+ETCD_FOLDER = etcd_folder(os.environ.get("HOLDFAST_ETCD", "3.5"))
+os.environ["PATH"] = ETCD_FOLDER + os.pathsep + os.environ["PATH"]
+
+
 def main():
     global BINARY
     if len(sys.argv) > 1 and not sys.argv[1].startswith("-"):

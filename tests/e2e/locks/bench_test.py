@@ -101,7 +101,7 @@ class Script(harness.TestCase):
         os.makedirs(self.path("bench"))
         os.makedirs(self.path("scripts"))
         shutil.copy(SCRIPT, self.script)
-        for path in (self.program, self.path("scripts/install_deps.sh")):
+        for path in (self.program, self.path("scripts/install_deps.sh"), self.path("scripts/install_etcd.sh")):
             with open(path, "w", encoding="utf-8") as file:
                 file.write(f'#!/bin/sh\necho "$(basename "$0") $*" >>"{self.calls}"\n')
             os.chmod(path, 0o755)
@@ -117,7 +117,7 @@ class Script(harness.TestCase):
 
     def test_installs_the_peers_on_request(self):
         self.assertEqual(self.called("--install", "--quiet"),
-                         ["install_deps.sh redis-server etcd-server postgresql zookeeper",
+                         ["install_deps.sh redis-server etcd-server postgresql zookeeper", "install_etcd.sh ",
                           "program bench peers --quiet"])
 
     def test_installs_only_packages_of_the_list(self):

@@ -142,7 +142,7 @@ def follow(page):
         prepare_checkout(scratch / "holdfast")
         (scratch / "page.sh").write_text(script, "utf-8")
         # Debian's programs come first, as on a reader's machine, since its Python has the packages that pages use.
-        path = os.pathsep.join([os.path.dirname(harness.BINARY), "/usr/bin", os.environ["PATH"]])
+        path = os.pathsep.join([os.path.dirname(harness.BINARY), harness.ETCD_FOLDER, "/usr/bin", os.environ["PATH"]])
         if "kubectl" in script:
             path = os.path.dirname(kubernetes.program("kubectl")) + os.pathsep + path
         environment = {key: value for key, value in harness.clean_environment().items()
