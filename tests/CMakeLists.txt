@@ -4,7 +4,8 @@ foreach(folder IN ITEMS model scenario trial_part cluster sim crash integration 
   add_subdirectory(${folder})
 endforeach()
 
-foreach(script IN ITEMS check_structure check_proto check_models generate_wire skipped_tests why_tests_failed)
+foreach(script IN ITEMS check_structure check_proto check_models generate_wire run_checks skipped_tests
+                       why_tests_failed)
   holdfast_command_test(lint.${script} COMMAND Python3::Interpreter scripts/${script}_test.py)
 endforeach()
 holdfast_command_test(lint.check_docs COMMAND scripts/check_docs_test.py)

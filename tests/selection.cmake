@@ -24,10 +24,10 @@ holdfast_pattern(HOLDFAST_TESTS_OF_regions region core[.] cluster[.] sim.regions
   e2e.rights_paths)
 holdfast_pattern(HOLDFAST_TESTS_OF_fencing guard redis_locks kubernetes e2e.kubernetes e2e.guard e2e.redis_ e2e.redlock)
 holdfast_pattern(HOLDFAST_TESTS_OF_clients clients[.] e2e.client_ e2e.conformance_ e2e.openapi e2e.one_address)
-holdfast_pattern(HOLDFAST_TESTS_OF_orders orders aws csv sim.orders e2e.orders e2e.manual_carts e2e.manual_orders
-  e2e.manual_webhooks e2e.rotation e2e.shortage_stores)
+holdfast_pattern(HOLDFAST_TESTS_OF_orders orders aws csv sim.orders e2e.orders e2e.manual_carts e2e.manual_.*order
+  e2e.manual_stock e2e.manual_webhooks e2e.rotation e2e.shortage_stores)
 holdfast_pattern(HOLDFAST_TESTS_OF_dynamodb values expression keyspace items dynamodb json http[.] e2e.dynamodb
-  e2e.shortage_stores)
+  e2e.manual_local_dynamodb e2e.shortage_stores)
 holdfast_pattern(HOLDFAST_TESTS_OF_console console[.] clients.console e2e.console e2e.inspection)
 # These belong to locks in addition.
 holdfast_pattern(HOLDFAST_TESTS_OF_locks core[.] check[.] client[.] cluster[.] sim.seeds sim.planted redis_locks json http[.]
@@ -37,6 +37,7 @@ holdfast_pattern(HOLDFAST_TESTS_OF_locks core[.] check[.] client[.] cluster[.] s
 # region and agent_sessions, and the end-to-end tests cover the fronts.
 holdfast_pattern(HOLDFAST_SANITIZED_TESTS
   "(base|codec|core|storage|journal|journal_testing|storage_testing|engine|replication|redis_locks|scenario|crash)[.]"
-  "(agent_limiter|console|kubernetes|limits)[.]"
+  "(agent_limiter|agent_quota|bucket|client|client_shell|console|csv|envoy|gossip|gossip_transport|json|json_reader)[.]"
+  "(kubernetes|limits|quota)[.]"
   "(orders_sim|guard|cluster|relay|items|front|grpc|grpc_front|http|http_front|resp_front|dynamodb_server|integration_server)[.]"
   "e2e.(agent_resp|agent_sessions|dynamodb|guard_http|http|kubernetes_api|limiter|orders_api|orders_events|redis_commands|resp|resp_tls)$")

@@ -1,0 +1,1 @@
+"""Chooses and runs the checks of `./dev ci` and `./dev check`. scripts/run_checks.py is the program."""

@@ -1,0 +1,81 @@
+"""Says which slow checks concern which files. A file belongs to the first area that matches it."""
+
+import re
+from typing import NamedTuple
+
+EVERYTHING = "*"
+
+
+class Area(NamedTuple):
+    name: str
+    paths: str  # A regular expression for the beginning of a path.
+    direct: str = ""  # Expressions for the beginnings of the names of checks, with the most direct one first.
+    products: str = ""  # Labels of tests/selection.cmake, or EVERYTHING.
+
+
+AREAS = (
+    Area("the manual", r"docs/|.*\.md$", "e2e.(manual_reference|pages|reference_pages|when_not_to)"),
+    Area("the benchmarks", r"bench/|src/(programs/bench|tools/(bench|load|orders_bench))/", "e2e.bench bench_"),
+    Area("the fuzzers", r"tests/fuzz/|.*_fuzz\.cc$", "fuzz"),
+    Area("the integration tests", r"tests/integration/", "integration_"),
+    Area("the tests' library", r"tests/e2e/lib/", "e2e.harness", EVERYTHING),
+    Area("the formal models", r"models/|scripts/check_models", "lint.check_models model.formal"),
+    # An end-to-end test is chosen through the files of its own folder, and the others here are in the fixed part.
+    Area("other tests", r"tests/(e2e|cluster|crash|model|scenario|trial_part)/|.*_test\.cc$|tests/[^/]*\.(txt|py)$"),
+    Area("the order simulator", r"src/tools/orders_sim/", "sim.orders"),
+    Area("the simulator", r"tests/sim/|src/tools/(sim|check|scheduler)/", "sim.mixed sim.seeds_201 e2e.verify"),
+
+    Area("the order service", r"src/(orders|programs/orders|tools/demo/orders|common/(csv|fetch))/",
+         "e2e.orders e2e.manual_(.*order|carts|stock|webhooks) sim.orders", "orders"),
+    Area("the store", r"src/(dynamodb|programs/dynamodb)/", "e2e.dynamodb e2e.orders_(api|dynamodb) fuzz",
+         "dynamodb orders"),
+    Area("the console", r"console/|src/service/console/|src/tools/demo/console/", "e2e.console e2e.inspection_ui",
+         "console"),
+    Area("the client libraries", r"clients/|examples/|scripts/(wire|generate_wire)",
+         "e2e.conformance e2e.client_ e2e.examples e2e.openapi", "clients"),
+    Area("the C++ client", r"src/client/", "integration_library e2e.conformance_cpp e2e.(lock|terminal|library)$",
+         "clients locks agent quota"),
+    Area("the guards", r"guards/|src/guard/", "e2e.guard", "fencing"),
+    Area("the agent", r"src/(agent|gossip|service/relay)/", "e2e.(agent|gossip|limiter) e2e.shortage_agent sim.mixed",
+         "agent quota"),
+    Area("rate limits", r"src/(service/(core/)?(quota|central)|service/limits|tools/(quota_sim|demo/quota))/",
+         "e2e.(quota|central|limiter|agent$) sim.mixed", "quota"),
+    Area("regions", r"src/(service/(core/domains|region)|tools/demo/regions)/", "e2e.(.*_)?regions sim.mixed",
+         "regions"),
+    Area("Redis locks", r"src/service/(redis_locks|core/keys|front/resp)/", "e2e.(resp|redis|redlock|scripts) fuzz",
+         "fencing locks"),
+    Area("Kubernetes Leases", r"src/service/(core/)?kubernetes/", "e2e.kubernetes", "fencing"),
+    Area("the etcd client", r"src/service/replication/etcd/",
+         "integration_etcd e2e.cluster_(access|faults_etcd|etcd_upgrade)$ e2e.(cluster|rotation|secure_cluster)$ "
+         "e2e.cluster_(went_back|day_two|faults_links)$", "locks regions"),
+    Area("replication", r"src/service/replication/", "e2e.cluster(?!_sessions) sim.seeds_201 e2e.chaos$",
+         "locks regions"),
+    Area("the journal", r"src/(service/(journal|codec)|common/storage)/",
+         "e2e.(journal|durability|directory|faults_restart|restore) sim.seeds_201 fuzz", EVERYTHING),
+    Area("the lock core", r"src/service/(core|engine)/",
+         "integration_(server|library) e2e.(verbs|verify|restore|cluster)$ sim.mixed sim.seeds_201 e2e.faults "
+         "e2e.cluster_faults_locks tsan.short asan.heavy", EVERYTHING),
+    Area("access control and TLS", r"src/(service/rights|common/(auth|tls))/",
+         "e2e.(.*_)?(access|rights|security|rotation|tls)", EVERYTHING),
+    Area("metrics and alerts", r"src/(service/observe|common/metrics)/|deploy/(prometheus|grafana)/|tests/alerts/",
+         "e2e.(.*metrics|audit|alerts|manual_reference)", "locks"),
+    Area("the server", r"src/service/|proto/",
+         "integration_s e2e.(http|openapi|bad_input|config|one_address|rights_paths|cluster$)", EVERYTHING),
+    Area("the command line", r"src/(programs/holdfast|common/(cmdline|settings)|tools/(verify|demo))/",
+         "e2e.(verbs|lock|arguments|flag_convention|config|quota_.*cli|manual_reference|verify|demo)$", EVERYTHING),
+    Area("packaging", r"deploy/|scripts/(release/|make_release)|src/programs/launcher/",
+         "e2e.(deploy|release|chart|image|tarball|package|secure_cluster)"),
+    Area("the build", r"cmake/|CMake", "e2e.(library|embed|package)", EVERYTHING),
+    Area("common code", r"src/common/", "integration_server e2e.(http|cluster|agent|orders_api)$", EVERYTHING),
+    Area("other files", r"", "", EVERYTHING),
+)
+
+
+def area_of(path: str) -> Area:
+    return next(area for area in AREAS if re.match(area.paths, path))
+
+
+def stale_patterns(names: list[str]) -> list[str]:
+    """Returns the expressions that match no check, as happens when a test is renamed."""
+    return [pattern for area in AREAS for pattern in area.direct.split()
+            if not any(re.match(pattern, name) for name in names)]

@@ -1,0 +1,96 @@
+"""Decides which slow checks a run of CI starts, and in which order. It has no I/O, and reads no clock."""
+
+import os
+import re
+import zlib
+from collections.abc import Iterator
+from enum import IntEnum
+from typing import NamedTuple
+
+from checks.areas import EVERYTHING, Area, area_of
+from checks.catalog import TURNS, Check
+
+SLOWEST_MACHINE = 2  # A check may take this many times as long as is recorded.
+RESERVE_MARGIN = 1.25
+
+
+class Rank(IntEnum):
+    OWN_FILE = 0
+    DIRECT = 1
+    PRODUCT = 2
+    INDIRECT = 3
+    UNRELATED = 4
+
+
+class Entry(NamedTuple):
+    check: Check
+    rank: Rank
+    reason: str
+    turns_away: int  # After this many more landings it is the check's turn in the rotation.
+
+
+class Claim(NamedTuple):
+    """One reason to run a check. The lowest claim of a check decides its place."""
+    rank: Rank
+    after_seconds: float  # How long the checks take that the same area wants first.
+    reason: str
+
+
+def turn_of(check: Check) -> int:
+    """It depends only on the check itself, so adding or removing others cannot make one miss its turn."""
+    return zlib.crc32(check.name.encode()) % TURNS if check.turn is None else check.turn
+
+
+def claims_of_area(area: Area, checks: list[Check]) -> Iterator[tuple[Check, Claim]]:
+    """Areas take turns by time, so that a small change to one is not crowded out by a large change to another."""
+    direct = [check for pattern in area.direct.split() for check in checks if re.match(pattern, check.name)]
+    related = [check for check in checks if check not in direct and check.labels & set(area.products.split())]
+    for rank, chosen, reason in ((Rank.DIRECT, direct, f"it tests {area.name}"),
+                                 (Rank.PRODUCT, related, f"its product uses {area.name}")):
+        seconds = 0.0
+        for check in dict.fromkeys(chosen):
+            yield check, Claim(rank, seconds, reason)
+            seconds += check.seconds
+    if area.products == EVERYTHING:
+        yield from ((check, Claim(Rank.INDIRECT, 0, f"{area.name} can affect everything")) for check in checks)
+
+
+def claims_of_files(changed: list[str], checks: list[Check]) -> Iterator[tuple[Check, Claim]]:
+    helpers = [path for path in changed if path.startswith("tests/e2e/") and not path.endswith(("_test.py", ".md"))]
+    for check in checks:
+        folders = tuple(os.path.dirname(path) + "/" for path in check.files if path.endswith(".py"))
+        if own := check.files.intersection(changed):
+            yield check, Claim(Rank.OWN_FILE, check.seconds, f"{min(own)} has changed")
+        elif shared := [path for path in helpers if path.startswith(folders)]:
+            yield check, Claim(Rank.PRODUCT, 0, f"it may use {min(shared)}")
+
+
+def make_plan(checks: list[Check], changed: list[str], landing: int) -> list[Entry]:
+    """Returns every check, with the one that concerns the changed files most directly first."""
+    checks = sorted(checks, key=lambda check: (check.seconds, check.name))
+    claims = list(claims_of_files(changed, checks))
+    for area in {area_of(path) for path in changed}:
+        claims += claims_of_area(area, checks)
+    best = {check: Claim(Rank.UNRELATED, 0, "the change does not touch it") for check in checks}
+    for check, claim in claims:
+        best[check] = min(best[check], claim)
+    entries = [Entry(check, best[check].rank, best[check].reason, (turn_of(check) - landing) % TURNS)
+               for check in checks]
+    # A test whose own file has changed shares the first minutes with the direct ones, since there can be hundreds.
+    return sorted(entries, key=lambda entry: (max(entry.rank, Rank.DIRECT), best[entry.check].after_seconds,
+                                              entry.turns_away, -entry.check.seconds))
+
+
+def choose_next(pending: list[Entry], seconds_left: float, seconds_at_start: float, jobs: int) -> Entry | None:
+    """Returns the next check that is sure to end in time. That is the first of the plan, until the remaining time is
+    needed for this landing's turn of the rotation. The direct checks can always have half of the time."""
+    fitting = [entry for entry in pending if entry.check.seconds * SLOWEST_MACHINE <= seconds_left]
+    due = [entry for entry in fitting if entry.turns_away == 0]
+    if not due:
+        return fitting[0] if fitting else None
+    longest = max(due, key=lambda entry: entry.check.seconds)
+    needed = sum(entry.check.seconds / (1 if entry.check.alone else jobs) for entry in due)
+    reserve = max(needed * RESERVE_MARGIN, longest.check.seconds * SLOWEST_MACHINE * RESERVE_MARGIN)
+    if fitting[0].rank <= Rank.DIRECT:
+        reserve = min(reserve, seconds_at_start / 2)
+    return longest if seconds_left - fitting[0].check.seconds < reserve else fitting[0]
