@@ -25,6 +25,11 @@ def output_of(*words, **options):
     return done.stdout
 
 
+def identity_of(program):
+    """Returns the version and the commit of a program. Until the next release, only the commit tells two apart."""
+    return re.fullmatch(r"holdfast (\S+) \(commit (\S+)\)\n", output_of(program, "--version")).groups()
+
+
 def module_folder():
     """Returns a folder that is removed when the tests of the module have run."""
     return pathlib.Path(unittest.enterModuleContext(tempfile.TemporaryDirectory(prefix="holdfast-release-")))

@@ -1,4 +1,4 @@
-"""Upgrades a cluster and its agents from release 98848d7 to the tarball, under load, in the order of the manual.
+"""Upgrades a cluster and its agents from the previous release to the tarball, under load, in the manual's order.
 
 `./dev release --test` runs this. It needs that release's program in HOLDFAST_PREVIOUS. The clients keep that release.
 """
@@ -13,9 +13,10 @@ import time
 from unittest import mock
 
 from lib import agents, cluster, harness, release
-from lib.release import VERSION, output_of
+from lib.release import identity_of, output_of
 
 RATE, BURST = 100, 50
+EXIT_UNSUPPORTED = 64
 PREVIOUS = CURRENT = ""
 
 
@@ -69,11 +70,18 @@ class RollingUpgrade(agents.TestCase):
         self.enterContext(mock.patch.object(harness, "BINARY", PREVIOUS))
         self.cluster = cluster.Cluster()
         self.addCleanup(self.cluster.close)
-        self.cluster.json("feature-level", "3")
+        self.previous_level = self.highest_level()
+        self.cluster.json("feature-level", str(self.previous_level))
+        self.cluster.json("quota", "create", "before", "--mode", "central", "--per-key", "--rate", "1/h")
         self.cluster.json("namespace", "set", "default", "--lock-delay", "0s")
         self.cluster.json("quota", "create", "api", "--rate", f"{RATE}/s", "--burst", str(BURST), "--regions", "eu,us")
         self.agents = [self.agent(self.cluster.endpoints, "--region", region, "--state-dir", self.path(region),
                                   "--http", f"127.0.0.1:{harness.free_port()}", name=region) for region in ("eu", "us")]
+
+    def highest_level(self):
+        """Returns the highest feature level that the program of the leader supports, which its refusal names."""
+        refusal = self.cluster.json("feature-level", "1000", code=EXIT_UNSUPPORTED)["error"]
+        return int(refusal["limit"].removeprefix("1 to "))
 
     def start_load(self, attempt):
         load = Load(attempt)
@@ -104,22 +112,29 @@ class RollingUpgrade(agents.TestCase):
         quota = [self.start_load(lambda agent=agent: post(agent, "/v1/allow", pool="api")) for agent in self.agents]
         self.wait_for_progress(turns + quota)
 
+        self.assertTrue(post(self.agents[0], "/v1/allow", pool="before", key="a"))
+
+        self.assertNotEqual(identity_of(PREVIOUS), identity_of(CURRENT))
         leader = self.cluster.wait_leader()
         for number in sorted(range(3), key=lambda number: number == leader):
             with mock.patch.object(harness, "BINARY", CURRENT):
-                self.assertNotEqual(self.cluster.run("feature-level", "5").code, 0, "an old node is still running")
+                self.assertNotEqual(self.cluster.run("feature-level", str(self.previous_level + 1)).code, 0,
+                                    "an old node is still running")
             self.upgrade(self.cluster.nodes[number])
-            harness.wait_until(lambda: (status := self.cluster.status(number)) and status["version"] == VERSION
+            harness.wait_until(lambda: (status := self.cluster.status(number))
+                               and (status["version"], status["build"]) == identity_of(CURRENT)
                                and status["role"] in ("standby", "leader"), self.cluster.logged)
             self.wait_for_progress(turns + quota)
         for agent in self.agents:
             self.upgrade(agent)
             self.wait_for_progress(turns + quota)
         with mock.patch.object(harness, "BINARY", CURRENT):
-            self.cluster.json("feature-level", "5")
+            self.cluster.json("feature-level", str(self.highest_level()))
             self.cluster.json("quota", "create", "users", "--mode", "central", "--per-key", "--rate", "1/h")
         decisions = [bool(post(agent, "/v1/allow", pool="users", key="a")) for agent in self.agents]
         self.assertEqual(decisions, [True, False])
+        self.assertEqual([bool(post(self.agents[1], "/v1/allow", pool="before", key=key)) for key in "ab"],
+                         [False, True])
         self.wait_for_progress(turns + quota)
 
         for load in turns + quota:

@@ -1,6 +1,7 @@
-"""Installs the Debian package over that of release 98848d7, with its edited configuration and its data.
+"""Installs the Debian package over that of the previous release, with its edited configuration and its data.
 
-`./dev release --test` runs this. It needs the Git history, and that release's program in HOLDFAST_PREVIOUS.
+`./dev release --test` runs this. It needs the Git history, that release's commit in HOLDFAST_PREVIOUS_COMMIT, and its
+program in HOLDFAST_PREVIOUS.
 """
 
 import os
@@ -9,12 +10,13 @@ import shutil
 
 import package_test
 from lib import harness
-from lib.release import CHECKOUT, VERSION, output_of
+from lib.release import CHECKOUT, identity_of, output_of
 from lib.resp import Resp
 from package_test import CONFIGURATION, UNIT, dpkg
 
 PREVIOUS_FILES = {
     CONFIGURATION[1:]: "holdfast.toml",
+    "etc/default/holdfast-agent": "agent/holdfast-agent.default",
     "etc/logrotate.d/holdfast": "debian/logrotate",
     UNIT: "holdfast.service",
     **{f"lib/systemd/system/holdfast-agent.{kind}": f"agent/holdfast-agent.{kind}" for kind in ("service", "socket")},
@@ -32,14 +34,15 @@ class Upgrade(package_test.OnThisMachine):
     def make_previous_package(self):
         tree = pathlib.Path(self.path("previous"))
         for name, source in PREVIOUS_FILES.items():
-            text = output_of("git", "show", f"98848d7:deploy/{source}", cwd=CHECKOUT)
+            text = output_of("git", "show", f"{os.environ['HOLDFAST_PREVIOUS_COMMIT']}:deploy/{source}", cwd=CHECKOUT)
             (tree / name).parent.mkdir(parents=True, exist_ok=True)
             (tree / name).write_text(text, "utf-8")
             (tree / name).chmod(0o755 if text.startswith("#!") else 0o644)
         (tree / "usr/bin").mkdir(parents=True)
         shutil.copy(os.environ["HOLDFAST_PREVIOUS"], tree / "usr/bin/holdfast")
+        version, _ = identity_of(tree / "usr/bin/holdfast")
         (tree / "DEBIAN/control").write_text(
-            f"Package: holdfast\nVersion: 0.1.0\nArchitecture: {output_of('dpkg', '--print-architecture')}"
+            f"Package: holdfast\nVersion: {version}\nArchitecture: {output_of('dpkg', '--print-architecture')}"
             "Maintainer: Test <test@example.com>\nDescription: the previous release\n")
         output_of("dpkg-deb", "-Znone", "--build", tree, self.path("previous.deb"))
         return self.path("previous.deb")
@@ -63,9 +66,7 @@ class Upgrade(package_test.OnThisMachine):
         with open(CONFIGURATION, "a", encoding="utf-8") as file:
             file.write(f'resp_listen = "{redis}"\n'
                        '[[identity]]\nname = "admin"\nrole = "admin"\ntoken_file = "/etc/holdfast/admin.token"\n')
-        # That release did not ship this file, but its unit read it.
         AGENT_DEFAULTS.write_text("HOLDFAST_ENDPOINTS=n1.example:7420\n")
-        self.addCleanup(AGENT_DEFAULTS.unlink, missing_ok=True)
         self.addCleanup(pathlib.Path("/etc/holdfast/admin.token").unlink)
         edited = {path: path.read_text() for path in (pathlib.Path(CONFIGURATION), AGENT_DEFAULTS)}
 
@@ -81,23 +82,26 @@ class Upgrade(package_test.OnThisMachine):
         self.call("quota", "create", "api", "--rate", "100/s", "--burst", "200", "--regions", "eu")
         self.assertEqual(ask_redis("SET", "key", "mine", "NX", "PX", "600000"), "OK")
         before = self.call("status")
-        self.assertEqual(before["version"], "0.1.0")
+        old, new = identity_of(os.environ["HOLDFAST_PREVIOUS"]), identity_of(harness.BINARY)
+        self.assertNotEqual(old, new)
+        self.assertEqual((before["version"], before["build"]), old)
         token = int(held["fencing_token"])
 
-        for package, version in ((package_test.PACKAGE, VERSION), (previous, "0.1.0")):
+        for package, (version, commit) in ((package_test.PACKAGE, new), (previous, old)):
             # These options give the default answer to dpkg's question. The old server runs until postinst restarts it.
             dpkg("--force-confdef", "--force-confold", "-i", package)
             self.stop()
             self.start(status_code=77)
             self.assertEqual({path: path.read_text() for path in edited}, edited)
             status = self.call("status")
-            self.assertEqual((status["version"], status["feature_level"]), (version, before["feature_level"]))
+            self.assertEqual((status["version"], status["build"], status["feature_level"]),
+                             (version, commit, before["feature_level"]))
             self.assertEqual(self.holdfast("status").code, 77)
             self.assertEqual(self.call("renew", "report", "-n", "jobs", "--lease-id", held["lease_id"])["outcome"],
                              "RENEWED")
             self.assertEqual([pool["pool"] for pool in self.call("quota", "list")["pools"]], ["api"])
             self.assertEqual(ask_redis("GET", "key"), "mine")
-            token, earlier = int(self.call("acquire", version)["fencing_token"]), token
+            token, earlier = int(self.call("acquire", commit)["fencing_token"]), token
             self.assertGreater(token, earlier)
 
 
