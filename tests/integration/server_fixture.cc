@@ -8,6 +8,7 @@
 #include <grpcpp/create_channel.h>
 #include <grpcpp/security/credentials.h>
 
+#include "common/base/openssl_lifetime.h"
 #include "holdfast/v1/locks.grpc.pb.h"
 #include "tests/support/wait_until.h"
 
@@ -17,6 +18,7 @@ ServerFixture::ServerFixture()
     : folder_((std::filesystem::temp_directory_path() / "holdfast.").string() +
               testing::UnitTest::GetInstance()->current_test_info()->name() + "." +
               ToHex(RandomId())) {
+  DisableOpenSslCleanupAtExit();
   std::filesystem::create_directories(folder_);
   config_.data_dir = folder_ + "/data";
   config_.listen = "127.0.0.1:0";

@@ -24,13 +24,14 @@ spdlog::level::level_enum Translate(Level level) {
   return spdlog::level::err;
 }
 
+// The logger is never destroyed, because a thread of gRPC may log while the process exits.
 spdlog::logger& Logger() {
-  static const auto logger = [] {
+  static const auto* const logger = [] {
     auto made = spdlog::stderr_logger_mt("holdfast");
     made->set_pattern("%Y-%m-%dT%H:%M:%S.%eZ %l %v", spdlog::pattern_time_type::utc);
-    return made;
+    return new std::shared_ptr<spdlog::logger>(made);
   }();
-  return *logger;
+  return **logger;
 }
 
 }  // namespace

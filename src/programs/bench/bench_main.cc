@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "absl/synchronization/mutex.h"
+#include "common/base/openssl_lifetime.h"
 #include "common/cmdline/command_line.h"
 #include "programs/holdfast/bench_program.h"
 #include "programs/holdfast/verbs.h"
@@ -12,6 +13,7 @@ int main(int argc, char** argv) {
   using namespace holdfast::cli;  // NOLINT(google-build-using-namespace): this is the program
   // As in the program `holdfast`: Abseil's deadlock detector would slow the clients down.
   absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
+  holdfast::DisableOpenSslCleanupAtExit();
   CommandLine line;
   DescribeBench(line);
   AddBenchVerbs(line);

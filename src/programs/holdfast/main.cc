@@ -1,5 +1,6 @@
 // `holdfast`: the server, every verb of its clients, and the tools around both. Wiring only.
 #include "absl/synchronization/mutex.h"
+#include "common/base/openssl_lifetime.h"
 #include "common/cmdline/command_line.h"
 #include "programs/holdfast/bench_program.h"
 #include "programs/holdfast/verbs.h"
@@ -9,6 +10,7 @@ int main(int argc, char** argv) {
   // Debian builds Abseil with its deadlock detector on; under gRPC it costs 5 % of the server's
   // CPU.
   absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
+  holdfast::DisableOpenSslCleanupAtExit();
   if (const auto failed = BecomeBench(argc, argv); failed.has_value()) {
     return *failed;
   }

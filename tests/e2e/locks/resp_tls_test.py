@@ -238,7 +238,7 @@ class Transport(resp_tls.TestCase):
         broken.raw(b"*x\r\n")
         self.assertRegex(str(broken.reply()), "^ERR Protocol error")
         self.assertEqual(idle.call("PING"), "PONG")
-        self.assertEqual(holdfast.stop(), 0)
+        self.assertEqual(holdfast.stop(), 0, holdfast.logged())
         self.assertEqual([client.file.read() for client in (quitting, broken, idle)], [b""] * 3)
 
     def test_commands_before_close_notify_are_executed(self) -> None:
@@ -339,7 +339,7 @@ class Failures(resp_tls.TestCase):
         client = self.connect_manually()
         client.socket.sendall(client.hello())
         client.receive()
-        self.assertEqual(holdfast.stop(), 0)
+        self.assertEqual(holdfast.stop(), 0, holdfast.logged())
 
 
 class Settings(resp_tls.TestCase):
