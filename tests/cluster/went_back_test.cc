@@ -42,8 +42,10 @@ class WentBack : public testing::Test {
 
   // Expects that no node serves the log, and that each node reports the reason.
   void ExpectRefused(const std::string& why) {
+    ASSERT_FALSE(why.empty()) << "every message contains the empty string";
     cluster_.RunFor(Seconds(10));
     EXPECT_EQ(cluster_.Leader(), -1);
+    EXPECT_TRUE(cluster_.LogIsStopped());
     for (int node = 0; node < kNodeCount; ++node) {
       ASSERT_EQ(cluster_.member(node).role(), Role::kFailed) << node;
       EXPECT_NE(cluster_.member(node).error().message.find(why), std::string::npos)
@@ -84,8 +86,13 @@ TEST_F(WentBack, ARestoredEtcdIsRefusedByNodesThatKnowNothing) {
 TEST_F(WentBack, OlderFilesInEtcdsPlaceAreRefusedWhileNodesRun) {
   const journal::etcd::FakeEtcd then = cluster_.store();
   GrantSome(5);
+  const int leader = cluster_.Leader();
+  ASSERT_GE(leader, 0);
   cluster_.PutEtcdBack(then, true);
-  ExpectRefused("");
+  // The standbys miss their last entry, and the leader sees a lower revision at its next write.
+  ExpectRefused("went back");
+  const std::string& message = cluster_.member(leader).error().message;
+  EXPECT_NE(message.find("etcd went back from revision"), std::string::npos) << message;
 }
 
 TEST_F(WentBack, OneNodeThatKnowsStopsAllOthers) {

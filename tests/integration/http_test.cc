@@ -1,6 +1,8 @@
 // The HTTP front in one process with the rest: its threads, its end, and what it leaves open.
 #include <algorithm>
 #include <array>
+#include <cerrno>
+#include <chrono>
 #include <string>
 #include <thread>
 #include <utility>
@@ -84,6 +86,19 @@ class Client {
       body += more;
     }
     return body;
+  }
+  // Whether the server has closed the connection without sending anything more. Does not block.
+  bool IsClosed() {
+    char byte = 0;
+    const ssize_t got = recv(socket_, &byte, 1, MSG_PEEK | MSG_DONTWAIT);
+    return rest_.empty() && (got == 0 || (got < 0 && errno == ECONNRESET));
+  }
+  // Sends the head of a request without its body, and returns when the server waits for the body.
+  void PostOnlyTheHead() {
+    Send(
+        "POST /v1/locks/acquire HTTP/1.1\r\nHost: localhost\r\nContent-Length: 10\r\n"
+        "Expect: 100-continue\r\n\r\n");
+    EXPECT_EQ(ReadUntil("\r\n\r\n"), "HTTP/1.1 100 Continue\r\n\r\n");
   }
 
  private:
@@ -190,20 +205,44 @@ TEST_F(HttpTest, AStopAnswersWhoWaits) {
   server().Stop();
   EXPECT_NE(waiter.ReadUntil("\r\n\r\n").find("503 Service Unavailable"), std::string::npos);
   EXPECT_NE(watcher.ReadUntil("\n\n").find("event: problem"), std::string::npos);
-  EXPECT_EQ(idle.ReadUntil("x"), "");
+  EXPECT_TRUE(WaitUntil([&] { return idle.IsClosed(); }));
 }
 
 TEST_F(HttpTest, AStopDoesNotWaitForClientsThatSayNothing) {
   Stop();
+  // A stop that waited for a client would last until one of these has passed.
+  config().stop_timeout = Seconds(40);
+  config().http_request_timeout = Seconds(40);
+  config().http_idle_timeout = Seconds(40);
+  Start();
+  Client idle(address());
+  Client slow(address());
+  slow.PostOnlyTheHead();
+  Client watcher(address());
+  watcher.Get("/v1/locks/watch");
+  ASSERT_NE(watcher.ReadUntil("\n\n").find("200 OK"), std::string::npos);
+  ASSERT_FALSE(idle.IsClosed());
+  ASSERT_FALSE(slow.IsClosed());
+
+  const auto begin = std::chrono::steady_clock::now();
+  server().Stop();
+  EXPECT_LT(ToMillis(std::chrono::steady_clock::now() - begin), 20'000);
+  EXPECT_NE(watcher.ReadUntil("\n\n").find("event: problem"), std::string::npos);
+  EXPECT_TRUE(WaitUntil([&] { return idle.IsClosed() && slow.IsClosed() && watcher.IsClosed(); }));
+}
+
+TEST_F(HttpTest, AStopClosesTheConnectionsThatOutlastItsTimeout) {
+  Stop();
   config().stop_timeout = Duration::zero();
   Start();
   Client slow(address());
-  slow.Send("POST /v1/locks/acquire HTTP/1.1\r\nContent-Length: 10\r\n\r\n");
+  slow.PostOnlyTheHead();
   Client watcher(address());
   watcher.Get("/v1/locks/watch");
-  watcher.ReadUntil("\n\n");
-  Stop();
-  slow.ReadUntil("nothing");  // ends
+  ASSERT_NE(watcher.ReadUntil("\n\n").find("200 OK"), std::string::npos);
+  server().Stop();
+  EXPECT_TRUE(WaitUntil([&] { return slow.IsClosed(); }));
+  EXPECT_EQ(server().runner().watches().watchers(), 0U);
 }
 
 }  // namespace

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include <arpa/inet.h>
+#include <fcntl.h>
 #include <grpcpp/channel.h>
 #include <grpcpp/client_context.h>
 #include <netinet/in.h>
@@ -15,6 +16,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/base/file_descriptor.h"
 #include "holdfast/v1/locks.grpc.pb.h"
 #include "holdfast/v1/stream.grpc.pb.h"
 #include "tests/integration/server_fixture.h"
@@ -111,8 +113,30 @@ TEST_F(LifecycleTest, AGracefulStopAnswersThoseThatWait) {
 
 TEST_F(LifecycleTest, StoppingTwiceIsStoppingOnce) {
   Start();
+  const std::uint64_t token = Acquire("a").granted().fencing_token();
   server().Stop();
+
+  // These take the numbers of the descriptors that the first stop has closed.
+  std::array<FileDescriptor, 64> bystanders;
+  for (FileDescriptor& bystander : bystanders) {
+    bystander = FileDescriptor(open("/dev/null", O_RDONLY | O_CLOEXEC));
+  }
+  grpc::ClientContext context;
+  SetDeadline(context);
+  v1::AcquireResponse response;
+  EXPECT_EQ(
+      v1::Locks::NewStub(Connect())->Acquire(&context, AcquireOf("b"), &response).error_code(),
+      grpc::StatusCode::UNAVAILABLE)
+      << "the first stop is complete";
+
   server().Stop();
+  Stop();  // The destructor stops the server once more.
+  for (const FileDescriptor& bystander : bystanders) {
+    EXPECT_NE(fcntl(bystander.get(), F_GETFD), -1) << "a descriptor was closed twice";
+  }
+
+  Start();
+  EXPECT_EQ(Describe("a").holder().fencing_token(), token);
 }
 
 // Forwards one connection to the server, until it plays dead: then both sides stay open and nothing
