@@ -33,6 +33,7 @@ class AgentSite : public Site, private Clock {
   bool IsUp(int /*node*/) const override { return proxy_.has_value(); }
   bool IsPaused(int /*node*/) const override { return now() < paused_until_; }
   int LifeOf(int /*node*/) const override { return incarnation_; }
+  bool IsLocal() const override { return true; }
   bool Serves() const override { return proxy_.has_value() && GetStats().reaches_service; }
   std::string WhyBehind(int /*node*/) override { return {}; }
   // Serves a request over the connection of the process that the command names as its principal.

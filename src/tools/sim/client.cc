@@ -91,6 +91,15 @@ void Client::Send(std::uint64_t job, client::Outgoing&& outgoing) {
   TransmitAttempt(attempt, node, outgoing.request, false, incarnation_);
 }
 
+void Client::DelayRequest(int node, Duration delay, std::function<void()> transmit) {
+  site_.scheduler().In(delay,
+                       [this, node, life = site_.LifeOf(node), transmit = std::move(transmit)] {
+                         if (!site_.IsLocal() || site_.LifeOf(node) == life) {
+                           transmit();
+                         }
+                       });
+}
+
 // `on_arrival` runs unless the response is lost or the process that sent the request has crashed.
 void Client::TransmitReply(int node, int incarnation, std::function<void()> on_arrival) {
   if (IsCutFrom(node) || dice_.PerThousand(fault_rates_.lost_replies)) {
@@ -125,7 +134,7 @@ void Client::TransmitAttempt(client::AttemptId attempt, int node, client::Reques
       return;
     }
     if (site_.IsPaused(node)) {  // The request waits in the socket buffer.
-      site_.scheduler().In(Millis(100), [this, attempt, node, request, is_duplicate, incarnation] {
+      DelayRequest(node, Millis(100), [this, attempt, node, request, is_duplicate, incarnation] {
         TransmitAttempt(attempt, node, request, is_duplicate, incarnation);
       });
       return;
@@ -151,7 +160,7 @@ void Client::TransmitAttempt(client::AttemptId attempt, int node, client::Reques
     }
     if (repeated) {
       site_.Count("client request repeated");
-      site_.scheduler().In(dice_.UpTo(Seconds(10)), [this, attempt, node, request, incarnation] {
+      DelayRequest(node, dice_.UpTo(Seconds(10)), [this, attempt, node, request, incarnation] {
         TransmitAttempt(attempt, node, request, true, incarnation);
       });
     }
@@ -174,7 +183,7 @@ void Client::SendCommand(int node, const core::Command& command,
   if (SendCommandOnce(node, command, std::move(on_reply)) &&
       dice_.PerThousand(fault_rates_.repeated_requests)) {
     site_.Count("client request repeated");
-    site_.scheduler().In(dice_.UpTo(Seconds(10)), [this, node, command] {
+    DelayRequest(node, dice_.UpTo(Seconds(10)), [this, node, command] {
       TransmitCommand(node, command, [](const engine::Reply&) {});
     });
   }

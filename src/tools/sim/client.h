@@ -105,6 +105,8 @@ class Client {
   };
 
   bool IsCutFrom(int node) const;
+  // Calls `transmit` after `delay`, unless a restart of a local node has dropped the request.
+  void DelayRequest(int node, Duration delay, std::function<void()> transmit);
   void TransmitReply(int node, int incarnation, std::function<void()> on_arrival);
   void TransmitCommand(int node, const core::Command& command,
                        std::function<void(const engine::Reply&)> on_reply);

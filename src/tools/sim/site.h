@@ -51,6 +51,9 @@ class Site {
   virtual bool IsPaused(int node) const = 0;
   // Changes with each start of the node: what was asked of an earlier one is not answered any more.
   virtual int LifeOf(int node) const = 0;
+  // Returns whether clients reach it over a socket of their own machine. No request that is on its
+  // way there outlives the process, whereas a network or a proxy can deliver one to its successor.
+  virtual bool IsLocal() const { return false; }
   // Somebody takes requests.
   virtual bool Serves() const = 0;
   // Empty: the node is up and has all of the log. Else what is wrong with it.
