@@ -114,11 +114,15 @@ class Login(NodeCase):
         # The node monitors etcd's version and space, or its log says why it cannot.
         member = self.status(nodes[0])["node"]["etcd"][0]
         self.assertTrue(member["answers"], member)
-        if not member["version"]:
+        if member["version"]:
+            self.assertIn(f"version={member['version']}", nodes[0].logged())
+        else:
             self.assertIn("its version and free space are not monitored", member["advice"])
             self.assertIn("its version and free space are not monitored", nodes[0].logged())
-            self.skipTest("this etcd hides its status from the user, so a full etcd cannot be tested")
-        self.assertIn(f"version={member['version']}", nodes[0].logged())
+            # Some versions of etcd show their status only to the role root.
+            self.etcdctl("--user", f"root:{PASSWORDS['root']}", "user", "grant-role", "node", "root")
+            for node in nodes:
+                harness.wait_until(lambda: self.status(node)["node"]["etcd"][0]["version"], node.logged)
         lease = nodes[0].json("acquire", "longer", "--ttl", "5m")
         for number in range(15):
             self.etcdctl("--user", f"root:{PASSWORDS['root']}", "put", f"other/{number}", stdin=bytes(MEGABYTE))
