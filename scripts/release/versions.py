@@ -5,7 +5,7 @@ import re
 
 # Each pattern must match at least once in its files, and its group is the version.
 PLACES = {
-    "CHANGELOG.md": r"\A[^\0]*?^## (\S+)",
+    "CHANGELOG.md": r"\A[^\0]*?^## (\d\S*)",
     "deploy/debian/changelog": r"\Aholdfast \((\S+)\)",
     "deploy/helm/holdfast/Chart.yaml": r'^(?:version|appVersion): "?([^"\s]+)',
     "deploy/kubernetes/kustomization.yaml": r"name: holdfast\n +newTag: (\S+)",
