@@ -10,7 +10,7 @@ import {
   rows,
   shows,
 } from "./lib/console.mjs";
-import { Service } from "./lib/service.mjs";
+import { keepDoing, Service } from "./lib/service.mjs";
 
 const hostile = (label) => `${label}<img src=x onerror=alert(1)>&amp;"'#?+ שלום\u202egpj.exe`;
 const shown = (label) => hostile(label).replace("\u202e", "U+202E");
@@ -22,7 +22,8 @@ await service.enqueue(name, hostile("waiter"), { metadata: { key: hostile("metad
 await service.openSession(hostile("session"));
 await service.openSession(`agent@${hostile("host")}`);
 await service.createCentralPool("logins", 5);
-await service.take("logins", hostile("key"));
+// A key leaves the list of the busiest ones unless it is still in use.
+void keepDoing(() => service.take("logins", hostile("key")), 500);
 
 /** Waits until each text appears literally and in its own direction scope. */
 async function showsAsText(scope, ...labels) {
