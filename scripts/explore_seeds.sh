@@ -15,11 +15,11 @@ status=0
 explore() {
   local name="./dev sim${2:+ $2}" output
   if output=$("${build}/$3" "${@:4}" --first "${first}" --seeds "$1" --jobs "${jobs}" 2>&1); then
-    echo "passed: ${name} --first ${first} --seeds $1"
+    echo "passed: ${name}, $1 seeds from ${first}"
     return
   fi
   status=1
-  printf '%s\nFAILED: %s --first %s --seeds %s\n' "${output}" "${name}" "${first}" "$1"
+  printf '%s\nFAILED: %s, %s seeds from %s\n' "${output}" "${name}" "$1" "${first}"
   sed -nE "s|.*holdfast-[a-z-]*sim.* --seed ([0-9]+).*|  To repeat it: ${name} --seed \\1|p" <<<"${output}"
 }
 

@@ -12,6 +12,7 @@ import tempfile
 import textwrap
 import time
 
+from changes import git
 from checks import areas, catalog, landing, plan, runner
 from checks.catalog import PARTS, TURNS, Check
 
@@ -73,19 +74,22 @@ def run_ci(options: argparse.Namespace) -> bool:
     print(f"\n{summary}", end="")
     print_groups("Ran", [entries.pop(outcome.check) for outcome in outcomes])
     print_groups("Did not run, " + ("for lack of time" if passed else "after a failure"), list(entries.values()))
-    if passed and (missed := [entry for entry in entries.values() if entry.turns_away == 0]):
-        print(f"Warning: this machine was too slow for {len(missed)} checks whose turn it was.")
+    direct = sum(entry.rank <= plan.Rank.DIRECT for entry in entries.values())
+    due = sum(entry.turns_away == 0 for entry in entries.values())
+    if passed and (direct or due):
+        print(f"Warning: there was no time for {direct} checks that concern the change directly, "
+              f"and for {due} whose turn it was.")
     print_failures(outcomes)
     return passed
 
 
 def folder_of_passes() -> pathlib.Path:
-    """Returns the folder that records which checks have passed with exactly the files that are checked out."""
+    """Returns the folder that records which checks have passed with this commit and exactly these files."""
     with tempfile.TemporaryDirectory() as scratch:
         environment = os.environ | {"GIT_INDEX_FILE": os.path.join(scratch, "index")}
         subprocess.run(["git", "add", "--all"], check=True, env=environment)
         tree = subprocess.run(["git", "write-tree"], check=True, env=environment, stdout=subprocess.PIPE, text=True)
-    return pathlib.Path("build/check", tree.stdout.strip())
+    return pathlib.Path("build/check", f"{git('rev-parse', 'HEAD')[:12]}-{tree.stdout[:12]}")
 
 
 def run_part(part: str, passes: pathlib.Path) -> list[runner.Outcome]:
@@ -98,6 +102,8 @@ def run_part(part: str, passes: pathlib.Path) -> list[runner.Outcome]:
     outcomes = []
     for outcome in runner.run_checks(pending, lambda rest: rest[0], JOBS):
         outcomes.append(outcome)
+        if folder_of_passes() != passes:
+            raise ValueError("the checkout has changed during this run, so its results do not count")
         if outcome.passed:
             (passes / outcome.check.name).touch()
     if all(outcome.passed for outcome in outcomes):
@@ -117,9 +123,6 @@ def run_everything(options: argparse.Namespace) -> bool:
         if not (passes / part).exists():
             outcomes += run_part(part, passes)
     print_failures(outcomes)
-    if outcomes and folder_of_passes() != passes:
-        print("\nThe files have changed during this run, so its results do not count for them.")
-        return False
     if missing := [part for part in PARTS if not (passes / part).exists()]:
         print(f"\nBefore these files are released, they must still pass: ./dev check {' '.join(missing)}")
     else:
@@ -128,7 +131,7 @@ def run_everything(options: argparse.Namespace) -> bool:
 
 
 def record_landing(options: argparse.Namespace) -> bool:
-    print(landing.describe(landing.record(options.commit)))
+    print(landing.describe(landing.record(options.commit or landing.last_landed())))
     return True
 
 
@@ -149,7 +152,9 @@ def main() -> int:
     check.add_argument("--status", action="store_true", help="only say which parts have not passed")
     check.set_defaults(run=run_everything)
     landed = commands.add_parser("landed", description="Records where the next change begins, in .ci/landing.")
-    landed.add_argument("commit", nargs="?", default="HEAD", help="the last commit that has landed (default: HEAD)")
+    landed.add_argument("commit", nargs="?",
+                        help="the last commit that has landed (default: where this branch left origin/main, or else "
+                             "where this clone began)")
     landed.set_defaults(run=record_landing)
     commands.add_parser("remind").set_defaults(run=remind)
     options = parser.parse_args()

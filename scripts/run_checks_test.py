@@ -74,6 +74,10 @@ class Plan(unittest.TestCase):
     def test_the_direct_tests_keep_half_of_a_time_that_is_too_short(self):
         self.assertTrue(all(name.startswith("e2e.orders_") for name in run([ORDERS], 600)[:10]))
 
+    def test_turns_that_do_not_fit_leave_out_other_checks_each_time(self):
+        ran = {name for number in range(20 * TURNS) for name in run([], 400, number)}
+        self.assertEqual(ran, {each.name for each in CHECKS})
+
     def test_a_machine_of_half_the_speed_ends_in_time(self):
         self.assertEqual(len(run([CORE], 1000, slowness=2)), 16)
         self.assertEqual(run([CORE], -5), [])
@@ -133,6 +137,10 @@ class Record(InRepository):
         self.assertEqual(landing.reminder(landing.read()), "")
         self.commit({"next": ""})
         self.assertIn("./dev landed", landing.reminder(landing.read()))
+        for _ in range(2):  # It is neither too late, nor does repeating it hide the change.
+            current = landing.record(landing.last_landed())
+            self.assertEqual((current.number, landing.changed_files(current)), (9, ["next"]))
+            self.assertEqual(landing.reminder(current), "")
 
     def test_a_damaged_record_is_named(self):
         self.commit({".ci/landing": "<<<<<<< HEAD\n"})
@@ -159,6 +167,13 @@ class Running(InRepository):
         self.assertEqual(self.everything(status=True), (True, []))
         pathlib.Path("untracked").touch()
         self.assertEqual(self.everything(), (True, ["a", "b"]))
+
+    def test_a_pass_does_not_count_if_the_files_have_changed_meanwhile(self):
+        with mock.patch.object(run_checks, "PARTS", {"a": ("touch", "edited")}):
+            with self.assertRaisesRegex(ValueError, "has changed"):
+                run_checks.run_everything(mock.Mock(parts=[], status=False))
+            os.remove("edited")
+            self.assertFalse(run_checks.run_everything(mock.Mock(parts=[], status=True)))
 
     def test_ci_stops_at_a_failure_and_says_what_did_not_run(self):
         self.commit({"mine": ""})

@@ -14,23 +14,28 @@ class Area(NamedTuple):
 
 
 AREAS = (
-    Area("the manual", r"docs/|.*\.md$", "e2e.(manual_reference|pages|reference_pages|when_not_to)"),
+    Area("the manual", r"docs/|(?!clients/|examples/).*\.md$",
+         "e2e.(manual_reference|pages|reference_pages|when_not_to)"),
     Area("the benchmarks", r"bench/|src/(programs/bench|tools/(bench|load|orders_bench))/", "e2e.bench bench_"),
     Area("the fuzzers", r"tests/fuzz/|.*_fuzz\.cc$", "fuzz"),
     Area("the integration tests", r"tests/integration/", "integration_"),
     Area("the tests' library", r"tests/e2e/lib/", "e2e.harness", EVERYTHING),
+    Area("the tests' etcd", r"scripts/install_etcd|tests/e2e/CMakeLists", "e2e.cluster_etcd e2e.cluster$", EVERYTHING),
+    Area("the generated pages", r"scripts/(reference/|generate_docs)", "e2e.(manual_reference|reference_pages)"),
     Area("the formal models", r"models/|scripts/check_models", "lint.check_models model.formal"),
-    # An end-to-end test is chosen through the files of its own folder, and the others here are in the fixed part.
+    # These need no direct checks. The fixed part runs the unit tests, and plan.py finds changed end-to-end tests.
     Area("other tests", r"tests/(e2e|cluster|crash|model|scenario|trial_part)/|.*_test\.cc$|tests/[^/]*\.(txt|py)$"),
     Area("the order simulator", r"src/tools/orders_sim/", "sim.orders"),
     Area("the simulator", r"tests/sim/|src/tools/(sim|check|scheduler)/", "sim.mixed sim.seeds_201 e2e.verify"),
 
     Area("the order service", r"src/(orders|programs/orders|tools/demo/orders|common/(csv|fetch))/",
-         "e2e.orders e2e.manual_(.*order|carts|stock|webhooks) sim.orders", "orders"),
+         "e2e.orders e2e.manual_(.*order|carts|stock|webhooks) sim.orders fuzz", "orders"),
     Area("the store", r"src/(dynamodb|programs/dynamodb)/", "e2e.dynamodb e2e.orders_(api|dynamodb) fuzz",
          "dynamodb orders"),
     Area("the console", r"console/|src/service/console/|src/tools/demo/console/", "e2e.console e2e.inspection_ui",
          "console"),
+    Area("the examples for other systems", r"examples/(redis|kubernetes|nginx|caddy|envoy|quota)/",
+         "e2e.(guards_examples|kubernetes_apiserver|reverse_proxies|agent_envoy|quota_simulate)"),
     Area("the client libraries", r"clients/|examples/|scripts/(wire|generate_wire)",
          "e2e.conformance e2e.client_ e2e.examples e2e.openapi", "clients"),
     Area("the C++ client", r"src/client/", "integration_library e2e.conformance_cpp e2e.(lock|terminal|library)$",
@@ -44,7 +49,7 @@ AREAS = (
          "regions"),
     Area("Redis locks", r"src/service/(redis_locks|core/keys|front/resp)/", "e2e.(resp|redis|redlock|scripts) fuzz",
          "fencing locks"),
-    Area("Kubernetes Leases", r"src/service/(core/)?kubernetes/", "e2e.kubernetes", "fencing"),
+    Area("Kubernetes Leases", r"src/service/(core/)?kubernetes/", "e2e.kubernetes fuzz", "fencing"),
     Area("the etcd client", r"src/service/replication/etcd/",
          "integration_etcd e2e.cluster_(access|faults_etcd|etcd_upgrade)$ e2e.(cluster|rotation|secure_cluster)$ "
          "e2e.cluster_(went_back|day_two|faults_links)$", "locks regions"),
@@ -52,21 +57,25 @@ AREAS = (
          "locks regions"),
     Area("the journal", r"src/(service/(journal|codec)|common/storage)/",
          "e2e.(journal|durability|directory|faults_restart|restore) sim.seeds_201 fuzz", EVERYTHING),
+    Area("searches", r"src/service/core/inspection/", "e2e.inspection", "console locks"),
+    Area("recovery", r"src/service/core/recovery/", "e2e.(restore|cluster_recover|cluster_went_back)$ sim.mixed",
+         EVERYTHING),
     Area("the lock core", r"src/service/(core|engine)/",
-         "integration_(server|library) e2e.(verbs|verify|restore|cluster)$ sim.mixed sim.seeds_201 e2e.faults "
-         "e2e.cluster_faults_locks tsan.short asan.heavy", EVERYTHING),
+         "integration_(server|library) e2e.(verbs|verify|restore|cluster|request_id|clock|vanished)$ sim.mixed "
+         "sim.seeds_201 e2e.faults e2e.cluster_faults_locks tsan.short asan.heavy", EVERYTHING),
     Area("access control and TLS", r"src/(service/rights|common/(auth|tls))/",
          "e2e.(.*_)?(access|rights|security|rotation|tls)", EVERYTHING),
     Area("metrics and alerts", r"src/(service/observe|common/metrics)/|deploy/(prometheus|grafana)/|tests/alerts/",
          "e2e.(.*metrics|audit|alerts|manual_reference)", "locks"),
     Area("the server", r"src/service/|proto/",
-         "integration_s e2e.(http|openapi|bad_input|config|one_address|rights_paths|cluster$)", EVERYTHING),
+         "integration_s e2e.(http|openapi|bad_input|config|one_address|rights_paths|cluster$|exit|shortage_server)",
+         EVERYTHING),
     Area("the command line", r"src/(programs/holdfast|common/(cmdline|settings)|tools/(verify|demo))/",
          "e2e.(verbs|lock|arguments|flag_convention|config|quota_.*cli|manual_reference|verify|demo)$", EVERYTHING),
     Area("packaging", r"deploy/|scripts/(release/|make_release)|src/programs/launcher/",
          "e2e.(deploy|release|chart|image|tarball|package|secure_cluster)"),
     Area("the build", r"cmake/|CMake", "e2e.(library|embed|package)", EVERYTHING),
-    Area("common code", r"src/common/", "integration_server e2e.(http|cluster|agent|orders_api)$", EVERYTHING),
+    Area("common code", r"src/common/", "integration_server e2e.(http|cluster|agent|orders_api|exit)$", EVERYTHING),
     Area("other files", r"", "", EVERYTHING),
 )
 

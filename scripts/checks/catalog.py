@@ -24,8 +24,8 @@ OTHER_SLOW_CHECKS = (
     Check("fuzz", ("./dev", "fuzz", "10"), 380, turn=0),
     Check("asan.heavy", ("./dev", "asan", "sanitized", "--label-regex", "heavy"), 200, turn=1),
     Check("tsan.short", ("./dev", "tsan", "tsan_in_ci"), 200, turn=2),
-    *(Check(f"tidy.{turn + 1}", ("./dev", "tidy", "--part", str(turn + 1), str(TURNS)), 200, turn=turn)
-      for turn in range(TURNS)),
+    *(Check(f"tidy.{turn}", ("./dev", "tidy", "--part", str(turn), str(TURNS - 1)), 200, turn=turn)
+      for turn in range(1, TURNS)),
 )
 
 # The parts of `./dev check`, in their order. The part "slow" has a check for each test, so that it can be resumed.

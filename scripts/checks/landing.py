@@ -4,12 +4,12 @@ import pathlib
 import subprocess
 from typing import NamedTuple
 
-from changes import git
+from changes import git, is_known
 
 RECORD = pathlib.Path(".ci/landing")
 HEAD = """\
 # The number of the landing that is being prepared, and the last commit of the one before it.
-# Before the first commit of a change, run: ./dev landed
+# Every change updates it once, with: ./dev landed
 """
 
 
@@ -30,13 +30,20 @@ def is_ancestor(earlier: str, later: str) -> bool:
                           capture_output=True).returncode == 0
 
 
+def last_landed() -> str:
+    """Returns the commit at which this branch left origin/main or, without that, at which this clone began."""
+    if is_known("origin/main"):
+        return git("merge-base", "HEAD", "origin/main").strip()
+    return (git("reflog", "--format=%H", "HEAD").split() or [git("rev-parse", "HEAD").strip()])[-1]
+
+
 def record(landed: str) -> Landing:
-    """Begins the landing that follows the commit `landed`. Repeating it changes nothing."""
+    """Begins the landing that follows the commit `landed`, unless the record is already at or after it."""
     if not is_ancestor(landed, "HEAD"):
         raise ValueError(f"{landed} is not a commit of this branch")
-    landing, base = read(), git("rev-parse", landed + "^{commit}").strip()
-    if base != landing.base:
-        landing = Landing(landing.number + 1, base)
+    landing = read()
+    if not is_ancestor(landed, landing.base):
+        landing = Landing(landing.number + 1, git("rev-parse", landed + "^{commit}").strip())
         RECORD.write_text(f"{HEAD}{landing.number} {landing.base}\n", "utf-8")
     return landing
 
@@ -56,9 +63,9 @@ def describe(landing: Landing) -> str:
 
 
 def reminder(landing: Landing) -> str:
-    """Returns a warning if this clone has commits of its own, and began at a later commit than the record names."""
-    visited = git("reflog", "--format=%H", "HEAD").split()
-    if not visited or visited[-1] == git("rev-parse", "HEAD").strip() or is_ancestor(visited[-1], landing.base):
+    """Returns a warning if this clone has commits of its own, and they begin later than the record says."""
+    landed = last_landed()
+    if is_ancestor("HEAD", landed) or is_ancestor(landed, landing.base):
         return ""
-    return (f"Warning: this clone began at {visited[-1][:8]}, but {RECORD} names the older {landing.base[:8]}. "
-            f"If the former has landed, run `./dev landed {visited[-1][:8]}` and commit the file.\n")
+    return (f"Warning: your commits follow {landed[:8]}, but {RECORD} names the older {landing.base[:8]}. "
+            "Run `./dev landed`, and commit that file.\n")

@@ -27,6 +27,7 @@ class Entry(NamedTuple):
     rank: Rank
     reason: str
     turns_away: int  # After this many more landings it is the check's turn in the rotation.
+    lot: int  # It changes with each landing, so a turn that does not fit leaves out other checks the next time.
 
 
 class Claim(NamedTuple):
@@ -74,8 +75,8 @@ def make_plan(checks: list[Check], changed: list[str], landing: int) -> list[Ent
     best = {check: Claim(Rank.UNRELATED, 0, "the change does not touch it") for check in checks}
     for check, claim in claims:
         best[check] = min(best[check], claim)
-    entries = [Entry(check, best[check].rank, best[check].reason, (turn_of(check) - landing) % TURNS)
-               for check in checks]
+    entries = [Entry(check, best[check].rank, best[check].reason, (turn_of(check) - landing) % TURNS,
+                     zlib.crc32(f"{landing} {check.name}".encode())) for check in checks]
     # A test whose own file has changed shares the first minutes with the direct ones, since there can be hundreds.
     return sorted(entries, key=lambda entry: (max(entry.rank, Rank.DIRECT), best[entry.check].after_seconds,
                                               entry.turns_away, -entry.check.seconds))
@@ -88,9 +89,11 @@ def choose_next(pending: list[Entry], seconds_left: float, seconds_at_start: flo
     due = [entry for entry in fitting if entry.turns_away == 0]
     if not due:
         return fitting[0] if fitting else None
-    longest = max(due, key=lambda entry: entry.check.seconds)
     needed = sum(entry.check.seconds / (1 if entry.check.alone else jobs) for entry in due)
+    longest = max(due, key=lambda entry: entry.check.seconds)
     reserve = max(needed * RESERVE_MARGIN, longest.check.seconds * SLOWEST_MACHINE * RESERVE_MARGIN)
     if fitting[0].rank <= Rank.DIRECT:
         reserve = min(reserve, seconds_at_start / 2)
-    return longest if seconds_left - fitting[0].check.seconds < reserve else fitting[0]
+    if seconds_left - fitting[0].check.seconds >= reserve:
+        return fitting[0]
+    return longest if needed <= seconds_left else min(due, key=lambda entry: entry.lot)

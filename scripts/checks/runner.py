@@ -1,4 +1,4 @@
-"""Runs checks side by side, and prints a line for each."""
+"""Runs checks side by side, and prints when each starts and ends."""
 
 import concurrent.futures
 import os
@@ -19,8 +19,6 @@ class Outcome(NamedTuple):
 
 
 def run_one(check: Check) -> Outcome:
-    if check.alone:
-        print(f"\n==== {shlex.join(check.command)}", flush=True)
     began = time.monotonic()
     done = subprocess.run(check.command, check=False, stdin=subprocess.DEVNULL, stderr=subprocess.STDOUT,
                           stdout=None if check.alone else subprocess.PIPE, text=True, errors="replace",
@@ -39,6 +37,8 @@ def run_checks(checks: list[Check], choose: Callable[[list[Check]], Check | None
             check = choose(pending) if pending and has_room else None
             if check is not None and not (check.alone and running):
                 pending.remove(check)
+                print(f"\n==== {shlex.join(check.command)}" if check.alone else f"{'started':<16}{check.name}",
+                      flush=True)
                 running[pool.submit(run_one, check)] = check
             elif running:
                 ended = next(concurrent.futures.as_completed(running))
