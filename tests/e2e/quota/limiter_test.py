@@ -83,7 +83,8 @@ class Outages(LimiterTest):
         self.service.kill()
         self.assertEqual(agent.allow("deny").json["reason"], "UNAVAILABLE")
         self.assertEqual(agent.allow("allow", action="charge").status, 200)
-        self.assertEqual(agent.metric("dropped_charges_total"), 1)
+        # The dispatcher publishes its counts after it has responded.
+        self.assertEqual(harness.wait_until(lambda: agent.metric("dropped_charges_total"), "a dropped charge"), 1)
         for pool in ("deny", "allow"):
             self.assertEqual(agent.allow(pool, key="unexpected").json["field"], "key")
             self.assertEqual(agent.allow(pool, cost=1000).json["field"], "cost")
