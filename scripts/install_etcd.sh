@@ -21,7 +21,7 @@ unpack() {
   mkdir -p lists/partial cache
   echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] ${mirror} $1 main" >sources.list
   "${apt[@]}" update --error-on=any && "${apt[@]}" download etcd-server etcd-client &&
-    dpkg-deb --extract etcd-server_*.deb root && dpkg-deb --extract etcd-client_*.deb root
+    dpkg-deb --extract etcd-server_*.deb files && dpkg-deb --extract etcd-client_*.deb files
 }
 
 # is_usable FOLDER
@@ -40,8 +40,8 @@ if [[ $# -gt 0 || ! -f ${folder}/3.5/suite ]]; then
   found=""
   for suite in "${suites[@]}"; do
     mkdir -p "${scratch}/${suite}"
-    if (cd "${scratch}/${suite}" && unpack "${suite}" && is_usable root/usr/bin); then
-      found=${scratch}/${suite}/root/usr/bin
+    if (cd "${scratch}/${suite}" && unpack "${suite}" && is_usable files/usr/bin); then
+      found=${scratch}/${suite}/files/usr/bin
       break
     fi
     echo "install_etcd: Debian's ${suite} has no etcd 3.5 that can be used here" >&2
