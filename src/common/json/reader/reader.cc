@@ -82,7 +82,8 @@ Result<Json> ParseJson(std::string_view text) {
   }
   simdjson::dom::element root;
   if (error == simdjson::SUCCESS) {
-    error = parser.parse(text.data(), text.size()).get(root);
+    // An empty view may have a null pointer, which simdjson would pass to memcpy.
+    error = text.empty() ? simdjson::EMPTY : parser.parse(text.data(), text.size()).get(root);
   }
   if (error != simdjson::SUCCESS) {
     return InvalidArgument("body", "JSON", simdjson::error_message(error));
