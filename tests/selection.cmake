@@ -33,7 +33,7 @@ holdfast_pattern(HOLDFAST_TESTS_OF_console console[.] clients.console e2e.consol
 holdfast_pattern(HOLDFAST_TESTS_OF_locks core[.] check[.] client[.] cluster[.] sim.seeds sim.planted redis_locks json http[.]
   sim.mixed e2e.restore e2e.rights_paths e2e.rotation e2e.conformance_cpp e2e.openapi e2e.one_address)
 
-# What `./dev asan` runs by default, and CI. The tests of `cluster` cover the modules
+# What `./dev asan` runs by default. The tests of `cluster` cover the modules
 # region and agent_sessions, and the end-to-end tests cover the fronts.
 holdfast_pattern(HOLDFAST_SANITIZED_TESTS
   "(base|codec|core|storage|journal|journal_testing|storage_testing|engine|replication|redis_locks|scenario|crash)[.]"

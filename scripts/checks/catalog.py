@@ -23,6 +23,8 @@ class Check(NamedTuple):
 OTHER_SLOW_CHECKS = (
     Check("fuzz", ("./dev", "fuzz", "10"), 380, turn=0),
     Check("asan.heavy", ("./dev", "asan", "sanitized", "--label-regex", "heavy"), 200, turn=1),
+    Check("asan.model", ("./dev", "asan", "sanitized", "--label-regex", "model"), 190, turn=1),
+    Check("asan.slow", ("./dev", "asan", "sanitized", "--label-regex", "slow"), 200, turn=2),
     Check("tsan.short", ("./dev", "tsan", "tsan_in_ci"), 200, turn=2),
     *(Check(f"tidy.{turn}", ("./dev", "tidy", "--part", str(turn), str(TURNS - 1)), 200, turn=turn)
       for turn in range(1, TURNS)),
