@@ -72,7 +72,10 @@ class Network(Namespace):
         require_root()
         super().__init__(case)
         self.case = case
-        self.configure("link add hub type bridge", f"addr add {GATEWAY}/24 dev hub", "link set hub up")
+        # Without a MAC address of its own, a bridge takes the lowest one of its ports. A new host could then change it,
+        # and the other hosts would not reach the DNS server until their ARP entries have expired.
+        self.configure("link add hub address 02:00:00:00:00:01 type bridge", f"addr add {GATEWAY}/24 dev hub",
+                       "link set hub up")
         self.resolver = pathlib.Path(case.path("resolv.conf"))
         self.resolver.write_text(f"nameserver {GATEWAY}\n" + (search and f"search {search}\noptions ndots:5\n"))
         self.names, self.dns = {}, harness.Daemon(case.path("dnsmasq.log"))
