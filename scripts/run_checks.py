@@ -53,7 +53,7 @@ def run_ci(options: argparse.Namespace) -> bool:
     entries = {entry.check: entry for entry in plan.make_plan(checks, changed, current.number)}
     touched = ", ".join(sorted({areas.area_of(path).name for path in changed})) or "nothing"
     summary = (f"{landing.describe(current)} It has turn {current.number % TURNS + 1} of {TURNS} in the rotation.\n"
-               f"{textwrap.fill(f'Its {len(changed)} files touch {touched}.', 120)}\n{landing.reminder(current)}")
+               f"{textwrap.fill(f'It touches {touched} (files: {len(changed)}).', 120)}\n{landing.reminder(current)}")
     print(f"\n{summary}", end="", flush=True)
     if options.plan:
         for entry in entries.values():

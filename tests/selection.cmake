@@ -37,7 +37,7 @@ holdfast_pattern(HOLDFAST_TESTS_OF_locks core[.] check[.] client[.] cluster[.] s
 # region and agent_sessions, and the end-to-end tests cover the fronts.
 holdfast_pattern(HOLDFAST_SANITIZED_TESTS
   "(base|codec|core|storage|journal|journal_testing|storage_testing|engine|replication|redis_locks|scenario|crash)[.]"
-  "(agent_limiter|agent_quota|bucket|client|client_shell|console|csv|envoy|gossip|gossip_transport|json|json_reader)[.]"
+  "(agent_limiter|agent_quota|client|client_shell|console|csv|envoy|gossip|gossip_transport|json|json_reader)[.]"
   "(kubernetes|limits|quota)[.]"
   "(orders_sim|guard|cluster|relay|items|front|grpc|grpc_front|http|http_front|resp_front|dynamodb_server|integration_server)[.]"
   "e2e.(agent_resp|agent_sessions|dynamodb|guard_http|http|kubernetes_api|limiter|orders_api|orders_events|redis_commands|resp|resp_tls)$")

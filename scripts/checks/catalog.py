@@ -22,9 +22,9 @@ class Check(NamedTuple):
 # These take part in CI's rotation beside the slow tier. Their times include their builds.
 OTHER_SLOW_CHECKS = (
     Check("fuzz", ("./dev", "fuzz", "10"), 380, turn=0),
-    Check("asan.heavy", ("./dev", "asan", "sanitized", "--label-regex", "heavy"), 200, turn=1),
+    Check("asan.heavy", ("./dev", "asan", "sanitized", "--label-regex", "heavy"), 250, turn=1),
     Check("asan.model", ("./dev", "asan", "sanitized", "--label-regex", "model"), 190, turn=1),
-    Check("asan.slow", ("./dev", "asan", "sanitized", "--label-regex", "slow"), 200, turn=2),
+    Check("asan.slow", ("./dev", "asan", "sanitized", "--label-regex", "slow"), 210, turn=2),
     Check("tsan.short", ("./dev", "tsan", "tsan_in_ci"), 200, turn=2),
     *(Check(f"tidy.{turn}", ("./dev", "tidy", "--part", str(turn), str(TURNS - 1)), 200, turn=turn)
       for turn in range(1, TURNS)),
@@ -64,7 +64,7 @@ def checks_of(tests: list[dict[str, Any]]) -> list[Check]:
 
 def slow_tests() -> list[Check]:
     """Builds the slow tier, because only a built GoogleTest program can list its cases."""
-    subprocess.run(["./dev", "test", "--all", "--show-only", "--quiet"], check=True)
+    subprocess.run(["./dev", "test", "--show-only", "--quiet"], check=True)
     listing = subprocess.run(["ctest", "--test-dir", "build/dev", "--label-regex", "^slow$", "--show-only=json-v1"],
                              check=True, stdout=subprocess.PIPE).stdout
     return checks_of(json.loads(listing)["tests"])

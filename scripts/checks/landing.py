@@ -59,7 +59,7 @@ def describe(landing: Landing) -> str:
         return f"Landing {landing.number}: {landing.base} is not in this history, so every file counts as changed."
     commits = git("rev-list", "--count", f"{landing.base}..HEAD").strip()
     base = git("log", "-1", "--format=%h of %cs", landing.base).strip()
-    return f"Landing {landing.number} has {commits} commits since {base}."
+    return f"Landing {landing.number} follows {base} (commits: {commits})."
 
 
 def reminder(landing: Landing) -> str:
