@@ -16,6 +16,8 @@ simulation_test(agents holdfast-sim --agents --seeds 100)
 simulation_test(mixed holdfast-sim --mixed --seeds 100)
 simulation_test(mixed_101 holdfast-sim --mixed --first 101 --seeds 400)
 simulation_test(orders holdfast-orders-sim --seeds 300)
+# A delayed write moves the time back before which events have been removed, unless it has a condition.
+simulation_test(orders_late_seal_write holdfast-orders-sim --seed 815519270023)
 simulation_test(orders_301 holdfast-orders-sim --first 301 --seeds 700)
 
 if(HOLDFAST_PLANTED_BUGS)

@@ -60,7 +60,8 @@ Task<Status> RemoveEvents(StoreClient& store, WallTime before) {
   Seal seal = store.seal();
   seal.events_removed_before = std::max(seal.events_removed_before, before);
   const Status announced = co_await ChangeSeal(store, seal);
-  if (!announced.ok()) {
+  // If another service has changed the seal first, the next pass tries again.
+  if (!announced.ok() || store.seal().events_removed_before < before) {
     co_return announced;
   }
   // The other services must know the new time first, or they would take the events for lost.

@@ -35,6 +35,12 @@ Task<Status> ChangeSeal(StoreClient& store, Seal after) {
     co_return Status();
   }
   write.conditions = {NumberIs(kEpoch, store.seal().epoch)};
+  if (after.events_removed_before != store.seal().events_removed_before) {
+    // A delayed copy of this write must not move the time back. Events that retention has removed
+    // since then would count as lost.
+    write.conditions.push_back(
+        NumberIs("events_removed_before", ToEpochMillis(store.seal().events_removed_before)));
+  }
   const Status written = co_await SendWrite(store, Cause::kSeal, std::move(write));
   if (!written.ok()) {
     co_return written;

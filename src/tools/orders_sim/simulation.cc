@@ -248,12 +248,13 @@ Task<> Simulation::Administer(OrderService& service) {
 }
 
 Task<> Simulation::CheckConsistency(OrderService& service) {
+  // A check that begins under faults can still get one of them after injection has stopped.
+  const bool may_fail = injecting_faults_;
   const bool whole = !injecting_faults_ || env_.OneIn(2);
   const Task<Result<ConsistencyReport>> check =
       whole ? service.checker().Check() : service.checker().CheckStock();
   const Result<ConsistencyReport> report = co_await check;
-  checker_.Expect(report.ok() ? IsAcceptable(*report) : injecting_faults_,
-                  "the consistency check passes",
+  checker_.Expect(report.ok() ? IsAcceptable(*report) : may_fail, "the consistency check passes",
                   report.ok() ? ToJson(*report) : report.error().message);
   co_return Done();
 }
