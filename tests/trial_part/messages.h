@@ -51,7 +51,7 @@ Status Check(const ReadTally& query);
 
 struct TallyMessages {
   static constexpr std::uint32_t kPart = 9;
-  static constexpr std::uint32_t kFirstLevel = 6;
+  static constexpr std::uint32_t kFirstLevel = 7;
   using Commands = Types<CountUp, DropTally>;
   using Outcomes = Types<Counted>;
   using Queries = Types<ReadTally>;

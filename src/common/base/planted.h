@@ -117,6 +117,12 @@ enum class Bug {
   kPackedRequestsGoFirst,      // packed request ids are forgotten before older ones that are not
   kFormerLeaderProclaims,      // a proclamation does not compare the lease ID
   kHandOverDropsValue,         // a candidate that had to wait is elected without its value
+  kTrustsFirstEndpoint,        // a node creates a log in the first etcd that responds
+  kUncheckedRestorePasses,  // a node that cannot check for a restored etcd assumes there was none
+  kStandbyKeepsDemand,      // a standby does not pass an agent's demand on to the leader
+  kDroppedWaiterGivesUp,    // a waiter that lost its place fails although it has time left
+  kKeepsUnreadyConnection,  // a client stays connected to a node that cannot serve it
+  kStaleReleaseFreesLease,  // a former leader's release frees its successor's Lease object
 };
 
 #ifdef HOLDFAST_PLANTED_BUGS

@@ -65,6 +65,6 @@ inline constexpr std::size_t kEpochStartsKept = 64;
 inline constexpr std::uint32_t kStrictRulesLevel = 5;
 
 // What this build can apply. A log that asks for more is not opened.
-inline constexpr std::uint32_t kFeatureLevelMax = 5;
+inline constexpr std::uint32_t kFeatureLevelMax = 6;
 
 }  // namespace holdfast::core
