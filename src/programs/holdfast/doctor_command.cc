@@ -66,8 +66,18 @@ Check CheckService(const std::string& endpoint, const Error& error) {
   return check;
 }
 
-void CheckNode(const client::DetailedStatus& status, const std::string& endpoint,
-               std::vector<Check>& checks) {
+// The server knows the remedy, unless it runs a release without alarms.
+std::string NextStepForEtcd(const std::vector<client::Alarm>& alarms, const std::string& member) {
+  for (const client::Alarm& alarm : alarms) {
+    if (alarm.subject == member) {
+      return alarm.next_step;
+    }
+  }
+  return "start that etcd member, or fix the reported problem";
+}
+
+void CheckNode(const client::DetailedStatus& status, const std::vector<client::Alarm>& alarms,
+               const std::string& endpoint, std::vector<Check>& checks) {
   checks.push_back({endpoint, "serves", status.problem.empty(),
                     status.problem.empty() ? status.status.role : status.problem,
                     status.problem.empty()
@@ -85,7 +95,7 @@ void CheckNode(const client::DetailedStatus& status, const std::string& endpoint
                       !sound           ? etcd.problem
                       : advice.empty() ? "version " + etcd.version
                                        : advice,
-                      sound ? "" : "start that etcd member, or fix the reported problem"});
+                      sound ? "" : NextStepForEtcd(alarms, etcd.endpoint)});
   }
 }
 
@@ -190,7 +200,7 @@ void CheckEndpoint(const Invocation& invocation, const std::string& endpoint,
   }
   const client::DetailedStatus* status = &response->detailed;
   checks.push_back({endpoint, "version", true, status->status.version + " " + status->build, {}});
-  CheckNode(*status, endpoint, checks);
+  CheckNode(*status, response->alarms, endpoint, checks);
   if (status->wall != WallTime{}) {
     const Duration apart = std::chrono::abs(std::chrono::system_clock::now().time_since_epoch() -
                                             status->wall.time_since_epoch());

@@ -1,12 +1,15 @@
 #include "service/api/alarms.h"
 
+#include <algorithm>
 #include <array>
+#include <set>
 #include <string>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "holdfast/v1/admin.pb.h"
+#include "service/engine/status.h"
 
 namespace holdfast::api {
 namespace {
@@ -43,35 +46,101 @@ void AddAlarm(v1::GetStatusResponse& status, const char* code, const std::string
   alarm.set_next_step(std::move(next_step));
 }
 
-void AddClusterAlarms(const v1::NodeStatus& node, v1::GetStatusResponse& status) {
-  for (const v1::PeerStatus& peer : node.nodes()) {
-    if (!peer.alive() && peer.name() != node.name()) {
-      AddAlarm(status, "NODE_DOWN", peer.name(),
-               "node " + peer.name() + " has stopped reporting, so it cannot take over",
-               "start it; if it is gone for good, run `holdfast node remove " + peer.name() + "`");
+void AddNodeAlarms(const engine::MemberStatus& member, WallTime now,
+                   v1::GetStatusResponse& status) {
+  constexpr Duration kFailoverWindow = Seconds(900);
+  constexpr int kFailoversTolerated = 3;
+  for (const engine::PeerState& peer : member.peers) {
+    if (!peer.alive && peer.name != member.name) {
+      AddAlarm(status, "NODE_DOWN", peer.name,
+               "node " + peer.name + " has stopped reporting, so it cannot take over",
+               "start it; if it is gone for good, run `holdfast node remove " + peer.name + "`");
     }
   }
-  for (const v1::EtcdStatus& etcd : node.etcd()) {
-    if (!etcd.answers()) {
-      AddAlarm(status, "ETCD_MEMBER_DOWN", etcd.endpoint(),
-               "etcd member " + etcd.endpoint() + " does not respond",
-               "start that member; the cluster stops if etcd loses its majority");
-    } else if (!etcd.problem().empty() || !etcd.reports().empty()) {
-      AddAlarm(status, "ETCD_MEMBER_UNHEALTHY", etcd.endpoint(),
-               "etcd member " + etcd.endpoint() + ": " +
-                   (etcd.problem().empty() ? etcd.reports(0) : etcd.problem()),
-               "fix the problem that it reports; `etcdctl endpoint status` has the details");
+  if (member.name_used_at.has_value()) {
+    AddAlarm(status, "NODE_NAME_IN_USE", member.name,
+             "another process, at " + *member.name_used_at + ", also runs as node " + member.name,
+             "give each node its own node.name and its own data directory");
+  }
+  if (member.unconfirmed_entry.has_value()) {
+    AddAlarm(status, "RESTORE_UNCHECKED", member.name,
+             "this node does not take over, because it cannot check whether etcd was restored",
+             fmt::format("start the node that ran last; or, if etcd was not restored, restart this "
+                         "one with etcd.confirm_entry={}; if it was, run `holdfast recover`",
+                         *member.unconfirmed_entry));
+  }
+  const auto failovers =
+      std::ranges::count_if(member.leader_changes, [&](const journal::etcd::LeaderChange& change) {
+        return (change.cause.name == "LEADER_SILENT" || change.cause.name == "RESTART") &&
+               now - change.at <= kFailoverWindow;
+      });
+  if (failovers > kFailoversTolerated) {
+    AddAlarm(status, "FREQUENT_FAILOVERS", {},
+             fmt::format("the leader has failed {} times in the last 15 minutes", failovers),
+             "read the logs of the leaders that `holdfast node history` lists, and check etcd's "
+             "latency and the CPU of the nodes");
+  }
+}
+
+void AddEndpointAlarm(const journal::etcd::EndpointHealth& etcd, v1::GetStatusResponse& status) {
+  const std::string& name = etcd.endpoint;
+  if (etcd.skipped) {
+    AddAlarm(status, "ETCD_ENDPOINT_SKIPPED", name,
+             "the etcd endpoint " + name + " is not used, because " + etcd.problem,
+             "correct that address in etcd.endpoints, or empty that member and add it to the "
+             "cluster again, as docs/operating/cluster.md describes");
+  } else if (!etcd.access_problem.empty()) {
+    AddAlarm(status, "ETCD_ACCESS_DENIED", name, "etcd member " + name + ": " + etcd.access_problem,
+             "check etcd.user and etcd.password_file, and that the user may read and write "
+             "etcd.prefix");
+  } else if (!etcd.answers) {
+    AddAlarm(status, "ETCD_MEMBER_DOWN", name, "etcd member " + name + " does not respond",
+             "start that member; the cluster stops if etcd loses its majority");
+  } else if (!etcd.problem.empty() || !etcd.reports.empty()) {
+    AddAlarm(status, "ETCD_MEMBER_UNHEALTHY", name,
+             "etcd member " + name + ": " + (etcd.problem.empty() ? etcd.reports[0] : etcd.problem),
+             "fix the problem that it reports; `etcdctl endpoint status` has the details");
+  }
+}
+
+std::string DescribeTimeLeft(const engine::CompactionStatus& compaction) {
+  if (!compaction.time_left.has_value()) {
+    return "so it will fill up";
+  }
+  const auto hours = std::chrono::duration_cast<std::chrono::hours>(*compaction.time_left).count();
+  return "and at its current growth no lock will be granted in " +
+         (hours < 2    ? std::string("less than 2 hours")
+          : hours < 48 ? fmt::format("about {} hours", hours)
+                       : fmt::format("about {} days", hours / 24));
+}
+
+void AddEtcdAlarms(const engine::MemberStatus& member, v1::GetStatusResponse& status) {
+  std::set<std::string> advised;  // The members usually run one version, and then share one alarm.
+  for (const journal::etcd::EndpointHealth& etcd : member.store) {
+    AddEndpointAlarm(etcd, status);
+    if (!etcd.advice.empty() && advised.insert(etcd.advice).second) {
+      AddAlarm(status, "ETCD_ADVISORY", etcd.endpoint, etcd.advice,
+               "upgrade etcd to a version that docs/operating/cluster.md recommends");
     }
   }
-  if (node.etcd_full()) {
-    AddAlarm(status, "ETCD_FULL", {}, "etcd is nearly full, so no new lock is granted",
+  if (member.store_full) {
+    AddAlarm(status, "ETCD_FULL", {},
+             "etcd is nearly full, so new locks and central rate limit requests are refused",
              "compact and defragment etcd, or raise its --quota-backend-bytes");
+  }
+  if (member.compaction.overdue) {
+    AddAlarm(status, "ETCD_NOT_COMPACTED", {},
+             fmt::format("etcd has not compacted its history for at least {} minutes, {}",
+                         ToMillis(member.compaction.none_for) / 60'000,
+                         DescribeTimeLeft(member.compaction)),
+             "restart its members one at a time with --auto-compaction-mode=periodic "
+             "--auto-compaction-retention=5m");
   }
 }
 
 }  // namespace
 
-void AddAlarms(v1::GetStatusResponse& status) {
+void AddAlarms(const engine::MemberStatus* member, WallTime now, v1::GetStatusResponse& status) {
   if (!status.problem().empty()) {
     AddAlarm(status, "NOT_SERVING", status.node().name(), status.problem(),
              status.has_node() ? "a failover ends within seconds; if this lasts, check etcd and "
@@ -79,8 +148,9 @@ void AddAlarms(v1::GetStatusResponse& status) {
              : status.role() == "agent" ? "check the servers that the agent was started with"
                                         : "free space in the data directory, and check its disk");
   }
-  if (status.has_node()) {
-    AddClusterAlarms(status.node(), status);
+  if (member != nullptr) {
+    AddNodeAlarms(*member, now, status);
+    AddEtcdAlarms(*member, status);
   }
   if (status.grants_blocked_for().seconds() > 0 || status.grants_blocked_for().nanos() > 0) {
     AddAlarm(status, "GRANTS_BLOCKED", {},

@@ -4,14 +4,21 @@
 
 #include <string_view>
 
+#include "common/base/time.h"
+
 namespace holdfast::v1 {
 class GetStatusResponse;
 }  // namespace holdfast::v1
 
+namespace holdfast::engine {
+struct MemberStatus;
+}  // namespace holdfast::engine
+
 namespace holdfast::api {
 
-// Derives the alarms of a node from the other fields of its status.
-void AddAlarms(v1::GetStatusResponse& status);
+// Derives the alarms of a node from the other fields of its status. `member` is null for a single
+// server and for an agent.
+void AddAlarms(const engine::MemberStatus* member, WallTime now, v1::GetStatusResponse& status);
 
 // Returns the next step for an alarm of a region, whose leader may run a later release with codes
 // that this one does not know.

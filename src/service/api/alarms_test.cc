@@ -6,12 +6,17 @@
 #include <gtest/gtest.h>
 
 #include "holdfast/v1/admin.pb.h"
+#include "service/engine/status.h"
 
 namespace holdfast::api {
 namespace {
 
-std::vector<std::string> AlarmsOf(v1::GetStatusResponse status) {
-  AddAlarms(status);
+constexpr WallTime kAlarmTime{Seconds(10'000)};
+
+std::vector<std::string> AlarmsOf(const engine::MemberStatus& member,
+                                  v1::GetStatusResponse status = {}) {
+  status.mutable_node()->set_name(member.name);
+  AddAlarms(&member, kAlarmTime, status);
   std::vector<std::string> alarms;
   for (const v1::Alarm& alarm : status.alarms()) {
     EXPECT_FALSE(alarm.message().empty() || alarm.next_step().empty()) << alarm.code();
@@ -20,31 +25,70 @@ std::vector<std::string> AlarmsOf(v1::GetStatusResponse status) {
   return alarms;
 }
 
+journal::etcd::EndpointHealth& AddHealthyEndpoint(engine::MemberStatus& member) {
+  journal::etcd::EndpointHealth& etcd = member.store.emplace_back();
+  etcd.endpoint = "e" + std::to_string(member.store.size() - 1);
+  etcd.answers = true;
+  return etcd;
+}
+
 TEST(Alarms, EachProblemOfAStatusRaisesOne) {
   v1::GetStatusResponse status;
-  v1::NodeStatus& node = *status.mutable_node();
-  node.set_name("n0");
-  node.add_nodes()->set_name("n0");  // A node that responds is not down, whatever its record says.
-  v1::PeerStatus& peer = *node.add_nodes();
-  peer.set_name("n1");
-  peer.set_alive(true);
-  v1::EtcdStatus& etcd = *node.add_etcd();
-  etcd.set_endpoint("e0");
-  etcd.set_answers(true);
+  engine::MemberStatus member;
+  member.name = "n0";
+  member.peers.resize(2);
+  member.peers[0].name = "n0";  // A node that responds is not down, whatever its record says.
+  member.peers[1].name = "n1";
+  member.peers[1].alive = true;
+  AddHealthyEndpoint(member);
   status.mutable_expiry_lag()->set_nanos(200'000'000);
-  EXPECT_EQ(AlarmsOf(status), std::vector<std::string>{});
+  EXPECT_EQ(AlarmsOf(member, status), std::vector<std::string>{});
 
   status.set_problem("there is no leader");
-  peer.set_alive(false);
-  etcd.add_reports("NOSPACE");
-  node.add_etcd()->set_endpoint("e1");
-  node.set_etcd_full(true);
+  member.peers[1].alive = false;
+  member.name_used_at = "clone:7430";
+  member.unconfirmed_entry = 7;
+  member.store[0].reports = {"NOSPACE"};
+  AddHealthyEndpoint(member).answers = false;
+  AddHealthyEndpoint(member).skipped = true;
+  AddHealthyEndpoint(member).access_problem = "permission denied";
+  AddHealthyEndpoint(member).advice = "this version has known bugs";
+  AddHealthyEndpoint(member).advice = "this version has known bugs";
+  member.store_full = true;
+  member.compaction.overdue = true;
   status.mutable_grants_blocked_for()->set_nanos(1);
   status.mutable_expiry_lag()->set_seconds(1);
-  EXPECT_EQ(AlarmsOf(status),
-            (std::vector<std::string>{"NOT_SERVING n0", "NODE_DOWN n1", "ETCD_MEMBER_UNHEALTHY e0",
-                                      "ETCD_MEMBER_DOWN e1", "ETCD_FULL ", "GRANTS_BLOCKED ",
-                                      "EXPIRY_LAG "}));
+  EXPECT_EQ(AlarmsOf(member, status),
+            (std::vector<std::string>{"NOT_SERVING n0", "NODE_DOWN n1", "NODE_NAME_IN_USE n0",
+                                      "RESTORE_UNCHECKED n0", "ETCD_MEMBER_UNHEALTHY e0",
+                                      "ETCD_MEMBER_DOWN e1", "ETCD_ENDPOINT_SKIPPED e2",
+                                      "ETCD_ACCESS_DENIED e3", "ETCD_ADVISORY e4", "ETCD_FULL ",
+                                      "ETCD_NOT_COMPACTED ", "GRANTS_BLOCKED ", "EXPIRY_LAG "}));
+}
+
+TEST(Alarms, OnlyRecentUnplannedFailoversCount) {
+  engine::MemberStatus member;
+  const auto add = [&](const char* cause, Duration age) {
+    member.leader_changes.push_back({.at = kAlarmTime - age, .cause = {cause}});
+  };
+  add("STEP_DOWN", Seconds(1));
+  add("SHUTDOWN", Seconds(1));
+  add("LEADER_SILENT", Seconds(901));
+  for (int i = 0; i < 3; ++i) {
+    add("LEADER_SILENT", Seconds(60));
+  }
+  EXPECT_EQ(AlarmsOf(member), std::vector<std::string>{});
+  add("RESTART", Seconds(899));
+  EXPECT_EQ(AlarmsOf(member), std::vector<std::string>{"FREQUENT_FAILOVERS "});
+}
+
+TEST(Alarms, AnEtcdWithoutCompactionIsReportedWithTheDaysThatAreLeft) {
+  engine::MemberStatus member;
+  member.compaction = {true, Seconds(600), true, Seconds(21 * 86'400)};
+  v1::GetStatusResponse status;
+  AddAlarms(&member, kAlarmTime, status);
+  ASSERT_EQ(status.alarms_size(), 1);
+  EXPECT_TRUE(status.alarms(0).message().ends_with("in about 21 days"));
 }
 
 }  // namespace

@@ -445,7 +445,7 @@ void Complete(const Surroundings& server, const Caller& /*caller*/,
   } else {
     response.set_shadow_lag(stats.engine.index - std::min(stats.engine.index, stats.shadow.index));
   }
-  AddAlarms(response);
+  AddAlarms(stats.member.has_value() ? &*stats.member : nullptr, wall, response);
 }
 
 }  // namespace holdfast::api

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -18,6 +19,12 @@ struct EndpointHealth {
   std::string version;
   // Our etcd user may not ask for the status. The endpoint may still be healthy.
   bool may_not_ask = false;
+  // It is not a member of our etcd, or its data is damaged. `problem` says which, and all other
+  // fields are empty.
+  bool skipped = false;
+  std::string access_problem;  // Why it rejects our login or our reads, or empty.
+  std::uint64_t cluster_id = 0;
+  std::uint64_t raft_term = 0;
   std::uint64_t db_bytes = 0;  // The size of its database file, which the space quota limits.
   std::uint64_t db_bytes_in_use = 0;
   std::uint64_t quota_bytes = 0;  // It is 0 before etcd 3.6, which does not report it.
@@ -29,6 +36,9 @@ struct EndpointHealth {
   // revisions before it counts the entries.
   std::int64_t spare_entries_known = 0;
   std::int64_t revision = 0;
+  // Whether the three numbers above are known. With `may_not_ask`, they are those of the last
+  // login.
+  bool has_position = false;
   bool leads = false;
   bool no_space = false;             // Its NOSPACE alarm is raised, so it refuses every write.
   std::vector<std::string> reports;  // Its own error reports, such as alarms or "no leader".
@@ -83,6 +93,13 @@ struct PeerState {
   bool alive = false;
 };
 
+struct CompactionStatus {
+  bool never = false;   // etcd still has its first revision.
+  Duration none_for{};  // How long this node has seen no compaction.
+  bool overdue = false;
+  std::optional<Duration> time_left = {};  // Until new grants stop, at the current rate of growth.
+};
+
 struct MemberStatus {
   std::string name;
   Id128 log_id{};
@@ -108,6 +125,11 @@ struct MemberStatus {
   std::vector<journal::etcd::EndpointHealth> store;  // The latest health check of each endpoint.
   std::uint64_t store_quota_bytes = 0;
   bool store_full = false;  // etcd is close to its quota, so nothing new is granted.
+  CompactionStatus compaction;
+  // The last entry of a log that this node does not continue, because etcd may have been restored.
+  std::optional<std::uint64_t> unconfirmed_entry;
+  // The address of another process that uses this node's name.
+  std::optional<std::string> name_used_at;
   std::vector<PeerState> peers;
   std::vector<journal::etcd::LeaderChange> leader_changes;  // The newest first.
 };

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <initializer_list>
+#include <map>
+#include <string>
 #include <utility>
 
 #include "common/metrics/metric_families.h"
@@ -147,6 +149,22 @@ void AddCluster(Families& families, const engine::RunnerStats& stats) {
                  member.store_full ? 1 : 0);
   families.Counter("holdfast_log_relists_total",
                    "Times that the watch on the log in etcd had to be restarted.", member.relists);
+}
+
+void AddAlarmCounts(Families& families, const v1::GetStatusResponse& status) {
+  // Alert rules use these codes, so their series exist from the start.
+  std::map<std::string, int> counts{{"ETCD_ACCESS_DENIED", 0},    {"ETCD_ADVISORY", 0},
+                                    {"ETCD_ENDPOINT_SKIPPED", 0}, {"ETCD_MEMBER_DOWN", 0},
+                                    {"ETCD_MEMBER_UNHEALTHY", 0}, {"ETCD_NOT_COMPACTED", 0},
+                                    {"NODE_NAME_IN_USE", 0},      {"RESTORE_UNCHECKED", 0}};
+  for (const v1::Alarm& alarm : status.alarms()) {
+    ++counts[alarm.code()];
+  }
+  families.Open("holdfast_alarms", MetricType::Gauge,
+                "The alarms that holdfast status shows for this node, by code.");
+  for (const auto& [code, count] : counts) {
+    families.Add({{"code", code}}, count);
+  }
 }
 
 // Only in a region.
@@ -339,6 +357,7 @@ std::string MetricsText(const MetricsSources& sources) {
   sources.telemetry.central().AddMetrics(families);
   AddLog(families, sources.status, sources.stats);
   AddCluster(families, sources.stats);
+  AddAlarmCounts(families, sources.status);
   if (sources.stats.region.has_value()) {
     AddRegion(families, *sources.stats.region);
   }

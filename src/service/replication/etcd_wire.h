@@ -44,6 +44,7 @@ struct Get {
   std::string end;
   std::int64_t limit = 0;  // 0: all
   bool keys_only = false;
+  Revision revision = 0;  // 0: the newest
 };
 struct Delete {
   std::string key;
@@ -75,6 +76,7 @@ inline const KeyValue* FirstOf(const TxnResult& result, std::size_t number) {
 enum class Certainty : std::uint8_t {
   kNothingDone,  // refused before it was proposed
   kTooLarge,     // the same, and the same bytes always will be
+  kCompacted,    // the same, because it reads at a revision that etcd no longer has
   kUnknown,      // done, not done, or still to be done: only the same bytes may be sent again
   kFatal,        // never going to work: damaged store, refused credentials, refused version
 };

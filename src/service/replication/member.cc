@@ -43,7 +43,11 @@ Member::Member(MemberHost& host, Clock& clock, const MemberOptions& options,
       snapshots_{.index = start.header.index, .hash = start.header.entry_hash},
       memory_(memory),
       entry_bytes_max_(options.engine.entry_bytes_max),
+      compaction_(now_),
       detector_(options.detector) {
+  if (!IsZero(memory.log_id) && start.header.index >= memory.last.index) {
+    comparison_.remembered_time = start.header.time;
+  }
   store_.quota_bytes = options.store_quota_bytes;
   replayer_.emplace(*machine_);
 }
@@ -70,19 +74,6 @@ bool Member::LeaderKnows(std::uint32_t level) const {
          machine().feature_level() >= level;
 }
 
-std::string Member::WhyNowhere() const {
-  if (role_ == Role::kFailed) {
-    return "this node has failed: " + error_.message + "; nothing was done";
-  }
-  if (refusing_) {
-    return "etcd is not committing writes (" + last_failure_ + "); nothing was done";
-  }
-  if (LacksRegionSettings()) {
-    return "there is no leader, and " + ExplainRegionSettings() + "; nothing was done";
-  }
-  return "there is no leader; nothing was done";
-}
-
 // Such a leader would not renew in the global tier, so the region would lose its domains.
 bool Member::LacksRegionSettings() const {
   return !options_.engine.regional && machine().domains().IsRegion();
@@ -93,35 +84,6 @@ std::string Member::ExplainRegionSettings() const {
       "this node cannot become leader because its log belongs to region {} and it has no [global] "
       "settings: restart it with global.region and global.etcd",
       machine().domains().region());
-}
-
-std::string Member::WhyNotServing() const {
-  const std::string etcd = last_failure_.empty() ? "" : " (" + last_failure_ + ")";
-  switch (role_) {
-    case Role::kFailed:
-      return error_.message;
-    case Role::kJoining:
-      return joining_.fetches_snapshot
-                 ? "it is fetching a snapshot from another node, because the log was trimmed"
-             : IsZero(log_id_) ? "it has not read the log in etcd yet" + etcd
-                               : "it is reading the log" + etcd;
-    case Role::kStandby:
-      if (LacksRegionSettings()) {
-        return ExplainRegionSettings();
-      }
-      if (RouteOf() == Route::kNowhere) {
-        return "there is no leader" + etcd;
-      }
-      return now_ - silence_.heard_at >= options_.refuse_after
-                 ? "it receives no updates from the leader" + etcd
-                 : "";
-    case Role::kTakingOver:
-    case Role::kLeading:
-      break;
-  }
-  return refusing_                             ? "etcd is not committing writes" + etcd
-         : leading_ && leading_->stepping_down ? "it is handing over leadership"
-                                               : "";
 }
 
 void Member::Accept(EngineInput&& input) {
@@ -267,6 +229,7 @@ void Member::Advance() {
       break;
     case Role::kStandby:
       WakeAt(now_ + kStandbyLooks);
+      UpdateTrust();
       if (main_.step == Step::kNone && !leaving_) {
         ConsiderTakeover();
       }
@@ -297,7 +260,8 @@ void Member::ConsiderTakeover() {
     return;
   }
   const bool silent = known_.epoch.vacant || detector_.Suspects(now_);
-  const bool too_early = now_ < takeover_pace_.not_before || !comparison_.done;
+  const bool too_early =
+      now_ < takeover_pace_.not_before || !comparison_.done || !comparison_.trusts_log;
   counters_.takeovers_held_back += silent && too_early && !takeover_pace_.held_back ? 1 : 0;
   takeover_pace_.held_back = silent && too_early;
   if (!silent || too_early) {
@@ -553,42 +517,6 @@ void Member::Fail(Error error) {
 
 void Member::FailCorrupt(std::string what) {
   Fail(Error{ErrorCode::kCorrupt, std::move(what), {}, {}});
-}
-
-MemberStatus Member::Look() const {
-  MemberStatus status;
-  status.name = options_.name;
-  status.log_id = log_id_;
-  status.role = role_;
-  if (!known_.epoch.vacant) {
-    status.leader = known_.epoch.node;
-    status.leader_address = known_.epoch.address;
-    if (const auto peer = peers_.find(known_.epoch.node);
-        role_ == Role::kStandby && peer != peers_.end()) {
-      status.leader_client_address = peer->second.record.client_address;
-    }
-  }
-  status.epoch = known_.epoch.epoch;
-  status.index = follower_.last().index;
-  status.phi = role_ == Role::kStandby ? detector_.Phi(now_) : 0;
-  status.first_index = known_.trim.first_index;
-  status.snapshot_index = snapshots_.index;
-  status.takeovers = counters_.takeovers;
-  status.takeovers_held_back = counters_.takeovers_held_back;
-  status.appends = counters_.appends;
-  status.appended_bytes = counters_.appended_bytes;
-  status.unknown_appends = counters_.unknown_appends;
-  status.relists = counters_.relists;
-  status.etcd_answers = !refusing_ && !IsZero(log_id_);
-  status.store = store_.endpoints;
-  status.problem = WhyNotServing();
-  status.store_quota_bytes = store_.quota_bytes;
-  status.store_full = store_.full;
-  status.leader_changes = known_.epoch.changes;
-  for (const auto& [name, peer] : peers_) {
-    status.peers.push_back(peer);
-  }
-  return status;
 }
 
 }  // namespace holdfast::engine

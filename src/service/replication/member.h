@@ -27,12 +27,14 @@
 #include "service/engine/recovery.h"
 #include "service/engine/status.h"
 #include "service/journal/snapshot_store.h"
+#include "service/replication/compaction_monitor.h"
 #include "service/replication/detector.h"
 #include "service/replication/etcd_append.h"
 #include "service/replication/etcd_layout.h"
 #include "service/replication/etcd_wire.h"
 #include "service/replication/log_memory.h"
 #include "service/replication/member_state.h"
+#include "service/replication/name_conflict.h"
 #include "service/replication/node_directory.h"
 #include "service/replication/state_traces.h"
 #include "service/replication/trim_plan.h"
@@ -68,6 +70,10 @@ struct MemberOptions {
   // still renewed and released, and the log trimmed.
   std::uint64_t store_quota_bytes = std::uint64_t{2} << 30U;
   Duration store_checks = Seconds(5);
+  // An operator has confirmed that etcd was not restored, if its log ends with this entry.
+  std::uint64_t confirmed_entry = 0;
+  // What etcd stores for an entry besides its payload. It counts towards the next two limits.
+  std::uint64_t entry_overhead_bytes = 0;
   std::uint64_t snapshot_bytes = std::uint64_t{64} << 20U;  // of log between two snapshots
   std::uint64_t log_bytes_max = std::uint64_t{512}
                                 << 20U;  // then trimming does not wait for slow standbys
@@ -165,6 +171,8 @@ class Member {
   std::uint32_t feature_level_max() const { return options_.feature_level_max; }
   const Error& error() const { return error_; }
   const Id128& log_id() const { return log_id_; }
+  // The log that its directory belongs to, or zero.
+  const Id128& expected_log_id() const { return IsZero(log_id_) ? memory_.log_id : log_id_; }
   // As leader: when the last batch was sealed, and how large it was.
   BootTime last_batch_at() const { return leading_->last_batch_at; }
   std::size_t last_batch_bytes() const { return leading_->last_batch_bytes; }
@@ -205,6 +213,9 @@ class Member {
   bool CheckEntryOfMemory();
   bool CheckEndOfMemory();
   void CompareWithEpoch();
+  void UpdateTrust();
+  bool NeedsConfirmation() const;
+  std::string ExplainConfirmation() const;
   std::int64_t SpareEntriesForEpoch() const;
   void StopLog(std::string why);
   void SendStopLog();
@@ -228,6 +239,8 @@ class Member {
   void Beat();
   void NotePeer(const etcd::KeyValue& pair);
   void CompareStates();
+  void CheckOwnRecord(const etcd::KeyValue* replaced);
+  void CountEntry(const journal::Entry& entry);
   void OnBeat(const etcd::TxnResult& result);
   void ConsiderTrim();
   void OnVerifyTrim(const etcd::TxnResult& result);
@@ -239,6 +252,8 @@ class Member {
   std::uint64_t SnapshotDelay() const;
   void ConsiderStore();
   void JudgeSpace();
+  void CheckCompaction();
+  void OnCompactionChecked(const etcd::Answer& answer);
   etcd::NodeRecord MyRecord() const;
 
   void Begin(Step step);
@@ -313,6 +328,8 @@ class Member {
   StoreState store_;
   StoreCheck store_check_;
   Comparison comparison_;
+  CompactionMonitor compaction_;
+  NameConflict name_conflict_;
   std::map<std::string, PeerState> peers_;
   Detector detector_;
   LeaderSilence silence_;

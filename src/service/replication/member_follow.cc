@@ -304,8 +304,7 @@ bool Member::Apply(const journal::Entry& entry) {
   if (!CheckEntryOfMemory()) {
     return false;
   }
-  log_bytes_ += entry.payload.size();
-  snapshots_.bytes_since += entry.payload.size();
+  CountEntry(entry);
   if (replayer_->completed()) {
     ++idle_stats_.batches;
     idle_stats_.commands += replayer_->last_batch().commands.size();
@@ -415,6 +414,7 @@ void Member::OnChanges(const etcd::WatchChanges& changes) {
 }
 
 void Member::Heard() {
+  comparison_.trusts_log = true;  // Its leader has been through the same checks.
   silence_ = {.heard_at = now_};
   detector_.Heard(now_);
 }

@@ -176,10 +176,9 @@ void Member::OnAppend(const etcd::Answer& answer) {
   main_ = {};
   const journal::Entry& entry = leading_->batch->entry();
   follower_.Appended(entry);
-  log_bytes_ += entry.payload.size();
+  CountEntry(entry);
   ++counters_.appends;
   counters_.appended_bytes += entry.payload.size();
-  snapshots_.bytes_since += entry.payload.size();
   leading_->last_batch_bytes += entry.payload.size();
   if (++leading_->batch->next < leading_->batch->entries->size()) {
     AppendNext();
@@ -257,7 +256,7 @@ void Member::Resign(const char* why) {
   leading_.reset();
   refusing_ = false;
   main_ = {};
-  if (side_.chore != Chore::kBeat) {
+  if (side_.chore != Chore::kBeat && side_.chore != Chore::kCheckCompaction) {
     side_ = {};  // its answer is of no more use
   }
   replayer_.emplace(*machine_);

@@ -20,13 +20,16 @@ constexpr const char* kWhatToDo = "; run `holdfast recover --etcd ... --token-fl
 constexpr std::int64_t kSpareMargin = 1000;
 constexpr Duration kCompareAgain = Millis(250);
 constexpr int kCompareTries = 40;  // After so many tries, no further member will respond.
+// A node that has seen the log up to this long before its end was running until the end.
+constexpr Duration kEndOfLog = Seconds(10);
 
 }  // namespace
 
-// Called once in each turn, before its replies leave this node.
+// Called once in each turn, before its replies leave this node. A log that it does not trust is not
+// recorded, because the record would be a reason to trust it after a restart.
 void Member::RememberLog() {
   const etcd::Revision revision = std::max(seen_revision_, follower_.last_revision());
-  if (role_ == Role::kJoining || role_ == Role::kFailed ||
+  if (role_ == Role::kJoining || role_ == Role::kFailed || !comparison_.trusts_log ||
       follower_.last().index <= memory_.last.index) {
     return;
   }
@@ -40,6 +43,7 @@ void Member::RememberLog() {
 bool Member::CheckRevisionOfMemory(etcd::Revision revision) {
   if (memory_.log_id != log_id_) {
     memory_ = {};  // The record is that of a log that was abandoned.
+    comparison_.remembered_time.reset();
   }
   if (revision >= memory_.revision || Planted(Bug::kForgetsTheLog)) {
     return true;
@@ -52,6 +56,9 @@ bool Member::CheckRevisionOfMemory(etcd::Revision revision) {
 }
 
 bool Member::CheckEntryOfMemory() {
+  if (follower_.last().index == memory_.last.index) {
+    comparison_.remembered_time = follower_.time();
+  }
   if (follower_.last().index != memory_.last.index || follower_.last().hash == memory_.last.hash ||
       Planted(Bug::kForgetsTheLog)) {
     return true;
@@ -85,33 +92,72 @@ bool Member::CheckEndOfMemory() {
 
 // Compares etcd's current status with the epoch record as it was when the status was requested.
 void Member::CompareWithEpoch() {
-  std::optional<std::int64_t> spare;
-  std::int64_t known = std::numeric_limits<std::int64_t>::min();
-  bool silent = true;
+  constexpr std::int64_t kUnknown = std::numeric_limits<std::int64_t>::min();
+  std::int64_t spare = kUnknown;
+  std::int64_t known = kUnknown;
+  bool is_denied = false;
+  bool is_current = false;
   for (const etcd::EndpointHealth& endpoint : store_.endpoints) {
-    // A member that is still catching up says nothing about the cluster.
-    const bool behind = !endpoint.may_not_ask && endpoint.revision < store_check_.revision_wanted;
-    silent = silent && (!endpoint.answers || behind);
-    if (endpoint.answers && !endpoint.may_not_ask && !behind) {
-      spare = std::max(spare.value_or(endpoint.spare_entries), endpoint.spare_entries);
+    is_denied = is_denied || endpoint.may_not_ask;
+    // A member that is still catching up says nothing about the cluster. An earlier login gives a
+    // lower bound, which can pass the comparison but not fail it.
+    const bool behind = endpoint.revision < store_check_.revision_wanted;
+    if (endpoint.has_position && (!behind || endpoint.may_not_ask)) {
+      is_current = is_current || !behind;
+      spare = std::max(spare, endpoint.spare_entries);
       known = std::max(known, endpoint.spare_entries_known);
     }
   }
-  if (!spare.has_value()) {
-    comparison_.done = comparison_.done || !silent || ++comparison_.tries >= kCompareTries;
-    if (!comparison_.done) {
-      store_check_.at = now_ + kCompareAgain;
-    }
+  comparison_.done =
+      comparison_.done || is_current || is_denied || ++comparison_.tries >= kCompareTries;
+  if (!comparison_.done) {
+    store_check_.at = now_ + kCompareAgain;
+  }
+  if (spare == kUnknown) {
     return;
   }
-  comparison_.done = true;
-  comparison_.spare_entries = std::min(comparison_.spare_entries.value_or(*spare), *spare);
-  if (known < store_check_.spare_wanted && !Planted(Bug::kForgetsTheLog)) {
+  comparison_.spare_entries = std::min(comparison_.spare_entries.value_or(spare), spare);
+  // A leader that could not ask etcd has recorded no number. Only a restore makes it negative.
+  const bool is_recorded = store_check_.spare_wanted != etcd::kNoSpareEntries;
+  if (known >= (is_recorded ? store_check_.spare_wanted : -kSpareMargin) ||
+      Planted(Bug::kForgetsTheLog)) {
+    comparison_.trusts_log = true;
+  } else if (is_recorded && is_current) {
     StopLog(
         fmt::format("etcd was restored from a backup: its Raft log has started again, and {} "
                     "entries are missing from it{}",
                     store_check_.spare_wanted - known, kWhatToDo));
   }
+}
+
+// A comparison that could not run has not passed. A standby, which has read to the end of the log,
+// then needs another reason to continue it.
+void Member::UpdateTrust() {
+  if (comparison_.trusts_log) {
+    return;
+  }
+  const std::uint64_t last = follower_.last().index;
+  const bool saw_the_end = comparison_.remembered_time.has_value() &&
+                           follower_.time() - *comparison_.remembered_time <= kEndOfLog;
+  comparison_.trusts_log = last == 0 || known_.epoch.node == etcd::kRecoveryNode || saw_the_end ||
+                           last == options_.confirmed_entry ||
+                           Planted(Bug::kUncheckedRestorePasses);
+  if (NeedsConfirmation() && !std::exchange(comparison_.confirmation_logged, true)) {
+    log::Error("{}", ExplainConfirmation());
+  }
+}
+
+bool Member::NeedsConfirmation() const {
+  return role_ == Role::kStandby && comparison_.done && !comparison_.trusts_log &&
+         now_ - silence_.heard_at >= options_.refuse_after;
+}
+
+std::string Member::ExplainConfirmation() const {
+  return fmt::format(
+      "this node cannot become leader, because it has not seen the end of the log and cannot check "
+      "whether etcd was restored from a backup: start the node that ran last, or if etcd was not "
+      "restored, restart this one with etcd.confirm_entry={}; if it was, run `holdfast recover`",
+      follower_.last().index);
 }
 
 // Other nodes may not have noticed, and would grant tokens a second time, so no node may continue

@@ -53,10 +53,11 @@ struct MainLane {
   std::optional<BootTime> hedge_at = {};  // It is set once a try of an append has failed.
 };
 
-// The steps of the background lane. Only a leader runs those other than the heartbeat.
+// The steps of the background lane. Every node runs the first two, and only a leader the others.
 enum class Chore : std::uint8_t {
   kNone,
   kBeat,
+  kCheckCompaction,
   kVerifyTrim,
   kTrimRecord,
   kFindTrimmed,
@@ -171,12 +172,17 @@ struct LogStop {
   BootTime again_at{};
 };
 
-// The comparison of etcd's Raft log with the epoch record. It must be done once after each start
+// The comparison of etcd's Raft log with the epoch record. It must be tried once after each start
 // before this node may take over.
 struct Comparison {
   bool done = false;
   int tries = 0;
   std::optional<std::int64_t> spare_entries;  // The lowest value that etcd has reported.
+  // The comparison has passed, or something else has shown that etcd was not restored.
+  bool trusts_log = false;
+  // The time of the last entry that this node had seen before it started.
+  std::optional<Timestamp> remembered_time;
+  bool confirmation_logged = false;
 };
 
 struct Beats {
@@ -201,6 +207,8 @@ struct StoreState {
   std::uint64_t quota_bytes = 0;  // As etcd reports it, or else as configured.
   bool full = false;
   bool file_large = false;
+  bool compaction_check_due = false;
+  bool compaction_logged = false;
 };
 
 // The health check that is in flight, or the last one.

@@ -5,6 +5,8 @@
 #include <set>
 #include <utility>
 
+#include <fmt/core.h>
+
 #include "common/base/log.h"
 #include "service/core/limits.h"
 #include "service/replication/member.h"
@@ -49,6 +51,9 @@ void Member::Upkeep() {
   if (side_.chore == Chore::kNone && now_ >= beats_.next_at) {
     Beat();
   }
+  if (side_.chore == Chore::kNone && store_.compaction_check_due) {
+    CheckCompaction();
+  }
   const bool deletes = leading_ && leading_->deletion.has_value();
   if (side_.chore == Chore::kNone && deletes && now_ >= leading_->deletion->next_at) {
     DeleteTrimmed();
@@ -62,7 +67,8 @@ void Member::Beat() {
   beats_.next_at = now_ + options_.beat;
   ++beats_.count;
   etcd::Txn txn;
-  txn.then = {etcd::Put{layout_.Node(options_.name), etcd::EncodeRecord(MyRecord())},
+  txn.then = {etcd::Get{layout_.Node(options_.name), {}},
+              etcd::Put{layout_.Node(options_.name), etcd::EncodeRecord(MyRecord())},
               etcd::Get{layout_.Nodes(), etcd::PrefixEnd(layout_.Nodes())}};
   SendChore(Chore::kBeat, txn);
 }
@@ -74,6 +80,10 @@ void Member::SendChore(Chore chore, const etcd::Txn& txn) {
 
 void Member::OnChore(const etcd::Answer& answer) {
   const SideLane done = std::exchange(side_, {});
+  if (done.chore == Chore::kCheckCompaction) {
+    OnCompactionChecked(answer);
+    return;
+  }
   const auto* result = std::get_if<etcd::TxnResult>(&answer);
   if (result == nullptr) {
     if (const auto& failure = std::get<etcd::Failure>(answer);
@@ -114,6 +124,7 @@ void Member::OnChore(const etcd::Answer& answer) {
       break;
     case Chore::kNone:
     case Chore::kBeat:
+    case Chore::kCheckCompaction:
       break;
   }
 }
@@ -166,14 +177,45 @@ void Member::CompareStates() {
   }
 }
 
+// Of two processes with one name, the leader keeps it, or else the older one.
+void Member::CheckOwnRecord(const etcd::KeyValue* replaced) {
+  if (replaced == nullptr) {
+    return;
+  }
+  const Result<etcd::NodeRecord> record = etcd::DecodeRecord<etcd::NodeRecord>(*replaced);
+  if (!record.ok()) {
+    return;
+  }
+  const bool was_known = name_conflict_.exists();
+  name_conflict_.OnReplaced(*record, options_.incarnation);
+  if (!name_conflict_.exists()) {
+    return;
+  }
+  const std::string why = fmt::format(
+      "the node name is in use: another process, at {}, also runs as node {}; give each node its "
+      "own node.name and its own data directory",
+      name_conflict_.other_address(), options_.name);
+  const bool leads = role_ == Role::kLeading || role_ == Role::kTakingOver;
+  const bool other_leads = role_ == Role::kStandby && known_.epoch.node == options_.name &&
+                           now_ - silence_.heard_at < options_.refuse_after;
+  if (!leads && (other_leads || name_conflict_.IsOtherOlder(beats_.count))) {
+    Fail(Error{ErrorCode::kInvalidArgument, why, "node.name", {}});
+  } else if (!was_known) {
+    log::Error("{}", why);
+  }
+}
+
 void Member::OnBeat(const etcd::TxnResult& result) {
   std::set<std::string> known;
-  for (const etcd::KeyValue& pair : result.gets[1]) {
+  for (const etcd::KeyValue& pair : result.gets[2]) {
     NotePeer(pair);
     known.insert(pair.key.substr(layout_.Nodes().size()));
   }
   std::erase_if(peers_, [&](const auto& peer) { return !known.contains(peer.first); });
   CompareStates();
+  if (role_ != Role::kFailed) {
+    CheckOwnRecord(etcd::FirstOf(result, 0));
+  }
   if (role_ == Role::kFailed) {
     return;
   }
@@ -237,6 +279,13 @@ void Member::OnVerifyTrim(const etcd::TxnResult& result) {
                         etcd::EncodeRecord(etcd::TrimRecord{leading_->trim_plan->first_index})}};
   txn.otherwise = {etcd::Get{layout_.Trim(), {}}};
   SendChore(Chore::kTrimRecord, txn);
+}
+
+// The entries of an idle cluster have hardly any payload, but fill etcd all the same.
+void Member::CountEntry(const journal::Entry& entry) {
+  const std::uint64_t bytes = entry.payload.size() + options_.entry_overhead_bytes;
+  log_bytes_ += bytes;
+  snapshots_.bytes_since += bytes;
 }
 
 // What is left of the log has about its share of the bytes.
@@ -357,7 +406,14 @@ void Member::OnStoreHealth(std::vector<etcd::EndpointHealth>&& store) {
   now_ = clock_.Now();
   store_check_.running = false;
   store_check_.at = now_ + options_.store_checks;
+  for (std::size_t i = 0; i < store.size(); ++i) {
+    if (store[i].skipped && (i >= store_.endpoints.size() || !store_.endpoints[i].skipped)) {
+      log::Error("an etcd endpoint is skipped endpoint={} reason=\"{}\"", store[i].endpoint,
+                 store[i].problem);
+    }
+  }
   store_.endpoints = std::move(store);
+  store_.compaction_check_due = seen_revision_ != 0;
   JudgeSpace();
   if (store_check_.compares) {
     CompareWithEpoch();
@@ -380,6 +436,9 @@ void Member::JudgeSpace() {
     quota = endpoint.quota_bytes > 0 ? endpoint.quota_bytes : quota;
   }
   store_.quota_bytes = quota;
+  if (in_use > 0) {
+    compaction_.OnSize(in_use, quota / 10 * 9, now_);
+  }
   const bool full = no_space || in_use >= quota / 10 * 9;
   if (full != std::exchange(store_.full, full)) {
     if (full) {
@@ -399,6 +458,26 @@ void Member::JudgeSpace() {
         file, in_use, quota);
   }
   store_.file_large = large;
+}
+
+void Member::CheckCompaction() {
+  store_.compaction_check_due = false;
+  etcd::Txn txn;
+  txn.then = {etcd::Get{layout_.Cluster(), {}, 0, true, compaction_.NextRevision()}};
+  SendChore(Chore::kCheckCompaction, txn);
+}
+
+void Member::OnCompactionChecked(const etcd::Answer& answer) {
+  const auto* failure = std::get_if<etcd::Failure>(&answer);
+  if (failure != nullptr && failure->certainty != etcd::Certainty::kCompacted) {
+    return;
+  }
+  compaction_.OnRead(failure != nullptr, std::max(seen_revision_, follower_.last_revision()), now_);
+  if (compaction_.Status().never && !std::exchange(store_.compaction_logged, true)) {
+    log::Info(
+        "etcd has not compacted its history yet, and fills up unless its members run with "
+        "--auto-compaction-retention");
+  }
 }
 
 void Member::OnSnapshotSaved(const journal::SnapshotHeader& header, bool saved) {

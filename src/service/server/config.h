@@ -45,6 +45,7 @@ struct Config {
   std::string etcd_endpoints;  // empty: embedded
   std::string etcd_prefix = "/holdfast";
   std::uint64_t etcd_quota_bytes = std::uint64_t{2} << 30U;
+  std::uint64_t etcd_confirm_entry = 0;
   std::string etcd_user;
   std::string etcd_password_file;
   std::string etcd_ca;

@@ -99,6 +99,10 @@ void AddClusterSettings(SettingsTable& table, Config& config) {
   table.Bytes("etcd.quota_bytes", config.etcd_quota_bytes, 16 * kKiB * kKiB, 1024 * kGiB,
               "The space quota of the etcd members (their --quota-backend-bytes). Holdfast stops "
               "new grants when 90% of it is used.");
+  table.Count(
+      "etcd.confirm_entry", config.etcd_confirm_entry, 0, std::uint64_t{1} << 53U,
+      "Confirms that etcd was not restored from a backup, for a node that cannot check it. "
+      "The alarm RESTORE_UNCHECKED gives the value, which is valid only until the log grows.");
   table.Text("etcd.user", config.etcd_user,
              "The user name for etcd. If it is empty, the node does not log in.");
   table.Text("etcd.password_file", config.etcd_password_file,

@@ -16,6 +16,7 @@
 #include "common/tls/tls_context.h"
 #include "service/core/checks.h"
 #include "service/replication/etcd/client.h"
+#include "service/replication/etcd_endpoints.h"
 #include "service/replication/peers/leader_probe.h"
 #include "service/replication/peers/peer_link.h"
 #include "service/server/region_runtime.h"
@@ -25,6 +26,8 @@ namespace {
 
 constexpr Duration kEtcdPatience = Seconds(3);
 constexpr int kEtcdPort = 2379;
+// The key without its prefix, the header of the entry, and etcd's own record around them.
+constexpr std::uint64_t kEtcdEntryOverheadBytes = 120;
 
 // The client of etcd as the port that the engine knows.
 class EtcdAdapter : public engine::EtcdPort {
@@ -166,10 +169,12 @@ Result<peers::PeerTls> PeerTlsOf(const Config& config) {
   return peers::PeerTls{{config.node_cert, config.node_key, config.node_ca}, PeerNamesOf(config)};
 }
 
-// Whether any of the endpoints says that it must not be used.
+// Fails if every member that responds has a version that must not be used. A node skips single
+// ones, and waits for an etcd that is down. A tool needs etcd now, which `must_answer` says.
 Status CheckEtcd(etcd::Client& client, bool must_answer) {
   bool answers = false;
   std::string why;
+  Status refusal;
   for (const journal::etcd::EndpointHealth& health : client.Health(kEtcdPatience)) {
     if (!health.answers) {
       log::Warning("etcd does not respond endpoint={} error=\"{}\"", health.endpoint,
@@ -177,15 +182,22 @@ Status CheckEtcd(etcd::Client& client, bool must_answer) {
       why = health.endpoint + ": " + health.problem;
       continue;
     }
-    answers = true;
     if (!health.problem.empty()) {
-      return Error{ErrorCode::kUnsupported, health.endpoint + ": " + health.problem, {}, {}};
+      log::Warning("an etcd endpoint is not used endpoint={} reason=\"{}\"", health.endpoint,
+                   health.problem);
+      why = health.endpoint + ": " + health.problem;
+      refusal = health.skipped ? refusal : Error{ErrorCode::kUnsupported, why, {}, {}};
+      continue;
     }
+    answers = true;
     log::Info("etcd endpoint={} version={} db_bytes={}", health.endpoint, health.version,
               health.db_bytes);
     if (!health.advice.empty()) {
       log::Warning("etcd endpoint={} {}", health.endpoint, health.advice);
     }
+  }
+  if (!answers && !refusal.ok()) {
+    return refusal;
   }
   if (!answers && must_answer) {
     return Error{ErrorCode::kUnavailable, "no etcd endpoint responds: " + why, {}, {}};
@@ -209,6 +221,8 @@ engine::ReplicatedOptions OptionsOf(const Config& config, const engine::EngineOp
   options.member.tick = config.tick;
   options.member.detector.interval_min = config.tick;
   options.member.store_quota_bytes = config.etcd_quota_bytes;
+  options.member.confirmed_entry = config.etcd_confirm_entry;
+  options.member.entry_overhead_bytes = kEtcdEntryOverheadBytes + config.etcd_prefix.size();
   options.member.snapshot_bytes = config.snapshot_bytes;
   // The log stays in etcd until two nodes have a snapshot: room for several.
   options.member.log_bytes_max = 4 * config.snapshot_bytes;
@@ -255,7 +269,7 @@ Status ReloadPeerNames(const ConfigSource& source, peers::PeerServer& peers) {
 Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, Clock& clock,
                        const Config& config, const engine::EngineOptions& engine,
                        peers::ReplyCompleter complete_reply) {
-  const Result<etcd::ClientOptions> etcd_options = EtcdOptionsOf(config);
+  Result<etcd::ClientOptions> etcd_options = EtcdOptionsOf(config);
   if (!etcd_options.ok()) {
     return etcd_options.error();
   }
@@ -263,7 +277,9 @@ Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, Clock& clo
   if (!tls.ok()) {
     return tls.error();
   }
-  const auto make_ports = [&](engine::PortSink& sink) -> Result<engine::Ports> {
+  const auto make_ports = [&](engine::PortSink& sink,
+                              const Id128& log_id) -> Result<engine::Ports> {
+    etcd_options->log_id = log_id;
     etcd::Client::Handlers handlers;
     handlers.on_answer = [&sink](std::uint64_t id, journal::etcd::Answer&& answer) {
       sink.OnEtcdAnswer(id, std::move(answer));
@@ -314,6 +330,15 @@ Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, Clock& clo
   return node;
 }
 
+Status CheckNodeName(const engine::Runner& runner) {
+  const std::optional<engine::MemberStatus> member = runner.Stats().member;
+  if (member.has_value() && member->role == engine::Role::kFailed &&
+      member->name_used_at.has_value()) {
+    return InvalidArgument("node.name", "a name that no other node uses", member->problem);
+  }
+  return {};
+}
+
 namespace {
 
 // For tools that wait for each answer.
@@ -331,7 +356,13 @@ struct EtcdTool {
       return made.error();
     }
     client = std::move(*made);
-    return CheckEtcd(*client, /*must_answer=*/true);
+    if (Status checked = CheckEtcd(*client, /*must_answer=*/true);
+        !checked.ok() || client->CheckEndpoints().ok()) {
+      return checked;
+    }
+    std::this_thread::sleep_for(journal::etcd::EndpointSet::kComparisonTimeout);
+    client->Health(kEtcdPatience);
+    return client->CheckEndpoints();
   }
   journal::etcd::Answer operator()(const journal::etcd::Txn& txn) const {
     return client->Call(txn, kEtcdPatience);
@@ -359,7 +390,7 @@ Result<engine::ClusterRecoveryReport> RecoverLog(storage::FileSystem& files, Clo
   const auto pause = [](Duration duration) { std::this_thread::sleep_for(duration); };
   engine::ClusterRecoveryOptions known = options;
   for (const journal::etcd::EndpointHealth& health : etcd.client->Health(kEtcdPatience)) {
-    if (health.answers && !health.may_not_ask) {
+    if (health.has_position) {
       known.spare_entries =
           std::max(known.spare_entries.value_or(health.spare_entries), health.spare_entries);
     }

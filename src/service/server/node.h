@@ -39,6 +39,10 @@ Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, Clock& clo
                        const Config& config, const engine::EngineOptions& engine,
                        peers::ReplyCompleter complete_reply);
 
+// Fails once the node has given up its name to another process. The server then exits, so that
+// whoever started it notices.
+Status CheckNodeName(const engine::Runner& runner);
+
 // Of the cluster whose etcd `config` names, from a node's directory: see
 // service/replication/saved_state.h.
 Result<journal::BackupSummary> BackupLog(storage::FileSystem& files, const Config& config,

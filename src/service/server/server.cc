@@ -379,6 +379,10 @@ void RunUntilSignal(Server& server) {
   const sigset_t signals = HandledSignals();
   for (;;) {
     const int signal = sigtimedwait(&signals, nullptr, &kRefreshEvery);
+    if (signal < 0 && !CheckNodeName(server.runner()).ok()) {
+      server.Stop();
+      return;
+    }
     if (signal < 0) {
       server.Refresh();
       ReleaseUnusedMemory();
@@ -407,7 +411,7 @@ Status RunServer(const Config& config, ConfigSource source) {
             http.empty() ? (*server)->address() : http, config.data_dir);
   (*server)->SetConfigSource(std::move(source));
   RunUntilSignal(**server);
-  return {};
+  return CheckNodeName((*server)->runner());
 }
 
 }  // namespace holdfast::server

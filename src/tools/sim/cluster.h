@@ -89,6 +89,9 @@ class Cluster : public Site {
   void CutPair(int a, int b, Duration duration);
   // The node reaches an etcd that is not its own.
   void ReachOtherEtcd(int node, Duration duration);
+  // The address of one member leads to a new and empty etcd, while the others keep their quorum.
+  // False if another address still does.
+  bool ReplaceEtcdEndpoint(int etcd_member, Duration duration);
   void StopEtcd(Duration duration);
   // Who is connected to etcd's leader loses it at once, and it is back some time after the others
   // have elected. They sit on what they are sent meanwhile.
@@ -133,6 +136,7 @@ class Cluster : public Site {
   std::uint64_t store_bytes = 0;          // how large etcd says that it is
   std::uint64_t store_file_bytes = 0;     // and its file, if that is larger
   std::size_t etcd_bytes_max = 0;         // of a value that it takes; 0: any
+  bool etcd_denies_status = false;        // as some versions do to a user without the root role
   bool keeps_entries = false;             // also those that are trimmed, for RewindTo
 
  private:
@@ -154,6 +158,10 @@ class Cluster : public Site {
   // etcd (cluster_etcd.cc).
   void Send(Node& node, engine::CallId id, const etcd::Txn& txn, Duration timeout);
   void Watch(Node& node, engine::EtcdWatchId id, etcd::Revision from);
+  void CheckEtcd(Node& node);
+  journal::etcd::FakeEtcd* ForeignEtcdAt(const Node& node, int etcd_member);
+  etcd::Answer ProbeEtcd(const Node& node, int etcd_member);
+  etcd::TxnResult RunAtForeignEtcd(journal::etcd::FakeEtcd& foreign, const etcd::Txn& txn);
   void Arrive(int etcd_member, BootTime at, const std::function<void()>& run);
   etcd::TxnResult Execute(const etcd::Txn& txn);
   void NoteWrites(const etcd::Txn& txn);
@@ -173,6 +181,8 @@ class Cluster : public Site {
   journal::etcd::FakeEtcd old_store_;  // as it was up to some seconds ago
   BootTime old_store_at_{};
   journal::etcd::FakeEtcd other_store_{2};
+  journal::etcd::FakeEtcd empty_store_{3};  // It is behind the replaced endpoint.
+  int replaced_endpoint_ = -1;
   std::array<BootTime, kEtcdMembers> stalled_until_{};
   BootTime etcd_down_until_{};
   int dead_etcd_member_ = -1;

@@ -49,8 +49,12 @@ const etcd::Put* AppendOf(const etcd::Txn& txn) {
 }
 
 // Returns etcd's error if it rejects the transaction at once. A limit of 0 bytes means none.
-std::optional<etcd::Failure> RefusalOf(const etcd::Txn& txn, bool is_damaged,
-                                       std::size_t bytes_max) {
+std::optional<etcd::Failure> RefusalOf(const etcd::Txn& txn, const etcd::FakeEtcd& store,
+                                       bool is_damaged, std::size_t bytes_max) {
+  if (store.ReadsCompacted(txn)) {
+    return etcd::Failure{etcd::Certainty::kCompacted,
+                         Error{ErrorCode::kNotFound, "the revision was compacted", {}, {}}};
+  }
   if (is_damaged) {
     return etcd::Failure{etcd::Certainty::kFatal,
                          Error{ErrorCode::kCorrupt, "corrupt cluster", {}, {}}};
@@ -63,41 +67,41 @@ std::optional<etcd::Failure> RefusalOf(const etcd::Txn& txn, bool is_damaged,
   return std::nullopt;
 }
 
+etcd::Failure NoAnswer() {
+  return {etcd::Certainty::kUnknown, Error{ErrorCode::kDeadlineExceeded, "no answer", {}, {}}};
+}
+
 }  // namespace
 
 void Cluster::Send(Node& node, engine::CallId id, const etcd::Txn& txn, Duration timeout) {
-  const auto answered = std::make_shared<bool>(false);
-  const int at = node.etcd_member;
-  BootTime& newest_answered = node.etcd_answered[static_cast<std::size_t>(at)];
-  const BootTime sent_at = now();
-  const auto answer = [this, &node, &newest_answered, id, answered, sent_at,
+  if (!node.endpoints->decided()) {
+    Deliver(node,
+            [id, why = node.endpoints->WhyUndecided()](Node& to) { to.member->OnAnswer(id, why); });
+    return;
+  }
+  const etcd::EndpointSet::Ticket ticket = node.endpoints->BeginCall();
+  const int at = static_cast<int>(ticket.endpoint);
+  const auto answer = [this, &node, id, ticket, answered = std::make_shared<bool>(false),
                        life = node.life](etcd::Answer&& given) {
     if (!std::exchange(*answered, true) && node.life == life) {
-      if (std::holds_alternative<etcd::TxnResult>(given)) {
-        newest_answered = std::max(newest_answered, sent_at);
-      }
+      node.endpoints->EndCall(ticket, given, node.Now());
       Deliver(node, [id, given = std::move(given)](Node& to) { to.member->OnAnswer(id, given); });
     }
   };
-  // It chooses the next member as the real client does.
-  const auto unknown = [answer, answered, &node, &newest_answered, at, sent_at] {
-    if (!*answered && node.etcd_member == at && sent_at >= newest_answered) {
-      node.etcd_member = (at + 1) % kEtcdMembers;
-    }
-    answer(etcd::Failure{etcd::Certainty::kUnknown,
-                         Error{ErrorCode::kDeadlineExceeded, "no answer", {}, {}}});
-  };
+  const auto unknown = [answer] { answer(NoAnswer()); };
   node.append_in_flight = node.append_in_flight || AppendOf(txn) != nullptr;
   scheduler_.In(timeout, unknown);
-  if (const auto refusal = RefusalOf(txn, etcd_damaged_, etcd_bytes_max); refusal.has_value()) {
+  if (const auto refusal = RefusalOf(txn, store_, etcd_damaged_, etcd_bytes_max);
+      refusal.has_value()) {
     scheduler_.In(Delay(), [answer, refusal] { answer(*refusal); });
     return;
   }
   if (now() < node.cut_off_until) {
     return;
   }
-  if (now() < node.other_etcd_until) {
-    scheduler_.In(Delay(), [this, answer, txn] { answer(etcd::Answer(other_store_.Run(txn))); });
+  if (etcd::FakeEtcd* foreign = ForeignEtcdAt(node, at); foreign != nullptr) {
+    scheduler_.In(Delay(),
+                  [this, answer, txn, foreign] { answer(RunAtForeignEtcd(*foreign, txn)); });
     return;
   }
   if (at == dead_etcd_member_) {
@@ -133,6 +137,91 @@ void Cluster::Send(Node& node, engine::CallId id, const etcd::Txn& txn, Duration
                            [answer, result = std::move(result)] { answer(etcd::Answer(result)); });
            }
          });
+}
+
+// Returns null if the endpoint leads to the cluster's own etcd.
+etcd::FakeEtcd* Cluster::ForeignEtcdAt(const Node& node, int etcd_member) {
+  if (now() < node.other_etcd_until) {
+    return &other_store_;
+  }
+  return etcd_member == replaced_endpoint_ ? &empty_store_ : nullptr;
+}
+
+etcd::TxnResult Cluster::RunAtForeignEtcd(etcd::FakeEtcd& foreign, const etcd::Txn& txn) {
+  etcd::TxnResult result = foreign.Run(txn);
+  if (&foreign == &empty_store_ && result.succeeded && AppendOf(txn) != nullptr) {
+    Violated("I1: a node serves a second log in the empty etcd behind one endpoint");
+  }
+  return result;
+}
+
+bool Cluster::ReplaceEtcdEndpoint(int etcd_member, Duration duration) {
+  if (replaced_endpoint_ >= 0) {
+    return false;
+  }
+  replaced_endpoint_ = etcd_member;
+  empty_store_ = etcd::FakeEtcd(3);
+  scheduler_.In(duration, [this] {
+    replaced_endpoint_ = -1;
+    PushToAll();
+  });
+  for (const auto& node : nodes_) {
+    if (node->watch != 0 && node->watch_member == etcd_member) {
+      EndWatch(*node, "watch lost with its member");
+    }
+  }
+  return true;
+}
+
+etcd::Answer Cluster::ProbeEtcd(const Node& node, int etcd_member) {
+  const etcd::Txn probe = node.endpoints->ProbeRequest();
+  if (now() < node.cut_off_until || now() < node.no_answers_until) {
+    return NoAnswer();
+  }
+  if (etcd::FakeEtcd* foreign = ForeignEtcdAt(node, etcd_member); foreign != nullptr) {
+    return foreign->Run(probe);
+  }
+  if (const auto refusal = RefusalOf(probe, store_, etcd_damaged_, 0); refusal.has_value()) {
+    return *refusal;
+  }
+  const BootTime free =
+      std::max(etcd_down_until_, stalled_until_[static_cast<std::size_t>(etcd_member)]);
+  if (etcd_member == dead_etcd_member_ || now() < free) {
+    return NoAnswer();
+  }
+  return store_.Run(probe);
+}
+
+// A member reports its status even while it cannot serve the probe.
+void Cluster::CheckEtcd(Node& node) {
+  scheduler_.In(Delay(), [this, &node, life = node.life] {
+    if (node.life != life) {
+      return;
+    }
+    Deliver(node, [this](Node& to) {
+      std::vector<etcd::EndpointHealth> all(kEtcdMembers);
+      for (int turn = 0; turn < kEtcdMembers; ++turn) {
+        const int member = (to.number + turn) % kEtcdMembers;
+        const auto index = static_cast<std::size_t>(member);
+        const etcd::EndpointSet::Ticket ticket = to.endpoints->BeginProbe(index);
+        to.endpoints->EndProbe(ticket, ProbeEtcd(to, member), to.Now());
+        etcd::EndpointHealth& health = all[index];
+        health.endpoint = fmt::format("etcd{}", member);
+        health.answers = true;
+        health.may_not_ask = etcd_denies_status;
+        if (!etcd_denies_status && ForeignEtcdAt(to, member) == nullptr) {
+          health.db_bytes = std::max(store_bytes, store_file_bytes);
+          health.db_bytes_in_use = store_bytes;
+          health.spare_entries = store_.spare_entries();
+          health.spare_entries_known = health.spare_entries;
+          health.revision = store_.revision();
+          health.has_position = true;
+        }
+      }
+      to.endpoints->EndHealthCheck(all, std::vector<Duration>(kEtcdMembers));
+      to.member->OnStoreHealth(std::move(all));
+    });
+  });
 }
 
 // Runs at the member as soon as it does not stand still and etcd commits.
@@ -331,7 +420,7 @@ void Cluster::ReachOtherEtcd(int node, Duration duration) {
 void Cluster::Watch(Node& node, engine::EtcdWatchId id, etcd::Revision from) {
   node.watch = id;
   node.watch_from = from;
-  node.watch_member = node.etcd_member;
+  node.watch_member = static_cast<int>(node.endpoints->current());
   scheduler_.In(Delay(), [this, &node] { PushChanges(node); });
 }
 
@@ -351,6 +440,11 @@ void Cluster::PushToAll() {
 void Cluster::PushChanges(Node& node) {
   if (node.watch == 0 || !node.up() || now() < node.cut_off_until ||
       now() < node.no_answers_until || now() < node.other_etcd_until || now() < etcd_down_until_) {
+    return;
+  }
+  if (node.watch_member == replaced_endpoint_) {
+    node.endpoints->OnWatchEnded(static_cast<std::size_t>(node.watch_member));
+    EndWatch(node, "watch lost with its member");
     return;
   }
   const engine::EtcdWatchId id = node.watch;

@@ -94,6 +94,13 @@ void Disaster::RollBack() {
   if (!etcd_reveals_it) {  // Then only a node that has kept its disk can notice the rollback.
     disks[dice_.Below(disks.size())] = DiskState::kKept;
   }
+  if (etcd_reveals_it && dice_.OneIn(2)) {
+    // Nodes cannot see the restore, and must wait for an operator. Disks that were restored
+    // together with etcd would be undetectable.
+    cluster_.etcd_denies_status = true;
+    std::ranges::replace(disks, DiskState::kFromBackup, DiskState::kLost);
+    cluster_.Count("etcd restored and its status denied");
+  }
   const bool stopped = dice_.OneIn(2);
   if (stopped) {
     StopNodes();

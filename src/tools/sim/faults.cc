@@ -45,6 +45,7 @@ constexpr Class kClasses[] = {
     {"etcd outage", Where::kCluster},
     {"etcd leader killed", Where::kCluster},
     {"etcd of another cluster", Where::kCluster},
+    {"etcd endpoint replaced", Where::kCluster},
     {"compaction", Where::kCluster},
     {"watch loses", Where::kCluster},
     {"watch repeats", Where::kCluster},
@@ -234,6 +235,8 @@ void Faults::AddBlowsOnCluster() {
   });
   AddBlow("etcd of another cluster", Seconds(20),
           Strike([this](Dice& dice) { return MistakeEtcd(dice); }));
+  AddBlow("etcd endpoint replaced", Seconds(15),
+          Strike([this](Dice& dice) { return ReplaceEtcdEndpoint(dice); }));
   AddBlow("compaction", Seconds(4),
           [this](Dice& /*dice*/) { cluster_->store().Compact(cluster_->store().revision()); });
   AddBlow("hand-over", Seconds(10), Strike([this](Dice& /*dice*/) {
@@ -274,6 +277,23 @@ bool Faults::MistakeEtcd(Dice& dice) {
       site_.Start(node);
     }
   });
+  return true;
+}
+
+// A machine is reinstalled, so its etcd member is a cluster of its own. Once in a run, its node
+// also starts with an empty directory. Another copy of each snapshot must then be intact.
+bool Faults::ReplaceEtcdEndpoint(Dice& dice) {
+  const int machine = AnyNode(dice);
+  if (!cluster_->ReplaceEtcdEndpoint(machine % kEtcdMembers, dice.UpTo(Seconds(30)))) {
+    return false;
+  }
+  if (!On("snapshot damaged") && !On("etcd of another cluster") &&
+      !std::exchange(disk_lost_, true)) {
+    cluster_->Kill(machine);
+    cluster_->LoseDisk(machine);
+    cluster_->Start(machine);
+    cluster_->Count("node reinstalled");
+  }
   return true;
 }
 

@@ -54,6 +54,7 @@ class Faults {
   bool BreakLock(Dice& dice);
   void CutOffInTurn(Dice& dice);
   bool MistakeEtcd(Dice& dice);
+  bool ReplaceEtcdEndpoint(Dice& dice);
   Strike Down(void (Site::*how)(int));
   void AddBlow(const char* name, Duration every, Strike strike);
   void AddBlow(const char* name, Duration every, std::function<void(Dice&)> strike);
@@ -68,6 +69,7 @@ class Faults {
   Dice dice_;
   std::set<std::string> enabled_;
   std::vector<Blow> blows_;
+  bool disk_lost_ = false;
 };
 
 }  // namespace holdfast::sim

@@ -41,6 +41,12 @@ void Node::StartProcess(const engine::MemberOptions& options) {
   }
   member = std::make_unique<engine::Member>(*this, *this, options, std::move(*state),
                                             directory->log_id(), memory->loaded());
+  endpoints.emplace(
+      etcd::EndpointSet::Options{.addresses = {"etcd0", "etcd1", "etcd2"},
+                                 .prefix = options.prefix + "/",
+                                 .log_id = member->expected_log_id(),
+                                 .first = static_cast<std::size_t>(number % kEtcdMembers)},
+      Now());
   router.emplace(*member, *this);
   if (cluster.make_interceptor) {
     watches = std::make_unique<engine::WatchHub>();
@@ -201,24 +207,6 @@ void Node::SaveSnapshot(const journal::SnapshotHeader& header, const core::Machi
     const bool saved = directory->Save(header, payload).ok();
     cluster.Deliver(*this,
                     [header, saved](Node& node) { node.member->OnSnapshotSaved(header, saved); });
-  });
-}
-
-void Node::CheckStore() {
-  cluster.scheduler_.In(cluster.Delay(), [this, life_then = life] {
-    if (life != life_then) {
-      return;
-    }
-    cluster.Deliver(*this, [this](Node& node) {
-      etcd::EndpointHealth health;
-      health.answers = true;
-      health.db_bytes = std::max(cluster.store_bytes, cluster.store_file_bytes);
-      health.db_bytes_in_use = cluster.store_bytes;
-      health.spare_entries = cluster.store_.spare_entries();
-      health.spare_entries_known = health.spare_entries;
-      health.revision = cluster.store_.revision();
-      node.member->OnStoreHealth({health});
-    });
   });
 }
 

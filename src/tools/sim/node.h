@@ -1,7 +1,6 @@
 // One node of a simulated cluster: its process (member and router), its disk and its clocks.
 #pragma once
 
-#include <array>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -14,6 +13,7 @@
 #include "common/base/clock.h"
 #include "common/storage/testing/simulated_file_system.h"
 #include "service/engine/watch_hub.h"
+#include "service/replication/etcd_endpoints.h"
 #include "service/replication/member.h"
 #include "service/replication/node_directory.h"
 #include "service/replication/ports.h"
@@ -65,7 +65,7 @@ class Node : public engine::MemberHost, public Clock, public engine::LeaderPort 
   void OnRole(engine::Role role) override;
   void Remember(const engine::LogMemory& seen) override;
   void SaveSnapshot(const journal::SnapshotHeader& header, const core::Machine& machine) override;
-  void CheckStore() override;
+  void CheckStore() override { cluster.CheckEtcd(*this); }
   void FetchSnapshot(std::uint64_t index, const std::vector<std::string>& addresses) override;
 
   // LeaderPort
@@ -95,9 +95,7 @@ class Node : public engine::MemberHost, public Clock, public engine::LeaderPort 
   std::unique_ptr<engine::WatchHub> watches;
   std::unique_ptr<engine::RequestInterceptor> interceptor;
   engine::EngineOutput output;
-  int etcd_member = number % kEtcdMembers;  // that it asks; the next one after a failure
-  // When the newest request was sent that each member of etcd has answered.
-  std::array<BootTime, kEtcdMembers> etcd_answered{};
+  std::optional<etcd::EndpointSet> endpoints;
   bool append_in_flight = false;
   engine::EtcdWatchId watch = 0;
   int watch_member = 0;

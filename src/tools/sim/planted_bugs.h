@@ -41,6 +41,8 @@ inline const std::vector<PlantedBug>& PlantedBugs() {
       {"incomplete-batch-applied", Bug::kAppliesIncomplete},
       {"expired-renewed", Bug::kExpiredRenews},
       {"log-that-went-back", Bug::kForgetsTheLog},
+      {"first-endpoint-trusted", Bug::kTrustsFirstEndpoint},
+      {"unchecked-restore-passes", Bug::kUncheckedRestorePasses},
       {"renewal-refills", Bug::kRenewalRefills},
       {"growth-brings-tokens", Bug::kGrowthBringsTokens},
       {"quota-reused-early", Bug::kShrinksUnacknowledged},

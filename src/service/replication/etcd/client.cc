@@ -1,44 +1,51 @@
 #include "service/replication/etcd/client.h"
 
 #include <algorithm>
-#include <array>
-#include <atomic>
 #include <chrono>
-#include <condition_variable>
 #include <future>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <utility>
 
 #include <fmt/core.h>
+#include <grpcpp/alarm.h>
 #include <grpcpp/grpcpp.h>
 
-#include "common/base/log.h"
+#include "common/base/clock.h"
 #include "common/grpc/open_calls.h"
 #include "etcdserverpb/rpc.grpc.pb.h"
 #include "service/replication/etcd/channel.h"
 #include "service/replication/etcd/convert.h"
 #include "service/replication/etcd/health.h"
-#include "service/replication/etcd/login.h"
+#include "service/replication/etcd/login_keeper.h"
+#include "service/replication/etcd_endpoints.h"
 
 namespace holdfast::etcd {
 namespace {
 
 namespace pb = etcdserverpb;
 
-constexpr std::size_t kEndpointsMax = 64;  // GrpcClient::failed_ has a bit for each
+constexpr std::size_t kEndpointsMax = 64;
+// Nothing works until the endpoints have been compared, so a slow etcd gets more time for that.
+constexpr Duration kFirstProbeTimeout = Seconds(3);
 
 std::chrono::system_clock::time_point DeadlineAfter(Duration timeout) {
   return std::chrono::system_clock::now() +
          std::chrono::duration_cast<std::chrono::system_clock::duration>(timeout);
 }
 
-// Of a call of a user who logs in. Some versions say so with INVALID_ARGUMENT ("user name is
-// empty"), so the text counts too.
-bool IsLoginGone(const grpc::Status& status) {
-  return status.error_code() == grpc::StatusCode::UNAUTHENTICATED ||
-         status.error_message().find("auth") != std::string::npos ||
-         status.error_message().find("user name is empty") != std::string::npos;
+void Authorize(grpc::ClientContext& context, const std::string& token) {
+  if (!token.empty()) {
+    context.AddMetadata("token", token);
+  }
+}
+
+bool IsReadOnly(const wire::Txn& txn) {
+  const auto is_get = [](const wire::Operation& operation) {
+    return std::holds_alternative<wire::Get>(operation);
+  };
+  return std::ranges::all_of(txn.then, is_get) && std::ranges::all_of(txn.otherwise, is_get);
 }
 
 // One that owns itself, until Done returns false.
@@ -58,8 +65,8 @@ class GrpcClient;
 struct TxnCall : Tag {
   GrpcClient* client = nullptr;
   std::uint64_t id = 0;
-  std::size_t endpoint = 0;
-  std::uint64_t number = 0;  // Calls are numbered in the order in which they are sent.
+  wire::EndpointSet::Ticket ticket;
+  std::string token;
   grpc::ClientContext context;
   pb::TxnResponse response;
   grpc::Status status;
@@ -67,14 +74,14 @@ struct TxnCall : Tag {
   bool Done(bool ok) override;
 };
 
-struct LoginCall : Tag {
-  GrpcClient* client = nullptr;
-  std::size_t endpoint = 0;
-  grpc::ClientContext context;
-  pb::AuthenticateResponse response;
-  grpc::Status status;
-  std::unique_ptr<grpc::ClientAsyncResponseReader<pb::AuthenticateResponse>> reader;
-  bool Done(bool ok) override;
+// Lets the queue's thread report the failure of a call that was not sent.
+struct DeferredReport : Tag {
+  std::function<void()> report;
+  grpc::Alarm alarm;
+  bool Done(bool /*ok*/) override {
+    report();
+    return false;
+  }
 };
 
 // For a caller that waits elsewhere.
@@ -98,7 +105,7 @@ struct WatchCall : Tag {
   pb::WatchResponse response;
   grpc::Status status;
   std::string why;         // the server cancelled it
-  bool confirmed = false;  // etcd has sent a message; only the thread of the queue
+  bool confirmed = false;  // etcd has sent a message
   std::unique_ptr<grpc::ClientAsyncReaderWriter<pb::WatchRequest, pb::WatchResponse>> stream;
   bool Done(bool ok) override;
 
@@ -109,7 +116,11 @@ struct WatchCall : Tag {
 class GrpcClient : public Client {
  public:
   GrpcClient(const ClientOptions& options, rpc::Queue& queue, Handlers handlers)
-      : options_(options), queue_(queue.get()), handlers_(std::move(handlers)) {
+      : options_(options),
+        queue_(queue.get()),
+        handlers_(std::move(handlers)),
+        endpoints_({options.endpoints, options.prefix, options.wide_area, options.log_id},
+                   clock_.Now()) {
     std::shared_ptr<grpc::ChannelCredentials> how = grpc::InsecureChannelCredentials();
     if (options_.tls) {
       how = tls::MakeChannelCredentials(options_.files);
@@ -118,10 +129,10 @@ class GrpcClient : public Client {
       // The watch has a connection of its own: much that it brings must not hold up appends.
       channels_.push_back(CreateEtcdChannel(endpoint, how, options_.wide_area));
       watch_channels_.push_back(CreateEtcdChannel(endpoint, how, options_.wide_area));
+      logins_.push_back(std::make_unique<LoginKeeper>(
+          options_, channels_.back(), queue_, [this, i = logins_.size()] { OnNewToken(i); }));
     }
-    const std::lock_guard lock(mutex_);
-    session_.SetPassword(options_.password);
-    LogIn();
+    LogInWhereDue();
   }
 
   // Waits until nothing that it has started is left in the queue.
@@ -133,18 +144,16 @@ class GrpcClient : public Client {
       for (TxnCall* call : calls_) {
         call->context.TryCancel();
       }
-      if (login_ != nullptr) {
-        login_->context.TryCancel();
-      }
     }
     open_calls_.WaitForNone();
+    logins_.clear();
   }
 
   void Send(std::uint64_t id, const wire::Txn& txn, Duration timeout) override {
+    LogInWhereDue();
     auto call = std::make_unique<TxnCall>();
     call->client = this;
     call->id = id;
-    call->endpoint = current_;
     call->context.set_deadline(DeadlineAfter(timeout));
     if (options_.wide_area) {
       // A member whose site is cut off from the leader's says so, and does not sit on the call.
@@ -154,11 +163,14 @@ class GrpcClient : public Client {
     if (closing_) {
       return;
     }
-    Authorize(call->context);
-    call->reader = pb::KV::NewStub(channels_[call->endpoint])
+    if (const std::optional<wire::Failure> failure = BeginCall(call->ticket, call->token)) {
+      Defer([this, id, failure] { handlers_.on_answer(id, *failure); });
+      return;
+    }
+    Authorize(call->context, call->token);
+    call->reader = pb::KV::NewStub(channels_[call->ticket.endpoint])
                        ->PrepareAsyncTxn(&call->context, RequestOf(txn), queue_);
     call->reader->StartCall();
-    call->number = ++calls_sent_;
     calls_.insert(call.get());
     open_calls_.Add();
     TxnCall* tag = call.release();
@@ -170,7 +182,6 @@ class GrpcClient : public Client {
     auto call = std::make_unique<WatchCall>();
     call->client = this;
     call->id = id;
-    call->endpoint = current_;
     pb::WatchCreateRequest& create = *call->request.mutable_create_request();
     create.set_key(options_.prefix);
     create.set_range_end(wire::PrefixEnd(options_.prefix));
@@ -181,7 +192,14 @@ class GrpcClient : public Client {
     if (closing_) {
       return;
     }
-    Authorize(call->context);
+    wire::EndpointSet::Ticket ticket;
+    std::string token;
+    if (const std::optional<wire::Failure> failure = BeginCall(ticket, token)) {
+      Defer([this, id, failure] { handlers_.on_news(id, wire::WatchEnd{failure->error}); });
+      return;
+    }
+    call->endpoint = ticket.endpoint;
+    Authorize(call->context, token);
     watch_ = call.release();
     open_calls_.Add();
     watch_->stream = pb::Watch::NewStub(watch_channels_[watch_->endpoint])
@@ -198,79 +216,79 @@ class GrpcClient : public Client {
   }
 
   wire::Answer Call(const wire::Txn& txn, Duration timeout) override {
-    const std::size_t endpoint = current_;
-    grpc::ClientContext context;
-    PrepareToBlock(context, timeout);
-    pb::TxnResponse response;
-    const grpc::Status status =
-        pb::KV::NewStub(watch_channels_[endpoint])->Txn(&context, RequestOf(txn), &response);
-    if (!status.ok()) {
-      Failed(endpoint, status);
-      return FailureOf(Explained(status), options_.tls, !options_.files.certificate.empty());
+    wire::Answer answer = CallOnce(txn, timeout);
+    for (std::size_t i = 1;
+         i < channels_.size() && std::holds_alternative<wire::Failure>(answer) && IsReadOnly(txn);
+         ++i) {
+      answer = CallOnce(txn, timeout);
     }
-    return ResultOf(std::move(response));
+    return answer;
   }
 
   std::vector<wire::EndpointHealth> Health(Duration timeout, const std::stop_token& stop) override {
+    LogInWhereDue();
     std::vector<wire::EndpointHealth> all;
-    std::vector<Duration> took;
-    std::size_t leader = channels_.size();
+    std::vector<Duration> latencies;
     for (std::size_t i = 0; i < channels_.size(); ++i) {
       if (stop.stop_requested()) {
         return all;
       }
       pb::StatusResponse response;
-      const auto asked = std::chrono::steady_clock::now();
-      const grpc::Status status = StatusOf(i, timeout, response);
-      took.push_back(std::chrono::steady_clock::now() - asked);
-      all.push_back(HealthOf(options_, i, Explained(status), response));
-      if (all.back().leads && response.header().raft_term() >= leader_term_) {
-        leader_term_ = response.header().raft_term();
-        leader = i;
-      }
+      const BootTime asked = clock_.Now();
+      const grpc::Status status = AskForStatus(i, timeout, response);
+      latencies.push_back(clock_.Now() - asked);
+      all.push_back(HealthOf(options_, i, status, response));
+      Probe(i, timeout, status, all.back());
+      AddLogin(*logins_[i], all.back());
     }
-    if (options_.wide_area) {
-      PreferNearest(all, took);
-    } else if (leader < took.size()) {
-      PreferLeader(leader, took);
-    }
-    failed_ = 0;
+    const std::lock_guard lock(mutex_);
+    endpoints_.EndHealthCheck(all, latencies);
     return all;
   }
 
+  Status CheckEndpoints() override {
+    const std::lock_guard lock(mutex_);
+    return endpoints_.decided() ? Status() : Status(endpoints_.WhyUndecided().error);
+  }
+
   void OnTxn(TxnCall& call) {
-    std::uint64_t& last_answered = last_answered_[call.endpoint];
-    if (call.status.ok()) {
-      last_answered = std::max(last_answered, call.number);
-      handlers_.on_answer(call.id, ResultOf(std::move(call.response)));
-    } else if (!Closing()) {
-      // A call that was lost in an election times out when its endpoint already works again.
-      if (call.number > last_answered) {
-        Failed(call.endpoint, call.status);
-      }
-      handlers_.on_answer(call.id, FailureOf(Explained(call.status), options_.tls,
-                                             !options_.files.certificate.empty()));
+    if (!call.status.ok()) {
+      logins_[call.ticket.endpoint]->OnCallFailed(call.token, call.status);
     }
-    {
-      const std::lock_guard lock(mutex_);
-      calls_.erase(&call);
+    wire::Answer answer = AnswerOf(call.status, std::move(call.response));
+    std::unique_lock lock(mutex_);
+    endpoints_.EndCall(call.ticket, answer, clock_.Now());
+    calls_.erase(&call);
+    const bool is_wanted = call.status.ok() || !closing_;
+    lock.unlock();
+    if (is_wanted) {
+      handlers_.on_answer(call.id, std::move(answer));
     }
     open_calls_.Remove();  // from here on the client may be gone
   }
 
-  void OnWatchMessage(WatchCall& call) {
-    call.confirmed = true;
+  // Returns false if the watch must end.
+  bool OnWatchMessage(WatchCall& call) {
+    {
+      const std::lock_guard lock(mutex_);
+      call.confirmed = true;
+      if (!endpoints_.IsOurCluster(call.response.header().cluster_id())) {
+        call.why = options_.endpoints[call.endpoint] + " belongs to another etcd cluster";
+        return false;
+      }
+    }
     if (!call.response.events().empty()) {
       handlers_.on_news(call.id, ChangesOf(std::move(call.response)));
     }
     call.response.Clear();
+    return true;
   }
 
   void OnWatchEnd(WatchCall& call) {
-    if (WasRunning(call)) {
-      Failed(call.endpoint);
+    if (EndIfRunning(call)) {
       if (!call.confirmed && !call.why.empty()) {
-        RefreshLogin();  // etcd 3.4 cancels a watch with a stale token as "permission denied".
+        // etcd 3.4 cancels a watch with a stale token as "permission denied".
+        logins_[call.endpoint]->SuspectToken();
       }
       const std::string why = call.why.empty() ? call.status.error_message() : call.why;
       handlers_.on_news(call.id,
@@ -279,47 +297,55 @@ class GrpcClient : public Client {
     open_calls_.Remove();  // from here on the client may be gone
   }
 
-  void OnLogin(LoginCall& call) {
-    {
-      const std::lock_guard lock(mutex_);
-      login_ = nullptr;
-      login_ended_.notify_all();
-      const bool wrong_password = call.status.error_code() == grpc::StatusCode::INVALID_ARGUMENT;
-      if (call.status.ok()) {
-        OnLoginAccepted(call.response.token());
-      } else if (!wrong_password) {
-        session_.OnOtherFailure();
-        OnLoginFailed(call);
-      } else if (session_.OnWrongPassword()) {
-        log::Warning("etcd rejects the new password, trying the previous one user={}",
-                     options_.user);
-        LogIn();
-      } else {
-        OnLoginFailed(call);
-      }
+ private:
+  void LogInWhereDue() {
+    for (const std::unique_ptr<LoginKeeper>& login : logins_) {
+      login->LogInIfDue();
     }
-    open_calls_.Remove();  // from here on the client may be gone
   }
 
- private:
-  // Under mutex_.
-  void OnLoginAccepted(const std::string& token) {
-    if (watch_ != nullptr && !watch_->confirmed) {
-      // It has no deadline, and etcd may be holding it for its old token. Its owner starts another.
+  // A watch has no deadline, and etcd may be holding it for its old token. Its owner starts
+  // another.
+  void OnNewToken(std::size_t endpoint) {
+    const std::lock_guard lock(mutex_);
+    if (watch_ != nullptr && watch_->endpoint == endpoint && !watch_->confirmed) {
       watch_->context.TryCancel();
     }
-    session_.OnAccepted(token);
-    login_problem_.clear();
+  }
+
+  // Under mutex_. Chooses the endpoint and the token of a call, or returns why it cannot be sent.
+  std::optional<wire::Failure> BeginCall(wire::EndpointSet::Ticket& ticket, std::string& token) {
+    if (!endpoints_.decided()) {
+      return endpoints_.WhyUndecided();
+    }
+    ticket = endpoints_.BeginCall();
+    const grpc::Status login = logins_[ticket.endpoint]->GetToken(token);
+    if (login.ok()) {
+      return std::nullopt;
+    }
+    wire::Answer answer = AnswerOf(login, {});
+    endpoints_.EndCall(ticket, answer, clock_.Now());
+    return std::get<wire::Failure>(answer);
   }
 
   // Under mutex_.
-  void OnLoginFailed(const LoginCall& call) {
-    const std::string why =
-        "etcd rejected the login of " + options_.user + ": " + call.status.error_message();
-    if (std::exchange(login_problem_, why) != why) {
-      log::Warning("{}", why);
+  void Defer(std::function<void()> report) {
+    auto* deferred = new DeferredReport;
+    deferred->report = [this, report = std::move(report)] {
+      if (!Closing()) {
+        report();
+      }
+      open_calls_.Remove();  // from here on the client may be gone
+    };
+    open_calls_.Add();
+    deferred->alarm.Set(queue_, gpr_inf_past(GPR_CLOCK_MONOTONIC), deferred->tag());
+  }
+
+  wire::Answer AnswerOf(const grpc::Status& status, pb::TxnResponse&& response) const {
+    if (status.ok()) {
+      return ResultOf(std::move(response));
     }
-    Failed(call.endpoint);  // the next call that fails tries again, elsewhere
+    return FailureOf(status, options_.tls, !options_.files.certificate.empty());
   }
 
   bool Closing() {
@@ -327,199 +353,141 @@ class GrpcClient : public Client {
     return closing_;
   }
 
-  // And not stopped. Now it has ended.
-  bool WasRunning(const WatchCall& call) {
+  // Returns false for a watch that was stopped before it ended.
+  bool EndIfRunning(const WatchCall& call) {
     const std::lock_guard lock(mutex_);
-    return watch_ == &call && std::exchange(watch_, nullptr) != nullptr;
+    if (watch_ != &call) {
+      return false;
+    }
+    watch_ = nullptr;
+    endpoints_.OnWatchEnded(call.endpoint);
+    return true;
   }
 
-  // Without a login etcd speaks of a missing user, though there is one whose password is wrong.
-  grpc::Status Explained(const grpc::Status& status) {
-    const std::lock_guard lock(mutex_);
-    const bool no_login = status.error_message().find("user name is empty") != std::string::npos;
-    return no_login && !login_problem_.empty() ? grpc::Status(status.error_code(), login_problem_)
-                                               : status;
+  // Runs a blocking call with a token. If etcd rejects the token, it runs once more with a new one.
+  grpc::Status RunWithToken(std::size_t endpoint, Duration timeout,
+                            const std::function<grpc::Status(grpc::ClientContext&)>& call) {
+    grpc::Status status;
+    for (int i = 0; i < 2; ++i) {
+      std::string token;
+      if (status = logins_[endpoint]->GetToken(token, timeout); !status.ok()) {
+        break;
+      }
+      grpc::ClientContext context;
+      context.set_deadline(DeadlineAfter(timeout));
+      Authorize(context, token);
+      status = call(context);
+      if (status.ok() || !logins_[endpoint]->OnCallFailed(token, status)) {
+        break;
+      }
+    }
+    return status;
   }
 
-  // Of a call whose answer the caller waits for, after the login that is on its way.
-  void PrepareToBlock(grpc::ClientContext& context, Duration timeout) {
-    context.set_deadline(DeadlineAfter(timeout));
-    context.set_wait_for_ready(true);
+  wire::Answer CallOnce(const wire::Txn& txn, Duration timeout) {
     std::unique_lock lock(mutex_);
-    login_ended_.wait_for(lock, timeout, [this] { return login_ == nullptr; });
-    Authorize(context);
+    if (!endpoints_.decided()) {
+      return endpoints_.WhyUndecided();
+    }
+    const wire::EndpointSet::Ticket ticket = endpoints_.BeginCall();
+    lock.unlock();
+    pb::TxnResponse response;
+    const grpc::Status status =
+        RunWithToken(ticket.endpoint, timeout, [&](grpc::ClientContext& context) {
+          context.set_wait_for_ready(true);
+          return pb::KV::NewStub(watch_channels_[ticket.endpoint])
+              ->Txn(&context, RequestOf(txn), &response);
+        });
+    wire::Answer answer = AnswerOf(status, std::move(response));
+    lock.lock();
+    endpoints_.EndCall(ticket, answer, clock_.Now());
+    return answer;
   }
 
   // A thread that blocks in gRPC polls for the whole process, and makes each event of the others
-  // dearer (common/grpc/queue.h). Over a wide area that would be a fifth of the time.
-  grpc::Status AskForStatus(std::size_t endpoint, grpc::ClientContext& context,
-                            pb::StatusResponse& response) {
-    const auto stub = pb::Maintenance::NewStub(channels_[endpoint]);
-    if (!options_.wide_area) {
-      return stub->Status(&context, {}, &response);
-    }
+  // dearer (common/grpc/queue.h). Over a wide area that would be a fifth of the time, so health
+  // checks wait like this there.
+  template <typename Response>
+  static grpc::Status Await(grpc::ClientAsyncResponseReader<Response>& reader, Response& response) {
     grpc::Status status;
-    const auto reader = stub->AsyncStatus(&context, {}, queue_);
     auto* call = new AwaitedCall;
     const std::future<void> ended = call->ended.get_future();
-    reader->Finish(&response, &status, call->tag());
+    reader.Finish(&response, &status, call->tag());
     ended.wait();
     return status;
   }
 
-  // Asks once more after a new login if the last one has ended: a login lasts five minutes.
-  grpc::Status StatusOf(std::size_t endpoint, Duration timeout, pb::StatusResponse& response) {
-    grpc::Status status;
-    for (int i = 0; i < 2; ++i) {
-      grpc::ClientContext context;
-      PrepareToBlock(context, timeout);
-      response.Clear();
-      status = AskForStatus(endpoint, context, response);
-      if (options_.user.empty() || !IsLoginGone(status)) {
-        break;
-      }
-      const std::lock_guard lock(mutex_);
-      session_.DropToken();
-      LogIn();
+  grpc::Status AskForStatus(std::size_t endpoint, Duration timeout, pb::StatusResponse& response) {
+    const auto stub = pb::Maintenance::NewStub(channels_[endpoint]);
+    const auto ask = [&](grpc::ClientContext& context) {
+      return options_.wide_area ? Await(*stub->AsyncStatus(&context, {}, queue_), response)
+                                : stub->Status(&context, {}, &response);
+    };
+    const grpc::Status status = RunWithToken(endpoint, timeout, [&](grpc::ClientContext& context) {
+      context.set_wait_for_ready(true);
+      return ask(context);
+    });
+    if (status.error_code() != grpc::StatusCode::DEADLINE_EXCEEDED) {
+      return status;
     }
-    if (status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) {
-      // Whoever does not wait for a connection is told why there is none.
-      grpc::ClientContext context;
-      context.set_deadline(DeadlineAfter(timeout));
-      const grpc::Status why = AskForStatus(endpoint, context, response);
-      if (why.error_code() == grpc::StatusCode::UNAVAILABLE) {
-        status = why;
-      } else if (why.error_code() != grpc::StatusCode::DEADLINE_EXCEEDED) {
-        RefreshLogin();  // The member answers a call without the token.
-      }
-    }
-    return status;
+    // Whoever does not wait for a connection is told why there is none.
+    const grpc::Status why = RunWithToken(endpoint, timeout, ask);
+    return why.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED ? status : why;
   }
 
-  // Under mutex_.
-  void Authorize(grpc::ClientContext& context) const {
-    if (!session_.token().empty()) {
-      context.AddMetadata("token", session_.token());
+  // Finds out which etcd is behind an endpoint. Unlike the status, every user may ask for this.
+  void Probe(std::size_t endpoint, Duration timeout, grpc::Status status,
+             wire::EndpointHealth& health) {
+    std::unique_lock lock(mutex_);
+    const wire::EndpointSet::Ticket ticket = endpoints_.BeginProbe(endpoint);
+    const pb::TxnRequest request = RequestOf(endpoints_.ProbeRequest());
+    timeout = endpoints_.decided() ? timeout : std::max(timeout, kFirstProbeTimeout);
+    lock.unlock();
+    pb::TxnResponse response;
+    if (health.answers) {
+      const auto stub = pb::KV::NewStub(channels_[endpoint]);
+      status = RunWithToken(endpoint, timeout, [&](grpc::ClientContext& context) {
+        context.AddMetadata("hasleader", "true");
+        return options_.wide_area ? Await(*stub->AsyncTxn(&context, request, queue_), response)
+                                  : stub->Txn(&context, request, &response);
+      });
     }
-  }
-
-  // Under mutex_.
-  void LogIn() {
-    if (options_.user.empty() || login_ != nullptr || closing_) {
-      return;
-    }
-    ReloadPassword();
-    auto* call = new LoginCall;
-    login_ = call;
-    open_calls_.Add();
-    call->client = this;
-    call->endpoint = current_;
-    call->context.set_deadline(DeadlineAfter(Seconds(2)));
-    call->context.set_wait_for_ready(true);
-    pb::AuthenticateRequest request;
-    request.set_name(options_.user);
-    request.set_password(session_.Begin(std::chrono::steady_clock::now()));
-    call->reader = pb::Auth::NewStub(channels_[call->endpoint])
-                       ->PrepareAsyncAuthenticate(&call->context, request, queue_);
-    call->reader->StartCall();
-    call->reader->Finish(&call->response, &call->status, call->tag());
-  }
-
-  // Under mutex_.
-  void ReloadPassword() {
-    const Result<std::string> password =
-        options_.read_password ? options_.read_password() : options_.password;
-    if (password.ok()) {
-      session_.SetPassword(*password);
-    }
-    if (!std::exchange(password_unreadable_, !password.ok()) && !password.ok()) {
-      log::Error("cannot reload the etcd password; keeping the old one error=\"{}\"",
-                 password.error().message);
-    }
-  }
-
-  // For a token that may be stale, although etcd has not said so.
-  void RefreshLogin() {
-    const std::lock_guard lock(mutex_);
-    if (session_.MayRefresh(std::chrono::steady_clock::now())) {
-      LogIn();
-    }
-  }
-
-  // Any other member only passes on what it is sent. Not over a link that is worse than the one in
-  // use, or that has failed since the last look.
-  void PreferLeader(std::size_t leader, const std::vector<Duration>& took) {
-    const bool failed = (failed_ >> leader & 1U) != 0;
-    if (!failed && took[leader] <= 2 * took[current_] + Millis(1)) {
-      current_ = leader;
-    }
-  }
-
-  // Only for one that is much nearer, so that it does not change with each look.
-  void PreferNearest(const std::vector<wire::EndpointHealth>& all,
-                     const std::vector<Duration>& took) {
-    const auto sound = [&](std::size_t i) { return all[i].answers && all[i].reports.empty(); };
-    std::size_t nearest = nearest_;
-    for (std::size_t i = 0; i < all.size(); ++i) {
-      if (sound(i) && (!sound(nearest) || 2 * took[i] + Millis(5) < took[nearest])) {
-        nearest = i;
+    wire::Answer answer = AnswerOf(status, std::move(response));
+    if (const auto* failure = std::get_if<wire::Failure>(&answer); failure != nullptr) {
+      if (status.error_code() == grpc::StatusCode::PERMISSION_DENIED) {
+        health.access_problem = failure->error.message;
+      } else if (health.may_not_ask) {
+        health.reports.push_back("a read has failed: " + failure->error.message);
       }
     }
-    nearest_ = nearest;
-    if (sound(nearest) && (failed_ >> nearest & 1U) == 0) {
-      current_ = nearest;
-    }
+    lock.lock();
+    endpoints_.EndProbe(ticket, std::move(answer), clock_.Now());
   }
 
-  // Of a transaction: the login may have ended.
-  void Failed(std::size_t endpoint, const grpc::Status& status) {
-    Failed(endpoint);
-    if (status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) {
-      RefreshLogin();
+  static void AddLogin(const LoginKeeper& login, wire::EndpointHealth& health) {
+    if (std::string refusal = login.refusal(); !refusal.empty()) {
+      health.access_problem = std::move(refusal);
     }
-    const std::lock_guard lock(mutex_);
-    if (session_.token().empty() || IsLoginGone(status)) {
-      session_.DropToken();
-      LogIn();
+    if (const auto position = login.position(); health.may_not_ask && position.has_value()) {
+      health.has_position = true;
+      health.revision = position->revision;
+      health.spare_entries = position->raft_index - position->revision;
+      health.spare_entries_known = health.spare_entries;
     }
-  }
-
-  void Failed(std::size_t endpoint) {
-    failed_ |= std::uint64_t{1} << endpoint;
-    std::size_t expected = endpoint;
-    std::size_t next = (endpoint + 1) % channels_.size();
-    if (options_.wide_area && channels_.size() > 1) {
-      const std::size_t nearest = nearest_;
-      next = endpoint != nearest
-                 ? nearest
-                 : (nearest + 1 + detours_++ % (channels_.size() - 1)) % channels_.size();
-    }
-    current_.compare_exchange_strong(expected, next);
   }
 
   const ClientOptions options_;
   grpc::CompletionQueue* const queue_;
   const Handlers handlers_;
+  SystemClock clock_;
   std::vector<std::shared_ptr<grpc::Channel>> channels_;
   std::vector<std::shared_ptr<grpc::Channel>> watch_channels_;
-  std::atomic<std::size_t> current_{0};
-  std::atomic<std::size_t> nearest_{0};  // in a wide area
-  std::atomic<std::size_t> detours_{0};
-  std::atomic<std::uint64_t> failed_{0};  // endpoints, a bit each, since the last Health
-  std::uint64_t leader_term_ = 0;         // only Health
+  std::vector<std::unique_ptr<LoginKeeper>> logins_;
 
-  // The number of the newest call that each endpoint has answered. Only the queue's thread uses it.
-  std::array<std::uint64_t, kEndpointsMax> last_answered_{};
-
-  std::mutex mutex_;
-  std::uint64_t calls_sent_ = 0;
+  std::mutex mutex_;  // It may be held while that of a LoginKeeper is taken, but not the reverse.
+  wire::EndpointSet endpoints_;
   std::set<TxnCall*> calls_;
   WatchCall* watch_ = nullptr;  // the one that counts
-  LoginCall* login_ = nullptr;
-  std::condition_variable login_ended_;
-  std::string login_problem_;  // of the last login; empty: it was taken
-  Login session_;
-  bool password_unreadable_ = false;
   bool closing_ = false;
 
   rpc::OpenCalls open_calls_;
@@ -527,11 +495,6 @@ class GrpcClient : public Client {
 
 bool TxnCall::Done(bool /*ok*/) {
   client->OnTxn(*this);
-  return false;
-}
-
-bool LoginCall::Done(bool /*ok*/) {
-  client->OnLogin(*this);
   return false;
 }
 
@@ -560,11 +523,12 @@ bool WatchCall::Done(bool ok) {
                 ? fmt::format("the revision was compacted; the oldest available revision is {}",
                               response.compact_revision())
                 : response.cancel_reason();
+    }
+    if (response.canceled() || !client->OnWatchMessage(*this)) {
       context.TryCancel();
       Finish();
       return true;
     }
-    client->OnWatchMessage(*this);
   }
   state = State::kReading;
   stream->Read(&response, tag());

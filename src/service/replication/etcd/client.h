@@ -1,6 +1,6 @@
 // The gRPC shell around the replicated journal: carries its transactions and its watch to an etcd
-// cluster, over one completion queue. It decides nothing but which endpoint to ask: the first that
-// works, and the next one after each failure, unless that endpoint has answered a later request.
+// cluster, over one completion queue. service/replication/etcd_endpoints.h decides which endpoint
+// it asks. With several endpoints, every call fails until Health has compared them.
 #pragma once
 
 #include <functional>
@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "common/base/id.h"
 #include "common/base/time.h"
 #include "common/grpc/queue.h"
 #include "common/tls/tls_files.h"
@@ -32,6 +33,7 @@ struct ClientOptions {
   // leader; and after a failure every other attempt still goes to it, since a whole site may be
   // silent.
   bool wide_area = false;
+  Id128 log_id{};  // The log that this node has followed before, or zero.
 };
 
 class Client {
@@ -52,11 +54,14 @@ class Client {
   // In place of the watch before, of which nothing more is heard... except what is on its way.
   virtual void Watch(std::uint64_t id, wire::Revision revision) = 0;
   virtual void StopWatch() = 0;
-  // Blocks, and uses the connection of the watch: a long list does not hold up what is sent.
+  // Blocks, and uses the connection of the watch: a long list does not hold up what is sent. A read
+  // that fails is repeated at the other endpoints.
   virtual wire::Answer Call(const wire::Txn& txn, Duration timeout) = 0;
   // Asks every endpoint, each for at most `timeout`, and none after a stop. Blocks.
   virtual std::vector<wire::EndpointHealth> Health(Duration timeout,
                                                    const std::stop_token& stop) = 0;
+  // Returns an error while the endpoints have not been compared, or disagree.
+  virtual Status CheckEndpoints() = 0;
   std::vector<wire::EndpointHealth> Health(Duration timeout) { return Health(timeout, {}); }
 };
 

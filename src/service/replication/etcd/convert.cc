@@ -21,6 +21,7 @@ void Fill(const wire::Operation& operation, etcdserverpb::RequestOp& out) {
     range.set_range_end(get->end);
     range.set_limit(get->limit);
     range.set_keys_only(get->keys_only);
+    range.set_revision(get->revision);
   } else {
     const auto& removed = std::get<wire::Delete>(operation);
     out.mutable_request_delete_range()->set_key(removed.key);
@@ -139,7 +140,15 @@ wire::Failure FailureOf(const grpc::Status& status, bool tls, bool certificate) 
                   {},
                   {}}};
   }
-  if (status.error_message().find("request is too large") != std::string::npos) {
+  const auto says = [&](const char* part) {
+    return status.error_message().find(part) != std::string::npos;
+  };
+  if (says("required revision has been compacted")) {
+    return {wire::Certainty::kCompacted,
+            Error{ErrorCode::kNotFound, "etcd: " + status.error_message(), {}, {}}};
+  }
+  // A request that exceeds the limit by more than 512 KiB is rejected by etcd's gRPC server.
+  if (says("request is too large") || says("received message larger than max")) {
     return {wire::Certainty::kTooLarge,
             Error{ErrorCode::kUnavailable,
                   "etcd: " + status.error_message() +

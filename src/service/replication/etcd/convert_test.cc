@@ -30,6 +30,12 @@ TEST(EtcdConvert, OnlyARefusalBeforeTheProposalIsKnownToHaveDoneNothing) {
             Certainty::kNothingDone);
   EXPECT_EQ(CertaintyOf(StatusCode::INVALID_ARGUMENT, "etcdserver: request is too large"),
             Certainty::kTooLarge);
+  EXPECT_EQ(CertaintyOf(StatusCode::RESOURCE_EXHAUSTED,
+                        "grpc: received message larger than max (1048700 vs. 557056)"),
+            Certainty::kTooLarge);
+  EXPECT_EQ(CertaintyOf(StatusCode::OUT_OF_RANGE,
+                        "etcdserver: mvcc: required revision has been compacted"),
+            Certainty::kCompacted);
   EXPECT_EQ(CertaintyOf(StatusCode::UNAUTHENTICATED), Certainty::kNothingDone);
   EXPECT_EQ(CertaintyOf(StatusCode::DATA_LOSS), Certainty::kFatal);
 }

@@ -41,6 +41,9 @@ wire::EndpointHealth HealthOf(const ClientOptions& options, std::size_t endpoint
   health.revision = response.header().revision();
   health.spare_entries = applied - health.revision;
   health.spare_entries_known = known - health.revision;
+  health.has_position = true;
+  health.cluster_id = response.header().cluster_id();
+  health.raft_term = response.header().raft_term();
   health.leads = response.leader() == response.header().member_id();
   health.reports.assign(response.errors().begin(), response.errors().end());
   health.no_space = std::any_of(

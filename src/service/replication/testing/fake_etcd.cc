@@ -81,6 +81,13 @@ bool FakeEtcd::ChangesSince(Revision from, const std::string& prefix, WatchChang
   return true;
 }
 
+bool FakeEtcd::ReadsCompacted(const Txn& txn) const {
+  return std::any_of(txn.then.begin(), txn.then.end(), [this](const Operation& operation) {
+    const auto* get = std::get_if<Get>(&operation);
+    return get != nullptr && get->revision != 0 && get->revision < compacted_;
+  });
+}
+
 void FakeEtcd::Compact(Revision revision) {
   compacted_ = std::max(compacted_, revision);
   std::erase_if(history_, [&](const Version& v) { return v.revision <= compacted_; });

@@ -27,6 +27,8 @@ class FakeEtcd {
   std::int64_t spare_entries() const { return entries_ - revision_; }
   // Watches cannot begin below `revision` any more; keys stay.
   void Compact(Revision revision);
+  // Whether the transaction reads at a revision that is gone.
+  bool ReadsCompacted(const Txn& txn) const;
   void SetClusterId(std::uint64_t id) { cluster_id_ = id; }
 
   Revision revision() const { return revision_; }
