@@ -306,6 +306,55 @@ groups:
             Free space in etcd immediately.
             See docs/operating/alerts.md#holdfastetcdfull
 
+      - alert: HoldfastEtcdMemberUnusable
+        expr: holdfast_alarms{code=~"ETCD_(MEMBER_DOWN|MEMBER_UNHEALTHY|ENDPOINT_SKIPPED|ACCESS_DENIED)"} > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use an etcd endpoint ({{ $labels.code }})."
+          description: >-
+            Run holdfast doctor, which names the endpoint and the remedy.
+            See docs/operating/alerts.md#holdfastetcdmemberunusable
+
+      - alert: HoldfastEtcdNotCompacted
+        expr: holdfast_alarms{code="ETCD_NOT_COMPACTED"} > 0
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "etcd does not compact its history, and will fill up."
+          description: >-
+            Start its members with --auto-compaction-retention.
+            See docs/operating/alerts.md#holdfastetcdnotcompacted
+
+      - alert: HoldfastEtcdAdvisory
+        expr: holdfast_alarms{code="ETCD_ADVISORY"} > 0
+        for: 1h
+        labels: {severity: info}
+        annotations:
+          summary: "This version of etcd has known bugs, or cannot be monitored."
+          description: >-
+            Upgrade etcd.
+            See docs/operating/alerts.md#holdfastetcdadvisory
+
+      - alert: HoldfastRestoreUnchecked
+        expr: holdfast_alarms{code="RESTORE_UNCHECKED"} > 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} does not take over, because etcd may have been restored."
+          description: >-
+            Start the node that ran last, or confirm the log.
+            See docs/operating/alerts.md#holdfastrestoreunchecked
+
+      - alert: HoldfastNodeNameInUse
+        expr: max_over_time(holdfast_alarms{code="NODE_NAME_IN_USE"}[10m]) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "Another process uses the node name of {{ $labels.instance }}."
+          description: >-
+            Give each node its own node.name.
+            See docs/operating/alerts.md#holdfastnodenameinuse
+
       # Every node sees the epochs of all leaders, whereas a leader's own counter is lost when it exits.
       - alert: HoldfastTakeovers
         expr: max by (cluster, namespace) (changes(holdfast_epoch[15m]) and holdfast_etcd_quota_bytes > 0) > 3

@@ -166,3 +166,38 @@ tests:
         exp_alerts:
           - {exp_labels: {severity: ticket, job: holdfast, cluster: b, instance: b0}, exp_annotations: {summary: "The log is growing, but no snapshot was written in six hours.", description: "Search the server's log for snapshot errors. See docs/operating/alerts.md#holdfastnosnapshots"}}
           - {exp_labels: {severity: ticket, job: holdfast, instance: single}, exp_annotations: {summary: "The log is growing, but no snapshot was written in six hours.", description: "Search the server's log for snapshot errors. See docs/operating/alerts.md#holdfastnosnapshots"}}
+
+  - interval: 1m
+    name: a node raises each alarm that has a rule, and clears it again
+    input_series:
+      - {series: 'holdfast_alarms{job="holdfast",instance="a0",code="ETCD_ENDPOINT_SKIPPED"}', values: '0x5 1x70 0x30'}
+      - {series: 'holdfast_alarms{job="holdfast",instance="a0",code="ETCD_NOT_COMPACTED"}', values: '0x5 1x70 0x30'}
+      - {series: 'holdfast_alarms{job="holdfast",instance="a0",code="ETCD_ADVISORY"}', values: '0x5 1x70 0x30'}
+      - {series: 'holdfast_alarms{job="holdfast",instance="a0",code="RESTORE_UNCHECKED"}', values: '0x5 1x70 0x30'}
+      - {series: 'holdfast_alarms{job="holdfast",instance="a0",code="NODE_NAME_IN_USE"}', values: '0x5 1x70 0x30'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: HoldfastEtcdMemberUnusable, exp_alerts: []}
+      - eval_time: 70m
+        alertname: HoldfastEtcdMemberUnusable
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0, code: ETCD_ENDPOINT_SKIPPED}, exp_annotations: {summary: "a0 cannot use an etcd endpoint (ETCD_ENDPOINT_SKIPPED).", description: "Run holdfast doctor, which names the endpoint and the remedy. See docs/operating/alerts.md#holdfastetcdmemberunusable"}}]
+      - {eval_time: 100m, alertname: HoldfastEtcdMemberUnusable, exp_alerts: []}
+      - {eval_time: 4m, alertname: HoldfastEtcdNotCompacted, exp_alerts: []}
+      - eval_time: 70m
+        alertname: HoldfastEtcdNotCompacted
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0, code: ETCD_NOT_COMPACTED}, exp_annotations: {summary: "etcd does not compact its history, and will fill up.", description: "Start its members with --auto-compaction-retention. See docs/operating/alerts.md#holdfastetcdnotcompacted"}}]
+      - {eval_time: 100m, alertname: HoldfastEtcdNotCompacted, exp_alerts: []}
+      - {eval_time: 4m, alertname: HoldfastEtcdAdvisory, exp_alerts: []}
+      - eval_time: 70m
+        alertname: HoldfastEtcdAdvisory
+        exp_alerts: [{exp_labels: {severity: info, job: holdfast, instance: a0, code: ETCD_ADVISORY}, exp_annotations: {summary: "This version of etcd has known bugs, or cannot be monitored.", description: "Upgrade etcd. See docs/operating/alerts.md#holdfastetcdadvisory"}}]
+      - {eval_time: 100m, alertname: HoldfastEtcdAdvisory, exp_alerts: []}
+      - {eval_time: 4m, alertname: HoldfastRestoreUnchecked, exp_alerts: []}
+      - eval_time: 70m
+        alertname: HoldfastRestoreUnchecked
+        exp_alerts: [{exp_labels: {severity: page, job: holdfast, instance: a0, code: RESTORE_UNCHECKED}, exp_annotations: {summary: "a0 does not take over, because etcd may have been restored.", description: "Start the node that ran last, or confirm the log. See docs/operating/alerts.md#holdfastrestoreunchecked"}}]
+      - {eval_time: 100m, alertname: HoldfastRestoreUnchecked, exp_alerts: []}
+      - {eval_time: 4m, alertname: HoldfastNodeNameInUse, exp_alerts: []}
+      - eval_time: 70m
+        alertname: HoldfastNodeNameInUse
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0, code: NODE_NAME_IN_USE}, exp_annotations: {summary: "Another process uses the node name of a0.", description: "Give each node its own node.name. See docs/operating/alerts.md#holdfastnodenameinuse"}}]
+      - {eval_time: 100m, alertname: HoldfastNodeNameInUse, exp_alerts: []}
