@@ -1,6 +1,7 @@
 // Converts the quota API's protobuf messages to core commands and queries, and their results back.
-// It also passes the agents' demand reports to the coordinator, since these bypass the log.
+// It also attaches the agents' demand reports to their renewals.
 #include <algorithm>
+#include <memory>
 #include <utility>
 
 #include "holdfast/v1/quota.pb.h"
@@ -199,6 +200,13 @@ Result<EngineRequest> ReadRenewQuota(v1::RenewQuotaRequest& request, const std::
   return FieldReader().Finish(core::Command{principal, request.namespace_(), std::move(renew)});
 }
 
+void WriteUnavailablePools(const std::vector<core::UnavailablePool>& pools,
+                           v1::RenewQuotaResponse::Renewed& out) {
+  for (const core::UnavailablePool& one : pools) {
+    *(one.exists ? out.add_pools_elsewhere() : out.add_unknown_pools()) = one.pool;
+  }
+}
+
 Status WriteRenewQuota(const v1::RenewQuotaRequest& request, engine::Reply& reply,
                        v1::RenewQuotaResponse& response) {
   const auto outcome = OutcomeIn(reply, request.namespace_());
@@ -223,6 +231,7 @@ Status WriteRenewQuota(const v1::RenewQuotaRequest& request, engine::Reply& repl
     to.set_credit(offer.credit);
     to.set_pool_burst(offer.pool_burst);
   }
+  WriteUnavailablePools(renewed->unavailable, out);
   return {};
 }
 
@@ -260,10 +269,15 @@ quota::DemandReport ReadDemand(const v1::QuotaDemand& demand) {
   return report;
 }
 
-// A standby's own coordinator only guesses the demand from the sizes of the leases.
-bool KnowsDemand(const Surroundings& server) {
-  const auto member = server.runner.Stats().member;
-  return !member.has_value() || member->role == engine::Role::kLeading;
+// Returns nothing on a standby, whose coordinator is idle.
+std::vector<core::UnavailablePool> ListUnavailablePools(quota::CoordinatorThread& coordinator,
+                                                        const std::string& name_space,
+                                                        const std::string& agent) {
+  std::vector<core::UnavailablePool> pools;
+  for (const auto& [pool, reason] : coordinator.GetUnavailablePools(name_space, agent)) {
+    pools.push_back({pool, /*exists=*/reason == quota::UnavailableReason::kUnknownRegion});
+  }
+  return pools;
 }
 
 void WriteUsage(const std::vector<quota::Usage>& usage, v1::PoolDescription& pool) {
@@ -310,6 +324,11 @@ void RefuseForbiddenPools(const Surroundings& server, const Caller& caller,
       offer.clear_credit();
     }
   }
+  for (auto* pools : {renewed.mutable_unknown_pools(), renewed.mutable_pools_elsewhere()}) {
+    pools->erase(std::remove_if(pools->begin(), pools->end(),
+                                [&](const std::string& pool) { return !MayLease(caller, pool); }),
+                 pools->end());
+  }
   bool audited = false;
   bool has_tokens = false;
   for (const v1::QuotaDemand& demand : request.demand()) {
@@ -338,7 +357,24 @@ void Prepare(const Surroundings& server, const Caller& caller, const v1::SetPool
   }
 }
 
-void AddPoolUsage(quota::CoordinatorThread& coordinator, engine::Reply& reply) {
+void Prepare(const Surroundings& /*server*/, const Caller& caller,
+             const v1::RenewQuotaRequest& request, EngineRequest& engine_request) {
+  core::AgentReport report{request.namespace_(), request.agent(), request.region(), {}};
+  for (const v1::QuotaDemand& demand : request.demand()) {
+    if (core::ValidateResource(demand.pool()).ok() && MayLease(caller, demand.pool())) {
+      report.demand.push_back(ReadDemand(demand));
+    }
+  }
+  std::get<core::RenewQuota>(std::get<core::Command>(engine_request).body).report =
+      std::make_shared<const core::AgentReport>(std::move(report));
+}
+
+void CompleteForStandby(quota::CoordinatorThread& coordinator, engine::Reply& reply) {
+  if (auto* renewed = std::get_if<core::QuotaRenewed>(std::get_if<core::Outcome>(&reply.answer));
+      renewed != nullptr && renewed->report != nullptr) {
+    renewed->unavailable =
+        ListUnavailablePools(coordinator, renewed->report->name_space, renewed->report->agent);
+  }
   if (core::PoolUsageView* view = PoolUsageIn(reply)) {
     for (const core::PoolView& pool : view->page.pools) {
       v1::PoolDescription usage;
@@ -350,16 +386,15 @@ void AddPoolUsage(quota::CoordinatorThread& coordinator, engine::Reply& reply) {
 
 void Complete(const Surroundings& server, const Caller& /*caller*/,
               const v1::DescribePoolRequest& request, v1::PoolDescription& response) {
-  if (response.usage().empty() && KnowsDemand(server)) {
+  if (response.usage().empty()) {
     WriteUsage(server.quota.GetUsage(request.namespace_(), response.pool()), response);
   }
 }
 
 void Complete(const Surroundings& server, const Caller& /*caller*/,
               const v1::ListPoolsRequest& request, v1::ListPoolsResponse& response) {
-  const bool knows_demand = KnowsDemand(server);
   for (v1::PoolDescription& pool : *response.mutable_pools()) {
-    if (pool.usage().empty() && knows_demand) {
+    if (pool.usage().empty()) {
       WriteUsage(server.quota.GetUsage(request.namespace_(), pool.pool()), pool);
     }
   }
@@ -370,19 +405,10 @@ void Complete(const Surroundings& server, const Caller& caller,
   if (!response.has_renewed()) {
     return;
   }
-  for (const auto& [pool, reason] :
-       server.quota.GetUnavailablePools(request.namespace_(), request.agent())) {
-    v1::RenewQuotaResponse::Renewed& renewed = *response.mutable_renewed();
-    if (MayLease(caller, pool)) {
-      const bool exists = reason == quota::UnavailableReason::kUnknownRegion;
-      *(exists ? renewed.add_pools_elsewhere() : renewed.add_unknown_pools()) = pool;
-    }
-  }
-  std::vector<quota::DemandReport> reports;
-  for (const v1::QuotaDemand& demand : request.demand()) {
-    if (MayLease(caller, demand.pool())) {
-      reports.push_back(ReadDemand(demand));
-    }
+  if (v1::RenewQuotaResponse::Renewed& renewed = *response.mutable_renewed();
+      renewed.unknown_pools().empty() && renewed.pools_elsewhere().empty()) {
+    WriteUnavailablePools(ListUnavailablePools(server.quota, request.namespace_(), request.agent()),
+                          renewed);
   }
   RefuseForbiddenPools(server, caller, request, response);
   if (Duration elapsed{}; request.has_clock()) {
@@ -390,8 +416,6 @@ void Complete(const Surroundings& server, const Caller& caller,
     server.quota.RecordClockReading(request.namespace_(), request.agent(), request.start(), elapsed,
                                     server.clock.Now());
   }
-  server.quota.RecordDemand(request.namespace_(), request.agent(), request.region(),
-                            std::move(reports));
 }
 
 Result<EngineRequest> ReadListen(v1::ListenRequest& request) {

@@ -47,6 +47,17 @@ std::vector<PoolChange> FindPoolChanges(const core::Batch& batch, const core::Ap
   return changes;
 }
 
+std::vector<std::shared_ptr<const core::AgentReport>> FindReports(const core::Applied& applied) {
+  std::vector<std::shared_ptr<const core::AgentReport>> reports;
+  for (const core::Outcome& outcome : applied.outcomes) {
+    const auto* renewed = std::get_if<core::QuotaRenewed>(&outcome);
+    if (renewed != nullptr && renewed->report != nullptr) {
+      reports.push_back(renewed->report);
+    }
+  }
+  return reports;
+}
+
 void Coordinator::RecordDemand(const std::string& name_space, const std::string& agent,
                                const std::string& region, const std::vector<DemandReport>& reports,
                                Timestamp now) {
@@ -63,7 +74,7 @@ void Coordinator::RecordDemand(const std::string& name_space, const std::string&
     demand.last = report;
     demand.estimate.Update(report.rate, now - std::exchange(demand.reported_at, now),
                            kMilliTokensMax);
-    if (!same || offered_pools_.contains(Key(name_space, report.pool))) {
+    if (!same || unsettled_pools_.contains(Key(name_space, report.pool))) {
       changed_pools_.emplace(name_space, report.pool);
     }
   };
@@ -149,6 +160,12 @@ std::vector<core::DescribePool> Coordinator::TakePoolQueries(std::size_t at_most
   return queries;
 }
 
+void Coordinator::OnQueryFailed(const core::DescribePool& query) {
+  if (Key key(query.name_space, query.pool); demands_.contains(key)) {
+    unsettled_pools_.insert(std::move(key));
+  }
+}
+
 void Coordinator::AssumeDemands(const std::string& name_space, const core::PoolView& view,
                                 Timestamp now) {
   Demands& demands = demands_[Key(name_space, view.pool)];
@@ -218,7 +235,7 @@ std::optional<core::OfferQuota> Coordinator::DecideOffers(const std::string& nam
                                                           const core::PoolView& view,
                                                           Timestamp now) {
   const Key key(name_space, view.pool);
-  offered_pools_.erase(key);
+  unsettled_pools_.erase(key);
   if (!view.exists) {
     const auto reporters = demands_.extract(key);
     for (const auto& known : reporters.empty() ? Demands() : reporters.mapped()) {
@@ -260,7 +277,7 @@ std::optional<core::OfferQuota> Coordinator::DecideOffers(const std::string& nam
   if (offer.targets.empty()) {
     return std::nullopt;
   }
-  offered_pools_.insert(key);
+  unsettled_pools_.insert(key);
   return offer;
 }
 

@@ -8,6 +8,7 @@
 
 #include <cstddef>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -18,38 +19,14 @@
 #include "common/base/time.h"
 #include "service/core/command.h"
 #include "service/core/event.h"
+#include "service/core/quota/agent_report.h"
 #include "service/core/view.h"
 #include "service/quota/allocator.h"
 #include "service/quota/demand_estimate.h"
 
 namespace holdfast::quota {
 
-// The last request that an agent refused. It is only shown to operators.
-struct LastRefusal {
-  int reason = 0;  // A v1::QuotaRefusal::Reason, or 0 if there was no refusal.
-  MilliTokens cost = 0;
-  MilliTokens balance = 0;
-  Duration ago{};  // Relative to the time of the report.
-};
-
-// One agent's demand for one pool since its previous report.
-struct DemandReport {
-  std::string pool;
-  MilliTokens rate = 0;
-  MilliTokens peak = 0;
-  MilliTokens largest_cost = 0;  // The largest cost that is waiting for a larger burst.
-  MilliTokens balance = 0;
-  bool denied = false;
-  MilliTokens refused = 0;  // The part of `rate` that was refused.
-  LastRefusal last_refusal{};
-  bool returned = false;  // The pool is idle, and the agent no longer wants its lease (Q15).
-
-  // Compares only the fields that the allocator uses.
-  bool HasSameDemand(const DemandReport& other) const {
-    return rate == other.rate && peak == other.peak && largest_cost == other.largest_cost &&
-           balance == other.balance && denied == other.denied && returned == other.returned;
-  }
-};
+using DemandReport = core::DemandReport;
 
 // An agent's latest report for a pool.
 struct Usage {
@@ -68,6 +45,9 @@ struct PoolChange {
 };
 // Returns the pool changes that an applied batch caused.
 std::vector<PoolChange> FindPoolChanges(const core::Batch& batch, const core::Applied& applied);
+
+// Returns the reports of the batch's successful renewals. Only the leader's batches have any.
+std::vector<std::shared_ptr<const core::AgentReport>> FindReports(const core::Applied& applied);
 
 // Why an agent can get no lease in a pool that it has asked for.
 enum class UnavailableReason {
@@ -97,6 +77,8 @@ class Coordinator {
   // Returns up to `at_most` queries for the pools that need a decision. Pass each result to
   // DecideOffers().
   std::vector<core::DescribePool> TakePoolQueries(std::size_t at_most);
+  // Takes a query that got no result. The next report for that pool then repeats it.
+  void OnQueryFailed(const core::DescribePool& query);
   // Given the current state of a pool, returns the command that resizes its leases, if any should
   // change.
   std::optional<core::OfferQuota> DecideOffers(const std::string& name_space,
@@ -137,9 +119,10 @@ class Coordinator {
   std::map<Key, UnavailablePools> unavailable_;          // Keyed by agent.
   // The pools that need a decision.
   std::set<Key> changed_pools_;
-  // The pools whose last decision was an offer. Offers have no effect while a recovery blocks the
-  // namespace, so the next report triggers a new decision even if the demand is unchanged.
-  std::set<Key> offered_pools_;
+  // The pools whose next report triggers a decision even if the demand is unchanged. Their last
+  // query failed, or their last decision was an offer, which has no effect during a recovery's
+  // block.
+  std::set<Key> unsettled_pools_;
   Allocator allocator_;
 };
 

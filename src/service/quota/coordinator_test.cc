@@ -113,5 +113,15 @@ TEST_F(CoordinatorTest, APoolThatAReportOmitsHasNoDemand) {
   EXPECT_EQ(coordinator_.TakePoolQueries(9).size(), 0U);
 }
 
+TEST_F(CoordinatorTest, RepeatsAFailedQueryAtTheNextReport) {
+  Report("a", {{.pool = "p"}});
+  const std::vector<core::DescribePool> queries = coordinator_.TakePoolQueries(10);
+  ASSERT_EQ(queries.size(), 1U);
+  coordinator_.OnQueryFailed(queries.front());
+  EXPECT_TRUE(coordinator_.TakePoolQueries(10).empty());
+  Report("a", {{.pool = "p"}});
+  EXPECT_EQ(coordinator_.TakePoolQueries(10).size(), 1U);
+}
+
 }  // namespace
 }  // namespace holdfast::quota

@@ -2,6 +2,7 @@
 // submits the offers and pool queries that result.
 #include "service/quota/coordinator_thread.h"
 
+#include <algorithm>
 #include <iterator>
 #include <optional>
 
@@ -54,16 +55,6 @@ void CoordinatorThread::Stop() {
   wake_.notify_one();
   thread_.join();
   runner_->Detach(front_);
-}
-
-void CoordinatorThread::RecordDemand(const std::string& name_space, const std::string& agent,
-                                     const std::string& region,
-                                     std::vector<DemandReport>&& reports) {
-  {
-    const std::lock_guard lock(mutex_);
-    inbox_.reports.push_back({name_space, agent, region, std::move(reports)});
-  }
-  wake_.notify_one();
 }
 
 void CoordinatorThread::RecordClockReading(const std::string& name_space, const std::string& agent,
@@ -120,11 +111,16 @@ void CoordinatorThread::OnApplied(const core::Batch& batch, const core::Applied&
     offers_.Publish(batch.index, batch.wall, offers);
   }
   std::vector<PoolChange> changes = FindPoolChanges(batch, applied);
+  const auto reports = FindReports(applied);
   const std::lock_guard lock(mutex_);
   now_ = batch.time;
-  if (!changes.empty()) {
-    inbox_.changes.insert(inbox_.changes.end(), std::make_move_iterator(changes.begin()),
-                          std::make_move_iterator(changes.end()));
+  if (std::exchange(epoch_, batch.epoch) != batch.epoch) {
+    inbox_ = {};
+    inbox_.new_epoch = true;
+  }
+  std::move(changes.begin(), changes.end(), std::back_inserter(inbox_.changes));
+  std::copy(reports.begin(), reports.end(), std::back_inserter(inbox_.reports));
+  if (!inbox_.empty()) {
     wake_.notify_one();
   }
 }
@@ -144,12 +140,28 @@ void CoordinatorThread::Run() {
   }
 }
 
+// The runner publishes its role after it has applied a batch, so a node that is still shown as
+// taking over may lead already.
+bool CoordinatorThread::MayLead() const {
+  const auto member = runner_->Replicated() ? runner_->Stats().member : std::nullopt;
+  return !member.has_value() || member->role == engine::Role::kLeading ||
+         member->role == engine::Role::kTakingOver;
+}
+
 void CoordinatorThread::ProcessInbox(Inbox&& inbox) {
   const Timestamp now = Now();
+  const bool leads = MayLead();
   std::vector<engine::Proposal> proposals;
   {
     const std::lock_guard lock(coordinator_mutex_);
-    proposals = MakeProposals(std::move(inbox), now);
+    if (inbox.new_epoch || !leads) {
+      coordinator_ = Coordinator();
+      pending_queries_.clear();
+      metrics_.ForgetPools();
+    }
+    if (leads) {
+      proposals = MakeProposals(std::move(inbox), now);
+    }
   }
   if (!proposals.empty()) {
     runner_->Submit(front_, std::move(proposals));
@@ -160,8 +172,9 @@ std::vector<engine::Proposal> CoordinatorThread::MakeProposals(Inbox&& inbox, Ti
   for (const PoolChange& change : inbox.changes) {
     coordinator_.OnPoolChange(change);
   }
-  for (const AgentReport& report : inbox.reports) {
-    coordinator_.RecordDemand(report.name_space, report.agent, report.region, report.reports, now);
+  for (const auto& report : inbox.reports) {
+    coordinator_.RecordDemand(report->name_space, report->agent, report->region, report->demand,
+                              now);
   }
   std::vector<engine::Proposal> proposals;
   for (const engine::Reply& reply : inbox.replies) {
@@ -172,16 +185,18 @@ std::vector<engine::Proposal> CoordinatorThread::MakeProposals(Inbox&& inbox, Ti
       continue;  // This is the reply to an offer, which needs no handling.
     }
     if (pool == nullptr) {
-      metrics_.ForgetPools();
-      continue;  // This node is not the leader, so it decides nothing.
+      coordinator_.OnQueryFailed(pending.mapped());
+      metrics_.ForgetPools();  // This node may have been replaced without knowing it.
+      continue;
     }
-    metrics_.RecordPool(pending.mapped(), *pool, now);
-    if (auto offer = coordinator_.DecideOffers(pending.mapped(), *pool, now)) {
-      proposals.push_back({++last_tag_, core::Command{"", pending.mapped(), std::move(*offer)}});
+    const std::string& name_space = pending.mapped().name_space;
+    metrics_.RecordPool(name_space, *pool, now);
+    if (auto offer = coordinator_.DecideOffers(name_space, *pool, now)) {
+      proposals.push_back({++last_tag_, core::Command{"", name_space, std::move(*offer)}});
     }
   }
   for (core::DescribePool& query : coordinator_.TakePoolQueries(kQueriesPerRound)) {
-    pending_queries_.emplace(++last_tag_, query.name_space);
+    pending_queries_.emplace(++last_tag_, query);
     proposals.push_back({last_tag_, core::Query(std::move(query))});
   }
   return proposals;

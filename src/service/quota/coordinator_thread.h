@@ -1,14 +1,15 @@
-// Runs the Coordinator inside a server. Demand reports and applied batches arrive from other
-// threads. One thread, which sleeps while nothing changes, reads the affected pools and submits
-// offers to the log.
+// Runs the Coordinator inside a server. It observes the applied batches, which on the leader also
+// carry the agents' reports. One thread, which sleeps while nothing changes, reads the affected
+// pools and submits offers to the log. On a standby it decides nothing.
 //
-// An agent receives its offers in the response to its next renewal. Agents that keep a Listen
-// stream open are notified through offers(), so that they renew at once.
+// An agent receives its offers in the response to its next renewal. Every node notifies the agents
+// that keep a Listen stream open to it through offers(), so that they renew at once.
 #pragma once
 
 #include <condition_variable>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <string>
 #include <thread>
@@ -44,9 +45,7 @@ class CoordinatorThread final : public engine::Front, public engine::Observer {
   // `agent_elapsed` is the time on that clock since incarnation `start` began.
   void RecordClockReading(const std::string& name_space, const std::string& agent,
                           std::uint64_t start, Duration agent_elapsed, BootTime now);
-  // These three forward to the Coordinator methods of the same names.
-  void RecordDemand(const std::string& name_space, const std::string& agent,
-                    const std::string& region, std::vector<DemandReport>&& reports);
+  // These two forward to the Coordinator methods of the same names.
   Coordinator::UnavailablePools GetUnavailablePools(const std::string& name_space,
                                                     const std::string& agent);
   std::vector<Usage> GetUsage(const std::string& name_space, const std::string& pool);
@@ -60,24 +59,22 @@ class CoordinatorThread final : public engine::Front, public engine::Observer {
   std::string Metrics(BootTime now);
 
  private:
-  struct AgentReport {
-    std::string name_space;
-    std::string agent;
-    std::string region;
-    std::vector<DemandReport> reports;
-  };
   // The input that has arrived since the thread last woke up.
   struct Inbox {
-    std::vector<AgentReport> reports;
+    bool new_epoch = false;  // What the coordinator knows from before is out of date.
+    std::vector<std::shared_ptr<const core::AgentReport>> reports;
     std::vector<PoolChange> changes;
     std::vector<engine::Reply> replies;
-    bool empty() const { return reports.empty() && changes.empty() && replies.empty(); }
+    bool empty() const {
+      return !new_epoch && reports.empty() && changes.empty() && replies.empty();
+    }
   };
 
   void Run();
   void ProcessInbox(Inbox&& inbox);
   // Requires coordinator_mutex_.
   std::vector<engine::Proposal> MakeProposals(Inbox&& inbox, Timestamp now);
+  bool MayLead() const;
   Timestamp Now();
 
   engine::WatchHub offers_;
@@ -91,7 +88,8 @@ class CoordinatorThread final : public engine::Front, public engine::Observer {
   std::mutex mutex_;
   std::condition_variable wake_;
   Inbox inbox_;
-  Timestamp now_{};  // The state time of the last applied batch.
+  Timestamp now_{};          // The state time of the last applied batch.
+  std::uint64_t epoch_ = 0;  // The epoch of that batch.
   bool stop_ = false;
 
   // Held while the thread processes its inbox, and by readers.
@@ -100,8 +98,8 @@ class CoordinatorThread final : public engine::Front, public engine::Observer {
 
   // Only the coordinator's thread uses the remaining members.
   //
-  // The namespace of each pending query, by tag.
-  std::map<std::uint64_t, std::string> pending_queries_;
+  // The queries that have no reply yet, by tag.
+  std::map<std::uint64_t, core::DescribePool> pending_queries_;
   std::uint64_t last_tag_ = 0;
 };
 

@@ -1,15 +1,20 @@
 #include "service/replication/forwarder.h"
 
+#include <algorithm>
+#include <memory>
+
 #include "common/base/archive.h"
 #include "service/codec/forward_codec.h"
+#include "service/core/quota/agent_report.h"
 #include "service/core/validate.h"
 
 namespace holdfast::engine {
 namespace {
 
-enum class Item : std::uint8_t { kRequest = 1, kAbandon = 2 };
+// A report follows its request in the same frame, and has the same id.
+enum class Item : std::uint8_t { kRequest = 1, kAbandon = 2, kReport = 3 };
 constexpr bool EnumInRange(Item item) {
-  return item == Item::kRequest || item == Item::kAbandon;
+  return item >= Item::kRequest && item <= Item::kReport;
 }
 
 Error Damaged() {
@@ -29,7 +34,33 @@ Status ValidateForwarded(const codec::ForwardRequest& request) {
   return core::Validate(command);
 }
 
+// `proposals` is ordered by tag. It lacks the report's renewal if that was refused as invalid.
+Status AttachReport(std::uint64_t id, std::string_view body, std::vector<Proposal>& proposals) {
+  const auto found = std::partition_point(proposals.begin(), proposals.end(),
+                                          [id](const Proposal& one) { return one.tag < id; });
+  if (found == proposals.end() || found->tag != id) {
+    return {};
+  }
+  auto* command = std::get_if<core::Command>(&found->request);
+  auto* renew = command == nullptr ? nullptr : std::get_if<core::RenewQuota>(&command->body);
+  core::AgentReport report;
+  ByteReader in(body);
+  ArchiveReader reader(in);
+  reader(report);  // Bytes that follow are fields of a later release.
+  if (renew == nullptr || !in.ok() || !core::Check(report).ok()) {
+    return Damaged();
+  }
+  renew->report = std::make_shared<const core::AgentReport>(std::move(report));
+  return {};
+}
+
 }  // namespace
+
+const core::AgentReport* ReportIn(const Request& request) {
+  const auto* command = std::get_if<core::Command>(&request);
+  const auto* renew = command == nullptr ? nullptr : std::get_if<core::RenewQuota>(&command->body);
+  return renew == nullptr ? nullptr : renew->report.get();
+}
 
 std::uint32_t LevelToDecode(const Request& request) {
   // LiftBlock works at every level of the log, but came with the release of level 5.
@@ -62,6 +93,11 @@ void Forwarder::Accept(EngineInput&& input, EngineOutput& output) {
     ByteWriter body;
     codec::EncodeRequest(input.proposal.request, body);
     writer(Item::kRequest, id, body.Take());
+    if (const core::AgentReport* report = ReportIn(input.proposal.request)) {
+      ByteWriter encoded;
+      ArchiveWriter{encoded}(*report);
+      ArchiveWriter{reports_}(Item::kReport, id, encoded.Take());
+    }
   } else if (input.kind == EngineInput::Kind::kAbandon) {
     if (const auto found = by_request_.find(request); found != by_request_.end()) {
       Abandon(found->second);
@@ -84,12 +120,13 @@ void Forwarder::Abandon(std::uint64_t id) {
   writer(Item::kAbandon, id, std::string());
 }
 
-std::string Forwarder::TakeFrame() {
+std::string Forwarder::TakeFrame(bool with_reports) {
   for (auto at = open_.lower_bound(unsent_from_); at != open_.end(); ++at) {
     at->second.sent = true;
   }
   unsent_from_ = next_id_;
-  return frame_.Take();
+  const std::string reports = reports_.Take();
+  return with_reports ? frame_.Take() + reports : frame_.Take();
 }
 
 Status Forwarder::OnFrame(std::string_view frame, EngineOutput& output) {
@@ -136,6 +173,7 @@ void Forwarder::OnBroken(EngineOutput& output) {
   open_.clear();
   by_request_.clear();
   frame_.Clear();
+  reports_.Clear();
   unsent_from_ = next_id_;
 }
 
@@ -153,6 +191,12 @@ Result<Forwarded> DecodeForwarded(std::string_view frame) {
     }
     if (item == Item::kAbandon) {
       forwarded.abandoned.push_back(id);
+      continue;
+    }
+    if (item == Item::kReport) {
+      if (const Status attached = AttachReport(id, body, forwarded.proposals); !attached.ok()) {
+        return attached.error();
+      }
       continue;
     }
     ByteReader body_in(body);

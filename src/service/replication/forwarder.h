@@ -23,6 +23,13 @@ namespace holdfast::engine {
 // would close the link, and so fail the other requests on it.
 std::uint32_t LevelToDecode(const Request& request);
 
+// A node can decode agents' reports if its release supports this level. The log's level is
+// irrelevant, because reports are not written to the log.
+inline constexpr std::uint32_t kAgentReportsLevel = 6;
+
+// Returns the report that travels with a quota renewal, or null for any other request.
+const core::AgentReport* ReportIn(const Request& request);
+
 // The standby's end. Not thread-safe.
 class Forwarder {
  public:
@@ -32,7 +39,8 @@ class Forwarder {
   // limit: answered with kOverloaded.
   void Accept(EngineInput&& input, EngineOutput& output);
   // What was accepted since the last call, for the link to carry; empty when there is nothing.
-  std::string TakeFrame();
+  // The agents' reports are dropped unless `with_reports` is set.
+  std::string TakeFrame(bool with_reports = false);
   // kCorrupt: the link has to be broken off.
   Status OnFrame(std::string_view frame, EngineOutput& output);
   // The link is gone: answers everything that was sent or not.
@@ -52,6 +60,7 @@ class Forwarder {
   std::map<std::pair<FrontId, std::uint64_t>, std::uint64_t> by_request_;
   std::uint64_t next_id_ = 1;
   ByteWriter frame_;
+  ByteWriter reports_;             // Those of the requests in frame_.
   std::uint64_t unsent_from_ = 1;  // ids from here on are in frame_
 };
 

@@ -1,6 +1,10 @@
 #include "service/replication/forwarder.h"
 
+#include <memory>
+
 #include <gtest/gtest.h>
+
+#include "service/core/quota/agent_report.h"
 
 namespace holdfast::engine {
 namespace {
@@ -19,6 +23,13 @@ EngineInput Ask(FrontId front, std::uint64_t tag, bool query = false) {
 
 EngineInput Forget(FrontId front, std::uint64_t tag) {
   return {EngineInput::Kind::kAbandon, front, Proposal{tag, {}}};
+}
+
+EngineInput Renewal(std::uint64_t tag, MilliTokens rate, std::uint64_t start = 1) {
+  core::RenewQuota renew{"agent", "eu", start, true, {}};
+  renew.report = std::make_shared<const core::AgentReport>(
+      core::AgentReport{"default", "agent", "eu", {{.pool = "api", .rate = rate}}});
+  return {EngineInput::Kind::kPropose, 1, Proposal{tag, core::Command{"p", "default", renew}}};
 }
 
 ErrorCode CodeOf(const Reply& reply) {
@@ -92,6 +103,39 @@ TEST(Forwarder, TooManyOpenRequestsAreRefused) {
   forwarder.Accept(Ask(1, Forwarder::kOpenMax), output);
   ASSERT_EQ(output.replies.size(), 1U);
   EXPECT_EQ(CodeOf(output.replies[0].second), ErrorCode::kOverloaded);
+}
+
+TEST(Forwarder, EachReportArrivesWithItsRenewal) {
+  Forwarder forwarder;
+  EngineOutput output;
+  forwarder.Accept(Renewal(1, 1000), output);
+  forwarder.Accept(Renewal(2, 2000, /*start=*/0), output);  // This one is invalid.
+  forwarder.Accept(Ask(1, 3), output);
+  forwarder.Accept(Renewal(4, 4000), output);
+  const Result<Forwarded> there = DecodeForwarded(forwarder.TakeFrame(/*with_reports=*/true));
+  ASSERT_TRUE(there.ok());
+  EXPECT_EQ(there->refused.size(), 1U);
+  std::vector<MilliTokens> rates;
+  for (const Proposal& proposal : there->proposals) {
+    const core::AgentReport* report = ReportIn(proposal.request);
+    rates.push_back(report == nullptr ? 0 : report->demand.at(0).rate);
+  }
+  EXPECT_EQ(rates, (std::vector<MilliTokens>{1000, 0, 4000}));
+
+  forwarder.Accept(Renewal(5, kMilliTokensMax + 1), output);
+  EXPECT_FALSE(DecodeForwarded(forwarder.TakeFrame(/*with_reports=*/true)).ok());
+}
+
+TEST(Forwarder, AFrameForAnOlderNodeHasNoTraceOfAReport) {
+  Forwarder with_report;
+  Forwarder without_report;
+  EngineOutput output;
+  with_report.Accept(Renewal(1, 1000), output);
+  EngineInput plain = Renewal(1, 1000);
+  std::get<core::RenewQuota>(std::get<core::Command>(plain.proposal.request).body).report = nullptr;
+  without_report.Accept(std::move(plain), output);
+  EXPECT_EQ(with_report.TakeFrame(), without_report.TakeFrame());
+  EXPECT_EQ(with_report.TakeFrame(/*with_reports=*/true), "");
 }
 
 TEST(Forwarder, DamagedFramesAreRefused) {

@@ -1,8 +1,11 @@
 #include "service/replication/router.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/base/planted.h"
+#include "service/core/quota/agent_report.h"
 
 namespace holdfast::engine {
 namespace {
@@ -35,6 +38,25 @@ void AdaptToLeader(core::Query& query, const Member& member) {
   } else if (list != nullptr && list->with_usage) {
     query = core::ReadPoolUsage{.name_space = list->name_space, .list = *list};
   }
+}
+
+// Returns whether the agent asks for pools that exist, and has a lease in none of them.
+bool AwaitsFirstLease(const core::AgentReport& report, const core::Machine& machine) {
+  bool awaits = false;
+  for (const core::DemandReport& demand : report.demand) {
+    const core::View view =
+        machine.Answer(core::DescribePool{report.name_space, demand.pool}, machine.now());
+    const auto* pool = std::get_if<core::PoolView>(&view);
+    if (pool == nullptr || !pool->exists) {
+      continue;
+    }
+    if (std::any_of(pool->leases.begin(), pool->leases.end(),
+                    [&](const auto& lease) { return lease.agent == report.agent; })) {
+      return false;
+    }
+    awaits = awaits || !demand.returned;
+  }
+  return awaits;
 }
 
 }  // namespace
@@ -85,33 +107,49 @@ void Router::Take(EngineInput&& input, Source source, EngineOutput& output) {
       member_.Accept(std::move(input));
       return;
     case Route::kLeader:
-      if (auto* command = std::get_if<core::Command>(&input.proposal.request);
-          command != nullptr && !member_.LeaderKnows(core::kRedisPolicyLevel)) {
-        core::OmitDefaultRedisPolicy(*command);
-      }
-      if (source == Source::kPeerNode) {
-        Refuse(input, "this node is not the leader; nothing was done", output);
-      } else if (!member_.LeaderKnows(LevelToDecode(input.proposal.request))) {
-        // It would break the link, with the requests of all others on it.
-        output.replies.emplace_back(
-            input.front,
-            Reply{input.proposal.tag,
-                  Error{ErrorCode::kUnsupported,
-                        "the leader runs a release that does not support that feature level",
-                        "level",
-                        {}},
-                  0});
-      } else {
-        if (query != nullptr) {
-          AdaptToLeader(*query, member_);
-        }
-        forwarder_.Accept(std::move(input), output);
-      }
+      Forward(std::move(input), source, output);
       return;
     case Route::kNowhere:
       Refuse(input, member_.WhyNowhere(), output);
       return;
   }
+}
+
+void Router::Forward(EngineInput&& input, Source source, EngineOutput& output) {
+  Request& request = input.proposal.request;
+  if (auto* command = std::get_if<core::Command>(&request);
+      command != nullptr && !member_.LeaderKnows(core::kRedisPolicyLevel)) {
+    core::OmitDefaultRedisPolicy(*command);
+  }
+  if (source == Source::kPeerNode) {
+    return Refuse(input, "this node is not the leader; nothing was done", output);
+  }
+  if (!member_.LeaderKnows(LevelToDecode(request))) {
+    // It would break the link, with the requests of all others on it.
+    output.replies.emplace_back(
+        input.front,
+        Reply{input.proposal.tag,
+              Error{ErrorCode::kUnsupported,
+                    "the leader runs a release that does not support that feature level",
+                    "level",
+                    {}},
+              0});
+    return;
+  }
+  // Such an agent would wait for ever. It has nothing to lose, and the error makes it try another
+  // node. An agent that has leases keeps them, at their present sizes.
+  if (const core::AgentReport* report = ReportIn(request);
+      report != nullptr && !member_.LeaderKnows(kAgentReportsLevel) &&
+      AwaitsFirstLease(*report, member_.machine())) {
+    return Refuse(input,
+                  "the leader runs a release that gives no quota lease through a standby: upgrade "
+                  "the leader, or connect to it directly; nothing was done",
+                  output);
+  }
+  if (auto* query = std::get_if<core::Query>(&request)) {
+    AdaptToLeader(*query, member_);
+  }
+  forwarder_.Accept(std::move(input), output);
 }
 
 void Router::Flush(EngineOutput& output) {
@@ -130,8 +168,11 @@ void Router::Flush(EngineOutput& output) {
   if (link_ != 0 && handshake_.pending()) {
     return;
   }
+  // The leader's record in etcd may be missing or old, so only the handshake can tell whether a
+  // report would break the link.
+  const bool with_reports = peer_level_ >= kAgentReportsLevel && !Planted(Bug::kStandbyKeepsDemand);
   // Without a link, the frame has only requests that were abandoned already.
-  if (std::string frame = forwarder_.TakeFrame(); link_ != 0 && !frame.empty()) {
+  if (std::string frame = forwarder_.TakeFrame(with_reports); link_ != 0 && !frame.empty()) {
     peers_.Send(link_, std::move(frame));
   }
 }
@@ -143,7 +184,12 @@ void Router::Break(EngineOutput& output) {
 }
 
 void Router::OnFrame(std::uint64_t link, const std::string& frame, EngineOutput& output) {
-  if (link == link_ && !handshake_.TakeAnswer() && !forwarder_.OnFrame(frame, output).ok()) {
+  if (link != link_) {
+    return;
+  }
+  if (handshake_.TakeAnswer()) {
+    peer_level_ = LinkHandshake::LevelIn(frame);
+  } else if (!forwarder_.OnFrame(frame, output).ok()) {
     log::Error("cannot decode the leader's responses leader={}", address_);
     Break(output);
   }

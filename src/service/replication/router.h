@@ -31,6 +31,7 @@ class Router {
 
  private:
   std::optional<core::View> AnswerLocally(const core::Query& query, Source source);
+  void Forward(EngineInput&& input, Source source, EngineOutput& output);
   void Break(EngineOutput& output);
 
   Member& member_;
@@ -39,6 +40,8 @@ class Router {
   LinkHandshake handshake_;
   std::uint64_t link_ = 0;  // 0: none
   std::uint64_t next_link_ = 1;
+  // The highest feature level that the node at the other end supports, from the handshake.
+  std::uint32_t peer_level_ = 0;
   std::string address_;
 };
 

@@ -81,6 +81,7 @@ Outcome Quota::Run(Context& context, const Origin& from, const RenewQuota& comma
   }
   ExtendLeases(context, slot);
   QuotaRenewed renewed;
+  renewed.report = command.report;
   renewed.length = agent.lease_duration == Duration{} ? kLengthWithoutPools : agent.lease_duration;
   for (const std::uint64_t number : agent.pending_offers) {
     if (renewed.offers.size() == kOffersPerResponse) {

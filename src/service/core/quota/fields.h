@@ -178,8 +178,16 @@ void Show(S& s, const QuotaOffered& o) {
 }
 
 template <typename A>
+void Archive(A& a, UnavailablePool& p) {
+  a(p.pool, p.exists);
+}
+template <typename A>
 void Archive(A& a, QuotaRenewed& o) {
   a(o.length, o.offers);
+  // Earlier releases reject a longer outcome, and never send a report.
+  if (A::kReading || !o.unavailable.empty()) {
+    a.Later(o.unavailable);
+  }
 }
 template <typename S>
 void Show(S& s, const QuotaRenewed& o) {

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "service/core/checks.h"
+#include "service/core/quota/agent_report.h"
 #include "service/core/quota/limits.h"
 
 namespace holdfast::core {
@@ -117,6 +118,19 @@ Status Check(const RenewQuota& command) {
     }
   }
   return {};
+}
+
+Status Check(const AgentReport& report) {
+  for (const DemandReport& demand : report.demand) {
+    const MilliTokens largest =
+        std::max({demand.rate, demand.peak, demand.largest_cost, demand.balance, demand.refused});
+    if (Status valid = First(
+            {ValidateResource(demand.pool), CheckRange(largest, 0, kMilliTokensMax, "demand")});
+        !valid.ok()) {
+      return valid;
+    }
+  }
+  return First({CheckName(report.agent, "agent"), CheckName(report.region, "region")});
 }
 
 Status Check(const LeaveQuota& command) {

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -18,6 +19,8 @@
 #include "service/core/terms.h"
 
 namespace holdfast::core {
+
+struct AgentReport;  // See agent_report.h.
 
 struct PoolRegion {
   std::string name;
@@ -104,6 +107,8 @@ struct RenewQuota {
   // Marks the incarnation's first renewal, which ends older incarnations (Q7).
   bool first = false;
   std::vector<QuotaReceipt> receipts;
+  // It is not written to the log, so only the leader's own copy of a batch has it.
+  std::shared_ptr<const AgentReport> report = nullptr;
 
   const std::string* Subject() const { return nullptr; }
 };
@@ -148,10 +153,20 @@ struct QuotaOffered {
   bool Succeeded() const { return true; }
 };
 
+// A pool that an agent has asked for and cannot lease.
+struct UnavailablePool {
+  std::string pool;
+  bool exists = false;  // If it does, it does not list the agent's region.
+};
+
 struct QuotaRenewed {
   // The lease duration, counted from when the agent first sent this renewal.
   Duration length{};
   std::vector<QuotaOffer> offers;  // The pending offers, at most kOffersPerResponse.
+  // The renewal's report, which the core only passes on to the coordinator. It is not encoded.
+  std::shared_ptr<const AgentReport> report = nullptr;
+  // The leader's server adds these for a standby that has sent a report.
+  std::vector<UnavailablePool> unavailable = {};
 
   bool Succeeded() const { return true; }
 };
