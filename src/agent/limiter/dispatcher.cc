@@ -74,7 +74,10 @@ void Dispatcher::KeepPools(std::vector<std::string> pools) {
 }
 
 void Dispatcher::SetRenewalsFailing(bool failing) {
-  Post([this, failing](BootTime /*now*/) { waiting_.SetRenewalsFailing(failing); });
+  Post([this, failing](BootTime /*now*/) {
+    renewals_failing_ = failing;
+    waiting_.SetRenewalsFailing(failing);
+  });
 }
 
 void Dispatcher::Call(client::RawRequest request, client::Repeat repeat, Duration timeout,
@@ -211,7 +214,9 @@ void Dispatcher::RequestLeases(std::vector<WaitingRequests::LeaseRequest> reques
 void Dispatcher::OnLeaseSettled(const std::string& pool, BootTime now) {
   waiting_.OnLeaseSettled(pool);
   // A pool that others have leased entirely gives this agent nothing, but must not keep it unready.
-  kept_.OnLeaseSettled(pool, /*is_answered=*/now < leases_->validity().LeasesUntil());
+  // A valid lease alone proves nothing, because its renewal may be older than this request.
+  kept_.OnLeaseSettled(
+      pool, /*is_answered=*/!renewals_failing_ && now < leases_->validity().LeasesUntil());
 }
 
 void Dispatcher::OnReply(client::AttemptId attempt, const client::Reply& reply, BootTime now) {

@@ -86,6 +86,7 @@ class Dispatcher final : public client::Machine {
   // These belong to the runner's thread.
   WaitingRequests waiting_;
   KeptPools kept_;
+  bool renewals_failing_ = false;
   std::map<client::AttemptId, SentTake> sent_;
   BootTime next_maintenance_at_{};
   BootTime next_shadow_lookups_at_{};
