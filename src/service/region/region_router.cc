@@ -264,8 +264,13 @@ void RegionRouter::RouteDomainRequest(EngineInput&& input, Source source, std::s
     command->domain_epoch = home->epoch;
   }
   if (home->region != domains().region()) {
-    return source == Source::kClient
-               ? ForwardToRegion(std::move(input), home->region, home)
+    if (source == Source::kClient) {
+      return ForwardToRegion(std::move(input), home->region, home);
+    }
+    // A standby may have missed that the domain has come here, and the other region would keep its
+    // link to this node. So the leader decides.
+    return member_.RouteOf() != engine::Route::kHere
+               ? router_.Take(std::move(input), source, pending_output_)
                : Refuse(input, NotServedError(home->domain, ErrorCode::kUnavailable, kNothingDone));
   }
   if (CommandIn<core::ChangeNamespace>(input.proposal.request) != nullptr) {
@@ -291,9 +296,12 @@ void RegionRouter::RouteDomainRequest(EngineInput&& input, Source source, std::s
 
 // The leader may know a domain that a standby does not know yet, so a standby forwards. A region
 // that has not joined cannot tell whether the domain exists, so its refusal can be retried.
+//
+// So can that of a request from another region, which knows the domain. The leader would take it
+// for a client's, so a standby refuses it itself, unless its log has stalled and may never tell it.
 void RegionRouter::RouteUnknownDomainRequest(EngineInput&& input, Source source,
                                              const std::string& domain) {
-  if (member_.RouteOf() != engine::Route::kHere) {
+  if (member_.RouteOf() != engine::Route::kHere && (source != Source::kOtherRegion || stalled_)) {
     return router_.Take(std::move(input), source, pending_output_);
   }
   const auto* change = CommandIn<core::ChangeNamespace>(input.proposal.request);

@@ -1,0 +1,111 @@
+// Tests callers that reach a standby and not the leader: quota agents, and other regions.
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <gtest/gtest.h>
+
+#include "service/quota/coordinator.h"
+#include "tests/cluster/cluster_steps.h"
+#include "tests/cluster/region_fixture.h"
+
+namespace holdfast::sim {
+namespace {
+
+engine::Reply CallNode(Cluster& cluster, int node, EngineRequest request,
+                       engine::Source source = engine::Source::kClient) {
+  std::optional<engine::Reply> reply;
+  const auto keep = [&](engine::Reply&& any) { reply = std::move(any); };
+  cluster.Serve(node, std::move(request), keep, source);
+  EXPECT_TRUE(cluster.RunUntil([&] { return reply.has_value(); }, Seconds(5)));
+  return reply.has_value() ? std::move(*reply) : engine::Reply{};
+}
+
+// Node 0 leads, and node 1 is a standby of this release.
+class QuotaAtStandby : public testing::Test {
+ protected:
+  void StartWithLeaderOfLevel(std::uint32_t level) {
+    cluster.first_feature_level = core::QuotaMessages::kFirstLevel;
+    cluster.options.feature_level_max = level;
+    engine::StartAll(cluster, 1);
+    cluster.options.feature_level_max = core::kFeatureLevelMax;
+    cluster.Start(1);
+    core::PoolSpec spec;
+    spec.limit = {10 * kOneToken, 10 * kOneToken};
+    spec.regions = {{"eu", 1, {}}};
+    CallNode(cluster, 0, core::Command{"admin", "default", core::SetPool{"api", spec}});
+    cluster.RunFor(Seconds(2));
+    cluster.on_leader_applied = [this](int, const core::Batch&, const core::Applied& applied) {
+      for (const auto& report : quota::FindReports(applied)) {
+        reported_pools.push_back(report->demand.at(0).pool);
+      }
+    };
+  }
+
+  // Returns the error message, or "renewed".
+  std::string RenewAtStandby(const std::string& pool) {
+    core::RenewQuota renew{"agent", "eu", 1, true, {}};
+    renew.report = std::make_shared<const core::AgentReport>(
+        core::AgentReport{"default", "agent", "eu", {{.pool = pool, .rate = kOneToken}}});
+    engine::Reply reply = CallNode(cluster, 1, core::Command{"p", "default", renew});
+    const auto* error = std::get_if<Error>(&reply.answer);
+    return error != nullptr                                          ? error->message
+           : region::OutcomeIn<core::QuotaRenewed>(reply) != nullptr ? "renewed"
+                                                                     : "refused";
+  }
+
+  Cluster cluster{1, 2};
+  std::vector<std::string> reported_pools;
+};
+
+TEST_F(QuotaAtStandby, TheFirstRequestOfALinkCarriesItsReportAtAnyLevelOfTheLog) {
+  StartWithLeaderOfLevel(core::kFeatureLevelMax);
+  EXPECT_EQ(RenewAtStandby("api"), "renewed");
+  EXPECT_EQ(reported_pools, std::vector<std::string>{"api"});
+  EXPECT_EQ(cluster.violation(), "");
+}
+
+TEST_F(QuotaAtStandby, AnOlderLeaderGetsNoReportAndOnlyAgentsWithoutALeaseAreSentAway) {
+  StartWithLeaderOfLevel(5);
+  EXPECT_EQ(RenewAtStandby("missing"), "renewed");
+  EXPECT_NE(RenewAtStandby("api").find("upgrade the leader"), std::string::npos);
+
+  const core::OfferQuota offer{"api", {{"agent", {kOneToken, kOneToken}, 0}}};
+  CallNode(cluster, 0, core::Command{"", "default", offer});
+  cluster.RunFor(Seconds(1));
+  EXPECT_EQ(RenewAtStandby("api"), "renewed");
+  EXPECT_TRUE(reported_pools.empty());
+  EXPECT_EQ(cluster.violation(), "");
+}
+
+using RegionAtStandby = RegionsTest;
+
+TEST_F(RegionAtStandby, AnUnknownDomainCanBeRetriedAtEveryNode) {
+  StartRegions();
+  for (int node = 0; node < sim().region(kB).size(); ++node) {
+    EXPECT_EQ(engine::ErrorOf(CallNode(sim().region(kB), node, Lock("new.fenced"),
+                                       engine::Source::kOtherRegion)),
+              ErrorCode::kUnavailable);
+  }
+}
+
+TEST_F(RegionAtStandby, AStandbyThatHasMissedAMoveForwardsToItsLeader) {
+  StartRegions();
+  Cluster& cluster = sim().region(kB);
+  const int leader = cluster.Leader();
+  const int standby = 1 - leader;
+  cluster.CutOff(standby, kForEver);
+  ASSERT_EQ(Steer(kA, SteerCommand(SteerVerb::kMove, "eu", "b")).result, SteerResult::kDone);
+  TimeUntilServedBy("eu", kB);
+  ASSERT_EQ(cluster.member(standby).machine().domains().topology().FindDomain("eu")->owner, "a");
+
+  core::Command acquire = Lock("eu.fenced");
+  acquire.domain_epoch = sim().ServedEpoch(kB, "eu");
+  engine::Reply reply = CallNode(cluster, standby, acquire, engine::Source::kOtherRegion);
+  EXPECT_NE(region::OutcomeIn<core::Granted>(reply), nullptr);
+}
+
+}  // namespace
+}  // namespace holdfast::sim
