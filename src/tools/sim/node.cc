@@ -169,6 +169,9 @@ void Node::OnApplied(const core::Batch& batch, const core::Applied& applied,
                      std::vector<core::Event>& events) {
   append_in_flight = append_in_flight && role_ != engine::Role::kLeading;
   cluster.Applied(batch, applied, member->machine());
+  if (member->role() == engine::Role::kLeading && cluster.on_leader_applied) {
+    cluster.on_leader_applied(number, batch, applied);
+  }
   if (watches) {
     watches->Publish(batch.index, batch.wall, events);
   }

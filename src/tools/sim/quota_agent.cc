@@ -2,6 +2,7 @@
 #include "tools/sim/quota_agent.h"
 
 #include <algorithm>
+#include <memory>
 #include <utility>
 #include <variant>
 
@@ -89,6 +90,9 @@ void QuotaAgent::Spend() {
 // Stays with one node as long as it responds.
 int QuotaAgent::NextNode() {
   node_ = awaits_response_ ? (node_ + 1) % site_.size() : node_;
+  if (leader_to_avoid && node_ == leader_to_avoid()) {
+    node_ = (node_ + 1) % site_.size();
+  }
   awaits_response_ = true;
   return node_;
 }
@@ -98,6 +102,11 @@ void QuotaAgent::Renew(const bucket::RenewRequest& renew) {
   for (const bucket::Acknowledgement& receipt : renew.acknowledged) {
     command.receipts.push_back({receipt.pool, receipt.epoch, receipt.cut});
   }
+  core::AgentReport report{"default", options_.id, options_.region, {}};
+  for (const bucket::Demand& demand : renew.demand) {
+    report.demand.push_back(quota_sim::ReportOf(demand, 0));
+  }
+  command.report = std::make_shared<const core::AgentReport>(std::move(report));
   SendCommand(NextNode(), core::Command{name_, "default", std::move(command)},
               [this, renew](const engine::Reply& reply) { OnRenewal(renew, reply); });
 }
@@ -116,11 +125,6 @@ void QuotaAgent::OnRenewal(const bucket::RenewRequest& renew, const engine::Repl
     for (const core::QuotaOffer& offer : renewed->offers) {
       response.offers.push_back(quota_sim::OfferOf(offer));
     }
-    std::vector<quota::DemandReport> reports;
-    for (const bucket::Demand& demand : renew.demand) {
-      reports.push_back(quota_sim::ReportOf(demand, 0));
-    }
-    on_reported(options_, reports);
   } else {
     response.expired = true;
   }

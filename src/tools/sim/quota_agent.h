@@ -11,7 +11,6 @@
 #include "client/bucket/lease_manager.h"
 #include "common/base/clock.h"
 #include "service/core/command.h"
-#include "service/quota/coordinator.h"
 #include "tools/sim/client.h"
 
 namespace holdfast::sim {
@@ -31,14 +30,14 @@ class QuotaAgent final : public Client {
   bool Idle() const override { return ended_; }
   std::string Describe() const override;
 
+  const std::string& id() const { return options_.id; }
   // Sets the requests per second. Each costs one token.
   void SetDemand(std::uint64_t requests) { demand_ = requests; }
 
   // Called for each admitted request.
   std::function<void(const std::string& pool, MilliTokens cost)> on_admitted;
-  // Called with the demand of each successful renewal.
-  std::function<void(const Options& agent, const std::vector<quota::DemandReport>& demand)>
-      on_reported;
+  // If this is set, the agent stays at standbys: it never uses the node that this returns.
+  std::function<int()> leader_to_avoid;
 
  private:
   class AgentClock final : public Clock {

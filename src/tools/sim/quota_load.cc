@@ -3,6 +3,7 @@
 #include "tools/sim/quota_load.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 #include <variant>
 
@@ -35,14 +36,12 @@ QuotaLoad::QuotaLoad(Site& site, const Dice& dice, Reserve reserve)
         site, log_, QuotaAgent::Options{id, region, {"strict", "reserved"}},
         dice.Split(agents_.size() + 1)));
     agents_.back()->SetDemand(dice_.Below(kDemand));
-    agents_.back()->on_admitted = [this](const std::string& pool, MilliTokens cost) {
-      Admit(pool, cost);
-    };
-    agents_.back()->on_reported = [this](const QuotaAgent::Options& agent,
-                                         const std::vector<quota::DemandReport>& demand) {
-      coordinator_.RecordDemand("default", agent.id, agent.region, demand, now_);
-    };
+    agents_.back()->on_admitted = std::bind_front(&QuotaLoad::Admit, this, id);
+    if (dice.Split(10 + agents_.size()).OneIn(2)) {
+      agents_.back()->leader_to_avoid = [this] { return leader_; };
+    }
   }
+  site.on_leader_applied = std::bind_front(&QuotaLoad::OnLeaderApplied, this);
 }
 
 std::vector<Client*> QuotaLoad::clients() {
@@ -61,31 +60,40 @@ core::PoolSpec QuotaLoad::AnySpec() {
   return spec;
 }
 
-void QuotaLoad::SubmitAsAdmin(const core::CommandBody& body) {
-  site_.Serve(node_, core::Command{"admin", "default", body}, [](engine::Reply&& /*reply*/) {});
+void QuotaLoad::SubmitAsAdmin(int node, const core::CommandBody& body) {
+  site_.Serve(node, core::Command{"admin", "default", body}, [](engine::Reply&& /*reply*/) {});
 }
 
 void QuotaLoad::Prepare() {
   while (!prepared_) {
-    for (node_ = site_.size() - 1; node_ >= 0; --node_) {
-      SubmitAsAdmin(core::SetFeatureLevel{core::QuotaMessages::kFirstLevel});
-      SubmitAsAdmin(core::SetPool{"strict", pools_["strict"].spec});
+    for (int node = site_.size() - 1; node >= 0; --node) {
+      SubmitAsAdmin(node, core::SetFeatureLevel{core::QuotaMessages::kFirstLevel});
+      SubmitAsAdmin(node, core::SetPool{"strict", pools_["strict"].spec});
     }
-    node_ = 0;
     site_.RunFor(Millis(500));
   }
   UpdatePools();
   Coordinate();
 }
 
-void QuotaLoad::OnApplied(const core::Batch& batch, const core::Applied& applied) {
-  now_ = batch.time;
-  if (std::exchange(epoch_, batch.epoch) != batch.epoch) {
-    coordinator_ = quota::Coordinator();  // A new leader knows no demand.
+// This and Coordinate() do what quota::CoordinatorThread does in a server.
+void QuotaLoad::OnLeaderApplied(int node, const core::Batch& batch, const core::Applied& applied) {
+  leader_ = node;
+  NodeCoordinator& own = coordinators_[node];
+  own.now = batch.time;
+  if (std::exchange(own.epoch, batch.epoch) != batch.epoch) {
+    own.coordinator = quota::Coordinator();  // A new leader knows no demand.
   }
   for (const quota::PoolChange& change : quota::FindPoolChanges(batch, applied)) {
-    coordinator_.OnPoolChange(change);
+    own.coordinator.OnPoolChange(change);
   }
+  for (const auto& report : quota::FindReports(applied)) {
+    own.coordinator.RecordDemand(report->name_space, report->agent, report->region, report->demand,
+                                 own.now);
+  }
+}
+
+void QuotaLoad::OnApplied(const core::Batch& batch, const core::Applied& applied) {
   for (std::size_t i = 0; i < batch.commands.size(); ++i) {
     const auto* set = std::get_if<core::SetPool>(&batch.commands[i].body);
     const auto* outcome = std::get_if<core::PoolSet>(&applied.outcomes[i]);
@@ -107,7 +115,7 @@ void QuotaLoad::OnPoolSet(Pool& pool, const QuotaSize& in_force) {
 }
 
 void QuotaLoad::OnStateLost() {
-  epoch_ = 0;
+  coordinators_.clear();
   site_.Count(kRestoredLimit);
   for (auto& [name, pool] : pools_) {
     pool.awaits_offer = true;
@@ -124,24 +132,24 @@ void QuotaLoad::UpdatePools() {
           name == "reserved" && reserve_ != Reserve::kNever ? pool.spec.limit.burst / 10 : 0;
       site_.Count("quota changed");
     }
-    if (site_.IsUp(node_) && !site_.IsPaused(node_)) {
-      SubmitAsAdmin(core::SetPool{name, pool.spec});
+    if (site_.IsUp(leader_) && !site_.IsPaused(leader_)) {
+      SubmitAsAdmin(leader_, core::SetPool{name, pool.spec});
     }
   }
   site_.scheduler().In(kSetEach, [this] { UpdatePools(); });
 }
 
-// Does what quota::CoordinatorThread does in a server. Only the leader accepts offers.
 void QuotaLoad::Coordinate() {
-  for (int node = 0; node < site_.size(); ++node) {
+  for (auto& [node, own] : coordinators_) {
     if (!site_.IsUp(node) || site_.IsPaused(node)) {
       continue;
     }
-    for (const core::DescribePool& query : coordinator_.TakePoolQueries(kQueriesPerRound)) {
-      site_.Serve(node, core::Query(query), [this, node](engine::Reply&& reply) {
+    for (const core::DescribePool& query : own.coordinator.TakePoolQueries(kQueriesPerRound)) {
+      site_.Serve(node, core::Query(query), [this, at = node, query](engine::Reply&& reply) {
         if (const auto* view = std::get_if<core::View>(&reply.answer)) {
-          node_ = node;
-          Decide(std::get<core::PoolView>(*view));
+          Decide(at, std::get<core::PoolView>(*view));
+        } else {
+          coordinators_[at].coordinator.OnQueryFailed(query);
         }
       });
     }
@@ -149,16 +157,16 @@ void QuotaLoad::Coordinate() {
   site_.scheduler().In(kDecideEach, [this] { Coordinate(); });
 }
 
-void QuotaLoad::Decide(const core::PoolView& pool) {
-  const auto offer = coordinator_.DecideOffers("default", pool, now_);
-  for (int node = 0; offer.has_value() && node < site_.size(); ++node) {
-    if (site_.IsUp(node) && !site_.IsPaused(node)) {
-      site_.Serve(node, core::Command{"", "default", *offer}, [](engine::Reply&& /*reply*/) {});
-    }
+// The offer has no effect unless the node still leads.
+void QuotaLoad::Decide(int node, const core::PoolView& pool) {
+  NodeCoordinator& own = coordinators_[node];
+  if (const auto offer = own.coordinator.DecideOffers("default", pool, own.now)) {
+    site_.Serve(node, core::Command{"", "default", *offer}, [](engine::Reply&& /*reply*/) {});
   }
 }
 
-void QuotaLoad::Admit(const std::string& pool, MilliTokens cost) {
+void QuotaLoad::Admit(const std::string& agent, const std::string& pool, MilliTokens cost) {
+  pools_[pool].admitting_agents.insert(agent);
   if (!pools_[pool].checker.Admit(site_.now(), cost)) {
     site_.Violated(fmt::format("I11: all agents together admit more of {} than R t + B", pool));
   }
@@ -166,14 +174,20 @@ void QuotaLoad::Admit(const std::string& pool, MilliTokens cost) {
 
 void QuotaLoad::CheckAtEnd() {
   ending_ = true;
-  const Pool& pool = pools_["strict"];
+  Pool& pool = pools_["strict"];
   for (const auto& agent : agents_) {
     agent->SetDemand(4 * kDemand);
     agent->Start();
   }
   site_.RunFor(kLastRun - kMeasured);
   const std::uint64_t before = pool.checker.admitted();
+  pool.admitting_agents.clear();
   site_.RunFor(kMeasured);
+  for (const auto& agent : agents_) {
+    if (!pool.admitting_agents.contains(agent->id())) {
+      site_.Violated(fmt::format("liveness: the agent {} has demand but no lease", agent->id()));
+    }
+  }
   const std::uint64_t admitted = pool.checker.admitted() - before;
   const std::uint64_t allowed =
       pool.spec.limit.rate * static_cast<std::uint64_t>(kMeasured / Seconds(1));

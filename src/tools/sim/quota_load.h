@@ -1,10 +1,11 @@
 // The quota workload of the cluster simulator. Agents in three regions spend two pools whose limits
-// change, and a coordinator moves their shares. Everything that they admit is checked against the
-// limit R t + B (I11).
+// change, and the leader's coordinator moves their shares. Some agents stay at standbys. Everything
+// that they admit is checked against the limit R t + B (I11).
 #pragma once
 
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -27,27 +28,37 @@ class QuotaLoad final : public Load {
   void Prepare() override;
   void OnApplied(const core::Batch& batch, const core::Applied& applied) override;
   void OnStateLost() override;
-  // Checks liveness: agents with excess demand must get at least 90 % of the rate.
+  // Checks liveness: with excess demand, every agent must get a lease, and all together at least
+  // 90 % of the rate.
   void CheckAtEnd() override;
 
  private:
   struct Pool {
     core::PoolSpec spec;
     QuotaLimitChecker checker;
+    std::set<std::string> admitting_agents;
     QuotaSize largest;  // The largest limit that has ever been in force.
     // After a restore, agents may spend lost leases while the pool has a size from the backup. The
     // largest size applies until the pool has been leased and set again.
     bool awaits_offer = false;
   };
 
-  void SubmitAsAdmin(const core::CommandBody& body);
+  // The coordinator of one node. It learns only from the batches that this node commits.
+  struct NodeCoordinator {
+    quota::Coordinator coordinator;
+    std::uint64_t epoch = 0;
+    Timestamp now{};
+  };
+
+  void OnLeaderApplied(int node, const core::Batch& batch, const core::Applied& applied);
+  void SubmitAsAdmin(int node, const core::CommandBody& body);
   // Sets the pools periodically, sometimes to a new size. Each outcome reports the limit in force.
   void UpdatePools();
   void Coordinate();
-  void Decide(const core::PoolView& pool);
+  void Decide(int node, const core::PoolView& pool);
   core::PoolSpec AnySpec();
   void OnPoolSet(Pool& pool, const QuotaSize& in_force);
-  void Admit(const std::string& pool, MilliTokens cost);
+  void Admit(const std::string& agent, const std::string& pool, MilliTokens cost);
 
   Site& site_;
   Dice dice_;
@@ -55,10 +66,8 @@ class QuotaLoad final : public Load {
   ClientLog log_;  // Client needs a log, but quota agents record nothing in it.
   std::vector<std::unique_ptr<QuotaAgent>> agents_;
   std::map<std::string, Pool> pools_;
-  quota::Coordinator coordinator_;  // Stands for the leader's coordinator.
-  std::uint64_t epoch_ = 0;
-  Timestamp now_{};
-  int node_ = 0;  // The node that responded last.
+  std::map<int, NodeCoordinator> coordinators_;  // Keyed by node.
+  int leader_ = 0;                               // The node that has committed a batch last.
   bool prepared_ = false;
   bool ending_ = false;  // The limits no longer change.
 };

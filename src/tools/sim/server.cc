@@ -272,6 +272,9 @@ void Server::Append() {
   if (replica_->trace() != engine_->machine().trace()) {
     Violated(fmt::format("I10: the replica differs at entry {}", replica_index_));
   }
+  if (on_leader_applied) {
+    on_leader_applied(0, engine_->last_batch(), engine_->last_applied());
+  }
   engine_->Answer(output_);
   engine_->AnswerSealedReads(Now(), output_);
   Deliver();
