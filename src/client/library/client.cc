@@ -378,7 +378,11 @@ Result<bool> Client::StepDown() {
 }
 
 Result<bool> Client::StepDownWithReason(const std::string& reason) {
-  return impl_->Ask<bool>(Repeat::kOnce, EncodeStepDown(reason), DecodeStepDown);
+  return StepDownInEpoch(0, reason);
+}
+
+Result<bool> Client::StepDownInEpoch(std::uint64_t epoch, const std::string& reason) {
+  return impl_->Ask<bool>(Repeat::kOnce, EncodeStepDown(epoch, reason), DecodeStepDown);
 }
 
 Result<CallerInfo> Client::WhoAmI() {

@@ -350,8 +350,9 @@ RawRequest EncodeRemoveNode(const std::string& name) {
   return Raw("/holdfast.v1.Admin/RemoveNode", request);
 }
 
-RawRequest EncodeStepDown(const std::string& reason) {
+RawRequest EncodeStepDown(std::uint64_t epoch, const std::string& reason) {
   v1::StepDownRequest request;
+  request.set_epoch(epoch);
   request.set_reason(reason);
   return Raw("/holdfast.v1.Admin/StepDown", request);
 }

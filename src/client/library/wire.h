@@ -38,7 +38,7 @@ RawRequest EncodeDeleteNamespace(const std::string& name);
 RawRequest EncodeListNamespaces();
 RawRequest EncodeSetFeatureLevel(std::uint32_t level);
 RawRequest EncodeGetStatus();
-RawRequest EncodeStepDown(const std::string& reason);
+RawRequest EncodeStepDown(std::uint64_t epoch, const std::string& reason);
 RawRequest EncodeRemoveNode(const std::string& name);
 RawRequest EncodeListHotResources(const std::string& name_space, std::uint32_t limit);
 RawRequest EncodeSetPool(const std::string& namespace_name, const std::string& pool,

@@ -209,9 +209,9 @@ int ShowStatus(const Invocation& invocation) {
   });
 }
 
-int StepDown(const Invocation& invocation, const std::string& reason) {
+int StepDown(const Invocation& invocation, std::uint64_t epoch, const std::string& reason) {
   return WithClient(invocation, [&](client::Client& client) {
-    const auto result = client.StepDownWithReason(reason);
+    const auto result = client.StepDownInEpoch(epoch, reason);
     if (!result.ok()) {
       return Fail(invocation, result.error());
     }
@@ -222,14 +222,18 @@ int StepDown(const Invocation& invocation, const std::string& reason) {
 
 void AddStepDown(CommandLine& line) {
   auto reason = std::make_shared<std::string>();
+  auto epoch = std::make_shared<std::optional<std::uint64_t>>();
   line.OnService("step-down", "Servers and agents",
                  "Hand a cluster's leadership over to another node. Set --endpoints to the current "
                  "leader. It commits its queued requests, and another node takes over immediately. "
-                 "Any other node responds that it is not the leader.")
+                 "Any other node responds that it is not the leader, unless you pass --epoch.")
       .Text("--reason", *reason, "Why; it goes into the audit log and `holdfast node history`")
+      .Number("--epoch", *epoch, "Ask the leader of this epoch, through any node")
       .Example("holdfast step-down --endpoints NODE:7420")
       .Exits({kNotAcquired})
-      .Run([reason](const Invocation& invocation) { return StepDown(invocation, *reason); });
+      .Run([epoch, reason](const Invocation& invocation) {
+        return StepDown(invocation, epoch->value_or(0), *reason);
+      });
 }
 
 void AddStatus(CommandLine& line) {

@@ -36,16 +36,20 @@ Result<EngineRequest> ReadListen(v1::ListenRequest& request);
 void Prepare(const Surroundings& server, const Caller& caller, const v1::SetPoolRequest& request,
              EngineRequest& engine_request);
 
-// If the reply describes pools to a standby, this adds the demand that only the leader knows.
-void AddPoolUsage(quota::CoordinatorThread& coordinator, engine::Reply& reply);
+// Attaches the renewal's demand, for the pools that the caller may lease.
+void Prepare(const Surroundings& server, const Caller& caller, const v1::RenewQuotaRequest& request,
+             EngineRequest& engine_request);
+
+// Adds to a reply for a standby what only the leader's coordinator knows: the demand for pools, and
+// the pools that an agent cannot lease.
+void CompleteForStandby(quota::CoordinatorThread& coordinator, engine::Reply& reply);
 
 // These add the agents' latest demand reports to the response.
 void Complete(const Surroundings& server, const Caller& caller,
               const v1::DescribePoolRequest& request, v1::PoolDescription& response);
 void Complete(const Surroundings& server, const Caller& caller, const v1::ListPoolsRequest& request,
               v1::ListPoolsResponse& response);
-// Passes the renewal's demand to the coordinator, for the pools that the caller may lease, and adds
-// the unavailable pools to the response.
+// Adds the pools that are unavailable or forbidden to the response.
 void Complete(const Surroundings& server, const Caller& caller,
               const v1::RenewQuotaRequest& request, v1::RenewQuotaResponse& response);
 

@@ -188,8 +188,9 @@ Status Server::StartRunner() {
     runner_ = std::move(*runner);
     return {};
   }
-  Result<Node> node = StartNode(*files_, queue_, clock_, config_, RunnerOptionsOf(config_).engine,
-                                [this](engine::Reply& reply) { api::AddPoolUsage(quota_, reply); });
+  Result<Node> node =
+      StartNode(*files_, queue_, clock_, config_, RunnerOptionsOf(config_).engine,
+                [this](engine::Reply& reply) { api::CompleteForStandby(quota_, reply); });
   if (!node.ok()) {
     return node.error();
   }

@@ -50,6 +50,7 @@ inline const std::vector<PlantedBug>& PlantedBugs() {
       {"quota-change-refills", Bug::kChangeRefillsPool},
       {"quota-forgotten-at-failover", Bug::kForgetsLeasesAtFailover},
       {"quota-stale-leave", Bug::kStaleLeaveAccepted},
+      {"standby-keeps-demand", Bug::kStandbyKeepsDemand},
       {"key-guard-ignored", Bug::kKeyGuardIgnored},
       {"key-change-decided-twice", Bug::kKeyChangeDecidedTwice},
       {"stale-read-confirms-holder", Bug::kStaleReadConfirmsHolder},

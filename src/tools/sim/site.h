@@ -108,6 +108,8 @@ class Site {
 
   // Runs when a batch is applied for the first time, by whichever node.
   std::function<void(const core::Batch&, const core::Applied&)> on_applied;
+  // Runs when a leader applies a batch of its own, which also has what is not written to the log.
+  std::function<void(int node, const core::Batch&, const core::Applied&)> on_leader_applied;
 
  protected:
   // A batch of the log, in its order, each once.

@@ -153,6 +153,8 @@ class HOLDFAST_API Client {
   Result<bool> StepDown();
   // The same, with a reason for the audit log and the history of leader changes.
   Result<bool> StepDownWithReason(const std::string& reason);
+  // Any node passes this on to the leader, which steps down only if it leads in `epoch`.
+  Result<bool> StepDownInEpoch(std::uint64_t epoch, const std::string& reason);
   // Forgets a node of a replicated cluster that is gone for good: the log no longer waits for it.
   // The text says why not; empty: it was done.
   Result<std::string> RemoveNode(const std::string& name);
