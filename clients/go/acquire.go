@@ -17,6 +17,9 @@ const (
 	defaultTTL     = 30 * time.Second
 )
 
+// requeuePause limits the rate of new requests if each of them loses its place at once.
+const requeuePause = 50 * time.Millisecond
+
 // acquire obtains a lock or a leadership.
 func (c *Client) acquire(ctx context.Context, name string, o options) (lock *Lock, err *Error) {
 	if err := o.check(c); err != nil {
@@ -55,7 +58,7 @@ func sessionEndedError(ended *Error) *Error {
 }
 
 // acquireInRounds sends one request after another, each with its own ID. It needs more than one
-// only if the caller waits for longer than the namespace allows, or has set no limit at all.
+// only if the waiter loses its place, waits for longer than the namespace allows, or has no limit.
 func (c *Client) acquireInRounds(ctx context.Context, name string, o options) (*Lock, *Error) {
 	start := c.now()
 	connectBy := start + c.timeout
@@ -85,18 +88,30 @@ func (c *Client) acquireInRounds(ctx context.Context, name string, o options) (*
 			if err.Code == codeWaitTimeout {
 				continue
 			}
+		case o.hasLostItsPlace(err) && c.now()-start < o.maxWait-requeuePause:
+			failures = 0
 		case o.maxWait == never && o.outlasts(err, connectBy == 0):
 			connectBy = 0
 		default:
 			return nil, err
 		}
 		failures++
-		pause := longer(backoff(failures, 50*time.Millisecond, time.Second), shorter(err.RetryAfter, time.Second))
+		pause := longer(backoff(failures, requeuePause, time.Second), shorter(err.RetryAfter, time.Second))
 		sleep(ctx, shorter(pause, left))
 		if o.session != nil {
 			o.session.awaitCleanup(ctx, name)
 		}
 	}
+}
+
+// hasLostItsPlace reports whether a request has failed only because its client was out of touch with
+// the service (rule C19). Below feature level 6, a dropped waiter gets no cause. A session that the
+// request did not name is that of an agent.
+func (o options) hasLostItsPlace(err *Error) bool {
+	if !err.refusal || err.Cause == "CANCELLED" || err.Cause == "BROKEN" || err.Cause == "REVOKING" {
+		return false
+	}
+	return err.Code == codeCancelled || err.Code == codeEnded || err.Code == codeSessionEnded && o.session == nil
 }
 
 // outlasts reports whether a caller without a time limit should try again after err.
@@ -106,7 +121,9 @@ func (o options) outlasts(err *Error, hasArrived bool) bool {
 		return err.transient() && (hasArrived || isCampaign)
 	}
 	switch err.Code {
-	case codeCancelled, codeEnded, codeGrantsBlocked:
+	case codeCancelled, codeEnded:
+		return isCampaign || err.Cause != "CANCELLED"
+	case codeGrantsBlocked:
 		return true
 	case codeQueueFull, codeTenantLimit, codeStateFull:
 		// These limits shed load, so the caller of a plain lock has to see them.

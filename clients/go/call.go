@@ -173,7 +173,11 @@ func (c *Client) attempt(ctx context.Context, call *call) *Error {
 	if r.token, err = c.tokens.get(attemptCtx); err != nil {
 		return err
 	}
-	response, ioErr := c.transport.exchange(attemptCtx, r)
+	exchange := c.transport.exchange
+	if call.wait > 0 && len(c.endpoints.all) == 1 && !r.endpoint.isSocket() {
+		exchange = c.exchangeWithResends
+	}
+	response, ioErr := exchange(attemptCtx, r)
 	if ioErr != nil {
 		err = transportError(r, ioErr)
 	} else {
@@ -189,13 +193,21 @@ func (c *Client) attempt(ctx context.Context, call *call) *Error {
 		err = contextError(ctx)
 	}
 	if err != nil && err.transient() {
-		c.endpoints.markFailed(r.endpoint, c.now())
+		c.recordFailure(r, err)
 	}
 	if ioErr == nil {
 		c.recordRouting(response.header)
 	}
 	c.hooks.reportAttempt(call.operation, r.endpoint, err, c.now()-sent)
 	return err
+}
+
+// recordFailure moves later attempts to the next endpoint, and to new connections (rule C13).
+func (c *Client) recordFailure(r *request, err *Error) {
+	c.endpoints.markFailed(r.endpoint, c.now())
+	if err.Code != codeOverloaded {
+		c.transport.retire(r)
+	}
 }
 
 func (c *Client) recordRouting(header http.Header) {

@@ -9,6 +9,7 @@ import (
 	"math"
 	"net/http"
 	"os"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -193,6 +194,59 @@ func TestWaiterLeavesAServerThatHangs(t *testing.T) {
 	client.probes.interval = 100 * time.Millisecond
 	mustLock(t, client, "job")
 	equal(t, fmt.Sprint(healthy.await("locks/acquire", 1).fields), fmt.Sprint(hanging.await("locks/acquire", 1).fields))
+}
+
+func TestFailureRetiresAllConnections(t *testing.T) {
+	for _, failure := range []func(*exchange){unavailable, func(e *exchange) { e.fail(502, "<html>") }} {
+		m := newMock(t)
+		proceed := make(chan struct{})
+		free := replying(`{"resource": "job", "state": "FREE"}`)
+		held := func(e *exchange) { <-proceed; free(e) }
+		m.on("locks/describe", held, held, failure, free)
+		client := m.client(Config{})
+		results := make(chan error)
+		for i := 0; i < 2; i++ {
+			go func() { results <- describe(client) }()
+		}
+		m.await("locks/describe", 2)
+		close(proceed)
+		must(t, <-results)
+		must(t, <-results)
+		must(t, describe(client))
+		for old := 1; old <= 3; old++ {
+			equal(t, m.await("locks/describe", 4).RemoteAddr == m.await("locks/describe", old).RemoteAddr, false)
+		}
+	}
+}
+
+func TestWaiterWithOneEndpointIsSentAgainBeforeItsConnectionIsClosed(t *testing.T) {
+	m := newMock(t)
+	var wasOpen atomic.Bool
+	m.on("locks/acquire", (*exchange).hang, func(e *exchange) {
+		wasOpen.Store(m.await("locks/acquire", 1).Context().Err() == nil || e.number > 2)
+		granting(e)
+	})
+	client := m.client(Config{})
+	client.probes.resendInterval = 500 * time.Millisecond
+	mustLock(t, client, "job")
+	first := m.await("locks/acquire", 1)
+	equal(t, fmt.Sprint(m.await("locks/acquire", 2).fields), fmt.Sprint(first.fields))
+	equal(t, wasOpen.Load(), true)
+	eventually(t, "the end of the first attempt", func() bool { return first.Context().Err() != nil })
+}
+
+func TestWaiterThatLostItsPlaceQueuesAgainUnlessItWasCancelled(t *testing.T) {
+	m := newMock(t)
+	because := func(code, cause string) func(*exchange) {
+		return replying(`{"refused": {"code": "` + code + `", "cause": "` + cause + `"}}`)
+	}
+	m.on("locks/acquire", refusing("ACQUIRE_CANCELLED"), because("ACQUIRE_CANCELLED", "DETACHED_TOO_LONG"),
+		because("ENDED", "UNCONFIRMED"), refusing("SESSION_ENDED"), granting, because("ACQUIRE_CANCELLED", "CANCELLED"))
+	client := m.client(Config{})
+	mustLock(t, client, "job", MaxWait(time.Minute))
+	equal(t, m.await("locks/acquire", 5).fields["request_id"] == m.await("locks/acquire", 4).fields["request_id"], false)
+	failsWith(t, receive(t, startLock(ctx, client, MaxWait(time.Minute))), "CANCELLED", ErrRefused)
+	failsWith(t, receive(t, startLock(ctx, client)), "CANCELLED", ErrRefused)
 }
 
 func TestHooksReportInOrderAndCannotBreakTheClient(t *testing.T) {

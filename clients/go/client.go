@@ -80,7 +80,7 @@ func newClient(config Config, getenv func(string) string, now func() time.Durati
 		tokens:    tokens,
 		watermark: newWatermark(),
 		hooks:     hookQueue{hooks: config.Hooks},
-		probes:    probeCache{interval: probeInterval},
+		probes:    probeCache{interval: probeInterval, resendInterval: resendInterval},
 		finished:  make(chan struct{}),
 		locks:     map[*Lock]struct{}{},
 		sessions:  map[*Session]struct{}{},

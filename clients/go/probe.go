@@ -9,9 +9,13 @@ import (
 // probeInterval is the time between two health checks, and also the time that each may take.
 const probeInterval = 4 * time.Second
 
+// A waiter that is sent again this often reaches a new leader within the default detach_grace.
+const resendInterval = 5 * time.Second
+
 // probeCache lets all long polls at an endpoint share one health check.
 type probeCache struct {
-	interval time.Duration
+	interval       time.Duration
+	resendInterval time.Duration
 
 	mu       sync.Mutex
 	endpoint endpoint
@@ -45,4 +49,52 @@ func (c *Client) responds(e endpoint) bool {
 		cache.endpoint, cache.at, cache.alive = e, time.Now(), err == nil || ctx.Err() == nil
 	}
 	return cache.alive
+}
+
+// exchangeWithResends carries out a long poll at an endpoint that may be a load balancer, where a
+// health check could reach another node. It sends the request again and again on new connections.
+// The previous one stays open meanwhile, so that the waiter is never detached.
+func (c *Client) exchangeWithResends(ctx context.Context, first *request) (*response, error) {
+	type result struct {
+		response *response
+		err      error
+	}
+	send := func(r *request) (<-chan result, context.CancelFunc) {
+		ctx, cancel := context.WithCancel(ctx)
+		done := make(chan result, 1)
+		go func() {
+			response, err := c.transport.exchange(ctx, r)
+			done <- result{response, err}
+		}()
+		return done, cancel
+	}
+	done, cancelLatest := send(first)
+	cancelPrevious := context.CancelFunc(func() {})
+	defer func() {
+		cancelPrevious()
+		cancelLatest()
+	}()
+	ticker := time.NewTicker(c.probes.resendInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case result := <-done:
+			return result.response, result.err
+		case <-ticker.C:
+		}
+		// The outcome is judged by the first request, so it must have been written. A request that is
+		// sent just before the deadline would have no time to complete.
+		if end, _ := ctx.Deadline(); !first.connected.Load() || time.Until(end) < c.probes.resendInterval {
+			continue
+		}
+		token, err := c.tokens.get(ctx)
+		if err != nil {
+			continue
+		}
+		cancelPrevious()
+		cancelPrevious = cancelLatest
+		done, cancelLatest = send(&request{
+			endpoint: first.endpoint, path: first.path, body: first.body, token: token, newConnection: true,
+		})
+	}
 }

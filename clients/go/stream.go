@@ -154,7 +154,7 @@ func (s *stream) prepareRetry(err *Error, until time.Duration) *Error {
 		return nil
 	}
 	if !wasRedirected {
-		c.endpoints.markFailed(s.request.endpoint, c.now())
+		c.recordFailure(s.request, err)
 	}
 	var pause time.Duration
 	s.failures++

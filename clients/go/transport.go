@@ -29,9 +29,12 @@ type request struct {
 	token    string
 	// ownsLease is set if the request obtains or extends a lease or a session.
 	ownsLease bool
+	// newConnection asks for a TCP connection of its own, which a load balancer routes again.
+	newConnection bool
 
-	connected atomic.Bool // The request has a connection, and may have been written to it.
-	abandoned bool        // The caller has stopped waiting, but the request goes on.
+	pool      *http.Transport // The pool that was current when the request was sent.
+	connected atomic.Bool     // The request has a connection, and may have been written to it.
+	abandoned bool            // The caller has stopped waiting, but the request goes on.
 }
 
 func (r *request) mayHaveArrived() bool { return r.abandoned || r.connected.Load() }
@@ -51,7 +54,8 @@ type response struct {
 type transport struct {
 	config Config
 	useTLS bool
-	pool   *http.Transport
+	pool   atomic.Pointer[http.Transport]
+	single *http.Transport // It uses each connection for one request.
 	owning *http.Transport
 
 	mu          sync.Mutex
@@ -61,7 +65,19 @@ type transport struct {
 
 func newTransport(config Config, useTLS bool) *transport {
 	t := &transport{config: config, useTLS: useTLS, owningConns: map[*owningConn]struct{}{}}
-	t.pool = &http.Transport{
+	t.pool.Store(t.newPool())
+	t.single = t.newPool()
+	t.single.DisableKeepAlives = true
+	t.owning = &http.Transport{
+		DialContext:         t.dialOwning,
+		DisableCompression:  true,
+		MaxIdleConnsPerHost: math.MaxInt32,
+	}
+	return t
+}
+
+func (t *transport) newPool() *http.Transport {
+	return &http.Transport{
 		DialContext:         dial,
 		DialTLSContext:      t.dialTLS,
 		TLSNextProto:        map[string]func(string, *tls.Conn) http.RoundTripper{},
@@ -69,12 +85,14 @@ func newTransport(config Config, useTLS bool) *transport {
 		MaxIdleConnsPerHost: 64,
 		IdleConnTimeout:     45 * time.Second, // The server closes idle connections after 60 s.
 	}
-	t.owning = &http.Transport{
-		DialContext:         t.dialOwning,
-		DisableCompression:  true,
-		MaxIdleConnsPerHost: math.MaxInt32,
+}
+
+// retire replaces the pool that a failed TCP request has used, because behind a load balancer all of
+// its connections may lead to the same node. Those that are in use close after their responses.
+func (t *transport) retire(r *request) {
+	if r.pool != nil && t.pool.Load() == r.pool && t.pool.CompareAndSwap(r.pool, t.newPool()) {
+		r.pool.CloseIdleConnections()
 	}
-	return t
 }
 
 // exchange sends a request and reads its whole response.
@@ -113,7 +131,7 @@ func (t *transport) open(ctx context.Context, r *request) (*http.Response, error
 	target := url.URL{Scheme: "http", Host: string(r.endpoint), Path: r.path}
 	// Not every server reads a plus sign as a space.
 	target.RawQuery = strings.ReplaceAll(r.query.Encode(), "+", "%20")
-	pool, host := t.pool, target.Host
+	pool, host := t.pool.Load(), target.Host
 	header := http.Header{"User-Agent": {"holdfast-go/" + Version}}
 	if path, ok := r.endpoint.socketPath(); ok {
 		target.Host, host = hex.EncodeToString([]byte(path))+socketHostSuffix, "localhost"
@@ -121,8 +139,14 @@ func (t *transport) open(ctx context.Context, r *request) (*http.Response, error
 			pool = t.owning
 			header.Set("Holdfast-Linger", "0")
 		}
-	} else if t.useTLS {
-		target.Scheme = "https"
+	} else {
+		r.pool = pool
+		if r.newConnection {
+			pool = t.single
+		}
+		if t.useTLS {
+			target.Scheme = "https"
+		}
 	}
 	method, body := http.MethodGet, io.Reader(nil)
 	if r.body != nil {
@@ -161,7 +185,7 @@ func (t *transport) close() {
 	for conn := range conns {
 		conn.Conn.Close()
 	}
-	t.pool.CloseIdleConnections()
+	t.pool.Load().CloseIdleConnections()
 }
 
 // net/http passes only a URL's host and port to its dialer, so the path of a Unix socket travels

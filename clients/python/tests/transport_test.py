@@ -47,6 +47,54 @@ class Calls(TestCase):
             self.assertTrue(waiter.result().held)
         self.assertEqual(other.requests("locks/acquire")[0].body, first.body)
 
+    def test_a_failure_retires_every_connection_to_its_endpoint(self):
+        client = self.client()
+        for failure in (problem(503, "UNAVAILABLE"), Reply(b"<html>", 502), Reply(b"<html>", 504)):
+            self.server.received.clear()
+            with ThreadPoolExecutor() as threads:
+                busy, idle = self.server.hold_back("locks/describe"), self.server.hold_back("locks/describe", 2)
+                calls = []
+                for count in (1, 2, 3):
+                    calls.append(threads.submit(client.describe, "a"))
+                    self.server.wait_for("locks/describe", count)
+                idle.set()
+                calls[1].result(), calls[2].result()
+                old = {request.connection for request in self.server.received}
+                self.server.script("locks/describe", failure)
+                client.describe("a")
+                self.assertNotIn(self.server.received[-1].connection, old)
+                busy.set()
+            wait_until(lambda: old <= self.server.ended, "the end of the old connections")
+
+    def test_a_waiter_with_one_endpoint_is_sent_again_before_its_connection_is_closed(self):
+        self.server.hold_back("locks/acquire")
+        gate = self.server.hold_back("locks/acquire")
+        with ThreadPoolExecutor() as threads:
+            waiter = threads.submit(self.client().lock, "a", wait=600)
+            self.server.wait_for("locks/acquire")
+            self.skip_time(5)
+            first, second = self.server.wait_for("locks/acquire", 2)
+            self.assertRaises(BlockingIOError, self.server.connections[0].recv, 1, socket.MSG_DONTWAIT)
+            gate.set()
+            self.assertTrue(waiter.result().held)
+        self.assertEqual((second.body, second.connection), (first.body, 1))
+        self.assertEqual(self.server.connections[0].recv(1), b"")
+
+    def test_a_waiter_that_lost_its_place_queues_again_unless_it_was_cancelled(self):
+        def refused(code, **cause):
+            return Reply({"refused": {"code": code, **cause}})
+
+        client = self.client()
+        self.server.script("locks/acquire", refused("ACQUIRE_CANCELLED"), refused("ENDED", cause="UNCONFIRMED"),
+                           refused("ACQUIRE_CANCELLED", cause="DETACHED_TOO_LONG"), refused("SESSION_ENDED"))
+        self.assertTrue(client.lock("a", wait=600).held)
+        bodies = [request.body for request in self.server.requests("locks/acquire")]
+        self.assertEqual(len({body["request_id"] for body in bodies}), 5)
+        self.assertLess(float(bodies[-1]["wait"].removesuffix("s")), 600)
+        for wait, cause in ((600, "CANCELLED"), (float("inf"), "CANCELLED"), (0, "DETACHED_TOO_LONG")):
+            self.server.script("locks/acquire", refused("ACQUIRE_CANCELLED", cause=cause))
+            self.assertRaises(holdfast.Refused, client.lock, "b", wait=wait)
+
     def test_each_error_has_its_class(self):
         client = self.client(timeout=30)
         for reply, kind, code in (

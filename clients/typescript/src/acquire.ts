@@ -26,6 +26,10 @@ export const LOCK_OPTIONS = [...SESSION_OPTIONS, "waitMs", "metadata"];
 const LONGEST_WAIT_MS = 3_600_000;
 const RETRY_PAUSE_MAX_MS = 2000;
 const PERMANENT_REFUSALS = ["FENCING_REQUIRED", "SESSION_ENDED", "ALREADY_HELD", "ALREADY_WAITING"];
+// These causes show that somebody has ended a request or its lease on purpose.
+const DELIBERATE_CAUSES = ["CANCELLED", "BROKEN", "REVOKING"];
+// This limits the rate if every request loses its place at once.
+const REQUEUE_PAUSE_MS = 50;
 const UNIT_MS: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 1000, ms: 1 };
 
 export function checkLockOptions({ session }: Origin, options: LockOptions): void {
@@ -50,10 +54,35 @@ export function acquire(origin: Origin, request: LockRequest): Promise<LockLease
   checkLockOptions(origin, request.options);
   const { waitMs = 0 } = request.options;
   const lease =
-    waitMs === Infinity ? acquireEventually(origin, request) : acquireOnce(origin, request, waitMs);
+    waitMs === Infinity
+      ? acquireEventually(origin, request)
+      : acquireWithin(origin, request, waitMs);
   // Closing must wait for the withdrawal, which starts only when this fails.
   origin.scope.addCleanup(lease);
   return lease;
+}
+
+/** Queues again with a new request ID while the waiter loses its place and has time (rule C19). */
+async function acquireWithin(origin: Origin, request: LockRequest, waitMs: number) {
+  const end = clockMs() + waitMs;
+  for (let leftMs = waitMs; ; leftMs = Math.max(Math.floor(end - clockMs()), 1)) {
+    try {
+      return await acquireOnce(origin, request, leftMs);
+    } catch (error) {
+      if (clockMs() + REQUEUE_PAUSE_MS >= end || !hasLostItsPlace(origin, error)) throw error;
+    }
+    await sleep(REQUEUE_PAUSE_MS, { signals: [request.options.signal, origin.scope.signal] });
+  }
+}
+
+/** Returns whether a request has failed only because its client was out of touch. */
+function hasLostItsPlace({ session }: Origin, error: unknown): boolean {
+  if (!(error instanceof RefusedError)) return false;
+  // Below feature level 6, a dropped waiter gets no cause.
+  if (DELIBERATE_CAUSES.includes(error.reason ?? "")) return false;
+  // A session that the request did not name is that of an agent.
+  if (error.code === "SESSION_ENDED") return session === undefined;
+  return error.code === "CANCELLED" || error.code === "ENDED";
 }
 
 /** Makes one request after another, since the namespace limits the wait of each. */
@@ -62,10 +91,11 @@ async function acquireEventually(origin: Origin, request: LockRequest): Promise<
   let waitMs = LONGEST_WAIT_MS;
   for (let failures = 0; ;) {
     try {
-      return await acquireOnce(origin, request, waitMs);
+      return await acquireWithin(origin, request, waitMs);
     } catch (error) {
       throwIfAborted(signals);
       const refusal = error instanceof RefusedError ? error : undefined;
+      if (refusal?.reason === "CANCELLED" && request.value === undefined) throw error;
       const allowedMs = longestWaitOf(error);
       if (allowedMs < waitMs) {
         waitMs = allowedMs;
@@ -171,15 +201,19 @@ class Acquisition {
 
   async run(signals: Signals, deadline: number): Promise<Reply<wire.AcquireResponse>> {
     try {
-      const reply = await this.#send({
+      const options: CallOptions = {
         signals,
         waitMs: this.#waitMs,
         deadline: () => deadline,
         onFailure: (error) => (this.#mayHaveArrived ||= error instanceof UnknownOutcomeError),
-      });
-      // A delayed earlier attempt has taken this one's place in the queue, and is still waiting.
-      if (reply.body.refused?.code === "SUPERSEDED") this.#withdrawInBackground();
-      else this.#finish();
+      };
+      let reply = await this.#send(options);
+      // A delayed earlier attempt can take this one's place in the queue. The next takes it back.
+      while (reply.body.refused?.code === "SUPERSEDED") {
+        this.#mayHaveArrived = true;
+        reply = await this.#send(options);
+      }
+      this.#finish();
       return reply;
     } catch (error) {
       if (this.#mayHaveArrived) this.#withdrawInBackground();

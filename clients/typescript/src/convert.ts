@@ -70,7 +70,7 @@ function toCause(cause: wire.Cause | undefined): string | undefined {
 export function toRefusedError(name: string, refusal: wire.Refusal): RefusedError {
   const code = refusal.code === "ACQUIRE_CANCELLED" ? "CANCELLED" : (refusal.code ?? "REFUSED");
   const holder = refusal.holder && toHolder(refusal.holder);
-  const reason = code === "ENDED" ? toCause(refusal.cause) : undefined;
+  const reason = code === "ENDED" || code === "CANCELLED" ? toCause(refusal.cause) : undefined;
   const limit = refusal.limit === "" ? undefined : refusal.limit;
   const details = [code, holder && `held by "${holder.owner}"`, reason, limit];
   const message = `the lock "${name}" was not acquired: ${details.filter(Boolean).join(", ")}`;

@@ -29,7 +29,7 @@ export class RefusedError extends HoldfastError {
   readonly queueLength: number;
   /** The time after which another try could succeed, if the service knows it. */
   readonly retryAfterMs: number | undefined;
-  /** With the code `ENDED`, why the lease ended before it could be used. */
+  /** With the code `ENDED` or `CANCELLED`, why the lease or the wait ended. */
   readonly reason: string | undefined;
   /** The limit that was reached, with its value. */
   readonly limit: string | undefined;

@@ -68,7 +68,7 @@ async function* reconnect(rpc: Rpc, request: StreamRequest, signals: Signals) {
     if (redirect !== undefined) redirects++;
     // A region that has not heard of a move yet redirects back, and then there must be a pause.
     if (redirect !== undefined && !wasRedirected) continue;
-    if (!wasRedirected) rpc.failover.recordFailure(endpoint, clockMs());
+    if (!wasRedirected) rpc.recordFailure(endpoint, error);
     if (++failures < rpc.failover.count && !connection.delivered) continue;
     await sleep(Math.max(backoffMs(failures, BACKOFF_MAX_MS), retryAfterMs), { signals });
   }

@@ -15,7 +15,7 @@ import {
   UnknownOutcomeError,
 } from "./errors.js";
 import { type Operation, OPERATIONS, type RequestOf, type ResponseOf } from "./operations.js";
-import { type Exchange, type HttpResponse, Transport } from "./transport.js";
+import { type Exchange, type HttpRequest, type HttpResponse, Transport } from "./transport.js";
 import {
   backoffMs,
   Semaphore,
@@ -74,6 +74,8 @@ const BODY_BYTES_MAX = 64 << 10;
 // A burst of requests must not use up the server's connections.
 const CONCURRENT_REQUESTS_MAX = 64;
 const BACKOFF_MAX_MS = 1000;
+// A waiter that is sent again this often reaches a new leader within the default `detach_grace`.
+const RESEND_INTERVAL_MS = 5000;
 
 /** Returns whether another attempt, perhaps at another endpoint, could succeed. */
 export function isTransient(error: unknown): boolean {
@@ -156,6 +158,14 @@ export class Rpc {
     if (typeof home === "string") this.home = home;
   }
 
+  /** Moves on to the next endpoint, and to new connections in case this is a load balancer. */
+  recordFailure(endpoint: Endpoint, error?: HoldfastError): void {
+    this.failover.recordFailure(endpoint, clockMs());
+    if ("host" in endpoint && isTransient(error) && error?.code !== "OVERLOADED") {
+      this.transport.retireConnections();
+    }
+  }
+
   #prepare(operation: Operation, request: object, options: CallOptions): Call {
     const json = JSON.stringify(request);
     if (Buffer.byteLength(json) > BODY_BYTES_MAX) {
@@ -223,15 +233,19 @@ export class Rpc {
       this.config.onAttempt({ operation, endpoint: endpoint.address, result, durationMs, error });
     };
     const path = `/v1/${operation}`;
-    const exchange = this.transport.send({ endpoint, path, headers, body: call.json });
+    const request: HttpRequest = { endpoint, path, headers, body: call.json };
+    const exchange = this.transport.send(request);
     let failure: Failure;
     try {
-      const response = await this.#awaitResponse(call, endpoint, exchange);
+      const mayBeBalanced = this.failover.count === 1 && "host" in endpoint;
+      const response = await (mayBeBalanced && (options.waitMs ?? 0) > 0
+        ? this.#awaitWithResends(call, request, exchange)
+        : this.#awaitResponse(call, endpoint, exchange));
       this.recordRouting(response.headers);
       const body = parseObject(response.text);
       const problem: Problem = body ?? {};
       if (body !== undefined && isDecision(operation, response.status, problem)) {
-        if (response.status === 503) this.failover.recordFailure(endpoint, clockMs());
+        if (response.status === 503) this.recordFailure(endpoint);
         report("OK");
         return { body, status: response.status, headers: response.headers, sentAt };
       }
@@ -247,7 +261,7 @@ export class Rpc {
       }
     }
     if (isTransient(failure.error) || options.persistent === true) {
-      this.failover.recordFailure(endpoint, clockMs());
+      this.recordFailure(endpoint, failure.error);
     }
     report(failure.error.code, failure.error);
     return { ...failure, written: exchange.written };
@@ -274,6 +288,40 @@ export class Rpc {
       throw error;
     } finally {
       clearInterval(checks);
+    }
+  }
+
+  /**
+   * Behind a load balancer, a probe may reach another node than the long poll. The request is
+   * therefore sent again and again on new connections. The previous one stays open meanwhile, so
+   * that the waiter is never detached.
+   */
+  async #awaitWithResends(call: Call, request: HttpRequest, first: Exchange) {
+    const { options, attemptTimeoutMs } = call;
+    const end = Math.min(clockMs() + (options.waitMs ?? 0) + attemptTimeoutMs, call.deadline());
+    let previous: Exchange | undefined;
+    let latest = first;
+    try {
+      for (;;) {
+        const leftMs = end - clockMs();
+        const isLast = leftMs < 2 * RESEND_INTERVAL_MS;
+        const limitMs = isLast ? leftMs : RESEND_INTERVAL_MS;
+        const response = await waitAtMost(latest.response, limitMs, options);
+        if (response !== undefined) return response;
+        if (isLast || !latest.written) throw new Error("no response in time");
+        const headers = {
+          ...request.headers,
+          ...(await this.authorize(attemptTimeoutMs, options)),
+        };
+        previous?.abandon("the request has been sent again");
+        previous = latest;
+        latest = this.transport.send({ ...request, headers, newConnection: true });
+      }
+    } catch (error) {
+      latest.abandon("the request has ended");
+      throw error;
+    } finally {
+      previous?.abandon("the request has been sent again");
     }
   }
 

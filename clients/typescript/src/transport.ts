@@ -12,6 +12,8 @@ export interface HttpRequest {
   headers: http.OutgoingHttpHeaders;
   /** A request with a body is a POST, and one without is a GET. */
   body?: string;
+  /** Asks for a TCP connection of its own, which a load balancer routes again. */
+  newConnection?: boolean;
 }
 
 export interface HttpResponse {
@@ -126,6 +128,7 @@ export class Transport {
   // An agent releases the locks of a closed connection, so this pool never closes one (rule C17).
   readonly #unix = new http.Agent({ keepAlive: true, maxFreeSockets: Infinity });
   readonly #unixStreams = new http.Agent();
+  readonly #retired = new WeakSet<Socket>();
 
   constructor(certificates: (() => SecureContext) | undefined) {
     const createAgent = (options: http.AgentOptions) =>
@@ -141,7 +144,18 @@ export class Transport {
 
   send(request: HttpRequest): Exchange {
     const onSocket = "socketPath" in request.endpoint;
-    return new Exchange(() => start(request, onSocket ? this.#unix : this.#tcp), onSocket);
+    const tcp = request.newConnection === true ? this.#tcpStreams : this.#tcp;
+    return new Exchange(() => start(request, onSocket ? this.#unix : tcp), onSocket);
+  }
+
+  /** Closes the idle TCP connections now, and those that are in use after their responses. */
+  retireConnections(): void {
+    for (const socket of Object.values(this.#tcp.freeSockets).flat()) socket?.destroy();
+    for (const socket of Object.values(this.#tcp.sockets).flat()) {
+      if (socket === undefined || this.#retired.has(socket)) continue;
+      this.#retired.add(socket);
+      socket.once("free", () => socket.destroy());
+    }
   }
 
   /** Starts a request on a connection of its own, which ends with the response. */

@@ -7,12 +7,14 @@ import * as holdfast from "../src/index.js";
 import { Semaphore } from "../src/waiting.js";
 import {
   disconnect,
+  grant,
   type Handler,
   hang,
   MockServer,
   problem,
   skipSeconds,
   temporaryPath,
+  until,
 } from "./support.js";
 
 /** Responds as `handler` does, after the client's timeout has passed. */
@@ -228,4 +230,63 @@ test("the fence helpers encode the fence, and refuse a lock that is not held", a
   await assert.rejects(holdfast.applyFence(autocommit, lock), { code: "LOST" });
   assert.ok(holdfast.isStaleFence(new Error("wrapped", { cause: { code: "LF004" } })));
   assert.ok(!holdfast.isStaleFence({ code: "LF001" }) && !holdfast.isStaleFence(null));
+});
+
+test("a failure retires the idle and the busy connections", async (t) => {
+  const server = await MockServer.start(t);
+  const client = server.client();
+  const page: Handler = ({ response }) => void response.writeHead(502).end("<html>");
+  for (const failure of [problem(503, "UNAVAILABLE"), page]) {
+    server.requests.length = 0;
+    server.on("locks/describe", hang, hang, hang, failure, () => ({ resource: "a" }));
+    const calls = [];
+    for (const nth of [1, 2, 3]) {
+      calls.push(client.describe("a"));
+      await server.received("locks/describe", nth);
+    }
+    const old = server.requests.map((request) => request.socket);
+    for (const idle of server.requests.slice(1)) idle.reply({ resource: "a" });
+    await Promise.all(calls.slice(1));
+    await client.describe("a");
+    assert.ok(!old.includes((await server.received("locks/describe", 5)).socket));
+    server.requests[0]?.reply({ resource: "a" });
+    await calls[0];
+    await until(() => old.every((socket) => socket.destroyed), "the end of the old connections");
+  }
+});
+
+test("a waiter with one endpoint is sent again before its connection is closed", async (t) => {
+  const server = await MockServer.start(t);
+  server.on("locks/acquire", hang);
+  const waiter = server.client().acquire("a", { waitMs: 600_000 });
+  const first = await server.received("locks/acquire");
+  const second = await server.received("locks/acquire", 2);
+  assert.deepEqual(second.body, first.body);
+  assert.ok(second.socket !== first.socket && !first.socket.destroyed);
+  second.reply(grant()(second) as object);
+  await (await waiter).release();
+  await until(() => first.socket.destroyed, "the end of the first connection");
+});
+
+test("a waiter that lost its place queues again, unless it was cancelled", async (t) => {
+  const server = await MockServer.start(t);
+  const client = server.client();
+  const refusal = (code: string, cause?: string) => () => ({ refused: { code, cause } });
+  server.on(
+    "locks/acquire",
+    refusal("SUPERSEDED"),
+    refusal("ACQUIRE_CANCELLED"),
+    refusal("ACQUIRE_CANCELLED", "DETACHED_TOO_LONG"),
+    refusal("ENDED", "UNCONFIRMED"),
+    refusal("SESSION_ENDED"),
+    grant(),
+    refusal("ACQUIRE_CANCELLED", "CANCELLED"),
+  );
+  await (await client.acquire("a", { waitMs: 600_000 })).release();
+  const bodies = server.all("locks/acquire").map((request) => request.body);
+  assert.equal(new Set(bodies.map((body) => body.request_id)).size, 5);
+  assert.ok(parseFloat(String(bodies[5]?.wait)) < 600);
+  for (const waitMs of [600_000, Infinity]) {
+    await assert.rejects(client.acquire("a", { waitMs }), { code: "CANCELLED" });
+  }
 });

@@ -30,6 +30,10 @@ CONFIRMATION_TIME = 5.0
 WITHDRAWAL_TIME = 30.0
 # An endless wait ends at these refusals, because trying again cannot help.
 _PERMANENT_REFUSALS = {"FENCING_REQUIRED", "SESSION_ENDED", "ALREADY_HELD", "ALREADY_WAITING"}
+# These causes show that somebody has ended a request or its lease on purpose.
+_DELIBERATE_CAUSES = {"CANCELLED", "BROKEN", "REVOKING"}
+# The pause before a waiter queues again. It limits the rate if every request loses its place at once.
+REQUEUE_PAUSE = 0.05
 
 
 @dataclass(frozen=True)
@@ -55,7 +59,7 @@ def acquire(core: Core, name: str, options: LockOptions, cancel: Cancellation | 
             options.session.allow_stop_time(options.stop_time)
         if wait == math.inf:
             return _acquire_eventually(core, name, options, operation)
-        return _Acquire(core, name, options, wait).run(operation)
+        return _acquire_within(core, name, options, wait, operation)
 
 
 def acquire_all(core: Core, names: Iterable[str], options: LockOptions,
@@ -122,19 +126,38 @@ def _check_name(name: str) -> str:
     return name
 
 
+def _acquire_within(core: Core, name: str, options: LockOptions, wait: float, cancel: Cancellation) -> LockHold:
+    """Queues again under a new request ID for as long as the waiter loses its place and has time left (C19)."""
+    end = now() + wait
+    while True:
+        request = _Acquire(core, name, options, wait)
+        try:
+            return request.run(cancel)
+        except (Refused, *RETRYABLE) as error:
+            if now() + REQUEUE_PAUSE >= end or not request.has_lost_its_place(error):
+                raise
+            logger.info("queueing again for %r: %s", name, error)
+        cancel.wait(REQUEUE_PAUSE)
+        # On a session, a new request would be refused while the old lease is still being released.
+        while options.session and core.is_cleaning_up(name) and not cancel.cancelled and now() < end:
+            core.wait_for_cleanup(name, cancel)
+        wait = max(end - now(), 0.001)
+
+
 def _acquire_eventually(core: Core, name: str, options: LockOptions, cancel: Cancellation) -> LockHold:
     """Waits without a limit, across the namespace's `wait_max` and across outages."""
     wait, failures = LONGEST_WAIT, 0
     while True:
         started = now()
         try:
-            return _Acquire(core, name, options, wait).run(cancel)
+            return _acquire_within(core, name, options, wait, cancel)
         except InvalidArgument as error:
             if error.field != "wait" or wait == 0:
                 raise
             wait = _shorten_wait(wait, error.limit)
         except (Refused, *RETRYABLE) as error:
-            if error.code in _PERMANENT_REFUSALS:
+            was_cancelled = isinstance(error, Refused) and error.cause == "CANCELLED"
+            if error.code in _PERMANENT_REFUSALS or (was_cancelled and options.value is None):
                 raise
             logger.info("still waiting for %r: %s", name, error)
             if error.code != "WAIT_TIMEOUT" or now() - started < 0.1:
@@ -209,6 +232,14 @@ class _Acquire:
         except BaseException:  # This includes KeyboardInterrupt.
             self._abandon()
             raise
+
+    def has_lost_its_place(self, error: Exception) -> bool:
+        """Returns whether `run` has failed only because the client was out of touch with the service."""
+        if not isinstance(error, Refused):
+            return self._grant is not None  # The grant could not be confirmed.
+        # Below feature level 6, a dropped waiter gets no cause. A session that it never named is that of an agent.
+        return error.cause not in _DELIBERATE_CAUSES and (
+            error.code in ("CANCELLED", "ENDED") or (error.code == "SESSION_ENDED" and not self._session))
 
     def _send(self, cancel: Cancellation) -> Response:
         deadline = now() + self._request.wait + self._core.config.timeout

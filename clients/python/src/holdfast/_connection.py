@@ -40,6 +40,8 @@ class Connection:
         self.idle_since = 0.0
         #: Whether a request has been written whose response has not been read completely.
         self.awaits_response = False
+        #: Whether another connection to the endpoint has failed, so that this one is not used again.
+        self.is_suspect = False
         #: The time at which connecting, writing and reading fail.
         self.deadline = 0.0
         #: This is called regularly while nothing arrives, and ends the read by raising an exception.
@@ -155,6 +157,14 @@ class Connection:
         self.close()
         return False
 
+    def detach(self) -> Connection:
+        """Moves the socket to a new object, which the caller must close."""
+        other = Connection(self.endpoint, self.pinned)
+        other.awaits_response = self.awaits_response
+        with self._mutex:
+            other._socket, self._socket = self._socket, None
+        return other
+
     def interrupt(self) -> None:
         """Wakes the thread that is blocked on this connection, which cannot be used afterwards."""
         with self._mutex, contextlib.suppress(OSError):
@@ -234,11 +244,29 @@ class Pool:
         with self._mutex:
             idle = self._idle.setdefault((connection.endpoint, connection.pinned), [])
             keep = connection.pinned or (not connection.awaits_response and len(idle) < MAX_IDLE_CONNECTIONS)
-            if keep and connection.is_open and not self._closed:
+            if keep and connection.is_open and not connection.is_suspect and not self._closed:
                 idle.insert(0 if connection.awaits_response else len(idle), connection)
             else:
                 connection.close()
             self._in_use.discard(connection)
+
+    def park(self, connection: Connection) -> Connection:
+        """Keeps the socket of a connection open after its use. Pass the result to `put_back` to close it."""
+        with self._mutex:
+            parked = connection.detach()
+            parked.is_suspect = True
+            self._in_use.add(parked)
+        return parked
+
+    def retire(self, endpoint: Endpoint) -> None:
+        """Stops using the present connections to a TCP endpoint, which may all lead to the same failed node."""
+        if endpoint.path:
+            return
+        with self._mutex:
+            for connection in self._in_use.copy():
+                connection.is_suspect |= connection.endpoint == endpoint
+            for connection in self._idle.pop((endpoint, False), []):
+                connection.close()
 
     def close(self) -> None:
         """Closes the idle connections now, and the others when they are put back."""

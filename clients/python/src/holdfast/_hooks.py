@@ -21,7 +21,8 @@ class Attempt:
     #: The request's path without `/v1/`, such as `locks/acquire`.
     operation: str
     endpoint: str
-    #: `OK` if the service decided the request, even with a refusal. Otherwise it is the code of the error.
+    #: `OK` if the service decided the request, even with a refusal. Otherwise it is the code of the error,
+    #: or `SUPERSEDED` for a wait that is sent again.
     result: str
     #: The duration in seconds, including any wait in the lock's queue.
     duration: float

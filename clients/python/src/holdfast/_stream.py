@@ -172,8 +172,8 @@ def _read_events(core: Core, endpoint: Endpoint, operation: str, query: str, clo
                         yield event
                     connection.deadline = now() + MAX_SILENCE
                 raise ConnectionError("the stream has ended")
-        except RETRYABLE:
-            transport.failover.record_failure(endpoint, now())
+        except RETRYABLE as error:
+            transport.record_failure(endpoint, error)
             raise
 
 

@@ -25,9 +25,12 @@ T = TypeVar("T")
 MAX_BODY_BYTES = 64 << 10
 # A long poll cannot tell a stalled server from a long queue, so it checks an endpoint that is silent for this long.
 PROBE_INTERVAL = 5.0
+# Behind a load balancer that check may reach another node, so a waiter with one endpoint is sent again this often.
+RESEND_INTERVAL = 5.0
 RETRYABLE = (Unavailable, UnknownOutcome)
 
 _OBTAIN_OR_EXTEND_LEASE = {"locks/acquire", "locks/renew", "elections/campaign", "sessions/open", "sessions/keep-alive"}
+_MAY_QUEUE = {"locks/acquire", "elections/campaign"}
 _READ_ONLY = {"locks/describe", "locks/watch", "elections/leader", "elections/observe"}
 _ERRORS: dict[str, type[HoldfastError]] = {
     "INVALID_ARGUMENT": InvalidArgument,
@@ -51,6 +54,12 @@ class Request:
     wait: float = 0.0
     #: Whether some attempt may have taken effect.
     may_have_arrived: bool = False
+    #: The connection of a waiting attempt that a later one replaces. Closing it earlier would detach the waiter.
+    parked: Connection | None = None
+
+
+class _ResendDue(Exception):
+    """Ends the wait for the response to one attempt, without counting as a failure."""
 
 
 class Response(NamedTuple):
@@ -117,10 +126,19 @@ class Transport:
     def call(self, request: Request, cancel: Cancellation, deadline: float,
              attempt_timeout: float | None = None) -> Response:
         """Repeats an idempotent request until the service has decided it, or until `deadline`."""
+        try:
+            return self._repeat(request, cancel, deadline, attempt_timeout)
+        finally:
+            self._replace_parked(request, None)
+
+    def _repeat(self, request: Request, cancel: Cancellation, deadline: float,
+                attempt_timeout: float | None) -> Response:
         failures = 0
         while True:
             try:
                 return self.attempt(request, cancel, deadline, attempt_timeout)
+            except _ResendDue:
+                failures = 0
             except HoldfastError as error:
                 cancel._check()
                 failures += 1
@@ -158,14 +176,18 @@ class Transport:
             deadline_to_send = min(deadline, now() + (timeout or self.config.attempt_timeout))
             written = False
             try:
-                with self.connect(endpoint, cancel, deadline_to_send, pinned=pinned) as connection:
-                    if request.wait:
+                with self.connect(endpoint, cancel, deadline_to_send, pinned=pinned,
+                                  reuse=request.parked is None) as connection:
+                    if request.operation in _MAY_QUEUE and len(self.config.endpoints) == 1 and not endpoint.path:
+                        connection.on_silence = self._make_resender(request, connection, cancel, deadline)
+                    elif request.wait:
                         connection.on_silence = self._make_probe(endpoint, cancel)
                     written = request.may_have_arrived = request.operation not in _READ_ONLY
                     sent = now()
                     connection.send(message)
                     connection.deadline = min(deadline, deadline_to_send + request.wait)
                     head = connection.read_head()
+                    connection.on_silence = cancel._check
                     body = connection.read_body(head)
             except NETWORK_ERRORS as error:
                 cancel._check()
@@ -222,11 +244,14 @@ class Transport:
         try:
             yield
             result = "OK"
+        except _ResendDue:
+            result = "SUPERSEDED"
+            raise
         except HoldfastError as error:
             result = error.code
             logger.debug("%s at %s has failed: %s", operation, endpoint, error)
             if isinstance(error, RETRYABLE):
-                self.failover.record_failure(endpoint, now())
+                self.record_failure(endpoint, error)
             elif isinstance(error, Unauthenticated) and self.config.tokens:
                 self.config.tokens.refresh()
             raise
@@ -234,9 +259,35 @@ class Transport:
             if self.config.on_attempt:
                 call_hook(self.config.on_attempt, Attempt(operation, str(endpoint), result, now() - started))
 
+    def record_failure(self, endpoint: Endpoint, error: HoldfastError) -> None:
+        """Moves later attempts to the next endpoint, and to a new connection in case this is a load balancer."""
+        self.failover.record_failure(endpoint, now())
+        if error.code != "OVERLOADED":
+            self.pool.retire(endpoint)
+
     def record_headers(self, endpoint: Endpoint, headers: http.client.HTTPMessage) -> None:
         self.failover.record_response(endpoint, headers.get("Holdfast-Leader", ""), now())
         self.home = headers.get("Holdfast-Home", self.home)
+
+    def _replace_parked(self, request: Request, connection: Connection | None) -> None:
+        previous, request.parked = request.parked, connection
+        if previous is not None:
+            self.pool.put_back(previous)
+
+    def _make_resender(self, request: Request, connection: Connection, cancel: Cancellation,
+                       deadline: float) -> Callable[[], None]:
+        """Returns a function that ends a long poll when it is time to send it again on a new connection."""
+        due = now() + RESEND_INTERVAL
+
+        def resend_when_due() -> None:
+            cancel._check()
+            if request.parked is not None and request.parked.check_ready():
+                self._replace_parked(request, None)  # The present attempt has superseded it.
+            if request.wait and due <= now() < deadline - RESEND_INTERVAL:
+                self._replace_parked(request, self.pool.park(connection))
+                raise _ResendDue
+
+        return resend_when_due
 
     def _make_probe(self, endpoint: Endpoint, cancel: Cancellation) -> Callable[[], None]:
         """Returns a function that fails a long poll if its endpoint has stalled and there is another one."""
