@@ -1,5 +1,5 @@
 holdfast_module(client
-  SOURCES call.cc candidate.cc client.cc connect.cc decode.cc decode_quota.cc encode.cc release_quota_leases.cc
+  SOURCES call.cc candidate.cc channel_pool.cc lost_place.cc client.cc connect.cc decode.cc decode_quota.cc encode.cc release_quota_leases.cc
           failure.cc follow_stream.cc held_lease.cc hold.cc hold_set.cc lease_deadline.cc lease_keeper.cc
           quota_messages.cc quota_leases.cc lock_flow.cc names.cc observe.cc offer_listener.cc process_agent.cc
           quota.cc renewal.cc retry.cc runner.cc session.cc session_flow.cc decision_counter.cc redis_master.cc

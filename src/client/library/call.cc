@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/base/check.h"
+#include "common/base/planted.h"
 
 namespace holdfast::client {
 namespace {
@@ -12,11 +13,21 @@ constexpr Duration kBudgetPollInterval = Millis(500);
 
 }  // namespace
 
+bool NeedsNewConnection(const Failure& failure) {
+  return failure.kind == FailureKind::kUnknown ||
+         (failure.kind == FailureKind::kNothingDone &&
+          failure.error.code == ErrorCode::kUnavailable && !Planted(Bug::kKeepsUnreadyConnection));
+}
+
 Call::Call(CallShared& shared, const CallOptions& options, BootTime now)
     : shared_(shared), options_(options), next_send_(now) {}
 
 std::optional<AttemptOrder> Call::Poll(BootTime now) {
-  if (!running() || outstanding_) {
+  if (!running() || (outstanding_ && now < ResendTime())) {
+    return std::nullopt;
+  }
+  if (outstanding_ && now >= options_.deadline) {
+    options_.resend_after = {};  // The process was paused, and the attempt is about to time out.
     return std::nullopt;
   }
   if (now >= options_.deadline) {
@@ -27,7 +38,9 @@ std::optional<AttemptOrder> Call::Poll(BootTime now) {
   if (now < next_send_) {
     return std::nullopt;
   }
-  if (failures_ > 0 && WaitsForBudget() && !shared_.budget.TryTake(now)) {
+  if (outstanding_) {
+    may_have_been_done_ = true;
+  } else if (failures_ > 0 && WaitsForBudget() && !shared_.budget.TryTake(now)) {
     ScheduleRetry(now + DrawBetween(shared_.random, kBudgetPollInterval / 2, kBudgetPollInterval));
     return std::nullopt;
   }
@@ -41,14 +54,32 @@ std::optional<AttemptOrder> Call::Poll(BootTime now) {
   endpoint_ = shared_.endpoints.current();
   outstanding_ = true;
   return AttemptOrder{attempt.id, endpoint_,
-                      std::min(options_.deadline, now + options_.attempt_timeout)};
+                      std::min(options_.deadline, now + AttemptTimeout(now))};
+}
+
+// No attempt follows one that is close to the deadline, because it would have no time to complete.
+BootTime Call::ResendTime() const {
+  const BootTime at = sent_.back().at + options_.resend_after;
+  return options_.resend_after > Duration::zero() && at + options_.resend_after < options_.deadline
+             ? at
+             : kNever;
+}
+
+// The retries of a renewal get shorter towards the deadline. Otherwise one that goes to a frozen
+// node could use up the time in which a load balancer has already found another node.
+Duration Call::AttemptTimeout(BootTime now) const {
+  if (!options_.urgent || failures_ == 0) {
+    return options_.attempt_timeout;
+  }
+  return std::clamp<Duration>((options_.deadline - now) / 2, options_.attempt_timeout / 3,
+                              options_.attempt_timeout);
 }
 
 BootTime Call::NextWake() const {
-  if (!running() || outstanding_) {
+  if (!running()) {
     return kNever;
   }
-  return std::min(next_send_, options_.deadline);
+  return outstanding_ ? ResendTime() : std::min(next_send_, options_.deadline);
 }
 
 bool Call::Owns(AttemptId attempt) const {
@@ -88,7 +119,9 @@ void Call::OnFailure(AttemptId attempt, const Failure& failure, BootTime now) {
   if (!WaitsForBudget()) {
     shared_.budget.Spend(now);
   }
-  ScheduleRetry(now + std::max(Pause(), failure.retry_after));
+  const Duration pause =
+      options_.urgent ? std::min<Duration>(Pause(), (options_.deadline - now) / 4) : Pause();
+  ScheduleRetry(now + std::max(pause, failure.retry_after));
 }
 
 void Call::ScheduleRetry(BootTime at) {

@@ -45,6 +45,10 @@ struct Failure {
   Duration retry_after{};  // when the service asks for a pause
 };
 
+// Returns whether later attempts should avoid the connection of this one. Behind a load balancer,
+// only a new connection leads to another node.
+bool NeedsNewConnection(const Failure& failure);
+
 // What a second attempt can do after a first one whose end is unknown.
 enum class Repeat {
   kRead,        // changes nothing: never unknown
@@ -62,6 +66,9 @@ struct CallShared {
   RetryBudget budget;
   ClientIdentity identity;
   std::uint64_t attempts_made = 0;
+  // How often a request that waits in a queue is sent again while it has no response, or zero for
+  // never. Behind a proxy, nothing else shows that the node which has the request is frozen.
+  Duration wait_resend_interval{};
 };
 
 struct CallOptions {
@@ -74,6 +81,9 @@ struct CallOptions {
   // that is being released or closed would block others until it expires.
   bool waits_for_budget = true;
   BootTime deadline = kNever;
+  // Unless this is zero, an attempt that has been silent for so long is followed by another one. It
+  // stays open meanwhile, so that a waiter is never detached.
+  Duration resend_after{};
 };
 
 struct AttemptOrder {
@@ -117,6 +127,8 @@ class Call {
   };
 
   bool WaitsForBudget() const { return options_.waits_for_budget && !options_.urgent; }
+  BootTime ResendTime() const;
+  Duration AttemptTimeout(BootTime now) const;
   Duration Pause();
   // Ends the call with its last failure if `at` is too close to the deadline.
   void ScheduleRetry(BootTime at);

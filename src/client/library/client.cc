@@ -2,12 +2,14 @@
 
 #include <algorithm>
 #include <future>
+#include <thread>
 #include <utility>
 
 #include "client/library/acquire_all.h"
 #include "client/library/connect.h"
 #include "client/library/follow_stream.h"
 #include "client/library/hold_impl.h"
+#include "client/library/lost_place.h"
 #include "client/library/observe.h"
 #include "client/library/quota_impl.h"
 #include "client/library/runner.h"
@@ -33,16 +35,20 @@ class Client::Impl {
   using AtEnd = std::function<void(const Result<SingleCall::Answer>&, BootTime now)>;
 
   Result<SingleCall::Answer> Wait(Repeat repeat, Duration wait, const Make& make,
-                                  const AtEnd& at_end, Duration timeout = Duration::max()) {
+                                  const AtEnd& at_end, Duration timeout = Duration::max(),
+                                  bool (*needs_retry)(const std::string&) = nullptr) {
     const auto promise = std::make_shared<std::promise<Result<SingleCall::Answer>>>();
     auto answer = promise->get_future();
     runner.Post([&, promise] {
       const BootTime now = runner.Now();
       const CallOptions call{.repeat = repeat,
                              .attempt_timeout = wait + options.attempt_timeout,
-                             .deadline = now + wait + std::min(timeout, options.timeout)};
+                             .deadline = now + wait + std::min(timeout, options.timeout),
+                             .resend_after = wait > Duration::zero()
+                                                 ? runner.shared().wait_resend_interval
+                                                 : Duration::zero()};
       const RawRequest request = make(now);
-      runner.Add(std::make_shared<SingleCall>(
+      const auto single = std::make_shared<SingleCall>(
           runner.shared(), request, call,
           [&, promise, verb = VerbOf(request.method)](Result<SingleCall::Answer> result) {
             if (!result.ok() && result.error().code == ErrorCode::kUnknownOutcome) {
@@ -53,7 +59,9 @@ class Client::Impl {
             }
             promise->set_value(std::move(result));
           },
-          now));
+          now);
+      single->RetryIf(needs_retry);
+      runner.Add(single);
     });
     return answer.get();
   }
@@ -117,11 +125,41 @@ class Client::Impl {
         identity.Answered(sequence);
       }
     };
-    Result<T> result = Decode(Wait(Repeat::kIdempotent, BoundedWait(wait), make, at_end), decode);
+    // With the caller's own request id, another process may have superseded this one on purpose.
+    const auto needs_retry = made && wait > Duration::zero() ? &IsSuperseded : nullptr;
+    Result<T> result = Decode(
+        Wait(Repeat::kIdempotent, BoundedWait(wait), make, at_end, Duration::max(), needs_retry),
+        decode);
     if (!result.ok() && result.error().code == ErrorCode::kUnknownOutcome) {
       return result.error().WithContext("request " + request_id);
     }
     return result;
+  }
+
+  // Sends an acquire or a campaign. A waiter that has lost its place queues again, unless it is
+  // bound to a request id of the caller.
+  Result<AcquireResult> Acquire(AcquireRequest& request,
+                                const std::function<RawRequest()>& encode) {
+    request.namespace_name = NamespaceOr(request.namespace_name);
+    const bool may_requeue = request.request_id.empty();
+    const BootTime wait_ends = runner.Now() + BoundedWait(request.wait);
+    while (true) {
+      auto result =
+          AskOnce(request.request_id, request.context, request.wait, encode, DecodeAcquire);
+      request.wait = wait_ends - runner.Now() - kRequeuePause;
+      if (!may_requeue || request.wait <= Duration::zero() || !result.ok() ||
+          result->refused() == nullptr || !LostItsPlace(request, *result->refused())) {
+        return result;
+      }
+      request.request_id.clear();
+      std::this_thread::sleep_for(kRequeuePause);
+    }
+  }
+
+  static bool IsSuperseded(const std::string& body) {
+    const Result<AcquireResult> result = DecodeAcquire(body);
+    return result.ok() && result->refused() != nullptr &&
+           result->refused()->code == RefusalCode::kSuperseded;
   }
 
   Status Stream(const std::function<RawRequest()>& make,
@@ -159,17 +197,12 @@ Client::~Client() = default;
 
 Result<AcquireResult> Client::Acquire(const AcquireRequest& request) {
   AcquireRequest copy = request;
-  copy.namespace_name = impl_->NamespaceOr(request.namespace_name);
-  return impl_->AskOnce<AcquireResult>(
-      copy.request_id, copy.context, request.wait, [&] { return Encode(copy); }, DecodeAcquire);
+  return impl_->Acquire(copy, [&] { return Encode(copy); });
 }
 
 Result<AcquireResult> Client::Campaign(const CampaignRequest& request) {
   CampaignRequest copy = request;
-  copy.acquire.namespace_name = impl_->NamespaceOr(request.acquire.namespace_name);
-  return impl_->AskOnce<AcquireResult>(
-      copy.acquire.request_id, copy.acquire.context, request.acquire.wait,
-      [&] { return Encode(copy); }, DecodeAcquire);
+  return impl_->Acquire(copy.acquire, [&] { return Encode(copy); });
 }
 
 Result<RenewResult> Client::Renew(const RenewRequest& request) {

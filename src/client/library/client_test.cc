@@ -311,6 +311,51 @@ TEST_F(ClientTest, ALostReplyIsAskedForAgainWithTheSameRequestIdOnAFreshConnecti
   EXPECT_EQ(Copy(acquires)[2].client().answered_below(), 2U);
 }
 
+TEST_F(ClientTest, LeavesAConnectionThatIsUnavailableUnlessItLeadsToAnAgent) {
+  locks.acquire = [&](grpc::ServerContext& context, const v1::AcquireRequest& request,
+                      v1::AcquireResponse& answer) {
+    Note(notes, std::string(context.peer()));
+    if (request.owner() == "behind an agent") {
+      context.AddTrailingMetadata("holdfast-agent", "1");
+    } else if (context.peer() != Copy(notes).front()) {
+      FillGrant(*answer.mutable_granted());
+      return grpc::Status::OK;
+    }
+    return ProblemStatus(grpc::StatusCode::UNAVAILABLE, v1::Problem::UNAVAILABLE);
+  };
+  Serve();
+  ClientOptions options;
+  options.timeout = Seconds(2);
+  const auto client = Connect(options);
+  AcquireRequest request = Wanted();
+  ASSERT_TRUE(client->Acquire(request).ok());
+  request.owner = "behind an agent";
+  const std::string second = Copy(notes).back();
+  EXPECT_FALSE(client->Acquire(request).ok());
+  EXPECT_EQ(Copy(notes).back(), second);
+}
+
+TEST_F(ClientTest, AnAcquireThatLostItsPlaceQueuesAgain) {
+  locks.acquire = [&](grpc::ServerContext&, const v1::AcquireRequest& request,
+                      v1::AcquireResponse& answer) {
+    if (const std::size_t count = Note(acquires, request); count <= 2) {
+      answer.mutable_refused()->set_code(count == 1 ? v1::SUPERSEDED : v1::ACQUIRE_CANCELLED);
+    } else {
+      FillGrant(*answer.mutable_granted());
+    }
+    return grpc::Status::OK;
+  };
+  Serve();
+  AcquireRequest request = Wanted();
+  request.wait = Seconds(60);
+  const auto result = Connect()->Acquire(request);
+  ASSERT_TRUE(result.ok() && result->granted() != nullptr);
+  const auto seen = Copy(acquires);
+  EXPECT_EQ(seen[1].request_id(), seen[0].request_id());
+  EXPECT_NE(seen[2].request_id(), seen[0].request_id());
+  EXPECT_LT(seen[2].wait().seconds(), 60);
+}
+
 TEST_F(ClientTest, ErrorsSayFieldAndLimit) {
   locks.acquire = [&](grpc::ServerContext&, const v1::AcquireRequest&, v1::AcquireResponse&) {
     return ProblemStatus(grpc::StatusCode::INVALID_ARGUMENT, v1::Problem::INVALID_ARGUMENT, "ttl",

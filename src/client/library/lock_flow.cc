@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/library/lost_place.h"
 #include "client/library/session_flow.h"
 
 namespace holdfast::client {
@@ -13,18 +14,11 @@ LockFlow::LockFlow(CallShared& shared, const LockGoal& goal, const FlowOptions& 
       goal_(goal),
       options_(options),
       session_(std::move(session)),
-      on_update_(std::move(on_update)) {
-  AcquireRequest& acquire = goal_.acquire;
-  if (acquire.request_id.empty()) {
-    acquire.request_id = ToHex(shared.random.Draw());
-    sequence_ = shared.identity.Begin(acquire.request_id, now);
-  }
-  current_.resource = acquire.resource;
-  current_.request_id = acquire.request_id;
-  ask_.emplace(shared, OptionsOf(BoundedWait(acquire.wait), now), now);
+      on_update_(std::move(on_update)),
+      wait_ends_(now + BoundedWait(goal.acquire.wait)) {
+  StartRequest(now);
   if (session_ != nullptr) {
     session_->Attach(*this);
-    revocations_ = session_->revocations();
   }
 }
 
@@ -32,6 +26,38 @@ LockFlow::~LockFlow() {
   if (session_ != nullptr) {
     session_->Detach(*this);
   }
+}
+
+void LockFlow::StartRequest(BootTime now) {
+  AcquireRequest& acquire = goal_.acquire;
+  if (acquire.request_id.empty()) {
+    acquire.request_id = ToHex(shared_.random.Draw());
+    sequence_ = shared_.identity.Begin(acquire.request_id, now);
+  }
+  current_.resource = acquire.resource;
+  current_.request_id = acquire.request_id;
+  ask_.emplace(shared_, OptionsOf(BoundedWait(acquire.wait), now), now);
+  if (session_ != nullptr) {
+    revocations_ = session_->revocations();
+  }
+}
+
+bool LockFlow::CanRequeue(BootTime now) const {
+  return sequence_ != 0 && !unwanted_ && !IsFinal(current_.state) &&
+         now + kRequeuePause < wait_ends_ &&
+         (session_ == nullptr || session_->current().state == SessionState::kSafe ||
+          session_->current().state == SessionState::kJeopardy);
+}
+
+void LockFlow::Requeue(BootTime now) {
+  goal_.acquire.request_id.clear();
+  goal_.acquire.wait = std::max<Duration>(wait_ends_ - now - kRequeuePause, Millis(1));
+  phase_ = Phase::kAsking;
+  hold_.reset();
+  left_to_session_ = false;
+  current_ = {};
+  StartRequest(now + kRequeuePause);
+  Report(current_);
 }
 
 void LockFlow::Advance(BootTime now, std::vector<Outgoing>& out) {
@@ -106,11 +132,13 @@ void LockFlow::OnReply(AttemptId attempt, const Reply& reply, BootTime now) {
   if (const auto* result = std::get_if<AcquireResult>(&reply);
       result != nullptr && ask_->Owns(attempt)) {
     // The answer of an older attempt whose place a newer one of ours has taken says nothing about
-    // the request.
-    const bool replaced = result->refused() != nullptr &&
-                          result->refused()->code == RefusalCode::kSuperseded &&
-                          !ask_->IsLatest(attempt);
-    if (!replaced) {
+    // the request. Nobody else sends a request id that this flow has generated, so then only a
+    // delayed attempt of its own can have superseded the latest one.
+    const bool superseded =
+        result->refused() != nullptr && result->refused()->code == RefusalCode::kSuperseded;
+    if (superseded && (sequence_ != 0 || !ask_->IsLatest(attempt))) {
+      ask_->OnFailure(attempt, SupersededFailure(), now);
+    } else {
       OnAcquireAnswer(*result, ask_->OnReply(attempt, now), now);
     }
     return;
@@ -153,6 +181,9 @@ void LockFlow::OnAcquireAnswer(const AcquireResult& result, const ReplyTiming& t
     shared_.identity.Answered(sequence_);
   }
   if (const Refusal* refusal = result.refused()) {
+    if (CanRequeue(now) && LostItsPlace(goal_.acquire, *refusal)) {
+      return Requeue(now);
+    }
     LockUpdate update = current_;
     update.refusal = *refusal;
     update.cause = refusal->cause;
@@ -309,6 +340,19 @@ void LockFlow::NotAcquired(LockUpdate update) {
   }
 }
 
+// Returns whether the grant has ended before it could be confirmed, which is like a lost place.
+bool LockFlow::HasMissedItsTurn() const {
+  // A grant that the deadline of its session has ended is released only when that is safe again.
+  if (reported_held_ || hold_->state() != LockState::kLost ||
+      (session_ != nullptr && hold_->cause() == Cause::kSessionExpired)) {
+    return false;
+  }
+  Refusal ended;
+  ended.code = RefusalCode::kEnded;
+  ended.cause = hold_->cause();
+  return LostItsPlace(goal_.acquire, ended);
+}
+
 void LockFlow::ReportHold(BootTime now) {
   const bool unanswered = hold_->state() == LockState::kReleased && hold_->error().has_value();
   if (session_ != nullptr && (hold_->state() == LockState::kLost || unanswered) &&
@@ -319,6 +363,12 @@ void LockFlow::ReportHold(BootTime now) {
   }
   if (IsFinal(current_.state)) {
     return;  // an unused lease is still being released
+  }
+  if (HasMissedItsTurn() && CanRequeue(now)) {
+    if (hold_->Done()) {  // Until its release, the old lease would be in the way.
+      Requeue(now);
+    }
+    return;
   }
   LockUpdate update = current_;
   update.state = hold_->state();
@@ -358,10 +408,12 @@ Request LockFlow::MakeAcquire() const {
 }
 
 CallOptions LockFlow::OptionsOf(Duration wait, BootTime now) const {
-  return CallOptions{.repeat = Repeat::kIdempotent,
-                     .attempt_timeout = wait + options_.attempt_timeout,
-                     .waits_for_budget = wait <= Duration::zero(),
-                     .deadline = now + wait + options_.timeout};
+  return CallOptions{
+      .repeat = Repeat::kIdempotent,
+      .attempt_timeout = wait + options_.attempt_timeout,
+      .waits_for_budget = wait <= Duration::zero(),
+      .deadline = now + wait + options_.timeout,
+      .resend_after = wait > Duration::zero() ? shared_.wait_resend_interval : Duration::zero()};
 }
 
 HoldOptions LockFlow::HoldOptionsOf() const {

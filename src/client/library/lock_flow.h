@@ -2,7 +2,8 @@
 // refused or out of time; confirms what came out of a queue; keeps it (hold.h); releases it. If the
 // time is over and it is not known whether the request was done, or if the wish is withdrawn while
 // it is on its way, a Cancel under the same request id makes sure that a late acquire grants
-// nothing; a grant that turns up nevertheless is released unused.
+// nothing; a grant that turns up nevertheless is released unused. A waiter that has lost its
+// place or its turn queues again under a new request id, unless the caller has chosen the id.
 #pragma once
 
 #include <memory>
@@ -61,6 +62,9 @@ class LockFlow : public HoldMachine {
     kOver,  // not acquired
   };
 
+  void StartRequest(BootTime now);
+  bool CanRequeue(BootTime now) const;
+  void Requeue(BootTime now);
   void AdvanceOnce(BootTime now, std::vector<Outgoing>& out);
   void OnAcquireAnswer(const AcquireResult& result, const ReplyTiming& timing, BootTime now);
   void OnAcquireFailed(BootTime now);
@@ -68,6 +72,7 @@ class LockFlow : public HoldMachine {
   void Withdraw(BootTime now);
   void EndUnresolved(const Error& why, BootTime now);
   void NotAcquired(LockUpdate update);
+  bool HasMissedItsTurn() const;
   void ReportHold(BootTime now);
   void Report(LockUpdate update);
 
@@ -80,6 +85,7 @@ class LockFlow : public HoldMachine {
   FlowOptions options_;
   std::shared_ptr<SessionFlow> session_;
   LockCallback on_update_;
+  const BootTime wait_ends_;
   Phase phase_ = Phase::kAsking;
   std::uint64_t sequence_ = 0;  // 0: the caller's own request id, not under the watermark
   std::optional<Call> ask_;

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "client/library/held_lease.h"
+#include "client/library/lost_place.h"
 #include "client/library/test_stage.h"
 
 namespace holdfast::client {
@@ -17,6 +18,7 @@ struct LockStage {
     goal.acquire.resource = "r";
     goal.acquire.owner = "o";
     goal.acquire.wait = wait;
+    goal.acquire.request_id = request_id;
     goal.stop_time = stop_time;
     flow.emplace(
         stage.shared, goal, FlowOptions{}, nullptr,
@@ -42,6 +44,7 @@ struct LockStage {
   }
 
   Stage stage;
+  std::string request_id;
   std::optional<LockFlow> flow;
   std::vector<LockState> states;
 };
@@ -323,7 +326,8 @@ TEST_F(AcquireTest, ARefusalIsTheResult) {
   EXPECT_TRUE(flow->Done());
 }
 
-TEST_F(AcquireTest, SupersededIsTheResultOnlyForTheNewestAttempt) {
+TEST_F(AcquireTest, SupersededIsTheResultOnlyForTheNewestAttemptOfACallersOwnRequestId) {
+  request_id = "mine";
   Start(Seconds(30));
   const AttemptId first = stage.Pop().attempt.id;
   stage.FailAttempt(first, Unknown());
@@ -331,6 +335,95 @@ TEST_F(AcquireTest, SupersededIsTheResultOnlyForTheNewestAttempt) {
   EXPECT_FALSE(flow->Done());
   stage.Reply(Refused(RefusalCode::kSuperseded));
   EXPECT_EQ(state(), LockState::kNotAcquired);
+}
+
+AcquireResult RefusedWithCause(RefusalCode code, Cause cause) {
+  AcquireResult result = Refused(code);
+  std::get<Refusal>(result.outcome).cause = cause;
+  return result;
+}
+
+TEST_F(AcquireTest, AWaiterThatLostItsPlaceQueuesAgainForTheRestOfItsWait) {
+  const BootTime ends = stage.now + Seconds(60);
+  Start(Seconds(60));
+  for (const AcquireResult& lost :
+       {Refused(RefusalCode::kCancelled), Refused(RefusalCode::kSessionEnded),
+        RefusedWithCause(RefusalCode::kCancelled, Cause::kDetachedTooLong),
+        RefusedWithCause(RefusalCode::kEnded, Cause::kUnconfirmed)}) {
+    const std::string before = flow->current().request_id;
+    stage.Pass(Seconds(12));
+    stage.Reply(lost);
+    stage.Pass(kRequeuePause);
+    const auto* again = stage.Peek<AcquireRequest>();
+    ASSERT_NE(again, nullptr);
+    EXPECT_NE(again->request_id, before);
+    EXPECT_EQ(again->request_id, flow->current().request_id);
+    EXPECT_EQ(again->wait, ends - stage.now);
+    EXPECT_EQ(again->context->answered_below, again->context->sequence);
+  }
+  stage.PassTo(ends);
+  stage.Reply(Refused(RefusalCode::kCancelled));
+  EXPECT_EQ(state(), LockState::kNotAcquired);
+}
+
+TEST_F(AcquireTest, AWaitEndsIfItWasCancelledOrHasTheCallersRequestId) {
+  Start(Seconds(60));
+  stage.Reply(RefusedWithCause(RefusalCode::kCancelled, Cause::kCancelled));
+  EXPECT_EQ(state(), LockState::kNotAcquired);
+
+  Start(Seconds(60)).Release(stage.now);
+  stage.Reply(Refused(RefusalCode::kCancelled));
+  EXPECT_EQ(state(), LockState::kNotAcquired);
+
+  request_id = "mine";
+  Start(Seconds(60));
+  stage.Reply(RefusedWithCause(RefusalCode::kCancelled, Cause::kDetachedTooLong));
+  EXPECT_EQ(state(), LockState::kNotAcquired);
+}
+
+TEST_F(AcquireTest, AWaiterThatCouldNotConfirmItsGrantReleasesItAndQueuesAgain) {
+  Start(Seconds(60));
+  stage.Reply(Granted(Seconds(5), true));
+  stage.Reply(NotRenewedBecause(Cause::kUnconfirmed));
+  ASSERT_NE(stage.Peek<ReleaseRequest>(), nullptr);
+  stage.Reply(ReleasedIs(false));
+  stage.Pass(kRequeuePause);
+  stage.Reply(Granted());
+  EXPECT_EQ(states, (std::vector{LockState::kConfirming, LockState::kAcquiring, LockState::kHeld}));
+}
+
+TEST_F(AcquireTest, AWaitBehindOneAddressIsSentAgainAndTakesItsPlaceBack) {
+  stage.shared.wait_resend_interval = Seconds(5);
+  Start(Seconds(60));
+  stage.Pass(Seconds(5));
+  ASSERT_EQ(stage.sent.size(), 2U);
+  EXPECT_EQ(RequestIdOf(stage.sent[0]), RequestIdOf(stage.sent[1]));
+  stage.Reply(Refused(RefusalCode::kSuperseded));
+  ASSERT_EQ(stage.sent.size(), 1U);
+  stage.Reply(Refused(RefusalCode::kSuperseded));  // A delayed attempt has arrived after all.
+  ASSERT_EQ(stage.sent.size(), 1U);
+  stage.Reply(Granted());
+  EXPECT_EQ(state(), LockState::kHeld);
+}
+
+// These are the defaults of `holdfast lock`. The node freezes just as a renewal is due.
+TEST_F(HoldTest, SurvivesIfTheBalancerFindsAnotherNodeWithinAThirdOfTheTtl) {
+  for (Duration outage{}; outage <= Seconds(10); outage += Millis(100)) {
+    stage.sent.clear();
+    StartHeld(Seconds(6));
+    stage.PassTo(flow->NextWake());
+    const BootTime recovered = stage.now + outage;
+    while (stage.now < recovered) {
+      stage.PassTo(stage.sent.front().attempt.deadline);
+      stage.Fail(Unknown());
+      if (stage.sent.empty()) {
+        stage.PassTo(flow->NextWake());
+      }
+      ASSERT_TRUE(Held()) << ToMillis(outage);
+    }
+    stage.Reply(RenewedFor());
+    EXPECT_TRUE(Held());
+  }
 }
 
 TEST_F(AcquireTest, NothingDoneNeedsNoCancel) {

@@ -5,6 +5,18 @@
 namespace holdfast::client {
 namespace {
 
+// A waiter that is sent again this often reaches a new leader within the default detach_grace.
+constexpr Duration kWaitResendInterval = Seconds(5);
+
+// A single TCP address may be that of a proxy.
+CallShared MakeCallShared(RandomSource& random, const std::vector<std::string>& endpoints) {
+  CallShared shared(random, endpoints.size());
+  if (endpoints.size() == 1 && !endpoints.front().starts_with("unix:")) {
+    shared.wait_resend_interval = kWaitResendInterval;
+  }
+  return shared;
+}
+
 AttemptEnd EndOf(FailureKind kind) {
   switch (kind) {
     case FailureKind::kNothingDone:
@@ -28,7 +40,7 @@ Runner::Runner(std::unique_ptr<Transport> transport, std::vector<std::string> en
                std::shared_ptr<Metrics> metrics)
     : endpoints_(std::move(endpoints)),
       metrics_(std::move(metrics)),
-      shared_(random_, endpoints_.size()),
+      shared_(MakeCallShared(random_, endpoints_)),
       transport_(std::move(transport)),
       thread_([this] { Loop(); }) {}
 

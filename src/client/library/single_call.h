@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/library/lost_place.h"
 #include "client/library/machine.h"
 #include "holdfast/result.h"
 
@@ -26,6 +27,11 @@ class SingleCall : public Machine {
         request_(std::move(request)),
         completion_(std::move(completion)) {}
 
+  // Makes the call retry after each response for which `needs_retry` returns true.
+  void RetryIf(std::function<bool(const std::string& body)> needs_retry) {
+    needs_retry_ = std::move(needs_retry);
+  }
+
   void Advance(BootTime now, std::vector<Outgoing>& out) override {
     if (const auto order = call_.Poll(now)) {
       out.push_back({*order, request_});
@@ -37,10 +43,16 @@ class SingleCall : public Machine {
   }
   BootTime NextWake() const override { return call_.NextWake(); }
   void OnReply(AttemptId attempt, const Reply& reply, BootTime now) override {
-    if (!done_ && call_.Owns(attempt)) {
-      done_ = true;
-      completion_(Answer{std::get<RawReply>(reply).body, call_.OnReply(attempt, now)});
+    // An earlier attempt of a wait only learns that the latest one has superseded it.
+    if (done_ || !call_.IsLatest(attempt)) {
+      return;
     }
+    const std::string& body = std::get<RawReply>(reply).body;
+    if (needs_retry_ && needs_retry_(body)) {
+      return call_.OnFailure(attempt, SupersededFailure(), now);
+    }
+    done_ = true;
+    completion_(Answer{body, call_.OnReply(attempt, now)});
   }
   void OnFailure(AttemptId attempt, const Failure& failure, BootTime now) override {
     call_.OnFailure(attempt, failure, now);
@@ -51,6 +63,7 @@ class SingleCall : public Machine {
   Call call_;
   RawRequest request_;
   Completion completion_;
+  std::function<bool(const std::string&)> needs_retry_;
   bool done_ = false;
 };
 

@@ -10,6 +10,7 @@
 #include <grpcpp/generic/generic_stub.h>
 #include <grpcpp/grpcpp.h>
 
+#include "client/library/channel_pool.h"
 #include "client/library/tls_credentials.h"
 
 namespace holdfast::client {
@@ -43,30 +44,6 @@ std::string ToString(const grpc::ByteBuffer& buffer) {
   return bytes;
 }
 
-grpc::ChannelArguments MakeArguments(Duration connect_timeout) {
-  grpc::ChannelArguments arguments;
-  // One connection for each channel: a fresh channel is a fresh connection.
-  arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
-  arguments.SetInt(GRPC_ARG_ENABLE_RETRIES,
-                   0);  // retries are ours: the request id must be known to be the same
-  arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
-  arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 100);
-  // Despite its name this is how long a connection may take until it is usable; shorter than the
-  // round trips of the handshakes, and a distant or busy service can never be reached.
-  arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, static_cast<int>(std::clamp<std::int64_t>(
-                                                          ToMillis(connect_timeout), 100, 60'000)));
-  arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, 1000);
-  // Notices a dead peer while a wait or a watch is silent.
-  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, 10'000);
-  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, 5'000);
-  arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
-  return arguments;
-}
-
-}  // namespace
-
-namespace {
-
 // The cause, where gRPC's sentence buries it.
 std::string InWords(const std::string& message) {
   const std::pair<const char*, const char*> causes[] = {
@@ -98,10 +75,7 @@ std::string InWords(const std::string& message) {
 class Transport::Impl {
  public:
   Impl(const TransportOptions& options, std::optional<TlsCredentials> tls)
-      : options_(options),
-        tls_(std::move(tls)),
-        endpoints_(options.endpoints),
-        channels_(options.endpoints.size()) {}
+      : options_(options), channels_(options.endpoints, std::move(tls), options.connect_timeout) {}
 
   Impl(const Impl&) = delete;
   Impl& operator=(const Impl&) = delete;
@@ -127,19 +101,7 @@ class Transport::Impl {
   void Open(AttemptId id, std::size_t endpoint, const RawRequest& request) {
     Add(std::make_unique<Stream>(*this, id, endpoint, request));
   }
-  std::size_t Learn(const std::string& address) {
-    constexpr std::size_t kLearnedMax = 64;
-    if (const auto known = std::find(endpoints_.begin(), endpoints_.end(), address);
-        known != endpoints_.end()) {
-      return static_cast<std::size_t>(known - endpoints_.begin());
-    }
-    const std::size_t place = options_.endpoints.size() + learned_++ % kLearnedMax;
-    endpoints_.resize(std::max(endpoints_.size(), place + 1));
-    channels_.resize(endpoints_.size());
-    endpoints_[place] = address;
-    channels_[place].reset();
-    return place;
-  }
+  std::size_t Learn(const std::string& address) { return channels_.Learn(address); }
   void Read(AttemptId id) {
     if (const auto found = operations_.find(id); found != operations_.end()) {
       found->second->Read();
@@ -233,7 +195,7 @@ class Transport::Impl {
     Operation& operator=(const Operation&) = delete;
 
     void Connect() {
-      channel_ = owner_.ChannelTo(endpoint_);
+      channel_ = owner_.channels_.Get(endpoint_);
       AwaitConnection();
     }
 
@@ -241,6 +203,9 @@ class Transport::Impl {
       switch (phase_) {
         case Phase::kConnecting:
           if (cancelled_ || Passed(connect_deadline_)) {
+            if (!cancelled_) {
+              owner_.channels_.ReplaceConnecting(endpoint_, channel_);
+            }
             return Fail(WireFailure{.sent = false,
                                     .grpc_code = grpc::StatusCode::UNAVAILABLE,
                                     .message = "cannot connect to " + endpoint_name() + " in time",
@@ -249,7 +214,7 @@ class Transport::Impl {
           AwaitConnection();
           return {};
         case Phase::kDiagnosing:
-          owner_.Forget(endpoint_, channel_);
+          owner_.channels_.Replace(endpoint_, channel_);
           return Fail(WireFailure{.sent = false,
                                   .grpc_code = grpc::StatusCode::UNAVAILABLE,
                                   .message = "cannot connect to " + endpoint_name() + ": " +
@@ -280,17 +245,17 @@ class Transport::Impl {
       return Outcome{Event{Event::Kind::kFailure, id_, {}, std::move(failure), {}}, true, id_};
     }
     Outcome FailWithStatus() {
-      if (status_.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED &&
-          owner_.to_agent_.lock() != channel_) {
-        owner_.Forget(endpoint_, channel_);
+      WireFailure failure{.sent = true,
+                          .grpc_code = status_.error_code(),
+                          .message = endpoint_name() + ": " + status_.error_message(),
+                          .details = status_.error_details()};
+      if (!cancelled_ && NeedsNewConnection(Classify(failure))) {
+        owner_.channels_.Replace(endpoint_, channel_);
       }
-      return Fail(WireFailure{.sent = true,
-                              .grpc_code = status_.error_code(),
-                              .message = endpoint_name() + ": " + status_.error_message(),
-                              .details = status_.error_details()});
+      return Fail(std::move(failure));
     }
-    const std::string& endpoint_name() const { return owner_.endpoints_[endpoint_]; }
-    void NoteAgent() { owner_.to_agent_ = channel_; }
+    const std::string& endpoint_name() const { return owner_.channels_.address(endpoint_); }
+    void NoteAgent() { owner_.channels_.Pin(channel_); }
 
     Impl& owner_;
     const AttemptId id_;
@@ -360,19 +325,19 @@ class Transport::Impl {
       call_->Finish(&reply_, &status_, this);
     }
     Outcome OnProgress(bool) override {
+      const auto& trailer = context_.GetServerTrailingMetadata();
+      if (trailer.count("holdfast-agent") > 0) {
+        NoteAgent();
+      }
       if (!status_.ok()) {
         return FailWithStatus();
       }
       Event event{Event::Kind::kReply, id_, ToString(reply_), {}, {}};
-      const auto& trailer = context_.GetServerTrailingMetadata();
       if (const auto leader = trailer.find("holdfast-leader"); leader != trailer.end()) {
         event.leader.assign(leader->second.data(), leader->second.size());
       }
       if (const auto home = trailer.find("holdfast-home"); home != trailer.end()) {
         event.home.assign(home->second.data(), home->second.size());
-      }
-      if (trailer.count("holdfast-agent") > 0) {
-        NoteAgent();
       }
       return Outcome{std::move(event), true, id_};
     }
@@ -464,34 +429,9 @@ class Transport::Impl {
     return std::move(outcome.event);
   }
 
-  std::shared_ptr<grpc::Channel> ChannelTo(std::size_t endpoint) {
-    std::shared_ptr<grpc::Channel>& channel = channels_[endpoint];
-    // A channel that failed pauses before it tries again; the pauses between attempts are ours, so
-    // take a new one.
-    if (channel == nullptr ||
-        channel->GetState(/*try_to_connect=*/false) == GRPC_CHANNEL_TRANSIENT_FAILURE) {
-      channel = grpc::CreateCustomChannel(
-          endpoints_[endpoint],
-          tls_.has_value() ? tls_->Reload() : grpc::InsecureChannelCredentials(),
-          MakeArguments(options_.connect_timeout));
-    }
-    return channel;
-  }
-
-  void Forget(std::size_t endpoint, const std::shared_ptr<grpc::Channel>& channel) {
-    if (channels_[endpoint] == channel) {
-      channels_[endpoint].reset();
-    }
-  }
-
   const TransportOptions options_;
-  std::optional<TlsCredentials> tls_;  // none: plain text
   grpc::CompletionQueue queue_;
-  std::vector<std::string> endpoints_;  // those of the options, then those that were learned
-  std::size_t learned_ = 0;
-  std::vector<std::shared_ptr<grpc::Channel>>
-      channels_;  // null: none yet, or not to be used any more
-  std::weak_ptr<grpc::Channel> to_agent_;
+  ChannelPool channels_;
   std::map<AttemptId, std::unique_ptr<Operation>> operations_;
 
   std::mutex token_mutex_;

@@ -1,10 +1,10 @@
-// Carries requests to the endpoints and brings back how they ended. The only part of the client
-// that knows gRPC.
+// Carries requests to the endpoints and brings back how they ended. It hides gRPC from the rest
+// of the client.
 //
 // It first waits until the channel is connected and only then sends, so that a failure before that
-// moment is known to have done nothing. A connection on which an attempt ran out of time is not
-// used for new attempts: it may be half open. But one to an agent is kept, since to close it is to
-// let go. Start, Cancel, Open, Read and Next belong to one thread; Wake may be called by any.
+// moment is known to have done nothing. A connection on which an attempt has failed is not used for
+// new attempts (channel_pool.h). Start, Cancel, Open, Read and Next belong to one thread; Wake may
+// be called by any.
 #pragma once
 
 #include <cstddef>

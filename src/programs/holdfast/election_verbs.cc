@@ -159,7 +159,7 @@ client::LockUpdate Campaign(const Invocation& invocation, client::Client& client
 client::LockGoal GoalOf(const ElectOptions& options) {
   return {.acquire = {.namespace_name = {},
                       .resource = EscapedLockName(options.resource),
-                      .request_id = client::NewRequestId(),
+                      .request_id = {},
                       .owner = options.owner.value_or(DefaultOwner()),
                       .ttl = options.ttl,
                       .session_id = {},
@@ -207,14 +207,12 @@ int Elect(const Invocation& invocation, const ElectOptions& options) {
           !raised.ok()) {
         return Fail(invocation, raised.error());
       }
-      goal.acquire.request_id = client::NewRequestId();
       end = Campaign(invocation, client, signals, goal);
     }
     while (!options.wait.has_value() && !signals.came() && AsksAgain(end, true)) {
       if (end.error.has_value()) {
         std::this_thread::sleep_for(kPauseToAskAgain);
       }
-      goal.acquire.request_id = client::NewRequestId();
       end = Campaign(invocation, client, signals, goal);
     }
     if (!IsFinal(end.state)) {

@@ -12,6 +12,7 @@
 
 #include "client/connect/service.h"
 #include "client/exec/wrapper.h"
+#include "client/library/lost_place.h"
 #include "common/base/lock_name.h"
 #include "programs/holdfast/answers.h"
 #include "programs/holdfast/feature_level.h"
@@ -257,7 +258,6 @@ int Run(const Invocation& invocation, const HoldingCommand& holding, exec::Wrapp
   client.SetLinger(goal.stop_time);  // if this process is killed, its command is yet to be stopped
   const exec::Notices notices = NoticesOf(invocation, holding);
   for (bool raised_level = false;;) {
-    goal.acquire.request_id = client::NewRequestId();
     const exec::RunEnd end =
         wrapper.Run(std::bind_front(&client::Client::Lock, &client, goal), *times,
                     invocation.connection.timeout.value_or(Seconds(10)), notices);
@@ -271,7 +271,7 @@ int Run(const Invocation& invocation, const HoldingCommand& holding, exec::Wrapp
       continue;
     }
     if (holding.wait.has_value() || end.kind != exec::RunEnd::Kind::kNotAcquired ||
-        !AsksAgain(end.lock, true)) {
+        client::IsDeliberate(end.lock.cause) || !AsksAgain(end.lock, true)) {
       typed_signal = end.typed_signal;
       return SayEnd(invocation, holding, end, client);
     }

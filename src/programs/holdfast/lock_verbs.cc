@@ -2,11 +2,13 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "client/connect/service.h"
 #include "client/exec/signals.h"
 #include "client/exec/wrapper.h"
+#include "client/library/lost_place.h"
 #include "common/base/id.h"
 #include "common/base/lock_name.h"
 #include "programs/holdfast/answers.h"
@@ -95,8 +97,48 @@ bool Withdraw(const Invocation& invocation, const client::AcquireRequest& reques
                             .ok();
 }
 
+// Sends the request once. After Ctrl-C it leaves no place in the queue behind, and the response
+// then says CANCELLED.
+Result<client::AcquireResult> SendAcquire(const Invocation& invocation, client::Client& client,
+                                          SignalWatch& signals,
+                                          const client::AcquireRequest& request) {
+  const SignalWatch::Scope on_signal(signals, [&](int signal) {
+    if (!Withdraw(invocation, request)) {
+      exec::DieOf(signal);  // the service is away, and soon forgets who does not come back
+    }
+  });
+  auto result = client.Acquire(request);
+  if (!result.ok() && NeedsLevel(result.error())) {
+    const Status raised = RaiseLevelForLongName(invocation, client, result.error());
+    result = raised.ok() ? client.Acquire(request) : raised.error();
+  }
+  return result;
+}
+
+// Queues again after a lost place, which changes `request`. The library does not do that, because
+// this command has to know the request ID and therefore generates it.
+Result<client::AcquireResult> AcquireWithinWait(const Invocation& invocation,
+                                                client::Client& client, SignalWatch& signals,
+                                                client::AcquireRequest& request) {
+  const Patience wait(request.wait);
+  while (true) {
+    auto result = SendAcquire(invocation, client, signals, request);
+    const client::Refusal* refusal = result.ok() ? result->refused() : nullptr;
+    if (refusal == nullptr || signals.came()) {
+      return result;
+    }
+    if (wait.Left() > client::kRequeuePause && client::LostItsPlace(request, *refusal)) {
+      request.request_id = client::NewRequestId();
+      request.wait = wait.Left();
+    } else if (refusal->code != client::RefusalCode::kSuperseded) {
+      return result;
+    }
+    std::this_thread::sleep_for(client::kRequeuePause);
+  }
+}
+
 int Acquire(const Invocation& invocation, const AcquireOptions& options) {
-  const client::AcquireRequest request{
+  client::AcquireRequest request{
       .namespace_name = {},
       .resource = options.resource,
       .request_id = options.request_id.empty() ? client::NewRequestId() : options.request_id,
@@ -106,22 +148,14 @@ int Acquire(const Invocation& invocation, const AcquireOptions& options) {
       .wait = options.wait.value_or(Duration::zero()),
       .metadata = options.metadata,
       .context = {}};
-  const Repetition repetition{.request_id = request.request_id, .look_first = {}, .instead = {}};
   SignalWatch signals;  // before the client, whose threads must not take the signals
   const int code = WithClient(invocation, [&](client::Client& client) {
-    // Ctrl-C leaves no place in the queue behind; the answer then says CANCELLED.
-    const SignalWatch::Scope on_signal(signals, [&](int signal) {
-      if (!Withdraw(invocation, request)) {
-        exec::DieOf(signal);  // the service is away, and soon forgets who does not come back
-      }
-    });
-    auto result = client.Acquire(request);
-    if (!result.ok() && NeedsLevel(result.error())) {
-      const Status raised = RaiseLevelForLongName(invocation, client, result.error());
-      result = raised.ok() ? client.Acquire(request) : raised.error();
-    }
+    auto result = options.request_id.empty()
+                      ? AcquireWithinWait(invocation, client, signals, request)
+                      : SendAcquire(invocation, client, signals, request);
     if (!result.ok()) {
-      return Fail(invocation, result.error(), repetition);
+      return Fail(invocation, result.error(),
+                  {.request_id = request.request_id, .look_first = {}, .instead = {}});
     }
     if (const client::Refusal* refusal = result->refused()) {
       Object answer = WithHome(AcquireAnswer(*result), client.LastHome());

@@ -14,7 +14,7 @@
 namespace holdfast::client {
 
 enum class LockState {
-  kAcquiring,    // asked for, or waiting in the queue
+  kAcquiring,    // asked for, or waiting in the queue; again if the waiter has lost its place
   kConfirming,   // granted out of the queue, being renewed; not to be used yet
   kHeld,         // use it while EnsureHeld() says yes
   kRevoking,     // as kHeld, but it cannot be renewed: being broken, or at the hold limit
