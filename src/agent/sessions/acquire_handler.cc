@@ -82,9 +82,11 @@ Disposition AcquireHandler::HandleRetry(const RequestContext& context, Hold& hol
     if (!holds_.CanReportEnd(hold)) {
       return Disposition::kDeferred;
     }
-    const bool was_granted = hold.refusal == core::RefusalCode::kEnded;
+    // The cause tells a waiter whether it was cancelled, or has only lost its place.
+    const bool has_cause =
+        hold.refusal == core::RefusalCode::kEnded || hold.refusal == core::RefusalCode::kCancelled;
     return requests_.Respond(
-        context, MakeRefusal(hold.refusal, was_granted ? hold.end_cause : core::Cause::kNone));
+        context, MakeRefusal(hold.refusal, has_cause ? hold.end_cause : core::Cause::kNone));
   }
   if (!hold.IsGranted()) {
     if (context.identity.up) {
@@ -174,7 +176,10 @@ void AcquireHandler::OnNotGranted(Hold& hold, const core::Refused* refused) {
   }
   const core::RefusalCode code = refused != nullptr ? refused->code : hold.refusal;
   const core::Cause cause = refused != nullptr ? refused->cause : core::Cause::kNone;
-  holds_.Finish(hold, cause != core::Cause::kNone ? cause : core::Cause::kCancelled);
+  // Below feature level 6, the service gives no cause when a waiter returns that it has dropped.
+  holds_.Finish(hold, cause != core::Cause::kNone             ? cause
+                      : code == core::RefusalCode::kCancelled ? core::Cause::kDetachedTooLong
+                                                              : core::Cause::kCancelled);
   hold.refusal = code;
   if (code == core::RefusalCode::kSessionEnded && hold.IsOnSharedSession()) {
     shared_sessions_.Expire(*hold.shared);

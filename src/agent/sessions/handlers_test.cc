@@ -38,6 +38,18 @@ TEST_F(AcquireHandlerTest, ARetrySupersedesTheWaitingAttempt) {
   EXPECT_EQ(shared_->holds.size(), 1U);
 }
 
+TEST_F(AcquireHandlerTest, AProcessThatReturnsTooLateLearnsThatItOnlyLostItsPlace) {
+  SubmitTo(handler_, acquire_);
+  Reply(ExpectSent<core::Acquire>(), {.answer = Error{ErrorCode::kUnknownOutcome, "", {}, {}}});
+  Pass(shared_->policy().detach_grace);
+  reconciler_.Reconcile(holds_.Get(*shared_->holds.begin()));
+  ReplyWith(ExpectSent<core::Cancel>(), core::Cancelled{core::CancelResult::kWaiterRemoved});
+  SubmitTo(handler_, acquire_);
+  ASSERT_NE(LastResponse<core::Refused>(), nullptr);
+  EXPECT_EQ(LastResponse<core::Refused>()->code, core::RefusalCode::kCancelled);
+  EXPECT_EQ(LastResponse<core::Refused>()->cause, core::Cause::kDetachedTooLong);
+}
+
 class LeaseHandlerTest : public TableFixture {
  protected:
   HoldReconciler reconciler_{timers_, links_, requests_, shared_sessions_, holds_};

@@ -14,7 +14,7 @@ constexpr Duration kHoldRetryDelay = Millis(200);
 
 // Returns the cause with which a hold ends when its time runs out.
 core::Cause CauseOfExpiry(const Hold& hold) {
-  return !hold.IsGranted()                             ? core::Cause::kCancelled
+  return !hold.IsGranted()                             ? core::Cause::kDetachedTooLong
          : hold.disconnected                           ? core::Cause::kReleased
          : hold.freeze_cause == core::Cause::kRevoking ? core::Cause::kBroken
          : hold.provisional                            ? core::Cause::kUnconfirmed

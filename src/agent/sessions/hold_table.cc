@@ -196,8 +196,9 @@ void HoldTable::End(Hold& hold, core::Cause cause) {
   StartLockDelay(hold);
   links_.Abandon(std::exchange(hold.in_flight, 0));
   if (!hold.IsGranted()) {
-    hold.refusal = cause == core::Cause::kCancelled ? core::RefusalCode::kCancelled
-                                                    : core::RefusalCode::kSessionEnded;
+    const bool left_queue =
+        cause == core::Cause::kCancelled || cause == core::Cause::kDetachedTooLong;
+    hold.refusal = left_queue ? core::RefusalCode::kCancelled : core::RefusalCode::kSessionEnded;
     requests_.Respond(std::exchange(hold.waiting_request, 0),
                       {.answer = core::Outcome(MakeRefusal(hold.refusal, cause))});
   }

@@ -23,6 +23,14 @@ bool Contains(const std::vector<std::string>& addresses, const std::string& addr
   return std::find(addresses.begin(), addresses.end(), address) != addresses.end();
 }
 
+// Silence is normal while an acquire waits, and a proxy responds to gRPC's pings by itself. A probe
+// finds a frozen node early enough for the waiters to keep their places at the next leader.
+BootTime ProbeTimeOf(const Identity& identity) {
+  return identity.up && identity.waiters > 0 && !identity.is_probing
+             ? identity.last_frame_at + Links::kResponseTimeout
+             : kNever;
+}
+
 }  // namespace
 
 Links::Links(Options options, Hooks hooks, Output& out)
@@ -85,19 +93,43 @@ MessageId Links::Send(Identity& identity, const engine::Request& request, Durati
   identity.unsent.requests.push_back(std::move(message));
   const BootTime deadline = now + wait + kResponseTimeout;
   identity.deadlines.emplace(deadline, last_message_);
-  in_flight_[last_message_] = {&identity, std::move(on_response), now, deadline,
-                               std::holds_alternative<core::Query>(request)};
+  const bool is_waiter =
+      wait > kResponseTimeout && relay::RequestAs<core::Acquire>(request) != nullptr;
+  if (is_waiter) {
+    ++identity.waiters;
+    identity.probed_namespace = std::get<core::Command>(request).name_space;
+  }
+  in_flight_[last_message_] = {&identity,
+                               std::move(on_response),
+                               now,
+                               deadline,
+                               std::holds_alternative<core::Query>(request),
+                               is_waiter};
   return last_message_;
+}
+
+Links::InFlight Links::TakeRequest(InFlightMap::iterator request) {
+  InFlight taken = std::move(request->second);
+  taken.identity->deadlines.erase({taken.deadline, request->first});
+  taken.identity->waiters -= taken.is_waiter ? 1 : 0;
+  in_flight_.erase(request);
+  return taken;
+}
+
+// The query passes through the leader. Like any request, it drops the link if it gets no response.
+void Links::SendProbe(Identity& identity, BootTime now) {
+  identity.is_probing = true;
+  Send(
+      identity, core::Query(core::GetNamespace{identity.probed_namespace}), {},
+      [&identity](Response& /*response*/) { identity.is_probing = false; }, now);
 }
 
 void Links::Abandon(MessageId id) {
   if (const auto found = in_flight_.find(id); found != in_flight_.end()) {
-    Identity& identity = *found->second.identity;
-    identity.deadlines.erase({found->second.deadline, id});
+    Identity& identity = *TakeRequest(found).identity;
     if (identity.up) {
       identity.unsent.abandoned.push_back(id);
     }
-    in_flight_.erase(found);
   }
 }
 
@@ -151,15 +183,13 @@ Status Links::OnResponse(Identity& identity, relay::ResponseMessage& message, Bo
   if (!reply.ok()) {
     return reply.error();
   }
-  const InFlight request = std::move(found->second);
-  in_flight_.erase(found);
-  identity.deadlines.erase({request.deadline, message.id});
+  const InFlight request = TakeRequest(found);
   const Error* error = std::get_if<Error>(&reply->answer);
   const bool failed = error != nullptr && (error->code == ErrorCode::kUnavailable ||
                                            error->code == ErrorCode::kUnknownOutcome);
+  // A single address may be that of a load balancer, where a new link reaches another node.
   const bool leaves_node = failed && identity.failing_since != kNever &&
-                           now - identity.failing_since > kFailingNodeTimeout &&
-                           ListCandidates(identity).size() > 1;
+                           now - identity.failing_since > kFailingNodeTimeout;
   identity.failing_since = failed ? std::min(identity.failing_since, now) : kNever;
   const Status link_status = leaves_node ? Status(*error) : Status();
   const Duration held = std::clamp(message.held, Duration{}, now - request.sent);
@@ -205,9 +235,7 @@ void Links::FailRequests(Identity& identity, BootTime now) {
   while (!identity.deadlines.empty()) {
     const auto found = in_flight_.find(identity.deadlines.begin()->second);
     HF_CHECK(found != in_flight_.end(), "every deadline belongs to a request in flight");
-    const InFlight request = std::move(found->second);
-    in_flight_.erase(found);
-    identity.deadlines.erase(identity.deadlines.begin());
+    const InFlight request = TakeRequest(found);
     Error lost = UnavailableError(identity.error->message);
     if (!request.is_query) {
       lost.code = ErrorCode::kUnknownOutcome;
@@ -284,6 +312,9 @@ void Links::Advance(BootTime now) {
     if (identity.link != 0 && now >= TimeoutOf(identity)) {
       Disconnect(identity, UnavailableError("it does not respond"), now);
     }
+    if (now >= ProbeTimeOf(identity)) {
+      SendProbe(identity, now);
+    }
     // An identity that the service has accepted is kept for as long as a session could need it.
     const Duration idle_timeout =
         identity.principal.empty() ? kResponseTimeout : kIdentityIdleTimeout;
@@ -322,7 +353,8 @@ BootTime Links::NextWake() const {
   BootTime wake = kNever;
   for (const auto& [authorization, identity] : identities_) {
     if (identity.link != 0 || !identity.IsRejected()) {
-      wake = std::min(wake, identity.link != 0 ? TimeoutOf(identity) : identity.dial_time);
+      wake = std::min({wake, ProbeTimeOf(identity),
+                       identity.link != 0 ? TimeoutOf(identity) : identity.dial_time});
     }
   }
   return wake;

@@ -64,6 +64,9 @@ struct Identity {
   BootTime last_frame_at{};
   BootTime failing_since = kNever;  // Since when the node has returned nothing but errors.
   std::set<std::pair<BootTime, MessageId>> deadlines;  // One for each request in flight.
+  std::size_t waiters = 0;  // The number of those requests that may wait in the queue of a lock.
+  std::string probed_namespace;  // That of the latest waiter, which the identity may read.
+  bool is_probing = false;
   relay::AgentFrame unsent;
   std::size_t unsent_bytes = 0;
 };
@@ -113,7 +116,7 @@ class Links {
   // Replaces the routes, and leaves a quiet node that gossip has just lost.
   void SetRoutes(Routes routes, BootTime now);
 
-  // Drops links that have timed out, forgets unused identities, and dials new links.
+  // Probes silent links, drops those that have timed out, forgets unused identities, and dials.
   void Advance(BootTime now);
   // Encodes everything that is queued into the frames of the output.
   void Flush();
@@ -134,9 +137,13 @@ class Links {
     BootTime sent{};
     BootTime deadline{};
     bool is_query = false;
+    bool is_waiter = false;
   };
+  using InFlightMap = std::unordered_map<MessageId, InFlight>;
 
   Identity* FindByLink(LinkId link);
+  InFlight TakeRequest(InFlightMap::iterator request);
+  void SendProbe(Identity& identity, BootTime now);
   void OnWelcome(Identity& identity, const relay::Welcome& welcome, BootTime now);
   Status OnResponse(Identity& identity, relay::ResponseMessage& message, BootTime now);
   void Disconnect(Identity& identity, Error why, BootTime now);
@@ -152,7 +159,7 @@ class Links {
   Routes routes_;
   std::string cluster_;
   std::map<std::string, Identity> identities_;  // The key is the authorization.
-  std::unordered_map<MessageId, InFlight> in_flight_;
+  InFlightMap in_flight_;
   MessageId last_message_ = 0;
   LinkId last_link_ = 0;
   BootTime awake_since_{};

@@ -45,6 +45,44 @@ TEST_F(LinksTest, LeavesASilentNodeUnlessTheAgentItselfWasPaused) {
   EXPECT_EQ(out_.dials.back().address, "b");
 }
 
+TEST_F(LinksTest, ProbesASilentNodeOnlyWhileAnAcquireWaits) {
+  EXPECT_EQ(links_.NextWake(), kNever);
+  links_.Send(
+      identity_, core::Command{{}, "jobs", core::Acquire{}}, Seconds(600),
+      [](Response& /*response*/) {}, now());
+  EXPECT_EQ(links_.NextWake(), now() + Links::kResponseTimeout);
+  Pass(Links::kResponseTimeout);
+  links_.Advance(now());
+  Reply(ExpectSent<core::GetNamespace>(), {.answer = core::View(core::NamespaceView{})});
+  for (const bool up : {true, false}) {
+    Pass(Links::kResponseTimeout);
+    links_.Advance(now());
+    EXPECT_EQ(identity_.up, up);
+  }
+  Connect();
+  EXPECT_EQ(links_.NextWake(), kNever);
+}
+
+TEST(Links, DialsItsOnlyAddressAgainIfTheNodeKeepsFailing) {
+  Output out;
+  Links links({.endpoints = {"balancer"}}, {.on_change = [](Identity&) {}, .on_events = {}}, out);
+  BootTime now = kTestStart;
+  Identity& identity = *links.Use("", now);
+  links.Advance(now);
+  relay::NodeFrame welcome;
+  welcome.welcome = {"app", "cluster"};
+  links.OnFrame(identity.link, relay::Encode(welcome), now);
+  for (int second = 0; second <= 3; ++second, now += Seconds(1)) {
+    const MessageId id = links.Send(
+        identity, core::Query(core::GetCounts{}), {}, [](Response& /*response*/) {}, now);
+    relay::NodeFrame frame;
+    frame.responses.push_back(relay::PackReply(id, {.answer = UnavailableError("no leader")}));
+    links.OnFrame(identity.link, relay::Encode(frame), now);
+  }
+  links.Advance(now);
+  EXPECT_EQ(out.dials.size(), 2U);
+}
+
 TEST_F(LinksTest, AFrameThatDoesNotDecodeOnlyDropsTheLink) {
   links_.OnFrame(identity_.link, "\xff\xff\xff", now());
   EXPECT_FALSE(identity_.up);
