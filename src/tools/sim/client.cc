@@ -34,6 +34,9 @@ void Client::Crash() {
                          });
   }
   pending_.clear();
+  if (connection_.has_value()) {
+    connection_->Close(connection_->number());
+  }
   Forget();
   Start();
 }
@@ -65,6 +68,11 @@ void Client::Deliver(std::function<void()> input) {
   Turn();
 }
 
+Duration Client::TimeWasted() const {
+  return connection_.has_value() ? site_.now() - std::max(connection_->WastedSince(), paused_until_)
+                                 : Duration::zero();
+}
+
 bool Client::IsCutFrom(int node) const {
   const auto from = cut_from_.find(node);
   return site_.now() < cut_until_ || (from != cut_from_.end() && site_.now() < from->second);
@@ -73,11 +81,18 @@ bool Client::IsCutFrom(int node) const {
 void Client::Send(std::uint64_t job, client::Outgoing&& outgoing) {
   ++operations_;
   const client::AttemptId attempt = outgoing.attempt.id;
-  const int node = static_cast<int>(outgoing.attempt.endpoint);
+  const int node =
+      connection_.has_value() ? connection_->Route() : static_cast<int>(outgoing.attempt.endpoint);
   const Duration timeout = outgoing.attempt.deadline - Now();
   const std::size_t log_index =
       log_.Asked(fmt::format("{}.{}", name_, incarnation_), outgoing.request, site_.now());
-  pending_[attempt] = PendingAttempt{job, outgoing.request, node, log_index, 0, false};
+  pending_[attempt] = PendingAttempt{job,
+                                     outgoing.request,
+                                     node,
+                                     log_index,
+                                     0,
+                                     false,
+                                     connection_.has_value() ? connection_->number() : 0};
   site_.scheduler().In(
       std::max(timeout, Duration::zero()), [this, attempt, incarnation = incarnation_] {
         if (incarnation == incarnation_) {
@@ -217,6 +232,9 @@ void Client::CompleteAttempt(client::AttemptId attempt,
     // The log must not record a failure while a duplicate of the request may still take effect.
     if (!pending.repeated || std::holds_alternative<client::Reply>(outcome)) {
       log_.Ended(pending.log_index, outcome, site_.now());
+    }
+    if (connection_.has_value()) {
+      connection_->OnAttemptEnded(pending.connection, std::get_if<client::Failure>(&outcome));
     }
     client::Machine* machine = MachineOf(pending.job);
     if (machine == nullptr) {

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 #include <variant>
@@ -14,6 +15,7 @@
 #include "client/library/call.h"
 #include "client/library/machine.h"
 #include "tools/scheduler/dice.h"
+#include "tools/sim/balancer.h"
 #include "tools/sim/client_log.h"
 #include "tools/sim/clocks.h"
 #include "tools/sim/site.h"
@@ -59,6 +61,10 @@ class Client {
   // Sets the namespace of the requests that go through Send.
   void SetNamespace(std::string name) { name_space_ = std::move(name); }
 
+  // Gives the client one address, that of `balancer`, for the requests that go through Send. This
+  // must come before Start.
+  void UseBalancer(Balancer& balancer) { connection_.emplace(balancer); }
+
   // Returns how many requests the client has sent, including retries.
   std::uint64_t operations() const { return operations_; }
 
@@ -74,6 +80,10 @@ class Client {
   BootTime Now() const { return clocks_.Boot(site_.now()); }
   const std::string& name_space() const { return name_space_; }
   bool IsPaused() const { return site_.now() < paused_until_; }
+  bool IsBehindBalancer() const { return connection_.has_value(); }
+  // Returns for how long the client has been running, and has sent nothing to a ready node although
+  // its balancer had one. This is zero without a balancer.
+  Duration TimeWasted() const;
   // Schedules a call of Turn, unless an earlier one is scheduled. The time is on the scheduler's
   // clock.
   void WakeAt(BootTime true_time);
@@ -102,6 +112,7 @@ class Client {
     std::size_t log_index = 0;
     std::uint64_t request_number = 0;  // Site::Serve has returned it, and Site::Abandon takes it.
     bool repeated = false;
+    std::uint64_t connection = 0;  // Its number, if it leads through the balancer.
   };
 
   bool IsCutFrom(int node) const;
@@ -123,6 +134,7 @@ class Client {
   BootTime paused_until_{};
   BootTime cut_until_{};
   std::map<int, BootTime> cut_from_;
+  std::optional<BalancedConnection> connection_;
   BootTime turn_at_{};
   Clocks clocks_{BootTime{Seconds(500)}};
 };

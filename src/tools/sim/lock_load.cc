@@ -6,6 +6,7 @@
 #include <fmt/core.h>
 
 #include "common/base/id.h"
+#include "tools/sim/cluster.h"
 #include "tools/sim/lock_probe.h"
 
 namespace holdfast::sim {
@@ -16,7 +17,10 @@ constexpr std::ptrdiff_t kMassExpiry = 4;
 
 }  // namespace
 
-LockLoad::LockLoad(Site& site, int clients, const Dice& dice) : site_(site) {
+LockLoad::LockLoad(Site& site, int clients, const Dice& dice) : site_(site), dice_(dice.Split(9)) {
+  if (auto* cluster = dynamic_cast<Cluster*>(&site); cluster != nullptr && dice_.OneIn(2)) {
+    balancer_ = std::make_unique<Balancer>(*cluster, dice_.Split(1));
+  }
   for (int i = 0; i < clients; ++i) {
     workers_.push_back(std::make_unique<Worker>(site, resources_, log_, i,
                                                 dice.Split(10 + static_cast<std::uint64_t>(i)),
@@ -24,6 +28,9 @@ LockLoad::LockLoad(Site& site, int clients, const Dice& dice) : site_(site) {
     workers_.back()->was_granted = [this](const std::string& lease, std::uint64_t token) {
       return granted_.contains({lease, token});
     };
+    if (balancer_ != nullptr && i % 4 != 3) {
+      workers_.back()->UseBalancer(*balancer_);
+    }
   }
 }
 
@@ -42,6 +49,12 @@ void LockLoad::Prepare() {
   change.name = "default";
   change.patch.protection = core::Guarantee::kFenced;
   change.patch.lock_delay = Duration::zero();
+  if (dice_.OneIn(2)) {  // The default is longer than any wait of a worker.
+    change.patch.detach_grace = dice_.UpTo(Seconds(1));
+  }
+  if (balancer_ != nullptr) {
+    balancer_->Start();
+  }
   // The flag is shared, because a node may still reply after this function has returned.
   const auto done = std::make_shared<bool>(false);
   for (int node = 0; !*done; node = (node + 1) % site_.size()) {

@@ -1,6 +1,6 @@
 // The workload of locks and sessions. It runs workers, and checks that tokens only grow (I2), that
 // every acknowledged grant is in the log (I5), and that no client still acts under a lock when it
-// is granted to another one (I8).
+// is granted to another one (I8). In half of the clusters, most workers are behind a load balancer.
 #pragma once
 
 #include <cstdint>
@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "tools/sim/balancer.h"
 #include "tools/sim/client_log.h"
 #include "tools/sim/load.h"
 #include "tools/sim/worker.h"
@@ -34,6 +35,8 @@ class LockLoad : public Load {
   Site& site_;
   Resources resources_;
   ClientLog log_;
+  Dice dice_;
+  std::unique_ptr<Balancer> balancer_;  // It is null if all workers know all nodes.
   std::vector<std::unique_ptr<Worker>> workers_;
   std::set<std::pair<std::string, std::uint64_t>> granted_;  // Each has a lease id and a token.
 };

@@ -267,6 +267,8 @@ const std::vector<std::string>& RareEvents() {
                                                   "jeopardy to safe",
                                                   "hold lost",
                                                   "waiter attached again",
+                                                  "waiter queued again",
+                                                  "connection to an unready node replaced",
                                                   "mass expiry",
                                                   "value proclaimed",
                                                   "former leader's value refused",

@@ -11,6 +11,10 @@ namespace holdfast::sim {
 namespace {
 
 constexpr Duration kWriteEvery = Millis(150);
+// This is shorter than in the library, like the waits and timeouts of a worker.
+constexpr Duration kWorkerResendInterval = Millis(1500);
+// With less time than this, a new request is not worth sending.
+constexpr Duration kUsefulWait = Millis(100);
 
 using client::LockState;
 using client::SessionState;
@@ -22,7 +26,7 @@ bool MayFollow(LockState before, LockState after) {
   }
   switch (after) {
     case LockState::kAcquiring:
-      return false;
+      return before <= LockState::kConfirming;  // The waiter queues again.
     case LockState::kConfirming:
     case LockState::kNotAcquired:
       return before <= LockState::kConfirming || before == LockState::kReleasing;
@@ -75,7 +79,11 @@ Worker::Worker(Site& site, Resources& resources, ClientLog& log, int number, con
       options_(options) {}
 
 void Worker::Start() {
-  shared_ = std::make_unique<client::CallShared>(dice_, static_cast<std::size_t>(site_.size()));
+  shared_ = std::make_unique<client::CallShared>(
+      dice_, IsBehindBalancer() ? 1 : static_cast<std::size_t>(site_.size()));
+  if (IsBehindBalancer()) {
+    shared_->wait_resend_interval = kWorkerResendInterval;
+  }
   next_wish_ = site_.now() + dice_.UpTo(Millis(500));
   WakeAt(next_wish_);
 }
@@ -185,8 +193,9 @@ void Worker::Wish() {
     job->session = session;
     goal.acquire.session_id = session->current().session_id;
   } else {
-    goal.acquire.ttl = ttl;
+    goal.acquire.ttl = job->ttl = ttl;
   }
+  job->wait_ends = now + goal.acquire.wait;
   // Candidates and plain holders compete for the same resources, as the API allows.
   job->campaigns = dice_.OneIn(3);
   if (job->campaigns) {
@@ -229,6 +238,41 @@ void Worker::OnLock(Job& job, const client::LockUpdate& update) {
   }
   if (update.state == LockState::kLost) {
     site_.Count("hold lost");
+    CheckHolder(job, update);
+  } else if (update.state == LockState::kNotAcquired) {
+    CheckWaiter(job, update);
+  } else if (update.state == LockState::kAcquiring) {
+    site_.Count("waiter queued again");
+  }
+}
+
+// A waiter with time left does not fail because it has lost its place or its turn. Nobody but the
+// worker cancels its requests, but an operator may break a lock that it has not used yet.
+void Worker::CheckWaiter(const Job& job, const client::LockUpdate& update) {
+  using client::Cause;
+  using client::RefusalCode;
+  const bool session_is_over =
+      job.session != nullptr && job.session->current().state >= SessionState::kClosing;
+  if (job.released || session_is_over || job.wait_ends - Now() < kUsefulWait) {
+    return;
+  }
+  const RefusalCode code = update.refusal.has_value() ? update.refusal->code : RefusalCode{};
+  if (code == RefusalCode::kCancelled || code == RefusalCode::kSuperseded ||
+      update.cause == Cause::kUnconfirmed) {
+    site_.Violated(fmt::format("lost place: {} gave up on {} with {} ms left ({}, {})", name_,
+                               job.resource, ToMillis(job.wait_ends - Now()), Name(code),
+                               Name(update.cause)));
+  }
+}
+
+// A holder behind the balancer keeps its lock if the balancer has a ready node within a third of
+// the TTL. A renewal is due after another third, and the deadline is 5% early, which leaves 28% of
+// the TTL in which the client has to try that node. Other faults can still make that attempt fail.
+void Worker::CheckHolder(const Job& job, const client::LockUpdate& update) {
+  if (update.cause == client::Cause::kExpired && job.ttl > Duration::zero() &&
+      TimeWasted() > job.ttl * 28 / 100) {
+    site_.Violated(fmt::format("one address: {} lost {} without trying a ready node for {} ms",
+                               name_, job.resource, ToMillis(TimeWasted())));
   }
 }
 
@@ -274,6 +318,7 @@ void Worker::Work(Job& job) {
   }
   if (job.release_at <= now) {
     job.release_at = client::kNever;
+    job.released = true;
     job.lock->Release(now);
   }
 }

@@ -68,6 +68,9 @@ class Worker : public Client {
     std::unique_ptr<client::LockFlow> lock;
     BootTime release_at = client::kNever;
     BootTime write_at = client::kNever;
+    Duration ttl{};  // zero: a lock on a session
+    BootTime wait_ends{};
+    bool released = false;
     bool campaigns = false;
     bool works = false;    // it has been held
     bool forgets = false;  // never releases
@@ -82,6 +85,8 @@ class Worker : public Client {
   void Forget() override;
   void OnSession(Job& job, const client::SessionUpdate& update);
   void OnLock(Job& job, const client::LockUpdate& update);
+  void CheckWaiter(const Job& job, const client::LockUpdate& update);
+  void CheckHolder(const Job& job, const client::LockUpdate& update);
   void Wish();
   void Work(Job& job);
   void Proclaim(const Job& job);
