@@ -32,7 +32,7 @@ class LostPlace(agents.TestCase):
     def test_commands_queue_again(self):
         agent = self.agent(self.holdfast.address)
         waiters = [self.start(self.holdfast, "lock", "a", "--wait", "10m", "--", "true"),
-                   self.start(self.holdfast, "elect", "a", "--wait", "10m", "--", "true"),
+                   self.start(self.holdfast, "elect", "a", "--value", "v", "--wait", "10m", "--", "true"),
                    self.start(self.holdfast, "acquire", "a", "--wait", "10m", "--ttl", "1s"),
                    self.start(agent, "lock", "a", "--wait", "10m", "--", "true")]
         self.wait_for_waiters(len(waiters))
