@@ -4,6 +4,7 @@
 // running state machines of the client library.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -48,8 +49,9 @@ class Client {
   // Describes the unfinished work, for the message of a liveness violation.
   virtual std::string Describe() const = 0;
 
-  // Suspends the process. Its timers and responses wait until the pause is over.
-  void Pause(Duration duration) { paused_until_ = site_.now() + duration; }
+  // Suspends the process. Its timers and responses wait until the pause is over. A second
+  // pause cannot shorten it, because they have already been put off until then.
+  void Pause(Duration duration) { paused_until_ = std::max(paused_until_, site_.now() + duration); }
   // Drops all messages between the client and every node.
   void CutOff(Duration duration) { cut_until_ = site_.now() + duration; }
   // Drops all messages between the client and one node.
