@@ -66,6 +66,7 @@ constexpr Class kClasses[] = {
     {"slow disk", Where::kServer},
     {"damaged at a power cut", Where::kServer},
     {"bit flipped", Where::kServer},
+    {"leader cut from etcd", Where::kCluster},
 };
 
 }  // namespace
@@ -243,6 +244,14 @@ void Faults::AddBlowsOnCluster() {
             const int leader = cluster_->Leader();
             if (leader >= 0) {
               cluster_->member(leader).StepDown(engine::StepDownFor::kNow);
+            }
+            return leader >= 0;
+          }));
+  // This lasts long enough for a load balancer to notice, and for leases to run out.
+  AddBlow("leader cut from etcd", Seconds(10), Strike([this](Dice& /*dice*/) {
+            const int leader = cluster_->Leader();
+            if (leader >= 0) {
+              cluster_->CutOff(leader, kDownAtMost);
             }
             return leader >= 0;
           }));

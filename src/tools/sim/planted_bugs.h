@@ -65,6 +65,8 @@ inline const std::vector<PlantedBug>& PlantedBugs() {
       {"local-eviction-uncounted", Bug::kLocalEvictionUncounted},
       {"former-leader-proclaims", Bug::kFormerLeaderProclaims},
       {"hand-over-drops-value", Bug::kHandOverDropsValue},
+      {"dropped-waiter-gives-up", Bug::kDroppedWaiterGivesUp},
+      {"keeps-unready-connection", Bug::kKeepsUnreadyConnection},
       {"promoted-early", Bug::kPromotedEarly, RunKind::kRegions},
       {"served-past-validity", Bug::kServedPastValidity, RunKind::kRegions},
       {"validity-from-retry", Bug::kValidityFromRetry, RunKind::kRegions},

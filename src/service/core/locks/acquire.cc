@@ -10,6 +10,10 @@
 namespace holdfast::core {
 namespace {
 
+// From this feature level on, a dropped waiter is remembered as refused, and not as cancelled. Its
+// retry then learns the cause, by which a client decides whether to queue again.
+constexpr std::uint32_t kCancelCausesLevel = 6;
+
 // Whoever wants to cancel a request names its resource and owner.
 std::uint64_t CancellerOf(const std::string& resource, const std::string& owner) {
   return Hash64(owner, Hash64(resource));
@@ -284,6 +288,9 @@ Outcome Locks::Repeat(Context& context, NamespaceId id, const Acquire& command, 
   if (kind == RecordKind::kCancelled) {
     Refused cancelled;
     cancelled.code = RefusalCode::kCancelled;
+    if (context.feature_level >= kCancelCausesLevel) {
+      cancelled.cause = Cause::kCancelled;
+    }
     return cancelled;
   }
   // This is a refusal that a planted bug has forgotten, or a session with the same fingerprint.
@@ -292,6 +299,9 @@ Outcome Locks::Repeat(Context& context, NamespaceId id, const Acquire& command, 
     return Decide(context, id, command, requests_.At(record).tenant, record);
   }
   Refused refused = Refuse(context, requests_.At(record).code, slot, kNoSlot);
+  if (refused.code == RefusalCode::kCancelled) {
+    refused.cause = Cause::kDetachedTooLong;
+  }
   if (const Duration block = RecoveryBlock(id, context.now);
       refused.code == RefusalCode::kGrantsBlocked && block > Duration{}) {
     refused.retry_after = block;
@@ -368,7 +378,8 @@ void Locks::RemoveWaiter(Context& context, Slot waiter_slot, RefusalCode refusal
   Refused refused = Refuse(context, refusal, slot, waiter.record);
   refused.cause = cause;
   --refused.queue_length;  // it has left
-  if (refusal == RefusalCode::kCancelled) {
+  if (refusal == RefusalCode::kCancelled &&
+      (cause == Cause::kCancelled || context.feature_level < kCancelCausesLevel)) {
     record.kind = RecordKind::kCancelled;
   }
   requests_.Touch(context, waiter.record);
