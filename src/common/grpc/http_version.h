@@ -17,7 +17,8 @@ inline constexpr std::size_t kDetectionBytesMax = std::size_t{32} << 10U;
 // Returns nothing if more bytes are needed.
 //
 // Over TLS, a client speaks HTTP/2 if it offers "h2" with ALPN, even if it offers HTTP/1.1 too,
-// because proxies and some gRPC libraries offer both. Bytes that fit neither protocol count as
+// because proxies and some gRPC libraries offer both. If it then sends a plain HTTP request, it is
+// told to come back with HTTP/1.1 (http2_control.h). Bytes that fit neither protocol count as
 // HTTP/2, whose server then rejects them.
 std::optional<HttpVersion> DetectHttpVersion(std::string_view first);
 

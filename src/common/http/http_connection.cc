@@ -43,6 +43,7 @@ class SocketConnection final : public Connection,
 
   void Start() override;
   void Close() override;
+  void CloseAfterNextResponse() override { is_draining_ = true; }
   void CheckTimeouts(BootTime now) override;
   std::optional<BootTime> idle_since() const override;
 
@@ -117,6 +118,8 @@ class SocketConnection final : public Connection,
   bool input_ended_ = false;
   RequestReader reader_;
   HttpRequest request_;
+  bool is_head_ = false;
+  bool is_draining_ = false;
 
   // The head and the body, which are written together without being joined.
   std::array<std::string, 2> output_;
@@ -297,6 +300,10 @@ void SocketConnection::Parse() {
     case State::kDone:
       request_ = reader_.Take();
       request_.peer_address = peer_address_;
+      is_head_ = request_.method == "HEAD";
+      if (is_head_) {
+        request_.method = "GET";
+      }
       Enter(Phase::kServing);
       server_.handler->OnRequest(shared_from_this());
       // This read notices a client that leaves. If the next request is already here, reading waits
@@ -331,6 +338,7 @@ void SocketConnection::Parse() {
 
 void SocketConnection::Reject(int status, const Error& error) {
   request_ = {};
+  is_head_ = false;
   rejected_ = true;
   Enter(Phase::kServing);
   HttpResponse response = server_.handler->UnreadableRequest(status, error, reader_.target());
@@ -343,11 +351,11 @@ void SocketConnection::Respond(HttpResponse&& response) {
     return;
   }
   HF_CHECK(phase_ == Phase::kServing, "a request gets one response");
-  response.close =
-      response.close || !request_.keep_alive || input_ended_ || server_.stopping_since.has_value();
+  response.close = response.close || !request_.keep_alive || input_ended_ || is_draining_ ||
+                   server_.stopping_since.has_value();
   close_after_output_ = response.close;
   output_[0] = SerializeHead(response, server_.date);
-  output_[1] = request_.method == "HEAD" ? std::string() : std::move(response.body);
+  output_[1] = is_head_ ? std::string() : std::move(response.body);
   Enter(Phase::kSending);
   Write(&SocketConnection::OnSent);
 }
@@ -361,7 +369,8 @@ void SocketConnection::BeginStream(HttpResponse&& response) {
   is_stream_ = true;
   input_size_ = 0;
   output_[0] = SerializeHead(response, server_.date, Framing::kUntilClose);
-  output_[1] = std::move(response.body);
+  output_[1] = is_head_ ? std::string() : std::move(response.body);
+  close_after_output_ = is_head_;
   Enter(Phase::kSending);
   Write(&SocketConnection::OnSent);
 }
@@ -402,6 +411,7 @@ void SocketConnection::Write(void (SocketConnection::*on_written)()) {
 }
 
 void SocketConnection::OnSent() {
+  std::string().swap(output_[1]);  // An idle connection must not keep a large body.
   if (close_after_output_) {
     return Finish();
   }
@@ -418,6 +428,9 @@ void SocketConnection::Continue() {
     Enter(Phase::kStreaming);
     Read();
     return observer_->OnPieceSent();
+  }
+  if (observer_ != nullptr && phase_ == Phase::kSending) {
+    observer_->OnResponseSent();
   }
   if (server_.stopping_since.has_value()) {
     return input_size_ > 0 ? Finish() : Close();

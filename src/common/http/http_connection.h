@@ -36,6 +36,7 @@ class Connection : public Exchange {
   virtual void Start() = 0;
   // Idempotent. The caller must hold a shared_ptr to the connection.
   virtual void Close() = 0;
+  virtual void CloseAfterNextResponse() = 0;
   // Closes the connection if it has exceeded a timeout, and reports a quiet stream.
   virtual void CheckTimeouts(BootTime now) = 0;
   // Since when the connection has been without a request; empty if it has one, or a part of one.

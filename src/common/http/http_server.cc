@@ -272,6 +272,18 @@ void HttpServer::CloseConnections() {
   }
 }
 
+void HttpServer::DrainConnections() {
+  // A client that has just connected or got a response is likely to be sending a request.
+  const BootTime recent = BootNow() - Seconds(1);
+  for (const auto& connection : impl_->CopyConnections()) {
+    if (connection->idle_since().value_or(BootTime::max()) < recent) {
+      connection->Close();
+    } else {
+      connection->CloseAfterNextResponse();
+    }
+  }
+}
+
 Status HttpServer::CheckReady() const {
   return impl_->is_stopping() ? Status(UnavailableError("the server is stopping")) : Status();
 }

@@ -4,6 +4,7 @@
 // The server has no thread of its own, and runs in turns. A turn passes every request that is ready
 // to the handler and then calls OnTurnEnd, so that the handler can finish them as one batch. A
 // connection has one request in flight, which keeps the responses to pipelined requests in order.
+// The handler sees HEAD as GET, and the server leaves the body of the response out.
 //
 // Everything here belongs to the thread that calls Run, unless its comment says otherwise.
 #pragma once
@@ -42,6 +43,8 @@ class ConnectionObserver {
   virtual void OnPieceSent() = 0;
   // The stream has sent nothing for ServerOptions::stream_idle_time.
   virtual void OnStreamIdle() = 0;
+  // The response has been sent, and the connection waits for the next request.
+  virtual void OnResponseSent() {}
 };
 
 // The handler's side of a connection and of its current request. The handler must call one of
@@ -145,6 +148,9 @@ class HttpServer {
   void StopOnSignals();
   // Closes every connection at once, and tells the observers.
   void CloseConnections();
+  // Closes the connections that have been idle for a second. The other open ones close after their
+  // next response. New connections are served as before.
+  void DrainConnections();
   // Returns kUnavailable once the server is stopping.
   Status CheckReady() const;
 

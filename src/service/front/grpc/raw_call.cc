@@ -23,10 +23,14 @@ class RawCall final : public front::Call {
 
  private:
   void OnStart(bool ok) {
-    if (ok && !loop().closed()) {
-      new RawCall(loop(), service_, queue_, methods_);
-      stream_.Read(&request_, Expect(read_step_));
+    if (!ok || loop().closed()) {
+      return;
     }
+    new RawCall(loop(), service_, queue_, methods_);
+    if (!methods_.contains(context_.method())) {
+      return Fail(RejectUnknownMethod(context_));
+    }
+    stream_.Read(&request_, Expect(read_step_));
   }
 
   void OnRead(bool ok) {

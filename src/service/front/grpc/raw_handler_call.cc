@@ -12,6 +12,7 @@
 #include "common/base/check.h"
 #include "common/base/clock.h"
 #include "common/base/errors.h"
+#include "common/grpc/http2_control.h"
 
 namespace holdfast::grpc_front {
 
@@ -25,15 +26,21 @@ Duration HandlerTimeout(Duration remaining) {
   return remaining - std::min(remaining * 2 / 5, kMarginMax);
 }
 
+grpc::Status RejectUnknownMethod(grpc::GenericServerContext& context) {
+  if (!rpc::IsMethodPath(context.method())) {
+    rpc::RequireHttp1(context);
+  }
+  return {grpc::StatusCode::UNIMPLEMENTED, "this listener does not implement this method"};
+}
+
 RawHandlerCall::RawHandlerCall() = default;
 RawHandlerCall::~RawHandlerCall() = default;
 
-grpc::Status RawHandlerCall::Start(const RawMethods& methods,
-                                   const grpc::GenericServerContext& context,
+grpc::Status RawHandlerCall::Start(const RawMethods& methods, grpc::GenericServerContext& context,
                                    const grpc::ByteBuffer* request) {
   const auto method = methods.find(context.method());
   if (method == methods.end()) {
-    return {grpc::StatusCode::UNIMPLEMENTED, "the agent does not implement this method"};
+    return RejectUnknownMethod(context);
   }
   grpc::Slice bytes;
   if (request == nullptr || !request->DumpToSingleSlice(&bytes).ok()) {

@@ -25,6 +25,10 @@ namespace holdfast::grpc_front {
 // response's way back.
 Duration HandlerTimeout(Duration remaining);
 
+// Returns the status with which a call to an unknown path must be finished. If the path is not even
+// that of a gRPC method, the client is told to use HTTP/1.1 instead.
+grpc::Status RejectUnknownMethod(grpc::GenericServerContext& context);
+
 // The methods are for the queue's thread, except for Interrupt().
 class RawHandlerCall {
  public:
@@ -36,7 +40,7 @@ class RawHandlerCall {
 
   // Starts the handler of the call's method. `request` is null if no message has arrived. Fails if
   // there is no such method, or no message.
-  grpc::Status Start(const RawMethods& methods, const grpc::GenericServerContext& context,
+  grpc::Status Start(const RawMethods& methods, grpc::GenericServerContext& context,
                      const grpc::ByteBuffer* request);
   // Returns true if the handler has finished. Otherwise `queue` delivers `tag` once, when the
   // handler finishes or the wait is interrupted.
