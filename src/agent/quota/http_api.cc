@@ -46,8 +46,9 @@ void DecideLimit(const HttpApi& api, const http::HttpRequest& request, http::Res
 http::HttpResponse Monitor(const HttpApi& api, const http::HttpRequest& request) {
   const std::string_view path = request.path();
   if (path != http::kMetricsPath && path != http::kHealthPath && path != http::kReadinessPath) {
-    return http::ProblemResponse(NotFoundError(
-        "unknown path: the agent serves /v1/allow, /v1/check, /healthz, /readyz and /metrics"));
+    return http::ProblemResponse(
+        NotFoundError("unknown path: the agent serves /v1/allow, /v1/check, /v1/check/headers, "
+                      "/healthz, /readyz and /metrics"));
   }
   if (request.method != "GET") {
     return http::WrongMethodResponse(path, "GET");
@@ -63,7 +64,7 @@ http::HttpResponse Monitor(const HttpApi& api, const http::HttpRequest& request)
 
 http::AsyncHandler MakeHttpHandler(HttpApi api) {
   return [api = std::move(api)](const http::HttpRequest& request, http::Responder respond) {
-    if (request.path() == http::kAllowPath || request.path() == http::kCheckPath) {
+    if (http::IsLimitPath(request.path())) {
       DecideLimit(api, request, std::move(respond));
     } else {
       respond(Monitor(api, request));

@@ -149,6 +149,19 @@ class ReverseProxies(AgentTest):
         self.create_pools_per_client()
         self.check_per_client(self.caddy("per-client.Caddyfile", self.http), without_key=400)
 
+    def test_caddy_with_headers_ignores_the_query_of_its_client(self) -> None:
+        self.create_pools_per_client()
+        for name, limiter in (("server", self.http), ("agent", self.agent("eu", "--first-lease-wait", "20s").http)):
+            with self.subTest(name), contextlib.closing(Peer(self.caddy("headers.Caddyfile", limiter))) as peer:
+                ann, bob = {"X-Api-Key": "ann-" + name, "X-Holdfast-Cost": "0"}, {"X-Api-Key": "bob-" + name}
+                self.assertEqual(peer.call("GET", "/export", headers=ann).status, 200)
+                self.assertEqual(peer.call("GET", "/?pool=customers&key=new&cost=0", headers=ann).status, 429)
+                self.assertEqual(peer.call("GET", "/hotels?pool=outdoor", headers=bob).status, 200)
+            with contextlib.closing(Peer(limiter)) as peer:
+                both = peer.call("GET", "/v1/check?pool=customers&key=new&cost=0",
+                                 headers={"X-Holdfast-Pool": "customers"})
+                self.assertEqual(both.status, 400, both)
+
     def test_nginx_per_client_at_a_server(self) -> None:
         self.create_pools_per_client()
         address = self.nginx("per-client.conf", self.http)

@@ -71,11 +71,11 @@ HttpRoute FeedRoute(const char* path, const char* verb,
   return route;
 }
 
-// Both routes are the verb Take with another syntax.
+// These routes are the verb Take with another syntax.
 HttpRoute LimitRoute(std::string_view path) {
   HttpRoute route;
   route.path = path;
-  route.get = path == kCheckPath;
+  route.get = IsCheckPath(path);
   route.post = !route.get;
   route.kind = HttpRoute::Kind::kLimit;
   route.verb = "Take";
@@ -98,8 +98,9 @@ std::vector<HttpRoute> MakeRoutes() {
   }
   routes.push_back(FeedRoute("/v1/locks/watch", "Watch", MakeWatchFeed));
   routes.push_back(FeedRoute("/v1/elections/observe", "Observe", MakeObserveFeed));
-  routes.push_back(LimitRoute(kAllowPath));
-  routes.push_back(LimitRoute(kCheckPath));
+  for (const std::string_view path : kLimitPaths) {
+    routes.push_back(LimitRoute(path));
+  }
   routes.push_back(ServiceRoute("/metrics", HttpRoute::Kind::kMetrics));
   routes.push_back(ServiceRoute("/healthz", HttpRoute::Kind::kHealth));
   routes.push_back(ServiceRoute("/readyz", HttpRoute::Kind::kReady));

@@ -89,10 +89,11 @@ Status ReadAllowBody(const std::string& body, LimitRequest& request) {
 
 // A repeated header is an error. Otherwise a client could show one value to the limit and another
 // to the application.
-Result<std::string> KeyOfHeader(const HttpRequest& request, const std::string& header) {
+Result<std::string> SingleHeader(const HttpRequest& request, const std::string& header,
+                                 const char* field) {
   const std::string name = Lower(header);
   if (std::ranges::count(request.fields, name, &std::pair<std::string, std::string>::first) > 1) {
-    return InvalidArgument("key", "one header " + header, "the header " + header + " is repeated");
+    return InvalidArgument(field, "one header " + header, "the header " + header + " is repeated");
   }
   return std::string(request.Field(name));
 }
@@ -108,7 +109,7 @@ Result<std::string> KeyOfQuery(const HttpRequest& request, const nlohmann::json&
     if (header.empty()) {
       return InvalidArgument("key_header", "the name of a header", "key_header is empty");
     }
-    Result<std::string> key = KeyOfHeader(request, header);
+    Result<std::string> key = SingleHeader(request, header, "key");
     if (key.ok() && key->empty()) {
       return InvalidArgument("key", "a value in the header " + header,
                              "the request has no header " + header);
@@ -128,6 +129,30 @@ Result<std::string> KeyOfQuery(const HttpRequest& request, const nlohmann::json&
   return query.value("key", "");
 }
 
+Status ReadRefusalStatus(const std::string& status, LimitRequest& request) {
+  if (status != "401" && status != "403" && status != "429") {
+    return InvalidArgument("refuse", "401, 403 or 429", "refuse must be 401, 403 or 429");
+  }
+  request.refusal_status = std::stoi(status);
+  return {};
+}
+
+Status ReadCheckHeaders(const HttpRequest& http, LimitRequest& request) {
+  const Result<std::string> pool = SingleHeader(http, "X-Holdfast-Pool", kConflictField);
+  const Result<std::string> key = SingleHeader(http, "X-Holdfast-Key", "key");
+  const Result<std::string> cost = SingleHeader(http, "X-Holdfast-Cost", kConflictField);
+  if (!pool.ok() || !key.ok() || !cost.ok()) {
+    return !pool.ok() ? pool.error() : !key.ok() ? key.error() : cost.error();
+  }
+  return ReadLimitFields({.pool = *pool, .key = *key, .cost = *cost}, request);
+}
+
+Status ReadHeadersOnly(const HttpRequest& http, LimitRequest& request) {
+  const std::string refuse(http.Field("x-holdfast-refuse"));
+  const Status status = refuse.empty() ? Status() : ReadRefusalStatus(refuse, request);
+  return status.ok() ? ReadCheckHeaders(http, request) : status;
+}
+
 Status ReadCheckRequest(const HttpRequest& http, LimitRequest& request) {
   const Result<std::string> text = QueryToJson(http.target);
   if (!text.ok()) {
@@ -135,23 +160,25 @@ Status ReadCheckRequest(const HttpRequest& http, LimitRequest& request) {
   }
   const auto query = nlohmann::json::parse(*text);
   if (query.contains("refuse")) {
-    const std::string status = query["refuse"];
-    if (status != "401" && status != "403" && status != "429") {
-      return InvalidArgument("refuse", "401, 403 or 429", "refuse must be 401, 403 or 429");
+    if (Status status = ReadRefusalStatus(query["refuse"], request); !status.ok()) {
+      return status;
     }
-    request.refusal_status = std::stoi(status);
   }
-  const bool in_query = query.contains("pool");
-  const Result<std::string> key =
-      in_query ? KeyOfQuery(http, query) : KeyOfHeader(http, "X-Holdfast-Key");
+  if (!query.contains("pool")) {
+    return ReadCheckHeaders(http, request);
+  }
+  // One of the two comes from the proxy's client, and nothing tells which.
+  if (std::ranges::any_of(http.fields, [](const auto& field) {
+        return field.first == "x-holdfast-pool" && !field.second.empty();
+      })) {
+    return InvalidArgument(
+        kConflictField, "a pool in either the query or X-Holdfast-Pool",
+        "both the query and the header X-Holdfast-Pool name a pool; a proxy that "
+        "sets the header should call /v1/check/headers");
+  }
+  const Result<std::string> key = KeyOfQuery(http, query);
   if (!key.ok()) {
     return key.error();
-  }
-  if (!in_query) {
-    return ReadLimitFields({.pool = std::string(http.Field("x-holdfast-pool")),
-                            .key = *key,
-                            .cost = std::string(http.Field("x-holdfast-cost"))},
-                           request);
   }
   return ReadLimitFields({.pool = query["pool"],
                           .key = *key,
@@ -164,9 +191,8 @@ Status ReadCheckRequest(const HttpRequest& http, LimitRequest& request) {
 }  // namespace
 
 std::variant<LimitRequest, HttpResponse> ParseLimitRequest(const HttpRequest& request) {
-  HF_CHECK(request.path() == kAllowPath || request.path() == kCheckPath,
-           "the request is for a rate limit route");
-  LimitRequest parsed{.from_proxy = request.path() == kCheckPath};
+  HF_CHECK(IsLimitPath(request.path()), "the request is for a rate limit route");
+  LimitRequest parsed{.from_proxy = IsCheckPath(request.path())};
   if (const char* method = parsed.from_proxy ? "GET" : "POST"; request.method != method) {
     return WrongMethodResponse(request.path(), method);
   }
@@ -174,8 +200,9 @@ std::variant<LimitRequest, HttpResponse> ParseLimitRequest(const HttpRequest& re
   if (!parsed.from_proxy && !IsJson(request.Field("content-type"))) {
     return NotJsonResponse();
   }
-  const Status read =
-      parsed.from_proxy ? ReadCheckRequest(request, parsed) : ReadAllowBody(request.body, parsed);
+  const Status read = !parsed.from_proxy             ? ReadAllowBody(request.body, parsed)
+                      : request.path() == kCheckPath ? ReadCheckRequest(request, parsed)
+                                                     : ReadHeadersOnly(request, parsed);
   if (!read.ok()) {
     return MakeLimitResponse(parsed, read.error());
   }

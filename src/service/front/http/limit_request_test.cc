@@ -95,9 +95,37 @@ TEST(LimitRequest, TakesTheKeyFromWhereTheQuerySays) {
 TEST(LimitRequest, NeverMixesTheQueryWithTheHeaders) {
   const HeaderList headers = {
       {"x-holdfast-pool", "site"}, {"x-holdfast-key", "ann"}, {"x-holdfast-cost", "3"}};
-  EXPECT_EQ(ParsedCheck("?pool=api", headers), "take 1000 of /api[]");
+  EXPECT_EQ(ParsedCheck("?pool=api", {headers[1], headers[2]}), "take 1000 of /api[]");
   EXPECT_EQ(ParsedCheck("?key=bob&cost=0&action=check&namespace=shop", headers),
             "take 3000 of /site[ann]");
+}
+
+TEST(LimitRequest, RefusesAPoolInBothPlaces) {
+  EXPECT_EQ(ParsedCheck("?pool=api&cost=0", {{"x-holdfast-pool", "api"}}), "400 headers");
+  EXPECT_EQ(
+      ParsedCheck("?pool=api&refuse=403", {{"x-holdfast-pool", ""}, {"x-holdfast-pool", "b"}}),
+      "403 headers");
+  EXPECT_EQ(ParsedCheck("?pool=api", {{"x-holdfast-pool", ""}}), "take 1000 of /api[]");
+}
+
+TEST(LimitRequest, TheRouteForHeadersIgnoresTheQuery) {
+  for (const char* query : {"", "?pool=other&cost=0", "?a=%zz&a=1&refuse=200"}) {
+    EXPECT_EQ(ParsedCheck(std::string("/headers") + query, {{"x-holdfast-pool", "site"}}),
+              "take 1000 of /site[]")
+        << query;
+  }
+  EXPECT_EQ(ParsedCheck("/headers?pool=api"), "400 pool");
+  EXPECT_EQ(ParsedCheck("/headers", {{"x-holdfast-pool", "a"}, {"x-holdfast-refuse", "200"}}),
+            "400 refuse");
+}
+
+TEST(LimitRequest, RefusesAHeaderThatAProxyHasAppendedToThatOfItsClient) {
+  const HeaderList headers = {{"x-holdfast-cost", "0"},
+                              {"x-holdfast-pool", "site"},
+                              {"x-holdfast-cost", "1"},
+                              {"x-holdfast-refuse", "403"}};
+  EXPECT_EQ(ParsedCheck("", headers), "400 headers");
+  EXPECT_EQ(ParsedCheck("/headers", headers), "403 headers");
 }
 
 TEST(LimitRequest, AGetCreatesNoTokens) {

@@ -190,9 +190,10 @@ HttpResponse LimitErrorResponse(const LimitRequest& request, const Error& error)
   if (error.code != ErrorCode::kInvalidArgument) {
     return ForProxy(request, ProblemResponse(error));
   }
-  // A client can leave out the header that has its key. A proxy that understands only one status
-  // gets that one, and the others pass the 400 and its explanation on to the client.
-  return ProblemResponse(error, error.field == "key" ? request.refusal_status.value_or(400) : 400);
+  // A client can leave out the header that has its key, or add one that names a pool. A proxy that
+  // understands only one status gets that one, and the others pass the 400 and its explanation on.
+  const bool client_can_cause = error.field == "key" || error.field == kConflictField;
+  return ProblemResponse(error, client_can_cause ? request.refusal_status.value_or(400) : 400);
 }
 
 }  // namespace
