@@ -208,6 +208,15 @@ Result<std::shared_ptr<const Authenticator::Table>> Authenticator::MakeTable(
     anonymous.any_address = options.anonymous_any_address;
     made->anonymous = std::make_shared<const Caller>(std::move(anonymous));
   }
+  if (old != nullptr) {
+    const auto is_kept = [&made](const Bearer& before) {
+      return std::ranges::any_of(made->bearers, [&before](const Bearer& now) {
+        return now.token_sha256 == before.token_sha256 &&
+               now.caller->principal == before.caller->principal;
+      });
+    };
+    made->revocations = old->revocations + (std::ranges::all_of(old->bearers, is_kept) ? 0 : 1);
+  }
   return std::shared_ptr<const Table>(std::move(made));
 }
 

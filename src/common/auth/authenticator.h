@@ -76,9 +76,11 @@ class Authenticator {
  public:
   // Reads the token files. A kInvalidArgument error names the identity.
   static Result<Authenticator> Create(const AuthenticatorOptions& options);
-  // Reads the token files again. An identity whose files cannot be read keeps its tokens. Open
-  // connections keep the rights that they were given.
+  // Reads the token files again. An identity whose files cannot be read keeps its tokens.
   Status Reload();
+  // The number of reloads that have taken a token away from an identity. When it rises, whatever
+  // was authenticated earlier and is still open must be authenticated again.
+  std::uint64_t revocations() const { return table_->load()->revocations; }
 
   // Whether every caller is anonymous, so that credentials need not be checked. This never changes.
   bool IsOpen() const { return open_; }
@@ -97,6 +99,7 @@ class Authenticator {
     std::vector<Bearer> bearers;
     std::map<std::string, std::shared_ptr<const Caller>, std::less<>> by_name;
     std::shared_ptr<const Caller> anonymous;  // It is null if callers must authenticate.
+    std::uint64_t revocations = 0;
   };
 
   Authenticator() = default;

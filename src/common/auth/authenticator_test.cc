@@ -36,6 +36,25 @@ class AuthenticatorTest : public testing::Test {
                               testing::UnitTest::GetInstance()->current_test_info()->name();
 };
 
+TEST_F(AuthenticatorTest, CountsOnlyTheReloadsThatTakeATokenAway) {
+  const std::string first(20, 'a');
+  const std::string second(20, 'b');
+  const std::string third(20, 'c');
+  auto authenticator =
+      Authenticator::Create({.identities = {WithToken("ann", first), WithToken("bob", third)}});
+  ASSERT_TRUE(authenticator.ok());
+  const auto reload = [&](const std::string& of_ann, const std::string& of_bob) {
+    WithToken("ann", of_ann);
+    WithToken("bob", of_bob);
+    EXPECT_TRUE(authenticator->Reload().ok());
+    return authenticator->revocations();
+  };
+  EXPECT_EQ(reload(first + "\n" + second, third), 0U);
+  EXPECT_EQ(reload(second, third), 1U);
+  EXPECT_EQ(reload(second, third), 1U);
+  EXPECT_EQ(reload(third, second), 2U);
+}
+
 TEST_F(AuthenticatorTest, AWrongTokenIsRefusedEvenWithAValidCertificate) {
   const auto authenticator = Authenticator::Create(
       {.identities = {WithToken("worker", "the token of worker")}, .client_certificates = true});

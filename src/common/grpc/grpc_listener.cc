@@ -26,6 +26,8 @@ namespace holdfast::net {
 namespace {
 
 constexpr Duration kAuthenticationCheckInterval = Millis(500);
+// A count takes a system call for each connection, so a flood must not cause one per refusal.
+constexpr Duration kRecountInterval = Millis(100);
 
 // Returns "ADDRESS:PORT" of the client, or an empty string if it has already gone. An IPv4 client
 // of an IPv6 socket gets its IPv4 address, as in gRPC.
@@ -81,7 +83,10 @@ bool ShutDownIfSame(int descriptor, dev_t device, ino_t inode) {
 
 GrpcListener::GrpcListener(Options options)
     : options_(std::move(options)),
-      limiter_({.listener = options_.name, .priority = options_.priority}),
+      limiter_({.listener = options_.name,
+                .priority = options_.priority,
+                .max_connections = options_.max_connections,
+                .count_open = [this] { return CountConnections(); }}),
       stop_event_(eventfd(0, EFD_CLOEXEC)) {
   HF_CHECK(stop_event_ >= 0, "an eventfd can be created");
 }
@@ -166,7 +171,23 @@ void GrpcListener::Run() {
   }
 }
 
+std::size_t GrpcListener::CountConnections() {
+  const auto now = std::chrono::steady_clock::now();
+  if (accepted_.size() >= options_.max_connections && now >= next_recount_) {
+    std::erase_if(accepted_, [](const auto& entry) {
+      return !IsSameSocket(entry.first, entry.second.device, entry.second.inode);
+    });
+    // Only a listener that is really full waits, so that no client is refused for a stale count.
+    const bool is_full = accepted_.size() >= options_.max_connections;
+    next_recount_ = is_full ? now + kRecountInterval : now;
+  }
+  return accepted_.size();
+}
+
 void GrpcListener::OnAccepted(int listening_socket, int descriptor) {
+  if (struct stat info{}; fstat(descriptor, &info) == 0) {
+    accepted_[descriptor] = {info.st_dev, info.st_ino};
+  }
   NewConnection connection{FileDescriptor(descriptor), listening_socket,
                            std::chrono::steady_clock::now() + options_.handshake_timeout};
   if (on_http1_) {

@@ -8,6 +8,7 @@
 #include <atomic>
 #include <chrono>
 #include <functional>
+#include <limits>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -47,6 +48,8 @@ class GrpcListener {
     Duration handshake_timeout = kAuthenticationTimeout;
     // Whether a connection is closed unless MarkAuthenticated is called within that time.
     bool requires_authentication = false;
+    // This includes the connections that were passed on because they speak HTTP/1.
+    std::size_t max_connections = std::numeric_limits<std::size_t>::max();
   };
 
   explicit GrpcListener(Options options);
@@ -77,8 +80,13 @@ class GrpcListener {
   bool has_unauthenticated() const { return has_unauthenticated_.load(); }
 
  private:
-  // A connection that has not authenticated yet. gRPC owns the descriptor and may have closed it,
-  // so the device and the inode tell whether the number still refers to the same socket.
+  // gRPC owns the descriptor of a connection and may have closed it, so the device and the inode
+  // tell whether the number still refers to the same socket.
+  struct SocketId {
+    dev_t device = 0;
+    ino_t inode = 0;
+  };
+  // A connection that has not authenticated yet.
   struct Unauthenticated {
     int descriptor = -1;
     dev_t device = 0;
@@ -90,6 +98,8 @@ class GrpcListener {
   void OnAccepted(int listening_socket, int descriptor);
   void HandOver(HttpVersion version, NewConnection connection);
   void CloseUnauthenticated();
+  // The result may be too high while it is below the limit.
+  std::size_t CountConnections();
 
   const Options options_;
   const ConnectionLimiter limiter_;
@@ -99,6 +109,9 @@ class GrpcListener {
   ConnectionHandler on_http1_;
   // Only the listener's thread uses this, and only if there is an `on_http1_`.
   NewConnections new_connections_{std::bind_front(&GrpcListener::HandOver, this)};
+  // The connections by descriptor, including some that have closed. Only that thread uses these.
+  std::unordered_map<int, SocketId> accepted_;
+  std::chrono::steady_clock::time_point next_recount_;
 
   std::mutex mutex_;
   // The key is the client's address and port. Guarded by the mutex.

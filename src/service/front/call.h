@@ -19,6 +19,10 @@ using rpc::Completion;
 
 class Loop;
 
+// Ends a call whose token was revoked. The code is kUnavailable, because clients retry that with
+// the same request id. If the token was only replaced, they then use the new one and lose nothing.
+Error TokenRevokedError();
+
 class Call {
  public:
   explicit Call(Loop& loop);
@@ -32,6 +36,14 @@ class Call {
   virtual void OnTurnEnd() {}
   // After Loop::AddWaiting: the server stops. What may take long must end now.
   virtual void OnStop() {}
+  // After Loop::AddWaiting: this node cannot serve. What may take long must end with `why` now, so
+  // that its client moves to another node. This is repeated while the node stays unready.
+  virtual void OnDrain(const Error& /*why*/) {}
+  // After Loop::AddWaiting: a token was revoked. The call must check whether it was its own.
+  virtual void OnRevocation() {}
+  // After Loop::ChargeResponse: the client does not read, while other responses wait for room. A
+  // protocol without a timeout for that must drop the response, but not delete the call in here.
+  virtual void OnResponseStalled() {}
   // After Loop::AddWaiting: the loop is closed, and nothing that it owes can be sent any more.
   virtual void OnClose() {}
   // After Loop::AddWakeable: its watch has something.
@@ -80,6 +92,7 @@ class Call {
   std::uint64_t wake_key_ = 0;
   bool flushing_ = false;
   bool waiting_ = false;
+  bool in_budget_ = false;  // It may have room in the loop's budget, or wait for some.
 };
 
 }  // namespace holdfast::front

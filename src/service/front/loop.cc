@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "common/base/check.h"
 #include "common/base/errors.h"
 #include "common/base/log.h"
 #include "service/api/table.h"
@@ -9,6 +10,34 @@
 #include "service/observe/telemetry.h"
 
 namespace holdfast::front {
+namespace {
+
+// Returns the room that is reserved for the response to a list, or 0 for any other request.
+std::size_t ReservationFor(const engine::Request& request) {
+  constexpr std::size_t kPageBytes = std::size_t{1} << 20U;
+  // The Kubernetes API joins pages up to this size.
+  constexpr std::size_t kLeaseListBytes = std::size_t{16} << 20U;
+  const auto* query = std::get_if<core::Query>(&request);
+  if (query == nullptr) {
+    return 0;
+  }
+  if (const auto* leases = std::get_if<core::ReadLeases>(query)) {
+    return leases->name.empty() && leases->page_size != 1 ? kLeaseListBytes : 0;
+  }
+  const auto is_one_of = [query]<typename... Lists>(core::Types<Lists...> /*lists*/) {
+    return (std::holds_alternative<Lists>(*query) || ...);
+  };
+  using Pages = core::Types<core::List, core::ListNamespaces, core::ListPools,
+                            core::ListCentralPools, core::ListBlocks>;
+  return is_one_of(core::Joined<Pages, core::InspectionMessages::Queries>{}) ? kPageBytes : 0;
+}
+
+}  // namespace
+
+Error TokenRevokedError() {
+  return UnavailableError(
+      "the token of this call was revoked; retry with a valid token and the same request id");
+}
 
 Call::Call(Loop& loop) : loop_(loop) {
   ++loop_.existing_;
@@ -74,6 +103,9 @@ void Loop::EndTurn() {
     Flush();
     return;
   }
+  if (budget_.has_waiting()) {
+    AdvanceBudget();
+  }
   for (;;) {
     auto letters = mailbox_->Take();
     const bool idle = letters.empty();
@@ -97,7 +129,42 @@ void Loop::EndTurn() {
       options_.agent_hooks->OnConnectionClosed(connection);
     }
   }
+  if (budget_.can_admit()) {
+    mailbox_->RingAgain();
+  }
   open_requests_ = requests_.size();
+}
+
+void Loop::AdvanceBudget() {
+  const ResponseBudget::Decisions decisions = budget_.Advance(clock_.Now());
+  const auto take = [this](ResponseBudget::Owner owner) {
+    auto deferred = deferred_.extract(static_cast<Call*>(owner));
+    HF_CHECK(!deferred.empty(), "a call that waits in the budget has a deferred request");
+    return std::move(deferred.mapped());
+  };
+  for (ResponseBudget::Owner owner : decisions.admitted) {
+    proposals_.push_back(take(owner));
+  }
+  for (ResponseBudget::Owner owner : decisions.stalled) {
+    static_cast<Call*>(owner)->OnResponseStalled();
+  }
+  std::vector<engine::Reply> refusals;
+  for (ResponseBudget::Owner owner : decisions.refused) {
+    meter_.RecordTurnedAway();
+    engine::Reply& refusal = refusals.emplace_back();
+    refusal.tag = take(owner).tag;
+    refusal.answer = OverloadedError(
+        "too many lists are being sent, and their clients have not read them yet; retry later");
+  }
+  Deliver(std::move(refusals));
+}
+
+void Loop::ForEachWaiting(const std::function<void(Call&)>& visit) {
+  // A copy: calls take themselves out of the set when they end.
+  for (Call* call : std::vector<Call*>(waiting_.begin(), waiting_.end())) {
+    visit(*call);
+    call->Settle();
+  }
 }
 
 void Loop::HandleLetters(Mailbox::Letters&& letters) {
@@ -110,13 +177,17 @@ void Loop::HandleLetters(Mailbox::Letters&& letters) {
       call.Settle();
     }
   }
+  if (letters.revocation) {
+    ForEachWaiting(&Call::OnRevocation);
+  }
+  if (letters.drain) {
+    const Error why = UnavailableError(
+        "this node cannot serve requests; reconnect, and retry with the same request id");
+    ForEachWaiting([&why](Call& call) { call.OnDrain(why); });
+  }
   if (letters.stop && !stopping_) {
     stopping_ = true;
-    // A copy: calls take themselves out of the set when they end.
-    for (Call* call : std::vector<Call*>(waiting_.begin(), waiting_.end())) {
-      call->OnStop();
-      call->Settle();
-    }
+    ForEachWaiting(&Call::OnStop);
   }
   close_wanted_ = close_wanted_ || letters.close;
 }
@@ -159,10 +230,7 @@ void Loop::Close() {
     Deliver(std::move(lost));
   }
   Flush();
-  for (Call* call : std::vector<Call*>(waiting_.begin(), waiting_.end())) {
-    call->OnClose();
-    call->Settle();
-  }
+  ForEachWaiting(&Call::OnClose);
   runner_.Abandon(front_, std::exchange(abandoned_, {}));
 }
 
@@ -188,6 +256,19 @@ std::uint64_t Loop::Propose(Call& call, std::uint32_t cookie, engine::Request&& 
   ++call.requests_;
   auto authorizer = limited_admins_.empty() ? nullptr : AliasAuthorizerFor(request);
   proposals_.push_back({tag, std::move(request), call.sender_, std::move(authorizer)});
+  return tag;
+}
+
+std::uint64_t Loop::ProposeWithinBudget(Call& call, std::uint32_t cookie, const api::Caller& caller,
+                                        engine::Request&& request) {
+  const std::size_t bytes = ReservationFor(request);
+  const std::uint64_t tag = Propose(call, cookie, std::move(request));
+  if (bytes > 0) {
+    call.in_budget_ = true;
+    budget_.Reserve(&call, caller.principal, bytes, clock_.Now());
+    deferred_.emplace(&call, std::move(proposals_.back()));
+    proposals_.pop_back();
+  }
   return tag;
 }
 
@@ -219,8 +300,14 @@ std::shared_ptr<const engine::AliasAuthorizer> Loop::AliasAuthorizerFor(
 
 void Loop::Abandon(std::uint64_t tag) {
   const auto request = requests_.Remove(tag);
-  if (request.has_value()) {
-    --request->call->requests_;
+  if (!request.has_value()) {
+    return;
+  }
+  --request->call->requests_;
+  if (const auto list = deferred_.find(request->call);
+      list != deferred_.end() && list->second.tag == tag) {
+    ReleaseResponse(*request->call);
+  } else {
     abandoned_.push_back(tag);
   }
 }
@@ -244,6 +331,7 @@ std::function<void()> Loop::AddWakeable(Call& call) {
 }
 
 void Loop::Forget(Call& call) {
+  ReleaseResponse(call);
   if (call.waiting_) {
     waiting_.erase(&call);
   }

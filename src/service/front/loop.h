@@ -5,7 +5,7 @@
 // submits, once. A submit usually drives the engine on this very thread, so that the replies come
 // back inside it and are sent at once; replies from another thread come through the mailbox and
 // wake the queue. Nothing here can grow without bound: calls are admitted up to a limit, and each
-// call limits what it has in the engine.
+// call limits what it has in the engine. Large responses share a budget (response_budget.h).
 //
 // Everything is for the loop's thread, except where said.
 #pragma once
@@ -17,6 +17,7 @@
 #include <memory>
 #include <string_view>
 #include <thread>
+#include <unordered_map>
 #include <unordered_set>
 #include <vector>
 
@@ -30,6 +31,7 @@
 #include "service/front/call.h"
 #include "service/front/mailbox.h"
 #include "service/front/request_table.h"
+#include "service/front/response_budget.h"
 #include "service/observe/front_load.h"
 
 namespace holdfast::observe {
@@ -90,6 +92,27 @@ class Loop : public engine::Front {
 
   // Sends a request to the engine with this turn. The tag is for Abandon.
   std::uint64_t Propose(Call& call, std::uint32_t cookie, engine::Request&& request);
+  // The same for a request that may be a list. A list waits until the budget has room for its
+  // response, and fails with kOverloaded if that takes too long. Each page takes a turn of its own,
+  // so that other requests get in between. A call may have one list at a time.
+  std::uint64_t ProposeWithinBudget(Call& call, std::uint32_t cookie, const api::Caller& caller,
+                                    engine::Request&& request);
+  // The response has been built, and is being sent. This does nothing unless it is that of a list.
+  void ChargeResponse(Call& call, std::size_t bytes) {
+    if (call.in_budget_) {
+      budget_.Charge(&call, bytes, clock_.Now());
+    }
+  }
+  // The response has been sent. Deleting the call has the same effect.
+  void ReleaseResponse(Call& call) {
+    if (call.in_budget_) {
+      call.in_budget_ = false;
+      budget_.Release(&call);
+      deferred_.erase(&call);
+    }
+  }
+  // While this is true, the front must end a turn at least every ResponseBudget::kCheckInterval.
+  bool has_deferred() const { return budget_.has_waiting(); }
   // No reply is wanted any more; if it waits, it is detached.
   void Abandon(std::uint64_t tag);
   // Tells the agent hooks at the end of the turn.
@@ -127,6 +150,8 @@ class Loop : public engine::Front {
   void Deliver(std::vector<engine::Reply>&& replies);
   void Flush();
   void HandleLetters(Mailbox::Letters&& letters);
+  void ForEachWaiting(const std::function<void(Call&)>& visit);
+  void AdvanceBudget();
 
   engine::Runner& runner_;
   Clock& clock_;
@@ -145,6 +170,9 @@ class Loop : public engine::Front {
   // By principal: the administrators of some namespaces only, as Permit has last seen them.
   std::map<std::string, api::Caller> limited_admins_;
   RequestTable requests_;
+  ResponseBudget budget_;
+  // The lists that wait in the budget. They are in `requests_`, but the engine has not seen them.
+  std::unordered_map<Call*, engine::Proposal> deferred_;
   observe::RequestMeter meter_;
   std::vector<Call*> flushes_;
   std::unordered_set<Call*> waiting_;

@@ -19,9 +19,13 @@ class Mailbox {
   struct Letters {
     std::vector<engine::Reply> replies;
     std::vector<std::uint64_t> wakes;
+    bool drain = false;
+    bool revocation = false;
     bool stop = false;
     bool close = false;
-    bool empty() const { return replies.empty() && wakes.empty() && !stop && !close; }
+    bool empty() const {
+      return replies.empty() && wakes.empty() && !drain && !revocation && !stop && !close;
+    }
   };
 
   // `ring` wakes the loop's thread; OnRung must follow each call of it before it is called again.
@@ -46,11 +50,25 @@ class Mailbox {
   void PostWake(std::uint64_t key) {
     Post([key](Letters& letters) { letters.wakes.push_back(key); });
   }
+  void PostDrain() {
+    Post([](Letters& letters) { letters.drain = true; });
+  }
+  void PostRevocation() {
+    Post([](Letters& letters) { letters.revocation = true; });
+  }
   void PostStop() {
     Post([](Letters& letters) { letters.stop = true; });
   }
   void PostClose() {
     Post([](Letters& letters) { letters.close = true; });
+  }
+
+  // The reader wants another turn, even if no event arrives.
+  void RingAgain() {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    if (!closed_ && !std::exchange(rung_, true)) {
+      ring_();
+    }
   }
 
   Letters Take() {

@@ -59,11 +59,6 @@ void LogConsoleAddress(const Config& config, std::string address) {
     log::Info("this build has no web console; it was configured with HOLDFAST_CONSOLE=OFF");
     return;
   }
-  // Browsers offer HTTP/2 over TLS, which the main address takes for gRPC.
-  if (!config.tls_cert.empty() && config.http_listen.empty()) {
-    log::Info("with TLS, the web console needs an address of its own: set http_listen");
-    return;
-  }
   for (const std::string_view wildcard : {"0.0.0.0:", "[::]:"}) {
     if (address.starts_with(wildcard)) {
       address.replace(0, wildcard.size(), "localhost:");
@@ -223,6 +218,7 @@ Status Server::OpenFronts() {
   options.keepalive_timeout = config_.keepalive_timeout;
   options.auth_timeout = config_.auth_timeout;
   options.max_streams = config_.max_streams;
+  options.max_connections = config_.max_connections;
   options.loop.max_calls = config_.max_calls;
   options.loop.telemetry = telemetry_.get();
   options.loop.quota = &quota_;
@@ -244,7 +240,20 @@ Status Server::OpenFronts() {
     return opened;
   }
   front_->StartAccepting(std::bind_front(&http::HttpFront::ServeShared, http_.get()));
+  // The clients of a single server have nowhere else to go, and it still serves their reads.
+  if (runner_->Replicated()) {
+    drain_monitor_ = std::make_unique<DrainMonitor>(
+        clock_, [this] { return runner_->Stats().accepting_writes; }, [this] { DrainFronts(); });
+  }
   return {};
+}
+
+void Server::DrainFronts() {
+  front_->Drain();
+  http_->Drain();
+  if (resp_ != nullptr) {
+    resp_->Drain();
+  }
 }
 
 Status Server::OpenHttp(const grpc_front::GrpcFrontOptions& grpc) {
@@ -325,6 +334,7 @@ void Server::Stop() {
     return;
   }
   stopped_ = true;
+  drain_monitor_.reset();
   // Side by side, so that each has all of the time.
   std::vector<std::thread> stops;
   if (resp_ != nullptr) {
@@ -352,15 +362,33 @@ void Server::Reopen() {
   Refresh();
 }
 
+Status Server::ReloadTokens() {
+  Status status;
+  bool has_revoked = false;
+  for (api::Authenticator* authenticator :
+       {authenticator_.get(), http_authenticator_.get(), resp_authenticator_.get()}) {
+    const std::uint64_t before = authenticator->revocations();
+    const Status read = authenticator->Reload();
+    status = read.ok() ? status : read;
+    has_revoked = has_revoked || authenticator->revocations() != before;
+  }
+  if (has_revoked) {
+    log::Info("a token was revoked, which ends its watches and waiting requests");
+    front_->OnRevocation();
+    http_->OnRevocation();
+    if (resp_ != nullptr) {
+      resp_->OnRevocation();
+    }
+  }
+  return status;
+}
+
 void Server::Refresh() {
   std::string problem;
   const auto note = [&problem](const Status& read) {
     problem = read.ok() ? problem : read.error().message;
   };
-  for (api::Authenticator* authenticator :
-       {authenticator_.get(), http_authenticator_.get(), resp_authenticator_.get()}) {
-    note(authenticator->Reload());
-  }
+  note(ReloadTokens());
   note(front_->ReloadTls());
   note(http_->ReloadTls());
   note(resp_tls_ != nullptr ? resp_tls_->Reload() : Status());

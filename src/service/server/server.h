@@ -22,6 +22,7 @@
 #include "service/observe/telemetry.h"
 #include "service/quota/coordinator_thread.h"
 #include "service/server/config.h"
+#include "service/server/drain_monitor.h"
 #include "service/server/node.h"
 
 namespace holdfast::server {
@@ -66,6 +67,9 @@ class Server {
   Status OpenHttp(const grpc_front::GrpcFrontOptions& grpc);
   Status OpenResp();
   Status StartGossip();
+  void DrainFronts();
+  // Reloads the tokens, and ends the calls of those that are gone.
+  Status ReloadTokens();
 
   const Config config_;
   SystemClock clock_;
@@ -85,6 +89,7 @@ class Server {
   std::unique_ptr<tls::ServerSessionFactory> resp_tls_;  // It is null without resp_tls.
   std::unique_ptr<front::FrontHandle> resp_;             // null without one
   std::unique_ptr<http::HttpFront> http_;
+  std::unique_ptr<DrainMonitor> drain_monitor_;  // It is null on a single server.
   std::string address_;
   std::string http_address_;
   ConfigSource config_source_;

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <future>
 #include <limits>
+#include <string_view>
 #include <utility>
 
 #include <grpc/grpc.h>
@@ -17,6 +18,7 @@
 #include "common/base/check.h"
 #include "common/base/errors.h"
 #include "common/base/log.h"
+#include "common/grpc/http2_control.h"
 #include "common/tls/tls_context.h"
 #include "service/front/grpc/grpc_loop.h"
 #include "service/front/grpc/services.h"
@@ -27,9 +29,10 @@ namespace {
 constexpr int kReflectionThreadsMax = 8;
 
 // What gRPC says about single connections is for developers, its complaints are for operators to
-// look at.
+// look at. It also complains about the headers of each HTTP request that is told to use HTTP/1.1.
 void LogForGrpc(gpr_log_func_args* entry) {
-  if (entry->severity == GPR_LOG_SEVERITY_ERROR) {
+  if (entry->severity == GPR_LOG_SEVERITY_ERROR &&
+      !std::string_view(entry->message).starts_with("Error parsing metadata")) {
     log::Warning("grpc: {}", entry->message);
   } else {
     log::Debug("grpc: {}", entry->message);
@@ -133,6 +136,13 @@ class GrpcFront::Impl {
     return {};
   }
 
+  // GOAWAY goes first, so that a client retries on a new connection.
+  void Drain() {
+    rpc::SendGoaway(*server_);
+    mailbox_->PostDrain();
+  }
+  void OnRevocation() { mailbox_->PostRevocation(); }
+
   void Adopt(int descriptor) { grpc::AddInsecureChannelFromFd(server_.get(), descriptor); }
 
   int port() const { return port_; }
@@ -147,7 +157,8 @@ class GrpcFront::Impl {
         net::GrpcListener::Options{.name = "grpc",
                                    .send_timeout = options.keepalive_timeout,
                                    .handshake_timeout = options.auth_timeout,
-                                   .requires_authentication = needs_token});
+                                   .requires_authentication = needs_token,
+                                   .max_connections = options.max_connections});
     const Result<int> port =
         listener.Listen(options.listen, builder, tls::MakeServerCredentials(keys_.get()));
     if (!port.ok()) {
@@ -160,13 +171,22 @@ class GrpcFront::Impl {
   // Any thread, under the mailbox's mutex.
   void Ring() { alarm_.Set(queue_.get(), gpr_time_0(GPR_CLOCK_REALTIME), rung_.tag()); }
   void OnRung(bool /*ok*/) { mailbox_->OnRung(); }
+  void OnBudgetCheck(bool /*ok*/) { checks_budget_ = false; }
 
   void EndTurn() {
     loop_.EndTurn();
     if (loop_.close_wanted() && !loop_.closed()) {
       loop_.Close();
     }
-    if (loop_.closed() && loop_.empty() && !mailbox_->rung() && !std::exchange(told_, true)) {
+    if (loop_.has_deferred() && !loop_.closed() && !std::exchange(checks_budget_, true)) {
+      budget_alarm_.Set(
+          queue_.get(),
+          std::chrono::system_clock::now() + std::chrono::duration_cast<std::chrono::milliseconds>(
+                                                 front::ResponseBudget::kCheckInterval),
+          budget_check_.tag());
+    }
+    if (loop_.closed() && loop_.empty() && !mailbox_->rung() && !checks_budget_ &&
+        !std::exchange(told_, true)) {
       over_.set_value();
     }
   }
@@ -179,6 +199,10 @@ class GrpcFront::Impl {
   std::unique_ptr<tls::ReloadableCertificate> keys_;  // null: in plain text
   std::unique_ptr<grpc::Server> server_;
   grpc::Alarm alarm_;
+  // This alarm causes a turn while lists wait for room, even if no client sends anything.
+  grpc::Alarm budget_alarm_;
+  rpc::Event<Impl> budget_check_{*this, &Impl::OnBudgetCheck};
+  bool checks_budget_ = false;
   GrpcLoop loop_;
   int port_ = 0;
   bool serves_ = false;
@@ -211,6 +235,14 @@ void GrpcFront::StartAccepting(std::function<void(FileDescriptor)> on_http1) {
 
 Status GrpcFront::ReloadTls() {
   return impl_->ReloadTls();
+}
+
+void GrpcFront::Drain() {
+  impl_->Drain();
+}
+
+void GrpcFront::OnRevocation() {
+  impl_->OnRevocation();
 }
 
 void GrpcFront::Adopt(const front::AcceptedConnection& arrival) {

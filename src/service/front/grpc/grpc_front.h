@@ -34,7 +34,8 @@ struct GrpcFrontOptions {
   Duration keepalive_timeout = Seconds(5);
   // The time for the handshake and, where tokens are required, for the first authenticated call.
   Duration auth_timeout = net::kAuthenticationTimeout;
-  std::size_t max_streams = 10'000;  // open calls of one connection
+  std::size_t max_streams = 10'000;       // open calls of one connection
+  std::size_t max_connections = 100'000;  // Of the listener, including those that speak HTTP/1.
   front::LoopOptions loop;
   RawMethods others;  // at an agent
 };
@@ -60,6 +61,12 @@ class GrpcFront {
 
   // Reads the certificate again, for connections that come. After an error the old one stays.
   Status ReloadTls();
+
+  // Sends GOAWAY on the open connections, and ends their streams and waiting calls. New connections
+  // are still served. It must not be called during or after Stop.
+  void Drain();
+  // Ends the calls whose token is no longer valid.
+  void OnRevocation();
 
   // Of an agent, before Stop.
   void Adopt(const front::AcceptedConnection& arrival);

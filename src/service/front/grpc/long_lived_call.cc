@@ -40,6 +40,12 @@ void LongLivedCall::OnStart(bool ok) {
   OnAdmitted();
 }
 
+void LongLivedCall::OnRevocation() {
+  if (!Reauthenticate().ok()) {
+    Interrupt(front::TokenRevokedError());
+  }
+}
+
 Status LongLivedCall::Reauthenticate() {
   auto caller = CallerOf(loop(), *context_);
   if (!caller.ok()) {

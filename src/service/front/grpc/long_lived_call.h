@@ -11,6 +11,10 @@
 namespace holdfast::grpc_front {
 
 class LongLivedCall : public front::Call {
+ public:
+  void OnDrain(const Error& why) final { Interrupt(why); }
+  void OnRevocation() final;
+
  protected:
   // `gauge` counts the call once it is admitted. The derived constructor must request the call from
   // gRPC, with context() and StartTag().
@@ -26,6 +30,8 @@ class LongLivedCall : public front::Call {
   // Ends the call with this error as soon as possible. It also runs for a call that was not
   // admitted.
   virtual void End(const Error& error) = 0;
+  // The same, but it also ends the requests of the call that wait for a lock.
+  virtual void Interrupt(const Error& error) { End(error); }
   // Runs when the call has finished, was cancelled, or has lost its connection.
   virtual void OnDone() = 0;
 

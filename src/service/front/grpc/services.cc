@@ -19,6 +19,7 @@
 #include <grpcpp/support/async_unary_call.h>
 
 #include "common/base/check.h"
+#include "common/base/errors.h"
 #include "holdfast/v1/elections.pb.h"
 #include "holdfast/v1/locks.pb.h"
 #include "holdfast/v1/quota.pb.h"
@@ -123,18 +124,31 @@ class UnaryCall final : public front::Call {
       }
       NameTheWay(loop(), reply, context_);
       writer_.Finish(*response, grpc::Status::OK, Expect(finish_step_));
+      // The arena keeps the message, beside its serialized copy.
+      loop().ChargeResponse(*this, 2 * static_cast<std::size_t>(response->GetCachedSize()));
     }
   }
 
   void OnStop() override {
+    Interrupt(UnavailableError("the server is stopping; retry with the same request id"));
+  }
+  void OnDrain(const Error& why) override { Interrupt(why); }
+  void OnRevocation() override {
+    const auto caller = CallerOf(loop(), context_);
+    if (!caller.ok() || (*caller)->principal != caller_->principal) {
+      Interrupt(front::TokenRevokedError());
+    }
+  }
+  void OnResponseStalled() override { context_.TryCancel(); }
+
+ private:
+  void Interrupt(const Error& error) {
     if (tag_ != 0) {
       loop().Abandon(std::exchange(tag_, 0));
-      Fail({ErrorCode::kUnavailable, "the server is stopping; retry with the same request id", "",
-            ""});
+      Fail(error);
     }
   }
 
- private:
   void OnStart(bool ok) {
     if (!ok) {
       return;  // the server shuts down
@@ -162,7 +176,7 @@ class UnaryCall final : public front::Call {
     if (method_.verb.prepare != nullptr) {
       method_.verb.prepare(loop().surroundings(), *caller_, *request_, *request);
     }
-    tag_ = loop().Propose(*this, 0, std::move(*request));
+    tag_ = loop().ProposeWithinBudget(*this, 0, *caller_, std::move(*request));
     if (method_.verb.may_wait != nullptr && method_.verb.may_wait(*request_)) {
       loop().AddWaiting(*this);
     }
@@ -210,7 +224,8 @@ struct Services::Async {
   std::map<std::string, TableService, std::less<>> services;
   HealthService health;
   std::optional<RawMethods> others;
-  grpc::AsyncGenericService generic;  // for them
+  RawMethods no_others;
+  grpc::AsyncGenericService generic;  // for them, and for unknown paths
 
   static const google::protobuf::MethodDescriptor& Find(const std::string& method) {
     const auto* found =
@@ -234,9 +249,8 @@ void Services::Register(grpc::ServerBuilder& builder) {
     async_->ServiceOf(Async::Find(row.rpc));
   }
   async_->ServiceOf(Async::Find(kStreamMethod));
-  if (async_->others.has_value()) {
-    builder.RegisterAsyncGenericService(&async_->generic);
-  } else {
+  builder.RegisterAsyncGenericService(&async_->generic);
+  if (!async_->others.has_value()) {
     async_->ServiceOf(RelayMethod());
   }
   for (auto& [name, service] : async_->services) {
@@ -262,9 +276,9 @@ void Services::Listen(front::Loop& loop, grpc::ServerCompletionQueue& queue) {
                    [to = target(kStreamMethod), &queue](auto* context, auto* stream, void* tag) {
                      to.first->AcceptStream(to.second, context, stream, &queue, tag);
                    });
-  if (async_->others.has_value()) {
-    ListenForRawCalls(loop, async_->generic, queue, *async_->others);
-  } else {
+  ListenForRawCalls(loop, async_->generic, queue,
+                    async_->others.has_value() ? *async_->others : async_->no_others);
+  if (!async_->others.has_value()) {
     ListenForRelays(
         loop, queue,
         [&to = async_->ServiceOf(RelayMethod()), &queue](auto* context, auto* stream, void* tag) {

@@ -10,6 +10,7 @@
 #include <grpcpp/impl/codegen/proto_utils.h>
 #include <grpcpp/support/async_stream.h>
 
+#include "common/base/errors.h"
 #include "holdfast/v1/stream.pb.h"
 #include "service/front/grpc/long_lived_call.h"
 #include "service/front/grpc/read_pace.h"
@@ -66,19 +67,21 @@ class StreamCall final : public LongLivedCall {
   void OnTurnEnd() override { Advance(); }
 
   void OnStop() override {
-    const Error stopping{ErrorCode::kUnavailable,
-                         "the server is stopping; retry with the same request id", "", ""};
-    for (std::uint32_t cookie = 0; cookie < flights_.size(); ++cookie) {
-      if (flights_[cookie].tag != 0 && flights_[cookie].waits) {
-        loop().Abandon(flights_[cookie].tag);
-        AddProblem(*flights_[cookie].operation, stopping);
-        Land(cookie);
-      }
-    }
-    End(stopping);
+    Interrupt(UnavailableError("the server is stopping; retry with the same request id"));
   }
 
  private:
+  void Interrupt(const Error& error) override {
+    for (std::uint32_t cookie = 0; cookie < flights_.size(); ++cookie) {
+      if (flights_[cookie].tag != 0 && flights_[cookie].waits) {
+        loop().Abandon(flights_[cookie].tag);
+        AddProblem(*flights_[cookie].operation, error);
+        Land(cookie);
+      }
+    }
+    End(error);
+  }
+
   const char* Name() const override { return "Stream"; }
   void AcceptNext() override { new StreamCall(loop(), accept_); }
   void OnAdmitted() override { Advance(); }

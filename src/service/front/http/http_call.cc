@@ -124,7 +124,7 @@ void HttpCall::Answer(const HttpRequest& request) {
   }
   // A proxy passes on the Host of its own client. The exception gives a web page nothing to read
   // but the RateLimit headers, since any page can send a GET to loopback anyway.
-  if (rules_.check_host && !arrival_.on_socket && request.path() != kCheckPath &&
+  if (rules_.check_host && !arrival_.on_socket && !IsCheckPath(request.path()) &&
       !net::IsLoopbackHost(request.Field("host"))) {
     return Fail(InvalidArgument("host", "localhost or a loopback address",
                                 "this listener serves only local processes, so the Host header "
@@ -206,11 +206,8 @@ HttpResponse HttpCall::Readiness() const {
   return ReadinessResponse(options_.check_ready ? options_.check_ready() : Status());
 }
 
-Status HttpCall::Welcome(const HttpRequest& request, const char* verb) {
-  const Status admitted = loop().Admit();
-  if (!admitted.ok()) {
-    return admitted;
-  }
+Result<std::shared_ptr<const api::Caller>> HttpCall::Authenticate(
+    const HttpRequest& request) const {
   api::Credentials credentials = certificate_;
   credentials.authorization = request.Field("authorization");
   const std::string from_login = options_.serves_console && credentials.authorization.empty()
@@ -221,7 +218,15 @@ Status HttpCall::Welcome(const HttpRequest& request, const char* verb) {
   }
   const api::Authenticator& authenticator =
       rules_.authenticator != nullptr ? *rules_.authenticator : loop().authenticator();
-  auto caller = authenticator.Authenticate(credentials);
+  return authenticator.Authenticate(credentials);
+}
+
+Status HttpCall::Welcome(const HttpRequest& request, const char* verb) {
+  const Status admitted = loop().Admit();
+  if (!admitted.ok()) {
+    return admitted;
+  }
+  auto caller = Authenticate(request);
   if (!caller.ok()) {
     loop().Leave();
     loop().AuditDenial("", verb, "", caller.error());
@@ -354,7 +359,7 @@ void HttpCall::Ask(Result<api::EngineRequest>&& request) {
   if (verb_ != nullptr) {
     verb_->Prepare(loop(), *caller_, *request);
   }
-  tag_ = loop().Propose(*this, 0, std::move(*request));
+  tag_ = loop().ProposeWithinBudget(*this, 0, *caller_, std::move(*request));
 }
 
 void HttpCall::OnReply(std::uint32_t /*cookie*/, engine::Reply& reply) {
@@ -389,11 +394,24 @@ void HttpCall::OnWake() {
 }
 
 void HttpCall::OnStop() {
+  Interrupt(kStopping);
+}
+
+void HttpCall::OnRevocation() {
+  if (IsLongPoll()) {
+    const auto caller = Authenticate(exchange_->request());
+    if (!caller.ok() || (*caller)->principal != caller_->principal) {
+      Interrupt(front::TokenRevokedError());
+    }
+  }
+}
+
+void HttpCall::Interrupt(const Error& error) {
   if (feed_ != nullptr) {
-    EndFeed(kStopping);
+    EndFeed(error);
   } else if (may_wait_) {
     loop().Abandon(std::exchange(tag_, 0));
-    Fail(kStopping);
+    Fail(error);
   }
 }
 
@@ -401,13 +419,19 @@ void HttpCall::Pump() {
   if (feed_ == nullptr || loop().closed()) {
     return;
   }
-  if (auto question = feed_->Ask()) {
-    tag_ = loop().Propose(*this, 0, std::move(*question));
+  // A stream that lists keeps its room only for a page that is being read or sent.
+  const bool has_page = tag_ != 0 || sending_;
+  std::string text = sending_ ? std::string() : feed_->Take();
+  if (!has_page) {
+    text.empty() ? loop().ReleaseResponse(*this) : loop().ChargeResponse(*this, text.size());
+  }
+  // The next query waits for the piece, so that a slow client has only one page in memory.
+  if (auto question = text.empty() && !sending_ ? feed_->Ask() : std::nullopt) {
+    tag_ = loop().ProposeWithinBudget(*this, 0, *caller_, std::move(*question));
   }
   if (sending_) {
     return;
   }
-  std::string text = feed_->Take();
   if (!text.empty() || (!stream_begun_ && feed_->BeginsWithoutEvent())) {
     sending_ = true;
     if (std::exchange(stream_begun_, true)) {
@@ -425,6 +449,9 @@ void HttpCall::Pump() {
 
 void HttpCall::OnPieceSent() {
   sending_ = false;
+  if (tag_ == 0) {
+    loop().ReleaseResponse(*this);
+  }
   if (last_words_.has_value()) {
     exchange_->SendPiece(*std::exchange(last_words_, std::nullopt), true);
   } else {
@@ -443,6 +470,7 @@ void HttpCall::Reply(HttpResponse&& response) {
   // A call can be woken for one feed in its life.
   response.close = response.close || feed_ != nullptr || loop().stopping();
   Leave();
+  loop().ChargeResponse(*this, response.body.size());
   exchange_->Respond(std::move(response));
 }
 

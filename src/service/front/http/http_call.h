@@ -67,23 +67,29 @@ class HttpCall final : public front::Call, public ConnectionObserver {
 
   void OnReply(std::uint32_t cookie, engine::Reply& reply) override;
   void OnStop() override;
+  void OnDrain(const Error& why) override { Interrupt(why); }
+  void OnRevocation() override;
   void OnWake() override;
 
   void OnClosed() override { closed_step_.OnCompletion(false); }
   bool IsLongPoll() const override { return may_wait_ || feed_ != nullptr; }
   void OnPieceSent() override;
   void OnStreamIdle() override;
+  void OnResponseSent() override { loop().ReleaseResponse(*this); }
 
  private:
   void OnDisconnected(bool ok);
   // Nobody reads an answer any more: what waits in the engine is detached.
   void Gone();
+  // Ends a stream, or a request that waits for a lock.
+  void Interrupt(const Error& error);
   // Returns the function with which any thread can cause OnWake.
   const std::function<void()>& Waker();
   // Sends the response of a handler in `other_routes`, or waits until it has one.
   void ReplyOrWait();
   HttpResponse Readiness() const;
   void AnswerConsole(const HttpRequest& request);
+  Result<std::shared_ptr<const api::Caller>> Authenticate(const HttpRequest& request) const;
   // `verb` names the request in the audit log.
   Status Welcome(const HttpRequest& request, const char* verb);
   Status NameSender(const HttpRequest& request);

@@ -94,6 +94,14 @@ class HttpFront::Impl final : public RequestHandler {
     }
   }
 
+  void Drain() {
+    server_.Post([this] {
+      server_.DrainConnections();
+      mailbox_->PostDrain();
+    });
+  }
+  void OnRevocation() { mailbox_->PostRevocation(); }
+
   void Adopt(const front::AcceptedConnection& arrival) {
     server_.Post([this, arrival] {
       if (const auto exchange = server_.Adopt(FileDescriptor(arrival.descriptor))) {
@@ -170,6 +178,14 @@ HttpFront::~HttpFront() {
 
 Status HttpFront::ReloadTls() {
   return impl_->ReloadTls();
+}
+
+void HttpFront::Drain() {
+  impl_->Drain();
+}
+
+void HttpFront::OnRevocation() {
+  impl_->OnRevocation();
 }
 
 void HttpFront::Adopt(const front::AcceptedConnection& arrival) {

@@ -62,6 +62,12 @@ class HttpFront {
   // Reads the TLS files again, for connections from now on. After an error it goes on as before.
   Status ReloadTls();
 
+  // Ends the streams and the waiting requests, and closes each open connection after its response.
+  // New connections are still served.
+  void Drain();
+  // Ends the streams and the waiting requests whose token is no longer valid.
+  void OnRevocation();
+
   // Of an agent, before Stop.
   void Adopt(const front::AcceptedConnection& arrival);
   // Serves a connection of the server's main address.

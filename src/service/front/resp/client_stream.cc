@@ -16,6 +16,15 @@ namespace {
 constexpr std::size_t kInitialInputBytes = std::size_t{4} << 10U;
 constexpr std::size_t kReadAheadBytes = std::size_t{16} << 10U;
 
+// An idle connection must not keep the memory of a large reply.
+void ClearAndShrink(std::string& buffer) {
+  constexpr std::size_t kKeptBytesMax = std::size_t{128} << 10U;
+  buffer.clear();
+  if (buffer.capacity() > kKeptBytesMax) {
+    buffer.shrink_to_fit();
+  }
+}
+
 }  // namespace
 
 ClientStream::ClientStream(Handler& handler, const Options& options, Poller& poller,
@@ -207,7 +216,7 @@ bool ClientStream::WriteOutput() {
     socket_.WriteAll(sending_, written_event_);
     return false;
   }
-  bytes.clear();
+  ClearAndShrink(bytes);
   handler_.OnOutputSent();
   return true;
 }
@@ -229,7 +238,7 @@ void ClientStream::SendCloseNotify() {
 void ClientStream::OnWritten(bool ok) {
   writing_ = false;
   waits_.reading.reset();
-  sending_.clear();
+  ClearAndShrink(sending_);
   if (!ok || closed_) {
     Close();
     return ReleaseIfDone();

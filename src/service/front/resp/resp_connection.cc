@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/auth/client_certificate.h"
+#include "common/base/errors.h"
 
 namespace holdfast::resp {
 
@@ -168,8 +169,10 @@ void RespConnection::Propose(api::RespRequest&& call, bool lists) {
     slot.lists = lists;
     slot.request_id = std::move(call.request_id);
     slot.waits = call.waits;
-    lists_ += lists ? 1 : 0;
-    slot.tag = loop().Propose(*this, CookieOfLast(), std::move(call.request));
+    awaits_list_ = lists;
+    slot.tag = lists ? loop().ProposeWithinBudget(*this, CookieOfLast(), *session_.caller,
+                                                  std::move(call.request))
+                     : loop().Propose(*this, CookieOfLast(), std::move(call.request));
     return;
   }
   if (session_.version != 3) {
@@ -206,9 +209,12 @@ void RespConnection::OnReply(std::uint32_t cookie, engine::Reply& reply) {
       // The first reply that is owed needs no buffer of its own.
       RespWriter writer(&slot == &slots_.front() ? stream_.output() : slot.reply, slot.version);
       WriteReply(slot.request_id, reply, writer);
-      lists_ -= slot.lists ? 1 : 0;
     }
     held_back_ += slot.reply.size();
+    if (slot.lists) {
+      awaits_list_ = false;
+      loop().ChargeResponse(*this, stream_.unsent_bytes() + held_back_);
+    }
     FlushSlots();
   }
   loop().FlushLater(*this);
@@ -236,24 +242,63 @@ void RespConnection::PushOutcome(std::uint32_t cookie, engine::Reply& reply) {
 }
 
 void RespConnection::OnOutputSent() {
+  if (!awaits_list_ && held_back_ == 0) {
+    loop().ReleaseResponse(*this);
+  }
   if (std::exchange(events_wait_, false)) {
     OnWake();
   }
 }
 
 void RespConnection::OnStop() {
-  const Error stopping{ErrorCode::kUnavailable,
-                       "the server is stopping; retry with the same request id", "", ""};
+  FailWaits(UnavailableError("the server is stopping; retry with the same request id"));
+  stream_.CloseAfterReplies();
+}
+
+// The first drain is ignored, so that a new connection has time for a health check.
+void RespConnection::OnDrain(const Error& why) {
+  if (std::exchange(has_seen_drain_, true)) {
+    FailWaits(why);
+    stream_.CloseAfterReplies();
+  }
+}
+
+void RespConnection::OnRevocation() {
+  if (session_.authorization.empty()) {
+    return;
+  }
+  api::Credentials credentials;
+  credentials.authorization = session_.authorization;
+  const auto caller = loop().authenticator().Authenticate(credentials);
+  if (caller.ok() && (*caller)->principal == session_.caller->principal) {
+    return;
+  }
+  session_.caller = nullptr;
+  session_.authorization.clear();
+  FailWaits(UnauthenticatedError("the token of this connection was revoked"));
+  // A push cannot carry an error, so only the end of the connection can end a watch.
+  if (!watches_.empty() || !channel_watches_.empty() ||
+      std::ranges::any_of(slots_, [](const Slot& slot) { return slot.watch != nullptr; })) {
+    stream_.CloseAfterReplies();
+  }
+}
+
+void RespConnection::FailWaits(const Error& error) {
   for (Slot& slot : slots_) {
     if (slot.tag != 0 && slot.waits) {
       loop().Abandon(std::exchange(slot.tag, 0));
       RespWriter writer(slot.reply, slot.version);
-      WriteError(stopping, writer);
+      WriteError(error, writer);
       held_back_ += slot.reply.size();
     }
   }
   FlushSlots();
-  stream_.CloseAfterReplies();
+  while (!async_.empty()) {
+    loop().Abandon(async_.begin()->second.tag);
+    engine::Reply failure;
+    failure.answer = error;
+    PushOutcome(async_.begin()->first, failure);
+  }
   loop().FlushLater(*this);
 }
 

@@ -36,13 +36,14 @@ class RespConnection final : public front::Call, private ClientStream::Handler {
   void OnReply(std::uint32_t cookie, engine::Reply& reply) override;
   void OnTurnEnd() override { stream_.Flush(); }
   void OnStop() override;
+  void OnDrain(const Error& why) override;
+  void OnRevocation() override;
   void OnClose() override { stream_.Close(); }
   void OnWake() override;
 
  private:
   // Watch events are taken from the hub only while less output than this is buffered.
   static constexpr std::size_t kEventBytesMax = std::size_t{16} << 10U;
-  static constexpr std::size_t kListsMax = 2;
   static constexpr std::size_t kAsyncMax = 16'384;
   static constexpr std::size_t kWatchesMax = 64;
   // Cookies: answers in order, outcomes of ASYNC calls, leaders that are observed.
@@ -88,8 +89,7 @@ class RespConnection final : public front::Call, private ClientStream::Handler {
   // These implement ClientStream::Handler.
   bool CanAcceptCommands() const override {
     return slots_.size() < ClientStream::kMaxPendingReplies &&
-           stream_.unsent_bytes() + held_back_ < ClientStream::kMaxUnsentBytes &&
-           lists_ < kListsMax;
+           stream_.unsent_bytes() + held_back_ < ClientStream::kMaxUnsentBytes && !awaits_list_;
   }
   bool MustWait(const std::vector<std::string_view>& arguments) const override;
   void Execute(const std::vector<std::string_view>& arguments) override;
@@ -148,6 +148,8 @@ class RespConnection final : public front::Call, private ClientStream::Handler {
     Answer([&](RespWriter& writer) { WriteError(error, writer); });
   }
   void FlushSlots();
+  // Answers the commands that wait for a lock with this error.
+  void FailWaits(const Error& error);
 
   RespSession session_;
   std::shared_ptr<RedisClient> redis_;
@@ -166,7 +168,9 @@ class RespConnection final : public front::Call, private ClientStream::Handler {
   std::deque<Slot> slots_;
   std::uint32_t first_slot_ = 0;  // the cookie of slots_.front()
   std::size_t held_back_ = 0;     // bytes of answers behind one that is not there yet
-  std::size_t lists_ = 0;         // asked for and not answered; each may be large
+  // A list may have to wait for room in the loop's budget, and no command may overtake it.
+  bool awaits_list_ = false;
+  bool has_seen_drain_ = false;
   std::map<std::uint32_t, AsyncCall> async_;
   std::uint32_t next_async_ = 0;
   Watches watches_;

@@ -70,6 +70,9 @@ class RespFront final : public front::FrontHandle {
     thread_.join();
   }
 
+  void Drain() override { mailbox_->PostDrain(); }
+  void OnRevocation() override { mailbox_->PostRevocation(); }
+
   const std::string& address() const override { return listener_.address(); }
   const char* name() const override { return "resp"; }
   observe::FrontCounters counters() const override { return loop_.counters(); }
@@ -87,6 +90,7 @@ class RespFront final : public front::FrontHandle {
     }
   }
   void OnGraceOver(bool /*ok*/) { mailbox_->PostClose(); }
+  void OnBudgetCheck(bool /*ok*/) { checks_budget_ = false; }
 
   // A TLS client is not told the reason, because that would take a handshake.
   std::string Refusal(const std::string& reason) const {
@@ -115,6 +119,9 @@ class RespFront final : public front::FrontHandle {
       if (pacer_.EndTurn()) {
         poller_.Wake();  // The mailbox does not do this for a post from its own thread.
       }
+      if (loop_.has_deferred() && !std::exchange(checks_budget_, true)) {
+        poller_.After(front::ResponseBudget::kCheckInterval, budget_check_);
+      }
       if (loop_.stopping() && !std::exchange(winds_down, true)) {
         listener_.Close();
         poller_.After(grace_, grace_over_);
@@ -133,6 +140,9 @@ class RespFront final : public front::FrontHandle {
   std::vector<front::AcceptedConnection> arrivals_;
   rpc::Event<RespFront> woken_{*this, &RespFront::OnWoken};
   rpc::Event<RespFront> grace_over_{*this, &RespFront::OnGraceOver};
+  // This causes a turn while lists wait for room, even if no client sends anything.
+  rpc::Event<RespFront> budget_check_{*this, &RespFront::OnBudgetCheck};
+  bool checks_budget_ = false;
   Poller poller_{woken_};
   const net::ConnectionLimiter limiter_;
   TimeoutMonitor timeouts_;

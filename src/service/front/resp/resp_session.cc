@@ -49,6 +49,7 @@ bool Authenticate(const Answering& a, std::string_view token) {
     return false;
   }
   a.session.caller = std::move(*caller);
+  a.session.authorization = header;
   return true;
 }
 

@@ -33,6 +33,7 @@ struct RespSession {
   int version = 2;
   std::string name;                           // CLIENT SETNAME
   std::shared_ptr<const api::Caller> caller;  // null: must authenticate first, if anybody must
+  std::string authorization;  // The header that the token of the last AUTH stands for, if any.
   bool subscribed = false;
   bool quit = false;                   // close when everything is answered
   std::optional<Error> refused_token;  // set by a failed AUTH or HELLO, for the audit log

@@ -106,10 +106,12 @@ void RespConnection::Unwatch(const std::vector<std::string_view>& arguments) {
 void RespConnection::OnWake() {
   stream_.Resume();  // A take may have been waiting for this turn.
   TakeExtensionReplies();
-  for (auto& [id, watch] : watches_) {
-    PumpWatch(id, watch);
+  if (session_.caller != nullptr) {  // After a revocation, the connection may still be closing.
+    for (auto& [id, watch] : watches_) {
+      PumpWatch(id, watch);
+    }
+    PumpChannels();
   }
-  PumpChannels();
   loop().FlushLater(*this);
 }
 
