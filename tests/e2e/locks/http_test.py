@@ -197,6 +197,7 @@ class Verbs(HttpCase):
         self.start()
         called = {"/v1/locks/watch", "/v1/elections/observe",  # have tests of their own
                   "/v1/check",  # in quota_http_test.py
+                  "/v1/check/headers",  # in reverse_proxies_test.py
                   "/v1/regions/plan-move", "/ui", "/ui/login", "/ui/logout",  # in inspection/
                   "/v1/regions/describe", "/v1/regions/steer", "/v1/namespaces/alias"}  # in regions_test.py
 

@@ -183,14 +183,14 @@ class Tokens(Secured):
         self.assertEqual(holdfast.run("status", "--timeout", "1s", env={"HOLDFAST_TOKEN_FILE": mine}).code, 0,
                          holdfast.logged())
 
-    def test_an_open_resp_connection_keeps_its_rights(self) -> None:
+    def test_an_open_resp_connection_loses_its_rights(self) -> None:
         lines = self.write("lines", token("old"))
         holdfast = self.serve(self.identity("billing", f"token_file = '{lines}'"))
         connection = self.resp(token("old"))
         self.write("lines", token("new"))
         holdfast.process.send_signal(signal.SIGHUP)
         self.until_unknown(holdfast, token("old"))
-        self.assertEqual(connection.outcome("HOLDFAST.ACQUIRE", "a")["outcome"], "GRANTED")
+        self.assertRegex(str(connection.call("HOLDFAST.ACQUIRE", "a")), "^NOAUTH")
         self.assertTrue(str(connection.call("AUTH", token("old"))).startswith("WRONGPASS"))
         self.resp(token("new"))
 
