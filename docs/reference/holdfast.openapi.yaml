@@ -1422,6 +1422,66 @@ paths:
             application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}
         "503": {$ref: "#/components/responses/Unavailable"}
         default: {$ref: "#/components/responses/OtherError"}
+  /v1/check/headers:
+    get:
+      operationId: checkHeaders
+      tags: [quota]
+      summary: Decide a rate limit that a reverse proxy describes in headers
+      description: >-
+        This is `/v1/check`, but it never reads the query. **Do not resend a request whose outcome is unknown,** because
+        its tokens may have been spent.
+      parameters:
+        - {name: X-Holdfast-Pool, in: header, description: The pool., schema: {type: string}}
+        - {name: X-Holdfast-Key, in: header, description: The key., schema: {type: string}}
+        - {name: X-Holdfast-Cost, in: header, description: The cost., schema: {type: string}}
+        - name: X-Holdfast-Refuse
+          in: header
+          description: "The status of a refusal: 401, 403 or 429, the default."
+          schema: {type: string}
+      responses:
+        "200":
+          description: The request is admitted.
+          headers:
+            RateLimit-Policy: {$ref: "#/components/headers/RateLimit-Policy"}
+            RateLimit: {$ref: "#/components/headers/RateLimit"}
+          content: {text/plain: {schema: {type: string, maxLength: 0}}}
+        "400": {$ref: "#/components/responses/InvalidArgument"}
+        "401":
+          description: >-
+            A refusal has no body, and the status that `refuse` selects. An unknown pool and an unavailable service are
+            refusals too. An error with this status has a body.
+          headers:
+            Retry-After: {$ref: "#/components/headers/Retry-After"}
+            RateLimit-Policy: {$ref: "#/components/headers/RateLimit-Policy"}
+            RateLimit: {$ref: "#/components/headers/RateLimit"}
+            WWW-Authenticate: {$ref: "#/components/headers/WWW-Authenticate"}
+          content:
+            text/plain: {schema: {type: string, maxLength: 0}}
+            application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}
+        "403":
+          description: >-
+            A refusal has no body, and the status that `refuse` selects. An unknown pool and an unavailable service are
+            refusals too. An error with this status has a body.
+          headers:
+            Retry-After: {$ref: "#/components/headers/Retry-After"}
+            RateLimit-Policy: {$ref: "#/components/headers/RateLimit-Policy"}
+            RateLimit: {$ref: "#/components/headers/RateLimit"}
+          content:
+            text/plain: {schema: {type: string, maxLength: 0}}
+            application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}
+        "429":
+          description: >-
+            A refusal has no body, and the status that `refuse` selects. An unknown pool and an unavailable service are
+            refusals too. An error with this status has a body.
+          headers:
+            Retry-After: {$ref: "#/components/headers/Retry-After"}
+            RateLimit-Policy: {$ref: "#/components/headers/RateLimit-Policy"}
+            RateLimit: {$ref: "#/components/headers/RateLimit"}
+          content:
+            text/plain: {schema: {type: string, maxLength: 0}}
+            application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/OtherError"}
 components:
   securitySchemes:
     token: {type: http, scheme: bearer, description: The token of an identity. A server without identities needs none.}

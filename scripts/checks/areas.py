@@ -65,12 +65,12 @@ AREAS = (
          "integration_(server|library) e2e.(verbs|verify|restore|cluster|request_id|clock|vanished)$ sim.mixed "
          "sim.seeds_201 e2e.faults e2e.cluster_faults_locks tsan.short asan.(heavy|model)", EVERYTHING),
     Area("access control and TLS", r"src/(service/rights|common/(auth|tls))/",
-         "e2e.(.*_)?(access|rights|security|rotation|tls)", EVERYTHING),
+         "e2e.(.*_)?(access|rights|security|rotation|revocation|tls)", EVERYTHING),
     Area("metrics and alerts", r"src/(service/observe|common/metrics)/|deploy/(prometheus|grafana)/|tests/alerts/",
          "e2e.(.*metrics|audit|alerts|manual_reference)", "locks"),
     Area("the server", r"src/service/|proto/",
          "integration_s e2e.(http|openapi|bad_input|config|one_address|rights_paths|cluster$|exit|shortage_server) "
-         "asan.slow", EVERYTHING),
+         "e2e.(http2_clients|revocation|slow_readers|cluster_drain) asan.slow", EVERYTHING),
     Area("the command line", r"src/(programs/holdfast|common/(cmdline|settings)|tools/(verify|demo))/",
          "e2e.(verbs|lock|arguments|flag_convention|config|quota_.*cli|manual_reference|verify|demo)$", EVERYTHING),
     Area("packaging", r"deploy/|scripts/(release/|make_release)|src/programs/launcher/",

@@ -219,6 +219,15 @@ def check_operation() -> Node:
             "default": ERROR_RESPONSES["default"]}}
 
 
+def check_headers_operation() -> Node:
+    return check_operation() | {
+        "operationId": "checkHeaders", "summary": "Decide a rate limit that a reverse proxy describes in headers",
+        "description": f"This is `/v1/check`, but it never reads the query. {api_text.NO_RETRY}",
+        "parameters": [
+            *(parameter(f"X-Holdfast-{name}", "header", f"The {name.lower()}.") for name in ("Pool", "Key", "Cost")),
+            parameter("X-Holdfast-Refuse", "header", "The status of a refusal: 401, 403 or 429, the default.")]}
+
+
 def check_field_names(api: Api) -> None:
     """Fails if a hand-written table names a type or a field that proto/ lacks."""
     known = set(api.types)
@@ -239,7 +248,8 @@ def document(api: Api) -> Node:
         "servers": [{"url": "http://127.0.0.1:7420"}],
         "security": [{"token": []}, {"certificate": []}, {}],
         "tags": [{"name": name, "description": text} for name, text in api_text.TAGS.items()],
-        "paths": paths | {"/v1/allow": {"post": allow_operation()}, "/v1/check": {"get": check_operation()}},
+        "paths": paths | {"/v1/allow": {"post": allow_operation()}, "/v1/check": {"get": check_operation()},
+                          "/v1/check/headers": {"get": check_headers_operation()}},
         "components": {
             "securitySchemes": {
                 "token": {"type": "http", "scheme": "bearer", "description": "The token of an identity. A server "

@@ -118,7 +118,8 @@ Status SessionServer::StartFronts(SessionServerOptions& options) {
   http::HttpFrontOptions http;
   http.loop = loop;
   http.calls.other_loads = [] { return std::vector<observe::FrontLoad>(); };
-  for (const std::string_view path : {http::kMetricsPath, http::kAllowPath, http::kCheckPath}) {
+  for (const std::string_view path :
+       {http::kMetricsPath, http::kAllowPath, http::kCheckPath, http::kCheckHeadersPath}) {
     http.calls.other_routes.emplace(path, agent::MakeHttpHandler(options.http_api));
   }
   http.calls.check_health = options.http_api.check_health;

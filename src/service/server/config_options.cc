@@ -75,6 +75,8 @@ void AddGeneralSettings(SettingsTable& table, Config& config) {
       "max_calls", config.max_calls, 1, 10'000'000,
       "The number of calls that can be open at once, including waiting acquires, watches and "
       "streams. A RESP connection counts as one call. The file descriptor limit may allow fewer.");
+  table.Count("max_connections", config.max_connections, 1, 10'000'000,
+              "The number of gRPC and HTTP connections that can be open at once on listen.");
   table.Count("max_streams", config.max_streams, 1, 1'000'000,
               "The number of calls that can be open at once on one connection.");
   table.Count("hot_resources", config.hot_resources, 0, 1024,

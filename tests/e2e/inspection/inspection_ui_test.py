@@ -80,7 +80,8 @@ class Files(inspection.TestCase):
                         "-keyout", key, "-out", cert, "-subj", "/CN=server", "-addext", "subjectAltName=IP:127.0.0.1"],
                        check=True, capture_output=True)
         words = (*self.identities(root='role = "admin"'), "--set", f"tls.cert={cert}", "--set", f"tls.key={key}")
-        self.assertIn("set http_listen", self.server(*words, name="shared").logged())
+        shared = self.server(*words, name="shared")
+        self.assertIn(f"https://{shared.address}/ui\n", shared.logged())
 
         address = f"127.0.0.1:{harness.free_port()}"
         self.assertIn(f"https://{address}/ui\n", self.server(*words, "--http", address).logged())

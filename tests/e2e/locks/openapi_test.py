@@ -18,7 +18,7 @@ FAMILIES = ("/v1/locks/", "/v1/sessions/", "/v1/elections/", "/v1/quota/")
 # The file omits the protocol between agents and servers.
 AGENT_PATHS = {"/v1/quota/renew", "/v1/quota/leave"}
 # The table lists gRPC methods, and these two paths have none of their own.
-RATE_LIMIT_PATHS = {"/v1/allow", "/v1/check"}
+RATE_LIMIT_PATHS = {"/v1/allow", "/v1/check", "/v1/check/headers"}
 TRANSPORT_HEADERS = {"Cache-Control", "Connection", "Content-Length", "Content-Type", "Date", "X-Content-Type-Options"}
 LIMIT = {"tokens": "2000", "period_seconds": "86400", "burst": "2000"}
 
@@ -183,6 +183,8 @@ class Operations(OpenApiCase):
             self.assertEqual("", check({"pool": "api", "key": "ann", "refuse": status}, status).text)
             self.assertEqual("key", check({"pool": "api", "refuse": status}, status).json["field"])
         check({"pool": "api"}, 400)
+        self.send("GET", "/v1/check/headers", {}, headers={
+            "X-Holdfast-Pool": "api", "X-Holdfast-Key": "eve", "X-Holdfast-Cost": "0", "X-Holdfast-Refuse": "403"})
 
         self.assertEqual("EMPTY", self.read("/v1/quota/central/describe", pool="api", key="ann")["bucket"]["verdict"])
         self.assertEqual(1, len(self.read("/v1/quota/central/list", prefix="api")["pools"]))
