@@ -49,8 +49,10 @@ Status EmbeddedRunner::Open(storage::FileSystem& files) {
         ToMillis(recovery->Longest()) / 1000, recovery->token_floor);
   }
   watches_.StartAt(recovered->machine->index());
+  EngineOptions engine_options = options_.engine;
+  engine_options.raises_level = true;  // No other node follows this log.
   engine_ = std::make_unique<Engine>(std::move(recovered->machine), journal_->Last(),
-                                     options_.engine, recovery);
+                                     engine_options, recovery);
   state_time_at_start_ = engine_->machine().now();
   state_time_ = state_time_at_start_;
   started_at_ = clock_.Now();
@@ -175,6 +177,9 @@ bool EmbeddedRunner::DriveOnce() {
   taken_.clear();
   // A log that cannot be written is tried at each tick, not for each request.
   const bool append = TickDue() || (accepting_writes_ && engine_->WantsBatch());
+  if (append && engine_->RaisesLevelNext()) {
+    Append();  // The queued commands follow at once, so that no later query overtakes them.
+  }
   if (append) {
     Append();
   }

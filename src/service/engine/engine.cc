@@ -5,9 +5,11 @@
 
 #include "common/base/check.h"
 #include "common/base/id.h"
+#include "common/base/log.h"
 #include "common/base/planted.h"
 #include "service/codec/batch_codec.h"
 #include "service/core/validate.h"
+#include "service/engine/level_rules.h"
 
 namespace holdfast::engine {
 namespace {
@@ -58,6 +60,20 @@ Engine::Engine(std::unique_ptr<core::Machine> machine, const journal::Position& 
       recovery_(std::move(recovery)),
       admission_(options.admission) {
   timer_.StartEpoch(std::max(machine_->now(), options.log_time));
+  PlanInitialLevel();
+}
+
+// The level is set in the same batch as the first epoch, so no crash can come between the two. A
+// log that was recovered from nothing is not new, because older nodes may still belong to it.
+void Engine::PlanInitialLevel() {
+  if (machine_->index() == 0 && !recovery_.has_value()) {
+    rise_.level = options_.initial_level;
+  } else if (options_.initial_level > machine_->feature_level()) {
+    log::Info(
+        "the log stays at feature level {}, because initial_feature_level applies only to a new "
+        "log; `holdfast feature-level {}` raises it",
+        machine_->feature_level(), options_.initial_level);
+  }
 }
 
 void Engine::Accept(EngineInput&& input, EngineOutput& output) {
@@ -104,17 +120,46 @@ void Engine::Propose(FrontId front, Proposal&& proposal, EngineOutput& output) {
     core::OmitDefaultRedisPolicy(command);
   }
   if (Status admitted = machine_->Admit(command); !admitted.ok()) {
-    ReplyError(to, admitted.error(), output);
+    ProposeAboveLevel(to, std::move(command), admitted.error(), output);
     return;
   }
-  if (!admission_.Add(QueuedCommand{to, std::move(command)})) {
-    ++stats_.overloaded;
-    ReplyError(
-        to,
-        Error{
-            ErrorCode::kOverloaded, "the server's request queue is full; nothing was done", {}, {}},
-        output);
+  Enqueue(to, std::move(command), output);
+}
+
+// Queues a refused command if only the feature level is in its way and the level will rise. The
+// level cannot be lowered again, so it does not rise for a command that is refused anyway.
+void Engine::ProposeAboveLevel(const ReplyTo& to, core::Command&& command, Error refusal,
+                               EngineOutput& output) {
+  const std::uint32_t needed = core::LevelOf(command);
+  const std::uint32_t coming = std::max(machine_->feature_level(), rise_.level);
+  if (refusal.code != ErrorCode::kUnsupported || needed <= machine_->feature_level() ||
+      (needed > coming && !options_.raises_level)) {
+    return ReplyError(to, refusal, output);
   }
+  if (const char* missing = MissingTargetOf(command, coming); missing != nullptr) {
+    refusal.message += std::string("; no ") + missing +
+                       " exists yet, and the first one raises the level of a single server";
+    return ReplyError(to, refusal, output);
+  }
+  if (const Status admitted = machine_->AdmitAt(needed, command); !admitted.ok()) {
+    return ReplyError(to, admitted.error(), output);
+  }
+  LevelRise rise{needed, command.principal, core::NameOf(command)};
+  if (Enqueue(to, std::move(command), output) && needed > coming) {
+    rise_ = std::move(rise);
+  }
+}
+
+bool Engine::Enqueue(const ReplyTo& to, core::Command&& command, EngineOutput& output) {
+  if (admission_.Add(QueuedCommand{to, std::move(command)})) {
+    return true;
+  }
+  ++stats_.overloaded;
+  ReplyError(
+      to,
+      Error{ErrorCode::kOverloaded, "the server's request queue is full; nothing was done", {}, {}},
+      output);
+  return false;
 }
 
 void Engine::Abandon(const ReplyTo& to) {
@@ -156,9 +201,14 @@ const std::vector<journal::Entry>& Engine::Seal(Clock& clock) {
       reply_to_.push_back(ReplyTo{});
     }
   }
-  std::vector<QueuedCommand> taken =
-      admission_.Take(options_.batch_commands_max, options_.batch_bytes_max,
-                      [this](const core::Command& command) { return machine_->TimeLeft(command); });
+  std::vector<QueuedCommand> taken;
+  if (RaisesLevelNext()) {
+    taken.push_back({{}, {rise_.principal, {}, core::SetFeatureLevel{rise_.level}}});
+  } else {
+    taken = admission_.Take(
+        options_.batch_commands_max, options_.batch_bytes_max,
+        [this](const core::Command& command) { return machine_->TimeLeft(command); });
+  }
   batch_.commands.reserve(batch_.commands.size() + taken.size());
   for (QueuedCommand& queued : taken) {
     DrawIds(queued.command, clock);
@@ -185,7 +235,7 @@ const std::vector<journal::Entry>& Engine::Seal(Clock& clock) {
 
 void Engine::Encode() {
   ByteWriter payload;
-  codec::EncodeBatch(batch_, machine_->feature_level(), payload);
+  codec::EncodeBatch(batch_, LevelAfter(batch_, machine_->feature_level()), payload);
   std::string bytes = payload.Take();
   const std::size_t fragments = (bytes.size() + entry_bytes_max_ - 1) / entry_bytes_max_;
   entries_.clear();
@@ -213,7 +263,18 @@ void Engine::Committed() {
   recovery_.reset();
   last_ = journal::Position{batch_.index, epoch_, last_entry_hash_};
   timer_.Commit(batch_.time);
+  const bool was_below = RaisesLevelNext();
   machine_->Apply(batch_, applied_);
+  if (was_below && !RaisesLevelNext()) {
+    if (rise_.command == nullptr) {
+      log::Info("the new log starts at feature level {}", rise_.level);
+    } else {
+      log::Warning(
+          "a request raised the feature level to {}; releases without that level can no longer "
+          "open this data command={} principal={}",
+          rise_.level, rise_.command, rise_.principal);
+    }
+  }
   ++stats_.batches;
   stats_.commands += batch_.commands.size();
 }
@@ -274,6 +335,11 @@ void Engine::Failed(const Error& error, EngineOutput& output) {
       ReplyError(reply_to_[i], error, output);
     }
   }
+  // The queued commands would otherwise wait for the level for as long as the log is not writable.
+  if (RaisesLevelNext() && rise_.command != nullptr) {
+    rise_ = {};
+    RefuseCommands(error, output);
+  }
   applied_count_ = admission_.taken_in_order();
   ForgetAbandoned();
 }
@@ -321,6 +387,10 @@ void Engine::RefuseQueued(const Error& error, EngineOutput& output) {
     }
     reads->clear();
   }
+  RefuseCommands(error, output);
+}
+
+void Engine::RefuseCommands(const Error& error, EngineOutput& output) {
   for (QueuedCommand& queued : admission_.TakeAll()) {
     if (std::holds_alternative<core::Detach>(queued.command.body)) {
       admission_.Add(std::move(queued));  // its client will not ask again

@@ -13,6 +13,7 @@
 #include <deque>
 #include <memory>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -40,6 +41,11 @@ struct EngineOptions {
   // fragments are not all there.
   Timestamp log_time{};
   bool regional = false;  // an interceptor handles requests about domains; else they are refused
+  // The first batch of a log that has none yet raises it to this feature level.
+  std::uint32_t initial_level = 0;
+  // Whether a command that needs a higher feature level raises it. That is safe only if no other
+  // node, which might be older, follows the log.
+  bool raises_level = false;
 };
 
 // What a front wants of the engine.
@@ -77,6 +83,9 @@ class Engine {
 
   // Whether a batch is worth appending before the next tick.
   bool WantsBatch() const { return epoch_pending_ || admission_.size() > 0; }
+  // Whether the next batch raises the feature level. It takes no queued command, because a new
+  // level applies only from the batch after the one that sets it.
+  bool RaisesLevelNext() const { return rise_.level > machine_->feature_level(); }
   // What the last Seal gave.
   const std::vector<journal::Entry>& sealed() const { return entries_; }
   // Requests for the next batch.
@@ -134,12 +143,24 @@ class Engine {
     core::Query query;
   };
 
+  // The feature level that queued commands wait for, and the first command that needed it.
+  struct LevelRise {
+    std::uint32_t level = 0;
+    std::string principal;
+    const char* command = nullptr;  // It is null for the initial level of a new log.
+  };
+
+  void PlanInitialLevel();
+  void ProposeAboveLevel(const ReplyTo& to, core::Command&& command, Error refusal,
+                         EngineOutput& output);
+  bool Enqueue(const ReplyTo& to, core::Command&& command, EngineOutput& output);
   void Propose(FrontId front, Proposal&& proposal, EngineOutput& output);
   void Abandon(const ReplyTo& to);
   void Reply(const ReplyTo& to, core::Outcome&& outcome, EngineOutput& output);
   void ReplyError(const ReplyTo& to, const Error& error, EngineOutput& output);
   void AnswerReads(std::vector<QueuedRead>& reads, BootTime present, EngineOutput& output);
   void RefuseQueued(const Error& error, EngineOutput& output);
+  void RefuseCommands(const Error& error, EngineOutput& output);
   bool TakeAbandoned(const ReplyTo& to);
   void ForgetAbandoned();
   void Encode();
@@ -152,6 +173,7 @@ class Engine {
   std::uint64_t epoch_;
   bool epoch_pending_ = true;  // EpochStart is not in the log yet
   std::optional<core::BeginRecovery> recovery_;
+  LevelRise rise_;
   std::optional<BootTime> early_stamp_;  // only of a planted bug
 
   Admission admission_;

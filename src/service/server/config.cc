@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cstdlib>
 #include <limits>
 #include <map>
 #include <optional>
@@ -14,6 +15,7 @@
 #include "common/base/value_text.h"
 #include "common/net/listen.h"
 #include "service/core/checks.h"
+#include "service/core/limits.h"
 
 namespace holdfast::server {
 namespace {
@@ -168,6 +170,19 @@ Status CheckNode(const Config& config) {
   return {};
 }
 
+// Older releases refuse a setting that they do not know, but ignore this variable. A manifest that
+// uses it therefore works with every image.
+constexpr const char* kInitialLevelVariable = "HOLDFAST_INITIAL_FEATURE_LEVEL";
+
+Status CheckInitialLevel(const Config& config, const char* source) {
+  const std::string limit = fmt::format("1 to {}, or latest", core::kFeatureLevelMax);
+  return InitialLevelOf(config) != 0
+             ? Status()
+             : InvalidArgument("initial_feature_level", limit,
+                               fmt::format("{} is \"{}\", but must be {}", source,
+                                           config.initial_feature_level, limit));
+}
+
 constexpr std::string_view kIdentityHelp = R"(
 # Each [[identity]] table describes one client that may connect. If there is none, and tls.client_ca
 # is not set, every client is `anonymous`, which is an administrator on a loopback listener.
@@ -192,6 +207,13 @@ constexpr std::string_view kIdentityHelp = R"(
 
 Result<Config> LoadConfig(const std::string& path, const std::vector<std::string>& overrides) {
   Config config;
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): the server never changes its environment
+  if (const char* level = std::getenv(kInitialLevelVariable); level != nullptr && *level != '\0') {
+    config.initial_feature_level = level;
+    if (const Status valid = CheckInitialLevel(config, kInitialLevelVariable); !valid.ok()) {
+      return valid.error();
+    }
+  }
   const settings::SettingsTable table = SettingsOf(config);
   if (!path.empty()) {
     const Status status = auth::ReadSettingsFile(
@@ -280,7 +302,8 @@ Status CheckConfig(const Config& config) {
                            "both gossip.listen and gossip.key_file, or nothing of gossip",
                            "gossip requires both gossip.listen and gossip.key_file");
   }
-  return core::First({CheckNode(config), CheckRegion(config), CheckAnonymousRights(config)});
+  return core::First({CheckNode(config), CheckRegion(config), CheckAnonymousRights(config),
+                      CheckInitialLevel(config, "initial_feature_level")});
 }
 
 std::string PrintConfig(const Config& config) {
@@ -297,6 +320,14 @@ std::string PrintConfig(const Config& config) {
 
 log::Level LogLevelOf(const Config& config) {
   return log::ParseLevel(config.log_level).value_or(log::Level::kInfo);
+}
+
+std::uint32_t InitialLevelOf(const Config& config) {
+  if (config.initial_feature_level == "latest") {
+    return core::kFeatureLevelMax;
+  }
+  const std::uint64_t level = ParseCount(config.initial_feature_level).value_or(0);
+  return level <= core::kFeatureLevelMax ? static_cast<std::uint32_t>(level) : 0;
 }
 
 }  // namespace holdfast::server

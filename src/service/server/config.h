@@ -25,6 +25,7 @@ struct Config {
   std::string http_listen;
   bool insecure = false;
   bool anonymous_any_address = false;
+  std::string initial_feature_level = "1";  // A number, or "latest".
   std::string log_level = "info";
   std::string audit_log;
   bool audit_renewals = false;
@@ -111,5 +112,8 @@ Status CheckConfig(const Config& config);
 std::string PrintConfig(const Config& config);
 
 log::Level LogLevelOf(const Config& config);
+
+// Returns the feature level of a new log, or 0 if the setting is invalid.
+std::uint32_t InitialLevelOf(const Config& config);
 
 }  // namespace holdfast::server

@@ -37,6 +37,10 @@ void AddGeneralSettings(SettingsTable& table, Config& config) {
       "On a server without identities, lets a client release a Redis lock with a bare DEL "
       "or SET XX from an address other than the one that took the lock. With identities, "
       "set any_address for each identity instead.");
+  table.Text("initial_feature_level", config.initial_feature_level,
+             "The feature level at which a new log starts: a number, or latest for the highest one "
+             "that this release supports. It never changes an existing log. The environment "
+             "variable HOLDFAST_INITIAL_FEATURE_LEVEL replaces the default.");
   table.Text("log_level", config.log_level,
              "The lowest level that is logged: debug, info, warning or error.");
   table.Text("audit_log", config.audit_log,
@@ -60,6 +64,9 @@ void AddGeneralSettings(SettingsTable& table, Config& config) {
   table.Time("resp_request_timeout", config.resp_request_timeout, Millis(100), Seconds(3600),
              "A RESP client that takes longer than this to send a command or to read its replies "
              "is disconnected.");
+}
+
+void AddCapacitySettings(SettingsTable& table, Config& config) {
   table.Bytes("segment_bytes", config.segment_bytes, 64 * kKiB, kGiB,
               "The size of one journal file.");
   table.Bytes("snapshot_bytes", config.snapshot_bytes, 1024 * kKiB, 1024 * kGiB,
@@ -224,6 +231,7 @@ void AddTimeoutsAndLimits(SettingsTable& table, Config& config) {
 SettingsTable SettingsOf(Config& config) {
   SettingsTable table;
   AddGeneralSettings(table, config);
+  AddCapacitySettings(table, config);
   AddTlsSettings(table, config);
   AddClusterSettings(table, config);
   AddRegionAndGossipSettings(table, config);

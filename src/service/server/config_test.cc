@@ -6,6 +6,8 @@
 
 #include <gtest/gtest.h>
 
+#include "service/core/limits.h"
+
 namespace holdfast::server {
 namespace {
 
@@ -63,6 +65,17 @@ token_file = "t"
   EXPECT_EQ(config->identities[0],
             (api::Identity{"ops", api::Role::kAdmin, {"aa"}, {}, {"a", "b"}, {}}));
   EXPECT_EQ(config->identities[1], (api::Identity{"reader", api::Role::kUser, {}, {"t"}, {}, {}}));
+}
+
+TEST_F(ConfigTest, TheInitialLevelIsANumberOrLatest) {
+  EXPECT_EQ(InitialLevelOf(Config()), 1U);
+  EXPECT_EQ(InitialLevelOf(Load("initial_feature_level = 3").value()), 3U);
+  EXPECT_EQ(InitialLevelOf(Load("initial_feature_level = 'latest'").value()),
+            core::kFeatureLevelMax);
+  for (const char* wrong : {"0", "1000", "-1", "4294967297", "''", "'newest'"}) {
+    EXPECT_EQ(Refused(std::string("initial_feature_level = ") + wrong).field,
+              "initial_feature_level");
+  }
 }
 
 TEST_F(ConfigTest, FlagsOverrideTheFile) {
