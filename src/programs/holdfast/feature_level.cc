@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <memory>
 #include <optional>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -29,6 +30,37 @@ int SetLevel(const Invocation& invocation, std::uint64_t level) {
 
 }  // namespace
 
+std::uint32_t LevelOfLockName(std::string_view name) {
+  return EscapedLockName(name).size() > kShortLockNameBytesMax ? kLongLockNamesLevel : 1;
+}
+
+LevelNotice::LevelNotice(const Invocation& invocation, client::Client& client, std::uint32_t needed)
+    : format_(invocation.format) {
+  if (needed > 1) {
+    const auto status = client.GetStatus();
+    raised_to_ = status.ok() && status->feature_level < needed ? needed : 0;
+  }
+}
+
+void LevelNotice::Print() {
+  if (const std::uint32_t level = raised_to_.exchange(0); level != 0) {
+    PrintNotice(format_,
+                fmt::format("the feature level was raised to {}: releases without that level can "
+                            "no longer open this server's data",
+                            level),
+                {{"feature_level_raised_to", level}});
+  }
+}
+
+client::LockCallback LevelNotice::PrintOnGrant(client::LockCallback next) {
+  return [this, next = std::move(next)](const client::LockUpdate& update) {
+    if (update.grant.has_value()) {
+      Print();
+    }
+    next(update);
+  };
+}
+
 bool NeedsLevel(const Error& error) {
   return error.code == ErrorCode::kUnsupported && error.field == "level";
 }
@@ -54,17 +86,11 @@ Status RaiseLevel(const Invocation& invocation, client::Client& client, std::uin
 
 Status RaiseLevelForLongName(const Invocation& invocation, client::Client& client,
                              const Error& refusal) {
-  if (const Status raised = RaiseLevel(invocation, client, kLongLockNamesLevel, refusal);
-      !raised.ok()) {
-    return NeedsLevel(raised.error()) ? raised.error()
-                                      : raised.error().WithContext(refusal.message);
+  Status raised = RaiseLevel(invocation, client, kLongLockNamesLevel, refusal);
+  if (raised.ok() || NeedsLevel(raised.error())) {
+    return raised;
   }
-  PrintNotice(invocation.format,
-              fmt::format("the feature level was raised to {}, which long lock names need: older "
-                          "releases can no longer open this server's data",
-                          kLongLockNamesLevel),
-              {{"feature_level_raised_to", kLongLockNamesLevel}});
-  return {};
+  return raised.error().WithContext(refusal.message);
 }
 
 void AddFeatureLevelCommand(CommandLine& line) {
@@ -75,9 +101,8 @@ void AddFeatureLevelCommand(CommandLine& line) {
                  "data afterwards. `holdfast status` shows the current level.")
       .Number("LEVEL", *level,
               "Level to enable. 2: quota; 3: Redis locks and tokens for Redlock; 4: regions; 5: "
-              "central pools, long lock names, and stricter rules for deleting namespaces and for "
-              "the IDs of quota "
-              "agents")
+              "central pools, Kubernetes Leases and long lock names; 6: a Kubernetes Lease is "
+              "protected from a release by its former holder")
       .Required()
       .Example("holdfast feature-level 2")
       .Exits({kOutcomeUnknown, kNotAcquired})

@@ -1,24 +1,46 @@
-// The feature level of the service. Features of a later release start only when an administrator
-// raises it, because an older program cannot read the state after that.
+// The feature level of the service. A single server raises it when a request needs that, and the
+// command line reports the rise, because an older release cannot read the data afterwards.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
+#include <string_view>
 
 #include "common/cmdline/command_line.h"
 #include "holdfast/client.h"
 
 namespace holdfast::cli {
 
+// Returns the feature level that a lock of this name needs. The name may have any spelling.
+std::uint32_t LevelOfLockName(std::string_view name);
+
+// Tells the user that a request has raised the feature level. Create it before the request.
+class LevelNotice {
+ public:
+  // Reads the level of the service, unless `needed` is 1. If that fails, nothing is reported.
+  LevelNotice(const Invocation& invocation, client::Client& client, std::uint32_t needed);
+
+  // Returns the level to which a request that the service accepts has raised it, or 0.
+  std::uint32_t raised_to() const { return raised_to_; }
+  // Call this when the service has accepted the request. It prints at most one notice.
+  void Print();
+  // Returns a callback that calls Print() for a grant, and then `next`. It refers to this object.
+  client::LockCallback PrintOnGrant(client::LockCallback next);
+
+ private:
+  const Format format_;
+  std::atomic<std::uint32_t> raised_to_{0};
+};
+
 // Whether the service refused because its feature level is too low.
 bool NeedsLevel(const Error& error);
 
-// Call this after such a refusal. It raises the level if no other node could be older than the one
-// that responds. Otherwise the error says which command to run, and when.
+// Call this after such a refusal. It raises the level of a single server of release 0.2.0 or
+// earlier, which does not do that by itself. For a cluster, the error says which command to run.
 Status RaiseLevel(const Invocation& invocation, client::Client& client, std::uint32_t level,
                   const Error& refusal);
 
-// Does the same after a lock was refused because of its long name, and reports on standard error
-// that the level was raised.
+// Does the same after a lock was refused because of its long name.
 Status RaiseLevelForLongName(const Invocation& invocation, client::Client& client,
                              const Error& refusal);
 
