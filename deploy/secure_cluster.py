@@ -212,9 +212,20 @@ class Generator:
     def __init__(self, root: Path, cluster: Cluster, days: int, local: bool) -> None:
         self.root, self.cluster, self.days, self.local = root, cluster, days, local
         self.issued = 0
+        self.sets_level = self.may_set_level()
+
+    def may_set_level(self) -> bool:
+        """The nodes of a directory from release 0.2.0 may still run that release, which refuses the setting."""
+        if not (self.root / MANIFEST).exists():
+            return True
+        try:
+            return json.loads((self.root / MANIFEST).read_text("utf-8"))["sets_level"] is True
+        except (ValueError, KeyError, TypeError):
+            return False
 
     def run(self) -> None:
-        manifest = {"etcd": self.cluster.etcd_urls, "users": [node.etcd_user for node in self.cluster.nodes]}
+        manifest = {"etcd": self.cluster.etcd_urls, "users": [node.etcd_user for node in self.cluster.nodes],
+                    "sets_level": self.sets_level}
         write(self.root / MANIFEST, json.dumps(manifest, indent=2) + "\n", replace=True)
         for name in AUTHORITIES:
             self.ensure_authority(name)
@@ -367,13 +378,14 @@ scrape_configs:
             return json.dumps(str(folder.resolve() / Path(installed).name) if self.local else installed,
                               ensure_ascii=False)
 
+        level = 'initial_feature_level = "latest"\n' if self.sets_level else ""
         # Debian's package starts a single server in /var/lib/holdfast/data when it is installed.
         text = f"""\
 data_dir = {path("/var/lib/holdfast/node")}
 audit_log = {path("/var/log/holdfast/audit.jsonl")}
 listen = "{node.endpoint(7420)}"
 http_listen = "{node.endpoint(7422)}"
-
+{level}
 [tls]
 cert = {path("/etc/holdfast/api.pem")}
 key = {path("/etc/holdfast/api.key")}

@@ -14,6 +14,9 @@ x-etcd: &etcd
 x-node: &node
   image: holdfast:0.2.0
   depends_on: [etcd0, etcd1, etcd2]
+  # A new cluster gets every feature of the image. An existing one keeps its level.
+  environment:
+    HOLDFAST_INITIAL_FEATURE_LEVEL: latest
   # stop_timeout of the server (5s), after the hand-over.
   stop_grace_period: 30s
   restart: on-failure

@@ -56,6 +56,9 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            # A new cluster gets every feature of the image. An existing one keeps its level.
+            - name: HOLDFAST_INITIAL_FEATURE_LEVEL
+              value: latest
           command: [holdfast, server]
           args:
             - --config=/etc/holdfast/holdfast.toml

@@ -64,6 +64,9 @@ cluster:
   # No two nodes run where this label has the same value. In a Kubernetes cluster with fewer zones than nodes, use
   # kubernetes.io/hostname.
   topologyKey: topology.kubernetes.io/zone
+  # The feature level of a new cluster: a number, or latest for the highest one that the image supports. It never
+  # changes an existing cluster. Images up to release 0.2.0 ignore it.
+  initialFeatureLevel: latest
 
 etcd:
   # The members, each as HOST:PORT. A cluster needs at least one.

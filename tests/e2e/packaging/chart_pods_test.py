@@ -104,6 +104,7 @@ class Pods(harness.TestCase):
     def test_a_cluster_keeps_a_lock_while_its_pods_are_replaced(self):
         nodes = self.start_cluster(3)
         lease = self.holdfast(nodes[0], "acquire", "a", "--ttl", "10m").json["lease_id"]
+        self.assertEqual(self.holdfast(nodes[0], "acquire", "A" * 100).code, 0, "a long name needs feature level 5")
         for number in (2, 1, 0):
             self.assertEqual(nodes[number].stop(), 0)
             nodes[number] = self.start_server(number)

@@ -186,6 +186,16 @@ class Rendering(unittest.TestCase):
             self.assertIn(port, [one["containerPort"] for one in pods.pod_spec(workload)["containers"][0]["ports"]])
             self.assertEqual(endpoint["relabelings"][0]["replacement"], job)
 
+    def test_only_a_cluster_gets_an_initial_level_and_an_older_image_can_ignore_it(self):
+        for values, level in ((VARIANTS["cluster"], ["latest"]), (VARIANTS["single"], []),
+                              ({**VARIANTS["cluster"], "cluster": {"initialFeatureLevel": 5}}, ["5"]),
+                              ({**VARIANTS["cluster"], "cluster": {"initialFeatureLevel": None}}, [])):
+            objects = helm.render(CHART, values)
+            container, = pods.pod_spec(of_kind(objects, "StatefulSet")[0])["containers"]
+            self.assertEqual(level, [one["value"] for one in container["env"]
+                                     if one["name"] == "HOLDFAST_INITIAL_FEATURE_LEVEL"])
+            self.assertNotIn("initial_feature_level", json.dumps(objects))
+
     def test_a_changed_identity_replaces_the_pods(self):
         templates = [of_kind(helm.render(CHART, values), "StatefulSet")[0]["spec"]["template"] for values in (
             SECURE, {**SECURE, "auth": {**SECURE["auth"], "identities": [{"name": "admin"}]}})]

@@ -13,6 +13,7 @@ import time
 from unittest import mock
 
 from lib import agents, cluster, harness, release
+from lib.kubernetes import Leases, holder_of, lease
 from lib.release import identity_of, output_of
 
 RATE, BURST = 100, 50
@@ -95,6 +96,8 @@ class RollingUpgrade(agents.TestCase):
 
     def upgrade(self, process):
         self.assertEqual(process.stop(), 0)
+        if process in self.cluster.nodes:  # The new manifests set this, and it must not change an existing log.
+            process.env = {"HOLDFAST_INITIAL_FEATURE_LEVEL": "latest"}
         with mock.patch.object(harness, "BINARY", CURRENT):
             process.start()
 
@@ -125,6 +128,7 @@ class RollingUpgrade(agents.TestCase):
                                and (status["version"], status["build"]) == identity_of(CURRENT)
                                and status["role"] in ("standby", "leader"), self.cluster.logged)
             self.wait_for_progress(turns + quota)
+        self.assertEqual(self.cluster.leader_status()["feature_level"], self.previous_level, "going back is possible")
         for agent in self.agents:
             self.upgrade(agent)
             self.wait_for_progress(turns + quota)
@@ -174,6 +178,30 @@ class RollingUpgrade(agents.TestCase):
                 if count > BURST + RATE * max(0, ended - start):
                     self.fail(f"{count} requests were admitted in {ended - start:.3f} s")
         return len(admitted)
+
+
+class SingleServer(harness.TestCase):
+    def test_the_previous_release_can_be_put_back_until_an_administrator_raises_the_level(self):
+        with mock.patch.object(harness, "BINARY", PREVIOUS):
+            server = self.server()
+        # The previous server does not raise its level by itself, so the new command line does that.
+        with mock.patch.object(harness, "BINARY", CURRENT):
+            created = server.json("quota", "create", "api", "--rate", "1/s", "--burst", "1", "--regions", "eu")
+            self.assertEqual(created["feature_level_raised_to"], 2)
+            server.restart()
+            Leases(server.address).create(lease("db", "a"))
+        with mock.patch.object(harness, "BINARY", PREVIOUS):
+            server.restart()
+            self.assertEqual(holder_of(Leases(server.address).get("db")), "a")
+        with mock.patch.object(harness, "BINARY", CURRENT):
+            server.words = ("--set", "tick=500ms")  # The entry that sets the level is then likely to be the last.
+            server.restart()
+            server.json("feature-level", "6")
+            server.kill()
+        with mock.patch.object(harness, "BINARY", PREVIOUS):
+            server.start(ready=False)
+            self.assertNotEqual(server.ended(), 0)
+            self.assertIn("feature level 6", server.logged())
 
 
 if __name__ == "__main__":

@@ -54,6 +54,11 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            {{- if and $cluster .Values.cluster.initialFeatureLevel }}
+            # An older image ignores this variable, but would refuse the setting in its configuration.
+            - name: HOLDFAST_INITIAL_FEATURE_LEVEL
+              value: {{ include "holdfast.text" .Values.cluster.initialFeatureLevel | quote }}
+            {{- end }}
           command: [holdfast, server]
           args:
             - --config=/etc/holdfast/config/holdfast.toml
