@@ -192,6 +192,32 @@ TEST(Member, AFeatureLevelWaitsForTheOldestLiveNode) {
   EXPECT_TRUE(std::holds_alternative<core::Outcome>(accepted->answer));
 }
 
+TEST(Member, ANewLogStartsAtItsInitialLevelOnEveryNode) {
+  sim::Cluster cluster(16, 2);
+  cluster.options.engine.initial_level = core::kFeatureLevelMax;
+  StartAll(cluster, 2);
+  cluster.RunFor(Seconds(2));
+  EXPECT_EQ(cluster.member(0).machine().feature_level(), core::kFeatureLevelMax);
+  EXPECT_EQ(cluster.member(1).machine().feature_level(), core::kFeatureLevelMax);
+  EXPECT_EQ(cluster.violation(), "");
+}
+
+TEST(Member, ANewLogDoesNotStartAboveARegisteredOlderNode) {
+  sim::Cluster cluster(16, 2);
+  cluster.options.feature_level_max = 4;
+  cluster.Start(0);
+  const std::string key =
+      journal::etcd::Layout(cluster.options.prefix).Node(cluster.member(0).Look().name);
+  ASSERT_TRUE(cluster.RunUntil([&] { return cluster.store().pairs().contains(key); }, Seconds(5)));
+  ASSERT_EQ(cluster.member(0).Look().index, 0U);
+  cluster.Kill(0);
+  cluster.options.feature_level_max = core::kFeatureLevelMax;
+  cluster.options.engine.initial_level = core::kFeatureLevelMax;
+  cluster.Start(1);
+  cluster.RunFor(Seconds(10));
+  EXPECT_EQ(cluster.member(1).machine().feature_level(), 4U);
+}
+
 TEST(Member, ANewerStandbyDoesNotForwardWhatAnOlderLeaderCannotDecode) {
   sim::Cluster cluster(16, 2);
   cluster.options.feature_level_max = 2;

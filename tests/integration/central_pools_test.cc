@@ -25,14 +25,9 @@ class CentralPoolsTest : public server::ServerFixture {
     ClientOptions options;
     options.endpoints = {server().address()};
     client = std::move(*Client::Create(options));
-    ASSERT_TRUE(NeedsHigherLevel(client->SetCentralPool("api", kThreeADayPerKey).error()));
-    ASSERT_TRUE(client->SetFeatureLevel(core::CentralMessages::kFirstLevel).ok());
     ASSERT_TRUE(client->SetCentralPool("api", kThreeADayPerKey)->accepted);
   }
 
-  static bool NeedsHigherLevel(const Error& error) {
-    return error.code == ErrorCode::kUnsupported && error.field == "level";
-  }
   std::uint64_t WholeTokensLeft(const std::string& key) {
     return client->DescribeCentralPool("api", key)->bucket->remaining / 1000;
   }

@@ -66,7 +66,7 @@ class QuotaRules::FeatureLevelRequest : public std::enable_shared_from_this<Feat
     under_way_ = false;
     succeeded_ = status.ok();
     if (!status.ok() && std::exchange(logged_, status.error().code) != status.error().code) {
-      log::Warning("central rules cannot be decided yet error=\"{}\"",
+      log::Warning("cannot raise the feature level for central rules error=\"{}\"",
                    EscapeLine(status.error().message));
     }
     finished_.notify_all();

@@ -124,10 +124,13 @@ int ExitCodeOfEnd(const client::LockUpdate& end) {
 // One campaign from the wish to its end; prints each change of state. After a signal it waits for
 // the service's word only as long as for any answer: the last state is RESIGNING then.
 client::LockUpdate Campaign(const Invocation& invocation, client::Client& client,
-                            SignalWatch& signals, const client::LockGoal& goal) {
+                            SignalWatch& signals, const client::LockGoal& goal,
+                            LevelNotice& level_notice) {
   Updates updates;
   const auto held =
-      client.Lock(goal, [&updates](const client::LockUpdate& update) { updates.Push(update); });
+      client.Lock(goal, level_notice.PrintOnGrant([&updates](const client::LockUpdate& update) {
+        updates.Push(update);
+      }));
   const SignalWatch::Scope on_signal(signals, [&](int) { held->Release(); });
   std::optional<client::LockState> shown;
   std::optional<Patience> patience;
@@ -201,19 +204,20 @@ int Elect(const Invocation& invocation, const ElectOptions& options) {
     client::LockGoal goal = GoalOf(options);
     goal.acquire.wait = wait;
     client.SetLinger(goal.stop_time);
-    client::LockUpdate end = Campaign(invocation, client, signals, goal);
+    LevelNotice level_notice(invocation, client, LevelOfLockName(goal.acquire.resource));
+    client::LockUpdate end = Campaign(invocation, client, signals, goal, level_notice);
     if (end.error.has_value() && NeedsLevel(*end.error) && !signals.came()) {
       if (const Status raised = RaiseLevelForLongName(invocation, client, *end.error);
           !raised.ok()) {
         return Fail(invocation, raised.error());
       }
-      end = Campaign(invocation, client, signals, goal);
+      end = Campaign(invocation, client, signals, goal, level_notice);
     }
     while (!options.wait.has_value() && !signals.came() && AsksAgain(end, true)) {
       if (end.error.has_value()) {
         std::this_thread::sleep_for(kPauseToAskAgain);
       }
-      end = Campaign(invocation, client, signals, goal);
+      end = Campaign(invocation, client, signals, goal, level_notice);
     }
     if (!IsFinal(end.state)) {
       return Fail(invocation,

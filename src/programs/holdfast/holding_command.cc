@@ -257,10 +257,15 @@ int Run(const Invocation& invocation, const HoldingCommand& holding, exec::Wrapp
   goal.stop_time = times->Sum();
   client.SetLinger(goal.stop_time);  // if this process is killed, its command is yet to be stopped
   const exec::Notices notices = NoticesOf(invocation, holding);
+  std::optional<LevelNotice> level_notice;
+  wrapper.Interruptible(
+      [&] { level_notice.emplace(invocation, client, LevelOfLockName(LockNameOf(holding))); });
+  const auto begin = [&](client::LockCallback on_update) {
+    return client.Lock(goal, level_notice->PrintOnGrant(std::move(on_update)));
+  };
   for (bool raised_level = false;;) {
     const exec::RunEnd end =
-        wrapper.Run(std::bind_front(&client::Client::Lock, &client, goal), *times,
-                    invocation.connection.timeout.value_or(Seconds(10)), notices);
+        wrapper.Run(begin, *times, invocation.connection.timeout.value_or(Seconds(10)), notices);
     if (LacksLevel(end) && !std::exchange(raised_level, true)) {
       Status raised;
       wrapper.Interruptible(
@@ -292,14 +297,19 @@ int RunByRedlock(const Invocation& invocation, const HoldingCommand& holding,
   client::LockGoal goal = holding.goal;
   goal.acquire.wait = *holding.wait;
   goal.stop_time = times->Sum();
+  const bool is_long = LockNameOf(holding).size() > kShortLockNameBytesMax;
+  const std::uint32_t level = is_long ? kLongLockNamesLevel : core::KeyMessages::kFirstLevel;
+  std::optional<LevelNotice> level_notice;
+  wrapper.Interruptible([&] { level_notice.emplace(invocation, client, level); });
+  const auto begin = [&](client::LockCallback on_update) {
+    return (*redlock)->Lock(goal, level_notice->PrintOnGrant(std::move(on_update)));
+  };
   const auto run = [&] {
-    return wrapper.Run(std::bind_front(&client::Redlock::Lock, redlock->get(), goal), *times,
-                       2 * holding.redlock->master_timeout, NoticesOf(invocation, holding));
+    return wrapper.Run(begin, *times, 2 * holding.redlock->master_timeout,
+                       NoticesOf(invocation, holding));
   };
   exec::RunEnd end = run();
   if (LacksLevel(end)) {
-    const bool is_long = LockNameOf(holding).size() > kShortLockNameBytesMax;
-    const std::uint32_t level = is_long ? kLongLockNamesLevel : core::KeyMessages::kFirstLevel;
     Status raised;
     wrapper.Interruptible([&] { raised = RaiseLevel(invocation, client, level, *end.lock.error); });
     if (!raised.ok()) {
@@ -307,11 +317,6 @@ int RunByRedlock(const Invocation& invocation, const HoldingCommand& holding,
                                       fmt::format("tokens for Redlock{} need feature level {}",
                                                   is_long ? " with long keys" : "", level)));
     }
-    Say(invocation,
-        fmt::format("the feature level was raised to {}: older releases can no longer open this "
-                    "server's data",
-                    level),
-        {{"feature_level_raised_to", level}});
     end = run();
   }
   typed_signal = end.typed_signal;

@@ -150,6 +150,7 @@ int Acquire(const Invocation& invocation, const AcquireOptions& options) {
       .context = {}};
   SignalWatch signals;  // before the client, whose threads must not take the signals
   const int code = WithClient(invocation, [&](client::Client& client) {
+    LevelNotice level_notice(invocation, client, LevelOfLockName(request.resource));
     auto result = options.request_id.empty()
                       ? AcquireWithinWait(invocation, client, signals, request)
                       : SendAcquire(invocation, client, signals, request);
@@ -157,6 +158,7 @@ int Acquire(const Invocation& invocation, const AcquireOptions& options) {
       return Fail(invocation, result.error(),
                   {.request_id = request.request_id, .look_first = {}, .instead = {}});
     }
+    level_notice.Print();
     if (const client::Refusal* refusal = result->refused()) {
       Object answer = WithHome(AcquireAnswer(*result), client.LastHome());
       if (invocation.format == Format::kText) {

@@ -96,12 +96,13 @@ int CreatePool(const Invocation& invocation, const PoolOptions& options) {
     if (IsLive(present->leased) || (present->central.exists && !present->central.on_demand)) {
       return RefusePool(invocation, "POOL_EXISTS", options.name);
     }
+    const std::uint32_t level = plan->mode == client::LimitMode::kLeased
+                                    ? core::QuotaMessages::kFirstLevel
+                                    : core::CentralMessages::kFirstLevel;
+    const LevelNotice level_notice(invocation, client, level);
     auto result = WritePool(client, options.name, *plan);
-    std::uint32_t raised_to = 0;
     if (!result.ok() && NeedsLevel(result.error())) {
-      raised_to = plan->mode == client::LimitMode::kLeased ? core::QuotaMessages::kFirstLevel
-                                                           : core::CentralMessages::kFirstLevel;
-      if (const Status raised = RaiseLevel(invocation, client, raised_to, result.error());
+      if (const Status raised = RaiseLevel(invocation, client, level, result.error());
           !raised.ok()) {
         return Fail(invocation, raised.error());
       }
@@ -111,7 +112,7 @@ int CreatePool(const Invocation& invocation, const PoolOptions& options) {
       return Fail(invocation, result.error(),
                   {.request_id = {}, .look_first = "quota get " + options.name, .instead = {}});
     }
-    return PrintSet(invocation, options.name, *plan, *result, raised_to);
+    return PrintSet(invocation, options.name, *plan, *result, level_notice.raised_to());
   });
 }
 

@@ -230,11 +230,11 @@ bool Machine::HasBacklog() const {
   return left;
 }
 
-Status Machine::Admit(const Command& command) const {
+Status Machine::AdmitAt(std::uint32_t level, const Command& command) const {
   if (Status valid = Validate(command); !valid.ok()) {
     return valid;
   }
-  if (LevelOf(command) > feature_level_) {
+  if (LevelOf(command) > level) {
     const std::string* subject = SubjectOf(command);
     const bool is_long = subject != nullptr && subject->size() > kShortLockNameBytesMax;
     return Error{ErrorCode::kUnsupported,

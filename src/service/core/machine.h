@@ -51,7 +51,9 @@ class Machine {
 
   // Whether the command may be journaled: Validate, the feature level, and what its part asks of
   // the present state, such as the policy of its namespace. kNotFound for an unknown namespace.
-  Status Admit(const Command& command) const;
+  Status Admit(const Command& command) const { return AdmitAt(feature_level_, command); }
+  // The same for a command that will follow a rise of the feature level to `level`.
+  Status AdmitAt(std::uint32_t level, const Command& command) const;
   // For a renewal or keepalive: how long it can wait until its lease is over; zero if there is
   // none. `command` is one.
   Duration TimeLeft(const Command& command) const;

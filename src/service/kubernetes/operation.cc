@@ -6,7 +6,6 @@
 
 #include "common/base/check.h"
 #include "common/base/errors.h"
-#include "common/base/log.h"
 #include "service/kubernetes/lease_body.h"
 #include "service/kubernetes/lease_json.h"
 #include "service/kubernetes/status.h"
@@ -19,8 +18,8 @@ constexpr std::uint32_t kLeaseLevel = core::KubernetesMessages::kFirstLevel;
 
 }  // namespace
 
-Operation::Operation(ApiRequest request, std::string principal, bool standalone)
-    : request_(std::move(request)), principal_(std::move(principal)), standalone_(standalone) {
+Operation::Operation(ApiRequest request, std::string principal)
+    : request_(std::move(request)), principal_(std::move(principal)) {
   HF_CHECK(request_.verb != ApiRequest::Verb::kWatch, "a watch is a LeaseWatch");
   HF_CHECK(request_.command.has_value() == (request_.verb == ApiRequest::Verb::kChange),
            "exactly the changes have a command");
@@ -42,16 +41,8 @@ engine::Request Operation::Begin() const {
 }
 
 Operation::Step Operation::OnReply(const engine::Reply& reply, WallTime now) {
-  const bool was_raising = std::exchange(is_raising_level_, false);
   if (const auto* error = std::get_if<Error>(&reply.answer)) {
     return OnError(*error, reply.home.get());
-  }
-  if (was_raising) {
-    log::Warning(
-        "a Kubernetes Lease raised the feature level to {}; older releases can no longer open "
-        "this data",
-        kLeaseLevel);
-    return Begin();
   }
   if (const auto* outcome = std::get_if<core::Outcome>(&reply.answer)) {
     return OnOutcome(*outcome, now);
@@ -68,17 +59,7 @@ Operation::Step Operation::OnNamespace(const core::View& view) {
   if (found == nullptr || found->result != core::NamespaceResult::kOk) {
     return NamespaceNotFound(request_.scope.name_space);
   }
-  if (!request_.command.has_value()) {
-    return NamespaceResponse(request_.scope.name_space);
-  }
-  // The level cannot be lowered again, so it is not raised for a write that the namespace refuses.
-  const Status allowed =
-      core::CheckDuration(std::get<core::WriteLease>(*request_.command), found->policy.ttl_max);
-  if (!allowed.ok()) {
-    return OnError(allowed.error(), nullptr);
-  }
-  is_raising_level_ = true;
-  return core::Command{principal_, "", core::SetFeatureLevel{kLeaseLevel}};
+  return NamespaceResponse(request_.scope.name_space);
 }
 
 Operation::Step Operation::OnError(const Error& error, const engine::Home* home) {
@@ -87,9 +68,6 @@ Operation::Step Operation::OnError(const Error& error, const engine::Home* home)
     if (is_first && deletion() != nullptr) {
       // Below the level there are no objects, but the name may be that of a native lock.
       return core::Query(core::ReadLeases{request_.scope});
-    }
-    if (is_first && standalone_) {
-      return core::Query(core::GetNamespace{request_.scope.name_space});
     }
     return ErrorResponse(UnsupportedError(
         fmt::format("Kubernetes Leases need feature level {0}; when all nodes run this release, "

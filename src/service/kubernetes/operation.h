@@ -15,15 +15,10 @@ class Operation {
  public:
   using Step = std::variant<engine::Request, http::HttpResponse>;
 
-  // `standalone` means that the server is not a node of a cluster. Such a server raises its feature
-  // level when the first lease is written.
-  Operation(ApiRequest request, std::string principal, bool standalone);
+  Operation(ApiRequest request, std::string principal);
 
   engine::Request Begin() const;
   Step OnReply(const engine::Reply& reply, WallTime now);
-  // Whether the last step only raises the feature level for a write that the client was allowed to
-  // propose. Every other step must be checked against the client's rights.
-  bool is_raising_level() const { return is_raising_level_; }
 
  private:
   Step OnError(const Error& error, const engine::Home* home);
@@ -35,8 +30,6 @@ class Operation {
 
   ApiRequest request_;
   const std::string principal_;
-  const bool standalone_;
-  bool is_raising_level_ = false;
   bool level_was_too_low_ = false;  // The operation reacts to that error only once.
   std::string items_;               // The JSON of the objects that a list has found so far.
   std::uint64_t item_count_ = 0;

@@ -8,8 +8,8 @@ namespace holdfast::kubernetes {
 namespace {
 
 // Replies to every step with the same error, and returns the status of the response.
-int StatusAfterErrors(const http::HttpRequest& request, bool standalone, const Error& error) {
-  Operation operation(std::get<ApiRequest>(ReadRequest(request)), "tester", standalone);
+int StatusAfterErrors(const http::HttpRequest& request, const Error& error) {
+  Operation operation(std::get<ApiRequest>(ReadRequest(request)), "tester");
   for (int step = 0; step < 3; ++step) {
     const Operation::Step next = operation.OnReply({1, error}, WallTime{});
     if (const auto* response = std::get_if<http::HttpResponse>(&next)) {
@@ -24,15 +24,13 @@ TEST(OperationTest, EndsIfEveryStepNeedsAHigherLevel) {
   const Error too_low{ErrorCode::kUnsupported, "the leader is older", "level", {}};
   for (const http::HttpRequest& request :
        {SampleRequests()[0], SampleRequests()[2], SampleRequests()[3]}) {
-    EXPECT_EQ(StatusAfterErrors(request, true, too_low), 503) << request.method;
-    EXPECT_EQ(StatusAfterErrors(request, false, too_low), 503) << request.method;
+    EXPECT_EQ(StatusAfterErrors(request, too_low), 503) << request.method;
   }
 }
 
 TEST(OperationTest, AWriteWhoseOutcomeIsUnknownIsNotReportedAsAConflict) {
-  EXPECT_EQ(
-      StatusAfterErrors(SampleRequests()[1], false, {ErrorCode::kUnknownOutcome, "lost", {}, {}}),
-      504);
+  EXPECT_EQ(StatusAfterErrors(SampleRequests()[1], {ErrorCode::kUnknownOutcome, "lost", {}, {}}),
+            504);
 }
 
 TEST(OperationTest, AListThatIsTooLargeNeedsPages) {
@@ -40,8 +38,7 @@ TEST(OperationTest, AListThatIsTooLargeNeedsPages) {
   page.objects.assign(kObjectsPerQuery,
                       {.name = "a", .content = {.holder = std::string(50'000, 'x')}});
   for (const auto& [query, status] : {std::pair{"", 400}, {"?limit=100000", 200}}) {
-    Operation operation(std::get<ApiRequest>(ReadRequest(SampleRequest("GET", query))), "tester",
-                        true);
+    Operation operation(std::get<ApiRequest>(ReadRequest(SampleRequest("GET", query))), "tester");
     Operation::Step step = operation.Begin();
     for (int pages = 0; pages < 4; ++pages) {
       step = operation.OnReply({1, core::View(page)}, WallTime{});

@@ -73,8 +73,12 @@ class RedisLocks : public ::testing::Test {
       return {0, checked.machine().Answer(*query, checked.machine().now())};
     }
     auto& command = std::get<core::Command>(request);
-    if (const Status admitted = checked.machine().Admit(command); !admitted.ok()) {
+    const std::uint32_t level = core::LevelOf(command);
+    if (const Status admitted = checked.machine().AdmitAt(level, command); !admitted.ok()) {
       return {0, admitted.error()};
+    }
+    if (level > checked.machine().feature_level()) {
+      ApplyNative(core::SetFeatureLevel{level});  // The engine of a single server does this.
     }
     if (auto* change = std::get_if<core::ChangeKeys>(&command.body)) {
       std::exchange(before_next_change, [] {})();

@@ -3,7 +3,6 @@
 
 #include <fmt/core.h>
 
-#include "common/base/log.h"
 #include "common/base/planted.h"
 #include "service/redis_locks/set_commands.h"
 #include "service/redis_locks/token_counter.h"
@@ -238,8 +237,6 @@ engine::Request JobExecutor::BuildRequest() const {
       return core::Query(core::FindScript{*scripts_.to_find().begin()});
     case RequestType::kStoreScript:
       return core::Command{client.principal, "", *scripts_.to_store()};
-    case RequestType::kSetFeatureLevel:
-      return core::Command{client.principal, "", core::SetFeatureLevel{RequiredLevel()}};
     case RequestType::kWalk:
       return job_.walk->BuildRequest(client.principal, name_space);
     case RequestType::kSubscribe:
@@ -310,21 +307,8 @@ JobExecutor::Next JobExecutor::OnOutcome(const core::Outcome& outcome) {
     scripts_.OnStored();
   } else if (request_type_ == RequestType::kCreateNamespace) {
     tried_namespace_ = true;
-  } else if (request_type_ == RequestType::kSetFeatureLevel) {
-    tried_level_ = true;
-    log::Warning(
-        "a Redis lock raised the feature level to {}; older releases can no longer open this data",
-        RequiredLevel());
   }
   return job_.type == Job::Type::kWalk ? StartRequest(RequestType::kWalk) : Evaluate();
-}
-
-// The level cannot be lowered again, so it is not raised for an expiry that the default policy,
-// which is the only one below that level, refuses anyway.
-bool JobExecutor::MayRaiseLevel() const {
-  const std::vector<core::KeyStep> steps = working_set_.BuildSteps();
-  return shared_.is_standalone && !tried_level_ &&
-         std::none_of(steps.begin(), steps.end(), IsAboveDefaultLimit);
 }
 
 std::uint32_t JobExecutor::RequiredLevel() const {
@@ -357,9 +341,6 @@ JobExecutor::Next JobExecutor::OnError(const Error& error, BootTime now) {
   if (request_type_ == RequestType::kChangeKeys && error.code == ErrorCode::kNotFound &&
       !tried_namespace_) {
     return StartRequest(RequestType::kCreateNamespace);
-  }
-  if (changes && error.code == ErrorCode::kUnsupported && MayRaiseLevel()) {
-    return StartRequest(RequestType::kSetFeatureLevel);
   }
   return Fail(error);
 }

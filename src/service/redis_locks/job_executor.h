@@ -116,12 +116,9 @@ class JobExecutor {
 
   Next Begin();
   engine::Request BuildRequest() const;
-  // Returns whether the request only raises the feature level or creates the namespace for a change
-  // that the client was allowed to propose. Such a request needs no permission of its own.
-  bool is_setup_request() const {
-    return request_type_ == RequestType::kSetFeatureLevel ||
-           request_type_ == RequestType::kCreateNamespace;
-  }
+  // Returns whether the request only creates the namespace for a change that the client was allowed
+  // to propose. Such a request needs no permission of its own.
+  bool is_setup_request() const { return request_type_ == RequestType::kCreateNamespace; }
   // Returns whether the request only checks the right to use scripts. A caller that has checked
   // this right itself can call OnScriptsAllowed instead of sending it.
   bool checks_script_right() const { return request_type_ == RequestType::kScriptRight; }
@@ -150,7 +147,6 @@ class JobExecutor {
     kChangeKeys,
     kFindScript,
     kStoreScript,
-    kSetFeatureLevel,
     kCreateNamespace,
     kWalk,
     kSubscribe
@@ -162,7 +158,6 @@ class JobExecutor {
   Value RunJob(std::int64_t token);
   Next ProposeChanges();
   Next OnPage(const engine::Reply& response);
-  bool MayRaiseLevel() const;
   Value ExplainFeatureLevel() const;
   Next OnOutcome(const core::Outcome& outcome);
   // Returns the feature level that the changes of the last run need.
@@ -183,7 +178,6 @@ class JobExecutor {
   bool may_have_applied_ = false;
   bool applied_ = false;
   // Each setup request is tried once. If the change still fails, the client gets that error.
-  bool tried_level_ = false;
   bool tried_namespace_ = false;
   int request_count_ = 0;
   std::optional<BootTime> failing_since_;

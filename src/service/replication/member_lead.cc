@@ -28,6 +28,14 @@ void Member::Lead() {
   options.epoch = known_.epoch.epoch;
   options.entry_bytes_max = entry_bytes_max_;
   options.log_time = follower_.time();
+  // A new log must not begin above the level of a node that has registered, even if it is down.
+  for (const auto& [name, peer] : peers_) {
+    if (machine_->index() == 0 && peer.record.feature_level_max < options.initial_level) {
+      options.initial_level = peer.record.feature_level_max;
+      log::Warning("initial_feature_level is limited to {} by the older node {}",
+                   options.initial_level, name);
+    }
+  }
   replayer_.reset();
   leading_.emplace(std::move(machine_), follower_.last(), options, now_);
   // The tail of the log may be what has told this node that the cluster is a region.

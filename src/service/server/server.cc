@@ -40,6 +40,7 @@ engine::RunnerOptions RunnerOptionsOf(const Config& config) {
   options.engine.batch_bytes_max = config.batch_bytes;
   options.engine.admission = {.renewals_max = config.queue_max, .others_max = config.queue_max};
   options.engine.failover_grace = config.failover_grace;
+  options.engine.initial_level = InitialLevelOf(config);
   options.journal.segment_bytes = config.segment_bytes;
   options.tick = config.tick;
   options.snapshot_bytes = config.snapshot_bytes;

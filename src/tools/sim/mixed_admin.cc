@@ -12,7 +12,9 @@ namespace {
 
 constexpr Duration kAdminStepEvery = Seconds(1);
 constexpr Duration kSetUpWithin = Seconds(60);
-constexpr std::uint32_t kPreviousLevel = core::kFeatureLevelMax - 1;
+// These are the highest feature levels of the releases 98848d7 and 0.2.0.
+constexpr std::uint32_t kOlderReleaseLevel = 4;
+constexpr std::uint32_t kLastReleaseLevel = 5;
 
 }  // namespace
 
@@ -23,8 +25,13 @@ MixedAdmin::MixedAdmin(Deployment& deployment, MixedLocks& locks, const MixedPla
            : plan.redis_locks ? core::KeyMessages::kFirstLevel
            : plan.quota       ? core::QuotaMessages::kFirstLevel
                               : 1;
-  if ((dice_.OneIn(3) || plan.limits || plan.kubernetes_leases) && !plan.upgrade) {
-    level_ = core::kFeatureLevelMax;
+  // An upgrade begins at either release. Half of the other runs stay at the last release's level,
+  // because its rules remain in force until an administrator raises it.
+  const bool is_behind = dice_.Split(1).OneIn(2);
+  const std::uint32_t known_level =
+      plan.upgrade ? (is_behind ? kOlderReleaseLevel : kLastReleaseLevel) : core::kFeatureLevelMax;
+  if (dice_.OneIn(3) || plan.limits || plan.kubernetes_leases) {
+    level_ = std::min(known_level, is_behind ? kLastReleaseLevel : core::kFeatureLevelMax);
   }
   const BootTime now = deployment.site().now();
   upgrade_at_ = now + dice_.UpTo(duration);
@@ -35,10 +42,10 @@ MixedAdmin::MixedAdmin(Deployment& deployment, MixedLocks& locks, const MixedPla
     local_policies_[kAliasName] = DrawPolicy(false);
   }
   for (int region = 0; plan.upgrade && region < deployment.size(); ++region) {
-    deployment.region(region).options.feature_level_max = kPreviousLevel;
+    deployment.region(region).options.feature_level_max = known_level;
   }
   for (const auto& agent : locks.agents()) {
-    agent->SetFeatureLevel(plan.upgrade ? kPreviousLevel : core::kFeatureLevelMax);
+    agent->SetFeatureLevel(known_level);
   }
   deployment.Observe(0, std::bind_front(&MixedAdmin::OnApplied, this));
 }

@@ -140,20 +140,17 @@ class Fronts(Case):
         self.assertRegex(str(redis.call("SET", CYRILLIC + "a", "v", "NX")), "^ERR .*1024 bytes")
         self.assertEqual(self.level(), 1)
 
-    def test_the_api_names_the_level_and_the_cli_raises_it_on_a_single_server(self):
+    def test_the_cli_reports_that_a_long_name_has_raised_the_level(self):
         for number, words in enumerate((("acquire", MEDIUM), ("lock", MEDIUM, "--", "true"),
                                         ("elect", MEDIUM, "--value", "v", "--", "true"))):
             with self.subTest(command=words[0]):
-                self.http_address = f"127.0.0.1:{harness.free_port()}"
-                self.service = self.server("--http", self.http_address, name=f"data{number}")
+                self.service = self.server(name=f"data{number}")
                 self.service.json("acquire", "A" * 85)
-                status, problem = self.http("POST", "/v1/locks/acquire", resource="A" * 86)
-                self.assertEqual((status, problem["field"]), (409, "level"))
-                self.assertIn("needs feature level 5, but the service is at 1", problem["detail"])
                 self.assertEqual((self.service.json("describe", MEDIUM)["state"], self.level()), ("FREE", 1))
                 answer = self.service.run(*words)
                 self.assertEqual((answer.code, self.level()), (0, 5), answer)
                 self.assertIn("the feature level was raised to 5", answer.err)
+                self.assertNotIn("feature level", self.service.run("acquire", "A" * 86).err)
 
     def test_a_fence_has_at_most_255_bytes_after_the_token(self):
         self.serve()
@@ -256,8 +253,6 @@ class Durability(Case):
     def test_an_agent_keeps_a_long_name_over_its_restart(self):
         self.serve()
         agent = self.agent(self.service.address)
-        self.assertRegex(str(self.resp(agent).call("HOLDFAST.ACQUIRE", CJK)), "needs feature level 5")
-        self.service.json("feature-level", "5")
         grant = agent.json("acquire", CJK, "--ttl", "1m")
         self.assertEqual(grant["fence"], f"{grant['fencing_token']}@{digest(CJK)}")
         agent.kill()

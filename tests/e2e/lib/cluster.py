@@ -260,7 +260,7 @@ def main():
         sys.exit(__doc__)
     harness.BINARY = os.path.abspath(sys.argv[1])
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    cluster = Cluster(etcd_words=QUICK_ELECTIONS)
+    cluster = Cluster("--set", "initial_feature_level=latest", etcd_words=QUICK_ELECTIONS)
     try:
         print(f"etcd: {','.join(cluster.etcd.clients)}\nlogs: {cluster.folder}")
         for number, node in enumerate(cluster.nodes):

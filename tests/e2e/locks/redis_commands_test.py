@@ -297,9 +297,9 @@ class Policies(ServerCase):
         holdfast.json("namespace", "export", file)
         holdfast.json("namespace", "import", file)  # The defaults need no level.
         create = ("namespace", "create", "redis-1", "--redis-ttl-max", "30d", "--redis-endless-locks", "true")
-        self.assertIn("feature level 5", holdfast.run(*create).err)
-        holdfast.json("feature-level", "5")
+        self.assertLess(holdfast.json("status")["feature_level"], 5)
         holdfast.json(*create)
+        self.assertEqual(holdfast.json("status")["feature_level"], 5)
         self.assertIn("hold_max", holdfast.run("namespace", "set", "redis-1", "--hold-max", "1h").err)
         holdfast.json("namespace", "export", file)
         holdfast.json("namespace", "delete", "redis-1")

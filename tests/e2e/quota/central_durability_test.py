@@ -283,13 +283,10 @@ class Access(CentralCase):
             self.assertNotIn(KEY, text, name)
         self.assertIn("central", texts["the server's metrics"])
 
-    def test_below_level_5_the_commands_name_the_level(self) -> None:
+    def test_below_level_5_the_commands_about_a_missing_pool_name_the_level(self) -> None:
         self.start_server()
         self.service.json("feature-level", "4")
-        spec = monthly_pools()["window"]
-        for reply in (set_pool(self.http, "window", spec), take(self.http, "window"),
-                      take(self.http, "auto/window", definition=spec),
-                      call(self.http, "/v1/quota/central/drop", {"pool": "window"})):
+        for reply in (take(self.http, "window"), call(self.http, "/v1/quota/central/drop", {"pool": "window"})):
             self.assertGreaterEqual(reply.status, 400, reply)
             self.assertRegex(reply.json["detail"], r"level 5\b")
         self.service.json("feature-level", "5")

@@ -187,7 +187,7 @@ class Names(LimiterTest):
         harness.wait_until(lambda: connection.call("CL.THROTTLE", "ann", 0, 1, 3600)[0] == 0, "a first token")
         self.assertEqual(connection.call("CL.THROTTLE", "ann", 0, 1, 3600)[0], 1)
         self.assertEqual(self.service.json("status")["feature_level"], 5)
-        self.assertIn("raised the feature level", agent.logged())
+        self.assertIn("raised the feature level to 5", self.service.logged())
 
 
 class Rights(LimiterTest):
@@ -211,10 +211,9 @@ class Rights(LimiterTest):
             self.assertIn("may not use the pool seen/api", str(reply))
         self.assertEqual(connection.call("HOLDFAST.ALLOW", "app/api", 0)["left"], 949)
 
-    def test_an_agent_that_may_not_raise_the_level_names_the_command(self) -> None:
+    def test_a_limited_agent_gets_an_on_demand_pool_from_a_new_server(self) -> None:
         connection = self.resp(self.agent("--throttle", "central", env=self.user))
-        harness.wait_until(lambda: "holdfast feature-level 5" in str(connection.call("CL.THROTTLE", "ann", 0, 1, 60)),
-                           "an error that names the command")
+        harness.wait_until(lambda: connection.call("CL.THROTTLE", "ann", 9, 1, 60)[0] == 0, "a first token")
 
 
 if __name__ == "__main__":

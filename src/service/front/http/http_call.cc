@@ -332,8 +332,7 @@ void HttpCall::BeginKubernetes(const HttpRequest& request) {
                                 [this](Duration delay) { options_.run_after(delay, Waker()); });
     });
   }
-  kubernetes_ = std::make_unique<kubernetes::Operation>(std::move(api), caller_->principal,
-                                                        !loop().runner().Replicated());
+  kubernetes_ = std::make_unique<kubernetes::Operation>(std::move(api), caller_->principal);
   Ask(kubernetes_->Begin());
 }
 
@@ -341,8 +340,6 @@ void HttpCall::ContinueKubernetes(engine::Reply& reply) {
   kubernetes::Operation::Step step = kubernetes_->OnReply(reply, loop().clock().Wall());
   if (auto* response = std::get_if<HttpResponse>(&step)) {
     Reply(WithRouting(std::move(*response), loop(), reply));
-  } else if (kubernetes_->is_raising_level()) {
-    tag_ = loop().Propose(*this, 0, std::move(std::get<engine::Request>(step)));
   } else {
     Ask(std::move(std::get<engine::Request>(step)));
   }

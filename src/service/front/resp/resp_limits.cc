@@ -120,8 +120,7 @@ void RespConnection::ExecuteThrottle(const std::vector<std::string_view>& argume
   slot.throttle_limit = throttle->max_burst + 1;
   // Only the first take in a database is kept for a second attempt. Later commands wait for it.
   if (std::exchange(throttle_database_, database) != database) {
-    slot.setup = std::make_unique<ThrottleSetup>(std::get<core::Command>(request),
-                                                 !loop().runner().Replicated());
+    slot.setup = std::make_unique<ThrottleSetup>(std::get<core::Command>(request));
     awaits_setup_ = true;
   }
   slot.tag = loop().Propose(*this, CookieOfLast(), std::move(request));

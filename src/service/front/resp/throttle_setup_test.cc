@@ -16,8 +16,8 @@ engine::Reply Succeeded() {
   return {.answer = core::Outcome(core::TokensTaken{})};
 }
 
-ThrottleSetup MakeSetup(bool is_standalone) {
-  return {core::Command{"ann", "redis-3", core::TakeTokens{}}, is_standalone};
+ThrottleSetup MakeSetup() {
+  return ThrottleSetup(core::Command{"ann", "redis-3", core::TakeTokens{}});
 }
 
 template <typename Body>
@@ -25,12 +25,8 @@ bool Sends(const ThrottleSetup& setup) {
   return std::holds_alternative<Body>(std::get<core::Command>(setup.BuildRequest()).body);
 }
 
-TEST(ThrottleSetup, RaisesTheLevelAndCreatesTheNamespaceOnce) {
-  ThrottleSetup setup = MakeSetup(true);
-  ASSERT_FALSE(setup.OnReply({.answer = LevelTooLow()}));
-  EXPECT_TRUE(Sends<core::SetFeatureLevel>(setup));
-  ASSERT_FALSE(setup.OnReply(Succeeded()));
-  EXPECT_TRUE(Sends<core::TakeTokens>(setup));
+TEST(ThrottleSetup, CreatesTheNamespaceOnce) {
+  ThrottleSetup setup = MakeSetup();
   ASSERT_FALSE(setup.OnReply({.answer = NotFoundError("")}));
   EXPECT_TRUE(Sends<core::ChangeNamespace>(setup));
   ASSERT_FALSE(setup.OnReply(Succeeded()));
@@ -39,12 +35,12 @@ TEST(ThrottleSetup, RaisesTheLevelAndCreatesTheNamespaceOnce) {
 }
 
 TEST(ThrottleSetup, NeverRaisesTheLevelOfACluster) {
-  EXPECT_TRUE(MakeSetup(false).OnReply({.answer = LevelTooLow()}));
+  EXPECT_TRUE(MakeSetup().OnReply({.answer = LevelTooLow()}));
 }
 
 TEST(ThrottleSetup, NeverRepeatsATakeThatMayHaveBeenApplied) {
-  EXPECT_TRUE(MakeSetup(true).OnReply({.answer = UnknownOutcomeError("")}));
-  EXPECT_TRUE(MakeSetup(true).OnReply(Succeeded()));
+  EXPECT_TRUE(MakeSetup().OnReply({.answer = UnknownOutcomeError("")}));
+  EXPECT_TRUE(MakeSetup().OnReply(Succeeded()));
 }
 
 }  // namespace

@@ -62,7 +62,7 @@ inline bool CheckAnyRequest(const http::HttpRequest& request) {
     HF_CHECK(core::Check(core::ReadLeaseChanges{api.scope}).ok(), "the core accepts the watch");
     return true;
   }
-  const engine::Request first = Operation(api, "tester", true).Begin();
+  const engine::Request first = Operation(api, "tester").Begin();
   HF_CHECK(std::visit([](const auto& any) { return core::Validate(any).ok(); }, first),
            "the core accepts the request");
   if (const auto* write = api.command ? std::get_if<core::WriteLease>(&*api.command) : nullptr) {

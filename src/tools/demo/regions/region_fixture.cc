@@ -152,7 +152,8 @@ Status RegionFixture::StartRegion(int region) {
                             "--listen", endpoint, "--etcd", LoopbackAddress(etcd_port), "--node",
                             node, "--node-listen", LoopbackAddress(node_ports[i]), "--region", name,
                             "--global", JoinWithCommas(global_endpoints), "--set",
-                            "global.addresses=" + JoinWithCommas(remote_addresses)});
+                            "global.addresses=" + JoinWithCommas(remote_addresses),
+                            "--set=initial_feature_level=latest"});
   }
   return started;
 }
