@@ -1,11 +1,13 @@
 // The subcommand `holdfast audit merge`. A node does not see the batches that are applied while it
 // is down, so only the audit logs of all nodes together are complete.
 #include <cstdint>
+#include <filesystem>
 #include <fstream>
 #include <map>
 #include <memory>
 #include <set>
 #include <string>
+#include <system_error>
 #include <utility>
 #include <vector>
 
@@ -31,15 +33,18 @@ struct Merged {
   std::set<std::string> seen;
 };
 
-Status Take(const std::string& path, Merged& merged) {
+// Reads the lines that begin within the first `size` bytes, because a server may be appending.
+Status Take(const std::string& path, std::uintmax_t size, Merged& merged) {
   std::ifstream file(path, std::ios::binary);
   if (!file) {
     return InvalidArgument("FILE", "a file that can be read", "cannot read " + path);
   }
   std::size_t number = 0;
   std::uint64_t index = 0;
-  for (std::string line; std::getline(file, line);) {
+  std::uintmax_t offset = 0;
+  for (std::string line; offset < size && std::getline(file, line);) {
     ++number;
+    offset += line.size() + 1;
     if (!line.empty() && line.back() == '\r') {
       line.pop_back();
     }
@@ -47,6 +52,10 @@ Status Take(const std::string& path, Merged& merged) {
       continue;  // Another node has written the same line about this batch.
     }
     const Json json = Json::parse(line, nullptr, /*allow_exceptions=*/false);
+    if (json.is_discarded() && file.eof() && line.starts_with('{')) {
+      PrintNotice(path + ":" + std::to_string(number) + " is not complete yet, and is left out");
+      break;
+    }
     if (!json.is_object() || !json.contains("time") || !json["time"].is_string()) {
       return InvalidArgument(
           "FILE", "an audit log",
@@ -62,9 +71,14 @@ Status Take(const std::string& path, Merged& merged) {
 }
 
 int Merge(const Invocation& invocation, const std::vector<std::string>& files) {
-  Merged merged;
+  std::vector<std::uintmax_t> sizes;
   for (const std::string& path : files) {
-    if (const Status taken = Take(path, merged); !taken.ok()) {
+    std::error_code no_size;  // A pipe then gets the largest value, and is read to its end.
+    sizes.push_back(std::filesystem::file_size(path, no_size));
+  }
+  Merged merged;
+  for (std::size_t i = 0; i < files.size(); ++i) {
+    if (const Status taken = Take(files[i], sizes[i], merged); !taken.ok()) {
       PrintError(invocation.format, taken.error());
       return ExitCodeOf(taken.error());
     }

@@ -79,10 +79,15 @@ Result<BackupSummary> WriteParts(storage::File& file, BackupHeader header, std::
   return done.ok() ? Result<BackupSummary>(summary) : done.error();
 }
 
-// Writes snapshot and entries to `file`. kCorrupt also when a running server trimmed the log
-// between the look at the snapshot and the look at the entries.
+// Writes snapshot and entries to `file`. kCorrupt also when a running server has just finished
+// a snapshot beyond the end of the log that was found.
 Result<BackupSummary> WriteBackup(storage::FileSystem& files, const std::string& directory,
                                   const DirectoryIdentity& identity, storage::File& file) {
+  // The segments come first, because the server may trim them while the snapshot is copied.
+  const auto segments = OpenSegments(files, directory);
+  if (!segments.ok()) {
+    return segments.error();
+  }
   auto snapshot = SnapshotStore(files, directory).LoadNewest();
   if (!snapshot.ok()) {
     return snapshot.error();
@@ -90,7 +95,7 @@ Result<BackupSummary> WriteBackup(storage::FileSystem& files, const std::string&
   const auto entries = [&](const EntrySink& sink) -> Status {
     Status done;
     SnapshotFit fit(snapshot->header);
-    const auto log = WalkLog(files, directory, identity.log_id, [&](const WalkedEntry& walked) {
+    const auto log = WalkSegments(*segments, identity.log_id, [&](const WalkedEntry& walked) {
       fit.Visit(walked.entry);
       if (done.ok() && walked.entry.index > snapshot->header.index) {
         done = sink(walked.entry);

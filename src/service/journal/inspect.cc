@@ -57,6 +57,11 @@ Result<DirectoryReport> InspectOnce(storage::FileSystem& files, const std::strin
                                     const EntryVisitor& visit) {
   DirectoryReport report;
   InspectIdentity(files, directory, report);
+  // The segments come first, because a server may trim them while the snapshots are read.
+  const auto segments = OpenSegments(files, directory);
+  if (!segments.ok()) {
+    return segments.error();
+  }
   SnapshotHeader snapshot;
   if (Status listed = InspectSnapshots(files, directory, report, snapshot); !listed.ok()) {
     return listed.error();
@@ -70,7 +75,7 @@ Result<DirectoryReport> InspectOnce(storage::FileSystem& files, const std::strin
     log_id = report.identity->log_id;
   }
   SnapshotFit fit(snapshot);
-  auto log = WalkLog(files, directory, log_id, [&](const WalkedEntry& walked) {
+  auto log = WalkSegments(*segments, log_id, [&](const WalkedEntry& walked) {
     fit.Visit(walked.entry);
     report.first_index = report.entries++ == 0 ? walked.entry.index : report.first_index;
     report.last_index = walked.entry.index;
@@ -101,8 +106,8 @@ bool DirectoryReport::Sound() const {
 
 Result<DirectoryReport> InspectDirectory(storage::FileSystem& files, const std::string& directory,
                                          const EntryVisitor& visit) {
-  // A server may be writing what we read, or have trimmed the log since we looked at snapshots.
-  // Damage is there at every look.
+  // A server may be writing what we read, or have just finished a snapshot beyond the end of the
+  // log that we found. Damage is there at every look.
   constexpr int kLooks = 5;
   auto report = InspectOnce(files, directory, visit);
   for (int look = 1; look < kLooks && report.ok() && !report->Sound(); ++look) {

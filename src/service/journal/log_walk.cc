@@ -11,37 +11,29 @@
 namespace holdfast::journal {
 namespace {
 
-struct OpenSegment {
-  std::uint64_t first_index = 0;
-  std::unique_ptr<storage::File> file;
-};
-
-// Opens all segments before any is read, so that a trim that runs meanwhile takes none away.
-Result<std::vector<OpenSegment>> OpenSegments(storage::FileSystem& files,
-                                              const std::string& directory) {
-  constexpr int kTries = 10;
-  for (int tried = 1;; ++tried) {
-    const auto content = ReadDirectory(files, directory);
-    if (!content.ok()) {
-      return content.error();
-    }
-    std::vector<OpenSegment> segments;
-    std::optional<Error> failed;
-    for (const std::uint64_t first_index : content->segments) {
-      auto file = files.Open(PathIn(directory, SegmentName(first_index)), true);
-      if (!file.ok()) {
-        failed = file.error();
-        break;
-      }
-      segments.push_back(OpenSegment{first_index, std::move(*file)});
-    }
-    if (!failed.has_value()) {
-      return segments;
-    }
-    if (failed->code != ErrorCode::kNotFound || tried == kTries) {
-      return *failed;
-    }
+// Opens all files before any is read, so that a trim that runs meanwhile takes none away.
+Result<std::vector<OpenSegment>> OpenListedSegments(storage::FileSystem& files,
+                                                    const std::string& directory) {
+  const auto content = ReadDirectory(files, directory);
+  if (!content.ok()) {
+    return content.error();
   }
+  std::vector<OpenSegment> segments;
+  for (const std::uint64_t first_index : content->segments) {
+    auto file = files.Open(PathIn(directory, SegmentName(first_index)), true);
+    if (!file.ok()) {
+      return file.error();
+    }
+    segments.push_back(OpenSegment{first_index, std::move(*file)});
+  }
+  for (OpenSegment& segment : segments) {
+    const auto end = FindWrittenEnd(*segment.file);
+    if (!end.ok()) {
+      return end.error();
+    }
+    segment.end_sector = *end;
+  }
+  return segments;
 }
 
 class Walker {
@@ -76,7 +68,7 @@ class Walker {
       current_.header.log_id = *log_id_;
       current_.header.first_index = segment.first_index;
     }
-    if (Status walked = WalkGroups(*segment.file, last); !walked.ok()) {
+    if (Status walked = WalkGroups(segment, last); !walked.ok()) {
       return walked;
     }
     result_.segments.push_back(std::move(current_));
@@ -129,8 +121,8 @@ class Walker {
     lost_ = false;
   }
 
-  Status WalkGroups(const storage::File& file, bool last) {
-    SegmentReader reader(file, current_.header, 1);
+  Status WalkGroups(const OpenSegment& segment, bool last) {
+    SegmentReader reader(*segment.file, current_.header, 1, segment.end_sector);
     std::vector<StoredEntry> entries;
     while (true) {
       const std::uint64_t begin = reader.sector();
@@ -226,20 +218,32 @@ class Walker {
 
 }  // namespace
 
-Result<LogWalk> WalkLog(storage::FileSystem& files, const std::string& directory,
-                        const std::optional<Id128>& log_id, const EntryVisitor& visit) {
-  const auto segments = OpenSegments(files, directory);
-  if (!segments.ok()) {
-    return segments.error();
+Result<std::vector<OpenSegment>> OpenSegments(storage::FileSystem& files,
+                                              const std::string& directory) {
+  constexpr int kTries = 10;
+  for (int tried = 1;; ++tried) {
+    auto segments = OpenListedSegments(files, directory);
+    if (segments.ok() || segments.error().code != ErrorCode::kNotFound || tried == kTries) {
+      return segments;
+    }
   }
+}
+
+Result<LogWalk> WalkSegments(const std::vector<OpenSegment>& segments,
+                             const std::optional<Id128>& log_id, const EntryVisitor& visit) {
   Walker walker(log_id, visit);
-  for (const OpenSegment& segment : *segments) {
-    const bool last = &segment == &segments->back();
-    if (Status walked = walker.Walk(segment, last); !walked.ok()) {
+  for (const OpenSegment& segment : segments) {
+    if (Status walked = walker.Walk(segment, &segment == &segments.back()); !walked.ok()) {
       return walked.error();
     }
   }
   return walker.Finish();
+}
+
+Result<LogWalk> WalkLog(storage::FileSystem& files, const std::string& directory,
+                        const std::optional<Id128>& log_id, const EntryVisitor& visit) {
+  const auto segments = OpenSegments(files, directory);
+  return segments.ok() ? WalkSegments(*segments, log_id, visit) : segments.error();
 }
 
 ChainEnd ChainEndOf(const SnapshotHeader& snapshot) {

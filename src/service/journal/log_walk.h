@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -61,10 +62,25 @@ struct WalkedEntry {
 };
 using EntryVisitor = std::function<void(const WalkedEntry&)>;
 
+struct OpenSegment {
+  std::uint64_t first_index = 0;
+  std::unique_ptr<storage::File> file;
+  std::uint64_t end_sector = 0;  // Nothing was written from here on when the file was opened.
+};
+
+// Opens all segments and finds where each one ends. They contain everything that a running server
+// had acknowledged before this call, and what it appends or trims later does not affect them.
+Result<std::vector<OpenSegment>> OpenSegments(storage::FileSystem& files,
+                                              const std::string& directory);
+
 // Calls `visit` (may be empty) for each entry whose checksums hold, in order. Goes on behind
-// damage. `log_id`, if it is known, lets it read a segment whose header is damaged. May run beside
-// a server: an append or a trim that it meets in the middle is looked at again. Fails when a file
-// cannot be read (kIo) or has a format of the future (kUnsupported); damage is not a failure here.
+// damage. `log_id`, if it is known, lets it read a segment whose header is damaged. Fails when a
+// file cannot be read (kIo) or has a format of the future (kUnsupported); damage is not a failure
+// here.
+Result<LogWalk> WalkSegments(const std::vector<OpenSegment>& segments,
+                             const std::optional<Id128>& log_id, const EntryVisitor& visit);
+
+// Opens the segments of a directory and walks them.
 Result<LogWalk> WalkLog(storage::FileSystem& files, const std::string& directory,
                         const std::optional<Id128>& log_id, const EntryVisitor& visit);
 

@@ -26,6 +26,27 @@ Result<SegmentHeader> ReadSegmentHeader(const storage::File& file, const std::st
   return DecodeSegmentHeader(*sector, name);
 }
 
+// It searches backwards, so that it meets a writer once instead of following it.
+Result<std::uint64_t> FindWrittenEnd(const storage::File& file) {
+  const auto size = file.Size();
+  if (!size.ok()) {
+    return size.error();
+  }
+  const std::string zeros(kFirstWindowBytes, '\0');
+  for (std::uint64_t end = *size; end > 0;) {
+    const std::uint64_t begin = end - std::min<std::uint64_t>(end, zeros.size());
+    const auto bytes = file.ReadAt(begin, static_cast<std::size_t>(end - begin));
+    if (!bytes.ok()) {
+      return bytes.error();
+    }
+    if (!zeros.starts_with(*bytes)) {
+      return (begin + bytes->find_last_not_of('\0')) / kSectorBytes + 1;
+    }
+    end = begin;
+  }
+  return std::uint64_t{0};
+}
+
 SegmentReader::SegmentReader(const storage::File& file, const SegmentHeader& header,
                              std::uint64_t first_sector, std::uint64_t end_sector)
     : file_(file),

@@ -21,6 +21,10 @@ struct StoredEntry {
 // The header of the segment in `file`; `name` is for messages.
 Result<SegmentHeader> ReadSegmentHeader(const storage::File& file, const std::string& name);
 
+// Returns the number of the sector after the last one that is not all zeros. A server only appends,
+// so everything that it had written before this call lies below that sector.
+Result<std::uint64_t> FindWrittenEnd(const storage::File& file);
+
 // One thread at a time. `file` must outlive it.
 class SegmentReader {
  public:

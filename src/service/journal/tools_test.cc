@@ -1,6 +1,9 @@
 // Inspect, backup, restore and recover.
 
+#include <functional>
+#include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <gtest/gtest.h>
@@ -178,6 +181,108 @@ TEST_F(ToolsTest, ABackupBesideARunningServerIsRestoredWithAllEntries) {
   EXPECT_EQ(ReadAll(**journal).size(), 3U);
   EXPECT_EQ(SnapshotStore(files_, "restored").LoadNewest().value().payload, "the state");
   ASSERT_TRUE((*journal)->Append({source_.Next(10)}).ok());
+}
+
+// A view of a disk on which a server does something after each read of the tool.
+class BusyDisk final : public storage::FileSystem {
+ public:
+  using Hook = std::function<void(const std::string& path)>;
+  BusyDisk(FileSystem& disk, Hook after_read) : disk_(disk), after_read_(std::move(after_read)) {}
+
+  Result<std::unique_ptr<storage::File>> Open(const std::string& path, bool read_only) override {
+    auto file = disk_.Open(path, read_only);
+    if (!file.ok()) {
+      return file.error();
+    }
+    return std::unique_ptr<storage::File>(
+        std::make_unique<BusyFile>(std::move(*file), [this, path] { after_read_(path); }));
+  }
+  Result<std::unique_ptr<storage::File>> Create(const std::string& path) override {
+    return disk_.Create(path);
+  }
+  Result<std::unique_ptr<storage::DirectoryLock>> LockDirectory(const std::string& path) override {
+    return disk_.LockDirectory(path);
+  }
+  Result<std::vector<std::string>> List(const std::string& path) override {
+    return disk_.List(path);
+  }
+  Status CreateDirectory(const std::string& path) override { return disk_.CreateDirectory(path); }
+  bool Exists(const std::string& path) override { return disk_.Exists(path); }
+  Status Rename(const std::string& from, const std::string& to) override {
+    return disk_.Rename(from, to);
+  }
+  Status Remove(const std::string& path) override { return disk_.Remove(path); }
+  Status SyncDirectory(const std::string& path) override { return disk_.SyncDirectory(path); }
+  Result<storage::FileIdentity> Identity(const std::string& path) override {
+    return disk_.Identity(path);
+  }
+  Result<std::uint64_t> FreeSpace(const std::string& path) override {
+    return disk_.FreeSpace(path);
+  }
+
+ private:
+  class BusyFile final : public storage::File {
+   public:
+    BusyFile(std::unique_ptr<File> file, std::function<void()> after_read)
+        : file_(std::move(file)), after_read_(std::move(after_read)) {}
+    Result<std::string> ReadAt(std::uint64_t offset, std::size_t size) const override {
+      auto bytes = file_->ReadAt(offset, size);
+      after_read_();
+      return bytes;
+    }
+    Status WriteAt(std::uint64_t offset, std::string_view bytes) override {
+      return file_->WriteAt(offset, bytes);
+    }
+    Status Sync() override { return file_->Sync(); }
+    Result<std::uint64_t> Size() const override { return file_->Size(); }
+
+   private:
+    std::unique_ptr<File> file_;
+    std::function<void()> after_read_;
+  };
+
+  FileSystem& disk_;
+  Hook after_read_;
+};
+
+TEST_F(ToolsTest, ToolsStopAtTheEndThatTheySawFirst) {
+  Open();
+  AppendBatch({100});
+  int reads = 0;
+  BusyDisk disk(files_, [&](const std::string& /*path*/) {
+    ++reads;
+    AppendBatch({100});
+  });
+  const auto made = Backup(disk, kTestDirectory, kBackup);
+  ASSERT_TRUE(made.ok()) << made.error().message;
+  EXPECT_GE(VerifyBackup(files_, kBackup).value().last_index, 1U);
+  EXPECT_LT(std::exchange(reads, 0), 15);
+
+  const std::uint64_t acknowledged = journal_->Last().index;
+  const DirectoryReport report = InspectDirectory(disk, kTestDirectory, {}).value();
+  EXPECT_TRUE(report.Sound());
+  EXPECT_FALSE(report.log.torn.has_value());
+  EXPECT_GE(report.last_index, acknowledged);
+  EXPECT_LT(reads, 15);
+}
+
+TEST_F(ToolsTest, ToolsAreNotOvertakenByTrimsWhileTheyReadASnapshot) {
+  Open();
+  FillSegments(2);
+  WriteSnapshot("state");
+  BusyDisk disk(files_, [&](const std::string& path) {
+    if (path.ends_with(".hfs")) {
+      FillSegments(3);
+      WriteSnapshot("state");
+      EXPECT_TRUE(journal_->Trim(journal_->Last().index).ok());
+    }
+  });
+  const std::uint64_t acknowledged = journal_->Last().index;
+  const auto made = Backup(disk, kTestDirectory, kBackup);
+  ASSERT_TRUE(made.ok()) << made.error().message;
+  EXPECT_EQ(VerifyBackup(files_, kBackup).value().last_index, acknowledged);
+  ASSERT_TRUE(SnapshotStore(files_, kTestDirectory).Retain(1).ok());
+  EXPECT_TRUE(InspectDirectory(disk, kTestDirectory, {}).value().Sound());
 }
 
 TEST_F(ToolsTest, ABackupWithoutASnapshotOrWithoutEntriesWorks) {
