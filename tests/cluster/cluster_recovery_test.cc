@@ -182,6 +182,40 @@ TEST_F(ClusterRecoveryTest, TheStateOfANodeThatIsLeftGoesOn) {
   ExpectBlockedThenGrantedAbove(token_);
 }
 
+TEST_F(ClusterRecoveryTest, ItReportsWhatThePolicyAllowsAndCanBlockForThatLong) {
+  RunAndStop();
+  options_.directory = sim::kDataDirectory;
+  const Duration allowed = core::RedisPolicy{}.ttl_max;
+  const ClusterRecoveryReport first = Recover(cluster_.disk(1)).value();
+  EXPECT_LT(first.block, allowed);
+  ASSERT_FALSE(first.short_blocks.empty());
+  EXPECT_EQ(first.short_blocks[0].name, "default");
+  EXPECT_EQ(first.short_blocks[0].allowed, allowed);
+  options_.block_for_policy = true;
+  options_.token_floor = first.token_floor;
+  const ClusterRecoveryReport second = Recover(cluster_.disk(1)).value();
+  EXPECT_GE(second.block, allowed);
+  EXPECT_TRUE(second.short_blocks.empty());
+}
+
+TEST_F(ClusterRecoveryTest, ABackupEndsAlthoughTheLogGrowsFasterThanItIsRead) {
+  cluster_.options.snapshot_bytes = std::uint64_t{1} << 30U;
+  StartAll();
+  cluster_.RunFor(Seconds(30));
+  const std::uint64_t acknowledged = cluster_.member(cluster_.Leader()).machine().index();
+  int calls = 0;
+  const auto call = [&](const etcd::Txn& txn) {
+    etcd::Answer answer(cluster_.store().Run(txn));
+    cluster_.RunFor(++calls < 20 ? kSlotsPerList * Millis(250) : Duration{});
+    return answer;
+  };
+  ASSERT_TRUE(files_.CreateDirectory("backups").ok());
+  const auto made = BackupCluster(files_, "/t", sim::kDataDirectory, call, "backups/b");
+  ASSERT_TRUE(made.ok()) << made.error().message;
+  EXPECT_GE(StateOfBackup(files_, "backups/b")->machine->index(), acknowledged);
+  EXPECT_LT(calls, 6);
+}
+
 TEST_F(ClusterRecoveryTest, ADirectoryThatEndsBeforeTheLogBeginsIsNotTakenSilently) {
   RunAndStop();
   kept_ = 1;

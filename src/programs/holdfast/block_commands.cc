@@ -1,5 +1,5 @@
 // The subcommands `holdfast namespace blocks` and `holdfast namespace unblock`, which show and lift
-// the block after a recovery.
+// the block after a recovery or a promotion.
 #include <memory>
 #include <optional>
 #include <string>
@@ -58,8 +58,8 @@ int Unblock(const Invocation& invocation, const UnblockOptions& options) {
 
 void AddBlockCommands(CommandLine& line) {
   line.OnService("namespace blocks", "",
-                 "Show how long each namespace stays blocked after a restore or recovery. The "
-                 "block applies to locks and quota.")
+                 "Show how long each namespace stays blocked after a restore, a recovery or a "
+                 "promotion. It lists a domain's namespaces only in the region that owns it.")
       .Example("holdfast namespace blocks")
       .Exits({})
       .Run([](const Invocation& invocation) {
@@ -69,11 +69,13 @@ void AddBlockCommands(CommandLine& line) {
 
   auto options = std::make_shared<UnblockOptions>();
   line.OnService("namespace unblock", "",
-                 "End the block after a restore or recovery early. Do this only if every client "
-                 "and agent from before the recovery has stopped, or its lease has expired. "
+                 "End the block after a restore, a recovery or a promotion early. Do this only if "
+                 "every client and agent from before that has stopped, or its lease has expired. "
                  "Otherwise a lock can have two holders.")
-      .Text("NS", options->name, "Name of the namespace")
-      .Flag("--all", options->all, "Unblock all namespaces, including those that are created later")
+      .Text("NS", options->name, "Name of the namespace, or an alias")
+      .Flag("--all", options->all,
+            "Unblock all namespaces after a restore or recovery, including those that are created "
+            "later. Promotion blocks stay")
       .Text("--reason", options->reason, "Why this is safe; recorded in the audit log")
       .Required()
       .Example("holdfast namespace unblock payments --reason 'all workers were restarted'")

@@ -8,8 +8,8 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/storage/posix_file_system.h"
+#include "programs/holdfast/journal_rows.h"
 #include "programs/holdfast/verbs.h"
-#include "service/replication/saved_state.h"
 #include "service/server/node.h"
 
 namespace holdfast::cli {
@@ -43,18 +43,19 @@ int Begin(const Invocation& invocation, const ClusterOptions& cluster,
   if (!report.ok()) {
     return RefuseWith(invocation, report.error());
   }
-  Print(invocation.format,
-        {{"recovered", config->etcd_prefix},
-         {"log_id", ToHex(report->log_id)},
-         {"epoch", report->epoch},
-         {"token_floor", Token(report->token_floor)},
-         {"state_index", report->state_index},
-         {"entries_dropped", report->entries_dropped},
-         {"blocked_ms", ToMillis(report->block)},
-         {"next", options.directory.empty()
-                      ? "start the nodes with empty data directories"
-                      : "start the node of " + options.directory +
-                            ", and the other nodes with empty data directories"}});
+  Object answer = {{"recovered", config->etcd_prefix},
+                   {"log_id", ToHex(report->log_id)},
+                   {"epoch", report->epoch},
+                   {"token_floor", Token(report->token_floor)},
+                   {"state_index", report->state_index},
+                   {"entries_dropped", report->entries_dropped},
+                   {"blocked_ms", ToMillis(report->block)},
+                   {"next", options.directory.empty()
+                                ? "start the nodes with empty data directories"
+                                : "start the node of " + options.directory +
+                                      ", and the other nodes with empty data directories"}};
+  AddShortBlocks(report->short_blocks, answer);
+  Print(invocation.format, answer);
   return kDone;
 }
 
@@ -118,13 +119,14 @@ int RecoverCluster(const Invocation& invocation, const ClusterOptions& options,
   begin.directory = loss.directory;
   begin.token_floor = loss.token_floor;
   begin.accept_damage = loss.accept_damage;
-  begin.block = loss.block;
+  begin.block = loss.block.time.value_or(Duration::zero());
+  begin.block_for_policy = loss.block.for_policy;
   return Begin(invocation, options, begin);
 }
 
 int RestoreCluster(const Invocation& invocation, const ClusterOptions& options,
-                   const std::string& backup, const std::string& directory,
-                   std::optional<std::uint64_t> token_floor, std::optional<Duration> block) {
+                   engine::SavedState& backup, const std::string& directory,
+                   std::optional<std::uint64_t> token_floor, const BlockOptions& block) {
   if (!token_floor.has_value()) {
     return RefuseWith(
         invocation,
@@ -132,16 +134,12 @@ int RestoreCluster(const Invocation& invocation, const ClusterOptions& options,
                         "--token-floor is required, because clients may hold tokens that were "
                         "granted after the backup"));
   }
-  storage::PosixFileSystem files;
-  Result<engine::SavedState> state = engine::StateOfBackup(files, backup);
-  if (!state.ok()) {
-    return RefuseWith(invocation, state.error());
-  }
   engine::ClusterRecoveryOptions begin;
   begin.directory = directory;
-  begin.source = &*state;
+  begin.source = &backup;
   begin.token_floor = *token_floor;
-  begin.block = block.value_or(Duration::zero());
+  begin.block = block.time.value_or(Duration::zero());
+  begin.block_for_policy = block.for_policy;
   return Begin(invocation, options, begin);
 }
 

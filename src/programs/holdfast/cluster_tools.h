@@ -8,6 +8,7 @@
 #include "common/cmdline/command_line.h"
 #include "common/storage/file_system.h"
 #include "service/journal/backup.h"
+#include "service/replication/saved_state.h"
 
 namespace holdfast::cli {
 
@@ -27,11 +28,17 @@ Result<journal::BackupSummary> BackupOfCluster(storage::FileSystem& files,
                                                const std::string& directory,
                                                const std::string& output);
 
+// What the operator says about the block after a restore or recovery.
+struct BlockOptions {
+  std::optional<Duration> time;
+  bool for_policy = false;
+};
+
 struct ClusterLoss {
   std::string directory;
   std::uint64_t token_floor = 0;
   bool accept_damage = false;
-  Duration block{};
+  BlockOptions block;
 };
 // Starts a new log in etcd from the data that is left. Like the functions below, it returns the
 // exit code.
@@ -39,7 +46,7 @@ int RecoverCluster(const Invocation& invocation, const ClusterOptions& options,
                    const ClusterLoss& loss);
 // Starts a new log in etcd from a backup. `directory` becomes the data directory of the first node.
 int RestoreCluster(const Invocation& invocation, const ClusterOptions& options,
-                   const std::string& backup, const std::string& directory,
-                   std::optional<std::uint64_t> token_floor, std::optional<Duration> block);
+                   engine::SavedState& backup, const std::string& directory,
+                   std::optional<std::uint64_t> token_floor, const BlockOptions& block);
 
 }  // namespace holdfast::cli

@@ -146,4 +146,21 @@ Object ReportOf(const journal::DirectoryReport& report) {
           {"snapshots", std::move(snapshots)}};
 }
 
+void AddShortBlocks(const std::vector<core::ShortBlock>& blocks, Object& answer) {
+  std::vector<Object> rows;
+  for (const core::ShortBlock& block : blocks) {
+    rows.push_back({{"namespace", block.name.empty() ? "*" : block.name},
+                    {"covered_ms", ToMillis(block.covered)},
+                    {"allowed_ms", ToMillis(block.allowed)}});
+  }
+  if (!rows.empty()) {
+    answer.push_back(
+        {"warning",
+         "the policy allows Redis locks that outlast the block, and such a lock could get a second "
+         "holder; if clients may have taken one, run `holdfast recover` with --block-for-policy or "
+         "--block before you start the service"});
+  }
+  answer.push_back({"short_blocks", std::move(rows)});
+}
+
 }  // namespace holdfast::cli

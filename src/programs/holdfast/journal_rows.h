@@ -2,8 +2,11 @@
 // fingerprints appear.
 #pragma once
 
+#include <vector>
+
 #include "common/cmdline/output.h"
 #include "service/core/command.h"
+#include "service/core/recovery/promises.h"
 #include "service/journal/inspect.h"
 
 namespace holdfast::cli {
@@ -12,5 +15,8 @@ namespace holdfast::cli {
 Object CommandRow(const core::Command& command);
 
 Object ReportOf(const journal::DirectoryReport& report);
+
+// Adds the blocks of a recovery that are shorter than their policy allows, and a warning if any is.
+void AddShortBlocks(const std::vector<core::ShortBlock>& blocks, Object& answer);
 
 }  // namespace holdfast::cli

@@ -1,5 +1,6 @@
 // Verbs on a data directory. They need no service; inspect, verify and backup work beside one.
 #include <algorithm>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -15,6 +16,7 @@
 #include "programs/holdfast/journal_rows.h"
 #include "programs/holdfast/verbs.h"
 #include "service/codec/batch_codec.h"
+#include "service/engine/recovery.h"
 #include "service/journal/backup.h"
 #include "service/journal/inspect.h"
 #include "service/journal/layout.h"
@@ -193,7 +195,7 @@ struct CopyOptions {
   std::string to;
   ClusterOptions cluster;
   std::optional<std::uint64_t> token_floor;
-  std::optional<Duration> block;
+  BlockOptions block;
 };
 
 int Backup(const Invocation& invocation, const CopyOptions& options) {
@@ -219,46 +221,59 @@ int Backup(const Invocation& invocation, const CopyOptions& options) {
   return kDone;
 }
 
-// The newest token that the backup has seen granted; a floor below it says nothing.
-Result<std::uint64_t> TokenOf(storage::FileSystem& files, const CopyOptions& options) {
-  const auto state = engine::StateOfBackup(files, options.from);
-  if (!state.ok()) {
-    return state.error();
+// Adds what the next start of the directory will leave uncovered. The settings come from its
+// identity, which also has those of an earlier restore or recovery that was never started.
+void AddShortBlocksOf(storage::FileSystem& files, const std::string& directory,
+                      const Result<std::unique_ptr<core::Machine>>& state, Object& answer) {
+  const auto identity = journal::LoadIdentity(files, directory);
+  if (!state.ok() || !identity.ok()) {
+    answer.push_back({"warning", "cannot compare the block with the policies: " +
+                                     (state.ok() ? identity.error() : state.error()).message});
+    return;
   }
-  const std::uint64_t token = state->machine->last_token();
-  if (options.token_floor.has_value() && *options.token_floor < token) {
-    return InvalidArgument("--token-floor", fmt::format("at least {}", token),
-                           fmt::format("the token floor is too low: the backup already contains "
-                                       "token {}, and clients may hold later ones",
-                                       token));
-  }
-  return token;
+  const auto plan = [&](const core::RecoverySettings& with) {
+    return (*state)->PlanRecovery(with);
+  };
+  AddShortBlocks(core::FindShortBlocks(plan, {.block = identity->block,
+                                              .block_for_policy = identity->block_for_policy}),
+                 answer);
 }
 
 int Restore(const Invocation& invocation, const CopyOptions& options) {
   storage::PosixFileSystem files;
-  const auto token = TokenOf(files, options);
-  if (!token.ok()) {
-    return Refuse(invocation, token.error());
+  Result<engine::SavedState> state = engine::StateOfBackup(files, options.from);
+  if (!state.ok()) {
+    return Refuse(invocation, state.error());
+  }
+  const std::uint64_t token = state->machine->last_token();
+  if (options.token_floor.has_value() && *options.token_floor < token) {
+    return Refuse(
+        invocation,
+        InvalidArgument("--token-floor", fmt::format("at least {}", token),
+                        fmt::format("the token floor is too low: the backup already contains "
+                                    "token {}, and clients may hold later ones",
+                                    token)));
   }
   if (options.cluster.given()) {
-    return RestoreCluster(invocation, options.cluster, options.from, options.to,
-                          options.token_floor, options.block);
+    return RestoreCluster(invocation, options.cluster, *state, options.to, options.token_floor,
+                          options.block);
   }
-  const auto summary = journal::Restore(files, options.from, options.to, options.token_floor,
-                                        options.block.value_or(Duration::zero()));
+  const auto summary =
+      journal::Restore(files, options.from, options.to, options.token_floor,
+                       options.block.time.value_or(Duration::zero()), options.block.for_policy);
   if (!summary.ok()) {
     return Refuse(invocation, summary.error());
   }
   Object answer = {{"restored", options.to}};
   journal::BackupSummary counts = *summary;
-  counts.token_floor = std::max({summary->token_floor, *token, options.token_floor.value_or(0)});
+  counts.token_floor = std::max({summary->token_floor, token, options.token_floor.value_or(0)});
   const Object rest = SummaryOf(counts);
   answer.insert(answer.end(), rest.begin(), rest.end());
   answer.push_back(
       {"next", options.token_floor.has_value()
                    ? "start the server; it grants nothing until all old leases have expired"
                    : "holdfast recover " + options.to + " --token-floor N"});
+  AddShortBlocksOf(files, options.to, std::move(state->machine), answer);
   Print(invocation.format, answer);
   return kDone;
 }
@@ -266,6 +281,9 @@ int Restore(const Invocation& invocation, const CopyOptions& options) {
 constexpr const char* kBlockHelp =
     "Minimum time for which nothing is granted. Needed if a TTL, lock-delay, Redis lock expiry or "
     "pool lease was added or lengthened after the recovered state: give the longest of them";
+constexpr const char* kBlockForPolicyHelp =
+    "Block the namespaces of Redis locks for the longest expiry that their policy allows, which is "
+    "7 days by default, and not only for the longest that was in use";
 
 void AddBackupAndRestore(CommandLine& line) {
   auto backup = std::make_shared<CopyOptions>();
@@ -297,7 +315,8 @@ void AddBackupAndRestore(CommandLine& line) {
               "All new fencing tokens will be higher than this number")
       .Text("--etcd", restore->cluster.etcd, kEtcdHelp)
       .Path("--config", restore->cluster.config, kConfigHelp)
-      .Time("--block", restore->block, kBlockHelp)
+      .Time("--block", restore->block.time, kBlockHelp)
+      .Flag("--block-for-policy", restore->block.for_policy, kBlockForPolicyHelp)
       .Example("holdfast restore holdfast.backup data --token-floor 1000000")
       .Exits({kDamaged})
       .Run([restore](const Invocation& invocation) { return Restore(invocation, *restore); });
@@ -308,8 +327,30 @@ struct RecoverOptions {
   std::optional<std::uint64_t> token_floor;
   bool accept_damage = false;
   ClusterOptions cluster;
-  std::optional<Duration> block;
+  BlockOptions block;
 };
+
+// Replays a recovered directory as its server will, but changes nothing in it.
+Result<std::unique_ptr<core::Machine>> ReplayDirectory(storage::FileSystem& files,
+                                                       const std::string& directory,
+                                                       std::uint64_t snapshot_index) {
+  journal::SnapshotStore store(files, directory);
+  Result<engine::LoadedState> state = engine::LoadState(store, snapshot_index);
+  if (!state.ok()) {
+    return state.error();
+  }
+  engine::Replayer replayer(*state->machine);
+  Status fed;
+  const auto walk = journal::WalkLog(files, directory, {}, [&](const journal::WalkedEntry& place) {
+    if (fed.ok() && place.entry.index > snapshot_index) {
+      fed = replayer.Feed(place.entry);
+    }
+  });
+  if (!walk.ok() || !fed.ok()) {
+    return walk.ok() ? fed.error() : walk.error();
+  }
+  return std::move(state->machine);
+}
 
 int Recover(const Invocation& invocation, const RecoverOptions& options) {
   if (options.cluster.given()) {
@@ -317,7 +358,7 @@ int Recover(const Invocation& invocation, const RecoverOptions& options) {
                           {.directory = options.directory,
                            .token_floor = options.token_floor.value_or(0),
                            .accept_damage = options.accept_damage,
-                           .block = options.block.value_or(Duration::zero())});
+                           .block = options.block});
   }
   if (options.directory.empty()) {
     return Refuse(invocation, InvalidArgument("DIR", "a data directory, or --etcd",
@@ -331,7 +372,8 @@ int Recover(const Invocation& invocation, const RecoverOptions& options) {
   storage::PosixFileSystem files;
   const auto report = journal::Recover(files, options.directory,
                                        {.token_floor = *options.token_floor,
-                                        .block = options.block.value_or(Duration::zero()),
+                                        .block = options.block.time.value_or(Duration::zero()),
+                                        .block_for_policy = options.block.for_policy,
                                         .accept_damage = options.accept_damage});
   if (!report.ok()) {
     return Refuse(invocation, report.error());
@@ -340,14 +382,17 @@ int Recover(const Invocation& invocation, const RecoverOptions& options) {
   for (const std::string& file : report->put_aside) {
     aside.push_back({{"file", file}});
   }
-  Print(invocation.format,
-        {{"recovered", options.directory},
-         {"token_floor", Token(*options.token_floor)},
-         {"snapshot_index", report->snapshot_index},
-         {"last_index", report->last_index},
-         {"entries_dropped", report->entries_dropped},
-         {"put_aside", std::move(aside)},
-         {"next", "start the server; it grants nothing until all old leases have expired"}});
+  Object answer = {
+      {"recovered", options.directory},
+      {"token_floor", Token(*options.token_floor)},
+      {"snapshot_index", report->snapshot_index},
+      {"last_index", report->last_index},
+      {"entries_dropped", report->entries_dropped},
+      {"put_aside", std::move(aside)},
+      {"next", "start the server; it grants nothing until all old leases have expired"}};
+  AddShortBlocksOf(files, options.directory,
+                   ReplayDirectory(files, options.directory, report->snapshot_index), answer);
+  Print(invocation.format, answer);
   return kDone;
 }
 
@@ -368,7 +413,8 @@ void AddRecover(CommandLine& line) {
               "kept a token floor")
       .Text("--etcd", options->cluster.etcd, kEtcdHelp)
       .Path("--config", options->cluster.config, kConfigHelp)
-      .Time("--block", options->block, kBlockHelp)
+      .Time("--block", options->block.time, kBlockHelp)
+      .Flag("--block-for-policy", options->block.for_policy, kBlockForPolicyHelp)
       .Flag("--accept-damage", options->accept_damage,
             "Keep the intact data before the damage, and move damaged files aside. With --etcd, "
             "accept a directory that ends before the log in etcd begins")

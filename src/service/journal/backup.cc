@@ -320,7 +320,8 @@ Result<BackupSummary> VisitBackup(storage::FileSystem& files, const std::string&
 
 Result<BackupSummary> Restore(storage::FileSystem& files, const std::string& backup,
                               const std::string& directory,
-                              std::optional<std::uint64_t> token_floor, Duration block) {
+                              std::optional<std::uint64_t> token_floor, Duration block,
+                              bool block_for_policy) {
   if (Status valid = CheckBlock(block); !valid.ok()) {
     return valid.error();
   }
@@ -361,6 +362,7 @@ Result<BackupSummary> Restore(storage::FileSystem& files, const std::string& bac
   identity.log_id = verified->log_id;
   identity.token_floor = std::max(verified->token_floor, token_floor.value_or(0));
   identity.block = block;
+  identity.block_for_policy = block_for_policy;
   Status done = StoreIdentity(files, directory, identity);
   if (done.ok()) {
     done = WriteLog(files, backup, directory, *verified);

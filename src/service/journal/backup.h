@@ -47,10 +47,11 @@ Result<BackupSummary> VisitBackup(storage::FileSystem& files, const std::string&
 
 // Makes the new or empty `directory` from a backup, after verifying all of it. Tokens granted since
 // the backup are unknown here: with `token_floor` (at least the highest token ever seen) the
-// directory is as after `recover`; without it, it opens only after `recover`. `block`: as in
-// RecoverOptions. If this does not finish, the directory says so and cannot be used.
+// directory is as after `recover`; without it, it opens only after `recover`. The last two are
+// as in RecoverOptions. If this does not finish, the directory says so and cannot be used.
 Result<BackupSummary> Restore(storage::FileSystem& files, const std::string& backup,
                               const std::string& directory,
-                              std::optional<std::uint64_t> token_floor, Duration block = {});
+                              std::optional<std::uint64_t> token_floor, Duration block = {},
+                              bool block_for_policy = false);
 
 }  // namespace holdfast::journal

@@ -374,6 +374,7 @@ Status SegmentedJournal::ClearRecovery() {
   DirectoryIdentity cleared = identity_;
   cleared.state = DirectoryState::kReady;
   cleared.block = {};
+  cleared.block_for_policy = false;
   Status stored = StoreIdentity(files_, directory_, cleared);
   if (stored.ok()) {
     identity_.state = DirectoryState::kReady;

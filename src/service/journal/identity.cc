@@ -60,6 +60,9 @@ std::string Encode(const DirectoryIdentity& identity) {
   if (identity.block > Duration::zero()) {
     text += fmt::format("block_ns {}\n", identity.block.count());
   }
+  if (identity.block_for_policy) {
+    text += "block_for_policy 1\n";
+  }
   if (!identity.moving_to.empty()) {
     text += fmt::format("moving_to {}\n", identity.moving_to);
   }
@@ -109,6 +112,7 @@ std::optional<DirectoryIdentity> Parse(std::string_view text) {
   identity.log_id = *log_id;
   identity.created = WallTime(Duration(created_ns));
   identity.block = Duration(block_ns);
+  identity.block_for_policy = lines.contains("block_for_policy");
   if (const auto moving = lines.find("moving_to"); moving != lines.end()) {
     identity.moving_to = moving->second;
   }

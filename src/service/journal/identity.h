@@ -34,6 +34,8 @@ struct DirectoryIdentity {
   // After a recovery nothing is granted for this long at least: promises that the state may not
   // know.
   Duration block{};
+  // The block also covers the longest Redis expiry that the policies allow.
+  bool block_for_policy = false;
   WallTime created{};     // of the log, for display
   std::string moving_to;  // kMoving
 };

@@ -116,6 +116,7 @@ Result<RecoverReport> Recovery::Perform() {
     identity_.state = DirectoryState::kRecovered;
     identity_.token_floor = std::max(identity_.token_floor, options_.token_floor);
     identity_.block = std::max(identity_.block, options_.block);
+    identity_.block_for_policy = identity_.block_for_policy || options_.block_for_policy;
     done = StoreIdentity(files_, directory_, identity_);
   }
   return done.ok() ? Result<RecoverReport>(report_) : done.error();

@@ -18,6 +18,8 @@ struct RecoverOptions {
   // The longest ttl and lock-delay that the lost part of the log may have promised, if it is longer
   // than what the state knows. 0 to 30 days.
   Duration block{};
+  // Also block for the longest Redis expiry that the policies allow.
+  bool block_for_policy = false;
   // Go on with what is whole before the damage, and put the damaged files aside (*.damaged).
   // Without it damage is an error.
   bool accept_damage = false;

@@ -323,9 +323,14 @@ class Recovery {
     }
     if (!source_is_current_) {
       const core::RecoverySettings settings{report_.token_floor, options_.block,
-                                            EngineOptions{}.failover_grace};
+                                            EngineOptions{}.failover_grace,
+                                            options_.block_for_policy};
       // The default policy of an empty state says nothing about the lost one.
-      loss_ = all_lost ? core::Promises().Plan(settings) : machine_->PlanRecovery(settings);
+      const auto plan = [&](const core::RecoverySettings& with) {
+        return all_lost ? core::Promises().Plan(with) : machine_->PlanRecovery(with);
+      };
+      loss_ = plan(settings);
+      report_.short_blocks = core::FindShortBlocks(plan, settings);
       if (all_lost) {
         loss_->others.quota = core::CountedFor(core::kQuotaLeaseMax + core::kReserveTime);
       }

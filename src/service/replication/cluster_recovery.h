@@ -8,12 +8,14 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "common/base/clock.h"
 #include "common/base/id.h"
 #include "common/base/time.h"
 #include "common/storage/file_system.h"
 #include "holdfast/result.h"
+#include "service/core/recovery/promises.h"
 #include "service/replication/etcd_wire.h"
 #include "service/replication/log_replay.h"
 #include "service/replication/saved_state.h"
@@ -41,6 +43,7 @@ struct ClusterRecoveryOptions {
   // How long nothing is granted: at least the longest ttl and lock-delay of the lost state; zero:
   // that of the state that is left.
   Duration block{};
+  bool block_for_policy = false;  // See core::RecoverySettings.
 };
 
 struct ClusterRecoveryReport {
@@ -50,6 +53,7 @@ struct ClusterRecoveryReport {
   std::uint64_t entries_dropped = 0;  // that do not continue it
   std::uint64_t token_floor = 0;
   Duration block{};  // the longest of any namespace
+  std::vector<core::ShortBlock> short_blocks;
 };
 
 using Pause = std::function<void(Duration)>;

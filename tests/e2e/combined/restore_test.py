@@ -7,6 +7,7 @@ import subprocess
 
 from lib import agents
 from lib import harness
+from lib.resp import Resp
 
 
 class Case(agents.TestCase):
@@ -115,6 +116,39 @@ class Blocks(Case):
         self.assertEqual(self.admin("acquire", "a", "-n", "new", code=75)["outcome"], "GRANTS_BLOCKED")
         self.admin("namespace", "unblock", "--all", "--reason", "nobody is left")
         self.admin("acquire", "a", "-n", "new")
+
+    def test_the_block_can_cover_a_redis_lock_that_only_the_policy_knows(self):
+        resp, week = f"127.0.0.1:{harness.free_port()}", 7 * 86_400_000
+        self.serve("--resp", resp, ttl_max="1s")
+        self.admin("namespace", "create", "native", "--ttl-max", "1s", "--ttl-default", "1s", "--lock-delay", "0s")
+        self.backup()
+        self.service.stop()
+
+        def tool(*words):
+            answer = harness.run(*words, "--token-floor", "1000", "-o", "json")
+            self.assertEqual(answer.code, 0, answer)
+            return answer.json
+
+        restore = ("restore", self.path("backup"))
+        for result in (tool(*restore, self.path("plain")), tool("recover", self.path("plain"))):
+            self.assertIn("--block-for-policy", result["warning"])
+            self.assertEqual(result["short_blocks"], [{"namespace": name, "covered_ms": 1000, "allowed_ms": week}
+                                                      for name in ("default", "*")])
+        for result in (tool("recover", self.path("plain"), "--block-for-policy"),
+                       tool(*restore, self.path("long"), "--block", "7d"),
+                       tool(*restore, self.path("restored"), "--block-for-policy"),
+                       tool("recover", self.path("restored"))):
+            self.assertEqual((result["short_blocks"], result.get("warning")), ([], None))
+
+        self.service.data_dir = self.path("restored")
+        self.service.start()
+        harness.wait_until(lambda: self.service.run("acquire", "a", "-n", "native").code == 0, "its block is over")
+        client = Resp(resp)
+        self.addCleanup(client.close)
+        self.assertIn("GRANTS_BLOCKED", str(client.call("SET", "import", "second", "NX", "EX", 3600)))
+        self.assertGreater(self.admin("namespace", "blocks")["blocks"][0]["locks_ms"], week - 600_000)
+        self.service.stop()
+        self.assertIn("warning", tool("recover", self.service.data_dir), "the option counts for one recovery")
 
 
 if __name__ == "__main__":

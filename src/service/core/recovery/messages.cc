@@ -45,7 +45,7 @@ Status Check(const LiftBlock& command) {
     return InvalidArgument("reason", "1 to " + std::to_string(kReasonBytesMax) + " bytes",
                            "lifting a block requires a reason for the audit log");
   }
-  return First({command.name.empty() ? Status() : ValidateLabel(command.name, "namespace"),
+  return First({command.name.empty() ? Status() : ValidateNamespace(command.name),
                 CheckText(command.reason, kReasonBytesMax, "reason")});
 }
 

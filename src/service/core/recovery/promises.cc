@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/base/check.h"
 #include "service/core/keys/messages.h"
 #include "service/core/quota/limits.h"
 
@@ -13,11 +14,36 @@ bool HoldsRedisLocks(std::string_view name) {
   return name == "default" || name.starts_with("redis-");
 }
 
+// The feature level is no limit here, because a Redis client can raise it by itself.
+Duration AllowedRedisExpiry(const Policy& policy) {
+  return policy.hold_max > Duration{} ? std::min(policy.hold_max, policy.redis.ttl_max)
+                                      : policy.redis.ttl_max;
+}
+
 }  // namespace
 
-void Promises::AddNamespace(NamespaceId id, const std::string& name, Duration ttl_max,
-                            Duration lock_delay) {
-  namespaces_[id] = {.name = name, .ttl = ttl_max, .lock_delay = lock_delay};
+std::vector<ShortBlock> FindShortBlocks(
+    const std::function<BeginRecovery(const RecoverySettings&)>& plan, RecoverySettings settings) {
+  settings.failover_grace = {};
+  const BeginRecovery chosen = plan(settings);
+  settings.block_for_policy = true;
+  const BeginRecovery full = plan(settings);
+  HF_CHECK(chosen.namespaces.size() == full.namespaces.size(), "both plans are of one state");
+  std::vector<ShortBlock> blocks;
+  for (std::size_t i = 0; i < full.namespaces.size(); ++i) {
+    blocks.push_back({full.namespaces[i].name, chosen.namespaces[i].times.locks,
+                      full.namespaces[i].times.locks});
+  }
+  blocks.push_back({{}, chosen.others.locks, full.others.locks});
+  std::erase_if(blocks, [](const ShortBlock& block) { return block.covered >= block.allowed; });
+  return blocks;
+}
+
+void Promises::AddNamespace(NamespaceId id, const std::string& name, const Policy& policy) {
+  namespaces_[id] = {.name = name,
+                     .ttl = policy.ttl_max,
+                     .lock_delay = policy.lock_delay,
+                     .allowed_redis_expiry = AllowedRedisExpiry(policy)};
 }
 
 void Promises::AddTtl(NamespaceId id, Duration ttl) {
@@ -49,12 +75,17 @@ BeginRecovery Promises::Plan(const RecoverySettings& settings) const {
     return BlockTimes{std::max(locks, settings.block) + settings.failover_grace,
                       std::max({quota, asked, CountedFor(kLengthWithoutPools)})};
   };
+  const auto redis_block = [&](Duration allowed) {
+    return std::max(redis_expiry_, settings.block_for_policy ? allowed : Duration{});
+  };
   BeginRecovery plan;
   plan.token_floor = settings.token_floor;
-  BlockTimes longest{std::max(unlisted_, redis_expiry_), {}};
+  // The first lock in a Redis database creates its namespace, with the default policy.
+  BlockTimes longest{std::max(unlisted_, redis_block(AllowedRedisExpiry({}))), {}};
   for (const auto& [id, entry] : namespaces_) {
-    const Duration locks = std::max(entry.ttl + entry.lock_delay,
-                                    HoldsRedisLocks(entry.name) ? redis_expiry_ : Duration{});
+    const Duration locks = std::max(
+        entry.ttl + entry.lock_delay,
+        HoldsRedisLocks(entry.name) ? redis_block(entry.allowed_redis_expiry) : Duration{});
     plan.namespaces.push_back(
         {entry.name, with_settings(entry.has_endless_locks ? kKeyTtlEndless : locks, entry.quota)});
     longest = {std::max(longest.locks, locks), std::max(longest.quota, entry.quota)};

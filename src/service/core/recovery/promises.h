@@ -2,11 +2,14 @@
 // promised (Part::AddPromises), and the result is the command that begins the recovery.
 #pragma once
 
+#include <functional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/container/btree_map.h"
 #include "common/base/time.h"
+#include "service/core/namespaces/policy.h"
 #include "service/core/recovery/messages.h"
 #include "service/core/terms.h"
 
@@ -17,12 +20,27 @@ struct RecoverySettings {
   Token token_floor = 0;
   Duration block{};  // `--block`: no block is shorter, unless no promise can be that long.
   Duration failover_grace{};
+  // `--block-for-policy`: wait for the longest Redis expiry that the policies allow, and not only
+  // for the longest that was in use. Every other limit of a policy is always waited for.
+  bool block_for_policy = false;
 };
+
+// A block of locks that ends before a lock that the namespace's policy allows.
+struct ShortBlock {
+  std::string name;  // It is empty for the namespaces that the recovered state does not have.
+  Duration covered{};
+  Duration allowed{};
+};
+
+// Returns the blocks that `block_for_policy` would lengthen. The times are without the failover
+// grace. `plan` is Machine::PlanRecovery or Promises::Plan.
+std::vector<ShortBlock> FindShortBlocks(
+    const std::function<BeginRecovery(const RecoverySettings&)>& plan, RecoverySettings settings);
 
 class Promises {
  public:
   // Only namespaces that were added get a block of their own. Domains have the rules of regions.
-  void AddNamespace(NamespaceId id, const std::string& name, Duration ttl_max, Duration lock_delay);
+  void AddNamespace(NamespaceId id, const std::string& name, const Policy& policy);
   // A lease or session with this ttl may have been renewed in the lost state, whatever the policy.
   // An endless one blocks its namespace until an administrator lifts the block.
   void AddTtl(NamespaceId id, Duration ttl);
@@ -40,6 +58,7 @@ class Promises {
     std::string name;
     Duration ttl{};
     Duration lock_delay{};
+    Duration allowed_redis_expiry{};
     Duration quota{};
     bool has_endless_locks = false;
   };

@@ -24,6 +24,11 @@ Recovery::Ends Recovery::Find(const std::string& name) const {
   return found == blocks_.end() ? others_ : found->second;
 }
 
+Duration Recovery::RegionBlockLeft(const std::string& name, Timestamp now) const {
+  const NamespaceId id = namespaces_.Find(name);
+  return id == 0 ? Duration{} : std::max(namespaces_.At(id).tenure.blocked_until, now) - now;
+}
+
 void Recovery::FindLastEnd() {
   last_end_ = std::max(others_.locks, others_.quota);
   for (const auto& [name, ends] : blocks_) {
@@ -47,13 +52,21 @@ void Recovery::Begin(Timestamp now, const BeginRecovery& command) {
 }
 
 Status Recovery::Admit(const Look& look, const std::string& /*principal*/,
-                       const LiftBlock& /*command*/) const {
-  if (IsBlocking(look.as_of)) {
+                       const LiftBlock& command) const {
+  const bool has_region_block = RegionBlockLeft(command.name, look.as_of) > Duration{};
+  if (IsBlocking(look.as_of) || (has_region_block && !DomainOf(command.name).empty())) {
     return {};
   }
+  if (has_region_block) {
+    return NotFoundError("there is no block to lift: " + command.name +
+                         " was an alias, and the block after its removal cannot be lifted");
+  }
   return NotFoundError(
-      "there is no block to lift: all blocks have ended, or the restore was done by an earlier "
-      "release");
+      command.name.empty()
+          ? "there is no block to lift: no restore blocks any namespace, and a promotion block is "
+            "lifted only by the name of its namespace"
+          : "there is no block to lift: all blocks of " + command.name +
+                " have ended, or the restore was done by an earlier release");
 }
 
 // A command without a principal restores an alias of the lost state, which had no local holders.
@@ -73,6 +86,11 @@ Status Recovery::Admit(const Look& look, const std::string& principal,
 Outcome Recovery::Run(Context& context, const Origin& /*from*/, const LiftBlock& command) {
   if (!command.name.empty() && namespaces_.Find(command.name) == 0) {
     return NoSuchNamespace{};
+  }
+  if (!DomainOf(command.name).empty()) {
+    const BlockLifted promotion{{RegionBlockLeft(command.name, context.now), {}}};
+    namespaces_.At(namespaces_.Find(command.name)).tenure.blocked_until = Timestamp::min();
+    return promotion;
   }
   BlockLifted lifted{Left(command.name, context.now)};
   if (command.name.empty()) {
@@ -94,7 +112,9 @@ Outcome Recovery::Run(Context& context, const Origin& /*from*/, const LiftBlock&
 BlocksView Recovery::Answer(const Look& look, const ListBlocks& /*query*/) const {
   BlocksView view;
   for (const auto& [name, id] : namespaces_.by_name()) {
-    if (const BlockTimes left = Left(name, look.as_of); left != BlockTimes{}) {
+    BlockTimes left = Left(name, look.as_of);
+    left.locks = std::max(left.locks, RegionBlockLeft(name, look.as_of));
+    if (left != BlockTimes{}) {
       view.namespaces.push_back({name, left});
     }
   }

@@ -19,15 +19,18 @@
 
 namespace holdfast::core {
 
+// From this feature level on, LiftBlock can name a namespace of a domain.
+inline constexpr std::uint32_t kLiftPromotionBlockLevel = 6;
+
 class Recovery {
  public:
-  explicit Recovery(const Namespaces& namespaces) : namespaces_(namespaces) {}
+  explicit Recovery(Namespaces& namespaces) : namespaces_(namespaces) {}
 
   // Starts the blocks. A block of an earlier recovery that lasts longer stays.
   void Begin(Timestamp now, const BeginRecovery& command);
   Outcome Run(Context& context, const Origin& from, const LiftBlock& command);
-  // A lift is journaled only while a block runs. So no log gets this command unless it has a
-  // BeginRecovery already, and release 0.1.0 can still read every other log.
+  // A lift is journaled only while a block runs. So below kLiftPromotionBlockLevel no log gets this
+  // command unless it has a BeginRecovery already, and release 0.1.0 can read every other log.
   Status Admit(const Look& look, const std::string& principal, const LiftBlock& command) const;
   // An alias would pass a name's requests to a domain, which knows nothing of the name's block.
   Status Admit(const Look& look, const std::string& principal, const SetAlias& command) const;
@@ -70,9 +73,11 @@ class Recovery {
   };
 
   Ends Find(const std::string& name) const;
+  // What is left of the block after a promotion, or after the removal of an alias of this name.
+  Duration RegionBlockLeft(const std::string& name, Timestamp now) const;
   void FindLastEnd();
 
-  const Namespaces& namespaces_;
+  Namespaces& namespaces_;
   // By name, so that deleting a namespace and creating it again does not end its block.
   absl::btree_map<std::string, Ends, std::less<>> blocks_;
   Ends others_;

@@ -113,6 +113,40 @@ TEST_P(RecoveryTest, TheOperatorCanLengthenEveryBlock) {
   EXPECT_EQ(plan.others.quota, CountedFor(kQuotaLeaseMax + kReserveTime));
 }
 
+TEST_P(RecoveryTest, TheBlockCanCoverTheRedisExpiriesThatPoliciesAllow) {
+  PolicyPatch limited;
+  limited.hold_max = Seconds(3600);
+  Apply(ChangeNamespace{NamespaceVerb::kCreate, "redis-1", limited});
+  const Duration week = RedisPolicy{}.ttl_max;
+  const BeginRecovery plan = machine_->PlanRecovery({.block_for_policy = true});
+  EXPECT_TRUE(Check(plan).ok());
+  EXPECT_EQ(plan.namespaces.at(0).times.locks, week);
+  EXPECT_EQ(plan.namespaces.at(1).times.locks, Seconds(3600));
+  EXPECT_EQ(plan.namespaces.at(2).times.locks, Seconds(100)) << "it has no Redis locks";
+  EXPECT_EQ(plan.others.locks, week) << "a Redis client may have created a namespace";
+
+  const auto short_blocks = [&](const RecoverySettings& settings) {
+    std::string text;
+    for (const ShortBlock& block :
+         FindShortBlocks([&](const RecoverySettings& with) { return machine_->PlanRecovery(with); },
+                         settings)) {
+      text += block.name + "=" + std::to_string(block.covered / Seconds(1)) + "/" +
+              std::to_string(block.allowed / Seconds(1)) + " ";
+    }
+    return text;
+  };
+  EXPECT_EQ(short_blocks({.failover_grace = Seconds(10)}),
+            "default=20/604800 redis-1=610/3600 =610/604800 ");
+  EXPECT_EQ(short_blocks({.block = Seconds(3600)}), "default=3600/604800 =3600/604800 ");
+  EXPECT_EQ(short_blocks({.block = week}), "");
+  EXPECT_EQ(short_blocks({.block_for_policy = true}), "");
+}
+
+TEST_P(RecoveryTest, APromotionBlockIsLiftedOnlyFromItsFeatureLevelOn) {
+  EXPECT_EQ(machine_->Admit({"admin", "", LiftBlock{"eu.books", "why"}}).error().code,
+            GetParam() < kLiftPromotionBlockLevel ? ErrorCode::kUnsupported : ErrorCode::kNotFound);
+}
+
 TEST_P(RecoveryTest, DeletingANamespaceOrRecoveringAgainDoesNotShortenItsBlock) {
   Recover();
   Apply(ChangeNamespace{NamespaceVerb::kDelete, "slow", {}});
