@@ -196,7 +196,9 @@ void AddWithOptions(CommandLine& line, const char* path, const char* purpose, co
                     PoolCommand command) {
   auto options = std::make_shared<PoolOptions>();
   Verb verb = line.OnService(path, "", purpose);
-  verb.Text("POOL", options->name, "Name of the pool, with the same rules as a lock name")
+  verb.Text("POOL", options->name,
+            "Name of the pool: up to 255 lower-case letters, digits and . _ : - /, starting with a "
+            "letter or digit")
       .Required();
   AddPoolOptions(verb, *options, command);
   verb.Example(example)
