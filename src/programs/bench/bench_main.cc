@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "absl/synchronization/mutex.h"
+#include "common/base/environment.h"
 #include "common/base/openssl_lifetime.h"
 #include "common/cmdline/command_line.h"
 #include "programs/holdfast/bench_program.h"
@@ -14,6 +15,7 @@ int main(int argc, char** argv) {
   // As in the program `holdfast`: Abseil's deadlock detector would slow the clients down.
   absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
   holdfast::DisableOpenSslCleanupAtExit();
+  holdfast::UseSystemResolver();
   CommandLine line;
   DescribeBench(line);
   AddBenchVerbs(line);

@@ -1,5 +1,6 @@
 // `holdfast`: the server, every verb of its clients, and the tools around both. Wiring only.
 #include "absl/synchronization/mutex.h"
+#include "common/base/environment.h"
 #include "common/base/openssl_lifetime.h"
 #include "common/cmdline/command_line.h"
 #include "programs/holdfast/bench_program.h"
@@ -14,6 +15,7 @@ int main(int argc, char** argv) {
   if (const auto failed = BecomeBench(argc, argv); failed.has_value()) {
     return *failed;
   }
+  holdfast::UseSystemResolver();
   CommandLine line;
   AddLockVerbs(line);
   AddRedlockCommand(line);

@@ -2,6 +2,7 @@
 #include <csignal>
 
 #include "absl/synchronization/mutex.h"
+#include "common/base/environment.h"
 #include "common/base/openssl_lifetime.h"
 #include "programs/orders/commands.h"
 
@@ -9,6 +10,7 @@ int main(int argc, char** argv) {
   // Deadlock detection is off, as in `holdfast`.
   absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
   holdfast::DisableOpenSslCleanupAtExit();
+  holdfast::UseSystemResolver();
   std::signal(SIGPIPE, SIG_IGN);  // libcurl leaves this to multi-threaded programs.
   holdfast::cli::CommandLine line(
       "holdfast-orders",
