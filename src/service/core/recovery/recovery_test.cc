@@ -121,8 +121,8 @@ TEST_P(RecoveryTest, TheBlockCanCoverTheRedisExpiriesThatPoliciesAllow) {
   const BeginRecovery plan = machine_->PlanRecovery({.block_for_policy = true});
   EXPECT_TRUE(Check(plan).ok());
   EXPECT_EQ(plan.namespaces.at(0).times.locks, week);
-  EXPECT_EQ(plan.namespaces.at(1).times.locks, Seconds(3600));
-  EXPECT_EQ(plan.namespaces.at(2).times.locks, Seconds(100)) << "it has no Redis locks";
+  EXPECT_EQ(plan.namespaces.at(1).times.locks, Seconds(100)) << "it has no Redis locks";
+  EXPECT_EQ(plan.namespaces.at(2).times.locks, Seconds(3600));
   EXPECT_EQ(plan.others.locks, week) << "a Redis client may have created a namespace";
 
   const auto short_blocks = [&](const RecoverySettings& settings) {
