@@ -57,7 +57,7 @@ AREAS = (
     Area("replication", r"src/service/replication/", "e2e.cluster(?!_sessions) sim.seeds_201 e2e.chaos$ asan.model",
          "locks regions"),
     Area("the journal", r"src/(service/(journal|codec)|common/storage)/",
-         "e2e.(journal|durability|directory|faults_restart|restore) sim.seeds_201 fuzz", EVERYTHING),
+         "e2e.(journal|durability|directory|faults_restart|restore|live_files) sim.seeds_201 fuzz", EVERYTHING),
     Area("searches", r"src/service/core/inspection/", "e2e.inspection", "console locks"),
     Area("recovery", r"src/service/core/recovery/", "e2e.(restore|cluster_recover|cluster_went_back)$ sim.mixed",
          EVERYTHING),
@@ -76,7 +76,7 @@ AREAS = (
     Area("packaging", r"deploy/|scripts/(release/|make_release)|src/programs/launcher/",
          "e2e.(deploy|release|chart|image|tarball|package|secure_cluster)"),
     Area("the build", r"cmake/|CMake", "e2e.(library|embed|package)", EVERYTHING),
-    Area("common code", r"src/common/", "integration_server e2e.(http|cluster|agent|orders_api|exit)$ asan.slow",
+    Area("common code", r"src/common/", "integration_server e2e.(http|cluster|agent|orders_api|exit|host_settings)$ asan.slow",
          EVERYTHING),
     Area("other files", r"", "", EVERYTHING),
 )

@@ -316,5 +316,30 @@ TEST_F(RegionAliases, ConfirmationDropsOnlyAnAliasWhoseTargetIsGone) {
   EXPECT_TRUE(View(kA).controller.alarms.empty());
 }
 
+TEST_F(RegionAliases, APromotionBlockIsListedAndCanBeLiftedByAnAlias) {
+  StartWithTargets();
+  SetAlias("books", "us.advisory");
+  ASSERT_TRUE(Do<core::FeatureLevelSet>(
+      kA, {"operator", {}, core::SetFeatureLevel{core::kFeatureLevelMax}}));
+  sim().Kill(kB);
+  TimeUntilServedBy("us", kA);
+  RunFor(Millis(100));
+  const auto blocks = [&] {
+    engine::Reply reply = sim().Call(kA, core::Query(core::ListBlocks{}));
+    return std::get<core::BlocksView>(std::get<core::View>(reply.answer)).namespaces;
+  };
+  ASSERT_EQ(blocks().size(), 1U);
+  EXPECT_EQ(blocks()[0].name, "us.advisory");
+  EXPECT_GT(blocks()[0].times.locks, kTtl);
+  EXPECT_EQ(ErrorOf(kA, core::Command{"operator", {}, core::LiftBlock{"", "why"}}).code,
+            ErrorCode::kNotFound);
+  EXPECT_EQ(TokenOf(kA, "books"), 0U);
+
+  const auto lifted = Do<core::BlockLifted>(kA, {"operator", {}, core::LiftBlock{"books", "why"}});
+  EXPECT_GT(lifted.value_or(core::BlockLifted{}).left.locks, Seconds(20));
+  EXPECT_TRUE(blocks().empty());
+  EXPECT_GT(TokenOf(kA, "books"), 0U);
+}
+
 }  // namespace
 }  // namespace holdfast::sim

@@ -185,7 +185,7 @@ std::string Daemon::StateFilePath(const char* name) const {
 
 agent::RespFrontOptions Daemon::RespOptions() const {
   return {.listen = settings_.resp,
-          .name_space = service_.namespace_name,
+          .name_space = service_.namespace_name.empty() ? "default" : service_.namespace_name,
           .pools = {.regions = settings_.pool_regions, .region = settings_.region},
           .throttle_mode = *ThrottleModeOf(settings_)};
 }

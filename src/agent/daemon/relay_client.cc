@@ -7,6 +7,7 @@
 #include <grpcpp/grpcpp.h>
 
 #include "common/base/errors.h"
+#include "common/base/grpc_target.h"
 #include "holdfast/internal/v1/relay.grpc.pb.h"
 
 namespace holdfast::agent_daemon {
@@ -74,8 +75,8 @@ void RelayClient::Dial(const sessions::Dial& dial) {
       !token.empty()) {
     authorization = "Bearer " + token;
   }
-  const std::shared_ptr<pb::Relay::Stub> stub = pb::Relay::NewStub(
-      grpc::CreateCustomChannel(dial.address, channel_credentials_, MakeChannelArguments()));
+  const std::shared_ptr<pb::Relay::Stub> stub = pb::Relay::NewStub(grpc::CreateCustomChannel(
+      GrpcTargetOf(dial.address), channel_credentials_, MakeChannelArguments()));
   const sessions::LinkId id = dial.link;
   links_[id] = std::make_shared<Link>(
       open_,

@@ -21,8 +21,7 @@
 #include "client/exec/supervision.h"
 #include "common/base/check.h"
 #include "common/base/clock.h"
-
-extern char** environ;  // NOLINT(readability-redundant-declaration): POSIX declares it nowhere
+#include "common/base/environment.h"
 
 namespace holdfast::exec {
 namespace {
@@ -35,8 +34,7 @@ std::vector<std::string> EnvironmentOf(const Command& command, const ToSuperviso
       "HOLDFAST_FENCE=" + std::to_string(start.fencing_token) + "@" + command.fence_name,
       std::string("HOLDFAST_LEASE_ID=") + start.lease_id};
   std::vector<std::string> all = added;
-  for (char** entry = environ; *entry != nullptr; ++entry) {
-    const std::string text = *entry;
+  for (const std::string& text : InheritedEnvironment()) {
     const std::string name = text.substr(0, text.find('=') + 1);
     bool replaced = false;
     for (const std::string& ours : added) {
@@ -47,16 +45,6 @@ std::vector<std::string> EnvironmentOf(const Command& command, const ToSuperviso
     }
   }
   return all;
-}
-
-std::vector<char*> Pointers(std::vector<std::string>& texts) {
-  std::vector<char*> pointers;
-  pointers.reserve(texts.size() + 1);
-  for (std::string& text : texts) {
-    pointers.push_back(text.data());
-  }
-  pointers.push_back(nullptr);
-  return pointers;
 }
 
 class Supervisor {
@@ -177,8 +165,8 @@ void Supervisor::Exec(ToSupervisor& start, int errors) {
     _exit(128 + SIGKILL);  // it died before that
   }
   std::vector<std::string> environment = EnvironmentOf(command_, start);
-  const std::vector<char*> words = Pointers(command_.words);
-  const std::vector<char*> variables = Pointers(environment);
+  const std::vector<char*> words = ToExecArray(command_.words);
+  const std::vector<char*> variables = ToExecArray(environment);
   pthread_sigmask(SIG_SETMASK, &mask_, nullptr);
   execvpe(words[0], words.data(), variables.data());
   const int error = errno;

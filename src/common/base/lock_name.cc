@@ -6,6 +6,7 @@
 
 #include <openssl/sha.h>
 
+#include "common/base/check.h"
 #include "common/base/hex.h"
 #include "common/base/percent_decode.h"
 #include "common/base/utf8.h"
@@ -167,7 +168,9 @@ std::string FenceNameOfKey(std::string_view key) {
 
 std::string DigestNameOfKey(std::string_view key) {
   std::array<unsigned char, SHA256_DIGEST_LENGTH> digest{};
-  SHA256(reinterpret_cast<const unsigned char*>(key.data()), key.size(), digest.data());
+  const unsigned char* hashed =
+      SHA256(reinterpret_cast<const unsigned char*>(key.data()), key.size(), digest.data());
+  HF_CHECK(hashed != nullptr, "OpenSSL has SHA-256");
   std::string name = "sha256:";
   for (const unsigned char byte : digest) {
     AppendHex(name, byte);

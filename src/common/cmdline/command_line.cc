@@ -12,6 +12,7 @@
 #include "common/base/build_commit.h"
 #include "common/base/endpoints.h"
 #include "common/base/log.h"
+#include "common/base/openssl_check.h"
 #include "common/base/value_text.h"
 #include "common/cmdline/quota_text.h"
 #include "common/cmdline/words.h"
@@ -543,6 +544,10 @@ int CommandLine::Run(int argc, const char* const* argv) {
     return Refuse(bad.error);
   }
   invocation_.format = format_ == "json" ? Format::kJson : Format::kText;
+  if (const Status usable = CheckOpenSsl(); !usable.ok()) {
+    PrintError(invocation_.format, usable.error());
+    return kUnavailable;
+  }
   const int code = chosen_(invocation_);
   if (std::ferror(stdout) == 0) {
     return code;

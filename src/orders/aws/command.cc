@@ -10,6 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/base/environment.h"
 #include "common/base/errors.h"
 #include "common/base/file_descriptor.h"
 #include "common/net/descriptors.h"
@@ -30,8 +31,9 @@ pid_t Spawn(const std::string& command, int output) {
   // The command must not inherit the connections of callers.
   posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1);
   pid_t child = 0;
-  const bool started =
-      posix_spawn(&child, "/bin/sh", &actions, nullptr, arguments.data(), environ) == 0;
+  std::vector<std::string> environment = InheritedEnvironment();
+  const bool started = posix_spawn(&child, "/bin/sh", &actions, nullptr, arguments.data(),
+                                   ToExecArray(environment).data()) == 0;
   posix_spawn_file_actions_destroy(&actions);
   return started ? child : 0;
 }

@@ -4,6 +4,7 @@
 
 #include "client/connect/service.h"
 #include "client/exec/signals.h"
+#include "common/base/environment.h"
 #include "common/base/errors.h"
 #include "common/base/text.h"
 #include "guard/guard.h"
@@ -42,14 +43,11 @@ struct FenceFlags {
 // Replaces this process with the command, which inherits the flock. So no signal can release the
 // lock while the command keeps running.
 std::error_code ExecCommand(std::vector<std::string> command, int lock) {
-  std::vector<char*> argv;
-  for (std::string& argument : command) {
-    argv.push_back(argument.data());
-  }
-  argv.push_back(nullptr);
+  std::vector<std::string> environment = InheritedEnvironment();
+  const std::vector<char*> argv = ToExecArray(command);
   // Shell scripts redirect descriptors 0 to 9, so the copy gets a higher number.
   if (fcntl(lock, F_DUPFD, 10) >= 0) {
-    execvp(argv.front(), argv.data());
+    execvpe(argv.front(), argv.data(), ToExecArray(environment).data());
   }
   return {errno, std::generic_category()};
 }

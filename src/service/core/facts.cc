@@ -4,6 +4,7 @@
 #include "common/base/lock_name.h"
 #include "service/core/command.h"
 #include "service/core/outcome.h"
+#include "service/core/recovery/recovery.h"
 #include "service/core/view.h"
 
 namespace holdfast::core {
@@ -42,6 +43,9 @@ std::uint32_t LevelOfValues(const Command& command) {
     };
     return std::any_of(change->steps.begin(), change->steps.end(), is_new) ? kKeyExtensionsLevel
                                                                            : 0;
+  }
+  if (const auto* lift = std::get_if<LiftBlock>(&command.body)) {
+    return IsOfDomain(&lift->name) ? kLiftPromotionBlockLevel : 0;
   }
   const auto* change = std::get_if<ChangeNamespace>(&command.body);
   return change != nullptr && change->patch.SetsRedisPolicy() ? kRedisPolicyLevel : 0;

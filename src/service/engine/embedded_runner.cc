@@ -7,6 +7,7 @@
 
 #include "common/base/log.h"
 #include "service/core/recovery/promises.h"
+#include "service/journal/identity.h"
 
 namespace holdfast::engine {
 namespace {
@@ -40,8 +41,13 @@ Status EmbeddedRunner::Open(storage::FileSystem& files) {
   journal_ = std::move(recovered->journal);
   std::optional<core::BeginRecovery> recovery;
   if (journal_->Recovered()) {
-    recovery = recovered->machine->PlanRecovery(
-        {journal_->TokenFloor(), journal_->Block(), options_.engine.failover_grace});
+    const auto identity = journal::LoadIdentity(files, options_.data_directory);
+    if (!identity.ok()) {
+      return identity.error();
+    }
+    recovery = recovered->machine->PlanRecovery({journal_->TokenFloor(), journal_->Block(),
+                                                 options_.engine.failover_grace,
+                                                 identity->block_for_policy});
     recovery_pending_ = true;
     log::Warning(
         "state was lost in a recovery, so grants are blocked for up to {} s (see `holdfast "

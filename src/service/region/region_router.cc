@@ -262,6 +262,9 @@ void RegionRouter::RouteDomainRequest(EngineInput&& input, Source source, std::s
   auto* command = std::get_if<core::Command>(&input.proposal.request);
   if (command != nullptr && source == Source::kClient) {
     command->domain_epoch = home->epoch;
+    if (const auto* lift = CommandIn<core::LiftBlock>(input.proposal.request)) {
+      command->name_space = lift->name;  // The core compares the epoch with that of this namespace.
+    }
   }
   if (home->region != domains().region()) {
     if (source == Source::kClient) {

@@ -20,9 +20,10 @@ namespace {
 constexpr int kReadAttempts =
     5;  // a node may make a snapshot, and the leader trim the log, meanwhile
 
-// Passes on the entries that etcd has after `start`, as long as they continue its chain.
+// Passes on the entries that etcd has after `start`, as long as they continue its chain. It stops
+// at `revision`, because a busy leader can append faster than this reads.
 Status WalkSlots(const EtcdCall& call, const etcd::Layout& layout, const journal::ChainEnd& start,
-                 const journal::EntrySink& sink) {
+                 etcd::Revision revision, const journal::EntrySink& sink) {
   etcd::Follower follower(layout, start);
   journal::Entry entry;
   for (bool more = true; more;) {
@@ -42,6 +43,9 @@ Status WalkSlots(const EtcdCall& call, const etcd::Layout& layout, const journal
                         "entry {}: take the backup on a node with a newer snapshot",
                         slot.key, start.last.index));
       }
+      if (slot.mod_revision > revision) {
+        return {};
+      }
       if (const Status taken = sink(entry); !taken.ok()) {
         return taken;
       }
@@ -51,19 +55,28 @@ Status WalkSlots(const EtcdCall& call, const etcd::Layout& layout, const journal
   return {};
 }
 
-Result<Id128> LogIdOf(const EtcdCall& call, const etcd::Layout& layout) {
+struct LogInEtcd {
+  Id128 id{};
+  etcd::Revision revision = 0;  // Everything that was acknowledged so far is at or below it.
+};
+
+Result<LogInEtcd> FindLog(const EtcdCall& call, const etcd::Layout& layout) {
   etcd::Txn txn;
   txn.then = {etcd::Get{layout.Cluster(), {}}};
   const etcd::Answer answer = call(txn);
   if (const auto* failure = std::get_if<etcd::Failure>(&answer); failure != nullptr) {
     return failure->error;
   }
-  const etcd::KeyValue* pair = etcd::FirstOf(std::get<etcd::TxnResult>(answer), 0);
+  const auto& result = std::get<etcd::TxnResult>(answer);
+  const etcd::KeyValue* pair = etcd::FirstOf(result, 0);
   if (pair == nullptr) {
     return NotFoundError("there is no log in etcd under that prefix");
   }
   const Result<etcd::ClusterRecord> record = etcd::DecodeRecord<etcd::ClusterRecord>(*pair);
-  return record.ok() ? Result<Id128>(record->log_id) : record.error();
+  if (!record.ok()) {
+    return record.error();
+  }
+  return LogInEtcd{record->log_id, result.revision};
 }
 
 }  // namespace
@@ -85,7 +98,8 @@ Result<SavedState> StateOfBackup(storage::FileSystem& files, const std::string& 
     replayer = std::make_unique<Replayer>(*state.machine);
     return {};
   };
-  journal::ChainEnd behind;  // The end of the entries, or of the snapshot if there are none.
+  // The end of the last whole batch. The backup of a cluster can end between two fragments of one.
+  journal::ChainEnd behind;
   const auto read = journal::VisitBackup(
       files, backup,
       [&](std::string_view piece) {
@@ -96,8 +110,11 @@ Result<SavedState> StateOfBackup(storage::FileSystem& files, const std::string& 
         if (const Status begun = replayer == nullptr ? begin() : Status(); !begun.ok()) {
           return begun;
         }
-        journal::Advance(behind, entry);
-        return replayer->Feed(entry);
+        Status fed = replayer->Feed(entry);
+        if (replayer->completed()) {
+          journal::Advance(behind, entry);
+        }
+        return fed;
       });
   if (!read.ok()) {
     return read.error();
@@ -108,7 +125,7 @@ Result<SavedState> StateOfBackup(storage::FileSystem& files, const std::string& 
     }
   }
   const journal::SnapshotHeader& header = read->snapshot;
-  state.end = read->entries > 0
+  state.end = behind.last.index > 0
                   ? behind
                   : journal::ChainEnd{{header.index, header.epoch, header.entry_hash}, header.time};
   return state;
@@ -166,9 +183,9 @@ Result<journal::BackupSummary> BackupCluster(storage::FileSystem& files, const s
                                              const std::string& directory, const EtcdCall& call,
                                              const std::string& output) {
   const etcd::Layout layout(prefix);
-  const Result<Id128> log_id = LogIdOf(call, layout);
-  if (!log_id.ok()) {
-    return log_id.error();
+  const Result<LogInEtcd> found = FindLog(call, layout);
+  if (!found.ok()) {
+    return found.error();
   }
   for (int tried = 1;; ++tried) {
     const auto snapshot = journal::SnapshotStore(files, directory).LoadNewest();
@@ -178,8 +195,9 @@ Result<journal::BackupSummary> BackupCluster(storage::FileSystem& files, const s
     const journal::SnapshotHeader& header = snapshot->header;
     const journal::ChainEnd start{{header.index, header.epoch, header.entry_hash}, header.time};
     auto written = journal::BackupLog(
-        files, output, *log_id, *snapshot,
-        [&](const journal::EntrySink& sink) { return WalkSlots(call, layout, start, sink); });
+        files, output, found->id, *snapshot, [&](const journal::EntrySink& sink) {
+          return WalkSlots(call, layout, start, found->revision, sink);
+        });
     if (written.ok() || written.error().code != ErrorCode::kNotFound || tried == kReadAttempts) {
       return written;
     }

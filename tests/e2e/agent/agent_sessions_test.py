@@ -290,7 +290,7 @@ class WithQuota(agents.TestCase):
         for number, connection in enumerate((over_tcp, self.resp(agent))):
             connection.send("CL.THROTTLE", f"user{number}", 10, 100, 1)  # waits for its pool
             connection.send("HOLDFAST.ACQUIRE", f"c{number}")
-            connection.send("HOLDFAST.ALLOW", "api")
+            connection.send("HOLDFAST.ALLOW", "api", "NAMESPACE", "default")
             self.assertEqual([connection.reply()[0] for _ in range(3)], [0, "outcome", "allowed"])
         self.assertIn("holdfast_agent_requests_total", agent.scrape())
         self.assertEqual(agent.metric("holdfast_agent_holds"), 4)

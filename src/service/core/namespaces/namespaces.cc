@@ -181,7 +181,7 @@ NamespacesView Namespaces::Answer(const Look& /*look*/, const ListNamespaces& /*
 void Namespaces::AddPromises(Promises& promises) const {
   for (const auto& [name, id] : by_name_) {
     if (const Policy& policy = At(id).policy; DomainOf(name).empty()) {
-      promises.AddNamespace(id, name, policy.ttl_max, policy.lock_delay);
+      promises.AddNamespace(id, name, policy);
     }
   }
   if (aliases_.contains("default")) {

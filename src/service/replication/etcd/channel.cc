@@ -2,6 +2,8 @@
 
 #include <grpcpp/create_channel.h>
 
+#include "common/base/grpc_target.h"
+
 namespace holdfast::etcd {
 namespace {
 
@@ -34,7 +36,7 @@ std::shared_ptr<grpc::Channel> CreateEtcdChannel(
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
   // An HTTP proxy in the environment is not meant for etcd.
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
-  return grpc::CreateCustomChannel(endpoint, how, arguments);
+  return grpc::CreateCustomChannel(GrpcTargetOf(endpoint), how, arguments);
 }
 
 }  // namespace holdfast::etcd

@@ -11,6 +11,7 @@
 #include <grpcpp/grpcpp.h>
 
 #include "common/base/errors.h"
+#include "common/base/grpc_target.h"
 #include "common/base/log.h"
 #include "common/grpc/frame_link.h"
 #include "common/grpc/open_calls.h"
@@ -205,7 +206,7 @@ class GrpcPeerPort : public engine::PeerPort {
       arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, 1000);
       arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 0);
       arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
-      channel = grpc::CreateCustomChannel(address, credentials_, arguments);
+      channel = grpc::CreateCustomChannel(GrpcTargetOf(address), credentials_, arguments);
     }
     return channel;
   }
