@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 
 #include "service/core/kubernetes/lease_changes.h"
+#include "service/core/kubernetes/recent_holders.h"
 #include "tools/check/testing/checked_machine.h"
 
 namespace holdfast::core {
@@ -21,8 +22,10 @@ class LeaseObjectsTest : public testing::Test {
   }
 
   const Applied& ApplyAll(std::vector<Command> commands, Duration passed = {}) {
-    return checked_.Apply(
-        {.index = ++index_, .epoch = 1, .time = now_ += passed, .commands = std::move(commands)});
+    Batch batch{
+        .index = ++index_, .epoch = 1, .time = now_ += passed, .commands = std::move(commands)};
+    batch.wall = WallTime{} + (now_ - Timestamp{});
+    return checked_.Apply(batch);
   }
   const Outcome& Apply(CommandBody body, const std::string& principal = "east",
                        const std::string& name_space = "default") {
@@ -41,6 +44,18 @@ class LeaseObjectsTest : public testing::Test {
   LeaseChanged Write(const std::string& holder, std::uint64_t version,
                      const std::string& principal = "east") {
     return std::get<LeaseChanged>(Apply(WriteOf(holder, version), principal));
+  }
+  bool AdmitsRelease(const std::string& principal = "east") {
+    return checked_.machine().Admit({principal, "default", WriteOf("", Get().version)}).ok();
+  }
+  // Renews the lease once a second, and returns the seconds until a release is admitted.
+  int RenewUntilReleasable(const std::string& holder) {
+    int seconds = 0;
+    for (; !AdmitsRelease() && seconds < 100; ++seconds) {
+      Pass(1);
+      EXPECT_EQ(Write(holder, Get().version).result, LeaseResult::kRenewed);
+    }
+    return seconds;
   }
   LeaseResult Delete(const DeleteLease& command, const std::string& principal = "east") {
     return std::get<LeaseChanged>(Apply(command, principal)).result;
@@ -104,6 +119,65 @@ TEST_F(LeaseObjectsTest, AnExpiredLeaseIsFreeAtOnceAlsoAfterASnapshot) {
   // A candidate that read the object just before the end need not read it again.
   EXPECT_GT(Write("b", written).token, first);
   EXPECT_EQ(Write("a", written).result, LeaseResult::kOutdated);
+}
+
+TEST_F(LeaseObjectsTest, AReleaseIsRefusedForFiveDurationsAfterAFormerHoldersLastWrite) {
+  Write("a", 0);
+  Pass(4);
+  Write("b", Get().version);
+  EXPECT_EQ(RenewUntilReleasable("b"), 5 * 3 - 4);
+}
+
+TEST_F(LeaseObjectsTest, AFormerHolderIsRememberedAcrossADeletionAndLaterHolders) {
+  Write("a", 0);
+  Delete({"db"});
+  Write("b", 0);
+  EXPECT_FALSE(AdmitsRelease());
+  Pass(4);
+  Write("a", Get().version);
+  EXPECT_FALSE(AdmitsRelease());
+}
+
+TEST_F(LeaseObjectsTest, AReleaseIsAdmittedIfNoOtherProcessCanHaveSentIt) {
+  Write("a", 0);
+  EXPECT_TRUE(AdmitsRelease());
+  Write("", Get().version);
+  Write("b", Get().version);
+  EXPECT_TRUE(AdmitsRelease()) << "the former holder has released";
+  Pass(4);
+  Write("b", Get().version);
+  EXPECT_TRUE(AdmitsRelease()) << "the former holder is the same process";
+  Pass(4);
+  Write("c", Get().version, "west");
+  EXPECT_TRUE(AdmitsRelease("west")) << "the former holder has another principal";
+}
+
+TEST_F(LeaseObjectsTest, ANodeThatHasLoadedASnapshotAssumesAFormerHolder) {
+  Write("a", 0);
+  checked_.ReplaceBySnapshot();
+  EXPECT_TRUE(AdmitsRelease()) << "this is the first holder";
+  Pass(4);
+  Write("b", Get().version);
+  EXPECT_EQ(RenewUntilReleasable("b"), 1 + 5 * 3 - 4);
+  Pass(1);
+  Write("b", Get().version);
+  Pass(2);
+  Write("b", Get().version);
+  checked_.ReplaceBySnapshot();
+  EXPECT_TRUE(AdmitsRelease()) << "this holder has led for five durations";
+}
+
+TEST(RecentHoldersTest, ItIsBoundedAndSaysWhenItHasForgotten) {
+  RecentHolders holders;
+  LeaseObject object{.name = "db"};
+  std::size_t count = 0;
+  while (!holders.MayBeIncomplete(Timestamp{}, Seconds(1)) &&
+         count < 3 * RecentHolders::kHoldersMax) {
+    object.content.holder = std::to_string(++count);
+    holders.RecordWrite(object, "east", Timestamp{}, Seconds(1));
+  }
+  EXPECT_GT(count, RecentHolders::kHoldersMax);
+  EXPECT_FALSE(holders.HasOtherHolder(object, "east", Timestamp{}));
 }
 
 TEST_F(LeaseObjectsTest, AnotherPrincipalCannotRenewReleaseOrDelete) {

@@ -9,6 +9,7 @@ constexpr const char* kLeaseName = "controller";
 constexpr Duration kLeaseDuration = Seconds(4);
 // An elector relies on its lease for a little less, because its clock may be slow.
 constexpr Duration kLeadTime = Millis(3800);
+constexpr Duration kLateReleaseTime = 3 * kLeaseDuration;
 constexpr Duration kElectorTimeout = Seconds(5);
 
 }  // namespace
@@ -65,7 +66,9 @@ void LeaseLoad::OnRead(Elector& elector, BootTime /*sent*/, const engine::Reply&
   const core::LeaseObject seen = exists ? view->objects.front() : core::LeaseObject{};
   const bool is_own = seen.content.holder == elector.identity;
   const bool is_free = seen.content.holder.empty() && !seen.other_holder.has_value();
-  if (!is_own && !is_free && !dice_.OneIn(4)) {
+  const bool releases_late =
+      !is_own && !is_free && site_.now() < elector.may_release_until && dice_.OneIn(2);
+  if (!is_own && !is_free && !releases_late && !dice_.OneIn(4)) {
     return ReadAfter(elector, dice_.UpTo(Seconds(1)));
   }
   core::WriteLease write{.resource = kLeaseName,
@@ -73,9 +76,10 @@ void LeaseLoad::OnRead(Elector& elector, BootTime /*sent*/, const engine::Reply&
                          .expected = {seen.version, seen.uid},
                          .content = {elector.identity, seen.content.transitions + (is_own ? 0 : 1)},
                          .ttl = kLeaseDuration};
-  if (is_own && dice_.OneIn(8)) {
+  if (releases_late || (is_own && dice_.OneIn(8))) {
     elector.leads_until = {};
-    if (dice_.OneIn(4)) {
+    elector.may_release_until = {};
+    if (is_own && dice_.OneIn(4)) {
       return Send(
           elector,
           core::Command{"controller", "default", core::DeleteLease{kLeaseName, write.expected}},
@@ -94,6 +98,7 @@ void LeaseLoad::OnWritten(Elector& elector, BootTime sent, const engine::Reply& 
   if (changed != nullptr && changed->ttl > Duration{} && site_.now() < sent + kLeadTime) {
     CheckNobodyLeads(elector.identity);
     elector.leads_until = sent + kLeadTime;
+    elector.may_release_until = sent + kLateReleaseTime;
     ++confirmations_;
   }
   // Sometimes an elector stalls for longer than its lease.

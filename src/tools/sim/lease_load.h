@@ -1,6 +1,7 @@
 // The simulator's workload for Kubernetes Leases. Electors read and write one Lease object at
 // random nodes, as client-go does. Some also try to take it from its holder, as one with a fast
-// clock would, and a native client sometimes takes the lock of the same name.
+// clock would, or release it after they have lost it. A native client sometimes takes the lock of
+// the same name.
 #pragma once
 
 #include <deque>
@@ -28,6 +29,8 @@ class LeaseLoad final : public Load {
     std::string identity;
     std::uint64_t generation = 0;
     BootTime leads_until{};
+    // Until then it may release the Lease without a look at who holds it, as client-go 0.34 does.
+    BootTime may_release_until{};
   };
   using OnElectorReply = void (LeaseLoad::*)(Elector&, BootTime sent, const engine::Reply&);
 

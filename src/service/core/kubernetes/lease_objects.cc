@@ -101,6 +101,7 @@ void LeaseObjects::RemoveClosedNamespaces() {
 }
 
 void LeaseObjects::OnBatchEnd(Context& context) {
+  recent_holders_.AdvanceTo(context.now);
   RemoveClosedNamespaces();
   for (std::size_t i = 0; !tables_.empty() && i < context.out.events.size(); ++i) {
     const Event& event = context.out.events[i];
@@ -117,8 +118,47 @@ void LeaseObjects::OnBatchEnd(Context& context) {
   }
 }
 
-Status LeaseObjects::Admit(NamespaceId id, const WriteLease& command) const {
-  return CheckDuration(command, namespaces_.At(id).policy.ttl_max);
+void LeaseObjects::OnRecovery(Context& /*context*/) {
+  changes_.SkipLostChanges();
+  recent_holders_.ForgetAll();
+}
+
+bool LeaseObjects::MayHaveFormerHolder(const Look& look, const LeaseObject& object,
+                                       const Locks::Hold& hold) const {
+  if (recent_holders_.HasOtherHolder(object, hold.principal, look.as_of)) {
+    return true;
+  }
+  // The rest is about holders whose writes this node has not seen. They wrote before the grant. A
+  // lease that cannot be renewed, such as one from a backup, is left out so that it can be given
+  // up.
+  if (hold.renewed - hold.since >= RecentHolders::kDurationsKept * hold.ttl || !hold.may_extend) {
+    return false;
+  }
+  const bool began_with_object = hold.since == object.created;
+  const bool domain_has_moved = EpochOf(look.name_space) > 1;
+  return (began_with_object && domain_has_moved) ||
+         ((!began_with_object || object.content.transitions > 0) &&
+          recent_holders_.MayBeIncomplete(look.as_of, hold.ttl));
+}
+
+Status LeaseObjects::Admit(const Look& look, const std::string& principal,
+                           const WriteLease& command) const {
+  if (!command.content.holder.empty()) {
+    return CheckDuration(command, namespaces_.At(look.name_space).policy.ttl_max);
+  }
+  const Entry* entry = Find(look.name_space, command.resource);
+  const std::optional<Locks::Hold> hold = locks_.ViewHold(look, command.resource);
+  const bool would_release = entry != nullptr && hold.has_value() && hold->of_kubernetes &&
+                             hold->principal == principal && !command.create &&
+                             command.expected.version != 0 && entry->Matches(command.expected);
+  if (!would_release || !MayHaveFormerHolder(look, entry->object, *hold) ||
+      Planted(Bug::kStaleReleaseFreesLease)) {
+    return {};
+  }
+  // This is not a conflict, because client-go would retry that before it stops its controller.
+  return InvalidArgument("spec.holderIdentity", "the current holder",
+                         "cannot be cleared yet, because this release may come from a former "
+                         "leader; the Lease will be free when it has run out");
 }
 
 LeaseChanged LeaseObjects::Refuse(const Look& look, const std::string& name,
@@ -199,9 +239,10 @@ Outcome LeaseObjects::Run(Context& context, const Origin& from, const WriteLease
     changed.result = LeaseResult::kRenewed;
     locks_.RetimeKey(context, id, {.resource = command.resource, .ttl = changed.ttl});
   } else if (was_held) {
+    recent_holders_.RecordRelease(entry->object, from.principal);
     locks_.EndKey(context, id, command.resource);
   }
-  Store(context, id, command, changed);
+  Store(context, from, command, changed);
   return changed;
 }
 
@@ -219,7 +260,7 @@ Outcome LeaseObjects::Acquire(Context& context, const Origin& from, const WriteL
   LeaseChanged changed{.result = LeaseResult::kAcquired,
                        .token = locks_.GrantForKubernetes(context, tenant, command, ttl),
                        .ttl = ttl};
-  Store(context, from.name_space, command, changed);
+  Store(context, from, command, changed);
   return changed;
 }
 
@@ -241,8 +282,9 @@ LeaseObjects::Entry& LeaseObjects::Create(Context& context, NamespaceId id,
   return entry;
 }
 
-void LeaseObjects::Store(Context& context, NamespaceId id, const WriteLease& command,
+void LeaseObjects::Store(Context& context, const Origin& from, const WriteLease& command,
                          LeaseChanged& changed) {
+  const NamespaceId id = from.name_space;
   Entry* found = Find(id, command.resource);
   changed.created = found == nullptr;
   Entry& entry = changed.created ? Create(context, id, command) : *found;
@@ -251,6 +293,9 @@ void LeaseObjects::Store(Context& context, NamespaceId id, const WriteLease& com
   object.content.transitions = std::max(object.content.transitions, before.transitions);
   object.token = std::max(object.token, changed.token);
   entry.version_before_end = 0;
+  if (!object.content.holder.empty()) {
+    recent_holders_.RecordWrite(object, from.principal, context.now, changed.ttl);
+  }
   Publish(id, changed.created ? LeaseChange::Kind::kAdded : LeaseChange::Kind::kModified, object,
           changed.created || before.labels == object.content.labels
               ? std::nullopt
@@ -374,6 +419,7 @@ void LeaseObjects::Load(ArchiveReader& reader, Timers& /*timers*/) {
   std::size_t count = 0;
   reader(last_change, count);
   changes_.Restore(last_change);
+  recent_holders_.ForgetAll();
   for (; size_ < count && reader.ok(); ++size_) {
     Entry entry;
     reader(entry.object, entry.version_before_end);

@@ -10,6 +10,7 @@
 
 #include "service/core/kubernetes/lease_changes.h"
 #include "service/core/kubernetes/messages.h"
+#include "service/core/kubernetes/recent_holders.h"
 #include "service/core/locks/locks.h"
 
 namespace holdfast::core {
@@ -24,8 +25,9 @@ class LeaseObjects final : public Part {
 
   Outcome Run(Context& context, const Origin& from, const WriteLease& command);
   LeaseChanged Run(Context& context, const Origin& from, const DeleteLease& command);
-  // Rejects a duration that the namespace does not allow before it is journaled.
-  Status Admit(NamespaceId id, const WriteLease& command) const;
+  // Rejects a duration that the namespace does not allow, and a release that may come from a former
+  // holder. A release has the version of a committed write, so this state includes that write.
+  Status Admit(const Look& look, const std::string& principal, const WriteLease& command) const;
 
   LeasesView Answer(const Look& look, const ReadLeases& query) const;
   LeaseChangesView Answer(const Look& look, const ReadLeaseChanges& query) const;
@@ -38,7 +40,7 @@ class LeaseObjects final : public Part {
   void AddPromises(Promises& /*promises*/) const override {}
   // A restored lease cannot be renewed while grants are blocked (Locks::MayExtend), and expires
   // within that time.
-  void OnRecovery(Context& /*context*/) override { changes_.SkipLostChanges(); }
+  void OnRecovery(Context& context) override;
 
   void Save(Saver& saver) const override;
   void Load(ArchiveReader& reader, Timers& timers) override;
@@ -72,10 +74,14 @@ class LeaseObjects final : public Part {
   void FollowLock(Context& context, NamespaceId id, Entry& entry);
   void RemoveClosedNamespaces();
 
+  // Whether a process other than the holder may still believe that it holds the object.
+  bool MayHaveFormerHolder(const Look& look, const LeaseObject& object,
+                           const Locks::Hold& hold) const;
   std::optional<LeaseResult> WhyNotWrite(Context& context, const Origin& from,
                                          const WriteLease& command);
   Outcome Acquire(Context& context, const Origin& from, const WriteLease& command, Duration ttl);
-  void Store(Context& context, NamespaceId id, const WriteLease& command, LeaseChanged& changed);
+  void Store(Context& context, const Origin& from, const WriteLease& command,
+             LeaseChanged& changed);
   Entry& Create(Context& context, NamespaceId id, const WriteLease& command);
   // Gives the object the next version, and keeps the change for watches.
   void Publish(NamespaceId id, LeaseChange::Kind kind, LeaseObject& object,
@@ -94,6 +100,7 @@ class LeaseObjects final : public Part {
   std::size_t size_ = 0;
   std::deque<Deleted> deleted_;  // The oldest comes first.
   LeaseChanges changes_;
+  RecentHolders recent_holders_;
 };
 
 }  // namespace holdfast::core
