@@ -49,7 +49,7 @@ class Parameters {
 
 http::HttpResponse WrongMethod(const http::HttpRequest& request) {
   return Failure(405, fmt::format("Holdfast does not support {} here; it can get, list, watch, "
-                                  "create, update and delete leases",
+                                  "create, update, patch and delete leases",
                                   names::Quoted(request.method)));
 }
 
@@ -101,6 +101,19 @@ RequestOrResponse ReadListOrWatch(ApiRequest&& api, Parameters& parameters) {
                                     : Failure(400, parameters.error());
 }
 
+RequestOrResponse ReadPatchRequest(const http::HttpRequest& request, ApiRequest&& api) {
+  if (!IsObjectName(api.scope.name)) {
+    return LeaseNotFound(api.scope.name);
+  }
+  auto read = ReadPatch(request);
+  if (auto* failure = std::get_if<http::HttpResponse>(&read)) {
+    return std::move(*failure);
+  }
+  api.verb = Verb::kPatch;
+  api.patch = std::move(std::get<LeasePatch>(read));
+  return api;
+}
+
 RequestOrResponse ReadLeaseRequest(const http::HttpRequest& request, core::LeaseScope scope) {
   const Result<std::string> query = http::QueryToJson(request.target);
   if (!query.ok()) {
@@ -115,8 +128,8 @@ RequestOrResponse ReadLeaseRequest(const http::HttpRequest& request, core::Lease
   if (method == "GET" && name.empty()) {
     return ReadListOrWatch(std::move(api), parameters);
   }
-  const bool writes =
-      name.empty() ? method == "POST" && !api.scope.name_space.empty() : method == "PUT";
+  const bool writes = name.empty() ? method == "POST" && !api.scope.name_space.empty()
+                                   : method == "PUT" || method == "PATCH";
   if (!writes && (name.empty() || (method != "GET" && method != "DELETE"))) {
     return WrongMethod(request);
   }
@@ -128,6 +141,9 @@ RequestOrResponse ReadLeaseRequest(const http::HttpRequest& request, core::Lease
   }
   if (!parameters.Text("dryRun").empty()) {
     return Failure(400, "Holdfast does not support dryRun");
+  }
+  if (method == "PATCH") {
+    return ReadPatchRequest(request, std::move(api));
   }
   CommandOrFailure read =
       writes ? ReadWrite(request, api.scope.name_space, name) : ReadDeletion(request, name);

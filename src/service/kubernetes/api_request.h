@@ -11,6 +11,7 @@
 #include "common/http/http_request.h"
 #include "common/http/http_response.h"
 #include "service/core/command.h"
+#include "service/kubernetes/lease_patch.h"
 #include "service/kubernetes/selector.h"
 
 namespace holdfast::kubernetes {
@@ -40,7 +41,7 @@ struct WatchOptions {
 };
 
 struct ApiRequest {
-  enum class Verb : std::uint8_t { kGet, kList, kWatch, kChange, kGetNamespace };
+  enum class Verb : std::uint8_t { kGet, kList, kWatch, kChange, kPatch, kGetNamespace };
   Verb verb = Verb::kGet;
   // A list or a watch can be about all namespaces and all names.
   core::LeaseScope scope = {};
@@ -48,6 +49,7 @@ struct ApiRequest {
   bool rows_have_leases = false;  // Otherwise a row has only the metadata of its Lease.
 
   std::optional<core::CommandBody> command = {};  // For kChange.
+  std::optional<LeasePatch> patch = {};           // For kPatch.
   Selector selector = {};                         // For kList and kWatch.
   std::uint64_t limit = 0;                        // For kList; 0 stands for no limit.
   ListCursor cursor = {};                         // For kList.

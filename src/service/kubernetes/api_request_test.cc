@@ -59,7 +59,8 @@ TEST(ApiRequestTest, RefusesWhatHoldfastCannotHonour) {
   EXPECT_EQ(create("", R"("holderIdentity":")" + std::string(1025, 'x') + "\""), 422);
   EXPECT_EQ(StatusOf(SampleRequest("DELETE", "/a?dryRun=All")), 400);
   EXPECT_EQ(StatusOf(SampleRequest("DELETE", "/a", R"({"dryRun":["All"]})")), 400);
-  EXPECT_EQ(StatusOf(SampleRequest("PATCH", "/a", "{}")), 405);
+  EXPECT_EQ(StatusOf(SampleRequest("PATCH", "/a?dryRun=All", "{}", kMergePatch)), 400);
+  EXPECT_EQ(StatusOf(SampleRequest("PATCH", "", "{}", kMergePatch)), 405);
   EXPECT_EQ(StatusOf(SampleRequest("DELETE", "")), 405);
 }
 

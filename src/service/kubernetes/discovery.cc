@@ -18,7 +18,7 @@ Json DescribeLeases() {
           {"singularName", "lease"},
           {"namespaced", true},
           {"kind", "Lease"},
-          {"verbs", Json::array({"create", "delete", "get", "list", "update", "watch"})}};
+          {"verbs", Json::array({"create", "delete", "get", "list", "patch", "update", "watch"})}};
 }
 
 http::HttpResponse Document(const char* kind, const Json& members) {

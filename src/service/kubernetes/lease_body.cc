@@ -57,8 +57,7 @@ MaybeFailure DecodeJson(const std::string& body, google::protobuf::Message& mess
 // Fills in `envelope` only if the body is protobuf.
 MaybeFailure DecodeBody(const http::HttpRequest& request, google::protobuf::Message& message,
                         wire::Envelope& envelope) {
-  std::string_view field = request.Field("content-type");
-  const std::string type = Lower(Trim(CutAt(field, ';')));
+  const std::string type = MediaTypeOf(request);
   if (type == kProtobufType) {
     return DecodeProtobuf(request.body, message, envelope);
   }
@@ -165,8 +164,10 @@ core::LeaseContent TakeContent(wire::Lease& lease) {
   for (const auto& [key, value] : Labels(metadata.labels().begin(), metadata.labels().end())) {
     content.labels += fmt::format("{}={},", key, value);
   }
-  if (spec.has_holder_identity()) {
-    spec.set_holder_identity("");
+  // So a Lease that has run out has no holderIdentity. The official Java elector would take an
+  // empty one for a new holder, and wait for another whole duration.
+  if (!content.holder.empty()) {
+    spec.clear_holder_identity();
   }
   wire::Lease stored;
   *stored.mutable_spec() = std::move(spec);
@@ -177,19 +178,7 @@ core::LeaseContent TakeContent(wire::Lease& lease) {
   return content;
 }
 
-}  // namespace
-
-CommandOrFailure ReadWrite(const http::HttpRequest& request, std::string_view name_space,
-                           std::string_view name) {
-  wire::Lease lease;
-  wire::Envelope envelope;
-  if (MaybeFailure failure = DecodeBody(request, lease, envelope)) {
-    return std::move(*failure);
-  }
-  if (envelope.has_type()) {
-    lease.set_kind(envelope.type().kind());
-    lease.set_api_version(envelope.type().api_version());
-  }
+CommandOrFailure MakeWrite(wire::Lease& lease, std::string_view name_space, std::string_view name) {
   if (MaybeFailure failure = CheckAgainstUrl(lease, name_space, name)) {
     return std::move(*failure);
   }
@@ -219,6 +208,31 @@ CommandOrFailure ReadWrite(const http::HttpRequest& request, std::string_view na
   return core::CommandBody(std::move(write));
 }
 
+}  // namespace
+
+CommandOrFailure ReadWrite(const http::HttpRequest& request, std::string_view name_space,
+                           std::string_view name) {
+  wire::Lease lease;
+  wire::Envelope envelope;
+  if (MaybeFailure failure = DecodeBody(request, lease, envelope)) {
+    return std::move(*failure);
+  }
+  if (envelope.has_type()) {
+    lease.set_kind(envelope.type().kind());
+    lease.set_api_version(envelope.type().api_version());
+  }
+  return MakeWrite(lease, name_space, name);
+}
+
+CommandOrFailure ReadUpdate(const std::string& json, std::string_view name_space,
+                            std::string_view name) {
+  wire::Lease lease;
+  if (MaybeFailure failure = DecodeJson(json, lease)) {
+    return std::move(*failure);
+  }
+  return MakeWrite(lease, name_space, name);
+}
+
 CommandOrFailure ReadDeletion(const http::HttpRequest& request, std::string_view name) {
   wire::DeleteOptions options;
   wire::Envelope envelope;
@@ -236,6 +250,11 @@ CommandOrFailure ReadDeletion(const http::HttpRequest& request, std::string_view
     deletion.expected.version = UINT64_MAX;  // The core would take 0 for no condition.
   }
   return core::CommandBody(std::move(deletion));
+}
+
+std::string MediaTypeOf(const http::HttpRequest& request) {
+  std::string_view field = request.Field("content-type");
+  return Lower(Trim(CutAt(field, ';')));
 }
 
 Labels DecodeLabels(std::string_view text) {

@@ -1,6 +1,7 @@
 // Turns the body of a write or a deletion, in JSON or protobuf, into a command of the core.
 #pragma once
 
+#include <string>
 #include <string_view>
 #include <variant>
 
@@ -20,8 +21,13 @@ using CommandOrFailure = std::variant<core::CommandBody, http::HttpResponse>;
 // `name` is the name in the URL. It is empty for a creation.
 CommandOrFailure ReadWrite(const http::HttpRequest& request, std::string_view name_space,
                            std::string_view name);
+// Reads the JSON of a whole Lease as the body of an update.
+CommandOrFailure ReadUpdate(const std::string& json, std::string_view name_space,
+                            std::string_view name);
 CommandOrFailure ReadDeletion(const http::HttpRequest& request, std::string_view name);
 
+// Returns the request's content type in lower case, without its parameters.
+std::string MediaTypeOf(const http::HttpRequest& request);
 // Decodes core::LeaseContent::labels.
 Labels DecodeLabels(std::string_view text);
 // Returns an id in the form of a UUID.

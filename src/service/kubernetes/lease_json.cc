@@ -174,6 +174,15 @@ std::string EventLine(const char* type, Json object) {
 
 }  // namespace
 
+bool HasRunOut(const core::LeaseObject& object) {
+  return object.token != 0 && HolderOf(object).empty() &&
+         !DocumentOf(object).spec().has_holder_identity();
+}
+
+std::string LeaseText(const ApiRequest& request, const core::LeaseObject& object) {
+  return LineOf(ObjectJson(request, object));
+}
+
 http::HttpResponse LeaseResponse(const ApiRequest& request, const core::LeaseObject& object,
                                  WallTime now, int status) {
   return ResponseOf(LeaseJson(request, object, now), status);

@@ -10,6 +10,10 @@
 
 namespace holdfast::kubernetes {
 
+// Whether the Lease has had a holder, and is now shown without a holderIdentity.
+bool HasRunOut(const core::LeaseObject& object);
+// Returns the Lease itself, even if the request has asked for a table.
+std::string LeaseText(const ApiRequest& request, const core::LeaseObject& object);
 http::HttpResponse LeaseResponse(const ApiRequest& request, const core::LeaseObject& object,
                                  WallTime now, int status = 200);
 // Adds an object to the items of a list, which are JSON texts with commas between them.

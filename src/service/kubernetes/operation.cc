@@ -14,6 +14,7 @@ namespace holdfast::kubernetes {
 namespace {
 
 constexpr std::size_t kListBytesMax = std::size_t{16} << 20U;
+constexpr int kPatchAttemptsMax = 8;
 constexpr std::uint32_t kLeaseLevel = core::KubernetesMessages::kFirstLevel;
 
 }  // namespace
@@ -93,22 +94,59 @@ Operation::Step Operation::OnOutcome(const core::Outcome& outcome, WallTime now)
   if (changed == nullptr) {
     return NamespaceNotFound(request_.scope.name_space);
   }
-  // Deleting another identity's lease is like breaking its lock, which only administrators may do.
-  if (core::DeleteLease* again = deletion();
-      again != nullptr && !again->as_admin &&
-      changed->result == core::LeaseResult::kOtherPrincipal) {
-    again->as_admin = true;
-    return Begin();
-  }
   if (!changed->Succeeded() || !changed->object.has_value()) {
-    return RefusalResponse(name, *changed);
+    return OnRefusal(*changed, now);
   }
   return deletion() != nullptr
              ? LeaseDeleted(name, UidText(changed->object->uid))
              : LeaseResponse(request_, *changed->object, now, changed->created ? 201 : 200);
 }
 
-Operation::Step Operation::OnObject(const core::LeasesView& view, WallTime now) const {
+Operation::Step Operation::OnRefusal(const core::LeaseChanged& refusal, WallTime now) {
+  using core::LeaseResult;
+  // Deleting another identity's lease is like breaking its lock, which only administrators may do.
+  if (core::DeleteLease* again = deletion();
+      again != nullptr && !again->as_admin && refusal.result == LeaseResult::kOtherPrincipal) {
+    again->as_admin = true;
+    return Begin();
+  }
+  // The Lease was changed or created after it had been read for the patch.
+  if (request_.patch.has_value() && !patch_names_version_ &&
+      (refusal.result == LeaseResult::kOutdated ||
+       refusal.result == LeaseResult::kVersionMissing)) {
+    return patch_attempts_ < kPatchAttemptsMax
+               ? Patch(refusal.object, now)
+               : Conflict(request_.scope.name, "the object has been modified too often; try again");
+  }
+  // The official C# elector sends a create for a Lease without a holderIdentity, and never an
+  // update.
+  if (auto* write = std::get_if<core::WriteLease>(&request_.command.value());
+      write != nullptr && refusal.result == LeaseResult::kExists &&
+      !write->content.holder.empty() && refusal.object.has_value() && HasRunOut(*refusal.object)) {
+    write->create = false;
+    write->expected = {refusal.object->version, refusal.object->uid};
+    return Begin();
+  }
+  return RefusalResponse(request_.scope.name, refusal);
+}
+
+Operation::Step Operation::Patch(const std::optional<core::LeaseObject>& current, WallTime now) {
+  auto patched = ApplyPatch(request_, current, now);
+  if (auto* response = std::get_if<http::HttpResponse>(&patched)) {
+    return std::move(*response);
+  }
+  auto& write = std::get<core::WriteLease>(patched);
+  ++patch_attempts_;
+  patch_names_version_ = write.expected.version != (current ? current->version : 0) ||
+                         write.expected.uid != (current ? current->uid : Id128{});
+  request_.command = core::CommandBody(std::move(write));
+  return Begin();
+}
+
+Operation::Step Operation::OnObject(const core::LeasesView& view, WallTime now) {
+  if (request_.patch.has_value()) {
+    return Patch(view.objects.empty() ? std::nullopt : std::optional(view.objects.front()), now);
+  }
   if (view.objects.empty()) {
     return LeaseNotFound(request_.scope.name);
   }

@@ -2,6 +2,7 @@
 // caller sends its requests to the engine, one at a time, until it returns the response.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <variant>
 
@@ -24,14 +25,19 @@ class Operation {
   Step OnError(const Error& error, const engine::Home* home);
   Step OnNamespace(const core::View& view);
   Step OnOutcome(const core::Outcome& outcome, WallTime now);
-  Step OnObject(const core::LeasesView& view, WallTime now) const;
+  Step OnRefusal(const core::LeaseChanged& refusal, WallTime now);
+  Step OnObject(const core::LeasesView& view, WallTime now);
+  // Makes the write for a patch, given the Lease as it is now.
+  Step Patch(const std::optional<core::LeaseObject>& current, WallTime now);
   Step OnPage(const core::LeasesView& view, WallTime now);
   core::DeleteLease* deletion();
 
   ApiRequest request_;
   const std::string principal_;
   bool level_was_too_low_ = false;  // The operation reacts to that error only once.
-  std::string items_;               // The JSON of the objects that a list has found so far.
+  int patch_attempts_ = 0;
+  bool patch_names_version_ = false;  // Its write expects something other than what was read.
+  std::string items_;                 // The JSON of the objects that a list has found so far.
   std::uint64_t item_count_ = 0;
 };
 

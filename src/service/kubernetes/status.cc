@@ -79,14 +79,14 @@ http::HttpResponse InvalidObject(std::string_view name, const char* kind,
       std::move(details));
 }
 
+}  // namespace
+
 http::HttpResponse Conflict(std::string_view name, std::string_view why) {
   return StatusResponse(
       409,
       fmt::format("Operation cannot be fulfilled on leases.{} \"{}\": {}", kApiGroup, name, why),
       DetailsOfLease(name));
 }
-
-}  // namespace
 
 http::HttpResponse Failure(int code, std::string_view message) {
   return StatusResponse(code, message);

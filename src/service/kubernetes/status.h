@@ -24,6 +24,7 @@ struct FieldError {
 
 // Returns a failure that is not about one object. Its reason follows from the code.
 http::HttpResponse Failure(int code, std::string_view message);
+http::HttpResponse Conflict(std::string_view name, std::string_view why);
 http::HttpResponse LeaseNotFound(std::string_view name);
 http::HttpResponse NamespaceNotFound(std::string_view name);
 http::HttpResponse InvalidLease(std::string_view name, const std::vector<FieldError>& errors);

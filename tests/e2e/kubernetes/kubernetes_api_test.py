@@ -54,6 +54,42 @@ class Election(Case):
         self.assertEqual(free["spec"]["leaseTransitions"], 4)
         self.assertGreater(token_of(self.leases.update(with_holder(free, "b"))), token_of(first))
 
+    def test_a_former_leader_cannot_release_the_lease_of_its_successor(self):
+        self.serve()
+        self.leases.create(lease("db", "a", 4))
+        second = self.leases.update(with_holder(self.wait_free("db"), "b", leaseDurationSeconds=300))
+        for restart in (False, True):
+            if restart:
+                self.service.restart()
+            # This is what client-go sends: it reads the Lease again, but does not look at its holder.
+            release = with_holder(self.leases.get("db"), "", leaseDurationSeconds=1)
+            self.assertIn("former leader", self.leases.update(release, 422)["message"])
+            self.leases.patch("db", {"spec": {"holderIdentity": None}}, 422)
+            self.assertIsNone(self.leases.lead("db", "c"))
+        self.assertEqual(token_of(self.leases.update(second)), token_of(second))
+
+    def test_every_official_elector_takes_a_lease_that_has_run_out_at_once(self):
+        self.serve()
+        times = {"acquireTime": "2026-01-01T00:00:00.000000Z", "renewTime": "2999-01-01T00:00:00.000000Z"}
+        for name in ("update", "create", "patch"):
+            self.leases.create(with_holder(lease(name, "dead", 1), "dead", **times))
+        # Java and Python take a Lease at once only if the holder is absent. Go does so too, also with an update.
+        self.assertNotIn("holderIdentity", self.wait_free("update")["spec"])
+        self.leases.update(with_holder(self.leases.get("update"), "java"))
+        # C# creates a Lease whose holder is absent.
+        before = self.wait_free("create")
+        self.leases.create(lease("create"), 409)
+        self.assertGreater(token_of(self.leases.create(lease("create", "c#"), 200)), token_of(before))
+        self.assertEqual(self.leases.create(lease("create", "other"), 409)["reason"], "AlreadyExists")
+        # fabric8 sends a whole Lease with the version that it has read, as a merge patch.
+        version = self.wait_free("patch")["metadata"]["resourceVersion"]
+        taken = self.leases.patch("patch", lease("patch", "fabric8", resourceVersion=version))
+        self.leases.patch("patch", lease("patch", "fabric8", resourceVersion=version), 409)
+        self.leases.patch("patch", lease("patch", "other"), 409)
+        renewed = self.leases.patch("patch", lease("patch", "fabric8",
+                                                   resourceVersion=taken["metadata"]["resourceVersion"]))
+        self.assertEqual((holder_of(renewed), token_of(renewed)), ("fabric8", token_of(taken)))
+
     def test_a_lease_survives_a_crash(self):
         self.serve()
         identity = "pod-\N{SNOWMAN}" * 40
@@ -212,6 +248,7 @@ class BadInput(Case):
         Leases(self.service.address, "typo").create(lease("db", "a"), 404)
         self.leases.create(lease("db", "a", 601), 422)
         self.leases.delete("db", 404)
+        self.leases.patch("db", lease("db", "a"), 404)
         self.assertEqual(self.service.json("status")["feature_level"], 1)
 
     def test_it_gets_a_status_and_changes_nothing(self):
@@ -228,7 +265,8 @@ class BadInput(Case):
                 (400, "BadRequest", "POST", "", b'{"metadata":{"name":"\xff"}}', "application/json"),
                 (400, "BadRequest", "POST", "", b'{"a":' * 10000 + b"1" + b"}" * 10000, "application/json"),
                 (413, "RequestEntityTooLarge", "POST", "", b" " * 70000, "application/json"),
-                (405, "MethodNotAllowed", "PATCH", "/db", {}, "application/merge-patch+json"),
+                (405, "MethodNotAllowed", "PATCH", "", {}, kubernetes.MERGE_PATCH),
+                (422, "Invalid", "PATCH", "/db", b'[{"op":"add","path":"/kind/a","value":1}]', kubernetes.JSON_PATCH),
                 (409, "Conflict", "DELETE", "/db", {"preconditions": {"resourceVersion": "0"}}, "application/json"),
                 (400, "BadRequest", "DELETE", "/db?dryRun=All", None, "application/json")):
             with self.subTest(code=code, body=str(body)[:60]):
@@ -260,6 +298,9 @@ class Rights(Case):
         # A pod of the same name in another cluster is not the holder.
         self.assertIn("another Holdfast identity", of("west").update(held, 409)["message"])
         of("west").update(with_holder(held, ""), 409)
+        of("west").patch("db", held, 409)
+        of("reader").patch("db", held, 403)
+        of("app").patch("db", {}, 403)
         of("west").delete("db", 403)
         of("root").delete("db")
         harness.wait_audit(self.path("audit"), lambda line: (line["kind"], line.get("principal"), line.get("verb"))

@@ -77,6 +77,22 @@ def converse(leases, missing):
             ("unknown field selector", "GET", "?fieldSelector=spec.x%3D1", None),
             ("group", "GET", "/apis/coordination.k8s.io", None)):
         yield name, leases.call(method, rest, body)
+    second_owner = {**owner, "name": "q", "uid": OTHER_UID.replace("1", "2"), "controller": False}
+    for name, content_type, rest, body in (
+            ("apply to a missing lease", kubernetes.APPLY_PATCH, "/p", lease("p", "x", ownerReferences=[owner])),
+            ("apply", kubernetes.APPLY_PATCH, "/p", lease("p", "x", 200, ownerReferences=[owner], labels={"a": "b"})),
+            ("merge", kubernetes.MERGE_PATCH, "/p", {"metadata": {"labels": {"a": None, "c": "d"}}}),
+            ("strategic", kubernetes.STRATEGIC_PATCH, "/p", {"metadata": {
+                "labels": {"$patch": "replace", "e": "f"},
+                "ownerReferences": [second_owner, {"uid": OTHER_UID, "$patch": "delete"}]}}),
+            ("operations", kubernetes.JSON_PATCH, "/p", b'[{"op":"add","path":"/spec/leaseTransitions","value":3}]'),
+            ("failed test", kubernetes.JSON_PATCH, "/p", b'[{"op":"test","path":"/kind","value":"Pod"}]'),
+            ("stale version", kubernetes.MERGE_PATCH, "/p", {"metadata": {"resourceVersion": "1"}}),
+            ("invalid result", kubernetes.MERGE_PATCH, "/p", {"spec": {"leaseDurationSeconds": 0}}),
+            ("cut JSON", kubernetes.MERGE_PATCH, "/p", b"{"),
+            ("missing lease", kubernetes.MERGE_PATCH, "/none", {}),
+            ("content type", "application/json", "/p", {})):
+        yield "patch: " + name, leases.call("PATCH", rest + "?fieldManager=test", body, Content_Type=content_type)
     yield "content type", leases.call("POST", "", new, Content_Type="text/plain")
     for body in (b"junk", b"k8s\0\xff\xff", kubernetes.PROTOBUF_LEASE[:-3]):
         yield f"protobuf {body!r}", leases.call("POST", "", body, Content_Type=kubernetes.PROTOBUF)

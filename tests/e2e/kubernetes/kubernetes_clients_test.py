@@ -74,6 +74,28 @@ class Kubectl(Case):
         self.assertEqual([line.split()[:3] for line in watch.lines[1:]],
                          [[kind, "db", "pod-1"] for kind in ("ADDED", "MODIFIED", "DELETED")])
 
+    def test_apply_and_other_patches(self):
+        self.serve()
+        kubeconfig = self.kubeconfig_of("east")
+        owners = [{"apiVersion": "v1", "kind": "Pod", "name": name, "uid": name} for name in "pq"]
+
+        def apply(name, seconds, *words, **metadata):
+            manifest = self.write("lease.json", json.dumps(lease(name, "pod-1", seconds, **metadata)))
+            self.kubectl(kubeconfig, "apply", "-f", manifest, *words)
+            return self.leases.get(name)
+        for name, words in (("server", ("--server-side",)), ("client", ())):
+            first = apply(name, 300, *words, labels={"a": "1", "b": "2"}, ownerReferences=owners)
+            second = apply(name, 200, *words, labels={"a": "3"}, ownerReferences=owners[1:])
+            self.assertEqual((second["spec"]["leaseDurationSeconds"], second["metadata"]["labels"]["a"]), (200, "3"))
+            self.assertEqual(token_of(second), token_of(first))
+        self.assertEqual(second["metadata"]["ownerReferences"], owners[1:])
+        self.kubectl(kubeconfig, "label", "lease", "client", "c=4")
+        self.kubectl(kubeconfig, "patch", "lease", "client", "--type=json", "-p",
+                     '[{"op": "remove", "path": "/metadata/labels/a"}]')
+        self.assertEqual(self.leases.get("client")["metadata"]["labels"], {"c": "4"})
+        self.assertIn('held by "pod-1"', self.kubectl(kubeconfig, "patch", "lease", "client", "-p",
+                                                      '{"spec": {"holderIdentity": "pod-2"}}', code=1))
+
     def test_a_client_certificate(self):
         certificate, key = kubernetes.make_certificate(self.folder, "north")
         mine = ("--ca", self.ca, "--cert", certificate, "--key", key)

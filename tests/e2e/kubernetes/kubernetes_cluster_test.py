@@ -22,6 +22,9 @@ class InACluster(unittest.TestCase):
         leases.get("db", 404)
         harness.wait_until(lambda: cluster.run("feature-level", "5").code == 0, "the level is raised")
         first = leases.create(lease("db", "a"))
+        leases.create(lease("other", "old"))
+        leases.delete("other")
+        leases.create(lease("other", "new"))
         seen = leases.update(first)["metadata"]["resourceVersion"]
 
         cluster.nodes[leader].kill()
@@ -32,6 +35,9 @@ class InACluster(unittest.TestCase):
         with leases.watch(resourceVersion=seen) as events:
             kind, changed = next(events)
             self.assertEqual((kind, holder_of(changed)), ("MODIFIED", "a"))
+        self.assertEqual(token_of(leases.patch("db", lease("db", "a"))), token_of(first))
+        # The new leader refuses the release that "old" may send, although it was a standby when "old" led.
+        self.assertIn("former leader", leases.update(with_holder(leases.get("other"), ""), 422)["message"])
 
 
 class AcrossRegions(unittest.TestCase):
@@ -59,6 +65,7 @@ class AcrossRegions(unittest.TestCase):
         in_b.update(second, 409)
         third = wait_lead(in_a, "in-a")
         self.assertGreater(token_of(third), token_of(second))
+        in_a.update(with_holder(third, ""), 422)  # "in-b" has led in the other region's log, and may send this.
         self.assertGreater(int(third["metadata"]["resourceVersion"]), int(second["metadata"]["resourceVersion"]))
         with in_b.watch(resourceVersion=version) as events:
             self.assertEqual([(kind, status["code"]) for kind, status in events], [("ERROR", 410)])

@@ -16,6 +16,10 @@ from lib.cluster import Etcd
 
 TOKEN = "holdfast/fencing-token"
 PROTOBUF = "application/vnd.kubernetes.protobuf"
+JSON_PATCH = "application/json-patch+json"
+MERGE_PATCH = "application/merge-patch+json"
+STRATEGIC_PATCH = "application/strategic-merge-patch+json"
+APPLY_PATCH = "application/apply-patch+yaml"
 # The Lease "pb" in the namespace "default", with the holder "me", as a Go client sends it.
 PROTOBUF_LEASE = base64.b64decode(
     "azhzAAofChZjb29yZGluYXRpb24uazhzLmlvL3YxEgVMZWFzZRIhCg0KAnBiGgdkZWZhdWx0EhAKAm1lEA8iBgiAnLjYBigA")
@@ -68,8 +72,8 @@ class Leases:
             text = response.read()
         return response.status, json.loads(text) if text.startswith(b"{") else text
 
-    def expect(self, status: int, method: str, rest: str = "", body: Any = None) -> Lease:
-        actual, response = self.call(method, rest, body)
+    def expect(self, status: int, method: str, rest: str = "", body: Any = None, **headers: str) -> Lease:
+        actual, response = self.call(method, rest, body, **headers)
         if actual != status:
             raise AssertionError(f"{method} {rest}: {actual}, expected {status}: {response}")
         return dict(response)
@@ -82,6 +86,9 @@ class Leases:
 
     def update(self, changed: Lease, status: int = 200) -> Lease:
         return self.expect(status, "PUT", "/" + changed["metadata"]["name"], changed)
+
+    def patch(self, name: str, changes: Lease, status: int = 200) -> Lease:
+        return self.expect(status, "PATCH", "/" + name, changes, Content_Type=MERGE_PATCH)
 
     def delete(self, name: str, status: int = 200) -> Lease:
         return self.expect(status, "DELETE", "/" + name)
@@ -108,16 +115,21 @@ class Leases:
         return current if status in (200, 201) and holder_of(current) == identity else None
 
 
-def program(name: str) -> str:
-    """Returns the path of a Kubernetes program, after installing it beside the build if it is not there yet."""
-    folder = os.path.join(os.path.dirname(harness.BINARY), "kubernetes")
-    done = subprocess.run([os.path.join(harness.REPOSITORY, "scripts/install_kubernetes.sh"), folder], text=True,
+def install(script: str, name: str) -> str:
+    """Runs an installer of scripts/, and returns the folder `name` beside the build, which it fills only once."""
+    folder = os.path.join(os.path.dirname(harness.BINARY), name)
+    done = subprocess.run([os.path.join(harness.REPOSITORY, "scripts", script), folder], text=True,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
     if done.returncode == 69:
         raise unittest.SkipTest(done.stdout)
     if done.returncode != 0:
         raise AssertionError(done.stdout)
-    return os.path.join(folder, "bin", name)
+    return folder
+
+
+def program(name: str) -> str:
+    """Returns the path of a Kubernetes program."""
+    return os.path.join(install("install_kubernetes.sh", "kubernetes"), "bin", name)
 
 
 def make_certificate(folder: str, name: str) -> tuple[str, str]:
