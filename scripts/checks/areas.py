@@ -14,13 +14,16 @@ class Area(NamedTuple):
 
 
 AREAS = (
+    Area("the Kubernetes guide", r"docs/guides/kubernetes|scripts/install_client_go",
+         "e2e.(kubernetes_guide|manual_kubernetes|pages)"),
     Area("the manual", r"docs/|(?!clients/|examples/).*\.md$",
          "e2e.(manual_reference|pages|reference_pages|when_not_to)"),
     Area("the benchmarks", r"bench/|src/(programs/bench|tools/(bench|load|orders_bench))/", "e2e.bench bench_"),
     Area("the fuzzers", r"tests/fuzz/|.*_fuzz\.cc$", "fuzz"),
     Area("the integration tests", r"tests/integration/", "integration_"),
     Area("the tests' library", r"tests/e2e/lib/", "e2e.harness", EVERYTHING),
-    Area("the tests' etcd", r"scripts/install_etcd|tests/e2e/CMakeLists", "e2e.cluster_etcd e2e.cluster$", EVERYTHING),
+    Area("the tests' etcd", r"scripts/(install_etcd|debian_suites)|tests/e2e/CMakeLists",
+         "e2e.cluster_etcd e2e.cluster$", EVERYTHING),
     Area("the generated pages", r"scripts/(reference/|generate_docs)", "e2e.(manual_reference|reference_pages)"),
     Area("the formal models", r"models/|scripts/check_models", "lint.check_models model.formal"),
     # These need no direct checks. The fixed part runs the unit tests, and plan.py finds changed end-to-end tests.

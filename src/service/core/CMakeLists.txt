@@ -6,7 +6,7 @@ holdfast_module(core
           domains/domains.cc domains/messages.cc inspection/inspection.cc inspection/messages.cc
           inspection/search_scope.cc keys/keys.cc keys/messages.cc locks/acquire.cc locks/as_keys.cc
           locks/changes.cc locks/indexes.cc locks/locks.cc locks/messages.cc locks/process.cc locks/reads.cc
-          kubernetes/lease_changes.cc kubernetes/lease_objects.cc kubernetes/messages.cc
+          kubernetes/lease_changes.cc kubernetes/lease_objects.cc kubernetes/messages.cc kubernetes/recent_holders.cc
           locks/domain_support.cc locks/for_kubernetes.cc locks/name_order.cc locks/prefetch.cc locks/snapshot.cc
           log/messages.cc namespaces/messages.cc namespaces/namespaces.cc namespaces/policy.cc quota/agents.cc
           quota/acknowledge_offer.cc

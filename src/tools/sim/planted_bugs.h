@@ -85,6 +85,7 @@ inline const std::vector<PlantedBug>& PlantedBugs() {
       {"recovery-forgets-aliases", Bug::kRecoveryForgetsAliases, RunKind::kMixed},
       {"lease-version-ignored", Bug::kLeaseVersionIgnored, RunKind::kMixed},
       {"lease-taken-from-holder", Bug::kLeaseTakenFromHolder, RunKind::kMixed},
+      {"stale-release-frees-lease", Bug::kStaleReleaseFreesLease, RunKind::kMixed},
       {"restored-lease-renews", Bug::kRestoredLeaseRenews, RunKind::kMixed},
   };
   return bugs;
