@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "absl/strings/str_replace.h"
 #include "common/base/crc32c.h"
 #include "common/base/text.h"
 #include "common/http/problem.h"
@@ -28,6 +29,16 @@ bool AcceptsGzip(std::string_view accept_encoding) {
   return false;
 }
 
+// The page names its files as "ui/NAME", which is right for the path /ui. A proxy may have removed
+// a prefix that the server does not know, so deeper paths get relative addresses too.
+std::string PageFor(std::string_view path, std::string_view page) {
+  std::string up = "\"";
+  for (const char c : path.substr(1)) {
+    up += c == '/' ? "../" : "";
+  }
+  return absl::StrReplaceAll(absl::string_view(page.data(), page.size()), {{"\"ui/", up + "ui/"}});
+}
+
 }  // namespace
 
 http::HttpResponse ServeFile(const http::HttpRequest& request, const std::vector<File>& files) {
@@ -45,8 +56,10 @@ http::HttpResponse ServeFile(const http::HttpRequest& request, const std::vector
     return request.path() == "/ui/" + std::string(file.name);
   });
   const File& file = named != files.end() ? *named : files.front();
-  const bool gzip = AcceptsGzip(request.Field("accept-encoding"));
-  const std::string_view bytes = gzip ? file.gzipped : file.bytes;
+  const bool is_page = &file == &files.front();
+  const bool gzip = !is_page && AcceptsGzip(request.Field("accept-encoding"));
+  const std::string page = is_page ? PageFor(request.path(), file.bytes) : std::string();
+  const std::string_view bytes = is_page ? page : gzip ? file.gzipped : file.bytes;
   const std::string tag = "\"" + std::to_string(Crc32c(bytes)) + "\"";
 
   http::HttpResponse response;

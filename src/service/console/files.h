@@ -19,7 +19,8 @@ inline bool IsConsolePath(std::string_view path) {
 }
 
 // Responds to a request for a console path. A path that names no file gets the page, which shows
-// the view with that path, so that every view has a link.
+// the view with that path, so that every view has a link. All addresses in the page are relative,
+// so it also works below a proxy's prefix.
 http::HttpResponse ServeFile(const http::HttpRequest& request,
                              const std::vector<File>& files = BundledFiles());
 

@@ -25,12 +25,23 @@ TEST(ConsoleFiles, EveryPathThatNamesNoFileGetsThePage) {
   EXPECT_FALSE(IsConsolePath("/uid"));
 }
 
+TEST(ConsoleFiles, ThePageNamesItsFilesRelativeToItsOwnPath) {
+  const auto page = [](const char* target) {
+    return ServeFile({"GET", target, {{"accept-encoding", "gzip"}}, {}},
+                     {{"index.html", "text/html", R"(src="ui/a" href="ui/b")", "zipped"}})
+        .body;
+  };
+  EXPECT_EQ(page("/ui?a=b/c"), R"(src="ui/a" href="ui/b")");
+  EXPECT_EQ(page("/ui/lock?name=b/c"), R"(src="../ui/a" href="../ui/b")");
+  EXPECT_EQ(page("/ui/locks/"), R"(src="../../ui/a" href="../../ui/b")");
+}
+
 TEST(ConsoleFiles, AreCompressedOnlyIfTheClientAcceptsThat) {
   for (const char* accepts : {"gzip", "br, GZIP;q=0.5"}) {
-    EXPECT_EQ(Get("/ui", {{"accept-encoding", accepts}}).body, "zipped page") << accepts;
+    EXPECT_EQ(Get("/ui/console.js", {{"accept-encoding", accepts}}).body, "zipped script");
   }
   for (const char* refuses : {"", "br", "gzip;q=0", "gzip; q=0.0"}) {
-    EXPECT_EQ(Get("/ui", {{"accept-encoding", refuses}}).body, "page") << refuses;
+    EXPECT_EQ(Get("/ui/console.js", {{"accept-encoding", refuses}}).body, "script") << refuses;
   }
 }
 

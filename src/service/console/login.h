@@ -8,6 +8,11 @@
 // The server keeps no state. It joins the halves and authenticates each request as usual, so a
 // login survives a restart and a failover, and ends when its token is revoked.
 //
+// A proxy may change the scheme, the host and the path of a request, and not even in the same way
+// for each node. The page therefore reports where the browser sees the server, in a header such as
+// `Holdfast-Console-Base: https://example.com/holdfast/`. It decides only the cookie's name and
+// scope, and grants nothing.
+//
 // These functions do no I/O, and any thread may call them.
 #pragma once
 
