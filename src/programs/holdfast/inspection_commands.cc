@@ -61,6 +61,9 @@ Object FoundLockRow(const client::FoundLock& found, Format format) {
              {"session_fp", holder.on_session_fp},
              {"value", found.value}};
   AppendProcessCell(format, found.holder_process, row);
+  if (found.matched) {
+    row.push_back({"matching_waiter", found.matching_waiter.value_or(client::Waiter{}).owner});
+  }
   return row;
 }
 
@@ -137,6 +140,8 @@ void AddSearchCommand(CommandLine& line) {
                  "node that you connect to responds from its own state, so this also works while a "
                  "cluster has no leader.")
       .Text("PREFIX", options->search.prefix, "List only locks whose name starts with this prefix")
+      .Text("--contains", options->search.contains,
+            "List only locks with these words in their name, holder or a waiter, in any case")
       .Text("--owner", options->search.owner, "List only locks whose owner contains this text")
       .Text("--host", options->search.host,
             "List only locks that are held through the agent on this host")

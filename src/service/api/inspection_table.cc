@@ -1,6 +1,7 @@
 // The API methods of proto/holdfast/v1/inspection.proto, which operators use to look at a service.
 #include <numeric>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/escaping.h"
 #include "common/base/archive.h"
@@ -18,10 +19,21 @@ using google::protobuf::Message;
 
 // The searches.
 
+// Only a search for words has a waiter in its cursor. The page tokens of all others leave it out,
+// so that a node of an older release behind the same load balancer accepts them.
+template <typename Archiver, typename Cursor>
+void ArchivePageToken(Archiver& archive, Cursor& cursor) {
+  archive(cursor.name_space, cursor.resource, cursor.position, cursor.slot, cursor.slot_token);
+  if (Archiver::kReading || cursor.waiter != 0) {
+    archive.Later(cursor.waiter);
+  }
+}
+
 template <typename Request>
 void ReadSearch(const Request& request, FieldReader& reader, core::Search& search) {
   search.only_namespace = request.namespace_();
   search.page_size = request.page_size();
+  search.contains = request.contains();
   if (request.page_token().empty()) {
     return;
   }
@@ -29,7 +41,7 @@ void ReadSearch(const Request& request, FieldReader& reader, core::Search& searc
   const bool is_base64 = absl::WebSafeBase64Unescape(request.page_token(), &bytes);
   ByteReader in(bytes);
   ArchiveReader archive(in);
-  archive(search.from.emplace());
+  ArchivePageToken(archive, search.from.emplace());
   reader.Require(is_base64 && in.ok() && in.AtEnd(), "page_token",
                  "next_page_token of the previous page", "was not issued by this service");
 }
@@ -39,7 +51,18 @@ void PrepareSearch(const Surroundings& /*server*/, const Caller& caller, const M
   auth::LimitSearch(caller, engine_request);
 }
 
-void AddRow(const core::LockRow& row, v1::SearchLocksResponse& response) {
+void WriteWaiterWithProcess(const core::WaiterView& waiter,
+                            const std::vector<core::MetadataEntry>& metadata, v1::Waiter& out) {
+  WriteWaiter(waiter, out);
+  for (const core::MetadataEntry& entry : metadata) {
+    if (const auto process = core::ProcessIn(entry)) {
+      WriteProcess(*process, *out.mutable_process());
+    }
+  }
+}
+
+void AddRow(const v1::SearchLocksRequest& request, const core::LockRow& row,
+            v1::SearchLocksResponse& response) {
   v1::SearchLocksResponse::Lock& out = *response.add_locks();
   out.set_namespace_(row.name_space);
   out.set_resource(row.lock.resource);
@@ -50,24 +73,27 @@ void AddRow(const core::LockRow& row, v1::SearchLocksResponse& response) {
   }
   out.set_queue_length(row.lock.queue_length);
   out.set_value(row.lock.value);
+  if (!request.contains().empty()) {
+    v1::SearchLocksResponse::Match& match = *out.mutable_match();
+    if (row.matching_waiter.has_value()) {
+      WriteWaiterWithProcess(*row.matching_waiter, row.waiter_metadata, *match.mutable_waiter());
+    }
+  }
 }
 
-void AddRow(const core::WaitRow& row, v1::ListWaitsResponse& response) {
+void AddRow(const v1::ListWaitsRequest& /*request*/, const core::WaitRow& row,
+            v1::ListWaitsResponse& response) {
   v1::ListWaitsResponse::Wait& out = *response.add_waits();
   out.set_namespace_(row.name_space);
   out.set_resource(row.resource);
   out.set_name(ReadableLockName(row.resource));
-  WriteWaiter(row.waiter, *out.mutable_waiter());
-  for (const core::MetadataEntry& entry : row.metadata) {
-    if (const auto process = core::ProcessIn(entry)) {
-      WriteProcess(*process, *out.mutable_waiter()->mutable_process());
-    }
-  }
+  WriteWaiterWithProcess(row.waiter, row.metadata, *out.mutable_waiter());
   out.set_holder_owner(row.holder_owner);
   out.set_queue_length(row.queue_length);
 }
 
-void AddRow(const core::SessionRow& row, v1::ListSessionsResponse& response) {
+void AddRow(const v1::ListSessionsRequest& /*request*/, const core::SessionRow& row,
+            v1::ListSessionsResponse& response) {
   v1::ListSessionsResponse::Session& out = *response.add_sessions();
   out.set_namespace_(row.name_space);
   out.set_session_number(row.number);
@@ -92,12 +118,12 @@ Status WriteSearchPage(const Request& request, engine::Reply& reply, Response& r
     return error;
   }
   for (const Row& row : (*page)->rows) {
-    AddRow(row, response);
+    AddRow(request, row, response);
   }
   if ((*page)->next.has_value()) {
     ByteWriter bytes;
     ArchiveWriter archive(bytes);
-    archive(*(*page)->next);
+    ArchivePageToken(archive, *(*page)->next);
     response.set_next_page_token(absl::WebSafeBase64Escape(bytes.Take()));
   }
   return {};
@@ -170,10 +196,11 @@ constexpr auto kListLeaderChanges =
 constexpr auto kGetActivity =
     StatelessVerb<v1::GetActivityRequest, v1::GetActivityResponse>("GetActivity");
 
-void WriteCaller(const Surroundings& /*server*/, const Caller& caller, const Message& /*request*/,
+void WriteCaller(const Surroundings& server, const Caller& caller, const Message& /*request*/,
                  Message& response) {
   auto& out = dynamic_cast<v1::WhoAmIResponse&>(response);
   out.set_principal(caller.principal);
+  out.set_audit_log(server.has_audit_log);
   out.set_role(caller.role == Role::kAdmin  ? v1::WhoAmIResponse::ADMIN
                : caller.role == Role::kUser ? v1::WhoAmIResponse::USER
                                             : v1::WhoAmIResponse::READER);
@@ -206,7 +233,11 @@ void WriteActivity(const Surroundings& server, const Caller& caller, const Messa
                    Message& response) {
   constexpr int kThrottledShown = 20;
   auto& out = dynamic_cast<v1::GetActivityResponse&>(response);
-  WriteDuration(server.clock.Now() - server.runner.Stats().started_at, *out.mutable_uptime());
+  const engine::RunnerStats stats = server.runner.Stats();
+  WriteDuration(server.clock.Now() - stats.started_at, *out.mutable_uptime());
+  if (stats.member.has_value()) {
+    out.set_node(stats.member->name);
+  }
   const observe::TelemetryCounts counts = server.telemetry.Counts();
   const auto ended_by = [&](core::Cause cause) {
     return counts.leases_ended[static_cast<std::size_t>(cause)];

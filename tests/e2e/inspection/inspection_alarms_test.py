@@ -1,5 +1,7 @@
 """Tests the alarms of a node in the API, `status` and `doctor`, and that searches work while they are raised."""
 
+from unittest import mock
+
 from lib import harness
 from lib import inspection
 from lib.inspection import ORDERS, SESSIONS, WAITS, pick
@@ -45,6 +47,14 @@ class Alarms(inspection.TestCase):
         self.assertIn(etcd.clients[follower], node.server.run("doctor").out)
         etcd.start(follower)
         node.wait_no_alarms()
+
+    def test_advice_about_etcd_is_an_alarm_so_the_console_shows_it_too(self):
+        with mock.patch.object(harness, "ETCD_FOLDER", harness.etcd_folder("3.4")):
+            etcd = self.etcd()
+        node = inspection.Client(self, self.node("n0", etcd))
+        alarm = self.assert_alarm(node, "ETCD_ADVISORY", etcd.clients[0])
+        self.assertIn("known bugs", alarm["message"])
+        self.assertEqual(pick(node.cli("status")["node"]["etcd"], "advice"), [alarm["message"]])
 
     def test_searches_work_without_a_leader(self):
         etcd = self.etcd()

@@ -106,10 +106,10 @@ class Searches(Case):
 class Identity(Case):
     def test_whoami(self):
         self.assertEqual(self.root.get("/v1/whoami"),
-                         {"principal": "root", "role": "ADMIN", "namespaces": [], "allow": []})
+                         {"principal": "root", "role": "ADMIN", "namespaces": [], "allow": [], "audit_log": True})
         self.assertEqual(self.clients["narrow"].get("/v1/whoami"),
                          {"principal": "narrow", "role": "READER", "namespaces": ["ours"],
-                          "allow": [{"prefix": "app/", "may_lock": False}]})
+                          "allow": [{"prefix": "app/", "may_lock": False}], "audit_log": True})
         app = self.clients["app"].cli("whoami")
         self.assertEqual(pick([app], "principal", "role", "all_namespaces", "all_names"),
                          [("app", "user", True, False)])

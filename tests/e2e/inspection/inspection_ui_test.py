@@ -11,6 +11,7 @@ import signal
 import ssl
 import subprocess
 import types
+import urllib.parse
 
 from lib import harness
 from lib import inspection
@@ -39,9 +40,12 @@ class Files(inspection.TestCase):
                                  [("nosniff", "no-referrer", "no-cache", "Accept-Encoding", None)])
 
                 packed = browser.request("GET", path, headers={"Accept-Encoding": "br, gzip;q=0.5"})
+                compressed_bytes += len(packed.body)
+                if path == "/ui":  # The page is small, and depends on its path.
+                    self.assertEqual((packed.headers["Content-Encoding"], packed.body), (None, plain.body))
+                    continue
                 self.assertEqual((packed.headers["Content-Encoding"], gzip.decompress(packed.body)),
                                  ("gzip", plain.body))
-                compressed_bytes += len(packed.body)
                 self.assertEqual(browser.request("GET", path, headers={"Accept-Encoding": "gzip;q=0"}).body, plain.body)
 
                 for tag, expected in ((plain.headers["ETag"], (304, b"")), (packed.headers["ETag"], (200, plain.body))):
@@ -49,12 +53,14 @@ class Files(inspection.TestCase):
                     self.assertEqual((cached.status, cached.body), expected)
         self.assertLessEqual(compressed_bytes, 200_000)
 
-    def test_every_other_path_gets_the_page(self):
+    def test_every_other_path_gets_the_page_which_finds_its_files_below_any_prefix(self):
         browser = inspection.Client(self, self.server())
-        page = browser.request("GET", "/ui").body
-        self.assertLessEqual(set(re.findall(r'(?:src|href)="([^"]*)"', page.decode())), set(FILES))
-        for path in ("/ui/", "/ui/locks?prefix=a", "/ui/../metrics", "/ui/console.js.gz"):
-            self.assertEqual(browser.request("GET", path).body, page, path)
+        for path in ("/ui", "/ui/", "/ui/locks?prefix=a/b", "/ui/locks/", "/ui/console.js.gz"):
+            links = re.findall(r'(?:src|href)="([^"]*)"', browser.request("GET", path).body.decode())
+            for base in ("http://server", "https://proxy/tools/holdfast"):
+                self.assertEqual({urllib.parse.urljoin(base + path, link) for link in links},
+                                 {base + file for file in FILES if file != "/ui"}, path)
+        self.assertEqual(browser.request("GET", "/ui/../metrics").headers.get_content_type(), "text/html")
         self.assertEqual(browser.request("GET", "/uix").status, 404)
         self.assertEqual(browser.request("POST", "/ui", "{}", JSON).status, 405)
 

@@ -12,11 +12,11 @@ void Archive(A& a, Visibility& v) {
 }
 template <typename A>
 void Archive(A& a, Cursor& c) {
-  a(c.name_space, c.resource, c.position, c.slot, c.slot_token);
+  a(c.name_space, c.resource, c.position, c.slot, c.slot_token, c.waiter);
 }
 template <typename A>
 void ArchiveSearch(A& a, Search& q) {
-  a(q.visibility, q.only_namespace, q.page_size, q.from);
+  a(q.visibility, q.only_namespace, q.page_size, q.from, q.contains);
 }
 template <typename A>
 void Archive(A& a, SearchLocks& q) {
@@ -36,7 +36,7 @@ void Archive(A& a, ListSessions& q) {
 
 template <typename A>
 void Archive(A& a, LockRow& r) {
-  a(r.name_space, r.lock);
+  a(r.name_space, r.lock, r.matching_waiter, r.waiter_metadata);
 }
 template <typename S>
 void Show(S& s, const LockRow& r) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "service/core/inspection/search_scope.h"
+#include "service/core/inspection/text_filter.h"
 #include "service/core/limits.h"
 #include "service/core/locks/process.h"
 
@@ -71,6 +72,14 @@ std::uint64_t FirstPosition(const Search& search) {
   return search.from.has_value() ? search.from->position : 0;
 }
 
+// Returns the words that are neither in the lock's name nor in its holder.
+TextFilter::Missing SearchNameAndHolder(TextFilter& filter, const Resource& resource,
+                                        bool is_held) {
+  const TextFilter::Missing missing = filter.SearchName(filter.all_words(), resource.name);
+  return is_held ? filter.SearchClient(missing, resource.lease->owner, resource.lease->metadata)
+                 : missing;
+}
+
 }  // namespace
 
 // Collects one page of locks.
@@ -86,6 +95,7 @@ class Inspection::LockScan {
         from_(query.from.value_or(Cursor{})),
         needs_holder_(query.order == LockOrder::kAge || query.elections || !query.owner.empty() ||
                       !query.host.empty()),
+        filter_(query.contains),
         budget_(query) {}
 
   PageView<LockRow> Run() && {
@@ -99,6 +109,9 @@ class Inspection::LockScan {
       case LockOrder::kQueueLength:
         page_.next = ByQueueLength();
         break;
+    }
+    if (page_.next.has_value()) {
+      page_.next->waiter = next_waiter_;
     }
     return std::move(page_);
   }
@@ -118,6 +131,7 @@ class Inspection::LockScan {
 
   std::optional<Cursor> SortThoseInUse(const Cursor& from) {
     using Name = std::pair<std::string_view, std::string_view>;
+    budget_.LimitWork(kEntriesExaminedMax);
     std::vector<std::pair<Name, Slot>> rest;
     for (const Slot slot : locks_.indexes_.ListInUse()) {
       const Resource& resource = locks_.resources_[slot];
@@ -180,14 +194,7 @@ class Inspection::LockScan {
     if (of_session && session == kNoSlot) {
       return std::nullopt;
     }
-    Slot at = (of_session ? sessions_.At(session).holds : locks_.indexes_.by_age()).first;
-    if (locks_.resources_.IsValid(from_.slot)) {
-      const Resource& next = locks_.resources_[from_.slot];
-      if (next.held && next.lease->token == from_.slot_token &&
-          (!of_session || next.lease->session == session)) {
-        at = from_.slot;
-      }
-    }
+    Slot at = FindStartByAge(session);
     while (at != kNoSlot) {
       const Resource& resource = locks_.resources_[at];
       const Token token = resource.lease->token;
@@ -200,15 +207,46 @@ class Inspection::LockScan {
     return std::nullopt;
   }
 
+  // Returns a lock that is not behind the cursor, in the list of `session` or else in that of all.
+  Slot FindStartByAge(Slot session) const {
+    const auto token_at = [&](Slot slot) -> Token {
+      const Resource& resource = locks_.resources_[slot];
+      return resource.held && (session == kNoSlot || resource.lease->session == session)
+                 ? resource.lease->token
+                 : 0;
+    };
+    if (from_.slot_token != 0 && locks_.resources_.IsValid(from_.slot) &&
+        token_at(from_.slot) == from_.slot_token) {
+      return from_.slot;
+    }
+    // The cursor's slot is of no use. Starting again at the oldest lock would never get through a
+    // long list if a load balancer alternates between nodes, so a sample provides a closer start.
+    constexpr std::size_t kSamples = kEntriesExaminedMax / 4;
+    const SlotList& list =
+        session == kNoSlot ? locks_.indexes_.by_age() : sessions_.At(session).holds;
+    Slot start = list.first;
+    if (from_.position == 0 || list.size <= kSamples) {
+      return start;
+    }
+    const std::size_t step = locks_.resources_.slot_limit() / kSamples + 1;
+    for (std::size_t at = 1 + from_.slot % step; at < locks_.resources_.slot_limit(); at += step) {
+      const auto slot = static_cast<Slot>(at);
+      if (const Token token = token_at(slot); token <= from_.position && token > token_at(start)) {
+        start = slot;
+      }
+    }
+    return start;
+  }
+
   std::optional<Cursor> ByQueueLength() {
     const LockIndexes::Queues& queues = locks_.indexes_.queues();
-    const std::pair first(static_cast<std::uint32_t>(from_.position), from_.slot);
+    const QueueRank first{static_cast<std::uint32_t>(from_.position), from_.slot_token};
     for (auto at = query_.from.has_value() ? queues.lower_bound(first) : queues.begin();
          at != queues.end(); ++at) {
-      const auto& [length, slot] = *at;
+      const auto& [rank, slot] = *at;
       const Resource& resource = locks_.resources_[slot];
       if (!budget_.Examine() || (scope_.Covers(resource) && !Consider(resource))) {
-        return Cursor{.position = length, .slot = slot};
+        return Cursor{.position = rank.length, .slot = slot, .slot_token = rank.first_waiter};
       }
     }
     return std::nullopt;
@@ -224,11 +262,62 @@ class Inspection::LockScan {
            IsOnHost(resource.lease->metadata, query_.host);
   }
 
-  // Adds a covered resource to the page if it matches. Returns false if it does not fit.
+  // The result of looking for the words of `contains` in one lock.
+  struct TextMatch {
+    enum class Kind : std::uint8_t { kFound, kNotFound, kOutOfWork };
+    Kind kind = Kind::kFound;
+    // The waiter that has the last words, or the next one to examine. It may be null.
+    const Waiter* waiter = nullptr;
+  };
+
+  TextMatch FindWords(const Resource& resource) {
+    const TextFilter::Missing missing = SearchNameAndHolder(
+        filter_, resource, resource.held && !locks_.IsOver(look_.floors, resource, look_.as_of));
+    if (!budget_.Examine(filter_.TakeCost())) {
+      return {TextMatch::Kind::kOutOfWork};
+    }
+    if (missing.none()) {
+      return {TextMatch::Kind::kFound};
+    }
+    for (Slot at = FirstWaiterToSearch(resource); at != kNoSlot;) {
+      const Waiter& waiter = locks_.waiters_[at];
+      if (filter_.SearchClient(missing, waiter.owner, waiter.metadata).none()) {
+        return {TextMatch::Kind::kFound, &waiter};
+      }
+      if (!budget_.Examine(1 + filter_.TakeCost())) {
+        return {TextMatch::Kind::kOutOfWork, &waiter};
+      }
+      at = waiter.in_queue.next;
+    }
+    return {TextMatch::Kind::kNotFound};
+  }
+
+  // One queue may be too long for one page. If the cursor's waiter has left, its search restarts.
+  Slot FirstWaiterToSearch(const Resource& resource) const {
+    if (resource.queue == nullptr) {
+      return kNoSlot;
+    }
+    const auto resumed = locks_.waiter_by_id_.find(from_.waiter);
+    const bool is_resumed =
+        resumed != locks_.waiter_by_id_.end() &&
+        &locks_.resources_[locks_.waiters_[resumed->second].resource] == &resource;
+    return is_resumed ? resumed->second : resource.queue->all.first;
+  }
+
+  // Adds a covered resource to the page if it matches. Returns false if the page ends before it.
   bool Consider(const Resource& resource) {
     if (!PassesFilters(resource)) {
       return true;
     }
+    const TextMatch match = filter_.empty() ? TextMatch{} : FindWords(resource);
+    const bool continues = match.kind == TextMatch::Kind::kNotFound ||
+                           (match.kind == TextMatch::Kind::kFound && Add(resource, match.waiter));
+    next_waiter_ = !continues && match.waiter != nullptr ? match.waiter->id : 0;
+    return continues;
+  }
+
+  // Returns false if the resource does not fit.
+  bool Add(const Resource& resource, const Waiter* matching_waiter) {
     ResourceView lock = locks_.ViewShort(look_.floors, resource, look_.as_of);
     // The lease or delay may have run out since the last batch.
     if (needs_holder_ ? lock.holder == nullptr
@@ -242,7 +331,13 @@ class Inspection::LockScan {
     if (!fits) {
       return false;
     }
-    page_.rows.push_back({std::string(scope_.NameOf(resource.name_space)), std::move(lock)});
+    LockRow& row = page_.rows.emplace_back();
+    row.name_space = scope_.NameOf(resource.name_space);
+    row.lock = std::move(lock);
+    if (matching_waiter != nullptr) {
+      row.matching_waiter = locks_.ViewWaiter(*matching_waiter, look_.as_of);
+      row.waiter_metadata = matching_waiter->metadata;
+    }
     return true;
   }
 
@@ -253,7 +348,9 @@ class Inspection::LockScan {
   const SearchScope& scope_;
   const Cursor from_;
   const bool needs_holder_;
+  TextFilter filter_;
   PageBudget budget_;
+  WaiterId next_waiter_ = 0;  // For the cursor, if the page ends within a queue.
   PageView<LockRow> page_;
 };
 
@@ -272,6 +369,7 @@ View Inspection::Answer(const Look& look, const ListWaits& query) const {
     return NoSuchNamespace{};
   }
   PageView<WaitRow> page;
+  TextFilter filter(query.contains);
   PageBudget budget(query);
   for (auto at = locks_.waiter_by_id_.lower_bound(FirstPosition(query));
        at != locks_.waiter_by_id_.end(); ++at) {
@@ -280,9 +378,14 @@ View Inspection::Answer(const Look& look, const ListWaits& query) const {
     const bool is_of_session =
         query.session_number == 0 ||
         (waiter.session != kNoSlot && sessions_.At(waiter.session).number == query.session_number);
-    const bool matches =
-        is_of_session && scope.Covers(resource) && IsOnHost(waiter.metadata, query.host);
-    if (!budget.Examine() || (matches && !budget.AddRow(resource.name.size(), waiter.metadata))) {
+    const bool matches = is_of_session && scope.Covers(resource) &&
+                         IsOnHost(waiter.metadata, query.host) &&
+                         filter
+                             .SearchClient(SearchNameAndHolder(filter, resource, resource.held),
+                                           waiter.owner, waiter.metadata)
+                             .none();
+    if (!budget.Examine(1 + filter.TakeCost()) ||
+        (matches && !budget.AddRow(resource.name.size(), waiter.metadata))) {
       page.next = Cursor{.position = at->first};
       break;
     }
@@ -309,6 +412,7 @@ View Inspection::Answer(const Look& look, const ListSessions& query) const {
           ? &query.visibility->principal
           : nullptr;
   PageView<SessionRow> page;
+  TextFilter filter(query.contains);
   PageBudget budget(query);
   const auto& sessions = sessions_.by_number();
   for (auto at = sessions.lower_bound(std::max(FirstPosition(query), query.session_number));
@@ -319,8 +423,9 @@ View Inspection::Answer(const Look& look, const ListSessions& query) const {
     const bool matches = !Sessions::IsOver(look.floors, session, look.as_of) &&
                          scope.Covers(tenant.name_space) &&
                          (only_principal == nullptr || tenant.principal == *only_principal) &&
-                         PassesSessionFilters(session, query);
-    if (!budget.Examine(cost) || (matches && !budget.AddRow(0, {}))) {
+                         PassesSessionFilters(session, query) &&
+                         filter.SearchClient(filter.all_words(), session.owner, {}).none();
+    if (!budget.Examine(cost + filter.TakeCost()) || (matches && !budget.AddRow(0, {}))) {
       page.next = Cursor{.position = at->first};
       break;
     }

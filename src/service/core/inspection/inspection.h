@@ -4,7 +4,8 @@
 // A search runs between two batches, so its work is bounded: it walks an index that is already in
 // the requested order, and returns a cursor when the page is full or it has examined
 // kEntriesExaminedMax entries. An entry that exists and keeps its place from the first page to the
-// last is listed exactly once. Others may be missed or repeated.
+// last is listed exactly once, even if each page comes from another node. Others may be missed or
+// repeated.
 #pragma once
 
 #include "service/core/context.h"

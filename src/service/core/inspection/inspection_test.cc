@@ -10,6 +10,7 @@
 #include <gtest/gtest.h>
 
 #include "common/base/planted.h"
+#include "common/base/text.h"
 #include "service/core/limits.h"
 #include "service/core/locks/process.h"
 #include "service/core/machine.h"
@@ -22,6 +23,8 @@ class InspectionTest : public testing::Test {
   InspectionTest() {
     PolicyPatch patch;
     patch.holds_per_tenant = 100'000;
+    patch.waiters_per_resource = 10'000;
+    patch.waiters_per_tenant = 100'000;
     Apply(ChangeNamespace{NamespaceVerb::kSet, "default", patch});
     Apply(ChangeNamespace{NamespaceVerb::kCreate, "shop", patch});
   }
@@ -74,6 +77,30 @@ class InspectionTest : public testing::Test {
     ADD_FAILURE() << "the search does not end";
     return rows;
   }
+  // Fetches the pages from this state and from a copy in turn, as a load balancer would.
+  std::vector<std::string> NamesFromTwoNodes(SearchLocks search) {
+    std::string bytes;
+    machine_->Save([&](std::string_view piece) { bytes.append(piece); });
+    std::unique_ptr<Machine> other = std::move(Machine::Load(bytes).value());
+    std::vector<std::string> names;
+    for (int pages = 0; pages < 100; ++pages) {
+      const PageView<LockRow> page = Page<LockRow>(search);
+      for (const LockRow& row : page.rows) {
+        names.push_back(row.lock.resource);
+      }
+      if (search.from = page.next; !search.from.has_value()) {
+        return names;
+      }
+      std::swap(machine_, other);
+    }
+    ADD_FAILURE() << "the search does not end";
+    return names;
+  }
+  void Enqueue(const std::string& resource, const std::string& owner, Duration wait = Seconds(60)) {
+    Acquire acquire = AcquireOf(resource, owner);
+    acquire.wait = wait;
+    ASSERT_TRUE(std::holds_alternative<Queued>(Apply(acquire)));
+  }
   std::vector<std::string> Names(const SearchLocks& search) {
     std::vector<std::string> names;
     for (const LockRow& row : AllPages<LockRow>(search)) {
@@ -123,7 +150,24 @@ class RandomInspectionTest : public InspectionTest, public testing::WithParamInt
     search.owner = Pick<std::string>({"", "", "web", "-2"});
     search.order = Pick<LockOrder>({LockOrder::kName, LockOrder::kAge, LockOrder::kQueueLength});
     search.elections = random_() % 4 == 0;
+    search.contains = Pick<std::string>({"", "", "", "WEB-2", "/1", " Batch  web ", "b/ web-1"});
     return search;
+  }
+
+  // The names and owners of this test are in lower case.
+  static bool HasWords(const std::string& words, const ResourceView& lock) {
+    const auto has_all = [&](const std::string& waiter) {
+      const std::string text =
+          lock.resource + " " + (lock.holder != nullptr ? lock.holder->owner : "") + " " + waiter;
+      for (std::string_view rest = words; !rest.empty();) {
+        if (text.find(Lower(CutAt(rest, ' '))) == std::string::npos) {
+          return false;
+        }
+      }
+      return true;
+    };
+    return has_all("") || std::any_of(lock.queue.begin(), lock.queue.end(),
+                                      [&](const WaiterView& one) { return has_all(one.owner); });
   }
 
   static bool Matches(const SearchLocks& search, const std::string& name_space,
@@ -140,7 +184,7 @@ class RandomInspectionTest : public InspectionTest, public testing::WithParamInt
            begins_with(search.prefix) && (!search.elections || !lock.value.empty()) &&
            (search.owner.empty() ||
             (is_held && lock.holder->owner.find(search.owner) != std::string::npos)) &&
-           (search.order != LockOrder::kAge || is_held) &&
+           HasWords(search.contains, lock) && (search.order != LockOrder::kAge || is_held) &&
            (search.order != LockOrder::kQueueLength || lock.queue_length > 0) &&
            (lock.state != ResourceState::kFree || lock.queue_length > 0);
   }
@@ -196,7 +240,7 @@ TEST_P(RandomInspectionTest, ThePagesOfASearchHaveExactlyTheMatchingLocksInOrder
     ASSERT_EQ(machine_->FindInconsistency(), "");
     ExpectSameAsDescribe(RandomSearch());
   }
-  EXPECT_GT(rows_compared_, 500U);
+  EXPECT_GT(rows_compared_, 400U);
 }
 
 TEST_F(InspectionTest, ALongScanIsSplitAndItsCursorsNameNothingThatTheCallerMayNotRead) {
@@ -246,6 +290,66 @@ TEST_F(InspectionTest, APageByAgeContinuesAfterItsNextLockHasGoneAndOnAnotherNod
   EXPECT_EQ(Names(search), rest);
   search.from->slot = 1U << 30U;
   EXPECT_EQ(Names(search), rest);
+}
+
+TEST_F(InspectionTest, ALongSearchByAgeEndsAlthoughEachPageComesFromAnotherNode) {
+  // The copy numbers its slots in another order than that of the grants.
+  for (std::size_t left = 2 * kEntriesExaminedMax + 5; left > 0; --left) {
+    Apply(AcquireOf("job/" + std::to_string(left), left % 10'000 == 1 ? "needle" : "web-1"));
+  }
+  SearchLocks search;
+  search.order = LockOrder::kAge;
+  search.owner = "needle";
+  EXPECT_EQ(NamesFromTwoNodes(search),
+            (std::vector<std::string>{"job/20001", "job/10001", "job/1"}));
+}
+
+TEST_F(InspectionTest, QueuesOfEqualLengthHaveTheSameOrderOnEveryNode) {
+  const std::vector<std::string> names{"c", "e", "a", "d", "b"};
+  for (const std::string& name : names) {
+    Apply(AcquireOf(name));
+    Enqueue(name, "waiter");
+  }
+  SearchLocks search;
+  search.order = LockOrder::kQueueLength;
+  search.page_size = 1;
+  EXPECT_EQ(NamesFromTwoNodes(search), names);
+}
+
+TEST_F(InspectionTest, ASearchForWordsSplitsALongQueueAndNamesTheWaiter) {
+  Apply(AcquireOf("busy"));
+  for (int i = 0; i < 8000; ++i) {
+    Enqueue("busy", std::string(kOwnerBytesMax, 'x'));
+  }
+  Enqueue("busy", "Needle");
+  Apply(AcquireOf("needle"));
+  SearchLocks search;
+  search.contains = "neeDLE";
+  for (const LockOrder order : {LockOrder::kName, LockOrder::kAge, LockOrder::kQueueLength}) {
+    search.order = order;
+    const std::vector<LockRow> rows = AllPages<LockRow>(search);
+    ASSERT_EQ(rows.size(), order == LockOrder::kQueueLength ? 1U : 2U);
+    EXPECT_EQ(rows[0].matching_waiter.value_or(WaiterView{}).owner, "Needle");
+    EXPECT_EQ(cursors_.size(), 2U) << "each long owner counts as three entries";
+  }
+}
+
+TEST_F(InspectionTest, ABreakPromisesTheLockOnlyToAWaiterThatStaysLongEnough) {
+  PolicyPatch patch;
+  patch.lock_delay = Seconds(5);
+  Apply(ChangeNamespace{NamespaceVerb::kSet, "default", patch});
+  Acquire holder = AcquireOf("a");
+  holder.ttl = Seconds(10);
+  Apply(holder);
+  const auto next_owner = [&](bool now) {
+    return std::get<Broken>(Apply(Break{"a", "stuck", true, now, now})).next_owner;
+  };
+  Enqueue("a", "leaves-during-the-lease", Seconds(9));
+  Enqueue("a", "leaves-during-the-delay", Seconds(14));
+  EXPECT_EQ(next_owner(false), "");
+  Enqueue("a", "stays", Seconds(16));
+  EXPECT_EQ(next_owner(false), "stays");
+  EXPECT_EQ(next_owner(true), "leaves-during-the-lease");
 }
 
 TEST_F(InspectionTest, TheLastReadableRowEndsTheListWhateverFollowsIt) {

@@ -2,6 +2,7 @@
 
 #include "common/base/lock_name.h"
 #include "service/core/checks.h"
+#include "service/core/inspection/text_filter.h"
 #include "service/core/limits.h"
 
 namespace holdfast::core {
@@ -9,7 +10,8 @@ namespace {
 
 Status CheckSearch(const Search& search) {
   return First({search.only_namespace.empty() ? Status() : ValidateNamespace(search.only_namespace),
-                CheckRange(search.page_size, 0, kListPageMax, "page_size")});
+                CheckRange(search.page_size, 0, kListPageMax, "page_size"),
+                TextFilter::Check(search.contains)});
 }
 
 Status CheckHost(const std::string& host) {

@@ -32,10 +32,13 @@ struct Cursor {
   std::string resource = {};
   // The first token, waiter id or session number to list, or the length of the next queue.
   std::uint64_t position = 0;
-  // The next resource, and the token that it had. In the order of age this is only a shortcut,
+  // In the order of age: the next resource, and the token that it had. This is only a shortcut,
   // which is ignored if that lease has ended or the next page comes from another node.
   std::uint32_t slot = 0;
+  // In the order of queue length, this is the id of the next queue's first waiter instead.
   Token slot_token = 0;
+  // If a search for words has ended within the next lock's queue, it continues at this waiter.
+  WaiterId waiter = 0;
 };
 
 // What all searches have in common.
@@ -45,6 +48,7 @@ struct Search {
   std::string only_namespace = {};  // Empty means all that are visible.
   std::uint32_t page_size = 0;      // 0 means 100.
   std::optional<Cursor> from = {};  // Not set for the first page.
+  std::string contains = {};        // The words of a TextFilter.
 
   static const std::string* Subject() { return nullptr; }
   // This is null even for one namespace, because a search never goes to another region.
@@ -83,6 +87,9 @@ struct ListSessions : Search {
 struct LockRow {
   std::string name_space;
   ResourceView lock;
+  // The waiter in which `contains` has found the words that the name and the holder lack.
+  std::optional<WaiterView> matching_waiter;
+  std::vector<MetadataEntry> waiter_metadata;
 };
 
 struct WaitRow {
