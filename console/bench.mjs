@@ -79,7 +79,8 @@ async function time(label, prepare, act) {
 
 async function measureLatencies(page) {
   const openList = async () => {
-    await page.goto("/ui/locks", { waitUntil: "commit" });
+    // The filter by owner appears only if the address names it.
+    await page.goto("/ui/locks?owner=", { waitUntil: "commit" });
     await appears(page, "orders/0");
   };
   const search = (label, text, result) => async () => {
@@ -90,6 +91,11 @@ async function measureLatencies(page) {
   await time("First page", () => page.goto("about:blank"), openList);
   await time("Search by prefix", openList, search("Name begins with", name, name));
   await time("Search by owner", openList, search("Owner contains", "needle", "zz/needle"));
+  await time(
+    "Search for a word",
+    openList,
+    search("Name, holder or waiter", "NEEDLE", "zz/needle"),
+  );
   // Each change comes right after a refresh has shown the one before, which is the worst moment.
   await openList();
   await time(

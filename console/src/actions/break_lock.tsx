@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import type { BreakResult, LockDescription } from "../api/locks";
+import type { BreakResult, LockDescription, Waiter } from "../api/locks";
 import { ProcessName } from "../components/lock_tables";
 import { Owner, Text } from "../components/text";
 import { formatDuration } from "../logic/format";
@@ -9,8 +9,44 @@ import { usePreview } from "./preview";
 // A dry run is audited and needs a reason, but it comes before the user has given one.
 const PREVIEW_REASON = "preview in the web console";
 
-function Effects({ result, now, fenced }: { result: BreakResult; now: boolean; fenced: boolean }) {
-  const { holder, next_owner } = result;
+interface BreakPreview extends BreakResult {
+  /** The waiter that gets the lock if the holder releases it now. */
+  first?: Waiter;
+}
+
+/** The server's `next_owner` is the first waiter that stays until the lock is certainly free. */
+function Successor({ result, now }: { result: BreakPreview; now: boolean }) {
+  const { first, next_owner } = result;
+  if (first === undefined) {
+    return null;
+  }
+  const leavesEarly = !now && first.owner !== next_owner;
+  return (
+    <li>
+      {leavesEarly && next_owner === "" ? (
+        "May leave the lock free."
+      ) : (
+        <>
+          Hands the lock over to{" "}
+          <strong>
+            <Owner name={next_owner} />
+          </strong>
+          .
+        </>
+      )}
+      {leavesEarly && (
+        <>
+          {" The first waiter, "}
+          <Owner name={first.owner} />, gives up in {formatDuration(first.wait_left)}, so it gets
+          the lock only if the holder releases it before then.
+        </>
+      )}
+    </li>
+  );
+}
+
+function Effects({ result, now, fenced }: { result: BreakPreview; now: boolean; fenced: boolean }) {
+  const { holder } = result;
   if (holder === undefined || result.outcome !== "WOULD_BREAK") {
     return <p>Nothing, because nobody holds this lock any more.</p>;
   }
@@ -41,15 +77,12 @@ function Effects({ result, now, fenced }: { result: BreakResult; now: boolean; f
           of its lease ({formatDuration(holder.lease_left)}) and the lock-delay.
         </li>
       )}
-      {next_owner !== "" && (
+      {holder.break_reason && (
         <li>
-          Hands the lock over to{" "}
-          <strong>
-            <Text value={next_owner} />
-          </strong>
-          .
+          Replaces the reason of the pending break: <Text value={holder.break_reason} />
         </li>
       )}
+      <Successor result={result} now={now} />
     </ul>
   );
 }
@@ -58,18 +91,22 @@ export function BreakDialog({ lock }: { lock: LockDescription }) {
   const [now, setNow] = useState(false);
   const target = { namespace: lock.namespace, resource: lock.resource };
   const fenced = lock.guarantee === "FENCED";
-  const preview = usePreview("", (api) =>
-    api.post("/v1/locks/break", { ...target, reason: PREVIEW_REASON, dry_run: true }),
-  );
-  const run = async ({ api, previewed, reason }: Attempt<BreakResult>) => {
+  const request = { ...target, now, unsafe: now && !fenced };
+  const preview = usePreview(String(now), async (api): Promise<BreakPreview> => {
+    const [result, { queue }] = await Promise.all([
+      api.post("/v1/locks/break", { ...request, reason: PREVIEW_REASON, dry_run: true }),
+      api.get("/v1/locks/describe", target),
+    ]);
+    return { ...result, first: queue.find((waiter) => !waiter.detached) };
+  });
+  const run = async ({ api, previewed, reason }: Attempt<BreakPreview>) => {
     // A break names no token, so it would also hit a holder that the user has never seen.
     const { holder } = await api.get("/v1/locks/describe", target);
     if (holder?.fencing_token !== previewed.holder?.fencing_token) {
       preview.reload();
       throw refusal("The holder has changed, so nothing was broken. Check the new preview.");
     }
-    const request = { ...target, reason, now, unsafe: now && !fenced };
-    const { outcome, holder: broken } = await api.post("/v1/locks/break", request);
+    const { outcome, holder: broken } = await api.post("/v1/locks/break", { ...request, reason });
     if (outcome !== "ENDED_NOW" && outcome !== "REVOKING_STARTED") {
       preview.reload();
       throw refusal("The lock has changed, so nothing was broken. Check the new preview.");

@@ -7,6 +7,7 @@ import { Note } from "../components/layout";
 import { Text } from "../components/text";
 import { toSentence } from "../logic/format";
 import { utf8Length } from "../logic/text";
+import { useService } from "../state/service";
 import { dismissDialog } from "./host";
 import type { Preview } from "./preview";
 
@@ -105,6 +106,7 @@ export function ActionDialog<Data>(props: DialogProps<Data>) {
   const { element, close } = useModal();
   const { progress, problem, submit } = useSubmission(props, close);
   const [reason, setReason] = useState("");
+  const audited = useService().identity.audit_log;
   const previewed = props.preview.data;
   const ready = previewed !== undefined && props.possible(previewed) && progress === undefined;
   const confirm = (event: Event) => {
@@ -125,7 +127,7 @@ export function ActionDialog<Data>(props: DialogProps<Data>) {
             required
             autofocus
             autocomplete="off"
-            placeholder="It is written to the audit log"
+            placeholder={audited ? "It is written to the audit log" : "Why this is necessary"}
             value={reason}
             onInput={(event) => setReason(event.currentTarget.value)}
           />

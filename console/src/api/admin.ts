@@ -7,6 +7,7 @@ export interface Identity {
   role: "READER" | "USER" | "ADMIN";
   namespaces: string[];
   allow: { prefix: string; may_lock: boolean }[];
+  audit_log?: boolean;
 }
 
 export interface Alarm {
@@ -32,6 +33,9 @@ export interface EtcdMember {
   leads: boolean;
   version: string;
   problem: string;
+  /** The global tier's voters lack the remaining fields. */
+  reports?: string[];
+  db_bytes?: Int64;
 }
 
 export interface NodeStatus {
@@ -54,6 +58,7 @@ export interface Status {
   waiters: Int64;
   sessions: Int64;
   uptime: Duration;
+  recommended_ttl_min?: Duration;
   node?: NodeStatus;
   alarms: Alarm[];
 }
@@ -76,6 +81,8 @@ export interface Throttled {
 }
 
 export interface Activity {
+  /** The node that has responded. It is empty for a single server. */
+  node?: string;
   uptime: Duration;
   commands: Int64;
   grants: Int64;

@@ -1,9 +1,13 @@
+import { BASE, urlOf } from "./base";
 import { ApiError, UNREACHABLE } from "./error";
 import { encodeQuery, type Query } from "./query";
 import type { GetRoutes, PostRoutes } from "./routes";
 
-/** The entry of local storage with the key that decrypts the login cookie. */
-export const KEY_ENTRY = "holdfast.console-key";
+/**
+ * The entry of local storage with the key that decrypts the login cookie. Consoles below different
+ * paths of one proxy share that storage, so each has its own entry.
+ */
+export const KEY_ENTRY = `holdfast.console-key${BASE.pathname.slice(0, -1)}`;
 
 const READ_TIMEOUT_MS = 5_000;
 // A change may have to wait for a failover, or for the global tier.
@@ -39,6 +43,7 @@ export class Api {
   private async send<Body>(target: string, request: RequestInit, timeoutMs: number): Promise<Body> {
     this.requests += 1;
     const headers = new Headers(request.headers);
+    headers.set("Holdfast-Console-Base", BASE.origin + BASE.pathname);
     const key = localStorage.getItem(KEY_ENTRY);
     if (key !== null) {
       headers.set("Holdfast-Console-Key", key);
@@ -63,7 +68,7 @@ export class Api {
     try {
       this.signal.throwIfAborted();
       const signal = controller.signal;
-      const response = await fetch(target, { ...request, signal, cache: "no-store" });
+      const response = await fetch(urlOf(target), { ...request, signal, cache: "no-store" });
       return { status: response.status, body: (await response.json()) as unknown };
     } catch {
       // A body that is not JSON comes from a proxy that cannot reach the server either.

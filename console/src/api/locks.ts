@@ -22,6 +22,7 @@ export interface Holder {
   since?: Timestamp;
   provisional: boolean;
   revoking: boolean;
+  break_reason?: string;
   on_session_fp: string;
   metadata: Record<string, string>;
   process?: Process;
@@ -57,6 +58,8 @@ export interface Lock extends LockName {
   holder?: Holder;
   queue_length: number;
   value: string;
+  /** A search for words names the waiter in which it has found them. */
+  match?: { waiter?: Waiter };
 }
 
 export interface LockDescription extends Lock {

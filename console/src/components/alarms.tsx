@@ -1,5 +1,5 @@
-import type { Alarm } from "../api/admin";
 import { toSentence } from "../logic/format";
+import type { ReportedAlarm } from "../logic/health";
 import { Note } from "./layout";
 import { Text } from "./text";
 import { Time } from "./time";
@@ -17,14 +17,14 @@ function Advice({ text }: { text: string }) {
   );
 }
 
-export function Alarms({ alarms }: { alarms: Alarm[] }) {
+export function Alarms({ alarms }: { alarms: ReportedAlarm[] }) {
   if (alarms.length === 0) {
     return null;
   }
   return (
     <ul class="alarms" aria-label="Alarms">
-      {alarms.map((alarm) => (
-        <li key={`${alarm.code} ${alarm.subject}`}>
+      {alarms.map((alarm, position) => (
+        <li key={position}>
           <Note tone="danger">
             <p class="alarm-title">
               <strong>
@@ -38,6 +38,7 @@ export function Alarms({ alarms }: { alarms: Alarm[] }) {
                     <Time value={alarm.since} />
                   </>
                 )}
+                {alarm.reporters && <Text value={` at ${alarm.reporters.join(", ")}`} />}
               </span>
             </p>
             {alarm.next_step && (

@@ -1,5 +1,5 @@
 import type { EtcdMember } from "../api/admin";
-import { NONE } from "../logic/format";
+import { formatBytes, NONE } from "../logic/format";
 import { Badge, Detail, Empty } from "./layout";
 import { type Column, Table } from "./table";
 import { Text } from "./text";
@@ -8,7 +8,7 @@ function MemberState({ member }: { member: EtcdMember }) {
   if (!member.answers) {
     return <Badge tone="danger">Unreachable</Badge>;
   }
-  if (member.problem) {
+  if (member.problem || member.reports?.length) {
     return <Badge tone="warning">Unhealthy</Badge>;
   }
   return member.leads ? <Badge tone="good">Leader</Badge> : <Badge tone="neutral">Follower</Badge>;
@@ -20,18 +20,25 @@ const columns: Column<EtcdMember>[] = [
     cell: (member) => (
       <>
         <Text mono value={member.endpoint} />
-        <Detail>
-          <Text value={member.problem} />
-        </Detail>
+        {[member.problem, ...(member.reports ?? [])].map((text) => (
+          <Detail>
+            <Text value={text} />
+          </Detail>
+        ))}
       </>
     ),
   },
   { title: "State", width: 8, cell: (member) => <MemberState member={member} /> },
   {
     title: "Version",
-    width: 6,
+    width: 7,
     numeric: true,
-    cell: (member) => <Text value={member.version} fallback={NONE} />,
+    cell: (member) => (
+      <>
+        <Text value={member.version} fallback={NONE} />
+        <Detail>{Number(member.db_bytes) > 0 && formatBytes(Number(member.db_bytes))}</Detail>
+      </>
+    ),
   },
 ];
 

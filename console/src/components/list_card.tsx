@@ -31,9 +31,11 @@ export function ListCard<Row>(props: {
 }
 
 export function NoMatch({ noun }: { noun: string }) {
+  const { view, params } = useRoute();
   return (
     <Empty icon="search" title={`No ${noun} matches`}>
-      Upper and lower case matter. <Link href={hrefOf(useRoute().view)}>Clear the filters</Link>
+      {params.prefix && "Upper and lower case matter at the beginning of a name. "}
+      <Link href={hrefOf(view)}>Clear the filters</Link>
     </Empty>
   );
 }

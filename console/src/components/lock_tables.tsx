@@ -51,6 +51,20 @@ export function ClientCell({ client }: { client: Holder | Waiter }) {
   );
 }
 
+/** Says why a search has found a lock whose name and holder do not match. */
+function MatchingWaiter({ waiter }: { waiter: Waiter }) {
+  return (
+    <Detail>
+      <Badge tone="warning">Waiting</Badge> <Owner name={waiter.owner} />
+      {waiter.process && (
+        <>
+          , <ProcessName process={waiter.process} />
+        </>
+      )}
+    </Detail>
+  );
+}
+
 export function StateBadge({ lock }: { lock: Lock }) {
   if (lock.holder === undefined) {
     const delayed = lock.state === "IN_DELAY";
@@ -87,8 +101,12 @@ export const lockColumns = {
   name: { title: "Lock", cell: (lock) => <LockCell lock={lock} /> },
   holder: {
     title: "Holder",
-    cell: (lock) =>
-      lock.holder ? <ClientCell client={lock.holder} /> : <StateBadge lock={lock} />,
+    cell: (lock) => (
+      <>
+        {lock.holder ? <ClientCell client={lock.holder} /> : <StateBadge lock={lock} />}
+        {lock.match?.waiter && <MatchingWaiter waiter={lock.match.waiter} />}
+      </>
+    ),
   },
   age: {
     title: "Held for",

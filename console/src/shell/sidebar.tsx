@@ -1,3 +1,4 @@
+import { urlOf } from "../api/base";
 import { Icon } from "../components/icon";
 import { Link } from "../components/link";
 import { Text } from "../components/text";
@@ -12,15 +13,17 @@ const ROLES = { ADMIN: "Administrator", USER: "User", READER: "Reader" };
 export function Brand() {
   return (
     <span class="brand">
-      <img src="/ui/icon.svg" alt="" width={24} height={24} />
+      <img src={urlOf("/ui/icon.svg")} alt="" width={24} height={24} />
       Holdfast
     </span>
   );
 }
 
 export function Sidebar({ section }: { section: string }) {
-  const { identity, alarms, status, regions } = useService();
-  const place = [regions.data?.region, status.data?.node?.name].filter(Boolean).join(" / ");
+  const { identity, alarms, status, regions, balanced } = useService();
+  const place = [regions.data?.region, !balanced && status.data?.node?.name]
+    .filter(Boolean)
+    .join(" / ");
   return (
     <header class="sidebar">
       <div class="sidebar-top">

@@ -1,4 +1,5 @@
 // The URL holds the view, its filters and the selected object, so every page can be shared.
+import { BASE } from "../api/base";
 import { encodeQuery, type Query } from "../api/query";
 import { Store, useStore } from "./store";
 
@@ -8,9 +9,11 @@ export interface Route {
   params: Partial<Record<string, string>>;
 }
 
+const HOME = `${BASE.pathname}ui`;
+
 function readRoute(): Route {
   return {
-    view: location.pathname.replace(/^\/ui\/?|\/$/g, ""),
+    view: location.pathname.slice(HOME.length).replace(/^\/|\/$/g, ""),
     params: Object.fromEntries(new URLSearchParams(location.search)),
   };
 }
@@ -23,7 +26,7 @@ export function useRoute(): Route {
 }
 
 export function hrefOf(view: string, query: Query = {}): string {
-  return `/ui${view === "" ? "" : "/"}${view}${encodeQuery(query)}`;
+  return `${HOME}${view === "" ? "" : "/"}${view}${encodeQuery(query)}`;
 }
 
 /** Returns the address of the present view with other filters, at its first page. */

@@ -1,25 +1,27 @@
 // What all views share: the identity, the status, the regions and the history of the rates.
 import { type ComponentChildren, createContext } from "preact";
-import { useContext, useEffect, useRef, useState } from "preact/hooks";
-import type { Activity, Alarm, Identity, Status } from "../api/admin";
+import { useContext, useEffect, useMemo, useRef, useState } from "preact/hooks";
+import type { Activity, Identity, Status } from "../api/admin";
 import { alarmsOf, type Regions } from "../api/regions";
-import { toSeconds } from "../logic/format";
+import { mergeAlarms, type ReportedAlarm } from "../logic/health";
 import { appendSample, type Sample } from "../logic/history";
+import { RecentByNode } from "../logic/nodes";
 import { FAST_MS, SLOW_MS } from "../logic/poller";
-import { type Rates, ratesBetween } from "../logic/rates";
+import { RateMeter, type Rates } from "../logic/rates";
 import { type Polled, usePoll } from "./polling";
 import { useRoute } from "./router";
-
-// Rates over a shorter time jump too much to be read.
-const RATE_WINDOW_SECONDS = 3;
 
 export interface Service {
   identity: Identity;
   status: Polled<Status>;
+  /** The latest status of each node that has responded lately. */
+  statuses: Status[];
+  /** Whether several nodes respond at this address. */
+  balanced: boolean;
   regions: Polled<Regions>;
   activity: Polled<Activity>;
   rates: Sample<Rates>[];
-  alarms: Alarm[];
+  alarms: ReportedAlarm[];
 }
 
 const ServiceContext = createContext<Service | null>(null);
@@ -50,17 +52,16 @@ export function useHistory<Source, Value>(
 }
 
 function useRates(activity: Activity | undefined): Sample<Rates>[] {
-  const recent = useRef<Activity[]>([]);
-  return useHistory(activity, (reading) => {
-    const ageOf = (old: Activity) => toSeconds(reading.uptime) - toSeconds(old.uptime);
-    const previous = recent.current.at(-1);
-    const window = recent.current.filter(
-      (old) => ageOf(old) > 0 && ageOf(old) <= RATE_WINDOW_SECONDS,
-    );
-    recent.current = [...window, reading];
-    const base = window[0] ?? previous;
-    return base === undefined ? null : ratesBetween(base, reading);
-  });
+  const [meter] = useState(() => new RateMeter());
+  return useHistory(activity, (reading) => meter.record(reading, performance.now()));
+}
+
+function useStatusByNode({ data, at }: Polled<Status>): Status[] {
+  const [recent] = useState(() => new RecentByNode<Status>());
+  return useMemo(
+    () => (data ? recent.update(data.node?.name ?? "", data, at) : []),
+    [recent, data, at],
+  );
 }
 
 export function ServiceProvider(props: { identity: Identity; children: ComponentChildren }) {
@@ -76,7 +77,18 @@ export function ServiceProvider(props: { identity: Identity; children: Component
     fastIn("", "regions"),
   );
   const rates = useRates(activity.data);
-  const alarms = [...(status.data?.alarms ?? []), ...(regions.data ? alarmsOf(regions.data) : [])];
-  const service = { identity: props.identity, status, regions, activity, rates, alarms };
+  const statuses = useStatusByNode(status);
+  const balanced = statuses.length > 1;
+  const alarms = [...mergeAlarms(statuses), ...(regions.data ? alarmsOf(regions.data) : [])];
+  const service = {
+    identity: props.identity,
+    status,
+    statuses,
+    balanced,
+    regions,
+    activity,
+    rates,
+    alarms,
+  };
   return <ServiceContext.Provider value={service}>{props.children}</ServiceContext.Provider>;
 }

@@ -83,7 +83,7 @@ function GossipMembers() {
 
 export function Agents() {
   const { namespace, owner } = useRoute().params;
-  const sessions = useList(lists.sessions, { namespace, owner, agents: true });
+  const sessions = useList(lists.sessions, { namespace, contains: owner, agents: true });
   const empty =
     namespace || owner ? (
       <NoMatch noun="agent" />

@@ -9,7 +9,7 @@ import { type Column, Table } from "../components/table";
 import { Text } from "../components/text";
 import { Age, Time } from "../components/time";
 import { FromTo, Timeline, type TimelineEvent } from "../components/timeline";
-import { formatCount, NONE } from "../logic/format";
+import { formatCount, formatDuration, NONE } from "../logic/format";
 import { SLOW_MS } from "../logic/poller";
 import { mayAdministerService } from "../logic/rights";
 import { leaderChangeWords } from "../logic/words";
@@ -27,14 +27,14 @@ function Role({ peer, leader }: { peer: Peer; leader: string }) {
   );
 }
 
-function nodeColumns(node: NodeStatus): Column<Peer>[] {
+function nodeColumns(node: NodeStatus, balanced: boolean): Column<Peer>[] {
   return [
     {
       title: "Node",
       cell: (peer) => (
         <>
           <Text value={peer.name} />{" "}
-          {peer.name === node.name && <span class="muted">(this node)</span>}
+          {!balanced && peer.name === node.name && <span class="muted">(this node)</span>}
           <Detail>
             <Text value={peer.client_address} />
           </Detail>
@@ -88,7 +88,7 @@ export function LeaderTile(props: { leader: string; epoch: string; history: Lead
 }
 
 export function ClusterCards({ node, history }: { node: NodeStatus; history: LeaderHistory }) {
-  const { identity, status } = useService();
+  const { identity, status, balanced } = useService();
   const stepDown = mayAdministerService(identity) && (
     <ActionButton dialog={<StepDownDialog />}>Step down…</ActionButton>
   );
@@ -100,7 +100,7 @@ export function ClusterCards({ node, history }: { node: NodeStatus; history: Lea
             <>
               <Table
                 label="Nodes"
-                columns={nodeColumns(node)}
+                columns={nodeColumns(node, balanced)}
                 rows={node.nodes}
                 keyOf={(peer) => peer.name}
               />
@@ -126,21 +126,36 @@ export function ClusterCards({ node, history }: { node: NodeStatus; history: Lea
 }
 
 export function ServerCard() {
+  const { status, statuses, balanced } = useService();
+  const versions = new Map(statuses.map((each) => [`${each.version} ${each.build}`, each]));
   return (
-    <Card title="This server">
-      <Loaded from={useService().status}>
-        {(status) => (
+    <Card title={balanced ? "Servers at this address" : "This server"}>
+      <Loaded from={status}>
+        {(latest) => (
           <dl class="facts">
-            <Fact label="Mode">{status.node ? "Node of a cluster" : "Single server"}</Fact>
-            <Fact label="Version">
-              {status.version} <span class="mono muted">{status.build}</span>
-            </Fact>
-            <Fact label="Feature level">{status.feature_level}</Fact>
-            <Fact label="Running for">
-              <Age value={status.uptime} />
+            {balanced ? (
+              <Fact label="Nodes that respond">
+                <Text value={statuses.map(({ node }) => node?.name).join(", ")} />
+              </Fact>
+            ) : (
+              <>
+                <Fact label="Mode">{latest.node ? "Node of a cluster" : "Single server"}</Fact>
+                <Fact label="Running for">
+                  <Age value={latest.uptime} />
+                </Fact>
+              </>
+            )}
+            {[...versions].map(([key, { version, build }]) => (
+              <Fact key={key} label="Version">
+                {version} <span class="mono muted">{build}</span>
+              </Fact>
+            ))}
+            <Fact label="Feature level">{latest.feature_level}</Fact>
+            <Fact label="Recommended TTL">
+              At least {formatDuration(latest.recommended_ttl_min)}
             </Fact>
             <Fact label="Newest token">
-              <span class="mono">{status.fencing_token}</span>
+              <span class="mono">{latest.fencing_token}</span>
             </Fact>
           </dl>
         )}

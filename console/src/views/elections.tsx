@@ -20,10 +20,10 @@ const columns: Column<Lock>[] = [
 ];
 
 export function Elections() {
-  const { namespace, prefix } = useRoute().params;
-  const elections = useList(lists.locks, { namespace, prefix, elections: true });
+  const { namespace, contains, prefix } = useRoute().params;
+  const elections = useList(lists.locks, { namespace, contains, prefix, elections: true });
   const empty =
-    namespace || prefix ? (
+    namespace || contains || prefix ? (
       <NoMatch noun="election" />
     ) : (
       <Empty icon="election" title="No election has a leader">
@@ -35,6 +35,7 @@ export function Elections() {
     <>
       <PageHeader title="Elections">Who leads, and what each leader has proclaimed.</PageHeader>
       <Filters>
+        <TextFilter parameter="contains" label="Name, leader or candidate" example="web-1" />
         <TextFilter parameter="prefix" label="Name begins with" example="scheduler" />
         <NamespaceFilter />
       </Filters>

@@ -1,7 +1,7 @@
 import { BreakDialog } from "../actions/break_lock";
 import { ActionButton } from "../actions/host";
 import type { Holder, LockDescription, Transition, Waiter } from "../api/locks";
-import { Card, Empty, Fact, PageHeader, Tile, WordBadge } from "../components/layout";
+import { Card, Empty, Fact, Note, PageHeader, Tile, WordBadge } from "../components/layout";
 import { SessionLink } from "../components/link";
 import { Loaded } from "../components/loaded";
 import { LeaseCountdown, ProcessName, StateBadge, waiterColumns } from "../components/lock_tables";
@@ -137,9 +137,25 @@ function toEvent(transition: Transition): TimelineEvent {
   };
 }
 
+function PendingBreak({ holder }: { holder: Holder }) {
+  return (
+    <Note tone="danger">
+      <strong>This lock is being broken.</strong>
+      {holder.break_reason && (
+        <>
+          {" Reason: "}
+          <Text value={holder.break_reason} />
+        </>
+      )}
+    </Note>
+  );
+}
+
 function Details({ lock }: { lock: LockDescription }) {
+  const { identity } = useService();
   return (
     <div class="stack">
+      {lock.holder?.revoking && <PendingBreak holder={lock.holder} />}
       <Tiles lock={lock} />
       <div class="columns top">
         <div class="stack">
@@ -157,7 +173,7 @@ function Details({ lock }: { lock: LockDescription }) {
             <Timeline events={lock.transitions.map(toEvent)} />
           ) : (
             <Empty icon="wait" title="No hand-over is remembered">
-              The audit log has the older history.
+              {identity.audit_log && "The audit log has the older history."}
             </Empty>
           )}
         </Card>

@@ -1,3 +1,4 @@
+import { useState } from "preact/hooks";
 import * as lists from "../api/lists";
 import { ChoiceFilter, Filters, NamespaceFilter, TextFilter } from "../components/filters";
 import { Empty, PageHeader } from "../components/layout";
@@ -21,15 +22,21 @@ function NoLocks({ sort }: { sort: string }) {
 }
 
 export function Locks() {
-  const { namespace, prefix, owner, sort = "" } = useRoute().params;
-  const locks = useList(lists.locks, { namespace, prefix, owner, order: ORDERS[sort] });
-  const empty = namespace || prefix || owner ? <NoMatch noun="lock" /> : <NoLocks sort={sort} />;
+  const { namespace, contains, prefix, owner, sort = "" } = useRoute().params;
+  const locks = useList(lists.locks, { namespace, contains, prefix, owner, order: ORDERS[sort] });
+  // The search has replaced this filter, but a saved link may still have it.
+  const [hasOwnerFilter] = useState(owner !== undefined);
+  const empty =
+    namespace || contains || prefix || owner ? <NoMatch noun="lock" /> : <NoLocks sort={sort} />;
   return (
     <>
       <PageHeader title="Locks">Who holds what, since when, and how many are waiting.</PageHeader>
       <Filters>
+        <TextFilter parameter="contains" label="Name, holder or waiter" example="export job-42" />
         <TextFilter parameter="prefix" label="Name begins with" example="orders/" />
-        <TextFilter parameter="owner" label="Owner contains" example="worker-1" />
+        {hasOwnerFilter && (
+          <TextFilter parameter="owner" label="Owner contains" example="worker-1" />
+        )}
         <NamespaceFilter />
         <ChoiceFilter
           parameter="sort"

@@ -114,7 +114,7 @@ function Aliases() {
 
 function Details({ all }: { all: Namespace[] }) {
   const { name, search = "" } = useRoute().params;
-  const rows = all.filter((namespace) => namespace.name.includes(search));
+  const rows = all.filter((namespace) => namespace.name.includes(search.trim().toLowerCase()));
   const selected = name ? all.find((namespace) => namespace.name === name) : rows[0];
   return (
     <div class="columns top">

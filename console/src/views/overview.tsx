@@ -12,6 +12,7 @@ import { ScopeNote } from "../components/scope_note";
 import { type Column, Table } from "../components/table";
 import { Text } from "../components/text";
 import * as format from "../logic/format";
+import { findDoubt } from "../logic/health";
 import { fillPage } from "../logic/paging";
 import { SLOW_MS } from "../logic/poller";
 import type { Rates } from "../logic/rates";
@@ -36,23 +37,23 @@ const RATE_SERIES = [
 ];
 const LATENCY_SERIES = [line("Median", "p50", 0), line("99th percentile", "p99", 4)];
 
-function Health({ status }: { status: Status }) {
-  const { alarms, regions, status: polled } = useService();
-  if (alarms.length > 0) {
-    return <Alarms alarms={alarms} />;
-  }
-  if (polled.error ?? regions.error?.transient) {
-    return <Note tone="warning">The health of the service is unknown right now.</Note>;
-  }
-  if (status.node && !regions.data && !regions.error) {
-    return <Note tone="neutral">Checking for alarms…</Note>;
-  }
-  return status.node?.leader === "" ? (
-    <Note tone="warning">The cluster is choosing a leader.</Note>
-  ) : (
-    <Note tone="good">
-      <strong>Healthy.</strong> There are no alarms.
-    </Note>
+function Health() {
+  const { alarms, regions, status } = useService();
+  const doubt = findDoubt(status, regions);
+  return (
+    <>
+      <Alarms alarms={alarms} />
+      {doubt && (
+        <Note tone={doubt.tone}>
+          <Text value={doubt.text} />
+        </Note>
+      )}
+      {alarms.length === 0 && !doubt && (
+        <Note tone="good">
+          <strong>Healthy.</strong> There are no alarms.
+        </Note>
+      )}
+    </>
   );
 }
 
@@ -202,7 +203,7 @@ function ThrottledTenants() {
 }
 
 export function Overview() {
-  const { status, rates } = useService();
+  const { status, rates, balanced } = useService();
   const history = useLeaderHistory();
   return (
     <>
@@ -210,7 +211,7 @@ export function Overview() {
       <Loaded from={status}>
         {(data) => (
           <div class="stack">
-            <Health status={data} />
+            <Health />
             <Tiles status={data}>
               {data.node && (
                 <LeaderTile leader={data.node.leader} epoch={data.epoch} history={history} />
@@ -223,7 +224,10 @@ export function Overview() {
         <Card title="Rates" hint="Per second">
           <Chart label="Rates" history={rates} series={RATE_SERIES} format={format.formatMeasure} />
         </Card>
-        <Card title="Latency" hint="Of commands at this node, without waits in a queue">
+        <Card
+          title="Latency"
+          hint={`Of commands at ${balanced ? "the nodes that respond" : "this node"}, without waits in a queue`}
+        >
           <Chart
             label="Latency"
             history={rates}

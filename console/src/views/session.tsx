@@ -14,6 +14,7 @@ import { formatCount, formatDuration } from "../logic/format";
 import { fillPage } from "../logic/paging";
 import { usePoll } from "../state/polling";
 import { useRoute } from "../state/router";
+import { useService } from "../state/service";
 
 /** Polls a session with its locks and waits. The result is null once the session has ended. */
 function useSession() {
@@ -58,13 +59,14 @@ function Tiles({ session }: { session: Session }) {
 }
 
 function Ended() {
+  const { identity } = useService();
   return (
     <div class="stack">
       <ScopeNote />
       <div class="card">
         <Empty icon="session" title="This session is not open">
-          It was closed or has expired, or you cannot see it here. The audit log has its history
-          under the same fingerprint.
+          It was closed or has expired, or you cannot see it here.
+          {identity.audit_log && " The audit log has its history under the same fingerprint."}
         </Empty>
       </div>
     </div>

@@ -8,7 +8,7 @@ import { useRoute } from "../state/router";
 
 export function Sessions() {
   const { namespace, owner } = useRoute().params;
-  const sessions = useList(lists.sessions, { namespace, owner });
+  const sessions = useList(lists.sessions, { namespace, contains: owner });
   const empty =
     namespace || owner ? (
       <NoMatch noun="session" />

@@ -23,7 +23,7 @@ async function openBreak(page, name) {
 }
 
 browserTest("a break is previewed once, needs a reason, and is audited", async (page) => {
-  const { token } = await service.acquire("jobs/a", "worker-1");
+  const { token } = await service.acquire("jobs/a", "worker-1", { ttl: "200s" });
   await service.enqueue("jobs/a", "worker-2");
   await openBreak(page, "jobs/a");
   await shows(dialog(page), "from worker-1", `token ${token}`, "Hands the lock over to worker-2");
@@ -31,13 +31,14 @@ browserTest("a break is previewed once, needs a reason, and is audited", async (
     await confirm(page, "Break lock", reason);
     await shows(dialog(page), "Give a reason of at most 256 bytes");
   }
+  await page.getByPlaceholder("It is written to the audit log").waitFor();
   await checkLook(page, "break-dialog");
   await polls(page, "/v1/locks/describe", 1);
   assert.equal((await holderOf("jobs/a")).revoking, false);
 
   await confirm(page, "Break lock", "The worker hangs");
   await shows(page.getByRole("status"), "The holder can no longer renew");
-  await shows(main(page), "Being broken");
+  await shows(main(page), "Being broken", "Reason: The worker hangs");
   await audited({
     verb: "BREAK",
     principal: "root",
@@ -49,6 +50,18 @@ browserTest("a break is previewed once, needs a reason, and is audited", async (
     breaks.map((line) => line.outcome),
     ["WOULD_BREAK", "REVOKING_STARTED"],
   );
+});
+
+browserTest("a preview does not promise the lock to a waiter that gives up", async (page) => {
+  await service.acquire("jobs/d", "worker-1", { ttl: "240s" });
+  await service.enqueue("jobs/d", "hasty", { wait: "180s" });
+  await openBreak(page, "jobs/d");
+  await shows(dialog(page), "May leave the lock free", "hasty, gives up in");
+  await service.enqueue("jobs/d", "patient");
+  await page.getByLabel("End the lease immediately").check();
+  await shows(dialog(page), "Hands the lock over to hasty");
+  await page.getByLabel("End the lease immediately").uncheck();
+  await shows(dialog(page), "Hands the lock over to patient", "hasty, gives up in");
 });
 
 browserTest("an immediate break warns of its risk, and hands the lock over", async (page) => {

@@ -12,6 +12,8 @@ import {
 } from "./lib/console.mjs";
 import { Service, until } from "./lib/service.mjs";
 
+const SEARCH = "Name, holder or waiter";
+
 const service = new Service();
 await service.call("namespaces/create", { name: "bulk" });
 await service.acquire("jobs/c", "worker-1");
@@ -41,7 +43,7 @@ browserTest("locks can be searched and sorted, and the link restores that", asyn
   await lists(page, ["jobs/a", "jobs/b", "jobs/c"]);
   await page.getByLabel("Sort by").selectOption("Oldest first");
   await lists(page, ["jobs/c", "jobs/a", "jobs/b"]);
-  await page.getByLabel("Owner contains").fill("er-2");
+  await page.getByLabel(SEARCH).fill("ER-2");
   await lists(page, ["jobs/a", "jobs/b"]);
   await page.getByLabel("Sort by").selectOption("Longest queue");
   await page.getByLabel("Namespace").selectOption("default");
@@ -50,15 +52,31 @@ browserTest("locks can be searched and sorted, and the link restores that", asyn
   const shared = await page.context().newPage();
   await shared.goto(page.url());
   await lists(shared, ["jobs/b", "jobs/a"]);
-  const values = ["Name begins with", "Owner contains", "Namespace", "Sort by"].map((label) =>
+  const values = ["Name begins with", SEARCH, "Namespace", "Sort by"].map((label) =>
     shared.getByLabel(label).inputValue(),
   );
-  assert.deepEqual(await Promise.all(values), ["jobs/", "er-2", "default", "queue"]);
+  assert.deepEqual(await Promise.all(values), ["jobs/", "ER-2", "default", "queue"]);
   await shared.getByLabel("Namespace").selectOption("bulk");
   await shows(main(shared), "No lock matches");
   await link(shared, "Clear the filters").click();
   await shows(rows(shared), "item/100");
   assert.equal(await shared.getByLabel("Name begins with").inputValue(), "");
+});
+
+browserTest("one search finds words of a name, a holder or a waiter", async (page) => {
+  await page.goto("/ui/locks");
+  await page.getByLabel(SEARCH).fill("Worker-4");
+  await lists(page, ["jobs/b"]);
+  await shows(rows(page), "worker-2", "Waiting worker-4");
+  await page.getByLabel(SEARCH).fill("LOADER m/159");
+  await lists(page, ["item/159"]);
+
+  await page.goto("/ui/waits");
+  await page.getByLabel(SEARCH).fill("WORKER-3");
+  await lists(page, ["jobs/a", "jobs/b"]);
+  await page.goto("/ui/locks?owner=worker-1");
+  await lists(page, ["jobs/c"]);
+  assert.equal(await page.getByLabel("Owner contains").inputValue(), "worker-1");
 });
 
 browserTest("a long list has pages, which the history and a reload keep", async (page) => {
@@ -101,8 +119,8 @@ browserTest("the keyboard alone finds a lock and breaks it", async (page) => {
   await hasFocus(page.getByRole("heading", { name: "Overview" }));
 
   await page.keyboard.press("/");
-  await hasFocus(page.getByLabel("Name begins with"));
-  await page.keyboard.type("stu");
+  await hasFocus(page.getByLabel(SEARCH));
+  await page.keyboard.type("tuc");
   await lists(page, ["stuck"]);
   await tabTo(page, link(page, "stuck"));
   await page.keyboard.press("Enter");
@@ -116,6 +134,7 @@ browserTest("the keyboard alone finds a lock and breaks it", async (page) => {
   await hasFocus(opener);
   await page.keyboard.press("Enter");
   await shows(page.getByRole("dialog"), "Takes the lock from worker-9");
+  assert.doesNotMatch(await page.getByRole("dialog").innerHTML(), /audit/, "this server has none");
   await page.keyboard.type("see ops/17");
   await page.keyboard.press("Enter");
   await shows(main(page), "Being broken");

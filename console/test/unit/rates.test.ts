@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Activity } from "../../src/api/admin";
 import { appendSample, stack } from "../../src/logic/history";
-import { quantile, ratesBetween } from "../../src/logic/rates";
+import { quantile, RateMeter, ratesBetween } from "../../src/logic/rates";
 
 function reading(uptime: number, commands: number, counts: number[]): Activity {
   return {
@@ -40,6 +40,19 @@ test("readings from before and after a restart give no rates", () => {
   assert.equal(ratesBetween(before, reading(1, 200, [5, 0, 0])), null);
   assert.equal(ratesBetween(before, reading(20, 4, [5, 0, 0])), null);
   assert.equal(ratesBetween(before, before), null);
+});
+
+test("behind a load balancer, a reading is compared only with those of its own node", () => {
+  const meter = new RateMeter();
+  const record = (node: string, uptime: number, commands: number, counts: number[]) =>
+    meter.record({ ...reading(uptime, commands, counts), node }, 0);
+  assert.equal(record("n0", 10, 100, [0, 0, 0]), null);
+  assert.equal(record("n1", 5000, 90_000, [0, 700, 0]), null);
+  assert.equal(record("n0", 12, 120, [10, 0, 0])?.commands, 10);
+  assert.equal(record("n2", 70, 800, [0, 0, 0])?.commands, 10);
+  const rates = record("n1", 5004, 90_080, [0, 720, 0]);
+  assert.deepEqual([rates?.commands, rates?.p50, rates?.p99], [20, 1, 2.96]);
+  assert.equal(record("n0", 1, 0, [0, 0, 0]), null, "it has restarted");
 });
 
 test("a history has a gap after a silence, and forgets old samples", () => {

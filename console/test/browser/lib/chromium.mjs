@@ -15,11 +15,11 @@ export function launchChromium() {
   return chromium.launch({ executablePath, args });
 }
 
-/** Replaces only the bodies of the console's files, so the server's real headers still apply. */
+/** Replaces only the bodies of the files that the page loads, so the real headers still apply. */
 function serveFrom(context, folder) {
-  return context.route(/\/ui(?!\/log(in|out)$)/, async (route) => {
+  return context.route(/\/ui\/(console\.js|console\.css|icon\.svg)$/, async (route) => {
     const file = join(folder, basename(new URL(route.request().url()).pathname));
-    const body = readFileSync(existsSync(file) ? file : join(folder, "index.html"));
+    const body = readFileSync(file);
     try {
       const response = await route.fetch({ maxRetries: 1 });
       const headers = { ...response.headers(), "content-length": String(body.length) };

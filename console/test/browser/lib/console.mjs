@@ -34,7 +34,10 @@ async function watch(context) {
 /** Declares a test that gets a page in a new profile. */
 export function browserTest(name, body) {
   test(name, async () => {
-    const context = await openProfile(browser, { baseURL: settings.url });
+    const context = await openProfile(browser, {
+      baseURL: settings.url,
+      ignoreHTTPSErrors: settings.selfSigned,
+    });
     const problems = await watch(context);
     const page = await context.newPage();
     try {
