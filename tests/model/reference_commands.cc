@@ -305,8 +305,9 @@ core::Outcome Reference::Break(const std::string& name_space, const core::Break&
     return broken;
   }
   broken.holder = std::make_unique<core::HolderView>(HolderOf(*lease));
+  const Timestamp free_at = c.now ? now_ : EndOf(*lease).at + PolicyOf(at).lock_delay;
   for (const Waiter& waiter : waiters_) {
-    if (waiter.at == at && !waiter.detach_at.has_value()) {
+    if (waiter.at == at && !waiter.detach_at.has_value() && waiter.deadline >= free_at) {
       broken.next_owner = waiter.owner;
       break;
     }

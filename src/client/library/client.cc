@@ -423,7 +423,14 @@ Result<CallerInfo> Client::WhoAmI() {
 }
 
 Result<SearchPage<FoundLock>> Client::SearchLocks(const LockSearch& search) {
-  return impl_->Ask(Repeat::kRead, EncodeSearchLocks(search), DecodeFoundLocks);
+  auto page = impl_->Ask(Repeat::kRead, EncodeSearchLocks(search), DecodeFoundLocks);
+  if (page.ok() && !search.contains.empty() && !page->rows.empty() && !page->rows[0].matched) {
+    return Error{ErrorCode::kUnsupported,
+                 "the node runs an older release, which cannot search for words",
+                 "contains",
+                 {}};
+  }
+  return page;
 }
 
 Result<SearchPage<FoundWait>> Client::ListWaits(const Search& search) {

@@ -40,6 +40,7 @@ RawRequest EncodeSearchLocks(const LockSearch& search) {
   request.set_prefix(search.prefix);
   request.set_owner(search.owner);
   request.set_host(search.host);
+  request.set_contains(search.contains);
   request.set_order(static_cast<v1::SearchLocksRequest::Order>(search.order));
   request.set_elections(search.elections);
   request.set_session_number(search.session_number);
@@ -91,7 +92,10 @@ Result<SearchPage<FoundLock>> DecodeFoundLocks(std::string_view body) {
           .holder = lock.has_holder() ? std::optional(HolderOf(lock.holder())) : std::nullopt,
           .queue_length = lock.queue_length()},
          lock.value(),
-         ProcessOf(lock.holder())});
+         ProcessOf(lock.holder()),
+         lock.has_match(),
+         lock.match().has_waiter() ? std::optional(WaiterOf(lock.match().waiter()))
+                                   : std::nullopt});
   }
   return page;
 }
@@ -143,7 +147,8 @@ Result<DetailedDescription> DecodeDetailedDescription(std::string_view body) {
   if (!lock.ok() || !Parse(body, from)) {
     return lock.ok() ? Unreadable("describe") : lock.error();
   }
-  return DetailedDescription{std::move(*lock), ProcessOf(from.holder())};
+  return DetailedDescription{std::move(*lock), ProcessOf(from.holder()),
+                             from.holder().break_reason()};
 }
 
 Result<StatusWithAlarms> DecodeStatusWithAlarms(std::string_view body) {

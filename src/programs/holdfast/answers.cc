@@ -182,6 +182,9 @@ Object DescribeAnswer(const client::DetailedDescription& description) {
   if (result.holder.has_value()) {
     Object holder = HolderOf(*result.holder);
     AppendProcess(description.holder_process, holder);
+    if (!description.break_reason.empty()) {
+      holder.push_back({"break_reason", description.break_reason});
+    }
     answer.push_back({"holder", std::move(holder)});
   }
   if (result.state == client::ResourceState::kInDelay) {

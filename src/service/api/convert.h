@@ -150,6 +150,7 @@ struct Surroundings {
   quota::CoordinatorThread& quota;
   const MemberList& members;  // empty: it does not gossip
   bool is_agent = false;
+  bool has_audit_log = false;
   // Writes an audit line for a part of a request that the caller had no right to.
   std::function<void(const Caller&, const char* verb, std::string_view name_space, const Error&)>
       audit_denial = {};

@@ -111,6 +111,9 @@ void WriteHolder(const core::HolderView& holder, v1::Holder& out) {
   for (const core::MetadataEntry& entry : holder.metadata) {
     if (const auto process = core::ProcessIn(entry)) {
       WriteProcess(*process, *out.mutable_process());
+    } else if (holder.revoking && &entry == &holder.metadata.back() &&
+               entry.key == core::kBreakReasonKey) {
+      out.set_break_reason(entry.value);
     } else {
       (*out.mutable_metadata())[entry.key] = entry.value;
     }

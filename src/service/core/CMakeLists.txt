@@ -4,6 +4,7 @@ holdfast_module(core
           central/bucket_table.cc central/central_pools.cc central/central_quota.cc central/limit_meter.cc
           central/limit_spec.cc central/messages.cc
           domains/domains.cc domains/messages.cc inspection/inspection.cc inspection/messages.cc
+          inspection/case_folding.cc inspection/text_filter.cc
           inspection/search_scope.cc keys/keys.cc keys/messages.cc locks/acquire.cc locks/as_keys.cc
           locks/changes.cc locks/indexes.cc locks/locks.cc locks/messages.cc locks/process.cc locks/reads.cc
           kubernetes/lease_changes.cc kubernetes/lease_objects.cc kubernetes/messages.cc kubernetes/recent_holders.cc

@@ -348,6 +348,7 @@ api::Surroundings Loop::surroundings() {
       .quota = *options_.quota,
       .members = options_.members,
       .is_agent = options_.agent_hooks != nullptr,
+      .has_audit_log = audit_ != nullptr,
       .audit_denial =
           [this](const api::Caller& caller, const char* verb, std::string_view name_space,
                  const Error& error) { AuditDenial(caller.principal, verb, name_space, error); },

@@ -237,7 +237,7 @@ Outcome Locks::Enqueue(Context& context, const Acquire& command, Slot slot, Slot
     resource.queue = std::make_unique<WaitQueue>();
   }
   PushBack<Waiter, &Waiter::in_queue>(waiters_, resource.queue->all, waiter_slot);
-  indexes_.OnQueueChanged(slot, resource.queue->all.size - 1, resource.queue->all.size);
+  indexes_.OnQueueChanged(slot);
   resource.queue->attached.emplace(waiter.id, waiter_slot);
   waiter_by_id_.emplace(waiter.id, waiter_slot);
   ++namespaces_.TenantAt(tenant).waiters;
@@ -356,7 +356,7 @@ void Locks::UnlinkWaiter(Context& context, Slot waiter_slot) {
     context.timers.Cancel(waiter.detach_at, TimerKind::kDetach, waiter.id);
   }
   Unlink<Waiter, &Waiter::in_queue>(waiters_, resource.queue->all, waiter_slot);
-  indexes_.OnQueueChanged(waiter.resource, resource.queue->all.size + 1, resource.queue->all.size);
+  indexes_.OnQueueChanged(waiter.resource);
   if (resource.queue->all.empty()) {
     resource.queue = nullptr;
   }

@@ -133,11 +133,15 @@ Proclaimed Locks::Run(Context& context, const Origin& from, const Proclaim& comm
   return Proclaimed{true, Cause::kNone};
 }
 
-std::string Locks::NextOwner(const Resource& resource) const {
-  if (resource.queue == nullptr || resource.queue->attached.empty()) {
-    return {};
+std::string Locks::NextOwner(const Resource& resource, Timestamp free_at) const {
+  if (resource.queue != nullptr) {
+    for (const auto& [id, slot] : resource.queue->attached) {
+      if (waiters_[slot].deadline >= free_at) {
+        return waiters_[slot].owner;
+      }
+    }
   }
-  return waiters_[resource.queue->attached.begin()->second].owner;
+  return {};
 }
 
 Broken Locks::Run(Context& context, const Origin& from, const Break& command) {
@@ -151,9 +155,12 @@ Broken Locks::Run(Context& context, const Origin& from, const Break& command) {
     return Broken{BreakResult::kNotTaken, nullptr, {}};
   }
   Resource& resource = resources_[slot];
+  const LeaseEnd end{EndOf(context.floors, resource).at, Cause::kBroken};
+  const Timestamp free_at =
+      command.now ? context.now : DelayAfter(resource, end, context.now).value_or(end.at);
   Broken broken{BreakResult::kWouldBreak,
                 std::make_unique<HolderView>(ViewHolder(context.floors, resource, context.now)),
-                NextOwner(resource)};
+                NextOwner(resource, free_at)};
   if (command.now && PolicyOf(resource).protection != Guarantee::kFenced && !command.unsafe) {
     broken.result = BreakResult::kUnsafeRefused;
     return broken;

@@ -34,13 +34,15 @@ void LockIndexes::RemoveElection(const Resource& resource) {
   elections_.erase(ResourceKeyView(resource.name_space, resource.name));
 }
 
-void LockIndexes::OnQueueChanged(Slot slot, std::uint32_t old_length, std::uint32_t new_length) {
-  if (old_length > 0) {
-    const bool was_indexed = queues_.erase(std::pair(old_length, slot)) == 1;
+void LockIndexes::OnQueueChanged(Slot slot) {
+  WaitQueue& queue = *resources_[slot].queue;
+  if (queue.rank.length > 0) {
+    const bool was_indexed = queues_.erase(queue.rank) == 1;
     HF_CHECK(was_indexed, "every queue is indexed under its length");
   }
-  if (new_length > 0) {
-    queues_.emplace(new_length, slot);
+  if (!queue.all.empty()) {
+    queue.rank = {queue.all.size, waiters_[queue.all.first].id};
+    queues_.emplace(queue.rank, slot);
   }
 }
 
@@ -57,7 +59,7 @@ std::vector<Slot> LockIndexes::ListInUse() const {
   for (Slot at = by_age_.first; at != kNoSlot; at = resources_[at].by_age.next) {
     slots.push_back(at);
   }
-  for (const auto& [length, slot] : queues_) {
+  for (const auto& [rank, slot] : queues_) {
     if (!resources_[slot].held && !resources_[slot].delayed) {
       slots.push_back(slot);
     }
@@ -74,7 +76,7 @@ void LockIndexes::Build(const std::vector<Slot>& all) {
       held.emplace_back(resource.lease->token, slot);
     }
     if (resource.queue != nullptr) {
-      OnQueueChanged(slot, 0, resource.queue->all.size);
+      OnQueueChanged(slot);
     }
     OnDelayChanged(slot);
   }
@@ -97,7 +99,7 @@ std::string LockIndexes::FindInconsistency(const std::vector<Slot>& all) const {
     const bool is_election = resource.held && !resource.lease->value.empty();
     elections += is_election ? 1 : 0;
     if ((resource.queue != nullptr &&
-         !queues_.contains(std::pair(resource.queue->all.size, slot))) ||
+         !queues_.contains({resource.queue->all.size, waiters_[resource.queue->all.first].id})) ||
         (is_election &&
          !elections_.contains(ResourceKeyView(resource.name_space, resource.name))) ||
         (resource.delayed && !delayed_.contains(slot))) {

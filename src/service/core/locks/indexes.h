@@ -6,7 +6,6 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -18,11 +17,12 @@ namespace holdfast::core {
 
 class LockIndexes {
  public:
-  // Pairs of a queue's length and its resource, the longest queue first.
-  using Queues = absl::btree_set<std::pair<std::uint32_t, Slot>, std::greater<>>;
+  // The resources that have a queue.
+  using Queues = absl::btree_map<QueueRank, Slot>;
 
-  // `resources` must outlive the indexes.
-  explicit LockIndexes(Slab<Resource>& resources) : resources_(resources) {}
+  // Both arguments must outlive the indexes.
+  LockIndexes(Slab<Resource>& resources, const Slab<Waiter>& waiters)
+      : resources_(resources), waiters_(waiters) {}
 
   // Call this after a lease has begun and the resource has its value.
   void AddHeld(Slot slot);
@@ -30,7 +30,8 @@ class LockIndexes {
   void RemoveHeld(Slot slot);
   // Call this after the value of a held resource has changed.
   void OnValueChanged(Slot slot);
-  void OnQueueChanged(Slot slot, std::uint32_t old_length, std::uint32_t new_length);
+  // Call this after a waiter has joined or left, before an empty queue is deleted.
+  void OnQueueChanged(Slot slot);
   // Call this after the resource's lock-delay has begun or ended.
   void OnDelayChanged(Slot slot);
   // Fills the empty indexes after a snapshot has been loaded.
@@ -56,6 +57,7 @@ class LockIndexes {
   void RemoveElection(const Resource& resource);
 
   Slab<Resource>& resources_;
+  const Slab<Waiter>& waiters_;
   SlotList by_age_;
   Queues queues_;
   absl::btree_set<Slot> delayed_;

@@ -238,7 +238,8 @@ class Locks final : public Part {
   // changes.cc
   Cause HowItEnded(const Resource& resource, const Id128& lease_id) const;
   NotRenewed NotCurrent(NamespaceId id, std::string_view name, const Id128& lease_id) const;
-  std::string NextOwner(const Resource& resource) const;
+  // Returns the owner of the first attached waiter that has not given up by `free_at`.
+  std::string NextOwner(const Resource& resource, Timestamp free_at) const;
   // It is renewed no more, and ends when its promise does.
   void Revoke(Context& context, Slot slot, const std::string& reason);
 
@@ -282,8 +283,8 @@ class Locks final : public Part {
   SlotIndex index_;  // look-up
   // It is for lists and snapshots, which sort what they need. That changes nothing in the state.
   mutable NameOrder names_{resources_};
-  LockIndexes indexes_{resources_};
   Slab<Waiter> waiters_;
+  LockIndexes indexes_{resources_, waiters_};
   absl::btree_map<WaiterId, Slot> waiter_by_id_;
   History history_;
   Token last_token_ = 0;

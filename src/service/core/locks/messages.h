@@ -105,6 +105,10 @@ struct Done {
   bool Succeeded() const { return true; }
 };
 
+// While a lease is being revoked, the last entry of HolderView::metadata has this key and the
+// reason. A field of its own would make the view unreadable for older nodes and agents.
+inline constexpr const char* kBreakReasonKey = "holdfast.break_reason";
+
 // The holder of a resource, as other callers may see it.
 struct HolderView {
   std::string owner;

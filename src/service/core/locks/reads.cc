@@ -21,6 +21,9 @@ HolderView Locks::ViewHolder(const EpochFloors& floors, const Resource& resource
   view.provisional = lease.provisional;
   view.revoking = lease.revoking;
   view.metadata = lease.metadata;
+  if (lease.revoking) {
+    view.metadata.push_back({kBreakReasonKey, lease.reason});
+  }
   if (lease.session != kNoSlot) {
     view.session = sessions_.At(lease.session).id;
   }

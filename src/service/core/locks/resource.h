@@ -60,8 +60,20 @@ struct Waiter {
   SlotLink on_session;
 };
 
+// The place of a queue in LockIndexes: the longest first, and then the one with the oldest waiter.
+// Unlike a slot, it is the same on every node.
+struct QueueRank {
+  std::uint32_t length = 0;
+  WaiterId first_waiter = 0;
+
+  bool operator<(const QueueRank& other) const {
+    return length != other.length ? length > other.length : first_waiter < other.first_waiter;
+  }
+};
+
 struct WaitQueue {
-  SlotList all;  // in log order
+  QueueRank rank;  // LockIndexes keeps it up to date.
+  SlotList all;    // in log order
   absl::btree_set<std::pair<WaiterId, Slot>>
       attached;  // who can be granted, first in log order first
 };

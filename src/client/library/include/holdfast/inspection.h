@@ -26,6 +26,7 @@ struct ProcessInfo {
 struct DetailedDescription {
   DescribeResult lock;
   std::optional<ProcessInfo> holder_process;
+  std::string break_reason = {};  // Why the lease is being ended, while the holder is `revoking`.
 };
 
 // The caller's identity and rights.
@@ -67,6 +68,8 @@ struct LockSearch : Search {
   LockOrder order = LockOrder::kName;
   bool elections = false;            // Only locks whose holder has proclaimed a value.
   std::uint64_t session_number = 0;  // Only the locks of this session. It needs the order kAge.
+  // Words that occur in the name, the holder or a waiter, in any letter case.
+  std::string contains = {};
 };
 
 struct FoundLock {
@@ -74,6 +77,10 @@ struct FoundLock {
   ListItem lock;
   std::string value;
   std::optional<ProcessInfo> holder_process;
+  // Whether `contains` was applied. A node of release 0.2.0 ignores it, and lists every lock.
+  bool matched = false;
+  // The first waiter with the words of `contains` that the name and the holder lack.
+  std::optional<Waiter> matching_waiter = {};
 };
 
 struct FoundWait {
