@@ -1,13 +1,9 @@
 """Turns the scenarios and the planted bugs of clients/conformance into the test cases of one client library."""
 
-import atexit
 import concurrent.futures
 import functools
 import glob
 import os
-import shutil
-import tempfile
-import threading
 import tomllib
 import unittest
 
@@ -41,8 +37,8 @@ class Case(agents.TestCase):
     def shortDescription(self):
         return None  # It would be the docstring of functools.partial.
 
-    def run_scenario(self, scenario, program):
-        deployment = deployments.BY_NAME[scenario.get("deployment", "server")](self)
+    def run_scenario(self, scenario, program, deployment=None):
+        deployment = deployment or deployments.BY_NAME[scenario.get("deployment", "server")](self)
         driver = drivers.Driver([*deployment.prefix, *program.words], {**program.env, **deployment.env},
                                 self.path("driver.log"))
         self.addCleanup(driver.kill)
@@ -61,21 +57,13 @@ class Case(agents.TestCase):
 
 def make_case(language, build):
     """Returns a class with a test for each scenario and each bug. `build(folder, bug)` returns a drivers.Program."""
-    scenarios, building = read_scenarios(), threading.Lock()
-
-    @functools.cache
-    def correct_program():
-        folder = tempfile.mkdtemp(prefix="holdfast-driver-")
-        atexit.register(shutil.rmtree, folder)
-        return build(folder, None)
+    scenarios = read_scenarios()
 
     def test_scenario(case, scenario):
-        with building:
-            program = correct_program()
-        case.run_scenario(scenario, program)
+        case.run_scenario(scenario, drivers.correct_program(build))
 
     def test_bug(case, bug):
-        with building:
+        with drivers.BUILDING:
             program = build(case.folder, bug)
         with case.assertRaises(StepFailed, msg=bug["name"]) as caught:
             case.run_scenario(scenarios[bug["scenario"]], program)
@@ -88,8 +76,12 @@ def make_case(language, build):
 
 
 class ConcurrentSuite(unittest.TestSuite):
+    def __init__(self, suites, at_once):
+        super().__init__(case for suite in suites for case in suite)
+        self.at_once = at_once
+
     def run(self, result, debug=False):
-        with concurrent.futures.ThreadPoolExecutor(SCENARIOS_AT_ONCE) as threads:
+        with concurrent.futures.ThreadPoolExecutor(self.at_once) as threads:
             for own in threads.map(lambda case: case.run(unittest.TestResult()), self):
                 result.testsRun += own.testsRun
                 result.failures += own.failures
@@ -100,4 +92,4 @@ class ConcurrentSuite(unittest.TestSuite):
 
 def load_tests(_loader, suites, _pattern):
     """unittest calls a function of this name in the module that it runs."""
-    return ConcurrentSuite(case for suite in suites for case in suite)
+    return ConcurrentSuite(suites, SCENARIOS_AT_ONCE)

@@ -24,6 +24,8 @@ class Deployment:
 
     namespace = "default"
     admin_options = ()
+    admin_token = ADMIN_TOKEN
+    agent_options = ()
 
     def __init__(self, case):
         self.case, self.env, self.prefix = case, {}, []
@@ -34,10 +36,13 @@ class Deployment:
     def connect(self, address):
         return http.client.HTTPConnection(address, timeout=2 * harness.DEADLINE)
 
+    def connection_to(self, server):
+        return contextlib.closing(self.connect(server.address))
+
     def fetch(self, server, method, path, body=None):
-        with contextlib.closing(self.connect(server.address)) as connection:
+        with self.connection_to(server) as connection:
             connection.request(method, path, body, {"Content-Type": "application/json",
-                                                    "Authorization": "Bearer " + ADMIN_TOKEN})
+                                                    "Authorization": "Bearer " + self.admin_token})
             response = connection.getresponse()
             return response.status, response.read().decode()
 
@@ -75,14 +80,19 @@ class OneServer(Deployment):
 
     def __init__(self, case, *words, env=None):
         super().__init__(case)
-        self.server = case.server("--set", "failover_grace=0s", *words, env=env)
+        self.address = self.start_service(*words, env=env)
         self.links = Links()
         case.addCleanup(self.links.close)
-        listener = self.links.add(self.server.address)
+        listener = self.links.add(self.address)
         self.link = listener.links[None]
         self.link.slow_ways = {"in"}
         self.env["HOLDFAST_ENDPOINTS"] = listener.address
         self.remove_lock_delay()
+
+    def start_service(self, *words, env):
+        """Returns the address of the service. tests/e2e/deployed puts a cluster in the place of the server."""
+        self.server = self.case.server("--set", "failover_grace=0s", *words, env=env)
+        return self.server.address
 
     def live_servers(self):
         return [self.server]
@@ -127,9 +137,9 @@ class DeadEndpoints(OneServer):
 
     def __init__(self, case):
         super().__init__(case)
-        silent = self.links.add(self.server.address)
+        silent = self.links.add(self.address)
         self.links.silence(silent.links[None], new_ones=True)
-        self.env["HOLDFAST_ENDPOINTS"] = f"127.0.0.1:{harness.free_port()}, {silent.address}, {self.server.address}"
+        self.env["HOLDFAST_ENDPOINTS"] = f"127.0.0.1:{harness.free_port()}, {silent.address}, {self.address}"
 
 
 class ShiftedWallClock(OneServer):
@@ -198,10 +208,10 @@ class BehindAgent(OneServer):
 
     def __init__(self, case):
         super().__init__(case)
-        self.agent = agents.Agent(case.path("agent.sock"), self.server.address, "--region", "here", "--http",
-                                  f"127.0.0.1:{harness.free_port()}")
+        self.agent = agents.Agent(case.path("agent.sock"), self.address, "--region", "here", "--http",
+                                  f"127.0.0.1:{harness.free_port()}", *self.agent_options)
         case.addCleanup(self.agent.kill)
-        self.env["HOLDFAST_ENDPOINTS"] = self.agent.address
+        self.env = {"HOLDFAST_ENDPOINTS": self.agent.address}
 
     def fault_restart_agent(self):
         self.agent.kill()

@@ -1,10 +1,12 @@
 """Builds and runs the drivers of the conformance suite (clients/conformance/README.md)."""
 
+import atexit
 import json
 import os
 import shutil
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 
@@ -13,6 +15,8 @@ from lib import node
 
 CLIENTS = os.path.join(harness.REPOSITORY, "clients")
 DRIVERS = os.path.join(CLIENTS, "conformance")
+BUILDING = threading.Lock()
+CORRECT_PROGRAMS = {}  # By the function that has built each.
 
 
 class Program:
@@ -69,6 +73,16 @@ def build_cpp(_folder, bug):
     return Program(program, *([] if bug is None else [bug["switch"]]))
 
 
+def correct_program(build):
+    """Returns the Program that `build` makes of a library without a planted bug. A test process builds it once."""
+    with BUILDING:
+        if build not in CORRECT_PROGRAMS:
+            folder = tempfile.mkdtemp(prefix="holdfast-driver-")
+            atexit.register(shutil.rmtree, folder)
+            CORRECT_PROGRAMS[build] = build(folder, None)
+        return CORRECT_PROGRAMS[build]
+
+
 class Driver:
     """A running driver. Each message that it prints gets the field `received`, from time.monotonic()."""
 
@@ -111,6 +125,11 @@ class Driver:
 
     def response(self, command_id):
         return self._wait(lambda: self._responses.get(command_id), f"a response to command {command_id}")
+
+    def response_so_far(self, command_id):
+        """Returns None while the command is pending."""
+        with self._changed:
+            return self._responses.get(command_id)
 
     def take_event(self, handle):
         """Waits for the oldest event of the handle that has not been taken yet."""

@@ -52,7 +52,10 @@ class Etcd:
         with harness.undone_if_it_fails(self.close):
             for number in range(size):
                 self.start(number)
-            harness.wait_until(lambda: self.leader() is not None, "a leader of etcd")
+            self._wait_ready()
+
+    def _wait_ready(self):
+        harness.wait_until(lambda: self.leader() is not None, "a leader of etcd")
 
     def _numbers(self):
         return {process.pid: number for number, process in enumerate(self.processes) if process is not None}
@@ -143,7 +146,7 @@ class Etcd:
         self.token += "+"
         for number in range(len(self.processes)):
             self.start(number)
-        harness.wait_until(lambda: self.leader() is not None, "a leader of etcd")
+        self._wait_ready()
 
     def close(self):
         for process in filter(None, self.processes):
@@ -155,11 +158,13 @@ class Etcd:
 class Cluster:
     """Holdfast nodes over an etcd cluster. Somebody leads when the constructor returns."""
 
-    def __init__(self, *words, size=3, links=None, etcd_words=()):
+    def __init__(self, *words, size=3, links=None, etcd_words=(), shared_etcd=None):
         """`links`: every node reaches every member and every other node over a link of its own,
-        `store_links[node][member]` and `peer_links[from][to]`, and etcd's members reach each other so."""
+        `store_links[node][member]` and `peer_links[from][to]`, and etcd's members reach each other so.
+        `shared_etcd` is used instead of a new etcd, and goes on running after close()."""
         self.folder = tempfile.mkdtemp(prefix="holdfast-cluster-")
-        self.etcd = Etcd(self.folder, links=links, words=etcd_words)
+        self.etcd = shared_etcd or Etcd(self.folder, links=links, words=etcd_words)
+        self._owns_etcd = shared_etcd is None
         self.links = links
         self.store_links, self.peer_links, self.nodes = [], [], []
         with harness.undone_if_it_fails(self.close):
@@ -177,15 +182,17 @@ class Cluster:
                 members = [way.address for way in ways]
                 fans.append(self.links.fan(listen, {i: f"n{i}->n{number}" for i in range(size)}, self._numbers))
                 own = ("--set", f"node.address={fans[-1].address}")
-            resp = f"127.0.0.1:{harness.free_port()}"
-            node = harness.Server(
-                os.path.join(self.folder, f"node{number}"), "--etcd", ",".join(members),
-                "--node", f"n{number}", "--zone", f"zone{number}",
-                "--node-listen", listen, "--resp", resp, *own, *words,
-                log=os.path.join(self.folder, f"node{number}.log"))
-            node.resp = resp
-            self.nodes.append(node)
+            self.nodes.append(
+                self._start_node(number, "--etcd", ",".join(members), "--node-listen", listen, *own, *words))
         self.peer_links = [[fan.links[number] for fan in fans] for number in range(size)]
+
+    def _start_node(self, number, *words):
+        resp = f"127.0.0.1:{harness.free_port()}"
+        node = harness.Server(os.path.join(self.folder, f"node{number}"), "--node", f"n{number}",
+                              "--zone", f"zone{number}", "--resp", resp, *words,
+                              log=os.path.join(self.folder, f"node{number}.log"))
+        node.resp = resp
+        return node
 
     def _numbers(self):
         return {node.process.pid: number for number, node in enumerate(self.nodes)}
@@ -249,7 +256,8 @@ class Cluster:
             if node.process.poll() is None:
                 node.process.kill()
             node.process.wait()
-        self.etcd.close()
+        if self._owns_etcd:
+            self.etcd.close()
         if self.links is not None:
             self.links.close()
         shutil.rmtree(self.folder, ignore_errors=True)

@@ -11,6 +11,7 @@ from lib import harness
 CHUNK = 65536
 CHUNKS_MAX = 64  # that one direction of a connection holds back
 CALLER_DEADLINE = 5.0
+TLS_HANDSHAKE = b"\x16"  # The first byte of a ClientHello.
 
 
 class Link:
@@ -23,6 +24,8 @@ class Link:
         self.silent = []          # ends of connections on which nothing passes any more, not even a close
         self.silences_new = False
         self.deaf = set()         # directions in which nothing passes: "out" to the target, "in" back
+        self.spares_handshakes = False  # Deafness and delay begin after the TLS handshake of a connection.
+        self.greeting = []        # ends of connections whose TLS handshake is being spared
         self.refuses = False
         self.dirty = []           # connections that have lost bytes: useless when the link heals
         self.open = []
@@ -194,12 +197,13 @@ class Links:
                     return
                 link.open += pair
                 link.silent += pair if link.silences_new else []
+                link.greeting += pair if link.spares_handshakes else []
                 await asyncio.gather(self._pass(link, "out", reader, there_writer, pair),
                                      self._pass(link, "in", there_reader, writer, pair))
         finally:
             for one in pair:
                 one.close()
-                for group in (link.open, link.dirty) if link else ():
+                for group in (link.open, link.dirty, link.greeting) if link else ():
                     with contextlib.suppress(ValueError):
                         group.remove(one)
 
@@ -211,6 +215,12 @@ class Links:
                 while data := await reader.read(CHUNK):
                     if writer in link.silent:
                         continue
+                    if writer in link.greeting:
+                        # In TLS 1.3, the client's second message ends the handshake, and may bring a request along.
+                        if direction == "in" or data.startswith(TLS_HANDSHAKE):
+                            await chunks.put((self.loop.time(), data))
+                            continue
+                        link.greeting = [one for one in link.greeting if one not in pair]
                     if direction in link.deaf:
                         link.lost += len(data)
                         link.dirty += [one for one in pair if one not in link.dirty]
