@@ -1,0 +1,11 @@
+"""Runs the conformance suite against the C++ library, through each kind of load balancer."""
+
+from deployed import scenarios
+from lib import harness
+
+Tcp = scenarios.make_case("tcp", "cpp")
+Proxy = scenarios.make_case("proxy", "cpp")
+load_tests = scenarios.load_tests
+
+if __name__ == "__main__":
+    harness.main()

@@ -1,0 +1,11 @@
+"""Runs the conformance suite against the Go library, through each kind of load balancer."""
+
+from deployed import scenarios
+from lib import harness
+
+Tcp = scenarios.make_case("tcp", "go")
+Proxy = scenarios.make_case("proxy", "go")
+load_tests = scenarios.load_tests
+
+if __name__ == "__main__":
+    harness.main()
