@@ -17,21 +17,23 @@ set(HOLDFAST_PRODUCTS locks quota agent regions fencing clients orders dynamodb 
 holdfast_pattern(HOLDFAST_TESTS_OF_quota
   quota bucket envoy limits agent_limiter agent_quota agent_resp core[.] check[.] client[.] sim.seeds sim.planted sim.mixed
   e2e.restore e2e.quota_ e2e.agent$ e2e.agent_envoy e2e.agent_resp e2e.agent_rights e2e.reverse_proxies
-  e2e.shortage_agent e2e.limiter e2e.central_ sim.central)
+  e2e.shortage_agent e2e.limiter e2e.central_ sim.central e2e.deployed_smoke)
 holdfast_pattern(HOLDFAST_TESTS_OF_agent agent relay gossip cluster[.] sim.agents sim.mixed e2e.agent e2e.gossip
-  e2e.restore e2e.rights_paths e2e.rotation e2e.shortage_agent)
+  e2e.restore e2e.rights_paths e2e.rotation e2e.shortage_agent e2e.deployed_faults)
 holdfast_pattern(HOLDFAST_TESTS_OF_regions region core[.] cluster[.] sim.regions sim.mixed e2e.*regions
   e2e.rights_paths)
 holdfast_pattern(HOLDFAST_TESTS_OF_fencing guard redis_locks kubernetes e2e.kubernetes e2e.guard e2e.redis_ e2e.redlock)
-holdfast_pattern(HOLDFAST_TESTS_OF_clients clients[.] e2e.client_ e2e.conformance_ e2e.openapi e2e.one_address)
+holdfast_pattern(HOLDFAST_TESTS_OF_clients clients[.] e2e.client_ e2e.conformance_ e2e.openapi e2e.one_address
+  e2e.deployed_conformance e2e.deployed_faults)
 holdfast_pattern(HOLDFAST_TESTS_OF_orders orders aws csv sim.orders e2e.orders e2e.manual_carts e2e.manual_.*order
   e2e.manual_stock e2e.manual_webhooks e2e.rotation e2e.shortage_stores)
 holdfast_pattern(HOLDFAST_TESTS_OF_dynamodb values expression keyspace items dynamodb json http[.] e2e.dynamodb
   e2e.manual_local_dynamodb e2e.shortage_stores)
-holdfast_pattern(HOLDFAST_TESTS_OF_console console[.] clients.console e2e.console e2e.inspection)
+holdfast_pattern(HOLDFAST_TESTS_OF_console console[.] clients.console e2e.console e2e.inspection e2e.deployed_smoke)
 # These belong to locks in addition.
 holdfast_pattern(HOLDFAST_TESTS_OF_locks core[.] check[.] client[.] cluster[.] sim.seeds sim.planted redis_locks json http[.]
-  sim.mixed e2e.restore e2e.rights_paths e2e.rotation e2e.conformance_cpp e2e.openapi e2e.one_address)
+  sim.mixed e2e.restore e2e.rights_paths e2e.rotation e2e.conformance_cpp e2e.openapi e2e.one_address
+  e2e.deployed_)
 
 # What `./dev asan` runs by default. The tests of `cluster` cover the modules
 # region and agent_sessions, and the end-to-end tests cover the fronts.

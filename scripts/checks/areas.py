@@ -26,6 +26,8 @@ AREAS = (
          "e2e.cluster_etcd e2e.cluster$", EVERYTHING),
     Area("the generated pages", r"scripts/(reference/|generate_docs)", "e2e.(manual_reference|reference_pages)"),
     Area("the formal models", r"models/|scripts/check_models", "lint.check_models model.formal"),
+    Area("the deployed cluster", r"examples/haproxy/|tests/e2e/deployed/|console/test/browser/deployed",
+         "e2e.deployed_(smoke|faults) e2e.deployed_conformance"),
     # These need no direct checks. The fixed part runs the unit tests, and plan.py finds changed end-to-end tests.
     Area("other tests", r"tests/(e2e|cluster|crash|model|scenario|trial_part)/|.*_test\.cc$|tests/[^/]*\.(txt|py)$"),
     Area("the order simulator", r"src/tools/orders_sim/", "sim.orders"),
@@ -40,8 +42,9 @@ AREAS = (
     Area("the examples for other systems", r"examples/(redis|kubernetes|nginx|caddy|envoy|quota)/",
          "e2e.(guards_examples|kubernetes_apiserver|reverse_proxies|agent_envoy|quota_simulate)"),
     Area("the client libraries", r"clients/|examples/|scripts/(wire|generate_wire)",
-         "e2e.conformance e2e.client_ e2e.examples e2e.openapi", "clients"),
-    Area("the C++ client", r"src/client/", "integration_library e2e.conformance_cpp e2e.(lock|terminal|library)$",
+         "e2e.conformance e2e.client_ e2e.deployed_faults e2e.examples e2e.openapi", "clients"),
+    Area("the C++ client", r"src/client/", "integration_library e2e.conformance_cpp e2e.(lock|terminal|library)$ "
+         "e2e.deployed_faults",
          "clients locks agent quota"),
     Area("the guards", r"guards/|src/guard/", "e2e.guard asan.slow", "fencing"),
     Area("the agent", r"src/(agent|gossip|service/relay)/", "e2e.(agent|gossip|limiter) e2e.shortage_agent sim.mixed "
@@ -57,7 +60,8 @@ AREAS = (
     Area("the etcd client", r"src/service/replication/etcd/",
          "integration_etcd e2e.cluster_(access|etcd_life|faults_etcd|etcd_upgrade)$ e2e.(cluster|rotation|secure_cluster)$ "
          "e2e.cluster_(went_back|day_two|faults_links)$", "locks regions"),
-    Area("replication", r"src/service/replication/", "e2e.cluster(?!_sessions) sim.seeds_201 e2e.chaos$ asan.model",
+    Area("replication", r"src/service/replication/", "e2e.cluster(?!_sessions) sim.seeds_201 e2e.chaos$ asan.model "
+         "e2e.deployed_faults",
          "locks regions"),
     Area("the journal", r"src/(service/(journal|codec)|common/storage)/",
          "e2e.(journal|durability|directory|faults_restart|restore|live_files) sim.seeds_201 fuzz", EVERYTHING),
@@ -73,7 +77,7 @@ AREAS = (
          "e2e.(.*metrics|audit|alerts|manual_reference)", "locks"),
     Area("the server", r"src/service/|proto/",
          "integration_s e2e.(http|openapi|bad_input|config|one_address|rights_paths|cluster$|exit|shortage_server) "
-         "e2e.(http2_clients|revocation|slow_readers|cluster_drain) asan.slow", EVERYTHING),
+         "e2e.(http2_clients|revocation|slow_readers|cluster_drain) e2e.deployed_(smoke|faults) asan.slow", EVERYTHING),
     Area("the command line", r"src/(programs/holdfast|common/(cmdline|settings)|tools/(verify|demo))/",
          "e2e.(verbs|lock|arguments|flag_convention|config|quota_.*cli|manual_reference|verify|demo)$", EVERYTHING),
     Area("packaging", r"deploy/|scripts/(release/|make_release)|src/programs/launcher/",
