@@ -284,6 +284,7 @@ paths:
           in: query
           description: Selects the locks whose holder is a process behind the agent of this host.
           schema: {type: string}
+        - {name: contains, in: query, schema: {type: string}}
         - {$ref: "#/components/parameters/Holdfast-Linger"}
       responses:
         "200":
@@ -359,6 +360,7 @@ paths:
           in: query
           description: Selects the waits of the processes behind the agent of this host.
           schema: {type: string}
+        - {name: contains, in: query, schema: {type: string}}
         - {$ref: "#/components/parameters/Holdfast-Linger"}
       responses:
         "200":
@@ -716,6 +718,7 @@ paths:
           in: query
           description: "The `next_page_token` of the previous page."
           schema: {type: string}
+        - {name: contains, in: query, schema: {type: string}}
         - {$ref: "#/components/parameters/Holdfast-Linger"}
       responses:
         "200":
@@ -1931,7 +1934,16 @@ components:
       enum: [GUARANTEE_UNSPECIFIED, ADVISORY, FENCED]
     Holder:
       type: object
-      required: [owner, principal, fencing_token, lease_fp, provisional, revoking, on_session_fp, metadata]
+      required:
+        - owner
+        - principal
+        - fencing_token
+        - lease_fp
+        - provisional
+        - revoking
+        - on_session_fp
+        - metadata
+        - break_reason
       properties:
         owner: {type: string, description: A label of at most 128 bytes that tells people who the client is.}
         principal: {type: string, description: The authenticated identity of the client.}
@@ -1954,6 +1966,7 @@ components:
         process:
           $ref: "#/components/schemas/Process"
           description: The process that asked for the lock. It is absent unless an agent has reported it.
+        break_reason: {type: string}
     Int64: {description: A signed 64-bit integer., type: string, pattern: "^-?[0-9]+$", examples: ["-42"]}
     KeepAliveRequest:
       type: object
@@ -2117,6 +2130,7 @@ components:
           maximum: 4294967295
           description: "The maximum number of results. The default is 100, and the limit is 1,000."
         page_token: {type: string, description: "The `next_page_token` of the previous page."}
+        contains: {type: string}
     ListSessionsResponse:
       type: object
       required: [sessions, next_page_token]
@@ -2161,6 +2175,7 @@ components:
           description: "The maximum number of results. The default is 100, and the limit is 1,000."
         page_token: {type: string, description: "The `next_page_token` of the previous page."}
         host: {type: string, description: Selects the waits of the processes behind the agent of this host.}
+        contains: {type: string}
     ListWaitsResponse:
       type: object
       required: [waits, next_page_token]
@@ -2496,6 +2511,7 @@ components:
           description: "The maximum number of results. The default is 100, and the limit is 1,000."
         page_token: {type: string, description: "The `next_page_token` of the previous page."}
         host: {type: string, description: Selects the locks whose holder is a process behind the agent of this host.}
+        contains: {type: string}
     SearchLocksRequestOrder:
       description: >-
         `NAME` is the default, and lists the locks that are held, waited for or in lock-delay. `AGE` lists the held
@@ -2525,6 +2541,8 @@ components:
         value:
           type: string
           description: "The value that the leader of an election has published. It has at most 1,024 bytes."
+        match: {$ref: "#/components/schemas/SearchLocksResponseMatch"}
+    SearchLocksResponseMatch: {type: object, properties: {waiter: {$ref: "#/components/schemas/Waiter"}}}
     SetCentralPoolRequest:
       type: object
       required: [pool, spec]

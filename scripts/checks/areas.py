@@ -58,8 +58,8 @@ AREAS = (
          "asan.slow", "fencing locks"),
     Area("Kubernetes Leases", r"src/service/(core/)?kubernetes/", "e2e.kubernetes fuzz asan.slow", "fencing"),
     Area("the etcd client", r"src/service/replication/etcd/",
-         "integration_etcd e2e.cluster_(access|etcd_life|faults_etcd|etcd_upgrade)$ e2e.(cluster|rotation|secure_cluster)$ "
-         "e2e.cluster_(went_back|day_two|faults_links)$", "locks regions"),
+         "integration_etcd e2e.cluster_(access|etcd_life|faults_etcd|etcd_upgrade)$ "
+         "e2e.(cluster|rotation|secure_cluster)$ e2e.cluster_(went_back|day_two|faults_links)$", "locks regions"),
     Area("replication", r"src/service/replication/", "e2e.cluster(?!_sessions) sim.seeds_201 e2e.chaos$ asan.model "
          "e2e.deployed_faults",
          "locks regions"),

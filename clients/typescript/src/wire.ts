@@ -74,6 +74,7 @@ export interface Holder {
   on_session_fp?: string;
   metadata?: Record<string, string>;
   process?: Process;
+  break_reason?: string;
 }
 
 export type Cause =

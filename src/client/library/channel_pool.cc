@@ -6,6 +6,8 @@
 
 #include <grpcpp/grpcpp.h>
 
+#include "common/base/grpc_target.h"
+
 namespace holdfast::client {
 namespace {
 
@@ -106,7 +108,7 @@ void ChannelPool::ReplaceConnecting(std::size_t endpoint, const Channel& channel
 ChannelPool::Channel ChannelPool::Create(const std::string& address) {
   std::erase_if(pinned_, [](const Channel& one) { return !IsInState(one, GRPC_CHANNEL_READY); });
   return grpc::CreateCustomChannel(
-      address, tls_.has_value() ? tls_->Reload() : grpc::InsecureChannelCredentials(),
+      GrpcTargetOf(address), tls_.has_value() ? tls_->Reload() : grpc::InsecureChannelCredentials(),
       MakeArguments(address, connect_timeout_));
 }
 

@@ -84,6 +84,7 @@ type Holder struct {
 	OnSessionFP  string            `json:"on_session_fp,omitempty"`
 	Metadata     map[string]string `json:"metadata,omitempty"`
 	Process      *Process          `json:"process,omitempty"`
+	BreakReason  string            `json:"break_reason,omitempty"`
 }
 
 type Cause string

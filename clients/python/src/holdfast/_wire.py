@@ -81,6 +81,7 @@ class Holder(TypedDict, total=False):
     on_session_fp: str
     metadata: dict[str, str]
     process: Process
+    break_reason: str
 
 
 Cause = Literal[
