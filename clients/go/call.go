@@ -173,11 +173,13 @@ func (c *Client) attempt(ctx context.Context, call *call) *Error {
 	if r.token, err = c.tokens.get(attemptCtx); err != nil {
 		return err
 	}
-	exchange := c.transport.exchange
+	var response *response
+	var ioErr error
 	if call.wait > 0 && len(c.endpoints.all) == 1 && !r.endpoint.isSocket() {
-		exchange = c.exchangeWithResends
+		response, ioErr = c.exchangeWithResends(attemptCtx, call, r)
+	} else {
+		response, ioErr = c.transport.exchange(attemptCtx, r)
 	}
-	response, ioErr := exchange(attemptCtx, r)
 	if ioErr != nil {
 		err = transportError(r, ioErr)
 	} else {

@@ -54,7 +54,7 @@ func (c *Client) responds(e endpoint) bool {
 // exchangeWithResends carries out a long poll at an endpoint that may be a load balancer, where a
 // health check could reach another node. It sends the request again and again on new connections.
 // The previous one stays open meanwhile, so that the waiter is never detached.
-func (c *Client) exchangeWithResends(ctx context.Context, first *request) (*response, error) {
+func (c *Client) exchangeWithResends(ctx context.Context, call *call, first *request) (*response, error) {
 	type result struct {
 		response *response
 		err      error
@@ -91,6 +91,7 @@ func (c *Client) exchangeWithResends(ctx context.Context, first *request) (*resp
 		if err != nil {
 			continue
 		}
+		call.arrived, call.uncertain = true, true // The earlier request waits, whatever becomes of this one.
 		cancelPrevious()
 		cancelPrevious = cancelLatest
 		done, cancelLatest = send(&request{

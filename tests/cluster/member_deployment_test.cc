@@ -95,6 +95,19 @@ TEST_F(StatusDenied, OnlyANodeThatRanUntilTheEndContinuesTheLog) {
   EXPECT_EQ(cluster_.member(1).WhyNotServing(), "");
 }
 
+TEST_F(StatusDenied, ASnapshotOfAnUncheckedLogIsNoReasonToTrustIt) {
+  cluster_.Kill(0);
+  cluster_.RunFor(Seconds(30));
+  KillAll();
+  cluster_.options.snapshot_bytes = 1000;
+  for (int start = 0; start < 2; ++start) {
+    cluster_.Start(0);
+    EXPECT_FALSE(SomebodyLeads());
+    EXPECT_GT(cluster_.member(0).Look().snapshot_index, 0U);
+    cluster_.Kill(0);
+  }
+}
+
 TEST_F(StatusDenied, AnEmptyNodeWaitsUntilAnOperatorConfirmsTheEndOfTheLog) {
   KillAll();
   Reinstall(cluster_, 0);

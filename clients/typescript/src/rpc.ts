@@ -313,6 +313,8 @@ export class Rpc {
           ...request.headers,
           ...(await this.authorize(attemptTimeoutMs, options)),
         };
+        // The earlier request waits, whatever becomes of the next one.
+        options.onFailure?.(new UnknownOutcomeError("the request has been sent again"));
         previous?.abandon("the request has been sent again");
         previous = latest;
         latest = this.transport.send({ ...request, headers, newConnection: true });

@@ -45,7 +45,13 @@ function Successor({ result, now }: { result: BreakPreview; now: boolean }) {
   );
 }
 
-function Effects({ result, now, fenced }: { result: BreakPreview; now: boolean; fenced: boolean }) {
+function Effects(props: {
+  result: BreakPreview;
+  now: boolean;
+  fenced: boolean;
+  pendingReason: string | undefined;
+}) {
+  const { result, now, fenced, pendingReason } = props;
   const { holder } = result;
   if (holder === undefined || result.outcome !== "WOULD_BREAK") {
     return <p>Nothing, because nobody holds this lock any more.</p>;
@@ -77,9 +83,9 @@ function Effects({ result, now, fenced }: { result: BreakPreview; now: boolean; 
           of its lease ({formatDuration(holder.lease_left)}) and the lock-delay.
         </li>
       )}
-      {holder.break_reason && (
+      {pendingReason && (
         <li>
-          Replaces the reason of the pending break: <Text value={holder.break_reason} />
+          Replaces the reason of the pending break: <Text value={pendingReason} />
         </li>
       )}
       <Successor result={result} now={now} />
@@ -127,7 +133,14 @@ export function BreakDialog({ lock }: { lock: LockDescription }) {
       confirmLabel="Break lock"
       danger
       preview={preview}
-      describe={(result) => <Effects result={result} now={now} fenced={fenced} />}
+      describe={(result) => (
+        <Effects
+          result={result}
+          now={now}
+          fenced={fenced}
+          pendingReason={lock.holder?.break_reason}
+        />
+      )}
       possible={(result) => result.outcome === "WOULD_BREAK"}
       run={run}
     >

@@ -276,7 +276,8 @@ int Run(const Invocation& invocation, const HoldingCommand& holding, exec::Wrapp
       continue;
     }
     if (holding.wait.has_value() || end.kind != exec::RunEnd::Kind::kNotAcquired ||
-        client::IsDeliberate(end.lock.cause) || !AsksAgain(end.lock, true)) {
+        (!holding.goal.value.has_value() && client::IsDeliberate(end.lock.cause)) ||
+        !AsksAgain(end.lock, true)) {
       typed_signal = end.typed_signal;
       return SayEnd(invocation, holding, end, client);
     }

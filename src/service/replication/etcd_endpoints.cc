@@ -91,7 +91,7 @@ EndpointSet::Contents EndpointSet::ContentsOf(const TxnResult& probe) const {
   if (record->etcd_cluster_id != probe.cluster_id) {
     return Contents::kNothing;  // It is a copy from a backup, which no node would continue.
   }
-  return record->log_id == options_.log_id ? Contents::kOwnLog : Contents::kData;
+  return record->log_id == options_.known_log.id ? Contents::kOwnLog : Contents::kData;
 }
 
 void EndpointSet::OnFailure(const Ticket& ticket, Failure& failure) {
@@ -134,6 +134,7 @@ bool EndpointSet::OnResult(const Ticket& ticket, const TxnResult& result, BootTi
   }
   // `etcd --force-new-cluster` keeps the cluster ID, but such a member misses all later writes.
   state.fault = Fault::kWentBack;
+  leader_term_ = 0;
   if (!MostHave(Fault::kWentBack)) {
     return false;
   }
@@ -157,9 +158,12 @@ void EndpointSet::Reconsider(BootTime now) {
   if (chosen == 0) {
     return;
   }
+  const bool has_own_log =
+      cluster_id_ == 0 && std::ranges::count(states_, Contents::kOwnLog, &State::contents) > 0;
+  revision_ = has_own_log ? options_.known_log.revision : 0;
   cluster_id_ = chosen;
   cluster_seen_at_ = now;
-  revision_ = 0;
+  leader_term_ = 0;
   outdated_calls_ = calls_;
   if (!IsUsable(current_) || !states_[current_].responds) {
     const auto member = std::ranges::find_if(
@@ -189,7 +193,7 @@ std::uint64_t EndpointSet::ChooseCluster(BootTime now) const {
   for (const auto& [cluster_id, size] : sizes) {
     majority = 2 * size > states_.size() ? cluster_id : majority;
   }
-  const bool is_new = cluster_id_ == 0 && IsZero(options_.log_id);
+  const bool is_new = cluster_id_ == 0 && IsZero(options_.known_log.id);
   if (is_new && sizes_with_data.contains(majority)) {
     return majority;
   }

@@ -14,7 +14,6 @@
 #include <string>
 #include <vector>
 
-#include "common/base/id.h"
 #include "common/base/time.h"
 #include "service/replication/etcd_wire.h"
 
@@ -28,7 +27,7 @@ class EndpointSet {
     // Whether this is the global tier, whose members are in several sites. It has no log, and calls
     // prefer the nearest member to the leader.
     bool wide_area = false;
-    Id128 log_id{};  // The log that this node has followed before, or zero.
+    KnownLog known_log = {};
     std::size_t first = 0;
   };
 

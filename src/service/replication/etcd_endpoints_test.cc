@@ -37,7 +37,7 @@ void ProbeAll(EndpointSet& set, std::string_view endpoints, BootTime now) {
 }
 
 EndpointSet Compared(std::string_view endpoints, const Id128& log_id = {}) {
-  EndpointSet set({std::vector<std::string>(endpoints.size(), "etcd"), "/t/", false, log_id}, {});
+  EndpointSet set({std::vector<std::string>(endpoints.size(), "etcd"), "/t/", false, {log_id}}, {});
   ProbeAll(set, endpoints, kCompared);
   return set;
 }
@@ -115,6 +115,13 @@ TEST(EndpointSet, OneBadMemberIsHiddenAndAMajorityIsNot) {
   EXPECT_FALSE(IsPassedOn(set, ResponseOf('b')));
   EXPECT_FALSE(IsPassedOn(set, ResponseOf('b'))) << "the third still leads to our etcd";
   EXPECT_TRUE(IsPassedOn(set, ResponseOf('b')));
+}
+
+TEST(EndpointSet, AStaleCopyIsSkippedEvenIfItIsTheFirstToRespondAfterARestart) {
+  EndpointSet set({{"copy", "e1", "e2"}, "/t/", false, {kKnownLog, 500}}, {});
+  ProbeAll(set, "A--", kCompared);
+  EXPECT_FALSE(IsPassedOn(set, ResponseOf('A')));
+  EXPECT_TRUE(IsPassedOn(set, ResponseOf('A', 500)));
 }
 
 TEST(EndpointSet, MovesOnAfterAFailureUnlessALaterCallWasAnswered) {

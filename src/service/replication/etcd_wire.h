@@ -12,12 +12,19 @@
 #include <variant>
 #include <vector>
 
+#include "common/base/id.h"
 #include "holdfast/result.h"
 #include "service/engine/status.h"
 
 namespace holdfast::journal::etcd {
 
 using Revision = std::int64_t;  // of the whole store; rises with each transaction that writes
+
+// What a node remembers about the log that it has followed before. It is all zero for a new node.
+struct KnownLog {
+  Id128 id{};
+  Revision revision = 0;
+};
 
 struct KeyValue {
   std::string key;

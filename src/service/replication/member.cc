@@ -45,7 +45,7 @@ Member::Member(MemberHost& host, Clock& clock, const MemberOptions& options,
       entry_bytes_max_(options.engine.entry_bytes_max),
       compaction_(now_),
       detector_(options.detector) {
-  if (!IsZero(memory.log_id) && start.header.index >= memory.last.index) {
+  if (!IsZero(memory.log_id) && start.header.index == memory.last.index) {
     comparison_.remembered_time = start.header.time;
   }
   store_.quota_bytes = options.store_quota_bytes;

@@ -171,8 +171,10 @@ class Member {
   std::uint32_t feature_level_max() const { return options_.feature_level_max; }
   const Error& error() const { return error_; }
   const Id128& log_id() const { return log_id_; }
-  // The log that its directory belongs to, or zero.
-  const Id128& expected_log_id() const { return IsZero(log_id_) ? memory_.log_id : log_id_; }
+  etcd::KnownLog known_log() const {
+    const Id128& id = IsZero(log_id_) ? memory_.log_id : log_id_;
+    return {id, id == memory_.log_id ? memory_.revision : 0};
+  }
   // As leader: when the last batch was sealed, and how large it was.
   BootTime last_batch_at() const { return leading_->last_batch_at; }
   std::size_t last_batch_bytes() const { return leading_->last_batch_bytes; }

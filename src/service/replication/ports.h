@@ -8,7 +8,6 @@
 #include <string>
 #include <vector>
 
-#include "common/base/id.h"
 #include "common/base/time.h"
 #include "holdfast/result.h"
 #include "service/journal/snapshot_store.h"
@@ -67,7 +66,6 @@ struct Ports {
   std::unique_ptr<EtcdPort> etcd;
   std::unique_ptr<PeerPort> peers;
 };
-// `log_id` is that of the log which the node has followed before, or zero.
-using PortFactory = std::function<Result<Ports>(PortSink&, const Id128& log_id)>;
+using PortFactory = std::function<Result<Ports>(PortSink&, const journal::etcd::KnownLog&)>;
 
 }  // namespace holdfast::engine

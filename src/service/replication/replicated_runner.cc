@@ -62,7 +62,7 @@ Result<std::unique_ptr<ReplicatedRunner>> ReplicatedRunner::Start(storage::FileS
   runner->member_ =
       std::make_unique<Member>(host, clock, options.member, std::move(*state),
                                runner->directory_->log_id(), runner->memory_->loaded());
-  Result<Ports> ports = make_ports(*runner, runner->member_->expected_log_id());
+  Result<Ports> ports = make_ports(*runner, runner->member_->known_log());
   if (!ports.ok()) {
     return ports.error();
   }

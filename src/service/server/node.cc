@@ -169,13 +169,15 @@ Result<peers::PeerTls> PeerTlsOf(const Config& config) {
   return peers::PeerTls{{config.node_cert, config.node_key, config.node_ca}, PeerNamesOf(config)};
 }
 
-// Fails if every member that responds has a version that must not be used. A node skips single
-// ones, and waits for an etcd that is down. A tool needs etcd now, which `must_answer` says.
+// Fails if most members, or all that respond, have a version that must not be used. A node skips
+// single ones, and waits for an etcd that is down. A tool needs etcd now, which `must_answer` says.
 Status CheckEtcd(etcd::Client& client, bool must_answer) {
   bool answers = false;
   std::string why;
   Status refusal;
-  for (const journal::etcd::EndpointHealth& health : client.Health(kEtcdPatience)) {
+  std::size_t refused = 0;
+  const std::vector<journal::etcd::EndpointHealth> endpoints = client.Health(kEtcdPatience);
+  for (const journal::etcd::EndpointHealth& health : endpoints) {
     if (!health.answers) {
       log::Warning("etcd does not respond endpoint={} error=\"{}\"", health.endpoint,
                    health.problem);
@@ -187,6 +189,7 @@ Status CheckEtcd(etcd::Client& client, bool must_answer) {
                    health.problem);
       why = health.endpoint + ": " + health.problem;
       refusal = health.skipped ? refusal : Error{ErrorCode::kUnsupported, why, {}, {}};
+      refused += health.skipped ? 0 : 1;
       continue;
     }
     answers = true;
@@ -196,7 +199,7 @@ Status CheckEtcd(etcd::Client& client, bool must_answer) {
       log::Warning("etcd endpoint={} {}", health.endpoint, health.advice);
     }
   }
-  if (!answers && !refusal.ok()) {
+  if (refused > 0 && (!answers || 2 * refused > endpoints.size())) {
     return refusal;
   }
   if (!answers && must_answer) {
@@ -278,8 +281,8 @@ Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, Clock& clo
     return tls.error();
   }
   const auto make_ports = [&](engine::PortSink& sink,
-                              const Id128& log_id) -> Result<engine::Ports> {
-    etcd_options->log_id = log_id;
+                              const journal::etcd::KnownLog& known) -> Result<engine::Ports> {
+    etcd_options->known_log = known;
     etcd::Client::Handlers handlers;
     handlers.on_answer = [&sink](std::uint64_t id, journal::etcd::Answer&& answer) {
       sink.OnEtcdAnswer(id, std::move(answer));

@@ -44,7 +44,7 @@ void Node::StartProcess(const engine::MemberOptions& options) {
   endpoints.emplace(
       etcd::EndpointSet::Options{.addresses = {"etcd0", "etcd1", "etcd2"},
                                  .prefix = options.prefix + "/",
-                                 .log_id = member->expected_log_id(),
+                                 .known_log = member->known_log(),
                                  .first = static_cast<std::size_t>(number % kEtcdMembers)},
       Now());
   router.emplace(*member, *this);

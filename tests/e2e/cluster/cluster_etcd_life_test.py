@@ -176,6 +176,12 @@ class LimitedUser(Case):
         harness.wait_until(lambda: int(self.status(node).get("state_time_ms", 0)) > begun + 9000, node.logged, PATIENCE)
         self.assertNotRegex(node.logged(), "invalid auth token|user name is empty")
 
+    def test_a_user_who_may_only_read(self):
+        self.start_etcd()
+        self.etcdctl(self.store, *ROOT, *"role grant-permission node --prefix=true read /holdfast/".split())
+        node = self.node(0, self.store.clients[0], *self.login)
+        self.assertIn("permission denied", self.wait_alarm(node, "ETCD_ACCESS_DENIED")["alarm"])
+
     def test_a_password_that_etcd_no_longer_accepts(self):
         self.start_etcd()
         node = self.node(0, self.store.clients[0], *self.login)

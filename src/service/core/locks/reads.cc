@@ -21,9 +21,6 @@ HolderView Locks::ViewHolder(const EpochFloors& floors, const Resource& resource
   view.provisional = lease.provisional;
   view.revoking = lease.revoking;
   view.metadata = lease.metadata;
-  if (lease.revoking) {
-    view.metadata.push_back({kBreakReasonKey, lease.reason});
-  }
   if (lease.session != kNoSlot) {
     view.session = sessions_.At(lease.session).id;
   }
@@ -46,6 +43,9 @@ ResourceView Locks::ViewShort(const EpochFloors& floors, const Resource& resourc
     if (!IsOver(floors, resource, as_of)) {
       view.state = ResourceState::kTaken;
       view.holder = std::make_unique<HolderView>(ViewHolder(floors, resource, as_of));
+      if (resource.lease->revoking) {
+        view.holder->metadata.push_back({kBreakReasonKey, resource.lease->reason});
+      }
       view.value = resource.lease->value;
     } else if (const auto until = DelayAfter(resource, end, as_of); until.has_value()) {
       // Not processed yet, but nobody would be granted it either.

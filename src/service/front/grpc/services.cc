@@ -25,6 +25,7 @@
 #include "holdfast/v1/quota.pb.h"
 #include "holdfast/v1/stream.pb.h"
 #include "service/api/table.h"
+#include "service/front/abandoned_wait.h"
 #include "service/front/grpc/health_call.h"
 #include "service/front/grpc/relay_call.h"
 #include "service/front/grpc/rpc.h"
@@ -145,7 +146,7 @@ class UnaryCall final : public front::Call {
   void Interrupt(const Error& error) {
     if (tag_ != 0) {
       loop().Abandon(std::exchange(tag_, 0));
-      Fail(error);
+      Fail(loop().stopping() ? error : front::AbandonedWaitError(error));
     }
   }
 

@@ -12,6 +12,7 @@
 
 #include "common/base/errors.h"
 #include "holdfast/v1/stream.pb.h"
+#include "service/front/abandoned_wait.h"
 #include "service/front/grpc/long_lived_call.h"
 #include "service/front/grpc/read_pace.h"
 #include "service/front/grpc/rpc.h"
@@ -75,7 +76,8 @@ class StreamCall final : public LongLivedCall {
     for (std::uint32_t cookie = 0; cookie < flights_.size(); ++cookie) {
       if (flights_[cookie].tag != 0 && flights_[cookie].waits) {
         loop().Abandon(flights_[cookie].tag);
-        AddProblem(*flights_[cookie].operation, error);
+        AddProblem(*flights_[cookie].operation,
+                   loop().stopping() ? error : front::AbandonedWaitError(error));
         Land(cookie);
       }
     }

@@ -11,6 +11,7 @@
 #include "holdfast/v1/admin.pb.h"
 #include "service/console/files.h"
 #include "service/console/login.h"
+#include "service/front/abandoned_wait.h"
 #include "service/front/http/kubernetes_feed.h"
 #include "service/front/http/limit_command.h"
 #include "service/front/http/limit_response.h"
@@ -408,7 +409,7 @@ void HttpCall::Interrupt(const Error& error) {
     EndFeed(error);
   } else if (may_wait_) {
     loop().Abandon(std::exchange(tag_, 0));
-    Fail(error);
+    Fail(loop().stopping() ? error : front::AbandonedWaitError(error));
   }
 }
 

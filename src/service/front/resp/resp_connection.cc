@@ -5,6 +5,7 @@
 
 #include "common/auth/client_certificate.h"
 #include "common/base/errors.h"
+#include "service/front/abandoned_wait.h"
 
 namespace holdfast::resp {
 
@@ -258,7 +259,7 @@ void RespConnection::OnStop() {
 // The first drain is ignored, so that a new connection has time for a health check.
 void RespConnection::OnDrain(const Error& why) {
   if (std::exchange(has_seen_drain_, true)) {
-    FailWaits(why);
+    FailWaits(front::AbandonedWaitError(why));
     stream_.CloseAfterReplies();
   }
 }

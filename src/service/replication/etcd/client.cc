@@ -67,6 +67,7 @@ struct TxnCall : Tag {
   std::uint64_t id = 0;
   wire::EndpointSet::Ticket ticket;
   std::string token;
+  bool writes = false;
   grpc::ClientContext context;
   pb::TxnResponse response;
   grpc::Status status;
@@ -119,7 +120,7 @@ class GrpcClient : public Client {
       : options_(options),
         queue_(queue.get()),
         handlers_(std::move(handlers)),
-        endpoints_({options.endpoints, options.prefix, options.wide_area, options.log_id},
+        endpoints_({options.endpoints, options.prefix, options.wide_area, options.known_log},
                    clock_.Now()) {
     std::shared_ptr<grpc::ChannelCredentials> how = grpc::InsecureChannelCredentials();
     if (options_.tls) {
@@ -154,6 +155,7 @@ class GrpcClient : public Client {
     auto call = std::make_unique<TxnCall>();
     call->client = this;
     call->id = id;
+    call->writes = !IsReadOnly(txn);
     call->context.set_deadline(DeadlineAfter(timeout));
     if (options_.wide_area) {
       // A member whose site is cut off from the leader's says so, and does not sit on the call.
@@ -243,6 +245,9 @@ class GrpcClient : public Client {
     }
     const std::lock_guard lock(mutex_);
     endpoints_.EndHealthCheck(all, latencies);
+    if (std::string& problem = all[endpoints_.current()].access_problem; problem.empty()) {
+      problem = denial_;
+    }
     return all;
   }
 
@@ -259,6 +264,11 @@ class GrpcClient : public Client {
     std::unique_lock lock(mutex_);
     endpoints_.EndCall(call.ticket, answer, clock_.Now());
     calls_.erase(&call);
+    if (call.status.error_code() == grpc::StatusCode::PERMISSION_DENIED) {
+      denial_ = std::get<wire::Failure>(answer).error.message;
+    } else if (call.status.ok() && call.writes) {
+      denial_.clear();
+    }
     const bool is_wanted = call.status.ok() || !closing_;
     lock.unlock();
     if (is_wanted) {
@@ -487,6 +497,7 @@ class GrpcClient : public Client {
   std::mutex mutex_;  // It may be held while that of a LoginKeeper is taken, but not the reverse.
   wire::EndpointSet endpoints_;
   std::set<TxnCall*> calls_;
+  std::string denial_;  // Why etcd has denied a transaction, unless a write has succeeded since.
   WatchCall* watch_ = nullptr;  // the one that counts
   bool closing_ = false;
 

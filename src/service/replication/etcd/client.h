@@ -9,7 +9,6 @@
 #include <string>
 #include <vector>
 
-#include "common/base/id.h"
 #include "common/base/time.h"
 #include "common/grpc/queue.h"
 #include "common/tls/tls_files.h"
@@ -33,7 +32,7 @@ struct ClientOptions {
   // leader; and after a failure every other attempt still goes to it, since a whole site may be
   // silent.
   bool wide_area = false;
-  Id128 log_id{};  // The log that this node has followed before, or zero.
+  wire::KnownLog known_log = {};
 };
 
 class Client {

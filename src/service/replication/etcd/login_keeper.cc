@@ -93,7 +93,10 @@ bool LoginKeeper::OnCallFailed(const std::string& token, const grpc::Status& sta
   if (status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) {
     SuspectToken();
   }
-  if (options_.user.empty() || !IsTokenRejected(status)) {
+  // If authentication is enabled later, etcd takes the name in our certificate for the user.
+  const bool needs_token =
+      token.empty() && status.error_code() == grpc::StatusCode::PERMISSION_DENIED;
+  if (options_.user.empty() || !(needs_token || IsTokenRejected(status))) {
     return false;
   }
   {
