@@ -83,8 +83,8 @@ AREAS = (
     Area("packaging", r"deploy/|scripts/(release/|make_release)|src/programs/launcher/",
          "e2e.(deploy|release|chart|image|tarball|package|secure_cluster)"),
     Area("the build", r"cmake/|CMake", "e2e.(library|embed|package)", EVERYTHING),
-    Area("common code", r"src/common/", "integration_server e2e.(http|cluster|agent|orders_api|exit|host_settings)$ asan.slow",
-         EVERYTHING),
+    Area("common code", r"src/common/",
+         "integration_server e2e.(http|cluster|agent|orders_api|exit|host_settings)$ asan.slow", EVERYTHING),
     Area("other files", r"", "", EVERYTHING),
 )
 

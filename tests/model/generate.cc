@@ -84,12 +84,15 @@ std::vector<std::pair<std::string, std::string>> World::Resources() {
   return all;
 }
 
-core::Batch World::FirstBatch() {
+core::Batch World::FirstBatch(std::uint32_t feature_level) {
   core::PolicyPatch patch;
   patch.protection = core::Guarantee::kFenced;
   patch.request_memory = Seconds(5);
   patch.ttl_min = Millis(100);
   Push(core::Command{"", "", core::EpochStart{1, Seconds(3)}});
+  if (feature_level > 1) {
+    Push(core::Command{"", "", core::SetFeatureLevel{feature_level}});
+  }
   Push(core::Command{"", "", core::ChangeNamespace{core::NamespaceVerb::kCreate, "f", patch}});
   patch = core::PolicyPatch{};
   patch.lock_delay = Seconds(2);

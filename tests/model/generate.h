@@ -33,7 +33,7 @@ class World {
   World();
 
   // The first batches: an epoch and a second namespace.
-  core::Batch FirstBatch();
+  core::Batch FirstBatch(std::uint32_t feature_level = 1);
   // Adds the command of this step to the batch under way. True: the batch is complete.
   bool Add(const Step& step);
   core::Batch Seal();

@@ -45,7 +45,7 @@ class Comparison {
  public:
   // What went wrong, or empty.
   std::string Run(const std::vector<Step>& steps) {
-    Apply(world_.FirstBatch());
+    Apply(world_.FirstBatch(steps.size() % 2 == 0 ? 1 : core::kFeatureLevelMax));
     for (const Step& step : steps) {
       if (world_.Add(step)) {
         Apply(world_.Seal());

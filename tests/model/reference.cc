@@ -343,7 +343,8 @@ void Reference::Leave(core::WaiterId id, RefusalCode code, Cause cause) {
   refused.cause = cause;
   --refused.queue_length;
   Request& request = *RequestOf(waiter.tenant, waiter.request_id);
-  request.fate = code == RefusalCode::kCancelled ? Fate::kCancelled : Fate::kRefused;
+  const bool is_dropped = level_ >= 6 && cause == Cause::kDetachedTooLong;
+  request.fate = code == RefusalCode::kCancelled && !is_dropped ? Fate::kCancelled : Fate::kRefused;
   request.code = code;
   request.expires_at = now_ + PolicyOf(waiter.at).request_memory;
   EmitWaiter(EventKind::kWaiterLeft, cause, waiter);

@@ -203,6 +203,7 @@ class Reference {
   core::Token last_token_ = 0;
   core::WaiterId last_waiter_ = 0;
   std::uint64_t last_session_ = 0;
+  std::uint32_t level_ = 1;
   Timestamp blocked_until_ = Timestamp::min();
 };
 

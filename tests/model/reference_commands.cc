@@ -57,6 +57,10 @@ core::Outcome Reference::Run(const core::Command& command) {
         }
         return core::Done{};
       },
+      [&](const core::SetFeatureLevel& c) -> core::Outcome {
+        level_ = c.level;
+        return core::FeatureLevelSet{true, c.level};
+      },
       [&](const core::EpochStart&) -> core::Outcome { return core::Done{}; },
       [&](const auto&) -> core::Outcome { return RunNamed(command); },
   };
@@ -202,13 +206,17 @@ core::Outcome Reference::Repeat(const Request& request, const core::Acquire& c) 
       }
       return Plain(RefusalCode::kEnded, HowItEnded(at, request.capability));
     case Fate::kCancelled:
-      return Plain(RefusalCode::kCancelled);
+      return Plain(RefusalCode::kCancelled, level_ >= 6 ? Cause::kCancelled : Cause::kNone);
     case Fate::kRefused:
     case Fate::kSession:
     case Fate::kUndecided:
       break;
   }
-  return Refusal(request.code, at, known_resource);
+  core::Refused refused = Refusal(request.code, at, known_resource);
+  if (request.code == RefusalCode::kCancelled) {
+    refused.cause = Cause::kDetachedTooLong;
+  }
+  return refused;
 }
 
 core::Outcome Reference::Renew(const std::string& name_space, const core::Renew& c) {

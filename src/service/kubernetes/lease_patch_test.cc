@@ -112,8 +112,8 @@ TEST(LeasePatchTest, BadPatchesGetTheirCause) {
 // Refuses every write of the patch as outdated, and returns the versions that the writes expected.
 std::vector<std::uint64_t> VersionsTried(const char* body) {
   Operation operation(
-      std::get<ApiRequest>(ReadRequest(SampleRequest("PATCH", "/db", body, kMergePatch))), "tester",
-      true);
+      std::get<ApiRequest>(ReadRequest(SampleRequest("PATCH", "/db", body, kMergePatch))),
+      "tester");
   core::LeaseObject object = SampleObject();
   Operation::Step step =
       operation.OnReply({1, core::View(core::LeasesView{.objects = {object}})}, WallTime{});

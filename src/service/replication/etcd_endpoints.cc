@@ -199,14 +199,19 @@ std::uint64_t EndpointSet::ChooseCluster(BootTime now) const {
   }
   const bool has_waited =
       std::ranges::all_of(states_, &State::tried) && now - cluster_seen_at_ >= kComparisonTimeout;
-  if (!has_waited && !std::ranges::all_of(states_, &State::responds)) {
+  const bool all_respond = std::ranges::all_of(states_, &State::responds);
+  if (!has_waited && !all_respond) {
     return 0;
   }
   if (!is_new) {
     return majority;  // What this node knew is gone, and its caller must find that out.
   }
   if (!sizes_with_data.empty()) {
-    return sizes_with_data.size() == 1 && majority == 0 ? sizes_with_data.begin()->first : 0;
+    // A single member may be a stale copy. One that runs with --force-new-cluster even stops the
+    // others, by telling them that they were removed.
+    const auto [cluster_id, size] = *sizes_with_data.begin();
+    const bool is_confirmed = all_respond || 2 * size >= states_.size();
+    return sizes_with_data.size() == 1 && majority == 0 && is_confirmed ? cluster_id : 0;
   }
   // The data will be created. Half is enough if nothing contradicts it, so that a list of two
   // endpoints tolerates a failure too.

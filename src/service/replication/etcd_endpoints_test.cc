@@ -72,8 +72,10 @@ TEST(EndpointSet, ANewNodeJoinsTheLogThatExists) {
   for (const char* endpoints : {"bAA", "BAA", "-AA", "bA", "bcA"}) {
     EXPECT_EQ(ChoicesAmong(endpoints), "AA") << endpoints;
   }
-  EXPECT_EQ(ChoicesAmong("b-A"), "?A");
-  EXPECT_EQ(ChoicesAmong("B-A"), "??");
+  EXPECT_EQ(ChoicesAmong("-A"), "?A");
+  for (const char* endpoints : {"--A", "b-A", "B-A"}) {
+    EXPECT_EQ(ChoicesAmong(endpoints), "??") << endpoints;
+  }
 }
 
 TEST(EndpointSet, ANodeThatKnowsItsLogLooksForIt) {

@@ -160,7 +160,7 @@ bool Cluster::ReplaceEtcdEndpoint(int etcd_member, Duration duration) {
     return false;
   }
   replaced_endpoint_ = etcd_member;
-  empty_store_ = etcd::FakeEtcd(3);
+  empty_store_ = etcd::FakeEtcd(100 + static_cast<std::uint64_t>(etcd_member));
   scheduler_.In(duration, [this] {
     replaced_endpoint_ = -1;
     PushToAll();

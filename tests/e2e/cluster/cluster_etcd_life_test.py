@@ -90,20 +90,28 @@ class Endpoints(Case):
         self.grant(old, "earlier")
         store.kill(0)
         self.grant(old, "job")
-        store.words = ("--force-new-cluster",)
+        # At its old peer address, the copy would stop the other members.
+        store.words = ("--force-new-cluster", "--listen-peer-urls", f"http://127.0.0.1:{harness.free_port()}")
         store.start(0)
         self.assertIn("lacks writes", self.wait_alarm(old, "ETCD_ENDPOINT_SKIPPED")["alarm"])
         self.assert_held(self.node(1, ",".join(store.clients)), "job")
         self.assert_held(old, "job")
 
+        for number in (1, 2):
+            store.kill(number)
+        self.let_next_case_begin()
+        self.assert_undecided(self.node(2, ",".join(store.clients)))
+
+    def assert_undecided(self, node):
+        harness.wait_until(lambda: self.status(node).get("uptime_ms", 0) > 8000, node.logged, PATIENCE)
+        self.assertIn("most etcd endpoints must respond", self.status(node)["problem"])
+        self.assertIn(node.run("acquire", "job", "--timeout", "1s").code, REFUSED_OR_UNKNOWN)
+
     def test_no_log_is_created_while_most_endpoints_are_silent(self):
         stray = self.etcd()
         silent = [f"127.0.0.1:{harness.free_port()}" for _ in range(2)]
         self.let_next_case_begin()
-        node = self.node(0, ",".join([stray.clients[0], *silent]))
-        harness.wait_until(lambda: "failed" in self.status(node).get("problem", ""), node.logged, PATIENCE)
-        self.assertIn("most etcd endpoints must respond", self.status(node)["problem"])
-        self.assertIn(node.run("acquire", "job", "--timeout", "2s").code, REFUSED_OR_UNKNOWN)
+        self.assert_undecided(self.node(0, ",".join([stray.clients[0], *silent])))
         self.assertEqual([], stray.entries("/holdfast/"))
 
     def test_a_node_knows_whether_etcd_has_compacted(self):
