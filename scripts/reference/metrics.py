@@ -13,7 +13,7 @@ PARTS = {
     "leases": "grants leases lease_ renewals keepalives revocations wait sessions short_ttl redis recommended holds "
               "resources request_ids fencing_token expiry kubernetes",
     "log": "commit batch queue journal accepting log_ epoch state_time shadow snapshot",
-    "cluster": "node etcd log_unknown log_relists",
+    "cluster": "node alarms etcd log_unknown log_relists",
     "regions": "region",
     "quota": "quota",
     "fronts": "front connections watchers uptime build",
