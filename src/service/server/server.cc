@@ -441,7 +441,8 @@ Status RunServer(const Config& config, ConfigSource source) {
             http.empty() ? (*server)->address() : http, config.data_dir);
   (*server)->SetConfigSource(std::move(source));
   RunUntilSignal(**server);
-  return CheckNodeName((*server)->runner());
+  // A single server has no name, and no statistics once it has stopped.
+  return config.etcd_endpoints.empty() ? Status() : CheckNodeName((*server)->runner());
 }
 
 }  // namespace holdfast::server
