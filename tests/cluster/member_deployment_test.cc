@@ -133,7 +133,7 @@ TEST(Deployment, AnEtcdThatDoesNotCompactIsReportedUntilItDoes) {
   }
   const CompactionStatus status = cluster.member(0).Look().compaction;
   EXPECT_TRUE(status.overdue);
-  EXPECT_GT(status.time_left, Seconds(14 * 86'400));
+  EXPECT_GT(status.time_left, std::chrono::days(14));
   cluster.store().Compact(cluster.store().revision());
   cluster.RunFor(Seconds(10));
   EXPECT_FALSE(cluster.member(0).Look().compaction.overdue);

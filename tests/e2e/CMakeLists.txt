@@ -65,3 +65,7 @@ endforeach()
 
 # 20,000 sessions need the whole machine.
 set_tests_properties(e2e.cluster_sessions PROPERTIES RUN_SERIAL ON)
+# Each of these runs several clusters at once, whose clients have short TTLs.
+foreach(name IN ITEMS conformance_cpp conformance_go conformance_python conformance_typescript faults_proxy faults_tcp)
+  set_tests_properties(e2e.deployed_${name} PROPERTIES RUN_SERIAL ON)
+endforeach()

@@ -84,7 +84,7 @@ TEST(Alarms, OnlyRecentUnplannedFailoversCount) {
 
 TEST(Alarms, AnEtcdWithoutCompactionIsReportedWithTheDaysThatAreLeft) {
   engine::MemberStatus member;
-  member.compaction = {true, Seconds(600), true, Seconds(21 * 86'400)};
+  member.compaction = {true, Seconds(600), true, std::chrono::days(21)};
   v1::GetStatusResponse status;
   AddAlarms(&member, kAlarmTime, status);
   ASSERT_EQ(status.alarms_size(), 1);

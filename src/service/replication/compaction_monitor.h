@@ -5,6 +5,7 @@
 // class does no I/O.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
 
@@ -17,11 +18,11 @@ namespace holdfast::engine {
 class CompactionMonitor {
  public:
   // In every mode, etcd compacts at least once an hour after its first retention period.
-  static constexpr Duration kOverdueAfter = Seconds(2 * 3600);
+  static constexpr Duration kOverdueAfter = std::chrono::hours(2);
   // An etcd that has never compacted, or will be full within a day, gets only twice the recommended
   // retention period.
   static constexpr Duration kUrgentAfter = Seconds(600);
-  static constexpr Duration kUrgentTimeLeft = Seconds(24 * 3600);
+  static constexpr Duration kUrgentTimeLeft = std::chrono::hours(24);
 
   explicit CompactionMonitor(BootTime now) : since_(now), checked_at_(now) {}
 

@@ -129,7 +129,8 @@ class Start(Case):
 
     def test_the_documented_limit_has_room_for_the_default_limits(self) -> None:
         config = harness.run("server", "--data-dir", self.path("data"), "--print-config").out
-        connections = sum(map(int, re.findall(r"^(?:max_calls|max_connections) = (\d+)", config, re.M)))
+        *either, http = map(int, re.findall(r"^(?:max_calls|max_connections) = (\d+)", config, re.M))
+        connections = max(either) + http
         self.assertGreater(connections, 1000)
         limits = {int(limit) for name in ("docs/operating/resource-limits.md", "deploy/holdfast.service")
                   for limit in re.findall(r"LimitNOFILE=(\d+)", (REPOSITORY / name).read_text())}
