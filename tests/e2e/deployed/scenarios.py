@@ -13,7 +13,7 @@ from clients import drivers
 from deployed import fixture
 from lib import harness
 
-SCENARIOS_AT_ONCE = 8
+SCENARIOS_AT_ONCE = 5
 ATTEMPTS = 3
 COUNT_INTERVAL_SECONDS = 0.2
 

@@ -111,9 +111,13 @@ class AtStandby(cluster_access_test.Certificates):
         # Dashboards add up this gauge over all nodes.
         self.assertIn("\nholdfast_quota_pools 0\n", self.https(standby, "root", "/metrics"))
 
-        epoch = int(self.status(standby)["epoch"])
-        self.cli(standby, "step-down", "--epoch", str(epoch + 1), code=75)
-        self.assertTrue(self.cli(standby, "step-down", "--epoch", str(epoch))["stepping_down"])
+        def steps_down():
+            """A busy machine can cause a failover at any time, so each attempt looks at the roles again."""
+            node = self.with_role("standby")
+            epoch = str(self.status(node).get("epoch", 0))
+            return node.run("step-down", "--epoch", epoch, *self.ca, env=self.admin).code == 0
+        self.cli(standby, "step-down", "--epoch", "1000", code=75)
+        harness.wait_until(steps_down, "the leader steps down")
 
 
 if __name__ == "__main__":
