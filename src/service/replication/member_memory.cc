@@ -119,7 +119,9 @@ void Member::CompareWithEpoch() {
   comparison_.spare_entries = std::min(comparison_.spare_entries.value_or(spare), spare);
   // A leader that could not ask etcd has recorded no number. Only a restore makes it negative.
   const bool is_recorded = store_check_.spare_wanted != etcd::kNoSpareEntries;
-  if (known >= (is_recorded ? store_check_.spare_wanted : -kSpareMargin) ||
+  // The first release recorded neither that number nor a history, and its logs must still open.
+  const bool predates_check = !is_recorded && known_.epoch.changes.empty();
+  if (known >= (is_recorded ? store_check_.spare_wanted : -kSpareMargin) || predates_check ||
       Planted(Bug::kForgetsTheLog)) {
     comparison_.trusts_log = true;
   } else if (is_recorded && is_current) {
