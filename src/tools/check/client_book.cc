@@ -151,6 +151,11 @@ void ClientBook::AddGrant(std::size_t number, std::size_t request) {
   }
   LeaseEntry& lease = leases_[found->second];
   if (op.answered.has_value() && *op.answered < lease.answered) {
+    // A late response to an earlier attempt does not show that the lease lasted until it arrived.
+    if (lease.proven_op == lease.grant_op) {
+      lease.proven_until = std::max(*op.answered, history_[lease.proven_op].invoked);
+      lease.proven_op = number;
+    }
     lease.answered = *op.answered;
     lease.grant_op = number;
   }

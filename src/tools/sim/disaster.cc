@@ -94,14 +94,14 @@ void Disaster::RollBack() {
   if (!etcd_reveals_it) {  // Then only a node that has kept its disk can notice the rollback.
     disks[dice_.Below(disks.size())] = DiskState::kKept;
   }
-  if (etcd_reveals_it && dice_.OneIn(2)) {
-    // Nodes cannot see the restore, and must wait for an operator. Disks that were restored
-    // together with etcd would be undetectable.
+  // Nodes that can neither see the restore nor remember the log must wait for an operator.
+  const bool is_unchecked = rollback == Rollback::kEtcdRestore && dice_.OneIn(2);
+  if (is_unchecked) {
     cluster_.etcd_denies_status = true;
-    std::ranges::replace(disks, DiskState::kFromBackup, DiskState::kLost);
+    std::ranges::fill(disks, DiskState::kLost);
     cluster_.Count("etcd restored and its status denied");
   }
-  const bool stopped = dice_.OneIn(2);
+  const bool stopped = is_unchecked || dice_.OneIn(2);
   if (stopped) {
     StopNodes();
   }
