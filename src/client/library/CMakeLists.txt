@@ -12,6 +12,6 @@ holdfast_module(client
         wire_test.cc)
 
 holdfast_test(holdfast_client_shell_test
-  SOURCES client_test.cc
+  SOURCES channel_pool_test.cc client_test.cc
   DEPS bench_stubs client test_stubs
   LABELS unit threaded)

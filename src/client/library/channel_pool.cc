@@ -64,13 +64,11 @@ std::size_t ChannelPool::Learn(const std::string& address) {
   return endpoint;
 }
 
-ChannelPool::Channel ChannelPool::Get(std::size_t endpoint) {
+ChannelPool::Channel ChannelPool::Get(std::size_t endpoint, BootTime now) {
   Slot& slot = slots_[endpoint];
-  if (slot.has_failed && clock_.Now() - slot.created_at >= kConnectionAgeMin) {
-    slot.has_failed = false;
-    if (!pinned_.contains(slot.current)) {
-      slot.current.reset();
-    }
+  if (std::exchange(slot.has_failed, false) && now - slot.created_at >= kConnectionAgeMin &&
+      !pinned_.contains(slot.current)) {
+    slot.current.reset();
   }
   if (slot.connecting != nullptr && !IsInState(slot.connecting, GRPC_CHANNEL_CONNECTING)) {
     if (IsInState(slot.connecting, GRPC_CHANNEL_READY) &&
@@ -83,8 +81,7 @@ ChannelPool::Channel ChannelPool::Get(std::size_t endpoint) {
   // paused between its attempts.
   if (slot.current == nullptr || IsInState(slot.current, GRPC_CHANNEL_TRANSIENT_FAILURE)) {
     slot.current = Create(slot.address);
-    slot.created_at = clock_.Now();
-    slot.has_failed = false;
+    slot.created_at = now;
   }
   return slot.current;
 }

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "client/library/tls_credentials.h"
-#include "common/base/clock.h"
+#include "common/base/time.h"
 
 namespace grpc {
 class Channel;
@@ -35,8 +35,9 @@ class ChannelPool {
   const std::string& address(std::size_t endpoint) const { return slots_[endpoint].address; }
 
   // Returns the channel for the next call to `endpoint`. It may not be connected yet.
-  Channel Get(std::size_t endpoint);
-  // Gives later calls a new channel, unless that has happened already.
+  Channel Get(std::size_t endpoint, BootTime now);
+  // Gives the next call a new channel, unless that has happened already. A channel that is still
+  // very new gets that call too, and stays if it does not fail again.
   void Replace(std::size_t endpoint, const Channel& channel);
   // Does the same for a channel that has not connected in time. The service may only be far away,
   // so the old channel is used after all if it connects first.
@@ -55,7 +56,6 @@ class ChannelPool {
 
   Channel Create(const std::string& address);
 
-  SystemClock clock_;
   std::optional<TlsCredentials> tls_;
   const Duration connect_timeout_;
   const std::size_t configured_;

@@ -12,6 +12,7 @@
 
 #include "client/library/channel_pool.h"
 #include "client/library/tls_credentials.h"
+#include "common/base/clock.h"
 
 namespace holdfast::client {
 namespace {
@@ -195,7 +196,7 @@ class Transport::Impl {
     Operation& operator=(const Operation&) = delete;
 
     void Connect() {
-      channel_ = owner_.channels_.Get(endpoint_);
+      channel_ = owner_.channels_.Get(endpoint_, BootNow());
       AwaitConnection();
     }
 
