@@ -6,6 +6,7 @@
 // equality is compared. Facts of etcd's API: rpc.proto of etcd 3.4.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -65,6 +66,12 @@ struct Txn {
   std::vector<Operation> then;
   std::vector<Operation> otherwise;
 };
+
+// etcd serves a transaction without an entry in its own log only if neither branch can write.
+inline bool IsReadOnly(const Txn& txn) {
+  const auto is_get = [](const Operation& one) { return std::holds_alternative<Get>(one); };
+  return std::ranges::all_of(txn.then, is_get) && std::ranges::all_of(txn.otherwise, is_get);
+}
 
 struct TxnResult {
   std::uint64_t cluster_id = 0;

@@ -436,10 +436,11 @@ void Member::JudgeSpace() {
     quota = endpoint.quota_bytes > 0 ? endpoint.quota_bytes : quota;
   }
   store_.quota_bytes = quota;
+  const std::uint64_t nearly_full = quota / 10 * 9;
   if (in_use > 0) {
-    compaction_.OnSize(in_use, quota / 10 * 9, now_);
+    compaction_.OnSize(in_use, nearly_full, now_);
   }
-  const bool full = no_space || in_use >= quota / 10 * 9;
+  const bool full = no_space || in_use >= nearly_full;
   if (full != std::exchange(store_.full, full)) {
     if (full) {
       log::Error(
@@ -450,7 +451,7 @@ void Member::JudgeSpace() {
       log::Info("etcd has space again bytes_in_use={}", in_use);
     }
   }
-  const bool large = !full && file >= quota / 10 * 9;
+  const bool large = !full && file >= nearly_full;
   if (large && !std::exchange(store_.file_large, large)) {
     log::Warning(
         "etcd's database file is near its quota but has free pages: defragment its members one at "

@@ -29,14 +29,6 @@ const etcd::Layout& Names() {
   return layout;
 }
 
-bool Writes(const etcd::Txn& txn) {
-  const auto writes = [](const etcd::Operation& o) {
-    return !std::holds_alternative<etcd::Get>(o);
-  };
-  return std::any_of(txn.then.begin(), txn.then.end(), writes) ||
-         std::any_of(txn.otherwise.begin(), txn.otherwise.end(), writes);
-}
-
 // The put into a slot of the log, if the transaction is an append.
 const etcd::Put* AppendOf(const etcd::Txn& txn) {
   for (const etcd::Operation& operation : txn.then) {
@@ -119,7 +111,7 @@ void Cluster::Send(Node& node, engine::CallId id, const etcd::Txn& txn, Duration
   }
   const bool lost = dice_.PerThousand(nastiness_.lost_replies);
   const bool full = !lost && dice_.PerThousand(nastiness_.no_space);
-  const bool stale = !Writes(txn) && dice_.PerThousand(nastiness_.stale_reads);
+  const bool stale = etcd::IsReadOnly(txn) && dice_.PerThousand(nastiness_.stale_reads);
   Arrive(at, now() + Delay(),
          [this, &node, txn, answer, unknown, lost, full, stale, life = node.life] {
            if (stale) {

@@ -41,13 +41,6 @@ void Authorize(grpc::ClientContext& context, const std::string& token) {
   }
 }
 
-bool IsReadOnly(const wire::Txn& txn) {
-  const auto is_get = [](const wire::Operation& operation) {
-    return std::holds_alternative<wire::Get>(operation);
-  };
-  return std::ranges::all_of(txn.then, is_get) && std::ranges::all_of(txn.otherwise, is_get);
-}
-
 // One that owns itself, until Done returns false.
 class Tag : public rpc::Completion {
  public:

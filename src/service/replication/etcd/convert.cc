@@ -52,7 +52,7 @@ bool RefusedBeforeProposal(const grpc::Status& status) {
       grpc::StatusCode::OUT_OF_RANGE,     grpc::StatusCode::UNIMPLEMENTED,
   };
   if (status.error_code() == grpc::StatusCode::RESOURCE_EXHAUSTED) {
-    return status.error_message().find("database space exceeded") == std::string::npos;
+    return !StatusSays(status, "database space exceeded");
   }
   return std::find(kRefusals.begin(), kRefusals.end(), status.error_code()) != kRefusals.end();
 }
@@ -109,22 +109,27 @@ wire::WatchChanges ChangesOf(etcdserverpb::WatchResponse&& response) {
   return changes;
 }
 
+bool StatusSays(const grpc::Status& status, const char* text) {
+  return status.error_message().find(text) != std::string::npos;
+}
+
 std::string InWords(const grpc::Status& status, bool tls, bool certificate) {
   std::string text = status.error_message();
-  const auto says = [&](const char* part) { return text.find(part) != std::string::npos; };
-  if (says("permission denied")) {
+  if (StatusSays(status, "permission denied")) {
     text += " (grant the etcd user read and write access to the prefix)";
-  } else if (says("user name is empty")) {
+  } else if (StatusSays(status, "user name is empty")) {
     text += " (etcd requires a login: set etcd.user and etcd.password_file)";
-  } else if (says("certificate verify failed") || says("CERTIFICATE_VERIFY_FAILED")) {
+  } else if (StatusSays(status, "certificate verify failed") ||
+             StatusSays(status, "CERTIFICATE_VERIFY_FAILED")) {
     text += " (etcd's certificate is not signed by etcd.ca, or has expired)";
-  } else if (says("Peer name") || says("Hostname Verification")) {
+  } else if (StatusSays(status, "Peer name") || StatusSays(status, "Hostname Verification")) {
     text += " (etcd's certificate does not match the host in etcd.endpoints)";
-  } else if (says("WRONG_VERSION_NUMBER") || says("wrong version number")) {
+  } else if (StatusSays(status, "WRONG_VERSION_NUMBER") ||
+             StatusSays(status, "wrong version number")) {
     text += " (this etcd endpoint does not use TLS: remove etcd.ca)";
   } else if (status.error_code() == grpc::StatusCode::UNAVAILABLE &&
-             (says("ocket closed") || says("onnection reset") || says("andshake") ||
-              says("ndpoint read failed"))) {
+             (StatusSays(status, "ocket closed") || StatusSays(status, "onnection reset") ||
+              StatusSays(status, "andshake") || StatusSays(status, "ndpoint read failed"))) {
     text += !tls          ? " (etcd may require TLS: set etcd.ca)"
             : certificate ? " (etcd may have rejected the certificate in etcd.cert)"
                           : " (etcd may require a client certificate: set etcd.cert and etcd.key)";
@@ -140,15 +145,13 @@ wire::Failure FailureOf(const grpc::Status& status, bool tls, bool certificate) 
                   {},
                   {}}};
   }
-  const auto says = [&](const char* part) {
-    return status.error_message().find(part) != std::string::npos;
-  };
-  if (says("required revision has been compacted")) {
+  if (StatusSays(status, "required revision has been compacted")) {
     return {wire::Certainty::kCompacted,
             Error{ErrorCode::kNotFound, "etcd: " + status.error_message(), {}, {}}};
   }
   // A request that exceeds the limit by more than 512 KiB is rejected by etcd's gRPC server.
-  if (says("request is too large") || says("received message larger than max")) {
+  if (StatusSays(status, "request is too large") ||
+      StatusSays(status, "received message larger than max")) {
     return {wire::Certainty::kTooLarge,
             Error{ErrorCode::kUnavailable,
                   "etcd: " + status.error_message() +

@@ -23,6 +23,9 @@ etcdserverpb::TxnRequest RequestOf(const wire::Txn& txn);
 wire::TxnResult ResultOf(etcdserverpb::TxnResponse&& response);
 wire::WatchChanges ChangesOf(etcdserverpb::WatchResponse&& response);
 
+// etcd has few status codes, so most of its errors differ only in their text.
+bool StatusSays(const grpc::Status& status, const char* text);
+
 // Only what etcd says before it proposes a transaction is known to have done nothing. A full store
 // is not: it may answer so after it has applied the transaction (etcd issue 16659).
 // `tls`, `certificate`: whether the connection has them, to name what may be missing.

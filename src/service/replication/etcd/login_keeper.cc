@@ -8,16 +8,13 @@
 #include "common/base/log.h"
 #include "common/grpc/queue.h"
 #include "etcdserverpb/rpc.grpc.pb.h"
+#include "service/replication/etcd/convert.h"
 
 namespace holdfast::etcd {
 namespace {
 
 // A busy etcd can take seconds to hash a password.
 constexpr std::chrono::seconds kLoginTimeout{10};
-
-bool StatusSays(const grpc::Status& status, const char* text) {
-  return status.error_message().find(text) != std::string::npos;
-}
 
 // Some versions reject a token with INVALID_ARGUMENT or UNKNOWN, so the text counts too.
 bool IsTokenRejected(const grpc::Status& status) {

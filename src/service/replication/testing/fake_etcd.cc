@@ -55,11 +55,7 @@ TxnResult FakeEtcd::Run(const Txn& txn) {
   for (const Operation& operation : result.succeeded ? txn.then : txn.otherwise) {
     Do(operation, wrote, result.gets.emplace_back());
   }
-  const auto may_write = [](const Operation& o) { return !std::holds_alternative<Get>(o); };
-  if (std::any_of(txn.then.begin(), txn.then.end(), may_write) ||
-      std::any_of(txn.otherwise.begin(), txn.otherwise.end(), may_write)) {
-    ++entries_;
-  }
+  entries_ += IsReadOnly(txn) ? 0 : 1;
   revision_ += wrote ? 1 : 0;
   result.revision = revision_;
   return result;
