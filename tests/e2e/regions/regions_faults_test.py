@@ -1,6 +1,8 @@
 """Tests the rows of the fault table in docs/operating/regions.md on real processes. tests/cluster checks their timing
 in virtual time, and chaos_regions_test.py cuts regions off under load."""
 
+import shutil
+
 from lib import harness
 from lib.regions import WITNESS, World
 
@@ -40,6 +42,21 @@ class RegionFaults(harness.TestCase):
         self.a.json("region", "recover", "--without", "b")
         self.a.wait_state("eu", "SERVED")
         self.assertGreater(int(self.a.json("acquire", "x", "-n", "eu.fenced")["fencing_token"]), 1 << 40)
+
+    def test_a_voter_that_was_reinstalled_as_an_empty_etcd_is_skipped(self):
+        tier = self.world.tier
+        (voter,) = self.world.voters_at("a")  # Region a prefers it, because it is the nearest.
+        tier.kill(voter)
+        shutil.rmtree(tier.data_dir(voter))
+        tier.words = ("--initial-cluster", f"e{voter}=http://{tier.peers[voter]}")
+        tier.start(voter)
+        for node in self.a.nodes:
+            node.restart()
+        self.a.wait_alarm("VOTER_UNHEALTHY")
+        self.a.wait_state("eu", "SERVED")
+        self.assert_still_held()
+        self.world.create("a", "eu.later")
+        self.assertEqual(tier.call(voter, "kv/range", {"key": "AA==", "range_end": "AA=="}).get("kvs"), None)
 
     def test_regions_that_do_not_reach_each_other_keep_their_domains_and_a_lost_tier_is_recovered(self):
         self.world.lose(("a", "b"), ("b", "a"))
