@@ -55,6 +55,9 @@ class NodeCase(Overlapping, harness.TestCase):
         answer = node.run("status", "-o", "json", "--timeout", "1s")
         return answer.json if answer.code == 0 else {}
 
+    def wait_status(self, node: harness.Server) -> dict:
+        return harness.wait_until(lambda: self.status(node), node.logged)
+
     def wait_role(self, node: harness.Server, *roles: str) -> None:
         harness.wait_until(lambda: self.status(node).get("role") in roles,
                            lambda: f"{roles}\n{self.status(node)}\n{node.logged()}", PATIENCE)
@@ -72,8 +75,8 @@ class NodeCase(Overlapping, harness.TestCase):
             problem = self.status(node).get("problem", "")
             return all(cause in problem and cause in node.logged() for cause in causes)
         harness.wait_until(reported, lambda: f"{causes} in log and status\n{self.status(node)}\n{node.logged()}")
-        self.assertNotIn("Deadline Exceeded", self.status(node)["problem"])
-        self.assertFalse(self.status(node)["accepting_writes"])
+        self.assertNotIn("Deadline Exceeded", self.wait_status(node)["problem"])
+        self.assertFalse(self.wait_status(node)["accepting_writes"])
         self.assertIn(node.run("acquire", "a", "--timeout", "1s").code, REFUSED_OR_UNKNOWN)
 
 
@@ -122,7 +125,7 @@ class Login(NodeCase):
             # Some versions of etcd show their status only to the role root.
             self.etcdctl("--user", f"root:{PASSWORDS['root']}", "user", "grant-role", "node", "root")
             for node in nodes:
-                harness.wait_until(lambda: self.status(node)["node"]["etcd"][0]["version"], node.logged)
+                harness.wait_until(lambda: self.wait_status(node)["node"]["etcd"][0]["version"], node.logged)
         lease = nodes[0].json("acquire", "longer", "--ttl", "5m")
         for number in range(15):
             self.etcdctl("--user", f"root:{PASSWORDS['root']}", "put", f"other/{number}", stdin=bytes(MEGABYTE))
@@ -151,7 +154,7 @@ class Login(NodeCase):
         node = self.node(0, self.store.clients[0], *self.log_in("guest"))
         self.etcdctl("--user", f"root:{PASSWORDS['root']}", "user", "grant-role", "guest", "holdfast")
         self.wait_served([node])
-        harness.wait_until(lambda: self.status(node)["problem"] == "", "nothing is wrong any more")
+        harness.wait_until(lambda: self.wait_status(node)["problem"] == "", "nothing is wrong any more")
 
 
 class Certificates(NodeCase):
@@ -203,7 +206,7 @@ class EtcdWithTls(Certificates):
         (_, answers, problem), = harness.wait_until(members, lambda: f"etcd in status: {self.status(node)}")
         self.assertFalse(answers)
         self.assertIn("etcd.ca", problem)
-        self.assertFalse(self.status(node)["node"]["etcd_answers"])
+        self.assertFalse(self.wait_status(node)["node"]["etcd_answers"])
 
     def test_an_etcd_of_another_ca(self) -> None:
         store = self.secure()
@@ -219,7 +222,7 @@ class Proxies(NodeCase):
         environment = {**proxies, "no_proxy": "", "NO_PROXY": "", "no_grpc_proxy": ""}
         etcd = self.etcd().clients[0]
         nodes = [self.node(number, etcd, env=environment) for number in range(2)]
-        harness.wait_until(lambda: ["leader", "standby"] == sorted(self.status(node)["role"] for node in nodes),
+        harness.wait_until(lambda: ["leader", "standby"] == sorted(self.wait_status(node)["role"] for node in nodes),
                            "one leads")
         self.wait_served(nodes)  # One node forwards to the other.
         nodes[0].json("status", env=environment)
@@ -254,7 +257,7 @@ class Peers(Certificates):
 
         stranger.kill()
         shutil.rmtree(stranger.data_dir)
-        leader = next(node for node in nodes if self.status(node)["role"] == "leader")
+        leader = next(node for node in nodes if self.wait_status(node)["role"] == "leader")
 
         def trimmed() -> bool:
             leader.load("--mode", "shared", "--concurrency", "256", duration="1s")

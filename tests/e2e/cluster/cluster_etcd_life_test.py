@@ -104,7 +104,7 @@ class Endpoints(Case):
 
     def assert_undecided(self, node):
         harness.wait_until(lambda: self.status(node).get("uptime_ms", 0) > 8000, node.logged, PATIENCE)
-        self.assertIn("most etcd endpoints must respond", self.status(node)["problem"])
+        self.assertIn("most etcd endpoints must respond", self.wait_status(node)["problem"])
         self.assertIn(node.run("acquire", "job", "--timeout", "1s").code, REFUSED_OR_UNKNOWN)
 
     def test_no_log_is_created_while_most_endpoints_are_silent(self):
@@ -156,7 +156,7 @@ class LimitedUser(Case):
         self.store.start(0)
         node.start()
         self.wait_role(node, "failed")
-        self.assertIn("restored from a backup", self.status(node)["problem"])
+        self.assertIn("restored from a backup", self.wait_status(node)["problem"])
 
     def test_an_empty_node_continues_only_after_a_check_or_a_confirmation(self):
         self.start_etcd(*self.with_jwt("10m"))
@@ -164,7 +164,7 @@ class LimitedUser(Case):
         self.grant(node, "job")
         node.restart()
         self.assert_held(node, "job")
-        may_check = bool(self.status(node)["node"]["etcd"][0]["version"])
+        may_check = bool(self.wait_status(node)["node"]["etcd"][0]["version"])
         node.kill()
         shutil.rmtree(node.data_dir)
         node.start()
@@ -180,7 +180,7 @@ class LimitedUser(Case):
         node = self.node(0, self.store.clients[0], *self.login)
         self.grant(node, "job")
         self.let_next_case_begin()
-        begun = int(self.status(node)["state_time_ms"])
+        begun = int(self.wait_status(node)["state_time_ms"])
         harness.wait_until(lambda: int(self.status(node).get("state_time_ms", 0)) > begun + 9000, node.logged, PATIENCE)
         self.assertNotRegex(node.logged(), "invalid auth token|user name is empty")
 

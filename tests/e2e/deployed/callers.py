@@ -27,6 +27,13 @@ def build_python_async(folder, bug):
 LIBRARIES = {**fixture.LIBRARIES, "python-async": build_python_async}
 
 
+def prepare_programs():
+    """Installs and builds what the callers need. In a new checkout that takes longer than a browser would wait."""
+    kubernetes.program("kube-controller-manager")
+    for build in LIBRARIES.values():
+        drivers.correct_program(build)
+
+
 class Library:
     """A process with a client library. Like Command, it holds the locks in `tokens`, and waits for `wanted`."""
 

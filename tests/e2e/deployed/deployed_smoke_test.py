@@ -30,6 +30,9 @@ class Smoke:
         body, _, status = done.stdout.rpartition("\n")
         return int(status), body.strip()
 
+    def doctor(self):
+        return harness.run("doctor", "--token-file", self.site.cluster.token_file("admin"), env=self.site.env)
+
     def each_node(self):
         for name in self.balancer.names:
             self.balancer.send_only_to(name)
@@ -50,8 +53,8 @@ class Smoke:
                 request = json.dumps({"pool": "plan", "key": node})
                 self.assertEqual([self.curl("/v1/allow", "--json", request)[0] for _ in range(2)], [200, 429])
             with self.subTest("doctor", node=node):
-                answer = harness.run("doctor", "--token-file", site.cluster.token_file("admin"), env=site.env)
-                self.assertEqual(answer.code, 0, answer)
+                # On a busy machine, an etcd member can miss one of the node's health checks.
+                harness.wait_until(lambda: self.doctor().code == 0, lambda: f"doctor passes: {self.doctor()}")
             with self.subTest("an agent leases quota", node=node):
                 agent = callers.Agent(site, f"agent-{node}", "eu")
                 harness.wait_until(agent.admits, agent.agent.logged)

@@ -79,6 +79,7 @@ class Round:
 
     def run(self):
         with SETTING_UP:
+            callers.prepare_programs()
             self.note("the set-up begins")
             self.start_cluster()
             self.start_callers_at_standby()

@@ -46,7 +46,9 @@ class Balancer(harness.Daemon):
     def _is_serving(self):
         assert self.process.poll() is None, self.logged()
         try:
-            return self.ready_nodes() == self.names
+            # A node that has not been checked yet has a status such as "UP 1/2".
+            return [row["svname"] for row in self._servers()
+                    if row["pxname"] == "main" and row["status"] == "UP"] == self.names
         except (FileNotFoundError, ConnectionRefusedError):
             return False
 

@@ -169,7 +169,13 @@ class Cluster:
         self.store_links, self.peer_links, self.nodes = [], [], []
         with harness.undone_if_it_fails(self.close):
             self._start(size, words)
-            self.wait_leader()
+            harness.wait_until(self._has_formed, lambda: f"every node serves\n{self.logged()}", ELECTION_PATIENCE)
+
+    def _has_formed(self):
+        """A node responds before it has joined, and a leader before its first entry has set the feature level."""
+        statuses = [self.status(number) for number in range(len(self.nodes))]
+        return (all(status and not status.get("problem") for status in statuses)
+                and any(status["role"] == "leader" and int(status["index"]) > 0 for status in statuses))
 
     def _start(self, size, words):
         fans = []

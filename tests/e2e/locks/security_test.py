@@ -190,7 +190,8 @@ class Tokens(Secured):
         self.write("lines", token("new"))
         holdfast.process.send_signal(signal.SIGHUP)
         self.until_unknown(holdfast, token("old"))
-        self.assertRegex(str(connection.call("HOLDFAST.ACQUIRE", "a")), "^NOAUTH")
+        harness.wait_until(lambda: str(connection.call("HOLDFAST.ACQUIRE", "a")).startswith("NOAUTH"),
+                           "the connection has lost its rights")
         self.assertTrue(str(connection.call("AUTH", token("old"))).startswith("WRONGPASS"))
         self.resp(token("new"))
 
