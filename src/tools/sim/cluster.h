@@ -92,6 +92,8 @@ class Cluster : public Site {
   // The address of one member leads to a new and empty etcd, while the others keep their quorum.
   // False if another address still does.
   bool ReplaceEtcdEndpoint(int etcd_member, Duration duration);
+  // Whether at most one endpoint is replaced or stalled.
+  bool MostEtcdEndpointsWork() const;
   void StopEtcd(Duration duration);
   // Who is connected to etcd's leader loses it at once, and it is back some time after the others
   // have elected. They sit on what they are sent meanwhile.

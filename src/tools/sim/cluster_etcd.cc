@@ -385,6 +385,15 @@ void Cluster::StallEtcd(int etcd_member, Duration duration) {
   scheduler_.In(duration, [this] { PushToAll(); });
 }
 
+bool Cluster::MostEtcdEndpointsWork() const {
+  int bad = 0;
+  for (int member = 0; member < kEtcdMembers; ++member) {
+    const bool is_stalled = now() < stalled_until_[static_cast<std::size_t>(member)];
+    bad += is_stalled || member == replaced_endpoint_ ? 1 : 0;
+  }
+  return bad <= 1;
+}
+
 void Cluster::StopEtcd(Duration duration) {
   etcd_down_until_ = now() + duration;
   scheduler_.In(duration, [this] { PushToAll(); });

@@ -84,6 +84,8 @@ void Disaster::RollBackEtcd(Rollback rollback) {
 // Rolls etcd back while the nodes are running or stopped. In the second case, each node's disk may
 // be rolled back or lost as well. No node may serve the remaining log.
 void Disaster::RollBack() {
+  // One member that went back may be a stale copy, so nodes only refuse until a second one agrees.
+  cluster_.RunUntil([this] { return cluster_.MostEtcdEndpointsWork(); }, kLockWithin);
   const auto rollback = static_cast<Rollback>(dice_.Below(3));
   const bool etcd_reveals_it =
       rollback == Rollback::kEtcdRestore && etcd_backup_->revision() > kRevisionsToDetectRestore;
