@@ -51,7 +51,10 @@ sockaddr_in OnLoopback(int port) {
 
 bool CanBind(int port) {
   const sockaddr_in address = OnLoopback(port);
-  return BindSocket(AF_INET, address, sizeof address).ok();
+  const FileDescriptor probe = BindSocket(AF_INET, address, sizeof address);
+  // A process that another thread is starting keeps a copy of the probe open until its exec.
+  const int on = 1;
+  return probe.ok() && setsockopt(probe.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0;
 }
 
 void KeepReservation(FileDescriptor reservation) {

@@ -96,6 +96,8 @@ def free_port():
             claim.bind(f"\0holdfast-port-{port}")
             with socket.socket() as probe:
                 probe.bind(("127.0.0.1", port))
+                # A process that another thread is starting keeps a copy of the probe open until its exec.
+                probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         except OSError as error:
             claim.close()
             if error.errno != errno.EADDRINUSE:
