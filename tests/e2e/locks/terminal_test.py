@@ -266,6 +266,7 @@ class Jobs(TerminalCase):
         self.assertIn("Stopped", shell.prompt())
         self.assertEqual(shell.run("echo $HOLDFAST_RESOURCE"), "x\n")
         shell.start("fg")
+        shell.expect("cat\r\n")  # The shell names the job, which must not come between the next two lines.
         shell.type("again\n")
         shell.expect("again\r\nagain")  # Only now is it certain that Ctrl-C goes to cat.
         shell.type(CTRL_C)
