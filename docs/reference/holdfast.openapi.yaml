@@ -493,6 +493,58 @@ paths:
         "500": {$ref: "#/components/responses/UnknownOutcome"}
         "503": {$ref: "#/components/responses/Unavailable"}
         default: {$ref: "#/components/responses/OtherError"}
+  /v1/locks/check-run:
+    post:
+      operationId: checkRun
+      tags: [locks]
+      summary: Check whether the job of a lock has succeeded in this period or for this key
+      description: "Check again after you have acquired the lock. This needs feature level 6, and is safe to retry."
+      parameters: [{$ref: "#/components/parameters/Holdfast-Linger"}]
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/CheckRunRequest"}}}
+      responses:
+        "200":
+          description: The service has decided the request.
+          headers:
+            Holdfast-Leader: {$ref: "#/components/headers/Holdfast-Leader"}
+            Holdfast-Home: {$ref: "#/components/headers/Holdfast-Home"}
+          content: {application/json: {schema: {$ref: "#/components/schemas/CheckRunResponse"}}}
+        "400": {$ref: "#/components/responses/InvalidArgument"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/PermissionDenied"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/FailedPrecondition"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/UnknownOutcome"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/OtherError"}
+  /v1/locks/record-run:
+    post:
+      operationId: recordRun
+      tags: [locks]
+      summary: Record that the job of a lock has succeeded
+      description: "Send this before you release the lock. It needs feature level 6, and is safe to retry."
+      parameters: [{$ref: "#/components/parameters/Holdfast-Linger"}]
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/RecordRunRequest"}}}
+      responses:
+        "200":
+          description: The service has decided the request.
+          headers:
+            Holdfast-Leader: {$ref: "#/components/headers/Holdfast-Leader"}
+            Holdfast-Home: {$ref: "#/components/headers/Holdfast-Home"}
+          content: {application/json: {schema: {$ref: "#/components/schemas/RecordRunResponse"}}}
+        "400": {$ref: "#/components/responses/InvalidArgument"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/PermissionDenied"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/FailedPrecondition"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/UnknownOutcome"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/OtherError"}
   /v1/locks/break:
     post:
       operationId: breakLock
@@ -1752,6 +1804,48 @@ components:
         empty: {$ref: "#/components/schemas/Uint64"}
         key_limit: {$ref: "#/components/schemas/Uint64"}
         invalid: {$ref: "#/components/schemas/Uint64"}
+    CheckRunRequest:
+      type: object
+      required: [resource]
+      properties:
+        namespace: {type: string, description: "The namespace. The default is `default`."}
+        resource:
+          type: string
+          description: >-
+            The name of the lock, in case-sensitive UTF-8 without control characters. `%XX` stands for that byte, so a
+            literal `%` is `%25`. Responses have the escaped form of the name.
+        key: {type: string, description: Selects the bucket of a per-key pool. Any other pool rejects a key.}
+        remember: {$ref: "#/components/schemas/Duration"}
+        period: {$ref: "#/components/schemas/Duration"}
+    CheckRunResponse:
+      description: "Exactly one of `done`, `due` and `refused` is present."
+      type: object
+      required: [resource]
+      properties:
+        resource:
+          type: string
+          description: >-
+            The name of the lock, in case-sensitive UTF-8 without control characters. `%XX` stands for that byte, so a
+            literal `%` is `%25`. Responses have the escaped form of the name.
+        done: {$ref: "#/components/schemas/CheckRunResponseDone"}
+        due: {$ref: "#/components/schemas/CheckRunResponseDue"}
+        refused: {$ref: "#/components/schemas/Refusal"}
+    CheckRunResponseDone:
+      type: object
+      required: [key, owner, fencing_token]
+      properties:
+        key: {type: string, description: Selects the bucket of a per-key pool. Any other pool rejects a key.}
+        owner: {type: string, description: A label of at most 128 bytes that tells people who the client is.}
+        fencing_token:
+          $ref: "#/components/schemas/Uint64"
+          description: A number that increases with each grant. The protected resource must reject older tokens.
+        succeeded_at: {type: string, format: date-time}
+    CheckRunResponseDue:
+      type: object
+      required: [key]
+      properties:
+        key: {type: string, description: Selects the bucket of a per-key pool. Any other pool rejects a key.}
+        remember: {$ref: "#/components/schemas/Duration"}
     CheckTokenRequest:
       type: object
       required: [resource]
@@ -2377,6 +2471,33 @@ components:
       description: "A rate per second and a burst, in thousandths of a token."
       type: object
       properties: {rate: {$ref: "#/components/schemas/Uint64"}, burst: {$ref: "#/components/schemas/Uint64"}}
+    RecordRunRequest:
+      type: object
+      required: [resource, lease_id]
+      properties:
+        namespace: {type: string, description: "The namespace. The default is `default`."}
+        resource:
+          type: string
+          description: >-
+            The name of the lock, in case-sensitive UTF-8 without control characters. `%XX` stands for that byte, so a
+            literal `%` is `%25`. Responses have the escaped form of the name.
+        lease_id:
+          type: string
+          description: "Identifies the lease. Keep it secret, because it permits renewing and releasing the lock."
+        key: {type: string, description: Selects the bucket of a per-key pool. Any other pool rejects a key.}
+        remember: {$ref: "#/components/schemas/Duration"}
+    RecordRunResponse:
+      type: object
+      required: [resource, recorded, cause]
+      properties:
+        resource:
+          type: string
+          description: >-
+            The name of the lock, in case-sensitive UTF-8 without control characters. `%XX` stands for that byte, so a
+            literal `%` is `%25`. Responses have the escaped form of the name.
+        recorded: {type: boolean}
+        cause: {$ref: "#/components/schemas/Cause"}
+        refused: {$ref: "#/components/schemas/Refusal"}
     Refusal:
       type: object
       required: [code, queue_length, cause, limit, domain, region]

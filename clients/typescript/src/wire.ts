@@ -298,6 +298,48 @@ export interface WatchResponse {
   started_at?: string;
 }
 
+export interface CheckRunRequest {
+  namespace?: string;
+  resource?: string;
+  key?: string;
+  remember?: string;
+  period?: string;
+}
+
+export interface CheckRunResponseDone {
+  key?: string;
+  owner?: string;
+  fencing_token?: string;
+  succeeded_at?: string;
+}
+
+export interface CheckRunResponseDue {
+  key?: string;
+  remember?: string;
+}
+
+export interface CheckRunResponse {
+  resource?: string;
+  done?: CheckRunResponseDone;
+  due?: CheckRunResponseDue;
+  refused?: Refusal;
+}
+
+export interface RecordRunRequest {
+  namespace?: string;
+  resource?: string;
+  lease_id?: string;
+  key?: string;
+  remember?: string;
+}
+
+export interface RecordRunResponse {
+  resource?: string;
+  recorded?: boolean;
+  cause?: Cause;
+  refused?: Refusal;
+}
+
 export interface CampaignRequest {
   acquire?: AcquireRequest;
   value?: string;

@@ -323,6 +323,48 @@ type WatchResponse struct {
 	StartedAt *uint64           `json:"started_at,omitempty,string"`
 }
 
+type CheckRunRequest struct {
+	Namespace string   `json:"namespace,omitempty"`
+	Resource  string   `json:"resource,omitempty"`
+	Key       string   `json:"key,omitempty"`
+	Remember  Duration `json:"remember,omitempty"`
+	Period    Duration `json:"period,omitempty"`
+}
+
+type CheckRunResponseDone struct {
+	Key          string     `json:"key,omitempty"`
+	Owner        string     `json:"owner,omitempty"`
+	FencingToken uint64     `json:"fencing_token,omitempty,string"`
+	SucceededAt  *time.Time `json:"succeeded_at,omitempty"`
+}
+
+type CheckRunResponseDue struct {
+	Key      string   `json:"key,omitempty"`
+	Remember Duration `json:"remember,omitempty"`
+}
+
+type CheckRunResponse struct {
+	Resource string                `json:"resource,omitempty"`
+	Done     *CheckRunResponseDone `json:"done,omitempty"`
+	Due      *CheckRunResponseDue  `json:"due,omitempty"`
+	Refused  *Refusal              `json:"refused,omitempty"`
+}
+
+type RecordRunRequest struct {
+	Namespace string   `json:"namespace,omitempty"`
+	Resource  string   `json:"resource,omitempty"`
+	LeaseID   string   `json:"lease_id,omitempty"`
+	Key       string   `json:"key,omitempty"`
+	Remember  Duration `json:"remember,omitempty"`
+}
+
+type RecordRunResponse struct {
+	Resource string   `json:"resource,omitempty"`
+	Recorded bool     `json:"recorded,omitempty"`
+	Cause    Cause    `json:"cause,omitempty"`
+	Refused  *Refusal `json:"refused,omitempty"`
+}
+
 type CampaignRequest struct {
 	Acquire *AcquireRequest `json:"acquire,omitempty"`
 	Value   string          `json:"value,omitempty"`

@@ -315,6 +315,48 @@ class WatchResponse(TypedDict, total=False):
     started_at: str
 
 
+class CheckRunRequest(TypedDict, total=False):
+    namespace: str
+    resource: str
+    key: str
+    remember: str
+    period: str
+
+
+class CheckRunResponseDone(TypedDict, total=False):
+    key: str
+    owner: str
+    fencing_token: str
+    succeeded_at: str
+
+
+class CheckRunResponseDue(TypedDict, total=False):
+    key: str
+    remember: str
+
+
+class CheckRunResponse(TypedDict, total=False):
+    resource: str
+    done: CheckRunResponseDone
+    due: CheckRunResponseDue
+    refused: Refusal
+
+
+class RecordRunRequest(TypedDict, total=False):
+    namespace: str
+    resource: str
+    lease_id: str
+    key: str
+    remember: str
+
+
+class RecordRunResponse(TypedDict, total=False):
+    resource: str
+    recorded: bool
+    cause: Cause
+    refused: Refusal
+
+
 class CampaignRequest(TypedDict, total=False):
     acquire: AcquireRequest
     value: str
