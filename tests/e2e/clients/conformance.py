@@ -9,6 +9,7 @@ import unittest
 
 from clients import deployments
 from clients import drivers
+from clients.memory import InMemory
 from clients.steps import Steps
 from lib import agents
 
@@ -21,12 +22,17 @@ def read_toml(path):
         return tomllib.load(file)
 
 
-def read_scenarios():
+def read_scenarios(in_memory=False):
+    """Returns the scenarios by name. With `in_memory`, those that need no network also appear as `memory-NAME`."""
     paths = sorted(glob.glob(os.path.join(drivers.DRIVERS, "scenarios", "*.toml")))
     scenarios = [scenario for path in paths for scenario in read_toml(path)["scenario"]]
     by_name = {scenario["name"]: scenario for scenario in scenarios}
     assert len(by_name) == len(scenarios) > 0, "each scenario has its own name"
-    return by_name
+    selected = {name: each for name, each in by_name.items() if each.get("deployment") != "memory"}
+    if in_memory:
+        selected.update({f"memory-{name}": {**each, "deployment": "memory"}
+                         for name, each in by_name.items() if InMemory.supports(each)})
+    return selected
 
 
 class StepFailed(AssertionError):
@@ -37,14 +43,16 @@ class Case(agents.TestCase):
     def shortDescription(self):
         return None  # It would be the docstring of functools.partial.
 
+    def deploy(self, name):
+        return InMemory() if name == "memory" else deployments.BY_NAME[name](self)
+
     def run_scenario(self, scenario, program, deployment=None):
-        deployment = deployment or deployments.BY_NAME[scenario.get("deployment", "server")](self)
+        deployment = deployment or self.deploy(scenario.get("deployment", "server"))
         driver = drivers.Driver([*deployment.prefix, *program.words], {**program.env, **deployment.env},
                                 self.path("driver.log"))
         self.addCleanup(driver.kill)
         self.assertEqual(driver.take_event(None)["event"], "ready")
         steps = Steps(deployment, driver)
-        self.addCleanup(steps.rival.threads.shutdown, wait=False)
         step = None
         try:
             for step in scenario["steps"] * scenario.get("repeat", 1):
@@ -55,9 +63,9 @@ class Case(agents.TestCase):
             raise StepFailed(f"at {step}: {error}\n{driver.report()}") from None
 
 
-def make_case(language, build):
+def make_case(language, build, in_memory=True):
     """Returns a class with a test for each scenario and each bug. `build(folder, bug)` returns a drivers.Program."""
-    scenarios = read_scenarios()
+    scenarios = read_scenarios(in_memory)
 
     def test_scenario(case, scenario):
         case.run_scenario(scenario, drivers.correct_program(build))

@@ -5,11 +5,14 @@ import contextlib
 import http.client
 import json
 import os
+import re
 import signal
 import ssl
 import struct
 import subprocess
+import threading
 
+from clients import rivals
 from lib import agents
 from lib import harness
 from lib.cluster import Cluster
@@ -26,12 +29,17 @@ class Deployment:
     admin_options = ()
     admin_token = ADMIN_TOKEN
     agent_options = ()
+    has_ordered_output = True
 
     def __init__(self, case):
         self.case, self.env, self.prefix = case, {}, []
 
     def live_servers(self):
         raise NotImplementedError
+
+    def attach(self, _driver):
+        """Is called when the driver has started, and returns its rival."""
+        return rivals.OverHttp(self)
 
     def connect(self, address):
         return http.client.HTTPConnection(address, timeout=2 * harness.DEADLINE)
@@ -60,6 +68,15 @@ class Deployment:
             return None
         return harness.wait_until(decided, f"a response to {path} {body}")[0]
 
+    def describe(self, name):
+        lock = self.post("/v1/locks/describe", resource=name)
+        holder = lock.get("holder", {})
+        return {"held": lock["state"] == "TAKEN", "queue_length": lock["queue_length"], "value": lock["value"],
+                "token": int(holder.get("fencing_token", 0)), "provisional": holder.get("provisional")}
+
+    def locks_in_use(self, _names):
+        return self.post("/v1/locks/list", page_size=5)["items"]
+
     def count(self, verb):
         """Returns how many requests of this kind the live servers have responded to."""
         return sum(int(float(line.split()[-1])) for server in self.live_servers()
@@ -73,6 +90,17 @@ class Deployment:
     def remove_lock_delay(self):
         """A lock-delay would hide a client that reports a loss too late."""
         self.cli("namespace", "set", self.namespace, "--lock-delay", "0s")
+
+    def create_pool(self, name, per_day, burst):
+        self.cli("quota", "create", name, "--mode", "central", "--per-key", "--rate", f"{per_day}/d", "--burst",
+                 str(burst), "--decision-timeout", "5s")
+
+    def advance(self, seconds):
+        """The time of a real server cannot be moved, so it has to pass."""
+        threading.Event().wait(seconds)
+
+    def fault_break_lock(self, name):
+        self.cli("break", name, "--reason", "test")
 
 
 class OneServer(Deployment):
@@ -117,6 +145,9 @@ class OneServer(Deployment):
             self.links.cut(self.link)
         self.links.heal(self.link)
 
+    def fault_set_available(self, available):
+        (self.fault_heal if available else self.fault_cut)()
+
     def fault_restart_server(self):
         self.server.restart()
 
@@ -140,6 +171,33 @@ class DeadEndpoints(OneServer):
         silent = self.links.add(self.address)
         self.links.silence(silent.links[None], new_ones=True)
         self.env["HOLDFAST_ENDPOINTS"] = f"127.0.0.1:{harness.free_port()}, {silent.address}, {self.address}"
+
+
+class ForeignResponses(OneServer):
+    """The proxy makes responses look like those to other requests. It keeps their length, so it suits gRPC too."""
+
+    def fault_forge_responses(self, field, name, count):
+        """Changes the `request_id` or the `resource` in the next responses about a lock. It also changes their fence,
+        which shows whether the client has used one."""
+        name = re.escape(name.encode())
+        before = {"request_id": rb'"request_id":"|%s\x12.' % name, "resource": rb"(?=%s)" % name}[field]
+        pattern = re.compile(rb"(%s|@(?=%s))." % (before, name), re.DOTALL)
+
+        def forge(data):
+            nonlocal count
+            if count == 0 or not re.search(name, data):
+                return data
+            count -= 1
+            return pattern.sub(rb"\1z", data)
+        self.links.rewrite_responses(self.link, forge)
+
+
+class FewDescriptors(OneServer):
+    """The driver can have only 64 open files, and cannot raise that limit."""
+
+    def __init__(self, case):
+        super().__init__(case)
+        self.prefix = ["prlimit", "--nofile=64:64"]
 
 
 class ShiftedWallClock(OneServer):
@@ -227,9 +285,11 @@ class BehindAgent(OneServer):
 class OverEtcd(Deployment):
     """Three nodes over etcd. The leader is the client's first endpoint."""
 
+    feature_level = "latest"
+
     def __init__(self, case):
         super().__init__(case)
-        self.cluster = Cluster()
+        self.cluster = Cluster("--set", f"initial_feature_level={self.feature_level}")
         case.addCleanup(self.cluster.close)
         leader = self.cluster.nodes[self.cluster.wait_leader()]
         nodes = sorted(self.cluster.nodes, key=lambda node: node is not leader)
@@ -241,6 +301,12 @@ class OverEtcd(Deployment):
 
     def fault_kill_leader(self):
         self.cluster.nodes[self.cluster.wait_leader()].kill()
+
+
+class AtFeatureLevel5(OverEtcd):
+    """Unlike a single server, a cluster does not raise its level when a request needs that."""
+
+    feature_level = 5
 
 
 class TwoRegions(Deployment):
@@ -264,4 +330,5 @@ class TwoRegions(Deployment):
 
 BY_NAME = {"server": OneServer, "dead-endpoints": DeadEndpoints, "shifted-wall-clock": ShiftedWallClock,
            "after-suspend": AfterSuspend, "secured": Secured, "agent": BehindAgent, "cluster": OverEtcd,
-           "regions": TwoRegions}
+           "regions": TwoRegions, "foreign-responses": ForeignResponses, "few-descriptors": FewDescriptors,
+           "feature-level-5": AtFeatureLevel5}

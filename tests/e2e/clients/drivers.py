@@ -91,6 +91,7 @@ class Driver:
         self.transcript = []
         self._changed = threading.Condition()
         self._responses, self._events, self._last_id = {}, [], 0
+        self._jobs = {}  # The handle of each run_once, by its ID.
         with open(log, "wb") as errors:
             self.process = subprocess.Popen(words, env={**harness.clean_environment(), **env}, encoding="utf-8",
                                             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors)
@@ -117,14 +118,28 @@ class Driver:
     def send(self, command):
         """Returns the ID of the command."""
         self._last_id += 1
+        if command["op"] == "run_once":
+            self._jobs[self._last_id] = command["handle"]
         line = json.dumps({"id": self._last_id, **command})
         self.transcript.append(f"{time.monotonic():.3f} > {line}")
         self.process.stdin.write(line + "\n")
         self.process.stdin.flush()
         return self._last_id
 
-    def response(self, command_id):
-        return self._wait(lambda: self._responses.get(command_id), f"a response to command {command_id}")
+    def response(self, *command_ids):
+        """Waits for the response to any of these commands. A job that starts instead would keep it from coming."""
+        def find():
+            handles = [self._jobs[each] for each in command_ids if each in self._jobs]
+            jobs = [each for each in self._events if each["event"] == "running" and each["handle"] in handles]
+            assert not jobs, f"a job runs that should not: {jobs}"
+            return next(filter(None, map(self._responses.get, command_ids)), None)
+        return self._wait(find, f"a response to command {' or '.join(map(str, command_ids))}")
+
+    def result(self, command_id):
+        """Waits for the response to a command that must succeed."""
+        response = self.response(command_id)
+        assert "error" not in response, response
+        return response
 
     def response_so_far(self, command_id):
         """Returns None while the command is pending."""

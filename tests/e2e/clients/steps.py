@@ -1,10 +1,8 @@
 """Carries out the steps of one conformance scenario. clients/conformance/README.md describes them."""
 
-import concurrent.futures
 import os
 import signal
 import time
-import uuid
 
 from lib import harness
 
@@ -12,40 +10,6 @@ from lib import harness
 CLEANUP_SECONDS = 15
 # The runtimes of Go and gRPC start a few threads by themselves.
 THREADS_MAX = 40
-
-
-class Rival:
-    """Another client that competes for locks. It never renews them."""
-
-    def __init__(self, deployment):
-        self.deployment = deployment
-        self.threads = concurrent.futures.ThreadPoolExecutor()
-        self.grants = {}  # Futures by the name of the lock.
-
-    def _acquire(self, name):
-        def attempt():
-            response = self.deployment.post("/v1/locks/acquire", resource=name, owner="rival", wait="30s",
-                                            request_id=uuid.uuid4().hex)
-            assert "granted" in response or response["refused"]["code"] == "GRANTS_BLOCKED", response
-            return response.get("granted")
-        grant = {**harness.wait_until(attempt, f"the rival is granted {name}"), "received": time.monotonic()}
-        if grant["provisional"]:
-            self.deployment.post("/v1/locks/renew", resource=name, lease_id=grant["lease_id"])
-        return grant
-
-    def wait(self, name):
-        self.grants[name] = self.threads.submit(self._acquire, name)
-
-    def granted(self, name):
-        return self.grants[name].result(harness.DEADLINE)
-
-    def acquire(self, name):
-        self.wait(name)
-        self.granted(name)
-
-    def release(self, name):
-        self.deployment.post("/v1/locks/release", resource=name, lease_id=self.granted(name)["lease_id"])
-        del self.grants[name]
 
 
 def check_fields(actual, expected):
@@ -59,12 +23,14 @@ class Steps:
     """A step is a table. Its first key selects the method `step_KEY`, which gets that key's value and the others."""
 
     def __init__(self, deployment, driver):
-        self.deployment, self.driver, self.rival = deployment, driver, Rival(deployment)
+        self.deployment, self.driver, self.rival = deployment, driver, deployment.attach(driver)
         self.pending = {}  # The IDs of started commands, by handle.
         self.counts = {}
+        self.names = set()  # Of all locks that the steps have mentioned.
 
     def run(self, step):
         (kind, value), *others = step.items()
+        self.names.update(step.get("names", [step["name"]] if "name" in step else []))
         getattr(self, "step_" + kind)(value, **dict(others))
 
     def step_call(self, op, expect=None, **fields):
@@ -89,10 +55,11 @@ class Steps:
 
     def step_lost(self, handle, before_grant_of, **fields):
         granted = self.rival.granted(before_grant_of)["received"]
+        self.step_call("check", handle=handle, expect={"held": False})
         loss = self.driver.take_event(handle)
         check_fields(loss, {"event": "lost", **fields})
-        assert loss["received"] < granted, f"the loss was reported {loss['received'] - granted:.3f} s after the grant"
-        self.step_call("check", handle=handle, expect={"held": False})
+        late = loss["received"] - granted
+        assert late < 0 or not self.deployment.has_ordered_output, f"the loss was reported {late:.3f} s after the grant"
 
     def step_follows(self, handle, name):
         def delivered():
@@ -110,12 +77,15 @@ class Steps:
     def step_cli(self, words):
         self.deployment.cli(*words)
 
+    def step_pool(self, name, per_day, burst):
+        self.deployment.create_pool(name, per_day, burst)
+
+    def step_advance(self, seconds):
+        self.deployment.advance(seconds)
+
     def step_until(self, name, **expected):
         def state():
-            lock = self.deployment.post("/v1/locks/describe", resource=name)
-            holder = lock.get("holder", {})
-            actual = {"held": lock["state"] == "TAKEN", "queue_length": lock["queue_length"], "value": lock["value"],
-                      "token": int(holder.get("fencing_token", 0)), "provisional": holder.get("provisional")}
+            actual = self.deployment.describe(name)
             return {field: actual[field] for field in expected}
         harness.wait_until(lambda: state() == expected, lambda: f"{name} is {expected}, not {state()}", CLEANUP_SECONDS)
 
@@ -143,6 +113,17 @@ class Steps:
             self.step_call("lock", handle=f"many{number}", name=f"many/{number}", session=session)
         assert self.driver.thread_count() <= THREADS_MAX, f"the driver has {self.driver.thread_count()} threads"
 
+    def step_start_many(self, count, **fields):
+        for number in range(count):
+            self.step_start("lock", handle=f"many{number}", **fields)
+
+    def step_finish_many(self, count):
+        handles = {self.pending.pop(f"many{number}"): f"many{number}" for number in range(count)}
+        while handles:
+            response = self.driver.response(*handles)
+            check_fields(response, {})
+            self.step_call("release", handle=handles.pop(response["id"]))
+
     def step_clock(self, _counts):
         before = time.clock_gettime(time.CLOCK_BOOTTIME)
         now = self.driver.response(self.driver.send({"op": "clock"}))["now"] - self.deployment.SUSPENDED_SECONDS
@@ -155,7 +136,7 @@ class Steps:
             self.rival.release(name)
 
         def locks():
-            return self.deployment.post("/v1/locks/list", page_size=5)["items"]
+            return self.deployment.locks_in_use(self.names)
         harness.wait_until(lambda: not locks(), lambda: f"no lock is left behind: {locks()}", CLEANUP_SECONDS)
         losses = [event for event in self.driver.events_left() if event["event"] == "lost"]
         assert not losses, f"a loss was reported twice, or without a reason: {losses}"

@@ -16,6 +16,8 @@ from lib import harness
 SCENARIOS_AT_ONCE = 5
 ATTEMPTS = 3
 COUNT_INTERVAL_SECONDS = 0.2
+# These deployments need several regions, an older feature level, or traffic without TLS.
+UNSUPPORTED_DEPLOYMENTS = ("regions", "feature-level-5", "foreign-responses")
 
 
 class Balanced(fixture.BehindBalancer):
@@ -125,9 +127,10 @@ class Case(conformance.Case):
 
 
 def make_case(mode, language):
-    """Returns a class with a test for each scenario, except those that need several regions instead of one cluster."""
+    """Returns a class with a test for each scenario that can run on this cluster."""
     tests = {f"test_{name}".replace("-", "_"): functools.partialmethod(Case.run_behind_balancer, mode, language, each)
-             for name, each in conformance.read_scenarios().items() if each.get("deployment") != "regions"}
+             for name, each in conformance.read_scenarios().items()
+             if each.get("deployment") not in UNSUPPORTED_DEPLOYMENTS}
     return type(mode.title(), (Case,), tests)
 
 

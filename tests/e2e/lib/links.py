@@ -26,6 +26,7 @@ class Link:
         self.deaf = set()         # directions in which nothing passes: "out" to the target, "in" back
         self.spares_handshakes = False  # Deafness and delay begin after the TLS handshake of a connection.
         self.greeting = []        # ends of connections whose TLS handshake is being spared
+        self.rewrite = None       # A function through which the bytes from the target pass.
         self.refuses = False
         self.dirty = []           # connections that have lost bytes: useless when the link heals
         self.open = []
@@ -135,9 +136,14 @@ class Links:
             link.delay = delay
         self._call(act())
 
+    def rewrite_responses(self, link, rewrite):
+        async def act():
+            link.rewrite = rewrite
+        self._call(act())
+
     def heal(self, link):
         async def act():
-            link.refuses, link.deaf, link.delay = False, set(), 0.0
+            link.refuses, link.deaf, link.delay, link.rewrite = False, set(), 0.0, None
             self._end(link.dirty)
         self._call(act())
 
@@ -225,6 +231,8 @@ class Links:
                         link.lost += len(data)
                         link.dirty += [one for one in pair if one not in link.dirty]
                         continue
+                    if direction == "in" and link.rewrite is not None:
+                        data = link.rewrite(data)
                     delay = link.delay if direction in link.slow_ways else 0
                     link.delayed += len(data) if delay else 0
                     await chunks.put((self.loop.time() + delay, data))
