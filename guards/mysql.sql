@@ -5,6 +5,7 @@
 --   SET @holdfast_fence = '42@orders/17';           -- before the writes
 --   SET @holdfast_fence = NULL;                     -- after them: there is no SET LOCAL here
 --
+-- The variable may hold a list of up to 1000 fences, one on each line: '42@orders/17\n43@orders/18'.
 -- If the database generates the keys, call holdfast_guard_except_inserts instead.
 
 CREATE TABLE IF NOT EXISTS holdfast_fences (
@@ -73,16 +74,85 @@ END //
 CALL holdfast_convert_names() //
 DROP PROCEDURE holdfast_convert_names //
 
+-- Validates a list of fences, and sets @holdfast_index to a line "DIGEST FENCE" for each lock. The connection
+-- keeps the index, because decoding the whole list for each written row would take quadratic time.
+DROP PROCEDURE IF EXISTS holdfast_index_list //
+CREATE PROCEDURE holdfast_index_list(list LONGBLOB)
+NO SQL
+BEGIN
+  DECLARE total INT DEFAULT LENGTH(list) - LENGTH(REPLACE(list, x'0a', '')) + 1;
+  DECLARE place, start INT DEFAULT 1;
+  DECLARE built, fence, digits, shown, digest LONGBLOB DEFAULT x'0a';
+  DECLARE why VARCHAR(128) CHARACTER SET utf8mb4;
+  IF total > 1000 THEN
+    SET why = CONCAT('FENCE_MALFORMED: the list has ', total, ' lines, and the limit is 1000 fences');
+    SIGNAL SQLSTATE 'LF002' SET MESSAGE_TEXT = why;
+  END IF;
+  WHILE place <= total DO
+    SET fence = SUBSTRING_INDEX(SUBSTRING(list, start, 300), x'0a', 1); -- A valid fence is shorter than that.
+    SET digits = SUBSTRING_INDEX(fence, '@', 1), shown = SUBSTRING(fence, LENGTH(digits) + 2), digest = shown;
+    IF CONVERT(fence USING latin1) NOT REGEXP '^[1-9][0-9]{0,15}@' OR LENGTH(shown) NOT BETWEEN 1 AND 255
+        OR CONVERT(fence USING latin1) REGEXP CONVERT(CONCAT('[', x'00', '-', x'1f7f', ']') USING latin1)
+        OR CAST(digits AS UNSIGNED) > 9007199254740991 THEN
+      SET why = CONCAT('FENCE_MALFORMED: line ', place, ' of the list is not TOKEN@LOCK, such as 42@orders/17');
+      SIGNAL SQLSTATE 'LF002' SET MESSAGE_TEXT = why;
+    END IF;
+    CALL holdfast_decode(digest);
+    IF LENGTH(digest) <> 71 OR CONVERT(digest USING latin1) COLLATE latin1_bin NOT REGEXP '^sha256:[0-9a-f]{64}' THEN
+      SET digest = CONCAT('sha256:', SHA2(digest, 256));
+    END IF;
+    IF LOCATE(CONCAT(x'0a', digest, ' '), built) = 0 THEN
+      SET built = CONCAT(built, digest, ' ', fence, x'0a');
+    ELSEIF LOCATE(CONCAT(x'0a', digest, ' ', digits, '@'), built) = 0 THEN
+      SET why = CONCAT('FENCE_MALFORMED: the list has two tokens for the lock ',
+        LEFT(CONVERT(shown USING utf8mb4), 74));
+      SIGNAL SQLSTATE 'LF002' SET MESSAGE_TEXT = why;
+    END IF;
+    IF built IS NULL THEN
+      SIGNAL SQLSTATE 'LF002' SET MESSAGE_TEXT = 'FENCE_MALFORMED: the list is too long for max_allowed_packet';
+    END IF;
+    SET place = place + 1, start = start + LENGTH(fence) + 1;
+  END WHILE;
+  -- In this order, an interruption cannot leave one list with the index of another.
+  SET @holdfast_indexed_list = NULL, @holdfast_index = built, @holdfast_indexed_list = list;
+END //
+
+-- Replaces a list by its fence of the lock with the key `lock_key`, or by NULL. The text `verbatim` comes last,
+-- because it can also be the name of another lock in the list.
+DROP PROCEDURE IF EXISTS holdfast_pick_fence //
+CREATE PROCEDURE holdfast_pick_fence(
+  lock_key BLOB, verbatim TEXT CHARACTER SET utf8mb4, INOUT fence LONGTEXT CHARACTER SET utf8mb4)
+NO SQL
+BEGIN
+  DECLARE digest BLOB DEFAULT CONCAT('sha256:', SHA2(lock_key, 256));
+  DECLARE verbatim_key BLOB DEFAULT verbatim;
+  DECLARE shown, shown_key BLOB;
+  DECLARE place INT;
+  IF NOT (CAST(fence AS BINARY) <=> @holdfast_indexed_list) THEN
+    CALL holdfast_index_list(fence);
+  END IF;
+  CALL holdfast_decode(verbatim_key);
+  SET place = COALESCE(NULLIF(LOCATE(CONCAT(x'0a', digest, ' '), @holdfast_index), 0),
+    NULLIF(LOCATE(CONCAT(x'0a', lock_key, ' '), @holdfast_index), 0), -- The key may be a digest already.
+    NULLIF(LOCATE(CONCAT(x'0a', 'sha256:', CAST(SHA2(verbatim_key, 256) AS BINARY), ' '), @holdfast_index), 0));
+  SET fence = SUBSTRING_INDEX(SUBSTRING(@holdfast_index, place + LENGTH(digest) + 2, 300), x'0a', 1);
+  SET shown = SUBSTRING(fence, LOCATE('@', fence) + 1), shown_key = shown;
+  CALL holdfast_decode(shown_key);
+  IF (shown = CAST(verbatim AS BINARY) OR shown_key IN (lock_key, digest)) IS NOT TRUE THEN
+    SET fence = NULL;
+  END IF;
+END //
+
 -- Raises an error unless the fence is of the lock with the key `lock_key`, and not below the highest.
--- The fence may have any spelling of that key, its digest, or exactly the text `verbatim`. The row of
--- the lock stays locked until the transaction ends, so a newer holder waits for it.
+-- The fence may have any spelling of that key, its digest, or exactly the text `verbatim`, and may be
+-- one of a list. The row of the lock stays locked until the transaction ends, so a newer holder waits for it.
 DROP PROCEDURE IF EXISTS holdfast_check_key //
 CREATE PROCEDURE holdfast_check_key(lock_key BLOB, verbatim TEXT CHARACTER SET utf8mb4)
 MODIFIES SQL DATA
 BEGIN
-  DECLARE fence TEXT CHARACTER SET utf8mb4 DEFAULT @holdfast_fence;
-  DECLARE digits TEXT CHARACTER SET utf8mb4 DEFAULT SUBSTRING_INDEX(fence, '@', 1);
-  DECLARE shown TEXT CHARACTER SET utf8mb4 DEFAULT SUBSTRING(fence, CHAR_LENGTH(digits) + 2);
+  DECLARE fence LONGTEXT CHARACTER SET utf8mb4 DEFAULT @holdfast_fence; -- TEXT would truncate a list at 64 KiB.
+  DECLARE digits LONGTEXT CHARACTER SET utf8mb4 DEFAULT SUBSTRING_INDEX(fence, '@', 1);
+  DECLARE shown LONGTEXT CHARACTER SET utf8mb4 DEFAULT SUBSTRING(fence, CHAR_LENGTH(digits) + 2);
   DECLARE controls TEXT CHARACTER SET utf8mb4 DEFAULT CONCAT('[', x'00', '-', x'1f7f', ']'); -- those of ASCII only
   DECLARE why VARCHAR(128) CHARACTER SET utf8mb4;
   DECLARE offered, highest BIGINT;
@@ -93,7 +163,15 @@ BEGIN
     SET offered = digits;
   END IF;
   IF offered IS NULL OR offered > 9007199254740991 THEN
-    SIGNAL SQLSTATE 'LF002' SET MESSAGE_TEXT = 'FENCE_MALFORMED: a fence is TOKEN@LOCK, such as 42@orders/17';
+    IF LOCATE(x'0a', CAST(fence AS BINARY)) = 0 THEN
+      SIGNAL SQLSTATE 'LF002' SET MESSAGE_TEXT = 'FENCE_MALFORMED: a fence is TOKEN@LOCK, such as 42@orders/17';
+    END IF;
+    CALL holdfast_pick_fence(lock_key, verbatim, fence);
+    IF fence IS NULL THEN
+      SET why = LEFT(CONCAT('FENCE_OTHER_LOCK: no fence in the list is of the lock ', COALESCE(verbatim, 'NULL')), 128);
+      SIGNAL SQLSTATE 'LF003' SET MESSAGE_TEXT = why;
+    END IF;
+    SET offered = SUBSTRING_INDEX(fence, '@', 1), shown = SUBSTRING(fence, LOCATE('@', fence) + 1);
   END IF;
   IF NOT (CAST(shown AS BINARY) <=> lock_key) OR LOCATE('%', lock_key) > 0 THEN
     BEGIN
@@ -130,23 +208,33 @@ MODIFIES SQL DATA
 BEGIN
   DECLARE lock_key BLOB DEFAULT guarded_by;
   IF LOCATE('%', lock_key) > 0 THEN
-    IF lock_key = CAST(CONVERT(SUBSTRING(@holdfast_fence, LOCATE('@', @holdfast_fence) + 1) USING utf8mb4) AS BINARY) THEN
-      CALL holdfast_check_key(lock_key, guarded_by);
-    END IF;
-    CALL holdfast_decode(lock_key);
+    BEGIN
+      DECLARE fence LONGTEXT CHARACTER SET utf8mb4 DEFAULT @holdfast_fence;
+      CALL holdfast_decode(lock_key);
+      IF LOCATE(x'0a', CAST(fence AS BINARY)) > 0 THEN
+        CALL holdfast_pick_fence(lock_key, guarded_by, fence);
+      END IF;
+      IF CAST(guarded_by AS BINARY) = CAST(SUBSTRING(fence, LOCATE('@', fence) + 1) AS BINARY) THEN
+        CALL holdfast_check_key(guarded_by, guarded_by);
+      END IF;
+    END;
   END IF;
   CALL holdfast_check_key(lock_key, guarded_by);
 END //
 
--- Like holdfast_check_key, but passes unless the fence is of that very lock. An insert then needs no
+-- Like holdfast_check_key, but passes unless a fence is of that very lock. An insert then needs no
 -- fence, and a stale holder still cannot bring back a deleted row.
 DROP PROCEDURE IF EXISTS holdfast_check_own_key //
 CREATE PROCEDURE holdfast_check_own_key(lock_key BLOB, verbatim TEXT CHARACTER SET utf8mb4)
 MODIFIES SQL DATA
 IF LENGTH(@holdfast_fence) > 0 THEN
   BEGIN
-    DECLARE fence TEXT CHARACTER SET utf8mb4 DEFAULT @holdfast_fence;
-    DECLARE shown, shown_key BLOB DEFAULT SUBSTRING(fence, LOCATE('@', fence) + 1);
+    DECLARE fence LONGTEXT CHARACTER SET utf8mb4 DEFAULT @holdfast_fence;
+    DECLARE shown, shown_key LONGBLOB DEFAULT SUBSTRING(fence, LOCATE('@', fence) + 1);
+    IF LOCATE(x'0a', CAST(fence AS BINARY)) > 0 THEN
+      CALL holdfast_pick_fence(lock_key, verbatim, fence);
+      SET shown = SUBSTRING(fence, LOCATE('@', fence) + 1), shown_key = shown;
+    END IF;
     CALL holdfast_decode(shown_key);
     IF shown = CAST(verbatim AS BINARY)
         OR shown_key IN (lock_key, CAST(CONCAT('sha256:', SHA2(lock_key, 256)) AS BINARY)) THEN

@@ -1,6 +1,6 @@
-"""Installs the SQL guards over those of release 98848d7, whose files are in the folder release_98848d7.
+"""Installs the SQL guards over those of earlier releases, whose files are in the folders release_*.
 
-The copies differ from the release only in the path of the guide in their first line.
+The copies of 98848d7 differ from the release only in the path of the guide in their first line.
 """
 
 import pathlib
@@ -15,7 +15,7 @@ RELEASED = pathlib.Path(__file__).resolve().parent / "release_98848d7"
 
 
 class Upgrade(SqlCase):
-    """The tests for both databases. Each starts with the released guard, and `fenced` keeps its connection open."""
+    """The tests for both databases. Each starts with the guard of 98848d7, and `fenced` keeps its connection open."""
 
     def setUp(self):
         with self.store.connect() as sql:
@@ -44,6 +44,22 @@ class Upgrade(SqlCase):
             self.fenced("41@Orders/1", writes["Orders/1"])
         self.guard("stock", None)
         self.sql(writes["stock"])
+
+    def test_triggers_of_both_releases_accept_a_list(self):
+        self.table("oldest", "oldest/{id}")
+        self.store.install(RELEASED.with_name("release_0.2.0"))
+        self.table("older", "older/{id}")
+        self.table("lax", "lax/{id}", guard_inserts=False)
+        writes = {"oldest/1": "UPDATE oldest SET state = 'B' WHERE id = 1",
+                  "older/1": "UPDATE older SET state = 'B' WHERE id = 1", "lax/3": "INSERT INTO lax VALUES (3, 'B')"}
+        fences = "\n".join(f"42@{lock}" for lock in writes)
+        with self.refused("FENCE_MALFORMED"):
+            self.fenced(fences, writes["older/1"])
+        self.store.install()
+        self.fenced(fences, *writes.values(), "DELETE FROM lax WHERE id = 3")
+        for write in writes.values():
+            with self.refused("FENCE_STALE"):
+                self.fenced(fences.replace("42", "41"), write)
 
     def test_table_that_was_guarded_before_survives_a_change_of_type(self):
         self.sql(f"CREATE TABLE odd (id int, {self.quoted(self.odd_column)} text)", "INSERT INTO odd VALUES (1, 'a')")
@@ -80,6 +96,7 @@ class InPostgreSql(PostgreSqlDialect, Upgrade, harness.TestCase):
         call(*self.store.client, "-v", "ON_ERROR_STOP=1", "-c", "SET ROLE installer", "-f", RELEASED / "postgresql.sql")
         self.table("orders", "orders/{id}")
         self.assertRegex(self.install_as("installer"), "WARNING.*was not upgraded")
+        self.fenced("42@orders/1\n42@orders/2", "UPDATE orders SET state = 'B'")
         self.assert_guarded("orders/1", "DELETE FROM orders WHERE id = 1")
         self.guard("orders", "orders/{id}")
         self.assertNotIn("WARNING", self.install_as("installer"))

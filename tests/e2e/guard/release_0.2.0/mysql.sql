@@ -1,0 +1,222 @@
+-- Holdfast's guard for MySQL and MariaDB, for tables of InnoDB (docs/guides/guards.md). Install it in the
+-- database of those tables. It may be installed again, and keeps its tokens.
+--
+--   CALL holdfast_guard('orders', 'orders/{id}');   -- once: prints the triggers, which you run
+--   SET @holdfast_fence = '42@orders/17';           -- before the writes
+--   SET @holdfast_fence = NULL;                     -- after them: there is no SET LOCAL here
+--
+-- If the database generates the keys, call holdfast_guard_except_inserts instead.
+
+CREATE TABLE IF NOT EXISTS holdfast_fences (
+  lock_name VARBINARY(255) PRIMARY KEY,
+  token BIGINT NOT NULL
+) ENGINE = InnoDB;
+
+DELIMITER //
+
+-- Earlier releases stored names without decoding them. This waits for their open transactions, and
+-- stops their calls from storing such a name during and after the conversion below.
+DROP TRIGGER IF EXISTS holdfast_fences_decoded //
+CREATE TRIGGER holdfast_fences_decoded BEFORE INSERT ON holdfast_fences FOR EACH ROW
+IF LOCATE('%', NEW.lock_name) > 0 THEN
+  IF CONVERT(NEW.lock_name USING latin1) REGEXP '%[0-9a-fA-F]{2}' THEN
+    SIGNAL SQLSTATE '55000' SET MESSAGE_TEXT = 'the guard is being upgraded; retry, or install mysql.sql again';
+  END IF;
+END IF //
+
+-- Turns a lock's name into its key by decoding each %XX. orders/%41 and orders/A are the same lock.
+DROP PROCEDURE IF EXISTS holdfast_decode //
+CREATE PROCEDURE holdfast_decode(INOUT name BLOB)
+NO SQL
+BEGIN
+  DECLARE place INT DEFAULT LOCATE('%', name);
+  WHILE place > 0 DO
+    IF CONVERT(SUBSTRING(name, place + 1, 2) USING latin1) REGEXP '[0-9a-fA-F]{2}' THEN
+      SET name = CONCAT(LEFT(name, place - 1), UNHEX(SUBSTRING(name, place + 1, 2)), SUBSTRING(name, place + 3));
+    END IF;
+    SET place = LOCATE('%', name, place + 1);
+  END WHILE;
+END //
+
+-- Turns a key into the name of its row in holdfast_fences. That is the key itself, or its digest if
+-- the key is long or would itself be read as escaped.
+DROP PROCEDURE IF EXISTS holdfast_stored_name //
+CREATE PROCEDURE holdfast_stored_name(INOUT name BLOB)
+NO SQL
+IF LENGTH(name) > 255 OR CONVERT(name USING latin1) REGEXP '%[0-9a-fA-F]{2}' THEN
+  SET name = CONCAT('sha256:', SHA2(name, 256));
+END IF //
+
+-- A %XX in a name that an earlier release stored is an escape or a part of the key, so its token
+-- counts for both locks.
+DROP PROCEDURE IF EXISTS holdfast_convert_names //
+CREATE PROCEDURE holdfast_convert_names()
+MODIFIES SQL DATA
+BEGIN
+  DECLARE name, lock_key BLOB;
+  DECLARE moved BIGINT;
+  DECLARE old_rows CURSOR FOR SELECT lock_name, token FROM holdfast_fences
+    WHERE CONVERT(lock_name USING latin1) REGEXP '%[0-9a-fA-F]{2}';
+  DECLARE EXIT HANDLER FOR NOT FOUND COMMIT;
+  START TRANSACTION;
+  OPEN old_rows;
+  LOOP
+    FETCH old_rows INTO name, moved;
+    SET lock_key = name;
+    CALL holdfast_decode(lock_key);
+    CALL holdfast_stored_name(lock_key);
+    INSERT INTO holdfast_fences VALUES (lock_key, moved), (CONCAT('sha256:', SHA2(name, 256)), moved)
+      ON DUPLICATE KEY UPDATE token = GREATEST(token, moved);
+    DELETE FROM holdfast_fences WHERE lock_name = name;
+  END LOOP;
+END //
+CALL holdfast_convert_names() //
+DROP PROCEDURE holdfast_convert_names //
+
+-- Raises an error unless the fence is of the lock with the key `lock_key`, and not below the highest.
+-- The fence may have any spelling of that key, its digest, or exactly the text `verbatim`. The row of
+-- the lock stays locked until the transaction ends, so a newer holder waits for it.
+DROP PROCEDURE IF EXISTS holdfast_check_key //
+CREATE PROCEDURE holdfast_check_key(lock_key BLOB, verbatim TEXT CHARACTER SET utf8mb4)
+MODIFIES SQL DATA
+BEGIN
+  DECLARE fence TEXT CHARACTER SET utf8mb4 DEFAULT @holdfast_fence;
+  DECLARE digits TEXT CHARACTER SET utf8mb4 DEFAULT SUBSTRING_INDEX(fence, '@', 1);
+  DECLARE shown TEXT CHARACTER SET utf8mb4 DEFAULT SUBSTRING(fence, CHAR_LENGTH(digits) + 2);
+  DECLARE controls TEXT CHARACTER SET utf8mb4 DEFAULT CONCAT('[', x'00', '-', x'1f7f', ']'); -- those of ASCII only
+  DECLARE why VARCHAR(128) CHARACTER SET utf8mb4;
+  DECLARE offered, highest BIGINT;
+  IF COALESCE(LENGTH(fence), 0) = 0 THEN
+    SIGNAL SQLSTATE 'LF001' SET MESSAGE_TEXT = 'FENCE_MISSING: a write needs SET @holdfast_fence = ''TOKEN@LOCK''';
+  END IF;
+  IF fence REGEXP '^[1-9][0-9]{0,15}@' AND fence NOT REGEXP controls AND LENGTH(shown) BETWEEN 1 AND 255 THEN
+    SET offered = digits;
+  END IF;
+  IF offered IS NULL OR offered > 9007199254740991 THEN
+    SIGNAL SQLSTATE 'LF002' SET MESSAGE_TEXT = 'FENCE_MALFORMED: a fence is TOKEN@LOCK, such as 42@orders/17';
+  END IF;
+  IF NOT (CAST(shown AS BINARY) <=> lock_key) OR LOCATE('%', lock_key) > 0 THEN
+    BEGIN
+      DECLARE shown_key BLOB DEFAULT shown;
+      CALL holdfast_decode(shown_key);
+      IF NOT (shown_key <=> lock_key) THEN
+        IF (CAST(shown AS BINARY) = CAST(verbatim AS BINARY)
+            OR shown_key = CAST(CONCAT('sha256:', SHA2(lock_key, 256)) AS BINARY)) IS NOT TRUE THEN
+          SET why = LEFT(CONCAT('FENCE_OTHER_LOCK: this is guarded by the lock ', COALESCE(verbatim, 'NULL'), ', not by ', shown), 128);
+          SIGNAL SQLSTATE 'LF003' SET MESSAGE_TEXT = why;
+        ELSEIF CAST(shown AS BINARY) <> lock_key THEN
+          -- A check that knew only this name and not the key may have stored a token in another row.
+          CALL holdfast_stored_name(shown_key);
+          INSERT INTO holdfast_fences VALUES (shown_key, offered) ON DUPLICATE KEY UPDATE token = GREATEST(token, offered);
+          SELECT token INTO highest FROM holdfast_fences WHERE lock_name = shown_key FOR UPDATE;
+        END IF;
+      END IF;
+      CALL holdfast_stored_name(lock_key);
+    END;
+  END IF;
+  INSERT INTO holdfast_fences VALUES (lock_key, offered) ON DUPLICATE KEY UPDATE token = GREATEST(token, offered);
+  SELECT GREATEST(token, COALESCE(highest, 0)) INTO highest FROM holdfast_fences WHERE lock_name = lock_key FOR UPDATE;
+  IF highest > offered THEN
+    SET why = CONCAT('FENCE_STALE: token ', offered, ' of ', LEFT(shown, 60), ' is below ', highest);
+    SIGNAL SQLSTATE 'LF004' SET MESSAGE_TEXT = why;
+  END IF;
+END //
+
+-- Checks a fence of the lock `guarded_by`. The caller may have built both from a value that contains
+-- %XX, as the triggers of earlier releases do. If they are spelled alike, that key is checked too.
+DROP PROCEDURE IF EXISTS holdfast_check_fence //
+CREATE PROCEDURE holdfast_check_fence(guarded_by TEXT CHARACTER SET utf8mb4)
+MODIFIES SQL DATA
+BEGIN
+  DECLARE lock_key BLOB DEFAULT guarded_by;
+  IF LOCATE('%', lock_key) > 0 THEN
+    IF lock_key = CAST(CONVERT(SUBSTRING(@holdfast_fence, LOCATE('@', @holdfast_fence) + 1) USING utf8mb4) AS BINARY) THEN
+      CALL holdfast_check_key(lock_key, guarded_by);
+    END IF;
+    CALL holdfast_decode(lock_key);
+  END IF;
+  CALL holdfast_check_key(lock_key, guarded_by);
+END //
+
+-- Like holdfast_check_key, but passes unless the fence is of that very lock. An insert then needs no
+-- fence, and a stale holder still cannot bring back a deleted row.
+DROP PROCEDURE IF EXISTS holdfast_check_own_key //
+CREATE PROCEDURE holdfast_check_own_key(lock_key BLOB, verbatim TEXT CHARACTER SET utf8mb4)
+MODIFIES SQL DATA
+IF LENGTH(@holdfast_fence) > 0 THEN
+  BEGIN
+    DECLARE fence TEXT CHARACTER SET utf8mb4 DEFAULT @holdfast_fence;
+    DECLARE shown, shown_key BLOB DEFAULT SUBSTRING(fence, LOCATE('@', fence) + 1);
+    CALL holdfast_decode(shown_key);
+    IF shown = CAST(verbatim AS BINARY)
+        OR shown_key IN (lock_key, CAST(CONCAT('sha256:', SHA2(lock_key, 256)) AS BINARY)) THEN
+      CALL holdfast_check_key(lock_key, verbatim);
+    END IF;
+  END;
+END IF //
+
+-- The statements that guard a table, since no procedure can make a trigger. In `pattern`, {column}
+-- stands for the value in the row, which is never decoded; NULL takes the guard away. The first statement
+-- fails if there is no such column, and no write comes between the old triggers and the new.
+DROP PROCEDURE IF EXISTS holdfast_print_triggers //
+CREATE PROCEDURE holdfast_print_triggers(
+  guarded TEXT CHARACTER SET utf8mb4, pattern TEXT CHARACTER SET utf8mb4, guard_inserts BOOLEAN)
+READS SQL DATA
+BEGIN
+  DECLARE quoted TEXT CHARACTER SET utf8mb4 DEFAULT CONCAT('`', REPLACE(guarded, '`', '``'), '`');
+  DECLARE name TEXT CHARACTER SET utf8mb4 DEFAULT CONCAT('holdfast_', UUID_SHORT(), '_');
+  DECLARE parts TEXT CHARACTER SET utf8mb4 DEFAULT 'CONCAT(';
+  DECLARE key_parts TEXT CHARACTER SET utf8mb4 DEFAULT 'CONCAT(';
+  DECLARE rest TEXT CHARACTER SET utf8mb4 DEFAULT pattern;
+  DECLARE field TEXT CHARACTER SET utf8mb4;
+  DECLARE piece BLOB;
+  IF NOT EXISTS (SELECT 1 FROM information_schema.tables WHERE table_schema = DATABASE() AND engine = 'InnoDB'
+                 AND CAST(table_name AS BINARY) = CAST(guarded AS BINARY)) THEN
+    SIGNAL SQLSTATE '42S02' SET MESSAGE_TEXT = 'this database has no InnoDB table of that name';
+  END IF;
+  IF pattern NOT REGEXP '^[^{}]*([{][^{}]+[}][^{}]*)*$' THEN
+    SIGNAL SQLSTATE '42000' SET MESSAGE_TEXT = 'each brace of a pattern must belong to a {column}';
+  END IF;
+  -- The key consists of the decoded text of the pattern and the bytes of the values. In both
+  -- expressions, { stands for the row until the statements are put together.
+  pieces: LOOP
+    SET piece = SUBSTRING_INDEX(rest, '{', 1);
+    SET parts = CONCAT(parts, QUOTE(SUBSTRING_INDEX(rest, '{', 1)));
+    CALL holdfast_decode(piece);
+    SET key_parts = CONCAT(key_parts, 'x''', HEX(piece), '''');
+    IF (LOCATE('{', rest) > 0) IS NOT TRUE THEN
+      LEAVE pieces;
+    END IF;
+    SET field = CONCAT('{`', REPLACE(SUBSTRING_INDEX(SUBSTRING_INDEX(rest, '}', 1), '{', -1), '`', '``'), '`');
+    SET parts = CONCAT(parts, ', ', field, ', ');
+    SET key_parts = CONCAT(key_parts, ', CAST(CONVERT(', field, ' USING utf8mb4) AS BINARY), ');
+    SET rest = SUBSTRING(rest, LOCATE('}', rest) + 1);
+  END LOOP;
+  SELECT statement FROM (
+    SELECT -1 AS step, CONCAT('SELECT ', REPLACE(parts, '{', ''), ') FROM ', quoted, ' LIMIT 0; ',
+                              'LOCK TABLES ', quoted, ' WRITE;') AS statement
+    UNION SELECT 0, CONCAT('DROP TRIGGER `', CONVERT(trigger_name USING utf8mb4), '`;') FROM information_schema.triggers
+      WHERE trigger_schema = DATABASE() AND CAST(event_object_table AS BINARY) = CAST(guarded AS BINARY)
+      AND trigger_name REGEXP '^holdfast_[0-9]+_[1-4]$'
+    UNION SELECT place, CONCAT('CREATE TRIGGER ', name, place, ' AFTER ', verb, ' ON ', quoted,
+        ' FOR EACH ROW CALL ', IF(verb = 'INSERT' AND NOT guard_inserts, 'holdfast_check_own_key', 'holdfast_check_key'),
+        '(', REPLACE(key_parts, '{', CONCAT(side, '.')), '), ', REPLACE(parts, '{', CONCAT(side, '.')), '));')
+      FROM (SELECT 1 AS place, 'INSERT' AS verb, 'NEW' AS side UNION SELECT 2, 'UPDATE', 'OLD'
+            UNION SELECT 3, 'DELETE', 'OLD' UNION SELECT 4, 'UPDATE', 'NEW') AS needed
+      WHERE pattern IS NOT NULL AND (place < 4 OR LOCATE('{', pattern) > 0)
+    UNION SELECT 5, 'UNLOCK TABLES;') AS steps ORDER BY step;
+END //
+
+-- Prints the statements after which every write to the table needs a fence.
+DROP PROCEDURE IF EXISTS holdfast_guard //
+CREATE PROCEDURE holdfast_guard(guarded TEXT CHARACTER SET utf8mb4, pattern TEXT CHARACTER SET utf8mb4)
+READS SQL DATA
+CALL holdfast_print_triggers(guarded, pattern, TRUE) //
+
+-- Like holdfast_guard, but an insert needs no fence. A procedure cannot have an optional argument.
+DROP PROCEDURE IF EXISTS holdfast_guard_except_inserts //
+CREATE PROCEDURE holdfast_guard_except_inserts(guarded TEXT CHARACTER SET utf8mb4, pattern TEXT CHARACTER SET utf8mb4)
+READS SQL DATA
+CALL holdfast_print_triggers(guarded, pattern, FALSE) //
+
+DELIMITER ;
