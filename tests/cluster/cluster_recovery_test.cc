@@ -185,7 +185,7 @@ TEST_F(ClusterRecoveryTest, TheStateOfANodeThatIsLeftGoesOn) {
 TEST_F(ClusterRecoveryTest, ItReportsWhatThePolicyAllowsAndCanBlockForThatLong) {
   RunAndStop();
   options_.directory = sim::kDataDirectory;
-  const Duration allowed = core::RedisPolicy{}.ttl_max;
+  const Duration allowed = core::Policy{}.redis_ttl_max;
   const ClusterRecoveryReport first = Recover(cluster_.disk(1)).value();
   EXPECT_LT(first.block, allowed);
   ASSERT_FALSE(first.short_blocks.empty());

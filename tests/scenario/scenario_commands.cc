@@ -30,20 +30,7 @@ core::ChangeNamespace ParseNamespace(const Line& line) {
     patch.protection =
         line.Text("protection") == "fenced" ? core::Guarantee::kFenced : core::Guarantee::kAdvisory;
   }
-  Take(line, "strict", patch.strict);
-  Take(line, "ttl_default", patch.ttl_default);
-  Take(line, "ttl_min", patch.ttl_min);
-  Take(line, "ttl_max", patch.ttl_max);
-  Take(line, "hold_max", patch.hold_max);
-  Take(line, "wait_max", patch.wait_max);
-  Take(line, "waiters_per_resource", patch.waiters_per_resource);
-  Take(line, "waiters_per_tenant", patch.waiters_per_tenant);
-  Take(line, "holds_per_tenant", patch.holds_per_tenant);
-  Take(line, "sessions_per_tenant", patch.sessions_per_tenant);
-  Take(line, "lock_delay", patch.lock_delay);
-  Take(line, "request_memory", patch.request_memory);
-  Take(line, "request_bytes_per_tenant", patch.request_bytes_per_tenant);
-  Take(line, "detach_grace", patch.detach_grace);
+  ForEachPolicyField([&](const auto& field, auto& value) { Take(line, field.name, value); }, patch);
   return change;
 }
 

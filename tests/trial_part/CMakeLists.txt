@@ -28,7 +28,7 @@ with_line(parts.h "#include \"service/core/sessions/sessions.h\"\n"
 with_line(parts.h "  CentralQuota central{namespaces, central_pools, quota};\n"
           "  CentralQuota central{namespaces, central_pools, quota};\n  Tallies tallies;\n")
 with_line(parts.h "self.lease_objects)" "self.lease_objects, self.tallies)")
-with_line(limits.h "kFeatureLevelMax = 6" "kFeatureLevelMax = 7")
+with_line(limits.h "kFeatureLevelMax = 6" "kFeatureLevelMax = 8")
 foreach(file IN ITEMS messages.h fields.h parts.h limits.h)
   set(next "${CMAKE_CURRENT_BINARY_DIR}/service/core/${file}.next")
   configure_file("${next}" "${CMAKE_CURRENT_BINARY_DIR}/service/core/${file}" COPYONLY)

@@ -18,6 +18,12 @@ template <typename A>
 void Archive(A& a, DropTally& c) {
   a(c.tally);
 }
+template <typename A>
+void ArchiveAdded(A& a, DropTally& c, std::uint32_t level) {
+  if (level >= 8) {
+    a(c.reason);
+  }
+}
 template <typename S>
 void Show(S& /*s*/, const DropTally& /*c*/) {}
 

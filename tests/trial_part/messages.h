@@ -13,7 +13,10 @@
 namespace holdfast::core {
 
 struct CountUp {
-  static constexpr CommandFacts kFacts{.name = "count_up", .takes_space = true};
+  static constexpr CommandFacts kFacts{.name = "count_up",
+                                       .at_agent = AtAgent::kForward,
+                                       .caller_holds = Held::kNothing,
+                                       .takes_space = true};
   std::string tally;
   std::uint64_t by = 1;
 
@@ -21,9 +24,12 @@ struct CountUp {
 };
 
 struct DropTally {
-  static constexpr CommandFacts kFacts{.name = "drop_tally"};
+  static constexpr CommandFacts kFacts{
+      .name = "drop_tally", .at_agent = AtAgent::kForward, .caller_holds = Held::kNothing};
   std::string tally;
+  std::string reason = {};  // This stands for a field that came with a later release.
 
+  std::uint32_t AddedFieldsLevel() const { return reason.empty() ? 0 : 8; }
   const std::string* Subject() const { return &tally; }
 };
 
@@ -34,7 +40,7 @@ struct Counted {
 };
 
 struct ReadTally {
-  static constexpr QueryFacts kFacts{.name = "read_tally"};
+  static constexpr QueryFacts kFacts{.name = "read_tally", .at_agent = AtAgent::kForward};
   std::string name_space;
   std::string tally;
 
@@ -52,10 +58,10 @@ Status Check(const ReadTally& query);
 struct TallyMessages {
   static constexpr std::uint32_t kPart = 9;
   static constexpr std::uint32_t kFirstLevel = 7;
-  using Commands = Types<CountUp, DropTally>;
-  using Outcomes = Types<Counted>;
-  using Queries = Types<ReadTally>;
-  using Views = Types<TallyView>;
+  using Commands = Tagged<Tag<2305, CountUp>, Tag<2306, DropTally>>;
+  using Outcomes = Tagged<Tag<2305, Counted>>;
+  using Queries = Tagged<Tag<2305, ReadTally>>;
+  using Views = Tagged<Tag<2305, TallyView>>;
 
   static constexpr auto kForgotten = PartKind<EventKind>(kPart, 1);
   static const char* EventName(EventKind kind) {

@@ -93,5 +93,40 @@ TEST_F(TrialPart, CommandsAreStoredUnderNumbersOfThePart) {
   EXPECT_GE(codec::EncodedSizeBound(batch.commands[0]), 20U);
 }
 
+TEST_F(TrialPart, ACommandGainsAFieldAndKeepsItsBytesWithoutIt) {
+  const auto encoded = [](const Command& command) {
+    ByteWriter out;
+    codec::EncodeBatch(Batch{.commands = {command}}, 8, out);
+    return out.Take();
+  };
+  const Command plain{"", "", DropTally{"x"}};
+  EXPECT_EQ(LevelOf(plain), 7U);
+  EXPECT_TRUE(encoded(plain).ends_with("\x82\x12\x01x")) << "the tag 2306, and the name";
+
+  const Command extended{"", "", DropTally{"x", "why"}};
+  EXPECT_EQ(LevelOf(extended), 8U);
+  std::string bytes = encoded(extended);
+  EXPECT_EQ(std::get<DropTally>(codec::DecodeBatch(bytes)->batch.commands[0].body).reason, "why");
+
+  bytes.at(bytes.find("\x82\x92\x20") + 2) = '\x24';  // Now it has fields of level 9.
+  EXPECT_EQ(codec::DecodeBatch(bytes).error().code, ErrorCode::kUnsupported);
+}
+
+template <AtAgent kRoute, Held kHeld>
+struct Touch {
+  static constexpr CommandFacts kFacts{.name = "touch", .at_agent = kRoute, .caller_holds = kHeld};
+  Id128 lease_id{};
+};
+template <AtAgent kRoute, Held kHeld>
+struct TouchWithReport : Touch<kRoute, kHeld> {
+  using Report = Proclaimed;
+};
+// The core compiles only with commands for which this is true.
+static_assert(IsDeclaredCommand<TouchWithReport<AtAgent::kForward, Held::kLease>>());
+static_assert(!IsDeclaredCommand<TouchWithReport<AtAgent::kUndeclared, Held::kLease>>());
+static_assert(!IsDeclaredCommand<TouchWithReport<AtAgent::kForward, Held::kUndeclared>>());
+static_assert(!IsDeclaredCommand<TouchWithReport<AtAgent::kForward, Held::kNothing>>());
+static_assert(!IsDeclaredCommand<Touch<AtAgent::kForward, Held::kLease>>());
+
 }  // namespace
 }  // namespace holdfast::core

@@ -1,4 +1,4 @@
-// Answers the renewals of local processes, and passes their releases and proclamations on.
+// Answers the renewals of local processes, and passes their releases on.
 #include "agent/sessions/lease_handler.h"
 
 #include <utility>
@@ -75,19 +75,6 @@ Disposition LeaseHandler::Handle(const RequestContext& context, const core::Rele
   hold->waiting_request = context.pending.id;
   context.pending.hold = hold->handle;
   return Disposition::kHandled;
-}
-
-Disposition LeaseHandler::Handle(const RequestContext& context, const core::Proclaim& command) {
-  const Hold* hold = FindGranted(context, command.lease_id, command.resource);
-  if (hold != nullptr && hold->HasEnded()) {
-    return holds_.CanReportEnd(*hold)
-               ? requests_.Respond(context, core::Proclaimed{false, hold->end_cause})
-               : Disposition::kDeferred;
-  }
-  core::Proclaim proclaim = command;
-  proclaim.lease_id = hold != nullptr ? hold->lease_id : command.lease_id;
-  return pass_through_.ForwardAs(context,
-                                 core::Command{{}, context.name_space, std::move(proclaim)});
 }
 
 }  // namespace holdfast::sessions

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <set>
-#include <type_traits>
 #include <utility>
 
 #include <fmt/core.h>
@@ -18,8 +17,18 @@ namespace {
 constexpr Duration kHeartbeatInterval = Millis(250);
 constexpr Duration kPauseWarningThreshold = Seconds(2);
 
-template <typename Body, typename... Candidates>
-constexpr bool kIsOneOf = (std::is_same_v<Body, Candidates> || ...);
+// Calls the first handler that takes this request. If none does, the program does not compile.
+template <typename Body, typename First, typename... Rest>
+Disposition HandleBy(const RequestContext& context, const Body& body, First& first, Rest&... rest) {
+  if constexpr (requires { first.Handle(context, body); }) {
+    return first.Handle(context, body);
+  } else {
+    return HandleBy(context, body, rest...);
+  }
+}
+
+template <typename Body>
+concept NamesLease = Body::kFacts.caller_holds == core::Held::kLease;
 
 }  // namespace
 
@@ -153,15 +162,11 @@ Disposition SessionProxy::HandleRequest(PendingRequest& pending) {
 template <typename Body>
 Disposition SessionProxy::CallHandler(const RequestContext& context,
                                       [[maybe_unused]] const Body& body) {
-  if constexpr (kIsOneOf<Body, core::Acquire, core::Cancel>) {
-    return acquire_handler_.Handle(context, body);
-  } else if constexpr (kIsOneOf<Body, core::Renew, core::Release, core::Proclaim>) {
-    return lease_handler_.Handle(context, body);
-  } else if constexpr (kIsOneOf<Body, core::OpenSession, core::KeepAlive, core::CloseSession,
-                                core::DescribeSession>) {
-    return session_handler_.Handle(context, body);
-  } else if constexpr (kIsOneOf<Body, core::GetNamespace, core::Leader, core::FindScript>) {
-    return query_handler_.Handle(context, body);
+  if constexpr (Body::kFacts.at_agent == core::AtAgent::kHandle) {
+    return HandleBy(context, body, acquire_handler_, lease_handler_, session_handler_,
+                    query_handler_);
+  } else if constexpr (NamesLease<Body>) {
+    return lease_handler_.Forward(context, body);
   } else {
     return pass_through_.Forward(context);
   }

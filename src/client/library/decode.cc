@@ -3,6 +3,7 @@
 
 #include "client/library/decode_parts.h"
 #include "client/library/wire.h"
+#include "common/base/policy_fields.h"
 #include "holdfast/v1/admin.pb.h"
 #include "holdfast/v1/elections.pb.h"
 #include "holdfast/v1/locks.pb.h"
@@ -89,28 +90,22 @@ WatchEvent From(const v1::WatchEvent& from) {
 
 NamespaceResult From(const v1::NamespaceResponse& from) {
   const v1::Policy& policy = from.policy();
-  NamespaceResult result{
-      .outcome = EnumOrUnspecified(from.outcome(), NamespaceOutcome::kLimit),
-      .name = from.name(),
-      .policy = Policy{.protection = From(policy.protection()),
-                       .strict = policy.strict(),
-                       .ttl_default = From(policy.ttl_default()),
-                       .ttl_min = From(policy.ttl_min()),
-                       .ttl_max = From(policy.ttl_max()),
-                       .hold_max = From(policy.hold_max()),
-                       .wait_max = From(policy.wait_max()),
-                       .waiters_per_resource = policy.waiters_per_resource(),
-                       .waiters_per_tenant = policy.waiters_per_tenant(),
-                       .holds_per_tenant = policy.holds_per_tenant(),
-                       .sessions_per_tenant = policy.sessions_per_tenant(),
-                       .lock_delay = From(policy.lock_delay()),
-                       .request_memory = From(policy.request_memory()),
-                       .request_bytes_per_tenant = policy.request_bytes_per_tenant(),
-                       .detach_grace = From(policy.detach_grace())}};
-  if (policy.has_redis_ttl_max()) {
-    result.policy.redis_ttl_max = From(policy.redis_ttl_max());
-    result.policy.redis_endless_locks = policy.redis_endless_locks();
+  NamespaceResult result;
+  result.outcome = EnumOrUnspecified(from.outcome(), NamespaceOutcome::kLimit);
+  result.name = from.name();
+  result.policy.protection = From(policy.protection());
+  // A server does not report the fields of feature levels that it does not know.
+#define HOLDFAST_TIME(Type, name, usual, low, high, level, help) \
+  if ((level) == 0 || policy.has_##name()) {                     \
+    result.policy.name = From(policy.name());                    \
   }
+#define HOLDFAST_VALUE(Type, name, usual, low, high, level, help) \
+  if ((level) == 0 || policy.has_##name()) {                      \
+    result.policy.name = policy.name();                           \
+  }
+  HOLDFAST_POLICY_FIELDS(HOLDFAST_TIME, HOLDFAST_VALUE)
+#undef HOLDFAST_TIME
+#undef HOLDFAST_VALUE
   return result;
 }
 

@@ -4,6 +4,7 @@
 #include "client/library/decode_parts.h"
 #include "client/library/wire.h"
 #include "common/base/lock_name.h"
+#include "common/base/policy_fields.h"
 #include "holdfast/v1/admin.pb.h"
 #include "holdfast/v1/elections.pb.h"
 #include "holdfast/v1/locks.pb.h"
@@ -119,41 +120,17 @@ v1::SetNamespaceRequest ToWire(const std::string& name, const Policy& from) {
   request.set_name(name);
   v1::Policy& to = *request.mutable_policy();
   to.set_protection(static_cast<v1::Guarantee>(from.protection));
-  const auto put = [](const std::optional<Duration>& value, auto&& make) {
-    if (value.has_value()) {
-      WriteDuration(*value, *make());
-    }
-  };
-  put(from.ttl_default, [&] { return to.mutable_ttl_default(); });
-  put(from.ttl_min, [&] { return to.mutable_ttl_min(); });
-  put(from.ttl_max, [&] { return to.mutable_ttl_max(); });
-  put(from.hold_max, [&] { return to.mutable_hold_max(); });
-  put(from.wait_max, [&] { return to.mutable_wait_max(); });
-  put(from.lock_delay, [&] { return to.mutable_lock_delay(); });
-  put(from.request_memory, [&] { return to.mutable_request_memory(); });
-  put(from.detach_grace, [&] { return to.mutable_detach_grace(); });
-  put(from.redis_ttl_max, [&] { return to.mutable_redis_ttl_max(); });
-  if (from.redis_endless_locks.has_value()) {
-    to.set_redis_endless_locks(*from.redis_endless_locks);
+#define HOLDFAST_TIME(Type, name, ...)               \
+  if (from.name.has_value()) {                       \
+    WriteDuration(*from.name, *to.mutable_##name()); \
   }
-  if (from.strict.has_value()) {
-    to.set_strict(*from.strict);
+#define HOLDFAST_VALUE(Type, name, ...) \
+  if (from.name.has_value()) {          \
+    to.set_##name(*from.name);          \
   }
-  if (from.waiters_per_resource.has_value()) {
-    to.set_waiters_per_resource(*from.waiters_per_resource);
-  }
-  if (from.waiters_per_tenant.has_value()) {
-    to.set_waiters_per_tenant(*from.waiters_per_tenant);
-  }
-  if (from.holds_per_tenant.has_value()) {
-    to.set_holds_per_tenant(*from.holds_per_tenant);
-  }
-  if (from.sessions_per_tenant.has_value()) {
-    to.set_sessions_per_tenant(*from.sessions_per_tenant);
-  }
-  if (from.request_bytes_per_tenant.has_value()) {
-    to.set_request_bytes_per_tenant(*from.request_bytes_per_tenant);
-  }
+  HOLDFAST_POLICY_FIELDS(HOLDFAST_TIME, HOLDFAST_VALUE)
+#undef HOLDFAST_TIME
+#undef HOLDFAST_VALUE
   return request;
 }
 

@@ -310,35 +310,21 @@ Object LeaderRow(const std::string& resource, const client::LeaderInfo& leader) 
 
 Object PolicyAnswer(const client::Policy& policy) {
   Object answer;
-  const auto number = [&](const char* key, const auto& value) {
-    if (value.has_value()) {
-      answer.push_back({key, *value});
-    }
-  };
-  const auto time = [&](const char* key, const std::optional<Duration>& value) {
-    if (value.has_value()) {
-      answer.push_back({key, ToMillis(*value)});
-    }
-  };
   if (policy.protection != client::Guarantee::kUnspecified) {
     answer.push_back({"protection", Name(policy.protection)});
   }
-  number("strict", policy.strict);
-  time("ttl_default_ms", policy.ttl_default);
-  time("ttl_min_ms", policy.ttl_min);
-  time("ttl_max_ms", policy.ttl_max);
-  time("hold_max_ms", policy.hold_max);
-  time("wait_max_ms", policy.wait_max);
-  number("waiters_per_resource", policy.waiters_per_resource);
-  number("waiters_per_tenant", policy.waiters_per_tenant);
-  number("holds_per_tenant", policy.holds_per_tenant);
-  number("sessions_per_tenant", policy.sessions_per_tenant);
-  time("lock_delay_ms", policy.lock_delay);
-  time("request_memory_ms", policy.request_memory);
-  number("request_bytes_per_tenant", policy.request_bytes_per_tenant);
-  time("detach_grace_ms", policy.detach_grace);
-  time("redis_ttl_max_ms", policy.redis_ttl_max);
-  number("redis_endless_locks", policy.redis_endless_locks);
+  ForEachPolicyField(
+      [&answer]<typename T>(const PolicyField<T>& field, const std::optional<T>& value) {
+        if (!value.has_value()) {
+          return;
+        }
+        if constexpr (std::is_same_v<T, Duration>) {
+          answer.push_back({JsonKeyOf(field), ToMillis(*value)});
+        } else {
+          answer.push_back({JsonKeyOf(field), *value});
+        }
+      },
+      policy);
   return answer;
 }
 

@@ -4,7 +4,9 @@
 
 #include <map>
 #include <string>
+#include <type_traits>
 
+#include "common/base/policy_fields.h"
 #include "common/cmdline/exit_code.h"
 #include "common/cmdline/output.h"
 #include "holdfast/inspection.h"
@@ -33,6 +35,10 @@ Object LeaderAnswer(const std::string& resource, const client::LeaderInfo& leade
 // The same for people: the second value is the leader's, or "vacant".
 Object LeaderRow(const std::string& resource, const client::LeaderInfo& leader);
 Object NamespaceAnswer(const client::NamespaceResult& result);
+template <typename T>
+std::string JsonKeyOf(const PolicyField<T>& field) {
+  return std::string(field.name) + (std::is_same_v<T, Duration> ? "_ms" : "");
+}
 // Only the fields that are there.
 Object PolicyAnswer(const client::Policy& policy);
 // What `namespace import` reads.

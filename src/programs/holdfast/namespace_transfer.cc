@@ -38,7 +38,7 @@ Error BadFile(const std::string& file, const std::string& what) {
 }
 
 template <typename Number>
-bool TakeNumber(const Json& value, std::optional<Number>& out) {
+bool TakeValue(const Json& value, std::optional<Number>& out) {
   if (!value.is_number_unsigned() ||
       value.get<std::uint64_t>() > std::numeric_limits<Number>::max()) {
     return false;
@@ -47,7 +47,7 @@ bool TakeNumber(const Json& value, std::optional<Number>& out) {
   return true;
 }
 
-bool TakeTime(const Json& value, std::optional<Duration>& out) {
+bool TakeValue(const Json& value, std::optional<Duration>& out) {
   constexpr std::int64_t kLongest = std::numeric_limits<std::int64_t>::max() / 1'000'000;
   if (!value.is_number_integer() || value.get<std::int64_t>() < 0 ||
       value.get<std::int64_t>() > kLongest) {
@@ -57,6 +57,11 @@ bool TakeTime(const Json& value, std::optional<Duration>& out) {
   return true;
 }
 
+bool TakeValue(const Json& value, std::optional<bool>& out) {
+  out = value.is_boolean() && value.get<bool>();
+  return value.is_boolean();
+}
+
 // Returns false if there is no such field, or if the value is not valid for it.
 bool TakeField(const std::string& key, const Json& value, client::Policy& policy) {
   if (key == "protection") {
@@ -64,37 +69,13 @@ bool TakeField(const std::string& key, const Json& value, client::Policy& policy
     policy.protection = fenced ? client::Guarantee::kFenced : client::Guarantee::kAdvisory;
     return fenced || value == "ADVISORY";
   }
-  if (key == "strict" || key == "redis_endless_locks") {
-    (key == "strict" ? policy.strict : policy.redis_endless_locks) =
-        value.is_boolean() && value.get<bool>();
-    return value.is_boolean();
-  }
-  const std::pair<const char*, std::optional<Duration>*> times[] = {
-      {"ttl_default_ms", &policy.ttl_default},
-      {"ttl_min_ms", &policy.ttl_min},
-      {"ttl_max_ms", &policy.ttl_max},
-      {"hold_max_ms", &policy.hold_max},
-      {"wait_max_ms", &policy.wait_max},
-      {"lock_delay_ms", &policy.lock_delay},
-      {"request_memory_ms", &policy.request_memory},
-      {"detach_grace_ms", &policy.detach_grace},
-      {"redis_ttl_max_ms", &policy.redis_ttl_max}};
-  for (const auto& [name, field] : times) {
-    if (key == name) {
-      return TakeTime(value, *field);
-    }
-  }
-  const std::pair<const char*, std::optional<std::uint32_t>*> numbers[] = {
-      {"waiters_per_resource", &policy.waiters_per_resource},
-      {"waiters_per_tenant", &policy.waiters_per_tenant},
-      {"holds_per_tenant", &policy.holds_per_tenant},
-      {"sessions_per_tenant", &policy.sessions_per_tenant}};
-  for (const auto& [name, field] : numbers) {
-    if (key == name) {
-      return TakeNumber(value, *field);
-    }
-  }
-  return key == "request_bytes_per_tenant" && TakeNumber(value, policy.request_bytes_per_tenant);
+  bool taken = false;
+  ForEachPolicyField(
+      [&](const auto& field, auto& out) {
+        taken = taken || (key == JsonKeyOf(field) && TakeValue(value, out));
+      },
+      policy);
+  return taken;
 }
 
 Result<std::vector<Named>> ReadNamespaces(const std::string& path) {

@@ -1,6 +1,9 @@
 #include <algorithm>
+#include <limits>
+#include <map>
 #include <optional>
 #include <string>
+#include <type_traits>
 #include <vector>
 
 #include "client/connect/service.h"
@@ -15,14 +18,11 @@ constexpr const char* kChapter = "Administration";
 
 struct PolicyOptions {
   std::string name;
-  client::Policy policy;
   std::optional<std::string> protection;
-  std::optional<std::string> strict;
-  std::optional<std::string> redis_endless_locks;
-  std::optional<std::uint64_t> waiters_per_resource;
-  std::optional<std::uint64_t> waiters_per_tenant;
-  std::optional<std::uint64_t> holds_per_tenant;
-  std::optional<std::uint64_t> sessions_per_tenant;
+  // The other fields, by their flags. The parser keeps pointers to the keys and the values.
+  std::map<std::string, std::optional<std::string>> booleans;
+  std::map<std::string, std::optional<std::uint64_t>> numbers;
+  std::map<std::string, std::optional<Duration>> times;
 };
 
 ExitCode ExitCodeOfNamespace(client::NamespaceOutcome outcome) {
@@ -49,67 +49,52 @@ int PrintResult(const Invocation& invocation, const Result<client::NamespaceResu
   return ExitCodeOfNamespace(result->outcome);
 }
 
-// Numbers that do not fit go to the service as the largest, which is out of every limit, so that it
-// names field and limit.
-std::optional<std::uint32_t> Clamped(const std::optional<std::uint64_t>& number) {
-  if (!number.has_value()) {
-    return std::nullopt;
-  }
-  return static_cast<std::uint32_t>(std::min<std::uint64_t>(*number, UINT32_MAX));
+std::string FlagOf(std::string name) {
+  std::replace(name.begin(), name.end(), '_', '-');
+  return "--" + name;
 }
 
 client::Policy PolicyOf(const PolicyOptions& options) {
-  client::Policy policy = options.policy;
+  client::Policy policy;
   if (options.protection.has_value()) {
     policy.protection =
         *options.protection == "fenced" ? client::Guarantee::kFenced : client::Guarantee::kAdvisory;
   }
-  if (options.strict.has_value()) {
-    policy.strict = *options.strict == "true";
-  }
-  if (options.redis_endless_locks.has_value()) {
-    policy.redis_endless_locks = *options.redis_endless_locks == "true";
-  }
-  policy.waiters_per_resource = Clamped(options.waiters_per_resource);
-  policy.waiters_per_tenant = Clamped(options.waiters_per_tenant);
-  policy.holds_per_tenant = Clamped(options.holds_per_tenant);
-  policy.sessions_per_tenant = Clamped(options.sessions_per_tenant);
+  const auto take = [&options]<typename T>(const PolicyField<T>& field, std::optional<T>& value) {
+    if constexpr (std::is_same_v<T, Duration>) {
+      value = options.times.at(FlagOf(field.name));
+    } else if constexpr (std::is_same_v<T, bool>) {
+      if (const auto& word = options.booleans.at(FlagOf(field.name))) {
+        value = *word == "true";
+      }
+    } else if (const auto& number = options.numbers.at(FlagOf(field.name))) {
+      // A number that does not fit goes to the service as the largest, which is out of every
+      // limit, so that the service names the field and its limit.
+      value = static_cast<T>(std::min<std::uint64_t>(*number, std::numeric_limits<T>::max()));
+    }
+  };
+  ForEachPolicyField(take, policy);
   return policy;
 }
 
 void AddPolicyOptions(Verb& verb, PolicyOptions& options) {
-  client::Policy& policy = options.policy;
   verb.Text("NS", options.name,
             "Name of the namespace: [a-z0-9][a-z0-9-]*, or two such names as DOMAIN.NAME")
       .Required()
       .Choice("--protection", options.protection, {"advisory", "fenced"},
-              "Use fenced if the protected resources reject old fencing tokens")
-      .Choice("--strict", options.strict, {"true", "false"},
-              "Reject every acquire while the protection is advisory")
-      .Time("--ttl-default", policy.ttl_default, "TTL of a lease whose request gives none")
-      .Time("--ttl-min", policy.ttl_min, "Shortest TTL that a client may request")
-      .Time("--ttl-max", policy.ttl_max, "Longest TTL that a client may request")
-      .Time("--hold-max", policy.hold_max,
-            "Hold time after which renewals are rejected; 0s means no limit")
-      .Time("--wait-max", policy.wait_max, "Longest time that a client may wait in a queue")
-      .Number("--waiters-per-resource", options.waiters_per_resource,
-              "Maximum length of a lock's queue")
-      .Number("--waiters-per-tenant", options.waiters_per_tenant,
-              "Maximum number of waiting requests per identity")
-      .Number("--holds-per-tenant", options.holds_per_tenant,
-              "Maximum number of locks per identity")
-      .Number("--sessions-per-tenant", options.sessions_per_tenant,
-              "Maximum number of sessions per identity")
-      .Time("--lock-delay", policy.lock_delay,
-            "How long a lock is not granted again after it expires or is broken")
-      .Time("--request-memory", policy.request_memory, "How long request IDs are remembered")
-      .Number("--request-bytes-per-tenant", policy.request_bytes_per_tenant,
-              "Memory for the remembered request IDs of one identity, in bytes")
-      .Time("--detach-grace", policy.detach_grace,
-            "How long a disconnected waiter keeps its place in the queue")
-      .Time("--redis-ttl-max", policy.redis_ttl_max, "Longest expiry of a Redis lock")
-      .Choice("--redis-endless-locks", options.redis_endless_locks, {"true", "false"},
-              "Keep a Redis lock without an expiry until it is released, instead of for 24 hours");
+              "Use fenced if the protected resources reject old fencing tokens");
+  ForEachPolicyField([&]<typename T>(const PolicyField<T>& field) {
+    if constexpr (std::is_same_v<T, Duration>) {
+      auto& [flag, value] = *options.times.try_emplace(FlagOf(field.name)).first;
+      verb.Time(flag.c_str(), value, field.help);
+    } else if constexpr (std::is_same_v<T, bool>) {
+      auto& [flag, value] = *options.booleans.try_emplace(FlagOf(field.name)).first;
+      verb.Choice(flag.c_str(), value, {"true", "false"}, field.help);
+    } else {
+      auto& [flag, value] = *options.numbers.try_emplace(FlagOf(field.name)).first;
+      verb.Number(flag.c_str(), value, field.help);
+    }
+  });
 }
 
 int Create(const Invocation& invocation, const PolicyOptions& options) {

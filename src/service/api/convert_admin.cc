@@ -16,13 +16,6 @@ namespace {
 
 constexpr std::uint32_t kHotResourcesDefault = 20;
 
-void ReadOptional(FieldReader& reader, const char* field, bool present,
-                  const google::protobuf::Duration& value, std::optional<Duration>& out) {
-  if (present) {
-    reader.ReadDuration(field, value, out.emplace());
-  }
-}
-
 core::PolicyPatch ReadPolicy(FieldReader& reader, const v1::Policy& policy) {
   core::PolicyPatch patch;
   reader.Require(v1::Guarantee_IsValid(policy.protection()), "protection", "ADVISORY or FENCED",
@@ -30,62 +23,27 @@ core::PolicyPatch ReadPolicy(FieldReader& reader, const v1::Policy& policy) {
   if (policy.protection() != v1::GUARANTEE_UNSPECIFIED) {
     patch.protection = static_cast<core::Guarantee>(policy.protection());
   }
-  ReadOptional(reader, "ttl_default", policy.has_ttl_default(), policy.ttl_default(),
-               patch.ttl_default);
-  ReadOptional(reader, "ttl_min", policy.has_ttl_min(), policy.ttl_min(), patch.ttl_min);
-  ReadOptional(reader, "ttl_max", policy.has_ttl_max(), policy.ttl_max(), patch.ttl_max);
-  ReadOptional(reader, "hold_max", policy.has_hold_max(), policy.hold_max(), patch.hold_max);
-  ReadOptional(reader, "wait_max", policy.has_wait_max(), policy.wait_max(), patch.wait_max);
-  ReadOptional(reader, "lock_delay", policy.has_lock_delay(), policy.lock_delay(),
-               patch.lock_delay);
-  ReadOptional(reader, "request_memory", policy.has_request_memory(), policy.request_memory(),
-               patch.request_memory);
-  ReadOptional(reader, "detach_grace", policy.has_detach_grace(), policy.detach_grace(),
-               patch.detach_grace);
-  ReadOptional(reader, "redis_ttl_max", policy.has_redis_ttl_max(), policy.redis_ttl_max(),
-               patch.redis_ttl_max);
-  if (policy.has_redis_endless_locks()) {
-    patch.redis_endless_locks = policy.redis_endless_locks();
+#define HOLDFAST_TIME(Type, name, ...)                               \
+  if (policy.has_##name()) {                                         \
+    reader.ReadDuration(#name, policy.name(), patch.name.emplace()); \
   }
-  if (policy.has_strict()) {
-    patch.strict = policy.strict();
+#define HOLDFAST_VALUE(Type, name, ...) \
+  if (policy.has_##name()) {            \
+    patch.name = policy.name();         \
   }
-  if (policy.has_waiters_per_resource()) {
-    patch.waiters_per_resource = policy.waiters_per_resource();
-  }
-  if (policy.has_waiters_per_tenant()) {
-    patch.waiters_per_tenant = policy.waiters_per_tenant();
-  }
-  if (policy.has_holds_per_tenant()) {
-    patch.holds_per_tenant = policy.holds_per_tenant();
-  }
-  if (policy.has_sessions_per_tenant()) {
-    patch.sessions_per_tenant = policy.sessions_per_tenant();
-  }
-  if (policy.has_request_bytes_per_tenant()) {
-    patch.request_bytes_per_tenant = policy.request_bytes_per_tenant();
-  }
+  HOLDFAST_POLICY_FIELDS(HOLDFAST_TIME, HOLDFAST_VALUE)
+#undef HOLDFAST_TIME
+#undef HOLDFAST_VALUE
   return patch;
 }
 
 void WritePolicy(const core::Policy& policy, v1::Policy& out) {
   out.set_protection(static_cast<v1::Guarantee>(policy.protection));
-  out.set_strict(policy.strict);
-  WriteDuration(policy.ttl_default, *out.mutable_ttl_default());
-  WriteDuration(policy.ttl_min, *out.mutable_ttl_min());
-  WriteDuration(policy.ttl_max, *out.mutable_ttl_max());
-  WriteDuration(policy.hold_max, *out.mutable_hold_max());
-  WriteDuration(policy.wait_max, *out.mutable_wait_max());
-  out.set_waiters_per_resource(policy.waiters_per_resource);
-  out.set_waiters_per_tenant(policy.waiters_per_tenant);
-  out.set_holds_per_tenant(policy.holds_per_tenant);
-  out.set_sessions_per_tenant(policy.sessions_per_tenant);
-  WriteDuration(policy.lock_delay, *out.mutable_lock_delay());
-  WriteDuration(policy.request_memory, *out.mutable_request_memory());
-  out.set_request_bytes_per_tenant(policy.request_bytes_per_tenant);
-  WriteDuration(policy.detach_grace, *out.mutable_detach_grace());
-  WriteDuration(policy.redis.ttl_max, *out.mutable_redis_ttl_max());
-  out.set_redis_endless_locks(policy.redis.endless_locks);
+#define HOLDFAST_TIME(Type, name, ...) WriteDuration(policy.name, *out.mutable_##name());
+#define HOLDFAST_VALUE(Type, name, ...) out.set_##name(policy.name);
+  HOLDFAST_POLICY_FIELDS(HOLDFAST_TIME, HOLDFAST_VALUE)
+#undef HOLDFAST_TIME
+#undef HOLDFAST_VALUE
 }
 
 // The API calls the name of a namespace `name` where it is the subject.

@@ -94,7 +94,7 @@ TEST(ApiTable, ARequestImpliesTheAccessAndTheNameOfItsMethod) {
         << "see kIrregularMethods in service/api/auth.cc";
     if (!IsAboutNode(name)) {
       EXPECT_EQ(AccessOf(*request), row.verb.access)
-          << row.rpc << ": see UserCommands in service/rights/rights.cc";
+          << row.rpc << ": see for_users in service/core/facts.h";
     }
   }
 }

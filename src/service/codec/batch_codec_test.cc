@@ -72,6 +72,22 @@ TEST(BatchCodec, EveryCommandSurvivesTheRoundTripByteForByte) {
   EXPECT_EQ(decoded->batch.commands[5].principal, "");
 }
 
+// Logs, and the nodes and agents of other releases, depend on these numbers.
+TEST(BatchCodec, ReleasedMessagesKeepTheirTags) {
+  using Messages = core::Messages;
+  const auto tag_of = [](const core::CommandBody& body) {
+    return Messages::kCommandNumbers[body.index()];
+  };
+  EXPECT_EQ(tag_of(core::Proclaim{}), 7U);
+  EXPECT_EQ(tag_of(core::OpenSession{}), 8U);
+  EXPECT_EQ(tag_of(core::RecoverState{}), 14U);
+  EXPECT_EQ(tag_of(core::FlushKeys{}), 516U);
+  EXPECT_EQ(tag_of(core::DeleteLease{}), 1794U);
+  EXPECT_EQ(Messages::kOutcomeNumbers[Messages::Outcomes::IndexOf<core::NoSuchNamespace>()], 17U);
+  EXPECT_EQ(Messages::kQueryNumbers[Messages::Queries::IndexOf<core::StepDown>()], 9U);
+  EXPECT_EQ(Messages::kViewNumbers[Messages::Views::IndexOf<core::NoSuchNamespace>()], 9U);
+}
+
 TEST(BatchCodec, TheSizeBoundHoldsForEveryCommand) {
   for (const core::Command& command : BatchOfEveryCommand().commands) {
     core::Batch one;

@@ -8,17 +8,34 @@
 #include <variant>
 
 #include "common/base/archive.h"
+#include "service/core/facts.h"
+#include "service/core/limits.h"
 
 namespace holdfast::codec {
 
 template <std::size_t kSize>
 using Numbers = std::array<std::uint32_t, kSize>;
 
+// The bits of a stored number above the tag have the feature level of the message's added fields.
+inline constexpr std::uint32_t kTagBits = 16;
+
+template <typename Message>
+concept HasAddedFields = requires(const Message& message) {
+  message.AddedFieldsLevel();
+};
+
 template <typename Writer, typename... T>
 void WriteVariant(Writer& writer, const std::variant<T...>& variant,
                   const Numbers<sizeof...(T)>& numbers) {
-  writer(numbers[variant.index()]);
-  std::visit([&](const auto& alternative) { writer(alternative); }, variant);
+  std::visit(
+      [&]<typename Message>(const Message& message) {
+        const std::uint32_t level = core::AddedFieldsLevelOf(message);
+        writer(numbers[variant.index()] + (level << kTagBits), message);
+        if constexpr (HasAddedFields<Message>) {
+          ArchiveAdded(writer, const_cast<Message&>(message), level);  // A writer only reads it.
+        }
+      },
+      variant);
 }
 
 enum class VariantRead : std::uint8_t { kOk, kUnknown, kDamaged };
@@ -29,10 +46,19 @@ VariantRead ReadAlternative(std::uint32_t number, ArchiveReader& reader,
   if constexpr (kIndex == sizeof...(T)) {
     return VariantRead::kUnknown;
   } else {
-    if (number != numbers[kIndex]) {
+    using Message = std::variant_alternative_t<kIndex, std::variant<T...>>;
+    const std::uint32_t level = HasAddedFields<Message> ? number >> kTagBits : 0;
+    if (number != numbers[kIndex] + (level << kTagBits) || level > core::kFeatureLevelMax) {
       return ReadAlternative<kIndex + 1>(number, reader, variant, numbers);
     }
-    reader(variant.template emplace<kIndex>());
+    Message& message = variant.template emplace<kIndex>();
+    reader(message);
+    if constexpr (HasAddedFields<Message>) {
+      ArchiveAdded(reader, message, level);
+      if (reader.ok() && message.AddedFieldsLevel() != level) {
+        return VariantRead::kUnknown;  // A newer build has added another field at that level.
+      }
+    }
     return reader.ok() ? VariantRead::kOk : VariantRead::kDamaged;
   }
 }

@@ -31,9 +31,9 @@ const CommandFacts& FactsOf(const Command& command);
 const char* NameOf(const Command& command);
 // The first feature level at which it may be journaled.
 std::uint32_t LevelOf(const Command& command);
-// Removes the Redis fields from a change of a namespace if they have their defaults. Below
-// kRedisPolicyLevel that changes nothing, and lets a client write back a policy that it has read.
-void OmitDefaultRedisPolicy(Command& command);
+// Removes from a change of a namespace the fields that `level` lacks, if they have their defaults.
+// At that level this changes nothing, and it lets a client write back a policy that it has read.
+void OmitDefaultPolicyAbove(std::uint32_t level, Command& command);
 // As FactsOf, but some commands do only now and then.
 bool TakesSpace(const Command& command);
 // The resource that it is about, and the namespace; null: none, the whole service.

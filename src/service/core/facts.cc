@@ -10,9 +10,19 @@
 namespace holdfast::core {
 namespace {
 
+static_assert(AreDistinct(Messages::kCommandNumbers) && AreDistinct(Messages::kOutcomeNumbers) &&
+                  AreDistinct(Messages::kQueryNumbers) && AreDistinct(Messages::kViewNumbers),
+              "two messages of one kind have the same tag");
+
+template <typename Body>
+constexpr CommandFacts CheckedFactsOf() {
+  static_assert(IsDeclaredCommand<Body>(), "see at_agent and caller_holds in facts.h");
+  return Body::kFacts;
+}
+
 template <typename... Body>
 constexpr std::array<CommandFacts, sizeof...(Body)> FactsIn(Types<Body...> /*commands*/) {
-  return {Body::kFacts...};
+  return {CheckedFactsOf<Body>()...};
 }
 
 // The facts of every command, by its index in CommandBody. The engine looks them up several times
@@ -47,17 +57,23 @@ std::uint32_t LevelOfValues(const Command& command) {
   if (const auto* lift = std::get_if<LiftBlock>(&command.body)) {
     return IsOfDomain(&lift->name) ? kLiftPromotionBlockLevel : 0;
   }
-  const auto* change = std::get_if<ChangeNamespace>(&command.body);
-  return change != nullptr && change->patch.SetsRedisPolicy() ? kRedisPolicyLevel : 0;
+  if (const auto* change = std::get_if<ChangeNamespace>(&command.body)) {
+    return LatestFieldOf(change->patch).level;
+  }
+  return std::visit([](const auto& body) { return AddedFieldsLevelOf(body); }, command.body);
 }
 
 }  // namespace
 
-void OmitDefaultRedisPolicy(Command& command) {
-  if (auto* change = std::get_if<ChangeNamespace>(&command.body);
-      change != nullptr && Patched({}, change->patch).redis == RedisPolicy{}) {
-    change->patch.redis_ttl_max.reset();
-    change->patch.redis_endless_locks.reset();
+void OmitDefaultPolicyAbove(std::uint32_t level, Command& command) {
+  if (auto* change = std::get_if<ChangeNamespace>(&command.body)) {
+    ForEachPolicyField(
+        [level](const auto& field, auto& value) {
+          if (field.level > level && value == field.usual) {
+            value.reset();
+          }
+        },
+        change->patch);
   }
 }
 
@@ -83,7 +99,12 @@ std::uint32_t LevelOf(const Command& command) {
 }
 
 QueryFacts FactsOf(const Query& query) {
-  return std::visit([]<typename Any>(const Any& /*query*/) { return Any::kFacts; }, query);
+  return std::visit(
+      []<typename Any>(const Any& /*query*/) {
+        static_assert(Any::kFacts.at_agent != AtAgent::kUndeclared, "see at_agent in facts.h");
+        return Any::kFacts;
+      },
+      query);
 }
 
 std::uint32_t LevelOf(const Query& query) {

@@ -2,8 +2,10 @@
 //
 // Each part has, in fields.h of its folder, two functions for each of its messages:
 //
-//   Archive(a, x)  the fields in the order in which they are stored and sent. Append only; a change
-//                  of meaning needs a new feature level.
+//   Archive(a, x)  the fields in the order in which they are stored and sent. Once released, the
+//                  list never changes, and a change of meaning needs a new feature level. A later
+//                  field goes into ArchiveAdded(a, x, level), which lists all that were added up to
+//                  that feature level (see AddedFieldsLevelOf in facts.h).
 //   Show(s, x)     the same value for people and programs: the audit log, RESP replies, the journal
 //                  inspector, scenarios and checkers all read it from here, under these names. `s`
 //                  decides how a value looks, and has

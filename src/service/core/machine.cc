@@ -237,15 +237,16 @@ Status Machine::AdmitAt(std::uint32_t level, const Command& command) const {
   if (LevelOf(command) > level) {
     const std::string* subject = SubjectOf(command);
     const bool is_long = subject != nullptr && subject->size() > kShortLockNameBytesMax;
-    return Error{ErrorCode::kUnsupported,
-                 std::string(is_long ? "a lock name whose escaped form has more than 255 bytes"
-                             : std::holds_alternative<ChangeNamespace>(command.body)
-                                 ? "a policy with redis_ttl_max or redis_endless_locks"
-                                 : NameOf(command)) +
-                     " needs feature level " + std::to_string(LevelOf(command)) +
-                     ", but the service is at " + std::to_string(feature_level_),
-                 "level",
-                 {}};
+    const auto* change = std::get_if<ChangeNamespace>(&command.body);
+    return Error{
+        ErrorCode::kUnsupported,
+        (is_long             ? "a lock name whose escaped form has more than 255 bytes"
+         : change != nullptr ? std::string("a policy with ") + LatestFieldOf(change->patch).name
+                             : NameOf(command)) +
+            " needs feature level " + std::to_string(LevelOf(command)) +
+            ", but the service is at " + std::to_string(feature_level_),
+        "level",
+        {}};
   }
   NamespaceId id = 0;
   if (FactsOf(command).in_namespace) {

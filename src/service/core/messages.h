@@ -23,19 +23,15 @@ struct AllOf {
   using Queries = Joined<typename Part::Queries...>;
   using Views = Joined<typename Part::Views...>;
 
-  static constexpr auto kCommandNumbers =
-      StoredNumbers<Commands::kSize>({{Part::kPart, Part::Commands::kSize}...});
+  static constexpr auto kCommandNumbers = TagsOf<typename Part::Commands...>();
   // The first feature level at which each command may be journaled.
   static constexpr auto kCommandLevels =
       LevelsOf<Commands::kSize>({{Part::kFirstLevel, Part::Commands::kSize}...});
   static constexpr auto kQueryLevels =
       LevelsOf<Queries::kSize>({{Part::kFirstLevel, Part::Queries::kSize}...});
-  static constexpr auto kOutcomeNumbers =
-      StoredNumbers<Outcomes::kSize>({{Part::kPart, Part::Outcomes::kSize}...});
-  static constexpr auto kQueryNumbers =
-      StoredNumbers<Queries::kSize>({{Part::kPart, Part::Queries::kSize}...});
-  static constexpr auto kViewNumbers =
-      StoredNumbers<Views::kSize>({{Part::kPart, Part::Views::kSize}...});
+  static constexpr auto kOutcomeNumbers = TagsOf<typename Part::Outcomes...>();
+  static constexpr auto kQueryNumbers = TagsOf<typename Part::Queries...>();
+  static constexpr auto kViewNumbers = TagsOf<typename Part::Views...>();
 
   // Returns null if no part has such events.
   static const char* EventName(EventKind kind) {
@@ -46,7 +42,6 @@ struct AllOf {
   }
 };
 
-// A new part must be added at the end.
 using Messages = AllOf<LockMessages, SessionMessages, NamespaceMessages, LogMessages, QuotaMessages,
                        KeyMessages, DomainMessages, RecoveryMessages, CentralMessages,
                        InspectionMessages, KubernetesMessages>;

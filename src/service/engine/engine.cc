@@ -116,9 +116,7 @@ void Engine::Propose(FrontId front, Proposal&& proposal, EngineOutput& output) {
     return;
   }
   auto& command = std::get<core::Command>(proposal.request);
-  if (machine_->feature_level() < core::kRedisPolicyLevel) {
-    core::OmitDefaultRedisPolicy(command);
-  }
+  core::OmitDefaultPolicyAbove(machine_->feature_level(), command);
   if (Status admitted = machine_->Admit(command); !admitted.ok()) {
     ProposeAboveLevel(to, std::move(command), admitted.error(), output);
     return;

@@ -26,8 +26,9 @@ bool NeedsExistingCentralPool(const core::Command& command) {
 
 const char* MissingTargetOf(const core::Command& command, std::uint32_t level) {
   // Cancel is not among these, because it must also stop an acquire that arrives later.
-  if (level < kLongLockNamesLevel &&
-      HasBody<core::Renew, core::Release, core::Break, core::Proclaim>(command) &&
+  const bool needs_holder =
+      core::FactsOf(command).caller_holds == core::Held::kLease || HasBody<core::Break>(command);
+  if (level < kLongLockNamesLevel && needs_holder &&
       core::SubjectOf(command)->size() > kShortLockNameBytesMax) {
     return "lock with such a name";
   }

@@ -39,7 +39,7 @@ Refusal RefusalOf(const Error& error) {
 }
 
 bool IsAboveDefaultLimit(const core::KeyStep& step) {
-  return step.ttl > core::RedisPolicy{}.ttl_max;
+  return step.ttl > core::Policy{}.redis_ttl_max;
 }
 
 const char* RedisErrorCode(ErrorCode code) {

@@ -27,8 +27,8 @@ bool IsAboutLocks(const engine::Request& request) {
 }
 
 bool CanGrant(const engine::Request& request) {
-  return RequestIsIn<
-      core::Types<core::Acquire, core::ChangeKeys, core::AllotToken, core::WriteLease>>(request);
+  const auto* command = std::get_if<core::Command>(&request);
+  return command != nullptr && core::FactsOf(*command).grants;
 }
 
 }  // namespace holdfast::region

@@ -10,22 +10,23 @@
 namespace holdfast::region {
 namespace {
 
+template <typename Body>
+core::Cause* CauseInReportOf([[maybe_unused]] core::Outcome& outcome) {
+  constexpr core::Held kHeld = Body::kFacts.caller_holds;
+  if constexpr (kHeld == core::Held::kLease || kHeld == core::Held::kSession) {
+    auto* report = std::get_if<typename Body::Report>(&outcome);
+    return report == nullptr ? nullptr : &report->cause;
+  } else {
+    return nullptr;
+  }
+}
+
 // Returns null unless the outcome is that of a request which names a lease or a session.
-core::Cause* CauseOfHolderRequest(core::Outcome& outcome) {
-  if (auto* renewal = std::get_if<core::NotRenewed>(&outcome)) {
-    return &renewal->cause;
-  }
-  if (auto* release = std::get_if<core::Released>(&outcome)) {
-    return &release->cause;
-  }
-  if (auto* proclaimed = std::get_if<core::Proclaimed>(&outcome)) {
-    return &proclaimed->cause;
-  }
-  if (auto* kept = std::get_if<core::SessionKept>(&outcome)) {
-    return &kept->cause;
-  }
-  auto* closed = std::get_if<core::SessionClosed>(&outcome);
-  return closed == nullptr ? nullptr : &closed->cause;
+template <typename... Body>
+core::Cause* CauseOfHolderRequest(core::Outcome& outcome, core::Types<Body...> /*commands*/) {
+  core::Cause* cause = nullptr;
+  const bool found = (((cause = CauseInReportOf<Body>(outcome)) != nullptr) || ...);
+  return found ? cause : nullptr;
 }
 
 std::string DescribeLastMove(const TierSnapshot& tier, const core::Domain& domain) {
@@ -49,7 +50,7 @@ std::string DescribeLastMove(const TierSnapshot& tier, const core::Domain& domai
 void ExplainLostLease(const core::Machine& machine, const TierSnapshot& tier,
                       const std::string& domain, core::Outcome& outcome) {
   constexpr Duration kLongestGrace = Seconds(60);
-  core::Cause* cause = CauseOfHolderRequest(outcome);
+  core::Cause* cause = CauseOfHolderRequest(outcome, core::Messages::Commands{});
   if (cause == nullptr || *cause != core::Cause::kNeverHeld) {
     return;
   }

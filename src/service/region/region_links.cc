@@ -42,8 +42,8 @@ void RegionLinks::Queue(Channel& channel, engine::EngineInput&& input,
                         engine::EngineOutput& output) {
   const bool is_known = channel.link != 0 && !channel.handshake.pending();
   if (auto* command = std::get_if<core::Command>(&input.proposal.request);
-      command != nullptr && is_known && channel.peer_level < core::kRedisPolicyLevel) {
-    core::OmitDefaultRedisPolicy(*command);
+      command != nullptr && is_known) {
+    core::OmitDefaultPolicyAbove(channel.peer_level, *command);
   }
   const std::uint32_t level = engine::LevelToDecode(input.proposal.request);
   if (level <= core::DomainMessages::kFirstLevel || (is_known && level <= channel.peer_level)) {

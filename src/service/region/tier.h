@@ -184,24 +184,29 @@ void Archive(A& a, RegionRecord& r) {
 }
 template <typename A>
 void Archive(A& a, DomainRecord& r) {
-  // Regions of earlier releases cannot read a policy that has Redis fields, but they ignore the end
-  // of a record. So those fields come last, in the order of the namespaces, unless all have their
-  // defaults.
-  core::Domain domain = r.domain;
-  std::vector<core::RedisPolicy> redis;
-  for (core::DomainNamespace& entry : domain.namespaces) {
-    redis.push_back(std::exchange(entry.policy.redis, {}));
+  // Regions of earlier releases cannot read a policy that has later fields, but they ignore the end
+  // of a record. So those fields come last, in one list for each feature level. The lists end where
+  // all remaining fields have their defaults.
+  core::Domain plain = r.domain;
+  std::uint32_t follow_bits = 0;
+  for (core::DomainNamespace& entry : plain.namespaces) {
+    follow_bits |= core::FollowBitsOf(entry.policy);
+    core::ResetFieldsAbove(0, entry.policy);
   }
-  a(domain);
+  a(plain);
   a.Later(r.moves);
-  if (A::kReading || domain != r.domain) {
-    a.Later(redis);
-  }
   if constexpr (A::kReading) {
-    for (std::size_t i = 0; i < std::min(redis.size(), domain.namespaces.size()); ++i) {
-      domain.namespaces[i].policy.redis = redis[i];
+    r.domain = std::move(plain);
+    follow_bits = core::kFollowBits;
+  }
+  std::vector<core::DomainNamespace>& entries = r.domain.namespaces;
+  for (std::uint32_t level = core::kFirstPolicyLevel; core::FollowBitOf(level) <= follow_bits;
+       ++level) {
+    std::uint64_t count = A::kReading ? 0 : entries.size();
+    a.Later(count);
+    for (std::size_t i = 0; i < std::min<std::uint64_t>(count, entries.size()); ++i) {
+      core::ArchiveFieldsOfLevel(a, entries[i].policy, level);
     }
-    r.domain = std::move(domain);
   }
 }
 template <typename A>

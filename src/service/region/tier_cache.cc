@@ -9,15 +9,12 @@
 namespace holdfast::region {
 namespace {
 
-// A log below their feature level cannot store the Redis policies of domains. Such a region treats
-// them as a region of an earlier release does, which does not see them.
-void DropRedisPoliciesBelowLevel(const LocalRegion& local, TierSnapshot& snapshot) {
-  if (local.machine().feature_level() >= core::kRedisPolicyLevel) {
-    return;
-  }
+// A log cannot store the policy fields of a higher feature level. Such a region treats them as a
+// region of an earlier release does, which does not see them.
+void DropPoliciesAboveLevel(const LocalRegion& local, TierSnapshot& snapshot) {
   for (auto& [name, stored] : snapshot.domains) {
     for (core::DomainNamespace& entry : stored.record.namespaces) {
-      entry.policy.redis = {};
+      core::ResetFieldsAbove(local.machine().feature_level(), entry.policy);
     }
   }
 }
@@ -41,8 +38,8 @@ void TierCache::OnRead(TierSnapshot snapshot, bool continues, BootTime now) {
       HF_CHECK(applied.ok(), "only events that have decoded are kept");
     }
   }
-  DropRedisPoliciesBelowLevel(local_, last_read_);
-  DropRedisPoliciesBelowLevel(local_, latest_);
+  DropPoliciesAboveLevel(local_, last_read_);
+  DropPoliciesAboveLevel(local_, latest_);
   if (!same_era) {
     meta_ = {};
     regions_.clear();
@@ -63,7 +60,7 @@ bool TierCache::OnWatchEvents(const etcd::WatchChanges& events, BootTime now) {
   }
   recent_events_.erase(recent_events_.begin(),
                        recent_events_.end() - std::min(std::ssize(recent_events_), kEventsKept));
-  DropRedisPoliciesBelowLevel(local_, latest_);
+  DropPoliciesAboveLevel(local_, latest_);
   ObserveRecords(now);
   return !before.HasSameContent(latest_.ToTopology()) || latest_.meta.record.stopped;
 }

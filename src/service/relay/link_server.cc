@@ -24,27 +24,14 @@ bool IsOneOf(const engine::Request& request) {
   return ((RequestAs<Body>(request) != nullptr) || ...);
 }
 
-template <typename... Body>
-bool IsOneOf(const engine::Request& request, core::Types<Body...> /*bodies*/) {
-  return IsOneOf<Body...>(request);
-}
-
 // Higher feature levels have added nothing that a node sends to an agent unasked. This matters
 // because the first use of a central pool raises the level, which must not cut off older agents.
 constexpr std::uint32_t kLastLevelOnLinks = 4;
 
-// Quota, regions, searches, Kubernetes and a step-down need the node that the client talks to, so
-// agents do not pass them on.
 bool IsAllowedThroughAgents(const engine::Request& request) {
-  using NeedsNode =
-      core::Joined<core::QuotaMessages::Commands, core::QuotaMessages::Queries,
-                   core::CentralMessages::Commands, core::CentralMessages::Queries,
-                   core::DomainMessages::Commands, core::DomainMessages::Queries,
-                   core::InspectionMessages::Queries, core::KubernetesMessages::Commands,
-                   core::KubernetesMessages::Queries, core::Types<core::StepDown>>;
-  const auto* command = std::get_if<core::Command>(&request);
-  return (command == nullptr || !core::FactsOf(*command).engine_only) &&
-         !IsOneOf(request, NeedsNode{});
+  const core::AtAgent route =
+      std::visit([](const auto& any) { return core::FactsOf(any).at_agent; }, request);
+  return route == core::AtAgent::kForward || route == core::AtAgent::kHandle;
 }
 
 // Whether the namespace is that of one of the Redis databases 0 to 15.
@@ -90,15 +77,15 @@ void HideOtherNamespaces(const auth::Caller& caller, AnyView& view) {
   }
 }
 
-// Agents of earlier releases cannot decode a policy that has Redis fields.
-void HideRedisPolicies(engine::Reply& reply) {
+// An agent cannot decode a policy that has fields of a feature level which it does not know.
+void HidePoliciesAbove(std::uint32_t level, engine::Reply& reply) {
   if (auto* changed = OutcomeAs<core::NamespaceChanged>(reply)) {
-    changed->policy.redis = {};
+    core::ResetFieldsAbove(level, changed->policy);
   } else if (auto* one = ViewAs<core::NamespaceView>(reply)) {
-    one->policy.redis = {};
+    core::ResetFieldsAbove(level, one->policy);
   } else if (auto* all = ViewAs<core::NamespacesView>(reply)) {
     for (core::NamespaceView& each : all->namespaces) {
-      each.policy.redis = {};
+      core::ResetFieldsAbove(level, each.policy);
     }
   }
 }
@@ -350,9 +337,7 @@ void LinkServer::OnReply(MessageId id, engine::Reply&& reply) {
     }
   }
   MaskHolderIds(reply);
-  if (agent_level_ < core::kRedisPolicyLevel) {
-    HideRedisPolicies(reply);
-  }
+  HidePoliciesAbove(agent_level_, reply);
   if (auto* view = std::get_if<core::View>(&reply.answer)) {
     std::visit([this](auto& any) { HideOtherNamespaces(options_.caller, any); }, *view);
   }

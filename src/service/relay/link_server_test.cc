@@ -130,7 +130,7 @@ TEST_F(LinkServerTest, SendsAnAgentOfTheLastReleaseNoRedisPolicyAndNoMessage) {
   hub_.Publish(++index_, {}, events);
   ASSERT_TRUE(Send(core::Query(core::GetNamespace{"default"})).ok());
   core::NamespaceView view;
-  view.policy.redis.endless_locks = true;
+  view.policy.redis_endless_locks = true;
   server_.OnReply(id_, {.answer = core::View(view)});
   const NodeFrame sent = TakeNodeFrame();
   EXPECT_THAT(sent.event_batches, IsEmpty());

@@ -68,10 +68,11 @@ Route Member::RouteOf() const {
   return Route::kNowhere;
 }
 
-bool Member::LeaderKnows(std::uint32_t level) const {
-  const auto leader = level > 1 ? peers_.find(known_.epoch.node) : peers_.end();
-  return leader == peers_.end() || leader->second.record.feature_level_max >= level ||
-         machine().feature_level() >= level;
+std::uint32_t Member::LeaderLevel() const {
+  const auto leader = peers_.find(known_.epoch.node);
+  return leader == peers_.end()
+             ? core::kFeatureLevelMax
+             : std::max(leader->second.record.feature_level_max, machine().feature_level());
 }
 
 // Such a leader would not renew in the global tier, so the region would lose its domains.

@@ -130,7 +130,9 @@ class Member {
   // While RouteOf is kNowhere, for the client; nothing was done.
   std::string WhyNowhere() const;
   // False if it runs a build that cannot decode the messages of this feature level.
-  bool LeaderKnows(std::uint32_t level) const;
+  bool LeaderKnows(std::uint32_t level) const { return level <= 1 || level <= LeaderLevel(); }
+  // Returns the highest such level. A leader whose build is not known yet is assumed to have all.
+  std::uint32_t LeaderLevel() const;
   // Why a change that is asked for here would not be done now; empty: it would. More than RouteOf:
   // a standby passes requests on until it is sure, here the leader's silence is enough.
   std::string WhyNotServing() const;

@@ -117,9 +117,8 @@ void Router::Take(EngineInput&& input, Source source, EngineOutput& output) {
 
 void Router::Forward(EngineInput&& input, Source source, EngineOutput& output) {
   Request& request = input.proposal.request;
-  if (auto* command = std::get_if<core::Command>(&request);
-      command != nullptr && !member_.LeaderKnows(core::kRedisPolicyLevel)) {
-    core::OmitDefaultRedisPolicy(*command);
+  if (auto* command = std::get_if<core::Command>(&request)) {
+    core::OmitDefaultPolicyAbove(member_.LeaderLevel(), *command);
   }
   if (source == Source::kPeerNode) {
     return Refuse(input, "this node is not the leader; nothing was done", output);

@@ -12,12 +12,6 @@
 namespace holdfast::auth {
 namespace {
 
-using UserCommands =
-    core::Types<core::Acquire, core::Renew, core::Release, core::Cancel, core::Proclaim,
-                core::OpenSession, core::KeepAlive, core::CloseSession, core::ChangeKeys,
-                core::KeepScript, core::AllotToken, core::RenewQuota, core::LeaveQuota,
-                core::TakeTokens, core::WriteLease, core::DeleteLease>;
-
 template <typename... Body>
 bool HasBodyOf(const core::Command& command, core::Types<Body...> /*bodies*/) {
   return (std::holds_alternative<Body>(command.body) || ...);
@@ -130,15 +124,11 @@ Status CheckRights(const Caller& caller, const core::Query& query) {
 Access AccessOf(const Request& request) {
   if (const auto* command = std::get_if<core::Command>(&request)) {
     const auto* deletion = std::get_if<core::DeleteLease>(&command->body);
-    return HasBodyOf(*command, UserCommands{}) && (deletion == nullptr || !deletion->as_admin)
+    return core::FactsOf(*command).for_users && (deletion == nullptr || !deletion->as_admin)
                ? Access::kUser
                : Access::kAdmin;
   }
-  const auto& query = std::get<core::Query>(request);
-  return std::holds_alternative<core::StepDown>(query) ||
-                 std::holds_alternative<core::PlanMove>(query)
-             ? Access::kAdmin
-             : Access::kUser;
+  return core::FactsOf(std::get<core::Query>(request)).for_admins ? Access::kAdmin : Access::kUser;
 }
 
 void LimitSearch(const Caller& caller, Request& request) {

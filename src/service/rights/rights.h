@@ -21,8 +21,8 @@ using Request = std::variant<core::Command, core::Query>;
 // The role that a request or a method of the API needs.
 enum class Access : std::uint8_t { kUser, kAdmin };
 
-// Returns the role that the request needs. A command needs an administrator unless it is known to
-// be one for users, so a new command is safe by default.
+// Returns the role that the request needs. A command needs an administrator unless its facts say
+// that it is for users, so a new command is safe by default.
 Access AccessOf(const Request& request);
 
 // Returns the namespace that a request is about, or nothing if it is about the whole service.

@@ -1,5 +1,5 @@
-// The fields of the messages of central pools. Archive defines how a message is stored and sent, so
-// fields may only be appended. Show defines how it is printed (see service/core/fields.h).
+// The fields of the messages of central pools. Archive defines how a message is stored and sent,
+// and Show how it is printed (see service/core/fields.h).
 #pragma once
 
 #include <array>

@@ -29,7 +29,10 @@ inline constexpr std::size_t kTakeGroupLinesMax = 256;
 
 // Creates or changes a central pool.
 struct SetCentralPool {
-  static constexpr CommandFacts kFacts{.name = "set_central_pool", .takes_space = true};
+  static constexpr CommandFacts kFacts{.name = "set_central_pool",
+                                       .at_agent = AtAgent::kRefuse,
+                                       .caller_holds = Held::kNothing,
+                                       .takes_space = true};
   std::string pool;
   LimitSpec spec;
 
@@ -38,7 +41,8 @@ struct SetCentralPool {
 
 // Deletes a central pool and forgets its keys. Its outcome is PoolDropped.
 struct DropCentralPool {
-  static constexpr CommandFacts kFacts{.name = "drop_central_pool"};
+  static constexpr CommandFacts kFacts{
+      .name = "drop_central_pool", .at_agent = AtAgent::kRefuse, .caller_holds = Held::kNothing};
   std::string pool;
 
   const std::string* Subject() const { return &pool; }
@@ -60,7 +64,12 @@ struct TakeLine {
 
 // Takes, charges or returns tokens (C1). It has no request id, so it must never be sent twice (C2).
 struct TakeTokens {
-  static constexpr CommandFacts kFacts{.name = "take", .lane = Lane::kTake, .takes_space = true};
+  static constexpr CommandFacts kFacts{.name = "take",
+                                       .at_agent = AtAgent::kRefuse,
+                                       .caller_holds = Held::kNothing,
+                                       .for_users = true,
+                                       .lane = Lane::kTake,
+                                       .takes_space = true};
   std::vector<TakeLine> lines;
   // The leader's wall clock, which the engine sets. Unlike the time of a batch it may fall (C4).
   WallTime stamp{};
@@ -89,7 +98,7 @@ struct TokensTaken {
 };
 
 struct DescribeCentralPool {
-  static constexpr QueryFacts kFacts{.name = "describe_central_pool"};
+  static constexpr QueryFacts kFacts{.name = "describe_central_pool", .at_agent = AtAgent::kRefuse};
   std::string name_space;
   std::string pool;
   std::string key;  // The key whose bucket is described, or empty.
@@ -99,7 +108,7 @@ struct DescribeCentralPool {
 };
 
 struct ListCentralPools {
-  static constexpr QueryFacts kFacts{.name = "list_central_pools"};
+  static constexpr QueryFacts kFacts{.name = "list_central_pools", .at_agent = AtAgent::kRefuse};
   std::string name_space;
   std::string prefix;
   std::uint32_t page_size = 0;  // 0 means 100.
@@ -137,10 +146,11 @@ Status Check(const ListCentralPools& query);
 struct CentralMessages {
   static constexpr std::uint32_t kPart = 5;
   static constexpr std::uint32_t kFirstLevel = 5;
-  using Commands = Types<SetCentralPool, DropCentralPool, TakeTokens>;
-  using Outcomes = Types<CentralPoolSet, TokensTaken>;
-  using Queries = Types<DescribeCentralPool, ListCentralPools>;
-  using Views = Types<CentralPoolView, CentralPoolsView>;
+  using Commands =
+      Tagged<Tag<1281, SetCentralPool>, Tag<1282, DropCentralPool>, Tag<1283, TakeTokens>>;
+  using Outcomes = Tagged<Tag<1281, CentralPoolSet>, Tag<1282, TokensTaken>>;
+  using Queries = Tagged<Tag<1281, DescribeCentralPool>, Tag<1282, ListCentralPools>>;
+  using Views = Tagged<Tag<1281, CentralPoolView>, Tag<1282, CentralPoolsView>>;
   static const char* EventName(EventKind /*kind*/) { return nullptr; }
 };
 

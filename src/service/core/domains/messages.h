@@ -43,7 +43,10 @@ struct DomainEpoch {
 // The failsafe (rule G9). Another region cannot reach the tier, and asks this one for a promise:
 // for one validity, this region will not serve any domain that it takes over.
 struct NoPromote : AboutRegions {
-  static constexpr CommandFacts kFacts{.name = "no_promote", .in_namespace = false};
+  static constexpr CommandFacts kFacts{.name = "no_promote",
+                                       .at_agent = AtAgent::kRefuse,
+                                       .caller_holds = Held::kNothing,
+                                       .in_namespace = false};
   std::string region;  // The region that asks.
   Id128 tier_id{};
   Duration validity{};
@@ -77,7 +80,10 @@ struct NoteLapse : AboutRegions {
 // Makes a local name an alias for a namespace of a domain, or removes the alias. An empty local
 // namespace of that name is deleted.
 struct SetAlias : AboutRegions {
-  static constexpr CommandFacts kFacts{.name = "set_alias", .in_namespace = false};
+  static constexpr CommandFacts kFacts{.name = "set_alias",
+                                       .at_agent = AtAgent::kRefuse,
+                                       .caller_holds = Held::kNothing,
+                                       .in_namespace = false};
   std::string name;
   std::string target;  // Empty to remove the alias.
   // The leader sets this. The target's fencing tokens are known to be above it.
@@ -102,7 +108,10 @@ const char* SteerVerbName(SteerVerb verb);
 // An operator's `holdfast region` command. The leader's region controller carries it out. In the
 // log it changes nothing, and only records who asked.
 struct SteerRegions : AboutRegions {
-  static constexpr CommandFacts kFacts{.name = "steer_regions", .in_namespace = false};
+  static constexpr CommandFacts kFacts{.name = "steer_regions",
+                                       .at_agent = AtAgent::kRefuse,
+                                       .caller_holds = Held::kNothing,
+                                       .in_namespace = false};
   SteerVerb verb = SteerVerb::kMove;
   std::string domain;
   // The region that gets the domain, or that is removed.
@@ -149,7 +158,8 @@ struct Steered {
 };
 
 struct DescribeRegions : AboutRegions {
-  static constexpr QueryFacts kFacts{.name = "describe_regions", .in_namespace = false};
+  static constexpr QueryFacts kFacts{
+      .name = "describe_regions", .at_agent = AtAgent::kRefuse, .in_namespace = false};
   // Leaves out the regions, domains and aliases. Leaders probe each other with this.
   bool brief = false;
   // Asks for RegionsView::details. A build below kDetailsLevel can decode neither this flag nor the
@@ -242,7 +252,11 @@ struct RegionsView {
 
 // The dry run of a move. It goes to the region that owns the domain.
 struct PlanMove : AboutRegions {
-  static constexpr QueryFacts kFacts{.name = "plan_move", .in_namespace = false, .first_level = 5};
+  static constexpr QueryFacts kFacts{.name = "plan_move",
+                                     .at_agent = AtAgent::kRefuse,
+                                     .for_admins = true,
+                                     .in_namespace = false,
+                                     .first_level = 5};
   std::string domain;
   std::string region;  // The region that would get the domain.
 };
@@ -279,11 +293,12 @@ Status Check(const PlanMove& query);
 struct DomainMessages {
   static constexpr std::uint32_t kPart = 3;
   static constexpr std::uint32_t kFirstLevel = 4;
-  using Commands = Types<LearnTopology, NoPromote, DrainDomain, ReleaseDomain, NoteLapse, SetAlias,
-                         SteerRegions>;
-  using Outcomes = Types<Promised, Steered>;
-  using Queries = Types<DescribeRegions, PlanMove>;
-  using Views = Types<RegionsView, MovePlanView>;
+  using Commands = Tagged<Tag<769, LearnTopology>, Tag<770, NoPromote>, Tag<771, DrainDomain>,
+                          Tag<772, ReleaseDomain>, Tag<773, NoteLapse>, Tag<774, SetAlias>,
+                          Tag<775, SteerRegions>>;
+  using Outcomes = Tagged<Tag<769, Promised>, Tag<770, Steered>>;
+  using Queries = Tagged<Tag<769, DescribeRegions>, Tag<770, PlanMove>>;
+  using Views = Tagged<Tag<769, RegionsView>, Tag<770, MovePlanView>>;
 
   // The events for a domain that becomes active or ends. Their namespace field holds the domain,
   // and their value holds its epoch.

@@ -61,7 +61,8 @@ constexpr bool EnumInRange(LockOrder order) {
 }
 
 struct SearchLocks : Search {
-  static constexpr QueryFacts kFacts{.name = "search_locks", .in_namespace = false, .local = true};
+  static constexpr QueryFacts kFacts{
+      .name = "search_locks", .at_agent = AtAgent::kRefuse, .in_namespace = false, .local = true};
   std::string prefix = {};
   std::string owner = {};
   std::string host = {};
@@ -71,13 +72,15 @@ struct SearchLocks : Search {
 };
 
 struct ListWaits : Search {
-  static constexpr QueryFacts kFacts{.name = "list_waits", .in_namespace = false, .local = true};
+  static constexpr QueryFacts kFacts{
+      .name = "list_waits", .at_agent = AtAgent::kRefuse, .in_namespace = false, .local = true};
   std::string host = {};
   std::uint64_t session_number = 0;
 };
 
 struct ListSessions : Search {
-  static constexpr QueryFacts kFacts{.name = "list_sessions", .in_namespace = false, .local = true};
+  static constexpr QueryFacts kFacts{
+      .name = "list_sessions", .at_agent = AtAgent::kRefuse, .in_namespace = false, .local = true};
   std::string owner = {};
   bool agents = false;
   std::string fingerprint = {};
@@ -127,10 +130,11 @@ Status Check(const ListSessions& query);
 struct InspectionMessages {
   static constexpr std::uint32_t kPart = 6;
   static constexpr std::uint32_t kFirstLevel = 0;
-  using Commands = Types<>;
-  using Outcomes = Types<>;
-  using Queries = Types<SearchLocks, ListWaits, ListSessions>;
-  using Views = Types<PageView<LockRow>, PageView<WaitRow>, PageView<SessionRow>>;
+  using Commands = Tagged<>;
+  using Outcomes = Tagged<>;
+  using Queries = Tagged<Tag<1537, SearchLocks>, Tag<1538, ListWaits>, Tag<1539, ListSessions>>;
+  using Views = Tagged<Tag<1537, PageView<LockRow>>, Tag<1538, PageView<WaitRow>>,
+                       Tag<1539, PageView<SessionRow>>>;
   static const char* EventName(EventKind /*kind*/) { return nullptr; }
 };
 

@@ -1,6 +1,6 @@
-// Lists the fields of the messages for Redis keys. Archive defines the stored and wire format, so
-// fields may only be appended. Show defines how a message is displayed (service/core/fields.h). It
-// never shows a key's value, because the value is enough to release the lock.
+// Lists the fields of the messages for Redis keys. Archive defines the stored and wire format, and
+// Show how a message is displayed (service/core/fields.h). It never shows a key's value, because
+// the value is enough to release the lock.
 #pragma once
 
 #include "service/core/keys/messages.h"

@@ -37,18 +37,18 @@ Status Keys::Admit(NamespaceId id, const ChangeKeys& command) const {
                            "the namespace is advisory and belongs to a domain, so a lock needs an "
                            "expiry no longer than its ttl_max");
   }
-  const Duration hold_max = namespaces_.At(id).policy.hold_max;
-  const RedisPolicy& redis = namespaces_.At(id).policy.redis;
+  const Policy& policy = namespaces_.At(id).policy;
+  const Duration hold_max = policy.hold_max;
   for (const KeyStep& step : command.steps) {
     if (step.SetsExpiry() && hold_max > Duration{} && step.Lifetime() > hold_max) {
       return InvalidArgument(
           "ttl", "at most " + std::to_string(ToMillis(hold_max)) + "ms",
           "the namespace has a hold_max, so a lock needs an expiry no longer than that");
     }
-    const Duration lifetime = step.Lifetime(redis.endless_locks);
-    if (step.SetsExpiry() && lifetime > redis.ttl_max && !IsEndless(lifetime)) {
+    const Duration lifetime = step.Lifetime(policy.redis_endless_locks);
+    if (step.SetsExpiry() && lifetime > policy.redis_ttl_max && !IsEndless(lifetime)) {
       return InvalidArgument(
-          "ttl", "at most " + std::to_string(ToMillis(redis.ttl_max)) + "ms",
+          "ttl", "at most " + std::to_string(ToMillis(policy.redis_ttl_max)) + "ms",
           "invalid expire time: a lock needs an expiry no longer than the namespace's "
           "redis_ttl_max");
     }
@@ -123,7 +123,7 @@ Outcome Keys::ApplyChange(Context& context, NamespaceId id, Slot tenant,
   if (std::optional<Refused> refused = locks_.WhyNotGrant(context, id, tenant, needs)) {
     return std::move(*refused);
   }
-  KeysChanged changed{.done = true, .endless = namespaces_.At(id).policy.redis.endless_locks};
+  KeysChanged changed{.done = true, .endless = namespaces_.At(id).policy.redis_endless_locks};
   for (std::size_t i = 0; i < command.steps.size(); ++i) {
     const KeyStep& step = command.steps[i];
     if (step.action == KeyAction::kGrant) {
@@ -186,7 +186,7 @@ KeyNamesView Keys::Answer(const Look& look, const ScanKeys& query) const {
 void Keys::AddPromises(Promises& promises) const {
   promises.AddRedisExpiry(std::max(longest_ttls_[0], longest_ttls_[1]));
   for (const auto& [name, id] : namespaces_.by_name()) {
-    if (namespaces_.At(id).policy.redis.endless_locks) {
+    if (namespaces_.At(id).policy.redis_endless_locks) {
       promises.AddTtl(id, kKeyTtlEndless);
     }
   }

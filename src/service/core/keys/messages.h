@@ -84,7 +84,11 @@ struct KeyStep {
 
 // Applies all steps if every key still has the version that was seen, and otherwise none.
 struct ChangeKeys {
-  static constexpr CommandFacts kFacts{.name = "change_keys"};
+  static constexpr CommandFacts kFacts{.name = "change_keys",
+                                       .at_agent = AtAgent::kForward,
+                                       .caller_holds = Held::kNothing,
+                                       .for_users = true,
+                                       .grants = true};
   // The steps about keys come first, and are sorted by resource.
   std::vector<KeyStep> steps;
   std::string owner;
@@ -110,7 +114,11 @@ struct ChangeKeys {
 // Stores a script in the log, so that every node can run it. Beyond kScriptsKept scripts, the
 // oldest is evicted.
 struct KeepScript {
-  static constexpr CommandFacts kFacts{.name = "keep_script", .in_namespace = false};
+  static constexpr CommandFacts kFacts{.name = "keep_script",
+                                       .at_agent = AtAgent::kForward,
+                                       .caller_holds = Held::kNothing,
+                                       .for_users = true,
+                                       .in_namespace = false};
   std::string sha1;
   std::string text;
 
@@ -121,7 +129,12 @@ struct KeepScript {
 // Issues the next fencing token without a lease. It is refused while the resource is locked in
 // Holdfast.
 struct AllotToken {
-  static constexpr CommandFacts kFacts{.name = "allot_token", .takes_space = true};
+  static constexpr CommandFacts kFacts{.name = "allot_token",
+                                       .at_agent = AtAgent::kForward,
+                                       .caller_holds = Held::kNothing,
+                                       .for_users = true,
+                                       .grants = true,
+                                       .takes_space = true};
   std::string resource;
 
   const std::string* Subject() const { return &resource; }
@@ -130,7 +143,10 @@ struct AllotToken {
 // Ends the Redis locks of a namespace, in the order of their names. One command does a bounded
 // amount of work, and its outcome says where the next one continues.
 struct FlushKeys {
-  static constexpr CommandFacts kFacts{.name = "flush_keys", .first_level = kKeyExtensionsLevel};
+  static constexpr CommandFacts kFacts{.name = "flush_keys",
+                                       .at_agent = AtAgent::kForward,
+                                       .caller_holds = Held::kNothing,
+                                       .first_level = kKeyExtensionsLevel};
   std::string from;  // This is the first name to look at.
 
   static const std::string* Subject() { return nullptr; }
@@ -160,7 +176,7 @@ struct TokenAllotted {
 };
 
 struct ReadKeys {
-  static constexpr QueryFacts kFacts{.name = "read_keys"};
+  static constexpr QueryFacts kFacts{.name = "read_keys", .at_agent = AtAgent::kForward};
   std::string name_space;
   std::vector<std::string> resources;
   // The leader may reply from its applied state, without confirming that it is still the leader.
@@ -171,7 +187,8 @@ struct ReadKeys {
 
 // Lists one page of the names of Redis locks, in their order.
 struct ScanKeys {
-  static constexpr QueryFacts kFacts{.name = "scan_keys", .first_level = kKeyExtensionsLevel};
+  static constexpr QueryFacts kFacts{
+      .name = "scan_keys", .at_agent = AtAgent::kForward, .first_level = kKeyExtensionsLevel};
   std::string name_space;
   // Only names that begin with one of these are listed. They are sorted, and none begins with
   // another.
@@ -194,7 +211,8 @@ struct KeyNamesView {
 };
 
 struct FindScript {
-  static constexpr QueryFacts kFacts{.name = "find_script", .in_namespace = false};
+  static constexpr QueryFacts kFacts{
+      .name = "find_script", .at_agent = AtAgent::kHandle, .in_namespace = false};
   std::string sha1;
 
   static const std::string* Subject() { return nullptr; }
@@ -245,10 +263,11 @@ Status Check(const FindScript& query);
 struct KeyMessages {
   static constexpr std::uint32_t kPart = 2;
   static constexpr std::uint32_t kFirstLevel = 3;
-  using Commands = Types<ChangeKeys, KeepScript, AllotToken, FlushKeys>;
-  using Outcomes = Types<KeysChanged, TokenAllotted, KeysFlushed>;
-  using Queries = Types<ReadKeys, FindScript, ScanKeys>;
-  using Views = Types<KeysView, ScriptView, KeyNamesView>;
+  using Commands =
+      Tagged<Tag<513, ChangeKeys>, Tag<514, KeepScript>, Tag<515, AllotToken>, Tag<516, FlushKeys>>;
+  using Outcomes = Tagged<Tag<513, KeysChanged>, Tag<514, TokenAllotted>, Tag<515, KeysFlushed>>;
+  using Queries = Tagged<Tag<513, ReadKeys>, Tag<514, FindScript>, Tag<515, ScanKeys>>;
+  using Views = Tagged<Tag<513, KeysView>, Tag<514, ScriptView>, Tag<515, KeyNamesView>>;
   // The event's resource is the channel, and its value is the message.
   static constexpr EventKind kPublished = PartKind<EventKind>(kPart, 1);
   static const char* EventName(EventKind kind) {

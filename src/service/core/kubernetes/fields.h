@@ -1,5 +1,5 @@
 // Lists the fields of the messages for Lease objects. Archive defines the stored and wire format,
-// so fields may only be appended. Show defines how a message is displayed (service/core/fields.h).
+// and Show how a message is displayed (service/core/fields.h).
 #pragma once
 
 #include "service/core/kubernetes/messages.h"

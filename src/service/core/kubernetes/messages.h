@@ -62,7 +62,11 @@ struct LeasePreconditions {
 
 // Creates or replaces an object, and acquires, renews or releases its lock as the holder says.
 struct WriteLease {
-  static constexpr CommandFacts kFacts{.name = "write_lease"};
+  static constexpr CommandFacts kFacts{.name = "write_lease",
+                                       .at_agent = AtAgent::kRefuse,
+                                       .caller_holds = Held::kNothing,
+                                       .for_users = true,
+                                       .grants = true};
   std::string resource = {};
   bool create = false;  // If this is false, a missing object is created too.
   LeasePreconditions expected = {};
@@ -77,7 +81,10 @@ struct WriteLease {
 
 // Removes an object, and releases its lock.
 struct DeleteLease {
-  static constexpr CommandFacts kFacts{.name = "delete_lease"};
+  static constexpr CommandFacts kFacts{.name = "delete_lease",
+                                       .at_agent = AtAgent::kRefuse,
+                                       .caller_holds = Held::kNothing,
+                                       .for_users = true};
   std::string resource = {};
   LeasePreconditions expected = {};
   // Allows the deletion of a lease that another principal holds. It needs an administrator.
@@ -134,7 +141,8 @@ struct LeaseScope {
 // Reads a page of objects, in the order of their namespaces and names. With a namespace and a name,
 // it also finds a lock that is held without an object.
 struct ReadLeases : LeaseScope {
-  static constexpr QueryFacts kFacts{.name = "read_leases", .in_namespace = false};
+  static constexpr QueryFacts kFacts{
+      .name = "read_leases", .at_agent = AtAgent::kRefuse, .in_namespace = false};
   // The page begins after this object.
   std::string after_namespace = {};
   std::string after_name = {};
@@ -150,7 +158,8 @@ struct LeasesView {
 // Reads the changes after a version. A leader replies from its applied state, without
 // confirming that it is still the leader.
 struct ReadLeaseChanges : LeaseScope {
-  static constexpr QueryFacts kFacts{.name = "read_lease_changes", .in_namespace = false};
+  static constexpr QueryFacts kFacts{
+      .name = "read_lease_changes", .at_agent = AtAgent::kRefuse, .in_namespace = false};
   std::uint64_t after = 0;
 };
 
@@ -184,10 +193,10 @@ Status Check(const ReadLeaseChanges& query);
 struct KubernetesMessages {
   static constexpr std::uint32_t kPart = 7;
   static constexpr std::uint32_t kFirstLevel = 5;
-  using Commands = Types<WriteLease, DeleteLease>;
-  using Outcomes = Types<LeaseChanged>;
-  using Queries = Types<ReadLeases, ReadLeaseChanges>;
-  using Views = Types<LeasesView, LeaseChangesView>;
+  using Commands = Tagged<Tag<1793, WriteLease>, Tag<1794, DeleteLease>>;
+  using Outcomes = Tagged<Tag<1793, LeaseChanged>>;
+  using Queries = Tagged<Tag<1793, ReadLeases>, Tag<1794, ReadLeaseChanges>>;
+  using Views = Tagged<Tag<1793, LeasesView>, Tag<1794, LeaseChangesView>>;
   static const char* EventName(EventKind /*kind*/) { return nullptr; }
 };
 

@@ -112,7 +112,7 @@ void Locks::GrantKey(Context& context, Slot tenant, const KeyStep& step, const s
     }
   }
   const std::string no_proclamation;
-  const Duration lifetime = step.Lifetime(PolicyOf(resource).redis.endless_locks);
+  const Duration lifetime = step.Lifetime(PolicyOf(resource).redis_endless_locks);
   resource.key_value = std::make_unique<std::string>(step.value);
   Begin(context, slot, {lease_id, tenant, kNoSlot, lifetime, &owner, &metadata, &no_proclamation},
         Cause::kAcquired);
@@ -122,7 +122,7 @@ void Locks::GrantKey(Context& context, Slot tenant, const KeyStep& step, const s
 void Locks::RetimeKey(Context& context, NamespaceId id, const KeyStep& step) {
   const Slot slot = Find(id, step.resource);
   Lease& lease = *resources_[slot].lease;
-  lease.ttl = step.Lifetime(PolicyOf(resources_[slot]).redis.endless_locks);
+  lease.ttl = step.Lifetime(PolicyOf(resources_[slot]).redis_endless_locks);
   lease.promise = lease.ttl;
   lease.renewed_at = context.now;
   lease.deadline = context.now + lease.ttl;

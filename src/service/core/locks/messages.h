@@ -22,7 +22,12 @@ namespace holdfast::core {
 // Acquires a lock. If `campaign` is set, it campaigns in an election, and `value` is what the
 // leader proclaims.
 struct Acquire {
-  static constexpr CommandFacts kFacts{.name = "acquire", .takes_space = true};
+  static constexpr CommandFacts kFacts{.name = "acquire",
+                                       .at_agent = AtAgent::kHandle,
+                                       .caller_holds = Held::kNothing,
+                                       .for_users = true,
+                                       .grants = true,
+                                       .takes_space = true};
   std::string resource;
   // It is never empty, because a front generates one if the caller did not.
   std::string request_id;
@@ -42,7 +47,12 @@ struct Acquire {
 };
 
 struct Renew {
-  static constexpr CommandFacts kFacts{.name = "renew", .lane = Lane::kRenewal};
+  static constexpr CommandFacts kFacts{.name = "renew",
+                                       .at_agent = AtAgent::kHandle,
+                                       .caller_holds = Held::kLease,
+                                       .for_users = true,
+                                       .lane = Lane::kRenewal};
+  using Report = struct NotRenewed;
   std::string resource;
   Id128 lease_id{};
 
@@ -50,7 +60,11 @@ struct Renew {
 };
 
 struct Release {
-  static constexpr CommandFacts kFacts{.name = "release"};
+  static constexpr CommandFacts kFacts{.name = "release",
+                                       .at_agent = AtAgent::kHandle,
+                                       .caller_holds = Held::kLease,
+                                       .for_users = true};
+  using Report = struct Released;
   std::string resource;
   Id128 lease_id{};
 
@@ -58,7 +72,10 @@ struct Release {
 };
 
 struct Cancel {
-  static constexpr CommandFacts kFacts{.name = "cancel"};
+  static constexpr CommandFacts kFacts{.name = "cancel",
+                                       .at_agent = AtAgent::kHandle,
+                                       .caller_holds = Held::kNothing,
+                                       .for_users = true};
   std::string resource;
   std::string request_id;
   std::string owner;
@@ -79,7 +96,8 @@ struct Detach {
 };
 
 struct Break {
-  static constexpr CommandFacts kFacts{.name = "break"};
+  static constexpr CommandFacts kFacts{
+      .name = "break", .at_agent = AtAgent::kForward, .caller_holds = Held::kNothing};
   std::string resource;
   std::string reason;
   bool dry_run = false;
@@ -90,7 +108,11 @@ struct Break {
 };
 
 struct Proclaim {
-  static constexpr CommandFacts kFacts{.name = "proclaim"};
+  static constexpr CommandFacts kFacts{.name = "proclaim",
+                                       .at_agent = AtAgent::kForward,
+                                       .caller_holds = Held::kLease,
+                                       .for_users = true};
+  using Report = struct Proclaimed;
   std::string resource;
   Id128 lease_id{};
   std::string value;
@@ -233,14 +255,14 @@ struct Proclaimed {
 // Queries.
 
 struct Describe {
-  static constexpr QueryFacts kFacts{.name = "describe"};
+  static constexpr QueryFacts kFacts{.name = "describe", .at_agent = AtAgent::kForward};
   std::string name_space;
   std::string resource;
 
   const std::string* Subject() const { return &resource; }
 };
 struct List {
-  static constexpr QueryFacts kFacts{.name = "list"};
+  static constexpr QueryFacts kFacts{.name = "list", .at_agent = AtAgent::kForward};
   std::string name_space;
   std::string prefix;
   std::uint32_t page_size = 0;  // 0 means 100.
@@ -249,7 +271,7 @@ struct List {
   const std::string* Subject() const { return &prefix; }
 };
 struct CheckToken {
-  static constexpr QueryFacts kFacts{.name = "check_token"};
+  static constexpr QueryFacts kFacts{.name = "check_token", .at_agent = AtAgent::kForward};
   std::string name_space;
   std::string resource;
   Token token = 0;
@@ -257,7 +279,7 @@ struct CheckToken {
   const std::string* Subject() const { return &resource; }
 };
 struct Leader {
-  static constexpr QueryFacts kFacts{.name = "leader"};
+  static constexpr QueryFacts kFacts{.name = "leader", .at_agent = AtAgent::kHandle};
   std::string name_space;
   std::string resource;
 
@@ -347,11 +369,14 @@ std::uint64_t FingerprintOf(const Acquire& command);
 struct LockMessages {
   static constexpr std::uint32_t kPart = 0;
   static constexpr std::uint32_t kFirstLevel = 0;
-  using Commands = Types<Acquire, Renew, Release, Cancel, Detach, Break, Proclaim>;
-  using Outcomes = Types<Done, Granted, Refused, Queued, Renewed, NotRenewed, Released, Cancelled,
-                         Broken, Proclaimed>;
-  using Queries = Types<Describe, List, CheckToken, Leader>;
-  using Views = Types<ResourceView, ListView, TokenView, LeaderView>;
+  using Commands = Tagged<Tag<1, Acquire>, Tag<2, Renew>, Tag<3, Release>, Tag<4, Cancel>,
+                          Tag<5, Detach>, Tag<6, Break>, Tag<7, Proclaim>>;
+  using Outcomes = Tagged<Tag<1, Done>, Tag<2, Granted>, Tag<3, Refused>, Tag<4, Queued>,
+                          Tag<5, Renewed>, Tag<6, NotRenewed>, Tag<7, Released>, Tag<8, Cancelled>,
+                          Tag<9, Broken>, Tag<10, Proclaimed>>;
+  using Queries = Tagged<Tag<1, Describe>, Tag<2, List>, Tag<3, CheckToken>, Tag<4, Leader>>;
+  using Views =
+      Tagged<Tag<1, ResourceView>, Tag<2, ListView>, Tag<3, TokenView>, Tag<4, LeaderView>>;
   static const char* EventName(EventKind kind);
 };
 

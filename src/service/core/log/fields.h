@@ -1,5 +1,5 @@
-// How the messages about the log are stored and sent (Archive, to which fields may only be
-// appended) and shown (Show, see service/core/fields.h).
+// How the messages about the log are stored and sent (Archive) and shown (Show, see
+// service/core/fields.h).
 #pragma once
 
 #include "service/core/log/messages.h"

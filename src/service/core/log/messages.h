@@ -24,7 +24,10 @@ struct EpochStart {
 };
 
 struct SetFeatureLevel {
-  static constexpr CommandFacts kFacts{.name = "set_feature_level", .in_namespace = false};
+  static constexpr CommandFacts kFacts{.name = "set_feature_level",
+                                       .at_agent = AtAgent::kForward,
+                                       .caller_holds = Held::kNothing,
+                                       .in_namespace = false};
   std::uint32_t level = 0;
 
   const std::string* Subject() const { return nullptr; }
@@ -56,7 +59,8 @@ struct NoSuchNamespace {
 };
 
 struct GetCounts {
-  static constexpr QueryFacts kFacts{.name = "get_status", .in_namespace = false, .local = true};
+  static constexpr QueryFacts kFacts{
+      .name = "get_status", .at_agent = AtAgent::kForward, .in_namespace = false, .local = true};
 
   const std::string* Subject() const { return nullptr; }
   const std::string* Scope() const { return nullptr; }
@@ -81,7 +85,11 @@ struct CountsView {
 // Asks the leader of a cluster to let another node lead. It is a query because it changes no state
 // and must not wait for the log.
 struct StepDown {
-  static constexpr QueryFacts kFacts{.name = "step_down", .in_namespace = false, .first_level = 5};
+  static constexpr QueryFacts kFacts{.name = "step_down",
+                                     .at_agent = AtAgent::kRefuse,
+                                     .for_admins = true,
+                                     .in_namespace = false,
+                                     .first_level = 5};
   // Only the leader of this epoch steps down, and other nodes forward the request. With 0, the node
   // that is asked steps down if it leads.
   std::uint64_t epoch = 0;
@@ -105,10 +113,10 @@ Status Check(const StepDown& query);
 struct LogMessages {
   static constexpr std::uint32_t kPart = 0;
   static constexpr std::uint32_t kFirstLevel = 0;
-  using Commands = Types<EpochStart, SetFeatureLevel, RecoverState>;
-  using Outcomes = Types<FeatureLevelSet, NoSuchNamespace>;
-  using Queries = Types<GetCounts, StepDown>;
-  using Views = Types<CountsView, NoSuchNamespace, StepDownView>;
+  using Commands = Tagged<Tag<12, EpochStart>, Tag<13, SetFeatureLevel>, Tag<14, RecoverState>>;
+  using Outcomes = Tagged<Tag<16, FeatureLevelSet>, Tag<17, NoSuchNamespace>>;
+  using Queries = Tagged<Tag<8, GetCounts>, Tag<9, StepDown>>;
+  using Views = Tagged<Tag<8, CountsView>, Tag<9, NoSuchNamespace>, Tag<10, StepDownView>>;
   static const char* EventName(EventKind /*kind*/) { return nullptr; }
 };
 

@@ -19,7 +19,10 @@ constexpr bool EnumInRange(NamespaceVerb verb) {
 }
 
 struct ChangeNamespace {
-  static constexpr CommandFacts kFacts{.name = "change_namespace", .in_namespace = false};
+  static constexpr CommandFacts kFacts{.name = "change_namespace",
+                                       .at_agent = AtAgent::kForward,
+                                       .caller_holds = Held::kNothing,
+                                       .in_namespace = false};
   NamespaceVerb verb = NamespaceVerb::kSet;
   std::string name;
   PolicyPatch patch;
@@ -51,7 +54,8 @@ struct NamespaceChanged {
 };
 
 struct GetNamespace {
-  static constexpr QueryFacts kFacts{.name = "get_namespace", .in_namespace = false};
+  static constexpr QueryFacts kFacts{
+      .name = "get_namespace", .at_agent = AtAgent::kHandle, .in_namespace = false};
   std::string name;
   // The resource or prefix of a watch that is about to start, so that the caller's rights can be
   // checked.
@@ -61,7 +65,8 @@ struct GetNamespace {
   const std::string* Scope() const { return &name; }
 };
 struct ListNamespaces {
-  static constexpr QueryFacts kFacts{.name = "list_namespaces", .in_namespace = false};
+  static constexpr QueryFacts kFacts{
+      .name = "list_namespaces", .at_agent = AtAgent::kForward, .in_namespace = false};
 
   const std::string* Subject() const { return nullptr; }
   const std::string* Scope() const { return nullptr; }
@@ -88,10 +93,10 @@ Status ValidateDomainPolicy(const Policy& policy);
 struct NamespaceMessages {
   static constexpr std::uint32_t kPart = 0;
   static constexpr std::uint32_t kFirstLevel = 0;
-  using Commands = Types<ChangeNamespace>;
-  using Outcomes = Types<NamespaceChanged>;
-  using Queries = Types<GetNamespace, ListNamespaces>;
-  using Views = Types<NamespaceView, NamespacesView>;
+  using Commands = Tagged<Tag<11, ChangeNamespace>>;
+  using Outcomes = Tagged<Tag<15, NamespaceChanged>>;
+  using Queries = Tagged<Tag<6, GetNamespace>, Tag<7, ListNamespaces>>;
+  using Views = Tagged<Tag<6, NamespaceView>, Tag<7, NamespacesView>>;
   static const char* EventName(EventKind /*kind*/) { return nullptr; }
 };
 

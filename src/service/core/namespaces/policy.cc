@@ -1,16 +1,6 @@
 #include "service/core/namespaces/policy.h"
 
 namespace holdfast::core {
-namespace {
-
-template <typename T>
-void Take(T& field, const std::optional<T>& change) {
-  if (change.has_value()) {
-    field = *change;
-  }
-}
-
-}  // namespace
 
 const char* GuaranteeName(Guarantee guarantee) {
   return guarantee == Guarantee::kFenced ? "FENCED" : "ADVISORY";
@@ -20,24 +10,49 @@ Policy Patched(Policy policy, const PolicyPatch& patch) {
   if (patch.protection.has_value() && *patch.protection != policy.protection) {
     policy.lock_delay = *patch.protection == Guarantee::kFenced ? Duration{} : Policy{}.lock_delay;
   }
-  Take(policy.protection, patch.protection);
-  Take(policy.strict, patch.strict);
-  Take(policy.ttl_default, patch.ttl_default);
-  Take(policy.ttl_min, patch.ttl_min);
-  Take(policy.ttl_max, patch.ttl_max);
-  Take(policy.hold_max, patch.hold_max);
-  Take(policy.wait_max, patch.wait_max);
-  Take(policy.waiters_per_resource, patch.waiters_per_resource);
-  Take(policy.waiters_per_tenant, patch.waiters_per_tenant);
-  Take(policy.holds_per_tenant, patch.holds_per_tenant);
-  Take(policy.sessions_per_tenant, patch.sessions_per_tenant);
-  Take(policy.lock_delay, patch.lock_delay);
-  Take(policy.request_memory, patch.request_memory);
-  Take(policy.request_bytes_per_tenant, patch.request_bytes_per_tenant);
-  Take(policy.detach_grace, patch.detach_grace);
-  Take(policy.redis.ttl_max, patch.redis_ttl_max);
-  Take(policy.redis.endless_locks, patch.redis_endless_locks);
+  policy.protection = patch.protection.value_or(policy.protection);
+  ForEachPolicyField([](const auto& /*field*/, auto& value,
+                        const auto& change) { value = change.value_or(value); },
+                     policy, patch);
   return policy;
+}
+
+void ResetFieldsAbove(std::uint32_t level, Policy& policy) {
+  ForEachPolicyField([level](const auto& field,
+                             auto& value) { value = field.level > level ? field.usual : value; },
+                     policy);
+}
+
+FieldLevel LatestFieldOf(const PolicyPatch& patch) {
+  FieldLevel latest;
+  ForEachPolicyField(
+      [&latest](const auto& field, const auto& value) {
+        if (value.has_value() && field.level > latest.level) {
+          latest = {field.name, field.level};
+        }
+      },
+      patch);
+  return latest;
+}
+
+std::uint32_t FollowBitsOf(const Policy& policy) {
+  std::uint32_t bits = 0;
+  ForEachPolicyField(
+      [&bits](const auto& field, const auto& value) {
+        bits |= value != field.usual ? FollowBitOf(field.level) : 0;
+      },
+      policy);
+  return bits;
+}
+
+std::uint32_t FollowBitsOf(const PolicyPatch& patch) {
+  std::uint32_t bits = 0;
+  ForEachPolicyField(
+      [&bits](const auto& field, const auto& value) {
+        bits |= value.has_value() ? FollowBitOf(field.level) : 0;
+      },
+      patch);
+  return bits;
 }
 
 }  // namespace holdfast::core

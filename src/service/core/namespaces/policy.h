@@ -1,9 +1,11 @@
 // A namespace's policy: replicated, changed by command only, never by node configuration.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 
+#include "common/base/policy_fields.h"
 #include "common/base/time.h"
 
 namespace holdfast::core {
@@ -17,32 +19,12 @@ constexpr bool EnumInRange(Guarantee value) {
 
 const char* GuaranteeName(Guarantee guarantee);  // "FENCED"
 
-// The limits of Redis locks. Only the defaults exist below kRedisPolicyLevel.
-struct RedisPolicy {
-  Duration ttl_max = 7 * Seconds(86'400);  // The longest expiry, from 100 ms to 365 days.
-  bool endless_locks = false;              // A lock without an expiry lasts until it is released.
-
-  bool operator==(const RedisPolicy&) const = default;
-};
-inline constexpr std::uint32_t kRedisPolicyLevel = 5;
-
+// common/base/policy_fields.h has the fields of both structs.
 struct Policy {
   Guarantee protection = Guarantee::kAdvisory;
-  bool strict = false;  // advisory use is refused
-  Duration ttl_default = Seconds(30);
-  Duration ttl_min = Seconds(1);                                       // 100 ms .. ttl_max
-  Duration ttl_max = Seconds(600);                                     // .. 24 h
-  Duration hold_max{};                                                 // 0: no maximum; .. 30 days
-  Duration wait_max = Seconds(3600);                                   // 0 .. 24 h
-  std::uint32_t waiters_per_resource = 1000;                           // 0 .. 100,000
-  std::uint32_t waiters_per_tenant = 20'000;                           // 0 .. 1,000,000
-  std::uint32_t holds_per_tenant = 100'000;                            // 1 .. 1,000,000
-  std::uint32_t sessions_per_tenant = 50'000;                          // 0 .. 1,000,000
-  Duration lock_delay = Seconds(10);                                   // 0 .. 10 min
-  Duration request_memory = Seconds(600);                              // 1 s .. 24 h
-  std::uint64_t request_bytes_per_tenant = std::uint64_t{512} << 20U;  // 64 KiB .. 16 GiB
-  Duration detach_grace = Seconds(10);                                 // 0 .. 10 min
-  RedisPolicy redis = {};
+#define HOLDFAST_MEMBER(Type, name, usual, ...) Type name = usual;
+  HOLDFAST_POLICY_FIELDS(HOLDFAST_MEMBER, HOLDFAST_MEMBER)
+#undef HOLDFAST_MEMBER
 
   bool operator==(const Policy&) const = default;
 };
@@ -50,40 +32,49 @@ struct Policy {
 // Fields to change; absent ones stay.
 struct PolicyPatch {
   std::optional<Guarantee> protection;
-  std::optional<bool> strict;
-  std::optional<Duration> ttl_default;
-  std::optional<Duration> ttl_min;
-  std::optional<Duration> ttl_max;
-  std::optional<Duration> hold_max;
-  std::optional<Duration> wait_max;
-  std::optional<std::uint32_t> waiters_per_resource;
-  std::optional<std::uint32_t> waiters_per_tenant;
-  std::optional<std::uint32_t> holds_per_tenant;
-  std::optional<std::uint32_t> sessions_per_tenant;
-  std::optional<Duration> lock_delay;
-  std::optional<Duration> request_memory;
-  std::optional<std::uint64_t> request_bytes_per_tenant;
-  std::optional<Duration> detach_grace;
-  std::optional<Duration> redis_ttl_max;
-  std::optional<bool> redis_endless_locks;
-
-  bool SetsRedisPolicy() const {
-    return redis_ttl_max.has_value() || redis_endless_locks.has_value();
-  }
+#define HOLDFAST_MEMBER(Type, name, ...) std::optional<Type> name;
+  HOLDFAST_POLICY_FIELDS(HOLDFAST_MEMBER, HOLDFAST_MEMBER)
+#undef HOLDFAST_MEMBER
 };
 
 // The policy with the patch applied. Going to `fenced` without naming a lock-delay sets it to 0,
 // going to `advisory` without naming one sets it to 10 s.
 Policy Patched(Policy policy, const PolicyPatch& patch);
 
-// Policies are stored in the middle of other records, so fields cannot simply be appended. This bit
-// of the stored protection says that the Redis fields follow. Earlier releases reject it.
-inline constexpr std::uint32_t kRedisFieldsFollow = 16;
+// Gives their defaults to the fields that a log or a program at this feature level does not have.
+void ResetFieldsAbove(std::uint32_t level, Policy& policy);
+
+struct FieldLevel {
+  const char* name = "";
+  std::uint32_t level = 0;
+};
+// Returns the first of the patch's fields that need the highest feature level.
+FieldLevel LatestFieldOf(const PolicyPatch& patch);
+
+// The feature levels at which fields were added begin here, and end with kLastPolicyLevel.
+inline constexpr std::uint32_t kFirstPolicyLevel = 5;
+inline constexpr std::uint32_t kLastPolicyLevel = [] {
+  std::uint32_t last = 0;
+  ForEachPolicyField([&last](const auto& field) { last = std::max(last, field.level); });
+  return last;
+}();
+
+// Policies are stored in the middle of other records, so fields cannot simply be appended. The
+// stored protection has this bit if the fields of a level follow. Earlier releases reject it.
+constexpr std::uint32_t FollowBitOf(std::uint32_t level) {
+  return level == 0 ? 0 : 1U << (level - 1);
+}
+inline constexpr std::uint32_t kFollowBits =
+    FollowBitOf(kLastPolicyLevel + 1) - FollowBitOf(kFirstPolicyLevel);
+
+// Returns the bits of the levels whose fields must be stored.
+std::uint32_t FollowBitsOf(const Policy& policy);
+std::uint32_t FollowBitsOf(const PolicyPatch& patch);
 
 // Returns the protection of a stored value, and fails the reader if there is none.
 template <typename Reader>
 Guarantee ProtectionIn(Reader& reader, std::uint32_t head) {
-  const std::uint32_t number = head & ~kRedisFieldsFollow;
+  const std::uint32_t number = head & ~kFollowBits;
   if (number > UINT8_MAX || !EnumInRange(static_cast<Guarantee>(number))) {
     reader.Fail();
     return Guarantee::kAdvisory;
@@ -91,46 +82,51 @@ Guarantee ProtectionIn(Reader& reader, std::uint32_t head) {
   return static_cast<Guarantee>(number);
 }
 
-template <typename A>
-void Archive(A& a, RedisPolicy& p) {
-  a(p.ttl_max, p.endless_locks);
+// Writes or reads the fields of a Policy or a PolicyPatch that came with one feature level.
+template <typename A, typename AnyPolicy>
+void ArchiveFieldsOfLevel(A& a, AnyPolicy& p, std::uint32_t level) {
+  ForEachPolicyField(
+      [&](const auto& field, auto& value) {
+        if (field.level == level) {
+          a(value);
+        }
+      },
+      p);
+}
+
+template <typename A, typename AnyPolicy>
+void ArchiveFieldsAfterHead(A& a, AnyPolicy& p, std::uint32_t head) {
+  ArchiveFieldsOfLevel(a, p, 0);
+  for (std::uint32_t level = kFirstPolicyLevel; level <= kLastPolicyLevel; ++level) {
+    if ((head & FollowBitOf(level)) != 0) {
+      ArchiveFieldsOfLevel(a, p, level);
+    }
+  }
 }
 
 template <typename A>
 void Archive(A& a, Policy& p) {
-  std::uint32_t head = static_cast<std::uint32_t>(p.protection) |
-                       (p.redis == RedisPolicy{} ? 0 : kRedisFieldsFollow);
-  a(head, p.strict, p.ttl_default, p.ttl_min, p.ttl_max, p.hold_max, p.wait_max,
-    p.waiters_per_resource, p.waiters_per_tenant, p.holds_per_tenant, p.sessions_per_tenant,
-    p.lock_delay, p.request_memory, p.request_bytes_per_tenant, p.detach_grace);
+  std::uint32_t head = static_cast<std::uint32_t>(p.protection) | FollowBitsOf(p);
+  a(head);
   if constexpr (A::kReading) {
-    p.protection = ProtectionIn(a, head);
-    p.redis = {};
+    p = Policy{.protection = ProtectionIn(a, head)};
   }
-  if ((head & kRedisFieldsFollow) != 0) {
-    a(p.redis);
-  }
+  ArchiveFieldsAfterHead(a, p, head);
 }
 
 template <typename A>
 void Archive(A& a, PolicyPatch& p) {
-  std::optional<std::uint32_t> head;
-  if (p.protection.has_value() || p.SetsRedisPolicy()) {
-    head = static_cast<std::uint32_t>(p.protection.value_or(Guarantee{})) |
-           (p.SetsRedisPolicy() ? kRedisFieldsFollow : 0);
-  }
-  a(head, p.strict, p.ttl_default, p.ttl_min, p.ttl_max, p.hold_max, p.wait_max,
-    p.waiters_per_resource, p.waiters_per_tenant, p.holds_per_tenant, p.sessions_per_tenant,
-    p.lock_delay, p.request_memory, p.request_bytes_per_tenant, p.detach_grace);
+  const std::uint32_t bits =
+      static_cast<std::uint32_t>(p.protection.value_or(Guarantee{})) | FollowBitsOf(p);
+  std::optional<std::uint32_t> head = bits == 0 ? std::nullopt : std::optional(bits);
+  a(head);
   if constexpr (A::kReading) {
-    p.protection.reset();
-    if (head.has_value() && *head != kRedisFieldsFollow) {
+    p = {};
+    if (head.has_value() && (*head == 0 || (*head & ~kFollowBits) != 0)) {
       p.protection = ProtectionIn(a, *head);
     }
   }
-  if ((head.value_or(0) & kRedisFieldsFollow) != 0) {
-    a(p.redis_ttl_max, p.redis_endless_locks);
-  }
+  ArchiveFieldsAfterHead(a, p, head.value_or(0));
 }
 
 }  // namespace holdfast::core

@@ -1,5 +1,5 @@
-// The fields of the quota messages. Archive defines how a message is stored and sent, so fields may
-// only be appended. Show defines how `holdfast journal` prints it (see service/core/fields.h).
+// The fields of the quota messages. Archive defines how a message is stored and sent, and Show how
+// `holdfast journal` prints it (see service/core/fields.h).
 #pragma once
 
 #include "service/core/quota/messages.h"

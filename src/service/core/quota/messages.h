@@ -60,7 +60,10 @@ struct QuotaOffer {
 
 // Creates or changes a pool.
 struct SetPool {
-  static constexpr CommandFacts kFacts{.name = "set_pool", .takes_space = true};
+  static constexpr CommandFacts kFacts{.name = "set_pool",
+                                       .at_agent = AtAgent::kRefuse,
+                                       .caller_holds = Held::kNothing,
+                                       .takes_space = true};
   std::string pool;
   PoolSpec spec;
 
@@ -69,7 +72,8 @@ struct SetPool {
 
 // Deletes a pool. It disappears when its last lease has ended.
 struct DropPool {
-  static constexpr CommandFacts kFacts{.name = "drop_pool"};
+  static constexpr CommandFacts kFacts{
+      .name = "drop_pool", .at_agent = AtAgent::kRefuse, .caller_holds = Held::kNothing};
   std::string pool;
 
   const std::string* Subject() const { return &pool; }
@@ -100,7 +104,11 @@ struct QuotaReceipt {
 
 // Renews all leases of an agent and delivers its acknowledgements.
 struct RenewQuota {
-  static constexpr CommandFacts kFacts{.name = "renew_quota", .lane = Lane::kRenewal};
+  static constexpr CommandFacts kFacts{.name = "renew_quota",
+                                       .at_agent = AtAgent::kRefuse,
+                                       .caller_holds = Held::kNothing,
+                                       .for_users = true,
+                                       .lane = Lane::kRenewal};
   std::string agent;
   std::string region;
   std::uint64_t start = 0;  // The incarnation number, which rises with each restart.
@@ -120,7 +128,10 @@ struct QuotaBalance {
 
 // Reports that an agent has stopped admitting requests, and returns its leases and tokens (Q6).
 struct LeaveQuota {
-  static constexpr CommandFacts kFacts{.name = "leave_quota"};
+  static constexpr CommandFacts kFacts{.name = "leave_quota",
+                                       .at_agent = AtAgent::kRefuse,
+                                       .caller_holds = Held::kNothing,
+                                       .for_users = true};
   std::string agent;
   std::uint64_t start = 0;
   std::vector<QuotaBalance> balances;
@@ -189,7 +200,7 @@ struct QuotaRefused {
 };
 
 struct DescribePool {
-  static constexpr QueryFacts kFacts{.name = "describe_pool"};
+  static constexpr QueryFacts kFacts{.name = "describe_pool", .at_agent = AtAgent::kRefuse};
   std::string name_space;
   std::string pool;
   bool with_usage = false;  // See ReadPoolUsage. It is not encoded.
@@ -198,7 +209,7 @@ struct DescribePool {
 };
 
 struct ListPools {
-  static constexpr QueryFacts kFacts{.name = "list_pools"};
+  static constexpr QueryFacts kFacts{.name = "list_pools", .at_agent = AtAgent::kRefuse};
   std::string name_space;
   std::string prefix;
   std::uint32_t page_size = 0;  // 0 means 100.
@@ -211,8 +222,10 @@ struct ListPools {
 // Only the leader knows the agents' demand. A standby therefore forwards a DescribePool or
 // ListPools whose caller wants the usage in this form.
 struct ReadPoolUsage {
-  static constexpr QueryFacts kFacts{
-      .name = "read_pool_usage", .nodes_only = true, .first_level = 5};
+  static constexpr QueryFacts kFacts{.name = "read_pool_usage",
+                                     .at_agent = AtAgent::kRefuse,
+                                     .nodes_only = true,
+                                     .first_level = 5};
   std::string name_space;
   std::optional<DescribePool> describe = {};  // If this is not set, `list` counts.
   ListPools list = {};
@@ -270,10 +283,12 @@ Status Check(const ListPools& query);
 struct QuotaMessages {
   static constexpr std::uint32_t kPart = 1;
   static constexpr std::uint32_t kFirstLevel = 2;
-  using Commands = Types<SetPool, DropPool, OfferQuota, RenewQuota, LeaveQuota>;
-  using Outcomes = Types<PoolSet, PoolDropped, QuotaOffered, QuotaRenewed, QuotaRefused>;
-  using Queries = Types<DescribePool, ListPools, ReadPoolUsage>;
-  using Views = Types<PoolView, PoolsView, PoolUsageView>;
+  using Commands = Tagged<Tag<257, SetPool>, Tag<258, DropPool>, Tag<259, OfferQuota>,
+                          Tag<260, RenewQuota>, Tag<261, LeaveQuota>>;
+  using Outcomes = Tagged<Tag<257, PoolSet>, Tag<258, PoolDropped>, Tag<259, QuotaOffered>,
+                          Tag<260, QuotaRenewed>, Tag<261, QuotaRefused>>;
+  using Queries = Tagged<Tag<257, DescribePool>, Tag<258, ListPools>, Tag<259, ReadPoolUsage>>;
+  using Views = Tagged<Tag<257, PoolView>, Tag<258, PoolsView>, Tag<259, PoolUsageView>>;
 
   // This event reports that an agent has expired or left, and that its lease in a pool is free.
   static constexpr auto kFreed = PartKind<EventKind>(kPart, 1);

@@ -44,7 +44,10 @@ struct BeginRecovery {
 
 // An administrator vouches that no client relies on the lost state any more.
 struct LiftBlock {
-  static constexpr CommandFacts kFacts{.name = "lift_block", .in_namespace = false};
+  static constexpr CommandFacts kFacts{.name = "lift_block",
+                                       .at_agent = AtAgent::kForward,
+                                       .caller_holds = Held::kNothing,
+                                       .in_namespace = false};
   std::string name;  // Empty: all namespaces, and those that are created later.
   std::string reason;
 
@@ -59,8 +62,10 @@ struct BlockLifted {
 };
 
 struct ListBlocks {
-  static constexpr QueryFacts kFacts{
-      .name = "list_blocks", .in_namespace = false, .first_level = 5};
+  static constexpr QueryFacts kFacts{.name = "list_blocks",
+                                     .at_agent = AtAgent::kForward,
+                                     .in_namespace = false,
+                                     .first_level = 5};
 
   static const std::string* Subject() { return nullptr; }
   static const std::string* Scope() { return nullptr; }
@@ -79,10 +84,10 @@ Status Check(const ListBlocks& query);
 struct RecoveryMessages {
   static constexpr std::uint32_t kPart = 4;
   static constexpr std::uint32_t kFirstLevel = 0;
-  using Commands = Types<BeginRecovery, LiftBlock>;
-  using Outcomes = Types<BlockLifted>;
-  using Queries = Types<ListBlocks>;
-  using Views = Types<BlocksView>;
+  using Commands = Tagged<Tag<1025, BeginRecovery>, Tag<1026, LiftBlock>>;
+  using Outcomes = Tagged<Tag<1025, BlockLifted>>;
+  using Queries = Tagged<Tag<1025, ListBlocks>>;
+  using Views = Tagged<Tag<1025, BlocksView>>;
   static const char* EventName(EventKind /*kind*/) { return nullptr; }
 };
 

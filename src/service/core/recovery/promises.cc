@@ -16,8 +16,8 @@ bool HoldsRedisLocks(std::string_view name) {
 
 // The feature level is no limit here, because a Redis client can raise it by itself.
 Duration AllowedRedisExpiry(const Policy& policy) {
-  return policy.hold_max > Duration{} ? std::min(policy.hold_max, policy.redis.ttl_max)
-                                      : policy.redis.ttl_max;
+  return policy.hold_max > Duration{} ? std::min(policy.hold_max, policy.redis_ttl_max)
+                                      : policy.redis_ttl_max;
 }
 
 }  // namespace

@@ -117,7 +117,7 @@ TEST_P(RecoveryTest, TheBlockCanCoverTheRedisExpiriesThatPoliciesAllow) {
   PolicyPatch limited;
   limited.hold_max = Seconds(3600);
   Apply(ChangeNamespace{NamespaceVerb::kCreate, "redis-1", limited});
-  const Duration week = RedisPolicy{}.ttl_max;
+  const Duration week = Policy{}.redis_ttl_max;
   const BeginRecovery plan = machine_->PlanRecovery({.block_for_policy = true});
   EXPECT_TRUE(Check(plan).ok());
   EXPECT_EQ(plan.namespaces.at(0).times.locks, week);

@@ -13,7 +13,11 @@
 namespace holdfast::core {
 
 struct OpenSession {
-  static constexpr CommandFacts kFacts{.name = "open_session", .takes_space = true};
+  static constexpr CommandFacts kFacts{.name = "open_session",
+                                       .at_agent = AtAgent::kHandle,
+                                       .caller_holds = Held::kNothing,
+                                       .for_users = true,
+                                       .takes_space = true};
   std::string request_id;
   std::string owner;
   Duration ttl{};  // 0 means the namespace's default.
@@ -25,14 +29,23 @@ struct OpenSession {
 };
 
 struct KeepAlive {
-  static constexpr CommandFacts kFacts{.name = "keep_alive", .lane = Lane::kSessionRenewal};
+  static constexpr CommandFacts kFacts{.name = "keep_alive",
+                                       .at_agent = AtAgent::kHandle,
+                                       .caller_holds = Held::kSession,
+                                       .for_users = true,
+                                       .lane = Lane::kSessionRenewal};
+  using Report = struct SessionKept;
   Id128 session_id{};
 
   const std::string* Subject() const { return nullptr; }
 };
 
 struct CloseSession {
-  static constexpr CommandFacts kFacts{.name = "close_session"};
+  static constexpr CommandFacts kFacts{.name = "close_session",
+                                       .at_agent = AtAgent::kHandle,
+                                       .caller_holds = Held::kSession,
+                                       .for_users = true};
+  using Report = struct SessionClosed;
   Id128 session_id{};
 
   const std::string* Subject() const { return nullptr; }
@@ -82,7 +95,7 @@ struct SessionClosed {
 };
 
 struct DescribeSession {
-  static constexpr QueryFacts kFacts{.name = "describe_session"};
+  static constexpr QueryFacts kFacts{.name = "describe_session", .at_agent = AtAgent::kHandle};
   std::string name_space;
   Id128 session_id{};
 
@@ -111,10 +124,11 @@ std::uint64_t FingerprintOf(const OpenSession& command);
 struct SessionMessages {
   static constexpr std::uint32_t kPart = 0;
   static constexpr std::uint32_t kFirstLevel = 0;
-  using Commands = Types<OpenSession, KeepAlive, CloseSession>;
-  using Outcomes = Types<SessionOpened, SessionRefused, SessionKept, SessionClosed>;
-  using Queries = Types<DescribeSession>;
-  using Views = Types<SessionView>;
+  using Commands = Tagged<Tag<8, OpenSession>, Tag<9, KeepAlive>, Tag<10, CloseSession>>;
+  using Outcomes = Tagged<Tag<11, SessionOpened>, Tag<12, SessionRefused>, Tag<13, SessionKept>,
+                          Tag<14, SessionClosed>>;
+  using Queries = Tagged<Tag<5, DescribeSession>>;
+  using Views = Tagged<Tag<5, SessionView>>;
   static const char* EventName(EventKind kind);
 };
 
