@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"strconv"
 	"strings"
 	"time"
@@ -21,33 +22,46 @@ const (
 const requeuePause = 50 * time.Millisecond
 
 // acquire obtains a lock or a leadership.
-func (c *Client) acquire(ctx context.Context, name string, o options) (lock *Lock, err *Error) {
-	if err := o.check(c); err != nil {
+func (c *Client) acquire(ctx context.Context, name string, o options) (*Lock, *Error) {
+	lock, err := c.obtain(ctx, name, o)
+	if err == nil {
+		lock.limitHold(o.maxHold)
+	}
+	return lock, err
+}
+
+// obtain is acquire without the start of the maximum hold.
+func (c *Client) obtain(ctx context.Context, name string, o options) (*Lock, *Error) {
+	if err := o.checkLock(c, name); err != nil {
 		return nil, err
 	}
-	if err := checkUTF8("resource", name); err != nil {
-		return nil, err
-	}
-	if o.campaign != nil {
-		if err := checkUTF8("value", *o.campaign); err != nil {
-			return nil, err
-		}
-	}
-	err = c.run(ctx, func(ctx context.Context) (err *Error) {
+	c.warnOfSelfWait(ctx, name, o)
+	var state *lockState
+	err := c.run(ctx, func(ctx context.Context) (err *Error) {
 		if o.session == nil {
-			lock, err = c.acquireInRounds(ctx, name, o)
+			state, err = c.acquireInRounds(ctx, name, o)
 			return err
 		}
 		sessionCtx, cancel := o.session.context(ctx)
 		defer cancel()
-		o.session.awaitCleanup(sessionCtx, name)
-		lock, err = c.acquireInRounds(sessionCtx, name, o)
+		if o.session.queueLocally {
+			state, err = c.acquireInTurn(sessionCtx, name, o)
+		} else {
+			state, err = c.acquireInRounds(sessionCtx, name, o)
+		}
 		if ended := o.session.check(); err != nil && ended != nil && ctx.Err() == nil {
 			return sessionEndedError(ended)
 		}
 		return err
 	})
-	return lock, err
+	if err != nil {
+		return nil, err
+	}
+	lock := &Lock{state}
+	if !o.scoped && o.session == nil {
+		runtime.SetFinalizer(lock, (*Lock).warnIfDropped)
+	}
+	return lock, nil
 }
 
 func sessionEndedError(ended *Error) *Error {
@@ -59,12 +73,19 @@ func sessionEndedError(ended *Error) *Error {
 
 // acquireInRounds sends one request after another, each with its own ID. It needs more than one
 // only if the waiter loses its place, waits for longer than the namespace allows, or has no limit.
-func (c *Client) acquireInRounds(ctx context.Context, name string, o options) (*Lock, *Error) {
-	start := c.now()
-	connectBy := start + c.timeout
+func (c *Client) acquireInRounds(ctx context.Context, name string, o options) (*lockState, *Error) {
+	if o.session != nil {
+		o.session.awaitCleanup(ctx, name)
+	}
+	start, connectBy := c.waitClock(), c.now()+c.timeout
+	// A waiter for which no file descriptor is free asks without a wait in every other round.
+	polls := false
 	for failures := 0; ; {
-		left := longer(o.maxWait-(c.now()-start).Truncate(time.Millisecond), 0)
+		left := longer(o.maxWait-(c.waitClock()-start).Truncate(time.Millisecond), 0)
 		wait := shorter(left, time.Duration(c.waitMax.Load()))
+		if polls {
+			wait = 0
+		}
 		a := c.newAcquisition(name, o, wait)
 		call := a.call()
 		call.connectBy = connectBy
@@ -73,12 +94,23 @@ func (c *Client) acquireInRounds(ctx context.Context, name string, o options) (*
 			return lock, nil
 		}
 		if ended := contextError(ctx); ended != nil {
+			if errors.Is(err, ctx.Err()) {
+				return nil, err // It also says why the last attempt failed.
+			}
 			return nil, ended
 		}
 		if call.arrived {
 			connectBy = 0
 		}
+		polled := polls
+		if polls = err.noDescriptor && wait > 0; polls {
+			continue
+		}
 		switch {
+		case polled && left > 0 && err.transient() && (err.noDescriptor || connectBy == 0):
+			connectBy = 0
+		case err.Code == codeHeld && left == 0 && o.maxWait > 0:
+			return nil, err.withCode(codeWaitTimeout)
 		case err.Code == codeInvalidArgument && err.Field == "wait" && wait > 0:
 			c.waitMax.Store(int64(parseWaitMax(err.Limit, wait)))
 			continue
@@ -88,7 +120,7 @@ func (c *Client) acquireInRounds(ctx context.Context, name string, o options) (*
 			if err.Code == codeWaitTimeout {
 				continue
 			}
-		case o.hasLostItsPlace(err) && c.now()-start < o.maxWait-requeuePause:
+		case o.hasLostItsPlace(err) && c.waitClock()-start < o.maxWait-requeuePause:
 			failures = 0
 		case o.maxWait == never && o.outlasts(err, connectBy == 0):
 			connectBy = 0
@@ -207,7 +239,7 @@ func (a *acquisition) call() *call {
 }
 
 // run sends the request, and returns a lock that is ready for use.
-func (a *acquisition) run(ctx context.Context, call *call) (*Lock, *Error) {
+func (a *acquisition) run(ctx context.Context, call *call) (*lockState, *Error) {
 	c := a.client
 	err := c.send(ctx, call)
 	if err != nil && !err.refusal && (call.uncertain || a.mayBeQueued) {
@@ -273,9 +305,9 @@ func (a *acquisition) withdraw(send func(*call) *Error) {
 	}
 }
 
-func (a *acquisition) newLock() *Lock {
+func (a *acquisition) newLock() *lockState {
 	grant := a.result.Granted
-	lock := &Lock{
+	lock := &lockState{
 		keeper: keeper{
 			client: a.client,
 			kind:   kindLock,
@@ -303,7 +335,7 @@ func (a *acquisition) newLock() *Lock {
 }
 
 // register starts to keep a lock, unless its client or session has ended in the meantime.
-func (c *Client) register(lock *Lock, granted promise) *Error {
+func (c *Client) register(lock *lockState, granted promise) *Error {
 	c.mu.Lock()
 	defer c.unlock()
 	now := c.now()
@@ -318,6 +350,9 @@ func (c *Client) register(lock *Lock, granted promise) *Error {
 	} else {
 		c.locks[lock] = struct{}{}
 		lock.tick(now)
+	}
+	if c.simulation != nil && c.simulation.broken[lock.leaseID] {
+		lock.lose(now, causeBroken)
 	}
 	c.tasks.Add(1)
 	return nil

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"example.com/holdfast/internal/lockname"
 	"example.com/holdfast/internal/wire"
 )
 
@@ -35,6 +36,7 @@ type call struct {
 	operation  string
 	repetition repetition
 	ownsLease  bool
+	renews     bool
 	// body returns the message of the next attempt.
 	body func() any
 	// read interprets the response of an attempt. It returns a refusal or an error, or nil.
@@ -69,6 +71,9 @@ func (c *Client) send(ctx context.Context, call *call) *Error {
 	reauthenticated := false
 	for failures := 0; ; {
 		if err := contextError(ctx); err != nil {
+			if failures > 0 {
+				err.Message += "; before that, " + last.Message
+			}
 			return call.interrupted(err)
 		}
 		if c.now() >= call.limit() {
@@ -92,7 +97,7 @@ func (c *Client) send(ctx context.Context, call *call) *Error {
 		case tokenCanChange && !reauthenticated:
 			reauthenticated = true
 			continue
-		case !err.transient() && !call.persistent:
+		case call.givesUpAfter(err):
 			return call.failed(err)
 		}
 		failures++
@@ -103,6 +108,17 @@ func (c *Client) send(ctx context.Context, call *call) *Error {
 		}
 		sleep(ctx, pause)
 	}
+}
+
+// givesUpAfter reports whether a call ends after a failed attempt, however much time it has left.
+func (call *call) givesUpAfter(err *Error) bool {
+	switch {
+	case call.persistent:
+		return false
+	case err.noDescriptor:
+		return call.wait > 0 // The waiter goes on without a connection of its own.
+	}
+	return !err.transient() || isSimulatedOutage(err) && !call.arrived
 }
 
 func (call *call) limit() time.Duration {
@@ -157,13 +173,16 @@ func (c *Client) attempt(ctx context.Context, call *call) *Error {
 	if len(body) > maxBodyBytes {
 		return invalidArgument("body", "32 KiB", "the request has %d bytes, which is too long", len(body))
 	}
-	r := &request{endpoint: c.endpoints.current(), path: "/v1/" + call.operation, body: body, ownsLease: call.ownsLease}
+	r := &request{
+		endpoint: c.endpoints.current(), path: "/v1/" + call.operation, body: body,
+		ownsLease: call.ownsLease, renews: call.renews, waits: call.wait > 0,
+	}
 	sent := c.now()
 	timeout := call.timeout
 	if timeout == 0 {
 		timeout = attemptTimeout
 	}
-	attemptCtx, cancel := context.WithTimeout(ctx, shorter(call.wait+timeout, call.until-sent))
+	attemptCtx, cancel := withAttemptTimeout(ctx, shorter(call.wait+timeout, call.until-sent))
 	defer cancel()
 	if call.wait > probeInterval && len(c.endpoints.all) > 1 {
 		defer c.cancelIfSilent(attemptCtx, r.endpoint, cancel)()
@@ -180,8 +199,12 @@ func (c *Client) attempt(ctx context.Context, call *call) *Error {
 	} else {
 		response, ioErr = c.transport.exchange(attemptCtx, r)
 	}
+	if ioErr == nil && response.isForeign(body) {
+		response.closeConnection()
+		ioErr = errors.New("the response belongs to another request")
+	}
 	if ioErr != nil {
-		err = transportError(r, ioErr)
+		err = c.transportError(r, ioErr)
 	} else {
 		call.sent = sent
 		err = call.read(response)
@@ -206,6 +229,9 @@ func (c *Client) attempt(ctx context.Context, call *call) *Error {
 
 // recordFailure moves later attempts to the next endpoint, and to new connections (rule C13).
 func (c *Client) recordFailure(r *request, err *Error) {
+	if err.noDescriptor {
+		return
+	}
 	c.endpoints.markFailed(r.endpoint, c.now())
 	if err.Code != codeOverloaded {
 		c.transport.retire(r)
@@ -222,15 +248,18 @@ func (c *Client) recordRouting(header http.Header) {
 }
 
 // transportError describes an attempt that got no complete response.
-func transportError(r *request, cause error) *Error {
+func (c *Client) transportError(r *request, cause error) *Error {
 	text := cause.Error()
-	err := &Error{Code: codeUnavailable, wrapped: cause}
+	err := &Error{Code: codeUnavailable, wrapped: cause, noDescriptor: lacksDescriptor(cause)}
 	// These errors belong to the attempt's own context, and must not be taken for the caller's.
 	if errors.Is(cause, context.DeadlineExceeded) || errors.Is(cause, context.Canceled) {
 		text, err.wrapped = "no response in time", nil
 	}
 	if errors.As(cause, new(tls.RecordHeaderError)) {
 		text += " (the server may not use TLS, which https:// and the certificate settings enable)"
+	}
+	if c.endpoints.portless[r.endpoint] && !r.mayHaveArrived() && !err.noDescriptor {
+		text += " (the endpoint names no port, so the client tried " + defaultPort + "; write HOST:PORT, such as HOST:443)"
 	}
 	err.Message = fmt.Sprintf("%s at %s: %s", strings.TrimPrefix(r.path, "/v1/"), r.endpoint, text)
 	// With TLS 1.3, a client learns only after its first write that its certificate was rejected.
@@ -239,6 +268,26 @@ func transportError(r *request, cause error) *Error {
 		err.Code = codeUnknownOutcome
 	}
 	return err
+}
+
+// subject holds the fields by which a request and its response can be matched.
+type subject struct {
+	Resource  string   `json:"resource"`
+	RequestID string   `json:"request_id"`
+	Acquire   *subject `json:"acquire"` // A campaign has them here.
+}
+
+// isForeign reports whether a response names another lock or request ID than the request (rule C26).
+func (r *response) isForeign(requestBody []byte) bool {
+	var got, want subject
+	if r.status != http.StatusOK || json.Unmarshal(r.body, &got) != nil || got == (subject{}) {
+		return false
+	}
+	if json.Unmarshal(requestBody, &want) == nil && want.Acquire != nil {
+		want = *want.Acquire
+	}
+	return got.RequestID != "" && got.RequestID != want.RequestID ||
+		got.Resource != "" && lockname.Decode(got.Resource) != lockname.Decode(want.Resource)
 }
 
 // decode stores the body of a successful response in *result, or returns the response's error.

@@ -5,10 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log"
 	"math"
 	"net/http"
-	"os"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -177,7 +176,7 @@ func TestConnectionsToAnAgentStayOpen(t *testing.T) {
 	m.advance(10 * second)
 	equal(t, m.await("locks/renew", 1).Header.Get("Holdfast-Linger"), "0")
 	equal(t, m.await("locks/acquire", 1).Header.Get("Holdfast-Linger"), "0")
-	client.transport.owning.CloseIdleConnections()
+	client.transport.owning.closeIdleConnections()
 	must(t, describe(client))
 	equal(t, m.closed.Load(), 0)
 
@@ -250,8 +249,7 @@ func TestWaiterThatLostItsPlaceQueuesAgainUnlessItWasCancelled(t *testing.T) {
 }
 
 func TestHooksReportInOrderAndCannotBreakTheClient(t *testing.T) {
-	log.SetOutput(io.Discard)
-	defer log.SetOutput(os.Stderr)
+	captureLog(t)
 	m := newMock(t)
 	m.on("locks/acquire", unavailable, granting)
 	var seen []string
@@ -291,4 +289,40 @@ func TestAllowIsNotResentAfterAForeignResponse(t *testing.T) {
 		equal(t, err != nil, true)
 		equal(t, proxy.count("allow")+other.count("allow"), 1)
 	}
+}
+
+func TestResponseOfAnotherRequestIsRejectedWithItsConnection(t *testing.T) {
+	const grant = `"granted": {"lease_id": "x", "fencing_token": "99", "ttl": "30s", "remaining": "30s"}`
+	for _, m := range []*mock{newMock(t), newAgentMock(t)} {
+		m.on("elections/campaign",
+			replying(`{"resource": "job", "request_id": "other", `+grant+`}`), replying(`{"resource": "other", `+grant+`}`), granting)
+		m.on("locks/renew", replying(`{"resource": "other", "not_renewed": {"cause": "BROKEN"}}`), replying(renewedBody))
+		term, err := m.client(Config{}).Campaign(ctx, "job", "")
+		must(t, err)
+		equal(t, term.Token(), 3)
+		equal(t, m.opened.Load(), 3)
+		m.advance(10 * second)
+		eventually(t, "the second renewal", func() bool { return term.Remaining() == 28500*time.Millisecond })
+		if endpoint(m.address).isSocket() {
+			equal(t, m.closed.Load(), 0)
+		}
+	}
+}
+
+func TestConnectionErrorSaysThatThePortWasNotGiven(t *testing.T) {
+	client := newMock(t).client(Config{Endpoints: []string{"https://a.invalid", "b.invalid:7420"}})
+	message := func(e endpoint) string {
+		return client.transportError(&request{endpoint: e, path: "/v1/allow"}, errors.New("refused")).Message
+	}
+	equal(t, strings.HasPrefix(message("a.invalid:7420"), "allow at a.invalid:7420: refused (the endpoint names no port"), true)
+	equal(t, message("b.invalid:7420"), "allow at b.invalid:7420: refused")
+}
+
+func TestEndedContextStillNamesTheEndpointThatFailed(t *testing.T) {
+	m := newMock(t)
+	callCtx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	m.on("locks/acquire", (*exchange).drop, func(e *exchange) { cancel(); e.hang() })
+	_, err := m.client(Config{}).Lock(callCtx, "job")
+	equal(t, strings.Contains(failsWith(t, err, "CANCELLED", context.Canceled).Message, m.address), true)
 }

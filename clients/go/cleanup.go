@@ -3,6 +3,8 @@ package holdfast
 import (
 	"context"
 	"time"
+
+	"example.com/holdfast/internal/lockname"
 )
 
 // cleanUp runs, in the background, the requests that remove what a caller has left of a lock
@@ -11,7 +13,7 @@ import (
 // A lock without a session expires by itself, so its cleanup ends after the TTL or the client's
 // timeout, whichever is longer. The keepalives of a session would keep a lock forever, so there the
 // cleanup lasts as long as the session.
-func (c *Client) cleanUp(session *Session, name string, ttl time.Duration, requests func(send func(*call) *Error)) {
+func (c *Client) cleanUp(session *sessionState, name string, ttl time.Duration, requests func(send func(*call) *Error)) {
 	onSession := session != nil && session.check() == nil
 	ctx, until, finish := c.background, c.now()+longer(ttl, c.timeout), func() {}
 	if onSession {
@@ -40,10 +42,10 @@ func (c *Client) cleanUp(session *Session, name string, ttl time.Duration, reque
 }
 
 // beginCleanup returns the context of a cleanup on the session, and a function that ends it.
-func (s *Session) beginCleanup(name string) (context.Context, func()) {
+func (s *sessionState) beginCleanup(name string) (context.Context, func()) {
 	c := s.client
 	ctx, cancel := s.context(c.background)
-	key, done := decodeName(name), make(chan struct{})
+	key, done := lockname.Decode(name), make(chan struct{})
 	c.mu.Lock()
 	s.cleanups[key] = done
 	c.unlock()
@@ -60,9 +62,9 @@ func (s *Session) beginCleanup(name string) (context.Context, func()) {
 
 // awaitCleanup waits for a cleanup of the same lock. A new request that overtook it would be
 // refused, because the session would still hold the lock or wait for it.
-func (s *Session) awaitCleanup(ctx context.Context, name string) {
+func (s *sessionState) awaitCleanup(ctx context.Context, name string) {
 	s.client.mu.Lock()
-	done := s.cleanups[decodeName(name)]
+	done := s.cleanups[lockname.Decode(name)]
 	s.client.unlock()
 	if done == nil {
 		return

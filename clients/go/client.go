@@ -23,6 +23,8 @@ type Client struct {
 	watermark *watermark
 	hooks     hookQueue
 	probes    probeCache
+	// simulation is nil unless the client belongs to an in-memory service.
+	simulation *simulation
 
 	home               atomic.Pointer[string]
 	waitMax            atomic.Int64 // The longest wait that the namespace is believed to accept.
@@ -41,8 +43,8 @@ type Client struct {
 	afterUnlock []func()
 	closed      bool
 	calls       contextSet
-	locks       map[*Lock]struct{} // The locks that are not on a session.
-	sessions    map[*Session]struct{}
+	locks       map[*lockState]struct{} // The locks that are not on a session.
+	sessions    map[*sessionState]struct{}
 }
 
 // New returns a client. It checks the settings and reads their files, but does not connect yet.
@@ -56,12 +58,12 @@ func newClient(config Config, getenv func(string) string, now func() time.Durati
 	if err != nil {
 		return nil, err
 	}
-	endpoints, https, err := parseEndpoints(strings.Join(config.Endpoints, ","))
+	endpoints, err := parseEndpoints(strings.Join(config.Endpoints, ","))
 	if err != nil {
 		return nil, err
 	}
-	if len(endpoints) == 0 {
-		endpoints = []endpoint{"127.0.0.1:" + defaultPort}
+	if len(endpoints.all) == 0 {
+		endpoints.all = []endpoint{"127.0.0.1:" + defaultPort}
 	}
 	tokens, err := newTokenSource(config)
 	if err != nil {
@@ -70,20 +72,21 @@ func newClient(config Config, getenv func(string) string, now func() time.Durati
 	if _, err := loadTLS(config); err != nil {
 		return nil, err
 	}
+	useTLS := endpoints.https || config.TLS != nil || config.CAFile != "" || config.CertFile != ""
 	c := &Client{
 		namespace: config.Namespace,
 		owner:     config.Owner,
 		timeout:   config.Timeout,
 		now:       now,
 		endpoints: newEndpointRing(endpoints),
-		transport: newTransport(config, https || config.TLS != nil || config.CAFile != "" || config.CertFile != ""),
+		transport: newTransport(config, useTLS),
 		tokens:    tokens,
 		watermark: newWatermark(),
 		hooks:     hookQueue{hooks: config.Hooks},
 		probes:    probeCache{interval: probeInterval, resendInterval: resendInterval},
 		finished:  make(chan struct{}),
-		locks:     map[*Lock]struct{}{},
-		sessions:  map[*Session]struct{}{},
+		locks:     map[*lockState]struct{}{},
+		sessions:  map[*sessionState]struct{}{},
 	}
 	c.waitMax.Store(int64(defaultWaitMax))
 	c.background, c.stopBackground = context.WithCancel(context.Background())
@@ -131,7 +134,7 @@ func (c *Client) beginClose() {
 	now := c.now()
 	for lock := range c.locks {
 		lock.lose(now, causeClientClosed)
-		go func(lock *Lock) {
+		go func(lock *lockState) {
 			lock.awaitWork(now)
 			lock.release(c.background, never)
 		}(lock)

@@ -45,6 +45,37 @@ func (c *portableClock) advance(monotonic, wall time.Duration) time.Duration {
 	return monotonic + c.suspended
 }
 
+// readGrace is the longest time that an attempt gets after a pause to read its response.
+const readGrace = 250 * time.Millisecond
+
+// withAttemptTimeout is like context.WithTimeout, but lets an attempt go on briefly if its timer
+// fires late. The process was then paused, and the response may be waiting to be read (rule C23).
+func withAttemptTimeout(parent context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(parent)
+	deadline := time.Now().Add(timeout)
+	timer := time.AfterFunc(timeout, func() {
+		sleep(ctx, shorter(time.Since(deadline), readGrace))
+		cancel()
+	})
+	return attemptContext{ctx, deadline}, func() {
+		timer.Stop()
+		cancel()
+	}
+}
+
+// attemptContext reports a deadline that it does not enforce itself.
+type attemptContext struct {
+	context.Context
+	deadline time.Time
+}
+
+func (c attemptContext) Deadline() (time.Time, bool) {
+	if outer, ok := c.Context.Deadline(); ok && outer.Before(c.deadline) {
+		return outer, true
+	}
+	return c.deadline, true
+}
+
 // sleep waits for d, and returns false if ctx ends first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	if d <= 0 {

@@ -30,12 +30,12 @@ func TestParseEndpoints(t *testing.T) {
 		"dns:///a:1 ipv4:1.2.3.4 dns:53":    "[a:1 1.2.3.4:7420 dns:53] false",
 		"ipv6:[::1]:1 [fe80::1%eth0]:65535": "[[::1]:1 [fe80::1%eth0]:65535] false",
 	} {
-		endpoints, https, err := parseEndpoints(text)
+		list, err := parseEndpoints(text)
 		must(t, err.orNil())
-		equal(t, fmt.Sprint(endpoints, https), want)
+		equal(t, fmt.Sprint(list.all, list.https), want)
 	}
 	for _, text := range []string{"a:", ":1", "a:0", "a:65536", "a:+1", "::1", "[::1", "a/b", "ftp://a", "unix:", "http://"} {
-		_, _, err := parseEndpoints(text)
+		_, err := parseEndpoints(text)
 		equal(t, strings.Contains(failsWith(t, err.orNil(), "INVALID_ARGUMENT").Message, text), true)
 	}
 }
@@ -49,11 +49,11 @@ func TestParseEndpointsWithRandomInput(t *testing.T) {
 		for n := random.Intn(7); n > 0; n-- {
 			text += pieces[random.Intn(len(pieces))]
 		}
-		endpoints, _, _ := parseEndpoints(text)
-		for _, e := range endpoints {
+		list, _ := parseEndpoints(text)
+		for _, e := range list.all {
 			accepted++
-			if again, _, err := parseEndpoints(string(e)); err != nil || len(again) != 1 || again[0] != e {
-				t.Fatalf("%q gave %q, which gives %q and %v", text, e, again, err)
+			if again, err := parseEndpoints(string(e)); err != nil || len(again.all) != 1 || again.all[0] != e {
+				t.Fatalf("%q gave %q, which gives %q and %v", text, e, again.all, err)
 			}
 		}
 	}
@@ -161,16 +161,16 @@ func TestTLS(t *testing.T) {
 	failsWith(t, describe(m.impatientClient(Config{CAFile: certFile})), "UNAVAILABLE")
 
 	writeFile(t, keyFile, "")
-	_, err = client.transport.dialTLS(ctx, "tcp", m.address)
+	_, err = client.transport.dialTLS(ordinaryPool)(ctx, "tcp", m.address)
 	equal(t, err != nil && strings.Contains(err.Error(), keyFile), true)
 }
 
 func TestPasswordInAnEndpointIsNotQuoted(t *testing.T) {
 	for _, text := range []string{"https://ann:secret@a:1", "ann:secret,more@a", "a:1/?token=secret"} {
-		_, _, err := parseEndpoints(text)
+		_, err := parseEndpoints(text)
 		failsWith(t, err.orNil(), "INVALID_ARGUMENT")
 	}
-	_, _, err := parseEndpoints("unix:/run/agent@1.sock")
+	_, err := parseEndpoints("unix:/run/agent@1.sock")
 	must(t, err.orNil())
 }
 

@@ -24,29 +24,38 @@ func (e endpoint) isSocket() bool {
 	return ok
 }
 
-// parseEndpoints reads a list in the syntax of the holdfast command. It also reports whether any
-// entry asks for TLS.
-func parseEndpoints(text string) (endpoints []endpoint, https bool, err *Error) {
+// endpointList is a parsed list of endpoints.
+type endpointList struct {
+	all      []endpoint
+	https    bool              // An entry asks for TLS.
+	portless map[endpoint]bool // These entries have the default port because they name none.
+}
+
+// parseEndpoints reads a list in the syntax of the holdfast command.
+func parseEndpoints(text string) (endpointList, *Error) {
+	list := endpointList{portless: map[endpoint]bool{}}
 	isSeparator := func(r rune) bool { return strings.ContainsRune(", \t\r\n;", r) }
 	words := strings.FieldsFunc(text, isSeparator)
 	// This check comes first and quotes nothing, because a password can contain a separator.
 	for _, word := range words {
 		if strings.ContainsAny(word, "@?") && !strings.HasPrefix(word, "unix:") {
-			return nil, false, invalidArgument("endpoints", "HOST:PORT,...",
+			return endpointList{}, invalidArgument("endpoints", "HOST:PORT,...",
 				"an endpoint cannot contain a user, a password or a query; use Token or TokenFile for credentials")
 		}
 	}
 	for _, word := range words {
 		address, secure := cutPrefix(word, "https://")
-		https = https || secure
+		list.https = list.https || secure
 		address = strings.TrimPrefix(strings.TrimPrefix(address, "http://"), "grpc://")
-		parsed, ok := parseAddress(strings.TrimRight(address, "/"))
+		address = strings.TrimRight(address, "/")
+		parsed, ok := parseAddress(address)
 		if !ok {
-			return nil, false, invalidArgument("endpoints", "HOST:PORT,...", "%q is not HOST:PORT or unix:PATH", word)
+			return endpointList{}, invalidArgument("endpoints", "HOST:PORT,...", "%q is not HOST:PORT or unix:PATH", word)
 		}
-		endpoints = append(endpoints, parsed)
+		list.all = append(list.all, parsed)
+		list.portless[parsed] = !parsed.isSocket() && !strings.HasSuffix(address, string(parsed))
 	}
-	return endpoints, https, nil
+	return list, nil
 }
 
 func parseAddress(address string) (endpoint, bool) {
@@ -85,17 +94,18 @@ func cutPrefix(text, prefix string) (rest string, found bool) {
 
 // endpointRing chooses the endpoint for all attempts of a client (rule C13).
 type endpointRing struct {
-	all []endpoint
+	all      []endpoint
+	portless map[endpoint]bool
 
 	mu       sync.Mutex
 	index    int
 	failedAt map[endpoint]time.Duration
 }
 
-func newEndpointRing(listed []endpoint) *endpointRing {
-	ring := &endpointRing{failedAt: map[endpoint]time.Duration{}}
+func newEndpointRing(list endpointList) *endpointRing {
+	ring := &endpointRing{portless: list.portless, failedAt: map[endpoint]time.Duration{}}
 	seen := map[endpoint]bool{}
-	for _, e := range listed {
+	for _, e := range list.all {
 		if !seen[e] {
 			seen[e] = true
 			ring.all = append(ring.all, e)

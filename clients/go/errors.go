@@ -35,9 +35,14 @@ var (
 	ErrNotFound = errors.New("holdfast: not found")
 	// ErrUnsupported means that the service lacks a feature.
 	ErrUnsupported = errors.New("holdfast: unsupported")
+	// ErrRunNotRecorded means that the job of [Client.RunOnce] has succeeded, but may run again
+	// because the service has not confirmed its record. The error wraps the reason.
+	ErrRunNotRecorded = errors.New("holdfast: run not recorded")
 )
 
 const (
+	codeAlreadyHeld      = "ALREADY_HELD"
+	codeAlreadyWaiting   = "ALREADY_WAITING"
 	codeCancelled        = "CANCELLED"
 	codeClosed           = "CLOSED"
 	codeDeadlineExceeded = "DEADLINE_EXCEEDED"
@@ -48,6 +53,7 @@ const (
 	codeInvalidArgument  = "INVALID_ARGUMENT"
 	codeLost             = "LOST"
 	codeNotFound         = "NOT_FOUND"
+	codeNotRecorded      = "NOT_RECORDED"
 	codeOverloaded       = "OVERLOADED"
 	codePermissionDenied = "PERMISSION_DENIED"
 	codeQueueFull        = "QUEUE_FULL"
@@ -69,6 +75,7 @@ var sentinelOfCode = map[string]error{
 	codeInvalidArgument:  ErrInvalidArgument,
 	codeLost:             ErrLost,
 	codeNotFound:         ErrNotFound,
+	codeNotRecorded:      ErrRunNotRecorded,
 	codeOverloaded:       ErrUnavailable,
 	codePermissionDenied: ErrPermissionDenied,
 	codeReleased:         ErrReleased,
@@ -82,8 +89,8 @@ var sentinelOfCode = map[string]error{
 // Error is the type of the errors that this package returns.
 type Error struct {
 	// Code is a code from the service's list of errors and refusals, such as "HELD" or
-	// "UNAVAILABLE". The library adds "LOST", "RELEASED" and "CLOSED". If the caller's context has
-	// ended, the code is "CANCELLED" or "DEADLINE_EXCEEDED".
+	// "UNAVAILABLE". The library adds "LOST", "RELEASED", "CLOSED" and "NOT_RECORDED". If the
+	// caller's context has ended, the code is "CANCELLED" or "DEADLINE_EXCEEDED".
 	Code string
 	// Message explains the error to people. Its wording may change.
 	Message string
@@ -101,8 +108,9 @@ type Error struct {
 	// RetryAfter is the time after which a new request may succeed, or 0 if that is unknown.
 	RetryAfter time.Duration
 
-	refusal bool
-	wrapped error
+	refusal      bool
+	noDescriptor bool // The process could not open a connection, which says nothing about the endpoint.
+	wrapped      error
 }
 
 // Error returns the code and the message.

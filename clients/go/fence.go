@@ -6,7 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"sort"
 	"strings"
+
+	"example.com/holdfast/internal/lockname"
 )
 
 // FenceHeader is the HTTP header in which a guard expects the fence.
@@ -50,39 +53,89 @@ type PgxTx[Result any] interface {
 // FenceOption changes how a fence is applied to a transaction.
 type FenceOption func(*fenceOptions)
 
-type fenceOptions struct{ check bool }
+type fenceOptions struct {
+	check bool
+	locks []*Lock
+}
 
 // CheckFence makes the guard check the fence at once, and not only at the first write. Use it when
 // the transaction reads data that it then changes, so that no earlier holder can write in between.
 func CheckFence() FenceOption { return func(o *fenceOptions) { o.check = true } }
 
+// AlsoFence applies the fences of further locks. Use it instead of a second call, which would replace
+// the fences of the first.
+func AlsoFence(locks ...*Lock) FenceOption {
+	return func(o *fenceOptions) { o.locks = append(o.locks, locks...) }
+}
+
 // FenceTx applies the lock's fence to a PostgreSQL transaction, in a database that has Holdfast's
 // guard. It fails if the lock is not held.
 func (l *Lock) FenceTx(ctx context.Context, tx Tx, options ...FenceOption) error {
-	return applyFence(ctx, l, tx.ExecContext, options)
+	return applyFences(ctx, []*Lock{l}, tx.ExecContext, options)
 }
 
 // FencePgxTx is [Lock.FenceTx] for a transaction of pgx. Before Go 1.21, write
 // FencePgxTx[pgconn.CommandTag].
 func FencePgxTx[Result any](ctx context.Context, lock *Lock, tx PgxTx[Result], options ...FenceOption) error {
-	return applyFence(ctx, lock, tx.Exec, options)
+	return applyFences(ctx, []*Lock{lock}, tx.Exec, options)
 }
 
-func applyFence[Result any](ctx context.Context, lock *Lock, exec func(context.Context, string, ...any) (Result, error), options []FenceOption) error {
-	if err := lock.check(); err != nil {
-		return err
-	}
-	var o fenceOptions
+// FenceTx is [Lock.FenceTx] for all locks of the set.
+func (s *LockSet) FenceTx(ctx context.Context, tx Tx, options ...FenceOption) error {
+	return applyFences(ctx, s.Locks(), tx.ExecContext, options)
+}
+
+// FenceSetPgxTx is [FencePgxTx] for all locks of a set.
+func FenceSetPgxTx[Result any](ctx context.Context, set *LockSet, tx PgxTx[Result], options ...FenceOption) error {
+	return applyFences(ctx, set.Locks(), tx.Exec, options)
+}
+
+type execFunc[Result any] func(ctx context.Context, query string, args ...any) (Result, error)
+
+func applyFences[Result any](ctx context.Context, locks []*Lock, exec execFunc[Result], options []FenceOption) error {
+	o := fenceOptions{locks: locks}
 	for _, apply := range options {
 		apply(&o)
 	}
-	statement, args := "SELECT set_config('holdfast.fence', $1, true)", []any{lock.fence}
+	fences, invalid := sortedFences(o.locks)
+	if invalid != nil {
+		return invalid
+	}
+	statement, args := "SELECT set_config('holdfast.fence', $1, true)", []any{strings.Join(fences, "\n")}
 	if o.check {
-		_, name, _ := strings.Cut(lock.fence, "@")
-		statement, args = statement+", holdfast.check_fence($2, $1)", append(args, name)
+		statement, args = statement+", holdfast.check_fence($2, $1)", append(args, nameInFence(fences[0]))
 	}
 	_, err := exec(ctx, statement, args...)
+	for i := 1; o.check && err == nil && i < len(fences); i++ {
+		_, err = exec(ctx, "SELECT holdfast.check_fence($1, $2)", nameInFence(fences[i]), fences[i])
+	}
 	return err
+}
+
+// sortedFences returns the fences of held locks in the order of rule C8. Each check locks a row of
+// the guard, so two transactions could deadlock in any other order.
+func sortedFences(locks []*Lock) ([]string, *Error) {
+	var fences []string
+	escapedNames := map[string]string{}
+	for _, lock := range locks {
+		if lock == nil {
+			return nil, invalidArgument("locks", "held locks", "a lock is nil")
+		}
+		if err := lock.check(); err != nil {
+			return nil, err
+		}
+		if _, seen := escapedNames[lock.fence]; !seen {
+			escapedNames[lock.fence] = lockname.Escape(lock.resource)
+			fences = append(fences, lock.fence)
+		}
+	}
+	sort.SliceStable(fences, func(i, j int) bool { return escapedNames[fences[i]] < escapedNames[fences[j]] })
+	return fences, nil
+}
+
+func nameInFence(fence string) string {
+	_, name, _ := strings.Cut(fence, "@")
+	return name
 }
 
 // IsStaleFence reports whether PostgreSQL's guard has rejected a write because it has seen a later

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 )
@@ -35,6 +36,24 @@ func TestFenceHelpersRefuseALostLock(t *testing.T) {
 	failsWith(t, lock.FenceRequest(&request), "LOST")
 	failsWith(t, lock.FenceTx(ctx, &tx), "LOST")
 	equal(t, len(tx.statements), 2)
+}
+
+func TestSeveralFencesAreCheckedInTheOrderOfTheirNames(t *testing.T) {
+	client := newMock(t).client(Config{})
+	set, err := client.LockAll(ctx, []string{"c", "a"})
+	must(t, err)
+	other := mustLock(t, client, "%62")
+	var tx recordingTx
+	must(t, set.FenceTx(ctx, &tx))
+	must(t, other.FenceTx(ctx, &tx, AlsoFence(set.Locks()...), AlsoFence(other), CheckFence()))
+	equal(t, strings.Join(tx.statements, "|"), "SELECT set_config('holdfast.fence', $1, true) [1@a\n2@c]|"+
+		"SELECT set_config('holdfast.fence', $1, true), holdfast.check_fence($2, $1) [1@a\n3@%62\n2@c a]|"+
+		"SELECT holdfast.check_fence($1, $2) [%62 3@%62]|SELECT holdfast.check_fence($1, $2) [c 2@c]")
+
+	must(t, other.Release(ctx))
+	failsWith(t, set.FenceTx(ctx, &tx, AlsoFence(other)), "RELEASED")
+	failsWith(t, set.FenceTx(ctx, &tx, AlsoFence(set.Get("absent"))), "INVALID_ARGUMENT")
+	equal(t, len(tx.statements), 4)
 }
 
 func TestOnlyATransactionTakesAFence(t *testing.T) {

@@ -26,7 +26,7 @@ type renewal struct {
 // renewFunc renews a lease that has this TTL, and retries until the given time.
 type renewFunc func(ctx context.Context, ttl, until time.Duration) (renewal, *Error)
 
-// keeper connects a lease to the clock, the network and the holder. Lock and Session embed it.
+// keeper connects a lease to the clock, the network and the holder. Locks and sessions embed it.
 //
 // A keeper has one timer, and a goroutine only during a renewal. The keeper of a lock on a session
 // has neither, because the session drives it. Methods that take the time expect the caller to hold
@@ -36,7 +36,7 @@ type keeper struct {
 	kind   string
 	name   string
 	token  uint64
-	parent *Session // The session of a lock, or nil.
+	parent *sessionState // The session of a lock, or nil.
 	done   chan struct{}
 	send   renewFunc
 
@@ -131,7 +131,7 @@ func (k *keeper) tick(now time.Duration) {
 	if k.lease.ended() {
 		return
 	}
-	next := shorter(k.lease.deadline(), now+tickInterval)
+	next := shorter(k.lease.end(), now+tickInterval)
 	if k.onTick != nil {
 		next = shorter(next, k.onTick(now))
 	}
@@ -190,7 +190,7 @@ func (k *keeper) renew(next func(now time.Duration)) {
 // sendRenewal sends the call of a renewFunc. It keeps each error for the message of a loss, which
 // happens before the call ends.
 func (k *keeper) sendRenewal(ctx context.Context, call *call, ttl, until time.Duration) *Error {
-	call.ownsLease, call.persistent = true, true
+	call.ownsLease, call.renews, call.persistent = true, true, true
 	call.timeout, call.until = renewalTimeout(ttl), until
 	call.onFailure = func(err *Error) {
 		k.client.mu.Lock()

@@ -32,16 +32,17 @@ func (p promise) end() time.Duration { return p.sent + p.remaining }
 // lease makes the decisions about one lock or session. It does no I/O and reads no clock. Its
 // points in time are readings of Now.
 type lease struct {
-	stopTime time.Duration
-	promise  promise       // The promise that ends last.
-	renewAt  time.Duration // When the next renewal is due.
-	state    State
-	cause    string // Why the state is StateRevoking or StateLost.
+	stopTime  time.Duration
+	promise   promise       // The promise that ends last.
+	renewAt   time.Duration // When the next renewal is due.
+	holdUntil time.Duration // The end of the maximum hold.
+	state     State
+	cause     string // Why the state is StateRevoking or StateLost.
 }
 
 // newLease returns a held lease. The jitter is a random number from 0 to 1.
 func newLease(p promise, stopTime time.Duration, jitter float64) lease {
-	l := lease{stopTime: stopTime, promise: p, state: StateHeld}
+	l := lease{stopTime: stopTime, promise: p, holdUntil: never, state: StateHeld}
 	l.planRenewal(p, jitter)
 	return l
 }
@@ -61,13 +62,18 @@ func (p promise) deadline(stopTime time.Duration) time.Duration {
 
 func (l *lease) deadline() time.Duration { return l.promise.deadline(l.stopTime) }
 
+// end returns when the lease is lost unless it is renewed.
+func (l *lease) end() time.Duration { return shorter(l.deadline(), l.holdUntil) }
+
 func (l *lease) ended() bool { return l.state == StateLost || l.state == StateReleased }
 
 // advance ends the lease if its deadline has passed. Every event is preceded by this step, so a
 // late response cannot bring a lease back (rule C4).
 func (l *lease) advance(now time.Duration) {
 	switch {
-	case now < l.deadline():
+	case now < l.end():
+	case l.holdUntil <= l.deadline():
+		l.lose(causeHoldLimit)
 	case l.cause == causeRevoking:
 		l.lose(causeBroken)
 	case l.cause == causeHoldLimit:

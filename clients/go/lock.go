@@ -12,7 +12,11 @@ const briefWait = time.Second
 
 // Lock is a lock that was acquired. It is safe for concurrent use. It is never acquired again:
 // once it is lost or released, it stays so.
-type Lock struct {
+type Lock struct{ *lockState }
+
+// lockState is what the client keeps of a lock. Only the caller has the Lock itself, so that the
+// client can notice when the caller has dropped it.
+type lockState struct {
 	keeper
 	fence    string
 	resource string // The name as the caller spelled it.
@@ -23,6 +27,7 @@ type Lock struct {
 	workEnded chan struct{} // It is closed when the release begins.
 	// revocations is the session's counter at which this lock was known to be intact (rule C10).
 	revocations uint64
+	turn        *turn // Its place in the local queue of a session, or nil.
 }
 
 // WithLock acquires a lock, calls work, and releases the lock when work has returned or panicked.
@@ -95,7 +100,7 @@ func (l *Lock) Remaining() time.Duration {
 	if l.parent != nil {
 		return shorter(l.lease.deadline(), l.parent.lease.deadline()) - now
 	}
-	return l.lease.deadline() - now
+	return l.lease.end() - now
 }
 
 // Context returns a child of parent that also ends when the lock is lost or released. From Go 1.20
@@ -114,11 +119,11 @@ func (l *Lock) Context(parent context.Context) (context.Context, context.CancelF
 // has not confirmed the release before ctx or [Config.Timeout] ended. The client then keeps trying
 // in the background, and the lock expires if that fails too.
 func (l *Lock) Release(ctx context.Context) error {
-	return l.release(ctx, l.client.timeout).orNil()
+	return releaseAll(ctx, []*Lock{l}).orNil()
 }
 
 // release waits for at most patience, and leaves any further retries to the background.
-func (l *Lock) release(ctx context.Context, patience time.Duration) *Error {
+func (l *lockState) release(ctx context.Context, patience time.Duration) *Error {
 	c := l.client
 	c.mu.Lock()
 	now := c.now()
@@ -133,6 +138,9 @@ func (l *Lock) release(ctx context.Context, patience time.Duration) *Error {
 		return loss
 	}
 	defer c.tasks.Done()
+	if l.turn != nil {
+		defer l.turn.leave()
+	}
 
 	var result wire.ReleaseResponse
 	call := l.releaseCall(&result)
@@ -153,9 +161,22 @@ func (l *Lock) release(ctx context.Context, patience time.Duration) *Error {
 	return err
 }
 
+// limitHold makes the lease end when this much time has passed (rule C24).
+func (l *lockState) limitHold(maxHold time.Duration) {
+	if maxHold == never {
+		return
+	}
+	c := l.client
+	c.mu.Lock()
+	defer c.unlock()
+	now := c.now()
+	l.lease.holdUntil = now + maxHold
+	l.tick(now)
+}
+
 // endWork stops the renewals and forgets the lock. It returns true on its first call, and the
 // caller then has to end the lock's task.
-func (l *Lock) endWork(now time.Duration) bool {
+func (l *lockState) endWork(now time.Duration) bool {
 	select {
 	case <-l.workEnded:
 		return false
@@ -174,7 +195,7 @@ func (l *Lock) endWork(now time.Duration) bool {
 }
 
 // awaitWork waits until the work under a lock that was lost at the given time has ended (rule C11).
-func (l *Lock) awaitWork(lostAt time.Duration) {
+func (l *lockState) awaitWork(lostAt time.Duration) {
 	if l.scoped {
 		<-l.workEnded
 		return
@@ -187,7 +208,7 @@ func (l *Lock) awaitWork(lostAt time.Duration) {
 	}
 }
 
-func (l *Lock) releaseCall(result *wire.ReleaseResponse) *call {
+func (l *lockState) releaseCall(result *wire.ReleaseResponse) *call {
 	operation := "locks/release"
 	if l.kind == kindLeadership {
 		operation = "elections/resign"
@@ -196,13 +217,13 @@ func (l *Lock) releaseCall(result *wire.ReleaseResponse) *call {
 	return newCall(l.client, operation, message, result)
 }
 
-func (l *Lock) releaseInBackground(ttl time.Duration) {
+func (l *lockState) releaseInBackground(ttl time.Duration) {
 	l.client.cleanUp(l.parent, l.resource, ttl, func(send func(*call) *Error) {
 		send(l.releaseCall(new(wire.ReleaseResponse)))
 	})
 }
 
-func (l *Lock) renewLease(ctx context.Context, ttl, until time.Duration) (renewal, *Error) {
+func (l *lockState) renewLease(ctx context.Context, ttl, until time.Duration) (renewal, *Error) {
 	var result wire.RenewResponse
 	message := wire.RenewRequest{Namespace: l.client.namespace, Resource: l.resource, LeaseID: l.leaseID}
 	call := newCall(l.client, "locks/renew", message, &result)

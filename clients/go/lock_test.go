@@ -54,10 +54,12 @@ func TestInvalidOptionsNeedNoRequest(t *testing.T) {
 	foreign, err := m.client(Config{}).OpenSession(ctx)
 	must(t, err)
 	for field, options := range map[string][]Option{
-		"ttl":       {TTL(-1)},
-		"stop_time": {TTL(second), StopTime(950 * time.Millisecond)},
-		"session":   {OnSession(foreign)},
-		"body":      {Owner(strings.Repeat("x", 70_000))},
+		"ttl":           {TTL(-1)},
+		"stop_time":     {TTL(second), StopTime(950 * time.Millisecond)},
+		"max_hold":      {MaxHold(0)},
+		"queue_locally": {QueueLocally()},
+		"session":       {OnSession(foreign)},
+		"body":          {Owner(strings.Repeat("x", 70_000))},
 	} {
 		_, err := client.Lock(ctx, "job", options...)
 		equal(t, failsWith(t, err, "INVALID_ARGUMENT", ErrInvalidArgument).Field, field)
@@ -374,4 +376,29 @@ func TestCloseGivesALostLockItsStopTime(t *testing.T) {
 		must(t, client.Close())
 		equal(t, time.Since(begin) >= stopTime, true)
 	}
+}
+
+func TestMaxHoldEndsALockThatCouldBeRenewed(t *testing.T) {
+	m := newMock(t)
+	client := m.client(Config{})
+	lock := mustLock(t, client, "job", MaxHold(5*second))
+	equal(t, lock.Remaining(), 5*second)
+	m.advance(5*second - 1)
+	must(t, lock.Err())
+	m.advance(1)
+	equal(t, failsWith(t, lock.Err(), "LOST").Cause, "HOLD_LIMIT")
+
+	_, err := client.OpenSession(ctx, MaxHold(second))
+	failsWith(t, err, "INVALID_ARGUMENT")
+	_, err = client.Lock(ctx, "job", MaxHold(second), OnSession(mustOpen(t, client)))
+	equal(t, failsWith(t, err, "INVALID_ARGUMENT").Field, "max_hold")
+}
+
+func TestMaxHoldOfASetBeginsWithItsLastLock(t *testing.T) {
+	m := newMock(t)
+	m.on("locks/acquire", granting, func(e *exchange) { m.advance(6 * second); granting(e) })
+	set, err := m.client(Config{}).LockAll(ctx, []string{"a", "b"}, MaxHold(5*second))
+	must(t, err)
+	equal(t, set.Get("a").Remaining(), 5*second)
+	equal(t, set.Get("b").Remaining(), 5*second)
 }

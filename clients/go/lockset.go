@@ -2,10 +2,9 @@ package holdfast
 
 import (
 	"context"
-	"fmt"
 	"sort"
-	"strconv"
-	"strings"
+
+	"example.com/holdfast/internal/lockname"
 )
 
 // LockSet is several locks that were acquired together.
@@ -35,7 +34,7 @@ func (c *Client) LockAll(ctx context.Context, names []string, options ...Option)
 }
 
 // Get returns the lock with this name, or nil if it is not in the set.
-func (s *LockSet) Get(name string) *Lock { return s.byName[decodeName(name)] }
+func (s *LockSet) Get(name string) *Lock { return s.byName[lockname.Decode(name)] }
 
 // Locks returns the locks in the order in which they were acquired.
 func (s *LockSet) Locks() []*Lock { return append([]*Lock(nil), s.locks...) }
@@ -62,7 +61,7 @@ func (c *Client) acquireAll(ctx context.Context, names []string, o options) (*Lo
 		return nil, invalidArgument("names", "at least one", "the list of locks is empty")
 	}
 	set := &LockSet{byName: map[string]*Lock{}}
-	start, maxWait := c.now(), o.maxWait
+	start, maxWait := c.waitClock(), o.maxWait
 	// The loss of an earlier lock ends the wait. All locks share one context, because a new context
 	// of the whole set for each lock would take quadratic time.
 	waitCtx, cancel := withCancelCause(ctx)
@@ -70,10 +69,10 @@ func (c *Client) acquireAll(ctx context.Context, names []string, o options) (*Lo
 	var err *Error
 	for _, name := range sortedNames(names) {
 		var lock *Lock
-		if lock, err = c.acquire(waitCtx, name, o); err != nil {
+		if lock, err = c.obtain(waitCtx, name, o); err != nil {
 			break
 		}
-		set.locks, set.byName[decodeName(name)] = append(set.locks, lock), lock
+		set.locks, set.byName[lockname.Decode(name)] = append(set.locks, lock), lock
 		c.mu.Lock()
 		lock.contexts.add(&cancel)
 		c.unlock()
@@ -81,7 +80,7 @@ func (c *Client) acquireAll(ctx context.Context, names []string, o options) (*Lo
 			break
 		}
 		if maxWait != never {
-			o.maxWait = longer(maxWait-(c.now()-start), 0)
+			o.maxWait = longer(maxWait-(c.waitClock()-start), 0)
 		}
 	}
 	if len(set.locks) > 0 {
@@ -93,6 +92,9 @@ func (c *Client) acquireAll(ctx context.Context, names []string, o options) (*Lo
 		releaseAfterWork(ctx, set.locks)
 		return nil, err
 	}
+	for _, lock := range set.locks {
+		lock.limitHold(o.maxHold)
+	}
 	return set, nil
 }
 
@@ -101,7 +103,7 @@ func sortedNames(names []string) []string {
 	spellings := map[string]string{}
 	var sorted []string
 	for _, name := range names {
-		key := escapeName(name)
+		key := lockname.Escape(name)
 		if _, seen := spellings[key]; !seen {
 			spellings[key] = name
 			sorted = append(sorted, key)
@@ -112,53 +114,4 @@ func sortedNames(names []string) []string {
 		sorted[i] = spellings[key]
 	}
 	return sorted
-}
-
-// escapeName returns the form in which the service stores a name.
-func escapeName(name string) string {
-	key := decodeName(name)
-	var escaped strings.Builder
-	for i := 0; i < len(key); i++ {
-		if isUnescaped(key, i) {
-			escaped.WriteByte(key[i])
-		} else {
-			fmt.Fprintf(&escaped, "%%%02x", key[i])
-		}
-	}
-	return escaped.String()
-}
-
-func isUnescaped(key string, i int) bool {
-	switch b := key[i]; {
-	case 'a' <= b && b <= 'z', '0' <= b && b <= '9':
-		return true
-	case i == 0:
-		return false
-	case b == '/':
-		return key[i-1] != '/' && i+1 < len(key)
-	case b == '.' && key[i-1] == '/':
-		segment, _, _ := strings.Cut(key[i:], "/")
-		return segment != "." && segment != ".."
-	default:
-		return strings.IndexByte("._:-", b) >= 0
-	}
-}
-
-// decodeName replaces each %XX with its byte. It leaves invalid escapes to the service.
-func decodeName(name string) string {
-	if !strings.Contains(name, "%") {
-		return name
-	}
-	var decoded strings.Builder
-	for i := 0; i < len(name); i++ {
-		b := name[i]
-		if b == '%' && i+2 < len(name) {
-			if value, err := strconv.ParseUint(name[i+1:i+3], 16, 8); err == nil {
-				b = byte(value)
-				i += 2
-			}
-		}
-		decoded.WriteByte(b)
-	}
-	return decoded.String()
 }

@@ -128,6 +128,8 @@ func newUnstartedMock(t *testing.T) *mock {
 		"locks/release":       replying(`{"released": true}`),
 		"locks/cancel":        replying(`{"outcome": "WAITER_REMOVED"}`),
 		"locks/describe":      replying(`{"resource": "job", "state": "FREE"}`),
+		"locks/check-run":     replying(`{"due": {"key": "k", "remember": "60s"}}`),
+		"locks/record-run":    replying(`{"recorded": true}`),
 		"elections/campaign":  granting,
 		"elections/resign":    replying(`{"released": true}`),
 		"sessions/open":       replying(`{"opened": {"session_id": "secret-session", "ttl": "30s", "remaining": "30s"}}`),
@@ -250,6 +252,32 @@ func (c *Client) failedEndpoints() []endpoint {
 		failed = append(failed, e)
 	}
 	return failed
+}
+
+// logLines collects what is written to the standard logger.
+type logLines struct {
+	mu   sync.Mutex
+	text string
+}
+
+func captureLog(t *testing.T) *logLines {
+	lines := &logLines{}
+	log.SetOutput(lines)
+	t.Cleanup(func() { log.SetOutput(os.Stderr) })
+	return lines
+}
+
+func (l *logLines) Write(line []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.text += string(line)
+	return len(line), nil
+}
+
+func (l *logLines) count(text string) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return strings.Count(l.text, text)
 }
 
 func mustLock(t *testing.T, client *Client, name string, options ...Option) *Lock {

@@ -9,12 +9,14 @@ import (
 type Option func(*options)
 
 type options struct {
-	ttl      time.Duration
-	stopTime time.Duration
-	maxWait  time.Duration
-	owner    string
-	metadata map[string]string
-	session  *Session
+	ttl          time.Duration
+	stopTime     time.Duration
+	maxWait      time.Duration
+	maxHold      time.Duration
+	owner        string
+	metadata     map[string]string
+	session      *sessionState
+	queueLocally bool
 
 	// The method sets these fields, and no Option does.
 	scoped   bool    // The library knows when the work ends.
@@ -40,6 +42,13 @@ func MaxWait(wait time.Duration) Option {
 // NoWait makes a call fail with [ErrHeld] if the lock is not free.
 func NoWait() Option { return MaxWait(0) }
 
+// MaxHold limits how long a lock or a leadership is held, counted from when the caller gets it. The
+// lock is then lost with the cause HOLD_LIMIT. It is not renewed again, so it expires even if the
+// work hangs. A lock on a session cannot have this limit.
+func MaxHold(limit time.Duration) Option {
+	return func(o *options) { o.maxHold = shorter(limit, never) }
+}
+
 // Owner replaces [Config.Owner] for one lease.
 func Owner(owner string) Option { return func(o *options) { o.owner = owner } }
 
@@ -53,10 +62,22 @@ func Metadata(entries map[string]string) Option {
 }
 
 // OnSession makes a lock live as long as a session, instead of having a TTL and renewals of its own.
-func OnSession(session *Session) Option { return func(o *options) { o.session = session } }
+func OnSession(session *Session) Option {
+	return func(o *options) {
+		o.session = nil
+		if session != nil {
+			o.session = session.sessionState
+		}
+	}
+}
+
+// QueueLocally is an option of [Client.OpenSession]. It makes calls that want the same lock on the
+// session wait for each other within the process, in order of arrival. Without it, and for a call
+// with [NoWait], the service refuses the second call with ALREADY_HELD or ALREADY_WAITING.
+func QueueLocally() Option { return func(o *options) { o.queueLocally = true } }
 
 func (c *Client) readOptions(list []Option) options {
-	o := options{maxWait: never, owner: c.owner}
+	o := options{maxWait: never, maxHold: never, owner: c.owner}
 	for _, apply := range list {
 		apply(&o)
 	}
@@ -73,6 +94,10 @@ func (o options) check(c *Client) *Error {
 		return errTooShort("ttl", o.ttl)
 	case o.stopTime != 0 && o.stopTime < time.Millisecond:
 		return errTooShort("stop_time", o.stopTime)
+	case o.maxHold < time.Millisecond:
+		return errTooShort("max_hold", o.maxHold)
+	case o.session != nil && o.maxHold != never:
+		return invalidArgument("max_hold", "none on a session", "a lock on a session lasts as long as the session")
 	case o.session != nil && o.session.client != c:
 		return invalidArgument("session", "a session of this client", "the session belongs to another client")
 	case o.session != nil && o.ttl != 0:
@@ -81,6 +106,22 @@ func (o options) check(c *Client) *Error {
 		return checkStopTime(o.stopTime, o.ttl)
 	}
 	return nil
+}
+
+// checkLock is check for a lock or a leadership.
+func (o options) checkLock(c *Client, name string) *Error {
+	if o.queueLocally {
+		return invalidArgument("queue_locally", "only for a session", "QueueLocally is an option of OpenSession")
+	}
+	if err := checkUTF8("resource", name); err != nil {
+		return err
+	}
+	if o.campaign != nil {
+		if err := checkUTF8("value", *o.campaign); err != nil {
+			return err
+		}
+	}
+	return o.check(c)
 }
 
 // errTooShort explains the usual cause, which is a number without a unit.

@@ -42,11 +42,11 @@ func (c *Client) responds(e endpoint) bool {
 	cache.mu.Lock()
 	defer cache.mu.Unlock()
 	if cache.endpoint != e || time.Since(cache.at) > cache.interval/2 {
-		ctx, cancel := context.WithTimeout(c.background, cache.interval)
+		ctx, cancel := withAttemptTimeout(c.background, cache.interval)
 		defer cancel()
 		// Only silence counts. A server that rejects new connections may still serve the old ones.
 		_, err := c.transport.exchange(ctx, &request{endpoint: e, path: "/healthz"})
-		cache.endpoint, cache.at, cache.alive = e, time.Now(), err == nil || ctx.Err() == nil
+		cache.endpoint, cache.at, cache.alive = e, time.Now(), err == nil || ctx.Err() == nil || lacksDescriptor(err)
 	}
 	return cache.alive
 }
@@ -69,6 +69,7 @@ func (c *Client) exchangeWithResends(ctx context.Context, call *call, first *req
 		return done, cancel
 	}
 	done, cancelLatest := send(first)
+	var previous <-chan result
 	cancelPrevious := context.CancelFunc(func() {})
 	defer func() {
 		cancelPrevious()
@@ -79,7 +80,13 @@ func (c *Client) exchangeWithResends(ctx context.Context, call *call, first *req
 	for {
 		select {
 		case result := <-done:
-			return result.response, result.err
+			if previous == nil || !lacksDescriptor(result.err) {
+				return result.response, result.err
+			}
+			// The request was not sent again, so the previous one still waits.
+			cancelLatest()
+			done, previous, cancelLatest, cancelPrevious = previous, nil, cancelPrevious, func() {}
+			continue
 		case <-ticker.C:
 		}
 		// The outcome is judged by the first request, so it must have been written. A request that is
@@ -93,9 +100,9 @@ func (c *Client) exchangeWithResends(ctx context.Context, call *call, first *req
 		}
 		call.arrived, call.uncertain = true, true // The earlier request waits, whatever becomes of this one.
 		cancelPrevious()
-		cancelPrevious = cancelLatest
+		previous, cancelPrevious = done, cancelLatest
 		done, cancelLatest = send(&request{
-			endpoint: first.endpoint, path: first.path, body: first.body, token: token, newConnection: true,
+			endpoint: first.endpoint, path: first.path, body: first.body, token: token, waits: true, newConnection: true,
 		})
 	}
 }

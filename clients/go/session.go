@@ -2,6 +2,7 @@ package holdfast
 
 import (
 	"context"
+	"runtime"
 	"strings"
 	"time"
 
@@ -13,29 +14,34 @@ const maxCheckers = 8
 
 // Session is one lease that many locks share. One keepalive renews all of them, and they are all
 // lost if the session is. Pass [OnSession] to acquire a lock on it. It is safe for concurrent use.
-type Session struct {
+type Session struct{ *sessionState }
+
+// sessionState is what the client keeps of a session. It is separate for the same reason as lockState.
+type sessionState struct {
 	keeper
-	id       string
-	stopTime time.Duration
+	id           string
+	stopTime     time.Duration
+	queueLocally bool
 
 	// The client's mutex guards these fields.
 	latest      promise // The promise of the latest keepalive.
 	revocations uint64  // The counter of the latest keepalive.
-	locks       map[*Lock]struct{}
+	locks       map[*lockState]struct{}
 	nextExpiry  time.Duration // No lock has an earlier deadline.
-	unchecked   []*Lock       // These locks wait for a renewal of their own.
+	unchecked   []*lockState  // These locks wait for a renewal of their own.
 	checkers    int
 	cleanups    map[string]chan struct{}
-	closed      chan struct{} // It is nil until closing begins, and is closed after closeErr is set.
+	turns       map[string][]*turn // The local queue of each lock that is in use.
+	closed      chan struct{}      // It is nil until closing begins, and is closed after closeErr is set.
 	closeErr    *Error
 }
 
 // OpenSession opens a session, and keeps it alive until [Session.Close] is called. The context
-// governs only the opening. The options [TTL], [StopTime] and [Owner] apply.
+// governs only the opening. The options [TTL], [StopTime], [Owner] and [QueueLocally] apply.
 func (c *Client) OpenSession(ctx context.Context, options ...Option) (*Session, error) {
 	o := c.readOptions(options)
-	if o.maxWait != never || o.metadata != nil || o.session != nil {
-		return nil, invalidArgument("options", "TTL, StopTime and Owner", "an option does not apply to a session")
+	if o.maxWait != never || o.maxHold != never || o.metadata != nil || o.session != nil {
+		return nil, invalidArgument("options", "TTL, StopTime, Owner and QueueLocally", "an option does not apply to a session")
 	}
 	if err := o.check(c); err != nil {
 		return nil, err
@@ -54,14 +60,16 @@ func (c *Client) openSession(ctx context.Context, o options) (*Session, *Error) 
 		// If the session was opened after all, it has no locks and expires.
 		return nil, err
 	}
-	s := &Session{
-		keeper:     keeper{client: c, kind: kindSession, name: opened.SessionFP, done: make(chan struct{})},
-		id:         opened.SessionID,
-		stopTime:   o.stopTime,
-		latest:     granted,
-		locks:      map[*Lock]struct{}{},
-		nextExpiry: never,
-		cleanups:   map[string]chan struct{}{},
+	s := &sessionState{
+		keeper:       keeper{client: c, kind: kindSession, name: opened.SessionFP, done: make(chan struct{})},
+		id:           opened.SessionID,
+		stopTime:     o.stopTime,
+		queueLocally: o.queueLocally,
+		latest:       granted,
+		locks:        map[*lockState]struct{}{},
+		nextExpiry:   never,
+		cleanups:     map[string]chan struct{}{},
+		turns:        map[string][]*turn{},
 	}
 	s.send, s.onRenewal, s.onTick, s.onEnd = s.keepAlive, s.extendLocks, s.expireLocks, s.loseLocks
 	err = checkStopTime(o.stopTime, granted.ttl)
@@ -77,7 +85,9 @@ func (c *Client) openSession(ctx context.Context, o options) (*Session, *Error) 
 		c.cleanUp(nil, "", 0, func(send func(*call) *Error) { send(s.closeCall()) })
 		return nil, err
 	}
-	return s, nil
+	session := &Session{s}
+	runtime.SetFinalizer(session, (*Session).warnIfDropped)
+	return session, nil
 }
 
 func (c *Client) requestSession(ctx context.Context, o options) (*wire.OpenSessionResponseOpened, promise, *Error) {
@@ -109,7 +119,7 @@ func (c *Client) requestSession(ctx context.Context, o options) (*wire.OpenSessi
 	return opened, promise{sent: call.sent, remaining: time.Duration(opened.Remaining), ttl: time.Duration(opened.TTL)}, nil
 }
 
-func (s *Session) start() *Error {
+func (s *sessionState) start() *Error {
 	c := s.client
 	c.mu.Lock()
 	defer c.unlock()
@@ -143,6 +153,7 @@ func (s *Session) Done() <-chan struct{} {
 // Close waits for the work under lost locks as [Client.Close] does. If ctx or [Config.Timeout] ends
 // first, Close returns an error and continues in the background.
 func (s *Session) Close(ctx context.Context) error {
+	defer runtime.KeepAlive(s) // A session that is being closed has not been dropped.
 	c := s.client
 	c.mu.Lock()
 	s.beginClose(c.now())
@@ -161,7 +172,7 @@ func (s *Session) Close(ctx context.Context) error {
 	}
 }
 
-func (s *Session) beginClose(now time.Duration) {
+func (s *sessionState) beginClose(now time.Duration) {
 	if s.closed != nil {
 		return
 	}
@@ -176,7 +187,8 @@ func (s *Session) beginClose(now time.Duration) {
 	s.lease.release(now)
 	s.refresh(now)
 	delete(c.sessions, s)
-	locks := make([]*Lock, 0, len(s.locks))
+	s.turns = map[string][]*turn{}
+	locks := make([]*lockState, 0, len(s.locks))
 	for lock := range s.locks {
 		locks = append(locks, lock)
 	}
@@ -195,12 +207,12 @@ func (s *Session) beginClose(now time.Duration) {
 	}()
 }
 
-func (s *Session) closeCall() *call {
+func (s *sessionState) closeCall() *call {
 	message := wire.CloseSessionRequest{Namespace: s.client.namespace, SessionID: s.id}
 	return newCall(s.client, "sessions/close", message, new(wire.CloseSessionResponse))
 }
 
-func (s *Session) keepAlive(ctx context.Context, ttl, until time.Duration) (renewal, *Error) {
+func (s *sessionState) keepAlive(ctx context.Context, ttl, until time.Duration) (renewal, *Error) {
 	var result wire.KeepAliveResponse
 	message := wire.KeepAliveRequest{Namespace: s.client.namespace, SessionID: s.id}
 	call := newCall(s.client, "sessions/keep-alive", message, &result)
@@ -217,7 +229,7 @@ func (s *Session) keepAlive(ctx context.Context, ttl, until time.Duration) (rene
 // The methods below drive the session's locks (rule C10). Those that take the time expect the caller
 // to hold the client's mutex.
 
-func (s *Session) attach(now time.Duration, lock *Lock) *Error {
+func (s *sessionState) attach(now time.Duration, lock *lockState) *Error {
 	s.refresh(now)
 	if s.err != nil {
 		return sessionEndedError(s.err)
@@ -228,7 +240,7 @@ func (s *Session) attach(now time.Duration, lock *Lock) *Error {
 	return nil
 }
 
-func (s *Session) extendLocks(now time.Duration, r renewal) {
+func (s *sessionState) extendLocks(now time.Duration, r renewal) {
 	s.latest, s.revocations, s.nextExpiry = r.promise, r.revocations, never
 	for lock := range s.locks {
 		s.extendLock(now, lock)
@@ -237,7 +249,7 @@ func (s *Session) extendLocks(now time.Duration, r renewal) {
 
 // extendLock applies the latest keepalive to a lock. If the session has lost any lock since this one
 // was known to be intact, it queues this one for a renewal instead.
-func (s *Session) extendLock(now time.Duration, lock *Lock) {
+func (s *sessionState) extendLock(now time.Duration, lock *lockState) {
 	lock.refresh(now)
 	switch {
 	case lock.lease.ended():
@@ -259,7 +271,7 @@ func (s *Session) extendLock(now time.Duration, lock *Lock) {
 }
 
 // checkLocks renews the queued locks one by one.
-func (s *Session) checkLocks() {
+func (s *sessionState) checkLocks() {
 	c := s.client
 	for {
 		c.mu.Lock()
@@ -278,7 +290,7 @@ func (s *Session) checkLocks() {
 }
 
 // expireLocks ends the locks whose own deadline has passed, and returns the next such deadline.
-func (s *Session) expireLocks(now time.Duration) time.Duration {
+func (s *sessionState) expireLocks(now time.Duration) time.Duration {
 	if now >= s.nextExpiry {
 		s.nextExpiry = never
 		for lock := range s.locks {
@@ -290,7 +302,7 @@ func (s *Session) expireLocks(now time.Duration) time.Duration {
 	return s.nextExpiry
 }
 
-func (s *Session) loseLocks(now time.Duration) {
+func (s *sessionState) loseLocks(now time.Duration) {
 	for lock := range s.locks {
 		if !lock.lease.ended() {
 			lock.detail = s.detail

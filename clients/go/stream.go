@@ -86,7 +86,7 @@ func (s *stream) read() (serverEvent, *Error) {
 	}
 	event, ioErr := s.events.next()
 	if ioErr != nil {
-		return serverEvent{}, transportError(s.request, ioErr)
+		return serverEvent{}, s.client.transportError(s.request, ioErr)
 	}
 	if event.name != "problem" {
 		return event, nil
@@ -114,7 +114,7 @@ func (s *stream) connect() (err *Error) {
 	if s.request.token, err = c.tokens.get(ctx); err != nil {
 		return err
 	}
-	message, ioErr := c.transport.open(ctx, s.request)
+	message, ioErr := c.transport.open(ctx, s.request, ordinaryPool)
 	if ioErr == nil && message.StatusCode == http.StatusOK {
 		c.recordRouting(message.Header)
 		s.events = newEventReader(&timedReader{message.Body, timer, &s.silence})
@@ -124,9 +124,9 @@ func (s *stream) connect() (err *Error) {
 		}
 		return nil
 	}
-	response, ioErr := readResponse(message, ioErr)
+	response, ioErr := s.request.readResponse(message, ioErr)
 	if ioErr != nil {
-		return transportError(s.request, ioErr)
+		return c.transportError(s.request, ioErr)
 	}
 	return responseError(response)
 }
@@ -164,7 +164,7 @@ func (s *stream) prepareRetry(err *Error, until time.Duration) *Error {
 	} else if repeated := s.failures - len(c.endpoints.all) + 1; repeated > 0 {
 		pause = longer(backoff(repeated, streamPause, 2*time.Second), err.RetryAfter)
 	}
-	if c.now()+pause >= until {
+	if c.now()+pause >= until || until != never && isSimulatedOutage(err) {
 		return err.withCode(codeUnavailable)
 	}
 	sleep(s.ctx, pause)
@@ -173,7 +173,8 @@ func (s *stream) prepareRetry(err *Error, until time.Duration) *Error {
 
 // redirect returns one of the endpoints of another region that err names, or "".
 func (s *stream) redirect(err *Error) endpoint {
-	named, _, _ := parseEndpoints(err.Limit)
+	list, _ := parseEndpoints(err.Limit)
+	named := list.all
 	if err.Field != "endpoints" || len(named) == 0 {
 		return ""
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/hex"
-	"errors"
 	"io"
 	"math"
 	"net"
@@ -29,12 +28,15 @@ type request struct {
 	token    string
 	// ownsLease is set if the request obtains or extends a lease or a session.
 	ownsLease bool
+	renews    bool // It is a renewal or a keepalive.
+	waits     bool // It may occupy its connection for a long time.
 	// newConnection asks for a TCP connection of its own, which a load balancer routes again.
 	newConnection bool
 
-	pool      *http.Transport // The pool that was current when the request was sent.
-	connected atomic.Bool     // The request has a connection, and may have been written to it.
-	abandoned bool            // The caller has stopped waiting, but the request goes on.
+	pools     *pools      // The pools that were current when the request was sent.
+	conn      net.Conn    // Only the goroutine that sends the request may use this field.
+	connected atomic.Bool // The request has a connection, and may have been written to it.
+	abandoned bool        // The caller has stopped waiting, but the request goes on.
 }
 
 func (r *request) mayHaveArrived() bool { return r.abandoned || r.connected.Load() }
@@ -44,19 +46,49 @@ type response struct {
 	status int
 	header http.Header
 	body   []byte
+	conn   net.Conn // It is nil in memory.
+}
+
+// closeConnection keeps further requests off the connection that has delivered the response.
+func (r *response) closeConnection() {
+	if r.conn != nil {
+		r.conn.Close()
+	}
+}
+
+// poolKind selects one of the pools.
+type poolKind int
+
+const (
+	// ordinaryPool leaves the last file descriptors of the process alone.
+	ordinaryPool poolKind = iota
+	// reservedPool may use any descriptor, and never serves a waiter or a stream (rule C23).
+	reservedPool
+)
+
+type pools [2]*http.Transport
+
+func (p *pools) closeIdleConnections() {
+	for _, pool := range p {
+		pool.CloseIdleConnections()
+	}
 }
 
 // transport owns the connections of a client. It uses http.Transport without http.Client, so it
 // never follows a redirect, and it has neither a proxy nor HTTP/2.
 //
 // An agent releases a lease when the connection that last obtained or extended it closes. Such
-// requests therefore have a pool of their own, whose connections stay open (rule C17).
+// requests therefore have pools of their own, whose connections stay open (rule C17).
 type transport struct {
 	config Config
 	useTLS bool
-	pool   atomic.Pointer[http.Transport]
+	pools  atomic.Pointer[pools]
 	single *http.Transport // It uses each connection for one request.
-	owning *http.Transport
+	owning pools
+	memory http.RoundTripper // If it is set, it takes the place of all pools.
+
+	spare   spareDescriptor
+	borrows chan struct{} // It counts the requests other than renewals that use the reserved pool.
 
 	mu          sync.Mutex
 	owningConns map[*owningConn]struct{}
@@ -64,41 +96,75 @@ type transport struct {
 }
 
 func newTransport(config Config, useTLS bool) *transport {
-	t := &transport{config: config, useTLS: useTLS, owningConns: map[*owningConn]struct{}{}}
-	t.pool.Store(t.newPool())
-	t.single = t.newPool()
+	t := &transport{
+		config: config, useTLS: useTLS,
+		borrows: make(chan struct{}, maxBorrows), owningConns: map[*owningConn]struct{}{},
+	}
+	t.pools.Store(t.newPools())
+	t.single = t.newPool(ordinaryPool, 0)
 	t.single.DisableKeepAlives = true
-	t.owning = &http.Transport{
-		DialContext:         t.dialOwning,
-		DisableCompression:  true,
-		MaxIdleConnsPerHost: math.MaxInt32,
+	for _, kind := range []poolKind{ordinaryPool, reservedPool} {
+		t.owning[kind] = &http.Transport{
+			DialContext:         t.dialOwning(kind),
+			DisableCompression:  true,
+			MaxIdleConnsPerHost: math.MaxInt32,
+		}
 	}
 	return t
 }
 
-func (t *transport) newPool() *http.Transport {
+func (t *transport) newPools() *pools {
+	return &pools{t.newPool(ordinaryPool, 64), t.newPool(reservedPool, 8)}
+}
+
+func (t *transport) newPool(kind poolKind, maxIdle int) *http.Transport {
 	return &http.Transport{
-		DialContext:         dial,
-		DialTLSContext:      t.dialTLS,
+		DialContext:         kind.dial,
+		DialTLSContext:      t.dialTLS(kind),
 		TLSNextProto:        map[string]func(string, *tls.Conn) http.RoundTripper{},
 		DisableCompression:  true,
-		MaxIdleConnsPerHost: 64,
+		MaxIdleConnsPerHost: maxIdle,
 		IdleConnTimeout:     45 * time.Second, // The server closes idle connections after 60 s.
 	}
 }
 
-// retire replaces the pool that a failed TCP request has used, because behind a load balancer all of
-// its connections may lead to the same node. Those that are in use close after their responses.
+// retire replaces the pools that a failed TCP request has used, because behind a load balancer all of
+// their connections may lead to the same node. Those that are in use close after their responses.
 func (t *transport) retire(r *request) {
-	if r.pool != nil && t.pool.Load() == r.pool && t.pool.CompareAndSwap(r.pool, t.newPool()) {
-		r.pool.CloseIdleConnections()
+	if r.pools != nil && t.pools.Load() == r.pools && t.pools.CompareAndSwap(r.pools, t.newPools()) {
+		r.pools.closeIdleConnections()
 	}
 }
 
 // exchange sends a request and reads its whole response.
 func (t *transport) exchange(ctx context.Context, r *request) (*response, error) {
+	if r.ownsLease {
+		t.spare.keep()
+	}
+	if r.renews {
+		response, err := t.exchangeOn(ctx, r, reservedPool)
+		if lacksDescriptor(err) && t.spare.release() {
+			return t.exchangeOn(ctx, r, reservedPool)
+		}
+		return response, err
+	}
+	response, err := t.exchangeOn(ctx, r, ordinaryPool)
+	if r.waits || !lacksDescriptor(err) {
+		return response, err
+	}
+	// The waiters may depend on this request, which can be the release of their lock.
+	select {
+	case t.borrows <- struct{}{}:
+		defer func() { <-t.borrows }()
+		return t.exchangeOn(ctx, r, reservedPool)
+	case <-ctx.Done():
+		return nil, err
+	}
+}
+
+func (t *transport) exchangeOn(ctx context.Context, r *request, kind poolKind) (*response, error) {
 	if !r.ownsLease || !r.endpoint.isSocket() {
-		return readResponse(t.open(ctx, r))
+		return r.readResponse(t.open(ctx, r, kind))
 	}
 	// net/http closes the connection of a cancelled request. This request therefore runs without
 	// ctx, and returns its connection to the pool whenever the agent responds.
@@ -108,7 +174,7 @@ func (t *transport) exchange(ctx context.Context, r *request) (*response, error)
 	}
 	done := make(chan result, 1)
 	go func() {
-		response, err := readResponse(t.open(context.Background(), r))
+		response, err := r.readResponse(t.open(context.Background(), r, kind))
 		done <- result{response, err}
 	}()
 	select {
@@ -121,26 +187,30 @@ func (t *transport) exchange(ctx context.Context, r *request) (*response, error)
 }
 
 // open sends a request and returns when the response's headers have arrived.
-func (t *transport) open(ctx context.Context, r *request) (*http.Response, error) {
+func (t *transport) open(ctx context.Context, r *request, kind poolKind) (*http.Response, error) {
 	// net/http asks for a second connection for a POST only if it wrote nothing to the first. It
 	// never sends a POST twice unless it has an Idempotency-Key header (rule C15).
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn: func(string) { r.connected.Store(false) },
-		GotConn: func(httptrace.GotConnInfo) { r.connected.Store(true) },
+		GotConn: func(info httptrace.GotConnInfo) {
+			r.conn = info.Conn
+			r.connected.Store(true)
+		},
 	})
 	target := url.URL{Scheme: "http", Host: string(r.endpoint), Path: r.path}
 	// Not every server reads a plus sign as a space.
 	target.RawQuery = strings.ReplaceAll(r.query.Encode(), "+", "%20")
-	pool, host := t.pool.Load(), target.Host
+	current, host := t.pools.Load(), target.Host
+	pool := current[kind]
 	header := http.Header{"User-Agent": {"holdfast-go/" + Version}}
 	if path, ok := r.endpoint.socketPath(); ok {
 		target.Host, host = hex.EncodeToString([]byte(path))+socketHostSuffix, "localhost"
 		if r.ownsLease {
-			pool = t.owning
+			pool = t.owning[kind]
 			header.Set("Holdfast-Linger", "0")
 		}
 	} else {
-		r.pool = pool
+		r.pools = current
 		if r.newConnection {
 			pool = t.single
 		}
@@ -161,10 +231,13 @@ func (t *transport) open(ctx context.Context, r *request) (*http.Response, error
 		return nil, err
 	}
 	message.Header, message.Host = header, host
+	if t.memory != nil {
+		return t.memory.RoundTrip(message)
+	}
 	return pool.RoundTrip(message)
 }
 
-func readResponse(message *http.Response, err error) (*response, error) {
+func (r *request) readResponse(message *http.Response, err error) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -173,7 +246,7 @@ func readResponse(message *http.Response, err error) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &response{status: message.StatusCode, header: message.Header, body: body}, nil
+	return &response{status: message.StatusCode, header: message.Header, body: body, conn: r.conn}, nil
 }
 
 // close closes the idle connections, and all connections that may own a lease.
@@ -185,80 +258,6 @@ func (t *transport) close() {
 	for conn := range conns {
 		conn.Conn.Close()
 	}
-	t.pool.Load().CloseIdleConnections()
-}
-
-// net/http passes only a URL's host and port to its dialer, so the path of a Unix socket travels
-// as a host name in hexadecimal. The top-level domain "invalid" is never a real host.
-const socketHostSuffix = ".socket.invalid:80"
-
-// Go sets TCP_NODELAY by default. The timeout includes the TLS handshake.
-var dialer = &net.Dialer{Timeout: attemptTimeout, KeepAlive: 5 * time.Second}
-
-func dial(ctx context.Context, network, address string) (net.Conn, error) {
-	if strings.HasSuffix(address, socketHostSuffix) {
-		path, err := hex.DecodeString(strings.TrimSuffix(address, socketHostSuffix))
-		if err != nil {
-			return nil, err
-		}
-		network, address = "unix", string(path)
-	}
-	return dialer.DialContext(ctx, network, address)
-}
-
-func (t *transport) dialTLS(ctx context.Context, network, address string) (net.Conn, error) {
-	settings, invalid := loadTLS(t.config)
-	if invalid != nil {
-		// The files may be in the middle of a rotation, so this counts as a failure to connect.
-		return nil, errors.New(invalid.Message)
-	}
-	return (&tls.Dialer{NetDialer: dialer, Config: settings}).DialContext(ctx, network, address)
-}
-
-func (t *transport) dialOwning(ctx context.Context, network, address string) (net.Conn, error) {
-	raw, err := dial(ctx, network, address)
-	if err != nil {
-		return nil, err
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.closed {
-		raw.Close()
-		return nil, net.ErrClosed
-	}
-	conn := &owningConn{Conn: raw, transport: t}
-	t.owningConns[conn] = struct{}{}
-	return conn, nil
-}
-
-// owningConn is a connection that only the agent or transport.close can end. net/http sometimes
-// discards a healthy connection, for example if its writing goroutine is not scheduled for 50 ms.
-type owningConn struct {
-	net.Conn
-	transport *transport
-}
-
-func (c *owningConn) Read(buffer []byte) (int, error) {
-	n, err := c.Conn.Read(buffer)
-	if err != nil {
-		c.discard()
-	}
-	return n, err
-}
-
-func (c *owningConn) Write(buffer []byte) (int, error) {
-	n, err := c.Conn.Write(buffer)
-	if err != nil {
-		c.discard()
-	}
-	return n, err
-}
-
-func (c *owningConn) Close() error { return nil }
-
-func (c *owningConn) discard() {
-	c.transport.mu.Lock()
-	delete(c.transport.owningConns, c)
-	c.transport.mu.Unlock()
-	c.Conn.Close()
+	t.pools.Load().closeIdleConnections()
+	t.spare.close()
 }

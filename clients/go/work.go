@@ -3,6 +3,7 @@ package holdfast
 import (
 	"context"
 	"errors"
+	"runtime"
 	"sync"
 )
 
@@ -37,6 +38,7 @@ func releaseAfterWork(ctx context.Context, locks []*Lock) *Error {
 
 // releaseAll releases the locks concurrently, so that an outage delays the caller only once.
 func releaseAll(ctx context.Context, locks []*Lock) (first *Error) {
+	defer runtime.KeepAlive(locks) // A lock that is being released has not been dropped.
 	if len(locks) == 1 {
 		return locks[0].release(ctx, locks[0].client.timeout)
 	}

@@ -22,6 +22,12 @@ func (d *driver) execute(ctx context.Context, c command) (fields, error) {
 			return d.acquire(ctx, c, nil)
 		}
 		return use(d, c.Session, func(s *holdfast.Session) (fields, error) { return d.acquire(ctx, c, s) })
+	case "run_once":
+		return d.runOnce(ctx, c)
+	case "end_job":
+		return use(d, c.Handle, func(end chan bool) (fields, error) { end <- c.Fail; return nil, nil })
+	case "service":
+		return nil, d.control(c)
 	case "cancel":
 		d.mu.Lock()
 		defer d.mu.Unlock()
@@ -36,7 +42,7 @@ func (d *driver) execute(ctx context.Context, c command) (fields, error) {
 	case "proclaim":
 		return use(d, c.Handle, func(l *holdfast.Leadership) (fields, error) { return nil, l.Proclaim(ctx, c.Value) })
 	case "open_session":
-		session, err := d.client.OpenSession(ctx, holdfast.TTL(c.TTL.duration()), holdfast.StopTime(c.StopTime.duration()))
+		session, err := d.clientOf(c).OpenSession(ctx, c.options()...)
 		if err == nil {
 			d.store(c.Handle, session)
 		}
@@ -46,7 +52,7 @@ func (d *driver) execute(ctx context.Context, c command) (fields, error) {
 	case "describe":
 		return d.describe(ctx, c)
 	case "leader":
-		leader, err := d.client.Leader(ctx, c.Name)
+		leader, err := d.clientOf(c).Leader(ctx, c.Name)
 		return leaderFields(leader), err
 	case "watch":
 		return nil, d.watch(ctx, c)
@@ -72,34 +78,45 @@ func onlyLoss(err error) error {
 	return nil
 }
 
-func (d *driver) acquire(ctx context.Context, c command, session *holdfast.Session) (fields, error) {
-	options := []holdfast.Option{
-		holdfast.TTL(c.TTL.duration()),
-		holdfast.OnSession(session),
-		holdfast.MaxWait(c.Wait.duration()),
-		holdfast.StopTime(c.StopTime.duration()),
+func (c command) options() []holdfast.Option {
+	options := []holdfast.Option{holdfast.TTL(c.TTL.duration()), holdfast.StopTime(c.StopTime.duration())}
+	if c.Wait != nil {
+		options = append(options, holdfast.MaxWait(c.Wait.duration()))
+	} else if c.Op != "run_once" && c.Op != "open_session" {
+		options = append(options, holdfast.NoWait())
 	}
+	if c.MaxHold != nil {
+		options = append(options, holdfast.MaxHold(c.MaxHold.duration()))
+	}
+	if c.QueueLocally {
+		options = append(options, holdfast.QueueLocally())
+	}
+	return options
+}
+
+func (d *driver) acquire(ctx context.Context, c command, session *holdfast.Session) (fields, error) {
+	options := append(c.options(), holdfast.OnSession(session))
 	switch c.Op {
 	case "lock":
-		lock, err := d.client.Lock(ctx, c.Name, options...)
+		lock, err := d.clientOf(c).Lock(ctx, c.Name, options...)
 		if err != nil {
 			return nil, err
 		}
-		d.hold(c.Handle, lock)
+		d.hold(c, lock)
 		return fields{"token": lock.Token(), "fence": lock.Fence()}, nil
 	case "campaign":
-		term, err := d.client.Campaign(ctx, c.Name, c.Value, options...)
+		term, err := d.clientOf(c).Campaign(ctx, c.Name, c.Value, options...)
 		if err != nil {
 			return nil, err
 		}
-		d.hold(c.Handle, term)
+		d.hold(c, term)
 		return fields{"token": term.Token(), "fence": term.Fence()}, nil
 	}
-	set, err := d.client.LockAll(ctx, c.Names, options...)
+	set, err := d.clientOf(c).LockAll(ctx, c.Names, options...)
 	if err != nil {
 		return nil, err
 	}
-	d.hold(c.Handle, set)
+	d.hold(c, set)
 	var tokens []uint64
 	for _, name := range c.Names {
 		tokens = append(tokens, set.Get(name).Token())
@@ -108,22 +125,65 @@ func (d *driver) acquire(ctx context.Context, c command, session *holdfast.Sessi
 }
 
 // hold stores a handle, and reports its loss as soon as the context for its work ends.
-func (d *driver) hold(handle string, h held) {
-	d.store(handle, h)
+func (d *driver) hold(c command, h held) {
+	d.store(c.Handle, h)
+	if c.Client == "rival" {
+		return
+	}
 	ctx, cancel := h.Context(context.Background())
 	go func() {
 		defer cancel()
 		<-ctx.Done()
 		var loss *holdfast.Error
 		if errors.As(onlyLoss(h.Err()), &loss) {
-			d.print(fields{"event": "lost", "handle": handle, "cause": loss.Cause})
+			d.print(fields{"event": "lost", "handle": c.Handle, "cause": loss.Cause})
 		}
 	}()
 }
 
+var errJobFailed = errors.New("the job has failed")
+
+func (d *driver) runOnce(ctx context.Context, c command) (fields, error) {
+	once := holdfast.OnceFor(c.Key, c.Remember.duration())
+	if c.Per != 0 {
+		once = holdfast.OncePer(c.Per.duration())
+	}
+	end := make(chan bool, 1) // It says whether the job fails.
+	d.store(c.Handle, end)
+	run, err := d.clientOf(c).RunOnce(ctx, c.Name, once, func(ctx context.Context, lock *holdfast.Lock, key string) error {
+		d.print(fields{"event": "running", "handle": c.Handle, "key": key, "token": lock.Token()})
+		select {
+		case fails := <-end:
+			if fails {
+				return errJobFailed
+			}
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}, c.options()...)
+	return fields{"ran": run.Ran, "key": run.Key}, err
+}
+
+func (d *driver) control(c command) error {
+	switch c.Action {
+	case "lose":
+		return d.service.Lose(c.Name)
+	case "advance":
+		d.service.Advance(c.Seconds.duration())
+	case "set_available":
+		d.service.SetAvailable(c.Available)
+	case "set_pool":
+		d.service.SetPool(c.Name, c.Rate, c.Per.duration(), c.Burst)
+	default:
+		return errors.New("unknown action " + c.Action)
+	}
+	return nil
+}
+
 func (d *driver) describe(ctx context.Context, c command) (fields, error) {
-	state, err := d.client.Describe(ctx, c.Name)
-	result := fields{"held": state.Holder != nil, "token": 0, "queue_length": state.QueueLength}
+	state, err := d.clientOf(c).Describe(ctx, c.Name)
+	result := fields{"held": state.Holder != nil, "token": 0, "queue_length": state.QueueLength, "value": state.Value}
 	if state.Holder != nil {
 		result["token"] = state.Holder.Token
 	}
@@ -135,12 +195,12 @@ func (d *driver) allow(ctx context.Context, c command) (fields, error) {
 	if c.Cost != nil {
 		options = append(options, holdfast.Cost(*c.Cost))
 	}
-	decision, err := d.client.Allow(ctx, c.Pool, options...)
+	decision, err := d.clientOf(c).Allow(ctx, c.Pool, options...)
 	return fields{"allowed": decision.Allowed}, err
 }
 
 func (d *driver) watch(ctx context.Context, c command) error {
-	watcher, err := d.client.Watch(ctx, c.Prefix)
+	watcher, err := d.clientOf(c).Watch(ctx, c.Prefix)
 	if err != nil {
 		return err
 	}
@@ -157,7 +217,7 @@ func (d *driver) watch(ctx context.Context, c command) error {
 }
 
 func (d *driver) observe(ctx context.Context, c command) error {
-	observer, err := d.client.Observe(ctx, c.Name)
+	observer, err := d.clientOf(c).Observe(ctx, c.Name)
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"example.com/holdfast"
+	"example.com/holdfast/holdfasttest"
 )
 
 // seconds is a time in a command.
@@ -21,28 +22,42 @@ type seconds float64
 func (s seconds) duration() time.Duration { return time.Duration(float64(s) * float64(time.Second)) }
 
 type command struct {
-	ID       json.RawMessage `json:"id"`
-	Op       string          `json:"op"`
-	Handle   string          `json:"handle"`
-	Name     string          `json:"name"`
-	Names    []string        `json:"names"`
-	Session  string          `json:"session"`
-	Value    string          `json:"value"`
-	Prefix   string          `json:"prefix"`
-	Pool     string          `json:"pool"`
-	Key      string          `json:"key"`
-	Cost     *float64        `json:"cost"`
-	TTL      seconds         `json:"ttl"`
-	Wait     seconds         `json:"wait"`
-	StopTime seconds         `json:"stop_time"`
-	Seconds  seconds         `json:"seconds"`
+	ID           json.RawMessage `json:"id"`
+	Op           string          `json:"op"`
+	Handle       string          `json:"handle"`
+	Name         string          `json:"name"`
+	Names        []string        `json:"names"`
+	Session      string          `json:"session"`
+	Value        string          `json:"value"`
+	Prefix       string          `json:"prefix"`
+	Pool         string          `json:"pool"`
+	Key          string          `json:"key"`
+	Cost         *float64        `json:"cost"`
+	TTL          seconds         `json:"ttl"`
+	Wait         *seconds        `json:"wait"`
+	MaxHold      *seconds        `json:"max_hold"`
+	StopTime     seconds         `json:"stop_time"`
+	Seconds      seconds         `json:"seconds"`
+	Per          seconds         `json:"per"`
+	Remember     seconds         `json:"remember"`
+	Fail         bool            `json:"fail"`
+	QueueLocally bool            `json:"queue_locally"`
+
+	// These fields are for the in-memory service.
+	Client    string  `json:"client"`
+	Action    string  `json:"action"`
+	Available bool    `json:"available"`
+	Rate      float64 `json:"rate"`
+	Burst     float64 `json:"burst"`
 }
 
 // fields is one line of output.
 type fields map[string]any
 
 type driver struct {
-	client *holdfast.Client
+	client  *holdfast.Client
+	rival   *holdfast.Client // It is nil without the in-memory service.
+	service *holdfasttest.MemoryService
 
 	mu      sync.Mutex
 	output  *json.Encoder
@@ -51,15 +66,19 @@ type driver struct {
 }
 
 func main() {
-	client, err := holdfast.New(holdfast.Config{})
-	if err != nil {
-		log.Fatal(err)
-	}
 	d := &driver{
-		client:  client,
 		output:  json.NewEncoder(os.Stdout),
 		handles: map[string]any{},
 		cancels: map[string]context.CancelFunc{},
+	}
+	if os.Getenv("CONFORMANCE_MEMORY") == "1" {
+		d.service = holdfasttest.NewMemoryService()
+		d.client, d.rival = d.service.Client(holdfast.Config{}), d.service.Client(holdfast.Config{Owner: "rival"})
+	} else {
+		var err error
+		if d.client, err = holdfast.New(holdfast.Config{}); err != nil {
+			log.Fatal(err)
+		}
 	}
 	d.print(fields{"event": "ready"})
 
@@ -73,14 +92,21 @@ func main() {
 		// The context exists before the next line is read, which may cancel it.
 		go d.respond(d.contextOf(c), c)
 	}
-	if err := client.Close(); err != nil {
+	if err := d.client.Close(); err != nil {
 		log.Print(err)
 	}
 }
 
+func (d *driver) clientOf(c command) *holdfast.Client {
+	if c.Client == "rival" {
+		return d.rival
+	}
+	return d.client
+}
+
 func (d *driver) contextOf(c command) context.Context {
 	switch c.Op {
-	case "lock", "lock_all", "campaign", "open_session", "watch", "observe":
+	case "lock", "lock_all", "campaign", "run_once", "open_session", "watch", "observe":
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		var ctx context.Context
@@ -96,6 +122,8 @@ func (d *driver) respond(ctx context.Context, c command) {
 	switch {
 	case errors.As(err, &failure):
 		result = fields{"error": failure.Code, "message": failure.Message}
+	case errors.Is(err, errJobFailed):
+		result = fields{"error": "JOB_FAILED"}
 	case err != nil:
 		result = fields{"error": "DRIVER", "message": err.Error()}
 	case result == nil:

@@ -1,7 +1,6 @@
 """Installs the Go library as a user would, and runs its README, its examples and its fence helpers."""
 
 import http.server
-import os
 import pathlib
 import re
 import shutil
@@ -78,6 +77,20 @@ func main() {
         pgxTx.Exec(ctx, "UPDATE stock SET amount = amount + 10")
         pgxTx.Commit(ctx)
 
+        set := must(client.LockAll(ctx, []string{"orders", "accounts"}))
+        defer set.Release(ctx)
+        tx = must(db.Begin())
+        must(0, set.FenceTx(ctx, tx, holdfast.AlsoFence(lock)))
+        _, err = tx.Exec("UPDATE orders SET amount = 1; UPDATE stock SET amount = amount + 100")
+        tx.Commit()
+        fmt.Print(verdict(err), " ")
+
+        pgxTx = must(conn.Begin(ctx))
+        err = holdfast.FenceSetPgxTx[pgconn.CommandTag](ctx, set, pgxTx,
+            holdfast.AlsoFence(lock), holdfast.CheckFence())
+        fmt.Print(verdict(err), " ")
+        pgxTx.Rollback(ctx)
+
         request := must(http.NewRequest("PUT", url, nil))
         must(0, lock.FenceRequest(request))
         fmt.Println(must(http.DefaultClient.Do(request)).StatusCode)
@@ -87,6 +100,27 @@ func main() {
     must(exec.Command(program, "break", name, "--now", "--unsafe", "--reason", "test").Output())
     write(must(client.Lock(ctx, name)))
     write(old)
+}
+"""
+
+# A user's test, in an environment whose settings would break its client.
+SERVER_TEST = """package main
+
+import (
+    "context"; "fmt"; "testing"; "time"
+
+    "example.com/holdfast"
+    "example.com/holdfast/holdfasttest"
+)
+
+func TestJob(t *testing.T) {
+    server := holdfasttest.StartServer(t)
+    fmt.Println(server.Endpoint)
+    for _, want := range []bool{true, false} {
+        run, err := server.Client(holdfast.Config{}).RunOnce(context.Background(), "job",
+            holdfast.OnceFor("v1", time.Hour), func(context.Context, *holdfast.Lock, string) error { return nil })
+        if err != nil || run.Ran != want { t.Fatal(run, err) }
+    }
 }
 """
 
@@ -160,6 +194,23 @@ class Readme(GoTestCase):
                 answer = self.start(folder / "app", self.server(name=source)).wait()
                 self.assertEqual((answer.code, answer.out + "\n"), (0, code_blocks(self.PAGE, "text")[0]), answer)
 
+    def test_packed_module_starts_a_temporary_server(self):
+        folder = self.install("tests", "package", code_blocks(self.PAGE, "go")[0])
+        (folder / "main_test.go").write_text(SERVER_TEST, "utf-8")
+        self.shell("go test -vet=off -c -o test . && mkdir tmp", folder)
+
+        def run(binary):
+            env = {"HOLDFAST_BINARY": binary, "HOLDFAST_TOKEN_FILE": "absent", "HOLDFAST_NAMESPACE": "absent",
+                   "PATH": str(folder / "tmp"), "TMPDIR": str(folder / "tmp")}
+            return subprocess.run([folder / "test"], env=env, encoding="utf-8", capture_output=True,
+                                  timeout=BUILD_DEADLINE, check=False)
+
+        done = run(harness.BINARY)
+        self.assertRegex(done.stdout, r"^127\.0\.0\.1:\d+\nPASS\n$")
+        self.assertEqual(list((folder / "tmp").iterdir()), [])
+        self.assertIn("put holdfast into PATH, or set HOLDFAST_BINARY", run("").stdout)
+        self.assertIn("/bin/false ended", run("/bin/false").stdout)
+
     def test_other_blocks_compile(self):
         fragments = code_blocks(self.PAGE, "go")[1:]
         self.assertGreater(len(fragments), 10)
@@ -193,22 +244,21 @@ class Examples(GoTestCase):
         return [each["cause"] for each in self.service.json("describe", name)["transitions"]]
 
     def test_cron_job_runs_once(self):
-        report = self.path("report")
-        answers = [job.wait() for job in [self.example("cron", report) for _ in range(3)]]
-        self.assertEqual(sorted((answer.code, answer.out) for answer in answers),
-                         [(0, "already done"), (0, "already done"), (0, "working")], answers)
-        self.assertEqual(pathlib.Path(report).read_text("utf-8"), "1@examples/cron\n")
+        answers = [job.wait() for job in [self.example("cron") for _ in range(3)]]
+        self.assertEqual([answer.code for answer in answers], [0, 0, 0], answers)
+        # If the day ends during the test, the job runs a second time for another period.
+        runs = [answer.out for answer in answers if answer.out != "already done"]
+        self.assertEqual(len(runs), len(set(runs)), answers)
+        self.assertRegex(runs[0], r"^working on \S+T00:00:00Z/PT86400S$")
 
     def test_cron_job_is_repeated_after_an_interrupt_and_a_kill(self):
-        report = self.path("report")
         for number in (signal.SIGINT, signal.SIGKILL):
-            job = self.example("cron", report)
-            self.wait_for(job, "working")
+            job = self.example("cron")
+            job.wait_line(lambda line: line.startswith("working"), "the start of the job")
             job.send(number)
             self.assertNotEqual(job.wait().code, 0)
-        self.assertFalse(os.path.exists(report))
-        self.assertEqual(self.example("cron", report).wait().code, 0)
-        self.assertEqual(pathlib.Path(report).read_text("utf-8"), "3@examples/cron\n")
+        answer = self.example("cron").wait()
+        self.assertEqual((answer.code, answer.out.split()[0]), (0, "working"), answer)
         self.assertEqual(self.causes("examples/cron").count("EXPIRED"), 1)
 
     def test_leadership_passes_on(self):
@@ -277,13 +327,14 @@ class Fences(GoTestCase):
         name = "Stock/Zoë@例え"
         database = guard_stores.PostgreSql(type(self))
         database.install()
-        guard_stores.call(*database.client, "-c", "CREATE TABLE stock AS SELECT 0 AS amount",
-                          "-c", f"SELECT holdfast.guard('stock', '{name}')")
+        for table, lock in (("stock", name), ("orders", "orders")):
+            guard_stores.call(*database.client, "-c", f"CREATE TABLE {table} AS SELECT 0 AS amount",
+                              "-c", f"SELECT holdfast.guard('{table}', '{lock}')")
         url = self.start_guard("/stock/{id}=Stock/{id}") + urllib.parse.quote("/stock/Zoë@例え")
         answer = self.start(self.build_writer(), self.server(), harness.BINARY, database.url + "?sslmode=disable", url,
                             name).wait()
-        self.assertEqual((answer.code, answer.out), (0, "ok ok ok 204\nok ok ok 204\nstale stale stale 409"), answer)
-        self.assertEqual(guard_stores.call(*database.client, "-c", "SELECT amount FROM stock"), "22")
+        self.assertEqual((answer.code, answer.out), (0, 2 * (5 * "ok " + "204\n") + 5 * "stale " + "409"), answer)
+        self.assertEqual(guard_stores.call(*database.client, "-c", "SELECT amount FROM stock"), "222")
 
 
 if __name__ == "__main__":

@@ -1,0 +1,36 @@
+package holdfast
+
+import (
+	"context"
+	"log"
+
+	"example.com/holdfast/internal/lockname"
+)
+
+// warnOfSelfWait warns if ctx is the context of work under the lock that is wanted (rule C22). That
+// context ends with the lock, so the wait cannot succeed on any goroutine.
+func (c *Client) warnOfSelfWait(ctx context.Context, name string, o options) {
+	if o.maxWait == 0 {
+		return
+	}
+	key := lockname.Decode(name)
+	for work, _ := ctx.Value(leaseContextKey{}).(*leaseContext); work != nil; work = work.outer {
+		for _, k := range work.keepers {
+			if k.client != c || k.kind == kindSession || lockname.Decode(k.name) != key {
+				continue
+			}
+			isRefusedAtOnce := k.parent != nil && k.parent == o.session && !k.parent.queueLocally
+			if !isRefusedAtOnce && k.check() == nil {
+				log.Printf("holdfast: waiting for %s %q, which the caller holds itself; locks are not reentrant", k.kind, k.name)
+				return
+			}
+		}
+	}
+}
+
+// warnIfDropped is a finalizer. It must not end the lease, because work may still depend on it.
+func (k *keeper) warnIfDropped() {
+	if k.check() == nil {
+		log.Printf("holdfast: %s %q was dropped while it is held, and is renewed until the client is closed", k.kind, k.name)
+	}
+}

@@ -1,0 +1,45 @@
+package holdfast
+
+import (
+	"context"
+	"runtime"
+	"testing"
+)
+
+func TestWaitForOnesOwnLockIsReported(t *testing.T) {
+	m, lines := newMock(t), captureLog(t)
+	client := m.client(Config{})
+	nothing := func(context.Context, *Lock) error { return nil }
+	must(t, client.WithLock(ctx, "A", func(outer context.Context, _ *Lock) error {
+		return client.WithLock(outer, "other", func(inner context.Context, _ *Lock) error {
+			must(t, client.WithLock(ctx, "A", nothing))
+			must(t, client.WithLock(inner, "A", nothing, NoWait()))
+			must(t, m.client(Config{Namespace: "shop"}).WithLock(inner, "A", nothing))
+			equal(t, lines.count("holds itself"), 0)
+			return client.WithLock(inner, "%41", nothing)
+		})
+	}))
+	equal(t, lines.count(`lock "A", which the caller holds itself`), 1)
+}
+
+func TestDroppedLeasesAreReportedAndKept(t *testing.T) {
+	m, lines := newMock(t), captureLog(t)
+	client := m.client(Config{})
+	kept, session := mustLock(t, client, "kept"), mustOpen(t, client)
+	must(t, mustLock(t, client, "released").Release(ctx))
+	mustLock(t, client, "on-a-session", OnSession(session))
+	done := mustLock(t, client, "dropped").Done()
+	mustOpen(t, client)
+	eventually(t, "the warnings", func() bool {
+		runtime.GC()
+		return lines.count(`lock "dropped" was dropped`) == 1 && lines.count(`session "" was dropped`) == 1
+	})
+	equal(t, lines.count("was dropped"), 2)
+	select {
+	case <-done:
+		t.Error("the dropped lock has ended")
+	default:
+	}
+	must(t, kept.Release(ctx))
+	must(t, session.Close(ctx))
+}
