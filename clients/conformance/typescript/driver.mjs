@@ -4,11 +4,14 @@ import { createRequire } from "node:module";
 import { resolve } from "node:path";
 import { createInterface } from "node:readline";
 
-const { Client, clockMs, LostError } = createRequire(import.meta.url)(
-  resolve(process.env.CONFORMANCE_LIBRARY),
-);
+const library = createRequire(resolve(process.env.CONFORMANCE_LIBRARY, "package.json"));
+const { Client, clockMs, LostError } = library("holdfast-client");
+const { MemoryService } = library("holdfast-client/testing");
 
-const client = new Client();
+const service = process.env.CONFORMANCE_MEMORY === "1" ? new MemoryService() : undefined;
+const ownClient = service?.client() ?? new Client();
+const rival = service?.client({ owner: "rival" });
+const jobs = new Map();
 const handles = new Map();
 const controllers = new Map();
 
@@ -26,7 +29,7 @@ function cancellation(handle) {
   return controller.signal;
 }
 
-function sessionOptions({ handle, ttl, stop_time }) {
+function leaseOptions({ handle, ttl, stop_time }) {
   return {
     ttlMs: milliseconds(ttl),
     stopTimeMs: milliseconds(stop_time),
@@ -35,15 +38,25 @@ function sessionOptions({ handle, ttl, stop_time }) {
 }
 
 function lockOptions(command) {
-  return { ...sessionOptions(command), waitMs: milliseconds(command.wait ?? 0) };
+  const times = {
+    waitMs: milliseconds(command.wait ?? 0),
+    maxHoldMs: milliseconds(command.max_hold),
+  };
+  return { ...leaseOptions(command), ...times };
 }
 
-function locker({ session }) {
-  return session === undefined ? client : handles.get(session);
+function clientOf(command) {
+  return command.client === "rival" ? rival : ownClient;
 }
 
-function hold({ handle }, held) {
-  const report = () => print({ event: "lost", handle, cause: held.signal.reason.reason });
+function locker(command) {
+  return command.session === undefined ? clientOf(command) : handles.get(command.session);
+}
+
+function hold({ handle, client }, held) {
+  const report = () => {
+    if (client !== "rival") print({ event: "lost", handle, cause: held.signal.reason.reason });
+  };
   handles.set(handle, held);
   if (held.signal.aborted) report();
   else held.signal.addEventListener("abort", report);
@@ -73,6 +86,22 @@ function checkAfterBlocking(handle, end) {
   return { held: handles.get(handle).isHeld() };
 }
 
+function runJob(handle, { token, signal }, key) {
+  return new Promise((resolve, reject) => {
+    jobs.set(handle, { resolve, reject });
+    signal.addEventListener("abort", () => reject(signal.reason));
+    print({ event: "running", handle, key, token });
+  });
+}
+
+const controls = {
+  lose: ({ name }) => service.lose(name),
+  advance: ({ seconds }) => service.advance(milliseconds(seconds)),
+  set_available: ({ available }) => service.setAvailable(available),
+  set_pool: ({ name, rate, per, burst }) =>
+    service.setPool(name, { rate, perMs: milliseconds(per), burst }),
+};
+
 const operations = {
   async lock(command) {
     return hold(command, await locker(command).acquire(command.name, lockOptions(command)));
@@ -85,6 +114,25 @@ const operations = {
   async campaign(command) {
     const options = { ...lockOptions(command), value: command.value };
     return hold(command, await locker(command).campaign(command.name, options));
+  },
+  async run_once(command) {
+    const options = {
+      ...lockOptions(command),
+      waitMs: milliseconds(command.wait),
+      perMs: milliseconds(command.per),
+      key: command.key,
+      rememberMs: milliseconds(command.remember),
+    };
+    const job = (lock, key) => runJob(command.handle, lock, key);
+    const { ran, key } = await locker(command).runOnce(command.name, options, job);
+    return { ran, key };
+  },
+  end_job({ handle, fail }) {
+    if (fail) jobs.get(handle).reject({ code: "JOB_FAILED" });
+    else jobs.get(handle).resolve();
+  },
+  service(command) {
+    return controls[command.action](command);
   },
   cancel({ handle }) {
     controllers.get(handle).abort();
@@ -99,19 +147,20 @@ const operations = {
     await handles.get(handle).proclaim(value);
   },
   async open_session(command) {
-    handles.set(command.handle, await client.openSession(sessionOptions(command)));
+    const options = { ...leaseOptions(command), queueLocally: command.queue_locally };
+    handles.set(command.handle, await clientOf(command).openSession(options));
   },
   async close_session({ handle }) {
     await handles.get(handle).close();
   },
-  async describe({ name }) {
+  async describe({ name }, client) {
     const { holder, queueLength } = await client.describe(name);
     return { held: holder !== undefined, token: holder?.token ?? 0, queue_length: queueLength };
   },
-  async leader({ name }) {
+  async leader({ name }, client) {
     return describeLeader(await client.leader(name));
   },
-  async watch({ handle, prefix }) {
+  async watch({ handle, prefix }, client) {
     const events = client.watch(prefix, { signal: cancellation(handle) });
     const report = ({ type, kind, name, token }) => {
       if (type !== "started") print({ event: type, handle, kind, name, token });
@@ -119,12 +168,12 @@ const operations = {
     report((await events.next()).value);
     void follow(events, report);
   },
-  observe({ handle, name }) {
+  observe({ handle, name }, client) {
     void follow(client.observe(name, { signal: cancellation(handle) }), (leader) => {
       print({ event: "leader", handle, ...describeLeader(leader) });
     });
   },
-  async allow({ pool, key, cost }) {
+  async allow({ pool, key, cost }, client) {
     return { allowed: (await client.allow(pool, { key, cost })).allowed };
   },
   pause({ handle, seconds }) {
@@ -142,7 +191,7 @@ const operations = {
 
 async function run(command) {
   try {
-    print({ id: command.id, ...(await operations[command.op](command)) });
+    print({ id: command.id, ...(await operations[command.op](command, clientOf(command))) });
   } catch (error) {
     print({ id: command.id, ...describeError(error) });
   }
@@ -150,4 +199,4 @@ async function run(command) {
 
 print({ event: "ready" });
 for await (const line of createInterface({ input: process.stdin })) void run(JSON.parse(line));
-await client.close();
+await Promise.all([ownClient.close(), rival?.close()]);

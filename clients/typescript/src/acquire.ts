@@ -1,26 +1,17 @@
 // Acquires one lock or leadership, and leaves nothing behind if that fails (rules C5 to C7).
-import { clockMs } from "./clock.js";
 import { checkDuration, checkOptionNames, checkType } from "./config.js";
 import { confirm } from "./confirm.js";
 import { formatDuration, parseDuration, toRefusedError } from "./convert.js";
 import { InvalidArgumentError, RefusedError, UnknownOutcomeError } from "./errors.js";
-import { cleanupOptions, Grant, LockLease, type Origin } from "./grant.js";
+import { cleanupOptions, Grant, LockLease, type LockRequest, type Origin } from "./grant.js";
 import type { LockOptions } from "./options.js";
 import { type CallOptions, isTransient, type Reply } from "./rpc.js";
-import { checkLeaseTimes, SESSION_OPTIONS } from "./session-lease.js";
+import { checkLeaseTimes, LEASE_OPTIONS } from "./session-lease.js";
 import { backoffMs, type Signals, sleep, throwIfAborted, waitAtMost } from "./waiting.js";
+import { warnOfSelfWait } from "./warnings.js";
 import type * as wire from "./wire.js";
 
-export interface LockRequest {
-  name: string;
-  /** A request with a value is a campaign. */
-  value?: string;
-  options: LockOptions;
-  /** Whether a function is going to run under the lock. */
-  hasWork: boolean;
-}
-
-export const LOCK_OPTIONS = [...SESSION_OPTIONS, "waitMs", "metadata"];
+export const LOCK_OPTIONS = [...LEASE_OPTIONS, "waitMs", "metadata", "maxHoldMs"];
 
 // This is the default of a namespace's `wait_max`.
 const LONGEST_WAIT_MS = 3_600_000;
@@ -36,7 +27,12 @@ export function checkLockOptions({ session }: Origin, options: LockOptions): voi
   checkOptionNames(options, LOCK_OPTIONS);
   checkLeaseTimes(options);
   if (options.waitMs !== Infinity) checkDuration("waitMs", options.waitMs ?? 0, 0);
+  if (options.maxHoldMs !== undefined) checkDuration("maxHoldMs", options.maxHoldMs, 1);
   if (session === undefined) return;
+  if (options.maxHoldMs !== undefined) {
+    const problem = "the session's keepalives would keep the lock";
+    throw new InvalidArgumentError("maxHoldMs", "no value on a session", problem);
+  }
   if (options.ttlMs !== undefined) {
     throw new InvalidArgumentError("ttlMs", "no value on a session", "the session sets the TTL");
   }
@@ -49,14 +45,17 @@ export function checkLockOptions({ session }: Origin, options: LockOptions): voi
 }
 
 /** Returns a lease that is held and being renewed. */
-export function acquire(origin: Origin, request: LockRequest): Promise<LockLease> {
-  checkType("name", request.name, "string");
-  checkLockOptions(origin, request.options);
-  const { waitMs = 0 } = request.options;
+export function acquire(origin: Origin, call: Omit<LockRequest, "turn">): Promise<LockLease> {
+  checkType("name", call.name, "string");
+  checkLockOptions(origin, call.options);
+  const { waitMs = 0 } = call.options;
+  if (waitMs > 0) warnOfSelfWait(origin, call.name);
+  const request = { ...call, turn: origin.session?.queue?.enter(call.name, waitMs > 0) };
   const lease =
     waitMs === Infinity
       ? acquireEventually(origin, request)
       : acquireWithin(origin, request, waitMs);
+  lease.catch(() => request.turn?.leave());
   // Closing must wait for the withdrawal, which starts only when this fails.
   origin.scope.addCleanup(lease);
   return lease;
@@ -64,24 +63,33 @@ export function acquire(origin: Origin, request: LockRequest): Promise<LockLease
 
 /** Queues again with a new request ID while the waiter loses its place and has time (rule C19). */
 async function acquireWithin(origin: Origin, request: LockRequest, waitMs: number) {
-  const end = clockMs() + waitMs;
-  for (let leftMs = waitMs; ; leftMs = Math.max(Math.floor(end - clockMs()), 1)) {
+  const { now, signal } = origin.scope;
+  const signals = [request.options.signal, signal];
+  const end = now() + waitMs;
+  for (let isFirst = true; ; isFirst = false) {
+    if (request.turn !== undefined && !(await request.turn.wait(end, signals))) {
+      throw toRefusedError(request.name, { code: "WAIT_TIMEOUT" });
+    }
+    const isWhole = waitMs === 0 || (isFirst && request.turn === undefined);
+    const leftMs = isWhole ? waitMs : Math.max(Math.floor(end - now()), 1);
     try {
       return await acquireOnce(origin, request, leftMs);
     } catch (error) {
-      if (clockMs() + REQUEUE_PAUSE_MS >= end || !hasLostItsPlace(origin, error)) throw error;
+      if (now() + REQUEUE_PAUSE_MS >= end || !hasLostItsPlace(origin, error)) throw error;
     }
-    await sleep(REQUEUE_PAUSE_MS, { signals: [request.options.signal, origin.scope.signal] });
+    await sleep(REQUEUE_PAUSE_MS, { signals });
   }
 }
 
-/** Returns whether a request has failed only because its client was out of touch. */
+/** Returns whether a request has failed only because it was out of touch or was overtaken. */
 function hasLostItsPlace({ session }: Origin, error: unknown): boolean {
   if (!(error instanceof RefusedError)) return false;
   // Below feature level 6, a dropped waiter gets no cause.
   if (DELIBERATE_CAUSES.includes(error.reason ?? "")) return false;
   // A session that the request did not name is that of an agent.
   if (error.code === "SESSION_ENDED") return session === undefined;
+  // A call without a wait does not queue locally, and may have reached the service first.
+  if (error.code === "ALREADY_HELD") return session?.queue !== undefined;
   return error.code === "CANCELLED" || error.code === "ENDED";
 }
 
@@ -120,10 +128,10 @@ function longestWaitOf(error: unknown): number {
 async function acquireOnce(origin: Origin, request: LockRequest, waitMs: number) {
   const { scope, session } = origin;
   const signals = [request.options.signal, scope.signal];
-  const deadline = clockMs() + waitMs + scope.rpc.config.timeoutMs;
+  const deadline = scope.now() + waitMs + scope.rpc.config.timeoutMs;
   const cleanup = session?.pendingCleanup(request.name);
   // Until that has ended, the service would say that the session already holds the lock.
-  if (cleanup !== undefined) await waitAtMost(cleanup, deadline - clockMs(), { signals });
+  if (cleanup !== undefined) await waitAtMost(cleanup, deadline - scope.now(), { signals });
   session?.check();
   const revocations = session?.revocations;
   const reply = await new Acquisition(origin, request, waitMs).run(signals, deadline);
@@ -133,7 +141,7 @@ async function acquireOnce(origin: Origin, request: LockRequest, waitMs: number)
     throw toRefusedError(request.name, refused);
   }
 
-  const grant = new Grant(origin, kindOf(request), request.name, reply.body);
+  const grant = new Grant(origin, request, reply.body);
   const remainingMs = parseDuration(granted.remaining);
   const ttlMs = session?.state.ttlMs ?? parseDuration(granted.ttl);
   const stopTimeMs = Math.max(request.options.stopTimeMs ?? 0, session?.state.stopTimeMs ?? 0);
@@ -146,17 +154,18 @@ async function acquireOnce(origin: Origin, request: LockRequest, waitMs: number)
         provisional: granted.provisional === true,
         renew: (options) => grant.renew(options),
       },
+      scope.now,
       signals,
     );
     session?.check();
     throwIfAborted(signals);
-    const lease = new LockLease(grant, state);
-    lease.hasWork = request.hasWork;
+    const lease = new LockLease(grant, state, request);
     session?.extend(lease);
     lease.start();
+    lease.limitHold(request.options.maxHoldMs);
     return lease;
   } catch (error) {
-    delayExit(origin, grant.release(clockMs() + ttlMs));
+    delayExit(origin, grant.release(scope.now() + ttlMs));
     throw error;
   }
 }
@@ -164,10 +173,6 @@ async function acquireOnce(origin: Origin, request: LockRequest, waitMs: number)
 /** Gives a cleanup the time of one attempt, in case the process has nothing else left to do. */
 function delayExit({ scope }: Origin, cleanup: Promise<unknown>): void {
   waitAtMost(cleanup, scope.rpc.config.attemptTimeoutMs).catch(() => undefined);
-}
-
-function kindOf(request: LockRequest): Grant["kind"] {
-  return request.value === undefined ? "lock" : "leadership";
 }
 
 /** One request ID, from its first attempt until it has a response or has been withdrawn. */
@@ -240,7 +245,7 @@ class Acquisition {
   async #withdraw(): Promise<void> {
     const { namespace, resource, request_id, owner, client } = this.#message;
     const cancel = { namespace, resource, request_id, owner, client };
-    const leaseEnd = clockMs() + (this.#request.options.ttlMs ?? 0);
+    const leaseEnd = this.#origin.scope.now() + (this.#request.options.ttlMs ?? 0);
     const options: CallOptions = {
       ...cleanupOptions(this.#origin, leaseEnd),
       onFailure(error) {
@@ -259,7 +264,7 @@ class Acquisition {
     // Only the response to the acquire has the lease ID, which a release needs.
     const { body } = await this.#send(options);
     if (body.granted === undefined) return;
-    const grant = new Grant(this.#origin, kindOf(this.#request), this.#request.name, body);
+    const grant = new Grant(this.#origin, this.#request, body);
     await grant.release(leaseEnd);
   }
 }

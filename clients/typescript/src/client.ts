@@ -1,6 +1,8 @@
+import { clockMs } from "./clock.js";
 import { checkOptionNames, checkType, resolveConfig } from "./config.js";
 import { toDescription, toLeader } from "./convert.js";
 import { ClientClosedError } from "./errors.js";
+import { HttpTransport } from "./http-transport.js";
 import { Locker } from "./locker.js";
 import type {
   AllowOptions,
@@ -19,6 +21,13 @@ import type { Decision, Leader, LockDescription, WatchEvent } from "./types.js";
 import { waitAtMost } from "./waiting.js";
 import { observe, watch } from "./watch.js";
 
+/** @internal */
+export function createScope(options: ClientOptions, env: NodeJS.ProcessEnv): Scope {
+  const config = resolveConfig(options, env);
+  const rpc = new Rpc(config, new HttpTransport(config.certificates), clockMs);
+  return new Scope(rpc, new RequestIds());
+}
+
 /** A client for one namespace of a Holdfast service. Create one and share it within a process. */
 export class Client extends Locker implements AsyncDisposable {
   readonly #scope: Scope;
@@ -30,8 +39,11 @@ export class Client extends Locker implements AsyncDisposable {
    *
    * @throws InvalidArgumentError
    */
-  constructor(options: ClientOptions = {}) {
-    const scope = new Scope(new Rpc(resolveConfig(options, process.env)), new RequestIds());
+  constructor(options?: ClientOptions);
+  /** @internal */
+  constructor(scope: Scope);
+  constructor(options: ClientOptions | Scope = {}) {
+    const scope = options instanceof Scope ? options : createScope(options, process.env);
     super({ scope });
     this.#scope = scope;
     this.#quota = new Quota(scope);

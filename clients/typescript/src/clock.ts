@@ -1,11 +1,14 @@
 // The clock of all deadlines (rule C2 of the client protocol).
 import os from "node:os";
 
+/** Returns a time in milliseconds, as `clockMs` does. */
+export type Clock = () => number;
+
 /** The clocks that a `BootClock` combines, all in milliseconds. */
 export interface ClockSources {
   /** Is precise and cheap, but stops while the machine is suspended. */
   monotonic(): number;
-  /** Counts suspended time, but is rounded down to 10 ms and reads a file. */
+  /** Counts suspended time, but is rounded down to 10 ms or to a second, and reads a file. */
   uptime(): number;
   /** Counts suspended time, but can be set. It only says when to read `uptime` again. */
   wall(): number;
@@ -62,9 +65,11 @@ export class BootClock {
     const before = this.#sources.monotonic();
     const uptime = this.#sources.uptime();
     const after = this.#sources.monotonic();
+    // Node has only whole seconds while /proc/uptime is hidden, or no descriptor is left to read it.
+    const resolutionMs = uptime % 1000 === 0 ? 1000 : UPTIME_RESOLUTION_MS;
     return {
       low: uptime - after,
-      high: uptime + UPTIME_RESOLUTION_MS - before,
+      high: uptime + resolutionMs - before,
       at: after,
       wallAhead: wall - before,
     };

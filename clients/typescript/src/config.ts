@@ -106,7 +106,11 @@ export function checkDuration(field: string, value: number, leastMs: number): nu
   throw new InvalidArgumentError(field, limit, `${field} is ${inspect(value)}`);
 }
 
-export function checkType(field: string, value: unknown, type: "string" | "function"): void {
+export function checkType(
+  field: string,
+  value: unknown,
+  type: "string" | "function" | "boolean",
+): void {
   if (typeof value === type) return;
   throw new InvalidArgumentError(field, `a ${type}`, `${field} has the type ${typeof value}`);
 }

@@ -1,5 +1,5 @@
 // Makes sure that a new lease is usable before the caller gets it (rules C1 and C6).
-import { clockMs } from "./clock.js";
+import type { Clock } from "./clock.js";
 import { InvalidArgumentError, RefusedError } from "./errors.js";
 import {
   LeaseState,
@@ -34,10 +34,10 @@ export function checkStopTime(stopTimeMs: number, ttlMs: number): void {
 }
 
 /** Returns the state of a lease that is held. If this fails, the lease must be released. */
-export async function confirm(lease: NewLease, signals: Signals): Promise<LeaseState> {
+export async function confirm(lease: NewLease, now: Clock, signals: Signals): Promise<LeaseState> {
   let { terms, promised, provisional } = lease;
   const attemptTimeoutMs = renewalTimeoutMs(terms.ttlMs);
-  const end = clockMs() + Math.max(promised.remainingMs, 2 * attemptTimeoutMs);
+  const end = now() + Math.max(promised.remainingMs, 2 * attemptTimeoutMs);
   const ended = (reason: string, options?: ErrorOptions) => {
     const message = `${lease.description} ended before it could be used: ${reason}`;
     return new RefusedError("ENDED", message, { reason }, options);
@@ -46,7 +46,7 @@ export async function confirm(lease: NewLease, signals: Signals): Promise<LeaseS
     if (!provisional) {
       checkStopTime(terms.stopTimeMs, terms.ttlMs);
       const state = new LeaseState(terms, promised);
-      if (state.endReason(clockMs()) === undefined) return state;
+      if (state.endReason(now()) === undefined) return state;
     }
     let renewal: Renewal;
     try {

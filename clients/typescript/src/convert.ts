@@ -46,7 +46,7 @@ export function toError(problem: wire.Problem, status: number, endpoint: string)
     case 403:
       return new PermissionDeniedError(message);
     case "NOT_FOUND":
-      return new NotFoundError(message);
+      return new NotFoundError(message, problem.field);
     case "FAILED_PRECONDITION":
     case "UNSUPPORTED":
       return new UnsupportedError(message);

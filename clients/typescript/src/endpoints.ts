@@ -1,9 +1,10 @@
 // Parses endpoints, and chooses the one for the next attempt (rule C13).
-import { InvalidArgumentError } from "./errors.js";
+import { InvalidArgumentError, messageOf } from "./errors.js";
 
 /** A server or an agent. `address` is `HOST:PORT` or `unix:PATH`. */
 export type Endpoint = Readonly<
-  { address: string; host: string; port: number } | { address: string; socketPath: string }
+  | { address: string; host: string; port: number; isDefaultPort: boolean }
+  | { address: string; socketPath: string }
 >;
 
 const DEFAULT_PORT = 7420;
@@ -34,7 +35,16 @@ function parseEndpoint(word: string): Endpoint {
   if (host === undefined || port < 1 || port > 65_535) {
     throw invalidEndpoints(`"${word}" is not HOST:PORT`);
   }
-  return { address: `${ipv6 === undefined ? host : `[${host}]`}:${port}`, host, port };
+  const address = `${ipv6 === undefined ? host : `[${host}]`}:${port}`;
+  return { address, host, port, isDefaultPort: digits === undefined };
+}
+
+/** Describes a failed connection. Users of an ingress expect `https://` to mean port 443. */
+export function describeFailure(endpoint: Endpoint, cause: unknown): string {
+  const failure = `${endpoint.address}: ${messageOf(cause)}`;
+  if (!("host" in endpoint && endpoint.isDefaultPort)) return failure;
+  const example = endpoint.address.replace(/\d+$/, "443");
+  return `${failure} (the endpoint has no port, so ${DEFAULT_PORT} was tried; write another one as in ${example})`;
 }
 
 function invalidEndpoints(problem: string): InvalidArgumentError {

@@ -102,8 +102,12 @@ export class PermissionDeniedError extends HoldfastError {
 
 /** The namespace or the pool does not exist. */
 export class NotFoundError extends HoldfastError {
-  constructor(message: string) {
+  /** What does not exist, if the service has said so. It is `path` for an unknown request. */
+  readonly field: string;
+
+  constructor(message: string, field = "") {
     super("NOT_FOUND", message);
+    this.field = field;
   }
 }
 
@@ -111,6 +115,21 @@ export class NotFoundError extends HoldfastError {
 export class UnsupportedError extends HoldfastError {
   constructor(message: string) {
     super("UNSUPPORTED", message);
+  }
+}
+
+/** The job of `runOnce` has succeeded, but the service may not know that. `cause` says why. */
+export class RunNotRecordedError extends HoldfastError {
+  /** The key of the run. */
+  readonly key: string;
+  /** What the job has returned. */
+  readonly result: unknown;
+
+  constructor(name: string, key: string, result: unknown, options: ErrorOptions) {
+    const problem = `the job "${name}" has succeeded for ${key}, but could not be recorded`;
+    super("NOT_RECORDED", `${problem}, so it may run again: ${messageOf(options.cause)}`, options);
+    this.key = key;
+    this.result = result;
   }
 }
 

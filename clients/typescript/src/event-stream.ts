@@ -1,15 +1,22 @@
 // Follows a stream of server-sent events across broken connections and regions (rule C16).
-import type { ClientRequest, IncomingMessage } from "node:http";
-
 import { clockMs } from "./clock.js";
 import { parseObject, toError } from "./convert.js";
-import { type Endpoint, parseEndpoints } from "./endpoints.js";
-import { HoldfastError, messageOf, UnauthenticatedError, UnavailableError } from "./errors.js";
+import { describeFailure, type Endpoint, parseEndpoints } from "./endpoints.js";
+import { HoldfastError, UnauthenticatedError, UnavailableError } from "./errors.js";
+import { readResponse } from "./http-transport.js";
 import { isTransient, retryAfterOf, type Rpc } from "./rpc.js";
 import type { Scope } from "./scope.js";
 import { EventParser, type ServerSentEvent } from "./sse.js";
-import { readResponse } from "./transport.js";
-import { backoffMs, onAbort, type Signals, sleep, throwIfAborted, waitAtMost } from "./waiting.js";
+import type { Stream, StreamResponse } from "./transport.js";
+import {
+  backoffMs,
+  onAbort,
+  type Signals,
+  sleep,
+  throwIfAborted,
+  waitAtMost,
+  waitInTurns,
+} from "./waiting.js";
 import type { Problem } from "./wire.js";
 
 export interface StreamRequest {
@@ -92,7 +99,7 @@ class StreamConnection {
   readonly #endpoint: Endpoint;
   readonly #request: StreamRequest;
   readonly #signals: Signals;
-  #http: ClientRequest | undefined;
+  #stream: Stream | undefined;
 
   constructor(rpc: Rpc, endpoint: Endpoint, request: StreamRequest, signals: Signals) {
     this.#rpc = rpc;
@@ -105,17 +112,17 @@ class StreamConnection {
     const { address } = this.#endpoint;
     const startedAt = clockMs();
     // The consumer may never ask for another event, so an abort must close the connection itself.
-    const stopListening = onAbort(this.#signals, () => this.#http?.destroy());
+    const stopListening = onAbort(this.#signals, () => this.#stream?.close());
     let ending: Ending | undefined;
     try {
       ending = yield* this.#read(await this.#open());
     } catch (cause) {
       throwIfAborted(this.#signals);
-      const broken = new UnavailableError(`${address}: ${messageOf(cause)}`, { cause });
+      const broken = new UnavailableError(describeFailure(this.#endpoint, cause), { cause });
       ending = { error: cause instanceof HoldfastError ? cause : broken };
     } finally {
       stopListening();
-      this.#http?.destroy();
+      this.#stream?.close();
       this.#rpc.config.onAttempt({
         operation: this.#request.operation,
         endpoint: address,
@@ -127,7 +134,7 @@ class StreamConnection {
     return ending;
   }
 
-  async #open(): Promise<IncomingMessage> {
+  async #open(): Promise<StreamResponse> {
     const { namespace, attemptTimeoutMs } = this.#rpc.config;
     const headers = await this.#rpc.authorize(attemptTimeoutMs, { signals: this.#signals });
     throwIfAborted(this.#signals);
@@ -136,15 +143,11 @@ class StreamConnection {
       .map(([name, value]) => `${name}=${encodeURIComponent(Buffer.from(value).toString())}`)
       .join("&");
     const path = `/v1/${this.#request.operation}?${query}`;
-    const http = this.#rpc.transport.openStream({ endpoint: this.#endpoint, path, headers });
-    this.#http = http;
-    const response = new Promise<IncomingMessage>((resolve, reject) => {
-      http.on("response", resolve).on("error", reject);
-    });
-    return this.#within(response, attemptTimeoutMs);
+    this.#stream = this.#rpc.transport.openStream({ endpoint: this.#endpoint, path, headers });
+    return this.#within(this.#stream.response, attemptTimeoutMs, waitInTurns);
   }
 
-  async *#read(response: IncomingMessage): AsyncGenerator<ServerSentEvent, Ending> {
+  async *#read(response: StreamResponse): AsyncGenerator<ServerSentEvent, Ending> {
     this.#rpc.recordRouting(response.headers);
     if (response.statusCode !== 200) {
       const { text, status } = await this.#within(readResponse(response), SILENCE_MAX_MS);
@@ -164,14 +167,18 @@ class StreamConnection {
     }
   }
 
-  #endingOf(text: string, status: number, { headers }: IncomingMessage): Ending {
+  #endingOf(text: string, status: number, { headers }: StreamResponse): Ending {
     const problem: Problem = parseObject(text) ?? {};
     const error = toError(problem, status, this.#endpoint.address);
     return { error, problem, retryAfterMs: retryAfterOf(problem, headers) };
   }
 
-  async #within<T>(promise: Promise<T>, limitMs: number): Promise<T> {
-    const value = await waitAtMost(promise, limitMs, { signals: this.#signals });
+  async #within<T>(
+    promise: Promise<T>,
+    limitMs: number,
+    wait: typeof waitInTurns = waitAtMost,
+  ): Promise<T> {
+    const value = await wait(promise, limitMs, { signals: this.#signals });
     if (value === undefined) throw new Error(`the stream has been silent for ${limitMs} ms`);
     return value;
   }

@@ -1,6 +1,8 @@
 // Passes a lock's fence to the guards for PostgreSQL and HTTP.
+import { checkType } from "./config.js";
 import { InvalidArgumentError } from "./errors.js";
-import type { Lock } from "./lock.js";
+import type { Lock, LockSet } from "./lock.js";
+import { inLockOrder } from "./names.js";
 
 /** The part of a `pg` client that `applyFence` uses. */
 export interface PostgresConnection {
@@ -15,17 +17,35 @@ export interface FenceOptions {
   beforeRead?: boolean | undefined;
 }
 
+type Fenced = Pick<Lock, "fence" | "check"> & { readonly name?: string };
+
+/** Returns the lock as the guard names it, which for a long name is a digest. */
+function guardedName({ fence }: Fenced): string {
+  checkType("fence", fence, "string");
+  return fence.slice(fence.indexOf("@") + 1);
+}
+
 /**
- * Applies the lock's fence to the open transaction of a PostgreSQL connection.
+ * Applies the fences of one or several locks to the open transaction of a PostgreSQL connection.
+ * They replace those of an earlier call.
  *
- * @throws LostError if the lock is not held.
+ * @throws LostError if a lock is not held.
  * @throws InvalidArgumentError if no transaction is open.
  */
 export async function applyFence(
   connection: PostgresConnection,
-  { fence, check }: Pick<Lock, "fence" | "check">,
+  held:
+    Pick<Lock, "fence" | "check"> | LockSet | readonly (Pick<Lock, "fence" | "check"> | LockSet)[],
   { beforeRead = false }: FenceOptions = {},
 ): Promise<void> {
+  const given = [held].flat().flatMap<Fenced>((one) => ("locks" in one ? one.locks : one));
+  if (given.length === 0) {
+    throw new InvalidArgumentError("locks", "at least one lock", "there are no locks");
+  }
+  // The guard locks a row for each fence that it checks, so a common order prevents deadlocks.
+  const locks = inLockOrder(given, (lock) => lock.name ?? guardedName(lock));
+  const fence = locks.map((lock) => lock.fence).join("\n");
+  const check = () => given.forEach((lock) => lock.check());
   check();
   await connection.query("SELECT set_config('holdfast.fence', $1, true)", [fence]);
   // Outside of a transaction, the setting has ended with the statement that made it.
@@ -34,9 +54,8 @@ export async function applyFence(
     const limit = "one connection after BEGIN, and not a pool";
     throw new InvalidArgumentError("connection", limit, "no transaction is open");
   }
-  if (beforeRead) {
-    const lockName = fence.slice(fence.indexOf("@") + 1);
-    await connection.query("SELECT holdfast.check_fence($1)", [lockName]);
+  for (const lock of beforeRead ? locks : []) {
+    await connection.query("SELECT holdfast.check_fence($1)", [guardedName(lock)]);
   }
   check();
 }
@@ -57,6 +76,7 @@ export function isStaleFence(error: unknown): boolean {
 export function fenceHeaders({ fence, check }: Pick<Lock, "fence" | "check">): {
   "Holdfast-Fence": string;
 } {
+  checkType("fence", fence, "string");
   check();
   return { "Holdfast-Fence": fence.replace(/[^ -~]+/gu, encodeURIComponent) };
 }

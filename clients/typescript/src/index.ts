@@ -8,6 +8,7 @@ export {
   NotFoundError,
   PermissionDeniedError,
   RefusedError,
+  RunNotRecordedError,
   UnauthenticatedError,
   UnavailableError,
   UnknownOutcomeError,
@@ -18,5 +19,6 @@ export type { FenceOptions, PostgresConnection } from "./fencing.js";
 export type { Held, Leadership, Lock, LockSet, Releasable } from "./lock.js";
 export type { Locker, Work } from "./locker.js";
 export type * from "./options.js";
+export type { Job } from "./run-once.js";
 export type { Session } from "./session.js";
 export type * from "./types.js";

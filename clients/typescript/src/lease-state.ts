@@ -1,5 +1,5 @@
-// The decisions about one lease or session (rules C1, C4, C9 and C10). This file does no I/O and
-// reads no clock. All times are milliseconds on the clock of `clockMs`.
+// The decisions about one lease or session (rules C1, C4, C9, C10 and C24). This file does no I/O
+// and reads no clock. All times are milliseconds on the clock of `clockMs`.
 
 /** A response that promises a lease for `remainingMs` from when its request was sent. */
 export interface Promised {
@@ -40,6 +40,8 @@ export function renewalTimeoutMs(ttlMs: number): number {
 export class LeaseState {
   readonly ttlMs: number;
   readonly stopTimeMs: number;
+  /** The end of the maximum hold, which no renewal moves. */
+  holdUntil = Infinity;
   readonly #random: () => number;
   #promisedUntil = -Infinity;
   #renewAt = Infinity;
@@ -64,6 +66,10 @@ export class LeaseState {
 
   /** The local deadline, at which the lease is lost unless it has been renewed. */
   get deadline(): number {
+    return Math.min(this.#usableUntil, this.holdUntil);
+  }
+
+  get #usableUntil(): number {
     const own = this.#promisedUntil - this.ttlMs * CLOCK_DRIFT - this.stopTimeMs;
     return Math.min(own, this.#session?.deadline ?? Infinity);
   }
@@ -84,6 +90,7 @@ export class LeaseState {
   /** Returns why the lease has ended, or undefined while it is held. An end is final. */
   endReason(now: number): string | undefined {
     if (now >= this.deadline) {
+      if (this.holdUntil <= this.#usableUntil) this.#endReason ??= "HOLD_LIMIT";
       const sessionExpired = now >= (this.#session?.deadline ?? Infinity);
       this.#endReason ??= this.#revocation ?? (sessionExpired ? "SESSION_EXPIRED" : "EXPIRED");
     }
@@ -129,7 +136,7 @@ export class LeaseState {
   #extend({ sentAt, remainingMs }: Promised): void {
     this.#promisedUntil = Math.max(this.#promisedUntil, sentAt + remainingMs);
     // With a long stop time, the deadline would come before a third of the promise has passed.
-    const interval = Math.min(remainingMs / 3, (this.deadline - sentAt) / 2);
+    const interval = Math.min(remainingMs / 3, (this.#usableUntil - sentAt) / 2);
     const jittered = interval * (1 - 0.1 * this.#random());
     this.#renewAt = sentAt + Math.max(jittered, RENEWAL_INTERVAL_MIN_MS);
   }

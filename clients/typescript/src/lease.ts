@@ -1,6 +1,5 @@
 // Runs a `LeaseState`: sends its renewals, reports its loss, and releases it (rules C3 to C12).
 import type { Alarm } from "./alarm.js";
-import { clockMs } from "./clock.js";
 import { LostError } from "./errors.js";
 import { type LeaseState, renewalTimeoutMs } from "./lease-state.js";
 import type { StateEvent } from "./options.js";
@@ -12,6 +11,9 @@ export type Subject = Pick<StateEvent, "kind" | "name" | "token">;
 
 // The usual cause of a loss is an unreachable service, and the caller should hear of it soon.
 const LOST_RELEASE_WAIT_MS = 1000;
+// A renewal needs two turns of the event loop. After a pause of this share of the TTL, more pauses
+// may follow, so the renewal does not wait until it is due (rule C23).
+const LONG_PAUSE_SHARE = 0.1;
 
 /** A lock, a leadership or a session that this client has obtained. */
 export abstract class Lease {
@@ -26,6 +28,7 @@ export abstract class Lease {
   #loss: LostError | undefined;
   #lastFailure: Error | undefined;
   #renewing = false;
+  #hasPaused = false;
   #stopped = false;
   #release: Promise<boolean> | undefined;
 
@@ -62,7 +65,7 @@ export abstract class Lease {
   /** Reads the clock, and reports the loss if the deadline has passed. */
   isHeld(): boolean {
     if (this.#stopped) return false;
-    const reason = this.state.endReason(clockMs());
+    const reason = this.state.endReason(this.scope.now());
     if (reason !== undefined) this.#reportLoss(reason);
     return reason === undefined;
   }
@@ -72,20 +75,22 @@ export abstract class Lease {
   }
 
   remainingMs(): number {
-    return this.isHeld() ? Math.max(this.state.deadline - clockMs(), 0) : 0;
+    return this.isHeld() ? Math.max(this.state.deadline - this.scope.now(), 0) : 0;
   }
 
   /** Does what is due, and sets the alarm for what comes next. */
-  poll(): void {
+  poll(pauseMs = 0): void {
     if (!this.isHeld()) return;
-    if (!this.#renewing && clockMs() >= this.state.renewAt) void this.#runRenewal();
+    this.#hasPaused ||= pauseMs > this.state.ttlMs * LONG_PAUSE_SHARE;
+    const isDue = this.state.renewAt < (this.#hasPaused ? Infinity : this.scope.now());
+    if (isDue && !this.#renewing) void this.#runRenewal();
     const renewAt = this.#renewing ? Infinity : this.state.renewAt;
     this.alarm.wakeAt(this, Math.min(renewAt, this.state.deadline));
   }
 
   /** Reports the loss and stops the renewals, but does not release the lease. */
   lose(reason: string): void {
-    this.state.end(clockMs(), reason);
+    this.state.end(this.scope.now(), reason);
     this.isHeld();
   }
 
@@ -112,7 +117,8 @@ export abstract class Lease {
     const sent = this.sendRelease().catch(() => undefined);
     this.scope.addCleanup(sent);
     this.scope.remove(this);
-    const limitMs = held ? this.scope.rpc.config.timeoutMs : LOST_RELEASE_WAIT_MS;
+    const { config, transport } = this.scope.rpc;
+    const limitMs = held && !transport.isDown ? config.timeoutMs : LOST_RELEASE_WAIT_MS;
     const reason = await waitAtMost(sent, limitMs);
     if (!held) return false;
     if (reason === undefined) this.#notify("released");
@@ -122,6 +128,7 @@ export abstract class Lease {
 
   async #runRenewal(): Promise<void> {
     this.#renewing = true;
+    this.#hasPaused = false;
     try {
       await this.renew({
         deadline: () => (this.#stopped ? -Infinity : this.state.deadline),

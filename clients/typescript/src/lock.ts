@@ -6,6 +6,7 @@ import type { LockLease } from "./grant.js";
 import { checkOnRead, type Lease } from "./lease.js";
 import type { RequestOptions } from "./options.js";
 import { onAbort } from "./waiting.js";
+import { runAsHolder, warnIfDropped } from "./warnings.js";
 
 /** Something that is held until it is lost or released. The functions read a clock, and no I/O. */
 export interface Held {
@@ -94,18 +95,21 @@ async function releaseAll(leases: readonly Lease[]): Promise<boolean> {
   return (await Promise.all(leases.map((lease) => lease.release()))).every(Boolean);
 }
 
-export function toReleasable(leases: readonly Lease[]): Releasable {
+export function toReleasable(leases: readonly LockLease[]): Releasable {
+  const release = () => releaseAll(leases);
+  // The caller may keep just this function. A lock on a session can also be left to the session.
+  if (leases[0]?.grant.origin.session === undefined) warnIfDropped(release, leases);
   return {
-    release: () => releaseAll(leases),
+    release,
     async [Symbol.asyncDispose]() {
-      await releaseAll(leases);
+      await release();
     },
   };
 }
 
 /** Runs the work, and then releases the leases. A loss outranks the work's result (rule C12). */
 export async function runWork<Result>(
-  leases: readonly Lease[],
+  leases: readonly LockLease[],
   signal: AbortSignal | undefined,
   work: () => Result | PromiseLike<Result>,
 ): Promise<Result> {
@@ -118,7 +122,7 @@ export async function runWork<Result>(
   try {
     signal?.throwIfAborted();
     for (const lease of leases) lease.check();
-    outcome = { result: await work() };
+    outcome = { result: await runAsHolder(leases, work) };
   } catch (error) {
     outcome = { error };
   }

@@ -13,7 +13,9 @@ import {
   toLockSet,
   toReleasable,
 } from "./lock.js";
-import type { CampaignOptions, LockOptions } from "./options.js";
+import type { CampaignOptions, LockOptions, RunOnceOptions } from "./options.js";
+import { type Job, runOnce } from "./run-once.js";
+import type { Run } from "./types.js";
 import { sleep } from "./waiting.js";
 
 /** A function that runs while a lock, a set of locks or a leadership is held. */
@@ -63,6 +65,18 @@ export abstract class Locker {
     const [options, work] = splitArguments(args);
     const leases = await acquireAll(this.#origin, names, options, true);
     return runWork(leases, options.signal, () => work(toLockSet(leases)));
+  }
+
+  /**
+   * Runs `job` under a lock, unless it has already succeeded in this period or for this key. It has
+   * succeeded when it has returned while the lock was held. Other callers wait meanwhile, and one of
+   * them takes over if it fails.
+   *
+   * @throws RunNotRecordedError if the job has succeeded, but may run again.
+   * @throws UnsupportedError if the service is too old or below feature level 6.
+   */
+  runOnce<Result>(name: string, options: RunOnceOptions, job: Job<Result>): Promise<Run<Result>> {
+    return runOnce(this.#origin, name, options, job);
   }
 
   /**

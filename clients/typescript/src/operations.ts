@@ -7,6 +7,8 @@ interface Messages {
   "locks/release": [wire.ReleaseRequest, wire.ReleaseResponse];
   "locks/cancel": [wire.CancelRequest, wire.CancelResponse];
   "locks/describe": [wire.DescribeRequest, wire.DescribeResponse];
+  "locks/check-run": [wire.CheckRunRequest, wire.CheckRunResponse];
+  "locks/record-run": [wire.RecordRunRequest, wire.RecordRunResponse];
   "sessions/open": [wire.OpenSessionRequest, wire.OpenSessionResponse];
   "sessions/keep-alive": [wire.KeepAliveRequest, wire.KeepAliveResponse];
   "sessions/close": [wire.CloseSessionRequest, wire.CloseSessionResponse];
@@ -37,6 +39,8 @@ export const OPERATIONS: Readonly<Record<Operation, Traits>> = {
   "locks/release": { effect: "writes", lane: "request" },
   "locks/cancel": { effect: "writes", lane: "request" },
   "locks/describe": { effect: "none", lane: "request" },
+  "locks/check-run": { effect: "none", lane: "request" },
+  "locks/record-run": { effect: "writes", lane: "request" },
   "sessions/open": { effect: "leases", lane: "request" },
   "sessions/keep-alive": { effect: "leases", lane: "unlimited" },
   "sessions/close": { effect: "writes", lane: "request" },

@@ -69,7 +69,8 @@ export interface RequestOptions {
   signal?: AbortSignal | undefined;
 }
 
-export interface SessionOptions extends RequestOptions {
+/** What locks and sessions have in common. */
+export interface LeaseOptions extends RequestOptions {
   /** How long the lease lasts after a renewal. The default is the namespace's. */
   ttlMs?: number | undefined;
   /** How long your work needs to stop. A loss is reported this much earlier. The default is 0. */
@@ -78,7 +79,15 @@ export interface SessionOptions extends RequestOptions {
   owner?: string | undefined;
 }
 
-export interface LockOptions extends SessionOptions {
+export interface SessionOptions extends LeaseOptions {
+  /**
+   * Makes a call with a wait take its turn after the session's earlier calls for the same lock. By
+   * default, it fails with `ALREADY_HELD` or `ALREADY_WAITING`.
+   */
+  queueLocally?: boolean | undefined;
+}
+
+export interface LockOptions extends LeaseOptions {
   /**
    * How long to wait in the queue. The default of 0 tries once. `Infinity` waits until the lock is
    * granted or `signal` aborts, also through outages.
@@ -86,6 +95,23 @@ export interface LockOptions extends SessionOptions {
   waitMs?: number | undefined;
   /** Up to 16 entries that others see with the holder. */
   metadata?: Readonly<Record<string, string>> | undefined;
+  /**
+   * After this time, the lock is lost with the reason `HOLD_LIMIT` and is no longer renewed. A lock
+   * on a session cannot have this option.
+   */
+  maxHoldMs?: number | undefined;
+}
+
+/** Set either `perMs`, or both `key` and `rememberMs`. */
+export interface RunOnceOptions extends LockOptions {
+  /** The length of a period, in whole seconds. The server's clock decides when a period begins. */
+  perMs?: number | undefined;
+  /** Names the run, such as a date or a migration. */
+  key?: string | undefined;
+  /** How long after its success the run of `key` counts as done. */
+  rememberMs?: number | undefined;
+  /** How long to wait while the job runs elsewhere. The default is `Infinity`. */
+  waitMs?: number | undefined;
 }
 
 export interface CampaignOptions extends LockOptions {

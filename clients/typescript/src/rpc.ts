@@ -1,27 +1,29 @@
-// Carries out requests with retries and failover (rules C13 to C15).
+// Carries out requests with retries and failover (rules C13 to C15, and C26).
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http";
-import { setImmediate } from "node:timers/promises";
 
-import { clockMs } from "./clock.js";
+import type { Clock } from "./clock.js";
 import type { Config } from "./config.js";
 import { parseDuration, parseObject, toError } from "./convert.js";
-import { type Endpoint, Failover } from "./endpoints.js";
+import { NoDescriptorError } from "./descriptors.js";
+import { describeFailure, type Endpoint, Failover } from "./endpoints.js";
 import {
   type HoldfastError,
   InvalidArgumentError,
-  messageOf,
   UnauthenticatedError,
   UnavailableError,
   UnknownOutcomeError,
 } from "./errors.js";
+import { escapeName } from "./names.js";
 import { type Operation, OPERATIONS, type RequestOf, type ResponseOf } from "./operations.js";
-import { type Exchange, type HttpRequest, type HttpResponse, Transport } from "./transport.js";
+import type { Exchange, HttpRequest, HttpResponse, Transport } from "./transport.js";
 import {
   backoffMs,
+  letEventLoopPoll,
   Semaphore,
   sleep,
   throwIfAborted,
   waitAtMost,
+  waitInTurns,
   type WaitOptions,
 } from "./waiting.js";
 import type { Problem } from "./wire.js";
@@ -61,8 +63,15 @@ interface Failure {
 
 type Outcome = Omit<Reply<object>, "repeated"> | Failure;
 
+/** The fields that a response repeats from its request. */
+interface Subject {
+  resource?: string;
+  request_id?: string;
+}
+
 interface Call {
   operation: Operation;
+  subject: Subject;
   json: string;
   options: CallOptions;
   deadline: () => number;
@@ -92,6 +101,7 @@ export function retryAfterOf(problem: Problem, headers: IncomingHttpHeaders): nu
 export class Rpc {
   readonly config: Config;
   readonly transport: Transport;
+  readonly now: Clock;
   readonly failover: Failover;
   /** The last `Holdfast-Home` header. */
   home: string | undefined;
@@ -102,9 +112,10 @@ export class Rpc {
   };
   readonly #probes = new Map<Endpoint, { at: number; responsive: Promise<boolean> }>();
 
-  constructor(config: Config) {
+  constructor(config: Config, transport: Transport, now: Clock) {
     this.config = config;
-    this.transport = new Transport(config.certificates);
+    this.transport = transport;
+    this.now = now;
     this.failover = new Failover(config.endpoints);
   }
 
@@ -134,7 +145,8 @@ export class Rpc {
         mayRefreshToken = false;
         continue;
       }
-      if (!isTransient(error) && options.persistent !== true) break;
+      const mayRecover = isTransient(error) && !this.transport.isDown;
+      if (!mayRecover && options.persistent !== true) break;
       if (effect === "spends" && (outcome.written || failures >= this.failover.count)) break;
       if (!(await this.#pause(call, failures, outcome.retryAfterMs ?? 0))) break;
     }
@@ -145,7 +157,7 @@ export class Rpc {
   async authorize(limitMs: number, options: WaitOptions): Promise<OutgoingHttpHeaders> {
     let token = this.config.tokens.get();
     if (token instanceof Promise) {
-      token = await waitAtMost(token, limitMs, options);
+      token = await waitInTurns(token, limitMs, options);
       if (token === undefined) throw new UnavailableError("the token function has timed out");
     }
     return token === undefined ? {} : { authorization: `Bearer ${token}` };
@@ -154,13 +166,14 @@ export class Rpc {
   /** Records where the service says that its leader and the namespace's region are. */
   recordRouting(headers: IncomingHttpHeaders): void {
     const { "holdfast-leader": leader, "holdfast-home": home } = headers;
-    if (typeof leader === "string") this.failover.preferLeader(leader, clockMs());
+    if (typeof leader === "string") this.failover.preferLeader(leader, this.now());
     if (typeof home === "string") this.home = home;
   }
 
   /** Moves on to the next endpoint, and to new connections in case this is a load balancer. */
   recordFailure(endpoint: Endpoint, error?: HoldfastError): void {
-    this.failover.recordFailure(endpoint, clockMs());
+    if (error?.cause instanceof NoDescriptorError) return;
+    this.failover.recordFailure(endpoint, this.now());
     if ("host" in endpoint && isTransient(error) && error?.code !== "OVERLOADED") {
       this.transport.retireConnections();
     }
@@ -171,10 +184,11 @@ export class Rpc {
     if (Buffer.byteLength(json) > BODY_BYTES_MAX) {
       throw new InvalidArgumentError("body", "at most 64 KiB", "the request is too long");
     }
-    const end = clockMs() + (options.waitMs ?? 0) + this.config.timeoutMs;
+    const end = this.now() + (options.waitMs ?? 0) + this.config.timeoutMs;
     const attemptTimeoutMs = options.attemptTimeoutMs ?? this.config.attemptTimeoutMs;
     return {
       operation,
+      subject: ("acquire" in request ? request.acquire : request) as Subject,
       json,
       options,
       attemptTimeoutMs,
@@ -187,7 +201,7 @@ export class Rpc {
     // A renewal has little time, so it gets an immediate retry even with a single endpoint.
     const immediate = Math.max(this.failover.count - 1, options.persistent === true ? 1 : 0);
     if (failures <= immediate && (retryAfterMs === 0 || this.failover.count > 1)) return true;
-    const leftMs = deadline() - clockMs();
+    const leftMs = deadline() - this.now();
     let pauseMs = Math.max(backoffMs(failures - immediate, BACKOFF_MAX_MS), retryAfterMs);
     if (options.persistent === true) pauseMs = Math.min(pauseMs, Math.max(leftMs / 2, 10));
     else if (pauseMs >= leftMs) return false;
@@ -201,9 +215,9 @@ export class Rpc {
     throwIfAborted(options.signals ?? []);
     // A long poll occupies its connection, and must not make other requests wait.
     const lane = this.#lanes[(options.waitMs ?? 0) > 0 ? "unlimited" : OPERATIONS[operation].lane];
-    if (!(await lane.enter(call.deadline() - clockMs(), options))) return undefined;
+    if (!(await lane.enter(call.deadline() - this.now(), options))) return undefined;
     try {
-      const limitMs = Math.min(call.attemptTimeoutMs, call.deadline() - clockMs());
+      const limitMs = Math.min(call.attemptTimeoutMs, call.deadline() - this.now());
       if (limitMs <= 0) return undefined;
       let headers: OutgoingHttpHeaders;
       try {
@@ -212,9 +226,10 @@ export class Rpc {
         throwIfAborted(options.signals ?? []);
         return { error: error as HoldfastError };
       }
-      if (OPERATIONS[operation].effect === "spends") await noticeClosedConnections();
+      // A request that is never repeated must not go to a connection that is already closed.
+      if (OPERATIONS[operation].effect === "spends") await letEventLoopPoll();
       throwIfAborted(options.signals ?? []);
-      return clockMs() < call.deadline() ? await this.#attempt(call, headers) : undefined;
+      return this.now() < call.deadline() ? await this.#attempt(call, headers) : undefined;
     } finally {
       lane.leave();
     }
@@ -227,22 +242,33 @@ export class Rpc {
     if ("socketPath" in endpoint && OPERATIONS[operation].effect === "leases") {
       headers["holdfast-linger"] = "0";
     }
-    const sentAt = clockMs();
+    const sentAt = this.now();
     const report = (result: string, error?: Error) => {
-      const durationMs = clockMs() - sentAt;
+      const durationMs = this.now() - sentAt;
       this.config.onAttempt({ operation, endpoint: endpoint.address, result, durationMs, error });
     };
-    const path = `/v1/${operation}`;
-    const request: HttpRequest = { endpoint, path, headers, body: call.json };
+    const isLongPoll = (options.waitMs ?? 0) > 0;
+    const request: HttpRequest = {
+      endpoint,
+      path: `/v1/${operation}`,
+      headers,
+      body: call.json,
+      isRenewal: OPERATIONS[operation].lane !== "request",
+      waitsFor: isLongPoll ? call.subject.resource : undefined,
+    };
     const exchange = this.transport.send(request);
     let failure: Failure;
     try {
       const mayBeBalanced = this.failover.count === 1 && "host" in endpoint;
-      const response = await (mayBeBalanced && (options.waitMs ?? 0) > 0
+      const response = await (mayBeBalanced && isLongPoll
         ? this.#awaitWithResends(call, request, exchange)
         : this.#awaitResponse(call, endpoint, exchange));
-      this.recordRouting(response.headers);
       const body = parseObject(response.text);
+      if (body !== undefined && isForeign(call.subject, body)) {
+        exchange.discardConnection();
+        throw new Error("the response belongs to another request");
+      }
+      this.recordRouting(response.headers);
       const problem: Problem = body ?? {};
       if (body !== undefined && isDecision(operation, response.status, problem)) {
         if (response.status === 503) this.recordFailure(endpoint);
@@ -253,7 +279,7 @@ export class Rpc {
       failure = { error, retryAfterMs: retryAfterOf(problem, response.headers) };
     } catch (cause) {
       const Kind = exchange.written ? UnknownOutcomeError : UnavailableError;
-      failure = { error: new Kind(`${endpoint.address}: ${messageOf(cause)}`, { cause }) };
+      failure = { error: new Kind(describeFailure(endpoint, cause), { cause }) };
       if (options.signals?.some((signal) => signal?.aborted) === true) {
         options.onFailure?.(failure.error);
         report("CANCELLED");
@@ -269,19 +295,19 @@ export class Rpc {
 
   async #awaitResponse(call: Call, endpoint: Endpoint, exchange: Exchange): Promise<HttpResponse> {
     const { waitMs = 0 } = call.options;
-    const limitMs = Math.min(waitMs + call.attemptTimeoutMs, call.deadline() - clockMs());
+    const limitMs = Math.min(waitMs + call.attemptTimeoutMs, call.deadline() - this.now());
     // Silence is normal during a long poll, so it takes a second request to detect a frozen server.
     const checkEndpoint = async () => {
-      const alive =
-        exchange.written && (this.failover.count === 1 || (await this.#probe(endpoint)));
-      if (!alive) exchange.abandon("the endpoint does not respond");
+      if (!exchange.written || this.failover.count === 1 || (await this.#probe(endpoint))) return;
+      exchange.abandon("the endpoint does not respond");
     };
     const checks =
       waitMs > 0 ? setInterval(() => void checkEndpoint(), call.attemptTimeoutMs) : undefined;
     try {
-      const response = await waitAtMost(exchange.response, limitMs, call.options);
+      const response = await awaitExchange(exchange, limitMs, call);
       if (response !== undefined) return response;
-      exchange.abandon(`no response within ${Math.ceil(limitMs)} ms`);
+      const waitedMs = exchange.written ? limitMs : Math.min(limitMs, call.attemptTimeoutMs);
+      exchange.abandon(`no response within ${Math.ceil(waitedMs)} ms`);
       return await exchange.response;
     } catch (error) {
       exchange.abandon("the request has been cancelled");
@@ -298,15 +324,22 @@ export class Rpc {
    */
   async #awaitWithResends(call: Call, request: HttpRequest, first: Exchange) {
     const { options, attemptTimeoutMs } = call;
-    const end = Math.min(clockMs() + (options.waitMs ?? 0) + attemptTimeoutMs, call.deadline());
+    const end = Math.min(this.now() + (options.waitMs ?? 0) + attemptTimeoutMs, call.deadline());
     let previous: Exchange | undefined;
     let latest = first;
     try {
       for (;;) {
-        const leftMs = end - clockMs();
+        const leftMs = end - this.now();
         const isLast = leftMs < 2 * RESEND_INTERVAL_MS;
         const limitMs = isLast ? leftMs : RESEND_INTERVAL_MS;
-        const response = await waitAtMost(latest.response, limitMs, options);
+        let response: HttpResponse | undefined;
+        try {
+          response = await awaitExchange(latest, limitMs, call);
+        } catch (error) {
+          if (!(error instanceof NoDescriptorError) || previous === undefined) throw error;
+          [latest, previous] = [previous, undefined];
+          continue;
+        }
         if (response !== undefined) return response;
         if (isLast || !latest.written) throw new Error("no response in time");
         const headers = {
@@ -331,30 +364,41 @@ export class Rpc {
   #probe(endpoint: Endpoint): Promise<boolean> {
     const limitMs = this.config.attemptTimeoutMs;
     const last = this.#probes.get(endpoint);
-    if (last !== undefined && clockMs() - last.at < limitMs / 2) return last.responsive;
+    if (last !== undefined && this.now() - last.at < limitMs / 2) return last.responsive;
     const exchange = this.transport.send({ endpoint, path: "/healthz", headers: {} });
-    const responsive = waitAtMost(exchange.response, limitMs)
-      .catch(() => undefined)
-      .then((response) => {
-        if (response === undefined) exchange.abandon("the probe has failed");
-        return response !== undefined;
-      });
-    this.#probes.set(endpoint, { at: clockMs(), responsive });
+    const responsive = awaitExchange(exchange, limitMs, { attemptTimeoutMs: limitMs, options: {} })
+      .then((response) => response !== undefined)
+      .catch((error: unknown) => error instanceof NoDescriptorError);
+    void responsive.then((is) => is || exchange.abandon("the probe has failed"));
+    this.#probes.set(endpoint, { at: this.now(), responsive });
     return responsive;
   }
+}
+
+/** Returns undefined after `limitMs`, or after the time of one attempt without a connection. */
+async function awaitExchange(
+  exchange: Exchange,
+  limitMs: number,
+  { attemptTimeoutMs, options }: Pick<Call, "attemptTimeoutMs" | "options">,
+): Promise<HttpResponse | undefined> {
+  const firstMs = Math.min(limitMs, attemptTimeoutMs);
+  const response = await waitInTurns(exchange.response, firstMs, options, () => !exchange.written);
+  if (response !== undefined || !exchange.written || firstMs === limitMs) return response;
+  return waitAtMost(exchange.response, limitMs - firstMs, options);
+}
+
+/** An absent or empty field is no mismatch, since not every server and response has it. */
+function isForeign(request: Subject, { request_id: id, resource }: Subject): boolean {
+  if (typeof id === "string" && id !== "" && id !== request.request_id) return true;
+  if (typeof resource !== "string" || resource === "" || resource === request.resource)
+    return false;
+  return escapeName(resource) !== escapeName(request.resource ?? "");
 }
 
 /** A rate limit refusal is the only decision that has an error status. */
 function isDecision(operation: Operation, status: number, problem: Problem): boolean {
   const refusable = operation === "allow" && (status === 429 || status === 503);
   return status === 200 || (refusable && problem.reason !== undefined);
-}
-
-/** Lets the event loop poll once, so that no request goes to a connection that is already closed. */
-async function noticeClosedConnections(): Promise<void> {
-  // The first immediate can run in the current iteration, whose poll phase is over.
-  await setImmediate();
-  await setImmediate();
 }
 
 function finalError(operation: string, last: HoldfastError | undefined, mayHaveEffect: boolean) {

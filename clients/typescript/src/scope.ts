@@ -1,4 +1,5 @@
 // Tracks what a client or a session has to end when it closes.
+import type { Clock } from "./clock.js";
 import type { Lease } from "./lease.js";
 import type { RequestIds } from "./request-ids.js";
 import type { Rpc } from "./rpc.js";
@@ -6,6 +7,7 @@ import type { Rpc } from "./rpc.js";
 export class Scope {
   readonly rpc: Rpc;
   readonly requestIds: RequestIds;
+  readonly now: Clock;
   readonly #controller = new AbortController();
   /** Aborts when the scope ends, which cancels its pending requests. */
   readonly signal: AbortSignal = this.#controller.signal;
@@ -16,6 +18,7 @@ export class Scope {
   constructor(rpc: Rpc, requestIds: RequestIds) {
     this.rpc = rpc;
     this.requestIds = requestIds;
+    this.now = rpc.now;
   }
 
   /** The leases that have not been released, including the lost ones. */

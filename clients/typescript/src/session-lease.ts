@@ -1,29 +1,32 @@
 // Opens a session, and extends all of its locks with one keepalive (rule C10).
 import { Alarm } from "./alarm.js";
-import { clockMs } from "./clock.js";
-import { checkDuration, checkOptionNames } from "./config.js";
+import { checkDuration, checkOptionNames, checkType } from "./config.js";
 import { checkStopTime, confirm, type Renewal } from "./confirm.js";
 import { formatDuration, parseDuration } from "./convert.js";
 import { LostError, RefusedError } from "./errors.js";
 import type { LeaseState } from "./lease-state.js";
 import { Lease } from "./lease.js";
-import type { SessionOptions } from "./options.js";
+import { LocalQueue } from "./local-queue.js";
+import { escapeName } from "./names.js";
+import type { LeaseOptions, SessionOptions } from "./options.js";
 import type { CallOptions, Rpc } from "./rpc.js";
 import { Scope } from "./scope.js";
 import { throwIfAborted } from "./waiting.js";
 import type * as wire from "./wire.js";
 
-export const SESSION_OPTIONS = ["signal", "ttlMs", "stopTimeMs", "owner"];
+export const LEASE_OPTIONS = ["signal", "ttlMs", "stopTimeMs", "owner"];
 
 /** Checks the times that locks and sessions have in common. */
-export function checkLeaseTimes({ ttlMs, stopTimeMs = 0 }: SessionOptions): void {
+export function checkLeaseTimes({ ttlMs, stopTimeMs = 0 }: LeaseOptions): void {
   checkDuration("stopTimeMs", stopTimeMs, 0);
   if (ttlMs !== undefined) checkStopTime(stopTimeMs, checkDuration("ttlMs", ttlMs, 1));
 }
 
 /** A session whose opening fails holds no locks, so it is left to expire. */
 export async function openSession(scope: Scope, options: SessionOptions): Promise<SessionLease> {
-  checkOptionNames(options, SESSION_OPTIONS);
+  checkOptionNames(options, [...LEASE_OPTIONS, "queueLocally"]);
+  const { queueLocally = false } = options;
+  checkType("queueLocally", queueLocally, "boolean");
   checkLeaseTimes(options);
   const { rpc } = scope;
   const { namespace } = rpc.config;
@@ -49,10 +52,11 @@ export async function openSession(scope: Scope, options: SessionOptions): Promis
       provisional: false,
       renew: (callOptions) => keepAlive(rpc, target, callOptions),
     },
+    scope.now,
     signals,
   );
   throwIfAborted(signals);
-  const session = new SessionLease(scope, opened, state);
+  const session = new SessionLease(scope, opened, state, queueLocally);
   session.start();
   return session;
 }
@@ -74,6 +78,8 @@ async function keepAlive(
 export class SessionLease extends Lease {
   /** The scope of the locks on this session. */
   readonly locks: Scope;
+  /** Is undefined unless the session queues locally. */
+  readonly queue: LocalQueue | undefined;
   /** The count from the last keepalive. */
   revocations = 0;
   /** Closing the session ends all that is on it, so nothing needs a request of its own. */
@@ -81,10 +87,16 @@ export class SessionLease extends Lease {
   readonly #target: wire.KeepAliveRequest;
   readonly #cleanups = new Map<string, Promise<unknown>>();
 
-  constructor(scope: Scope, opened: wire.OpenSessionResponseOpened, state: LeaseState) {
+  constructor(
+    scope: Scope,
+    opened: wire.OpenSessionResponseOpened,
+    state: LeaseState,
+    queueLocally: boolean,
+  ) {
     const name = opened.session_fp ?? "";
-    super(scope, { kind: "session", name, token: undefined }, state, new Alarm());
+    super(scope, { kind: "session", name, token: undefined }, state, new Alarm(scope.now));
     this.locks = new Scope(scope.rpc, scope.requestIds);
+    this.queue = queueLocally ? new LocalQueue(this.alarm, scope.now) : undefined;
     this.#target = { namespace: scope.rpc.config.namespace, session_id: opened.session_id };
   }
 
@@ -95,7 +107,7 @@ export class SessionLease extends Lease {
   /** Applies the last keepalive to a lock. */
   extend(lock: Lease): void {
     const { promisedUntil, deadline } = this.state;
-    lock.state.recordKeepAlive(clockMs(), {
+    lock.state.recordKeepAlive(this.scope.now(), {
       promisedUntil,
       deadline,
       revocations: this.revocations,
@@ -104,23 +116,24 @@ export class SessionLease extends Lease {
 
   /** Records that a lock is being released or withdrawn, during which it cannot be requested. */
   recordCleanup(name: string, task: Promise<unknown>): void {
-    const all = Promise.allSettled([this.#cleanups.get(name), task]).then(() => {
-      if (this.#cleanups.get(name) === all) this.#cleanups.delete(name);
+    const key = escapeName(name);
+    const all = Promise.allSettled([this.#cleanups.get(key), task]).then(() => {
+      if (this.#cleanups.get(key) === all) this.#cleanups.delete(key);
     });
-    this.#cleanups.set(name, all);
+    this.#cleanups.set(key, all);
   }
 
   pendingCleanup(name: string): Promise<unknown> | undefined {
-    return this.#cleanups.get(name);
+    return this.#cleanups.get(escapeName(name));
   }
 
   protected async renew(options: CallOptions): Promise<void> {
     const renewal = await keepAlive(this.scope.rpc, this.#target, options);
     if (renewal.refusal !== undefined) {
-      this.state.end(clockMs(), renewal.refusal);
+      this.state.end(this.scope.now(), renewal.refusal);
       return;
     }
-    this.state.recordRenewal(clockMs(), renewal);
+    this.state.recordRenewal(this.scope.now(), renewal);
     if (!this.isHeld()) return;
     this.revocations = renewal.revocations;
     for (const lock of this.locks.leases) {
@@ -143,7 +156,10 @@ export class SessionLease extends Lease {
   protected async sendRelease(): Promise<undefined> {
     this.closing = true;
     await this.locks.drain();
-    const end = Math.max(this.state.promisedUntil, clockMs() + this.scope.rpc.config.timeoutMs);
+    const end = Math.max(
+      this.state.promisedUntil,
+      this.scope.now() + this.scope.rpc.config.timeoutMs,
+    );
     const options = { deadline: () => end, background: true };
     await this.scope.rpc.call("sessions/close", this.#target, options);
     return undefined;

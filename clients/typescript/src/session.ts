@@ -1,6 +1,7 @@
 import { type Held, toHeld } from "./lock.js";
 import { Locker } from "./locker.js";
 import type { SessionLease } from "./session-lease.js";
+import { warnIfDropped } from "./warnings.js";
 
 /**
  * One lease that many locks share, so that one keepalive renews them all. If the session is lost,
@@ -22,6 +23,7 @@ export class Session extends Locker implements Held, AsyncDisposable {
     this.check = held.check;
     this.remainingMs = held.remainingMs;
     this.#lease = lease;
+    warnIfDropped(this, [lease]);
   }
 
   /**

@@ -88,6 +88,18 @@ export interface LockChange {
 export type WatchEvent =
   LockChange | { type: "started"; index: string } | { type: "gap"; index: string };
 
+/** The result of `runOnce`. If `ran` is false, the job had already succeeded. */
+export type Run<Result> = ({ ran: true; result: Result } | { ran: false; result: undefined }) & {
+  /** The caller's key, or the period in a form such as `2027-01-31T12:00:00Z/PT3600S`. */
+  key: string;
+  /** The owner of the lock under which the job succeeded. */
+  owner: string;
+  /** The fencing token of that lock. */
+  token: number;
+  /** When an earlier run succeeded, by the server's clock. */
+  succeededAt: Date | undefined;
+};
+
 /** The result of a rate limit request. */
 export interface Decision {
   allowed: boolean;

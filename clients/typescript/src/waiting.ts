@@ -1,10 +1,13 @@
 // Timers and waits that an abort signal can end.
+import { setImmediate } from "node:timers";
 
 /** An operation ends as soon as one of its signals aborts. */
 export type Signals = readonly (AbortSignal | undefined)[];
 
 // Node fires a timer with a longer delay at once.
 const TIMER_MAX_MS = 2 ** 31 - 1;
+// A name lookup, a connect, a TLS handshake and a response take up to six turns of the event loop.
+const TURNS_TO_CONNECT = 8;
 
 type AbortListener = (reason: unknown) => void;
 
@@ -49,7 +52,10 @@ export interface WaitOptions {
   background?: boolean | undefined;
 }
 
-/** Returns the promise's value, or undefined after `limitMs`. An abort throws its reason. */
+/**
+ * Returns the promise's value, or undefined after `limitMs`. An abort throws its reason. After a
+ * pause, Node runs timers before it reads sockets, so the timeout lets it read first (rule C23).
+ */
 export async function waitAtMost<T>(
   promise: Promise<T> | undefined,
   limitMs: number,
@@ -62,7 +68,7 @@ export async function waitAtMost<T>(
       promise?.then(resolve, reject);
       throwIfAborted(signals);
       stopListening = onAbort(signals, reject);
-      timer = startTimer(() => resolve(undefined), limitMs);
+      timer = startTimer(() => setImmediate(resolve, undefined), limitMs);
       if (background) timer.unref();
     });
   } finally {
@@ -71,8 +77,34 @@ export async function waitAtMost<T>(
   }
 }
 
+/**
+ * Is `waitAtMost` for a promise that needs several turns of the event loop, as a new connection
+ * does. While `needsTurns` is true, a pause of any length uses up only a part of the limit.
+ */
+export async function waitInTurns<T>(
+  promise: Promise<T>,
+  limitMs: number,
+  options: WaitOptions,
+  needsTurns = () => true,
+): Promise<T | undefined> {
+  const partMs = limitMs / TURNS_TO_CONNECT;
+  for (let turnsLeft = TURNS_TO_CONNECT; turnsLeft > 0; turnsLeft--) {
+    if (!needsTurns()) return waitAtMost(promise, turnsLeft * partMs, options);
+    const value = await waitAtMost(promise, partMs, options);
+    if (value !== undefined) return value;
+  }
+  return undefined;
+}
+
 export async function sleep(delayMs: number, options?: WaitOptions): Promise<void> {
   await waitAtMost(undefined, delayMs, options);
+}
+
+/** Returns after the event loop has read its sockets once. */
+export async function letEventLoopPoll(): Promise<void> {
+  // The first immediate can run in the current iteration, whose poll phase is over.
+  await new Promise((resolve) => setImmediate(resolve));
+  await new Promise((resolve) => setImmediate(resolve));
 }
 
 /** Returns a random delay that doubles with each failure, from at most 50 ms up to `maxMs`. */

@@ -1,20 +1,7 @@
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { join } from "node:path";
-import { test, type TestContext } from "node:test";
+import { test } from "node:test";
 
-import { grant, hang, MockServer, problem, temporaryPath, until } from "./support.js";
-
-/** Runs statements in a new process, and waits until that exits by itself. */
-async function run(t: TestContext, server: MockServer, options: object, statements: string) {
-  const program = `
-    const { Client } = require(${JSON.stringify(join(__dirname, "../src/index.js"))});
-    const client = new Client(${JSON.stringify({ endpoints: server.address, ...options })});
-    (async () => { ${statements} })();`;
-  const child = spawn(process.execPath, ["-e", program], { stdio: ["ignore", "ignore", 2] });
-  t.after(() => child.kill());
-  assert.equal(await until(() => child.exitCode ?? undefined, "the exit"), 0);
-}
+import { grant, hang, MockServer, problem, runProgram, temporaryPath } from "./support.js";
 
 test("closing a session releases its idle locks, and stops the work under others", async (t) => {
   const server = await MockServer.start(t);
@@ -67,7 +54,7 @@ test("a release without a response does not keep a closed client's process alive
     const statements = `
       await client.acquire("a", { waitMs: 60_000 });
       await client.close();`;
-    await run(t, server, { timeoutMs: 50, attemptTimeoutMs: 600_000 }, statements);
+    await runProgram(t, server, { timeoutMs: 50, attemptTimeoutMs: 600_000 }, statements);
   }
 });
 
@@ -83,6 +70,6 @@ test("a cancelled acquire is withdrawn before the process exits", async (t) => {
     client.acquire("a", { signal: controller.signal }).catch(() => {});
     await client.describe("a");
     controller.abort();`;
-  await run(t, server, { attemptTimeoutMs: 30_000 }, statements);
+  await runProgram(t, server, { attemptTimeoutMs: 30_000 }, statements);
   assert.equal(server.all("locks/release").length, 1);
 });

@@ -3,6 +3,7 @@ import { writeFileSync } from "node:fs";
 import { test } from "node:test";
 
 import { resolveConfig } from "../src/config.js";
+import { describeFailure, parseEndpoints } from "../src/endpoints.js";
 import * as holdfast from "../src/index.js";
 import { Semaphore } from "../src/waiting.js";
 import {
@@ -289,4 +290,54 @@ test("a waiter that lost its place queues again, unless it was cancelled", async
   for (const waitMs of [600_000, Infinity]) {
     await assert.rejects(client.acquire("a", { waitMs }), { code: "CANCELLED" });
   }
+});
+
+test("a response to another request is not used, and neither is its connection", async (t) => {
+  for (const socketPath of [undefined, temporaryPath(t, "agent.sock")]) {
+    const server = await MockServer.start(t, socketPath);
+    const altered =
+      (token: string, fields: object): Handler =>
+      (request) => ({
+        ...(grant({ fencing_token: token })(request) as object),
+        ...fields,
+      });
+    const own = altered("3", { resource: "%41", request_id: "" });
+    server.on(
+      "elections/campaign",
+      altered("1", { request_id: "other" }),
+      altered("2", { resource: "a" }),
+      own,
+    );
+    assert.equal((await server.client().campaign("A")).token, 3);
+    const sockets = new Set(server.requests.map(({ socket }) => socket));
+    assert.equal(sockets.size, 3);
+    const open = socketPath === undefined ? 1 : 3;
+    await until(() => server.sockets.size === open, `${open} open connections`);
+  }
+});
+
+test("a connection error says which port was tried, and whether it was given", async (t) => {
+  const server = await MockServer.start(t);
+  server.on("allow", disconnect);
+  await assert.rejects(server.client().allow("api"), {
+    message: new RegExp(`${server.address}: [^(]*$`),
+  });
+  const [endpoint] = parseEndpoints("https://[::1]").endpoints;
+  assert.ok(endpoint);
+  assert.match(describeFailure(endpoint, "refused"), /^\[::1]:7420: refused .*no port.*\[::1]:443/);
+});
+
+test("a transaction gets several fences, which are checked in the order of their locks", async (t) => {
+  const client = (await MockServer.start(t)).client();
+  const [set, single] = [await client.acquireAll(["c", "a"]), await client.acquire("é")];
+  const values: string[] = [];
+  const connection = {
+    query: (_: string, given: string[]) => Promise.resolve({ rows: [values.push(...given)] }),
+  };
+  await holdfast.applyFence(connection, [set, single, single], { beforeRead: true });
+  assert.deepEqual(values.slice(1), ["7@é\n7@a\n7@c", "é", "a", "c"]);
+  await assert.rejects(holdfast.applyFence(connection, []), { field: "locks" });
+  assert.throws(() => holdfast.fenceHeaders(set as never), { field: "fence" });
+  await set.release();
+  await assert.rejects(holdfast.applyFence(connection, set), { code: "LOST" });
 });

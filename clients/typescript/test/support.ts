@@ -1,5 +1,6 @@
 // A scripted server and other tools that the tests share.
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
 import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -49,7 +50,7 @@ const DEFAULT_HANDLERS: Record<string, Handler> = {
   "locks/renew": () => ({ renewed: { ttl: "600s", remaining: "600s" } }),
   "locks/release": () => ({ released: true }),
   "locks/cancel": () => ({ outcome: "WAITER_REMOVED" }),
-  "locks/describe": () => ({ resource: "a" }),
+  "locks/describe": ({ body }) => ({ resource: body.resource }),
   "elections/campaign": grant(),
   "elections/resign": () => ({ released: true }),
   "sessions/open": () => ({ opened: { session_id: "secret", ttl: "600s", remaining: "600s" } }),
@@ -148,6 +149,27 @@ export class MockServer {
     const result = handler?.(received);
     if (typeof result === "object" && result !== null) reply(result);
   }
+}
+
+/** Runs statements in a new process, and waits until that exits by itself. */
+export async function runProgram(
+  t: TestContext,
+  server: MockServer,
+  options: object,
+  statements: string,
+  { descriptors = 256 } = {},
+): Promise<void> {
+  const program = `
+    const assert = require("node:assert/strict");
+    const { Client } = require(${JSON.stringify(require.resolve("../src/index.js"))});
+    const client = new Client(${JSON.stringify({ endpoints: server.address, ...options })});
+    process.exitCode = 1;
+    (async () => { ${statements} })().then(() => (process.exitCode = 0));`;
+  const limited = ["-c", `ulimit -n ${descriptors} && exec "$@"`, "sh"];
+  const words = [...limited, process.execPath, "--expose-gc", "-e", program];
+  const child = spawn("sh", words, { stdio: ["ignore", "ignore", 2] });
+  t.after(() => child.kill());
+  assert.equal(await until(() => child.exitCode ?? undefined, "the exit"), 0);
 }
 
 /** Polls until the condition returns something other than false or undefined. */

@@ -5,6 +5,7 @@ import pathlib
 import re
 import shutil
 import signal
+import socket
 import subprocess
 import tempfile
 import unittest
@@ -21,7 +22,8 @@ NPM_SETTINGS = {"npm_config_audit": "false", "npm_config_fund": "false", "npm_co
 # The README's TypeScript blocks assume these names.
 DECLARATIONS = """
 import { applyFence, Client, fenceHeaders, isStaleFence, RefusedError } from "holdfast-client";
-declare const client: Client;
+import { MemoryService } from "holdfast-client/testing";
+const client: Client = new MemoryService().client();
 declare const signal: AbortSignal;
 declare const db: { query(text: string, values?: unknown[]): Promise<{ rows: unknown[] }> };
 declare function ship(signal: AbortSignal): Promise<void>;
@@ -32,6 +34,18 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { applyFence, Client, fenceHeaders, isStaleFence } from "holdfast-client";
 const client = new Client();
+"""
+# This program mixes `import` and `require`, which must not give it two copies of the library.
+MIXED_PROGRAM = """
+import assert from "node:assert/strict";
+import holdfast, { Client } from "holdfast-client";
+import { MemoryService } from "holdfast-client/testing";
+import required from "./required.cjs";
+assert.deepEqual([required.Client, holdfast.Client, required.MemoryService], [Client, Client, MemoryService]);
+for (const client of [new Client(), new MemoryService().client()]) {
+  assert.ok(client instanceof Client);
+  client.withLock("a", () => assert.rejects(client.acquire("a"), required.RefusedError)).then(() => console.log("ok"));
+}
 """
 
 
@@ -135,12 +149,38 @@ class Package(TestCase):
             "--lib", "es2022", "--typeRoots", workspace.tools / "@types", "--types", "node", "readme.mts", "readme.cts",
             cwd=workspace.project)
 
-    def test_import_and_require_give_the_same_classes(self):
-        self.script("""
-            const required = (await import("node:module")).createRequire(`${process.cwd()}/`)("holdfast-client");
-            assert.equal(required.Client, Client);
-            await client.acquire("a");
-            await assert.rejects(client.acquire("a"), required.RefusedError);""")
+    def test_import_and_require_give_the_same_classes_also_in_bundles(self):
+        (workspace.project / "mixed.mjs").write_text(MIXED_PROGRAM)
+        (workspace.project / "required.cjs").write_text(
+            'module.exports = { ...require("holdfast-client"), ...require("holdfast-client/testing") };')
+        bundles = {"esm": self.path("bundle.mjs"), "cjs": self.path("bundle.cjs")}
+        for kind, path in bundles.items():
+            run("esbuild", "mixed.mjs", "--bundle", "--platform=node", f"--format={kind}", f"--outfile={path}",
+                cwd=workspace.project)
+        for program in "mixed.mjs", *bundles.values():
+            output = run("node", program, cwd=workspace.project, HOLDFAST_ENDPOINTS=self.service.address)
+            self.assertEqual(output, "ok\nok\n", program)
+
+    def test_temporary_servers_ignore_the_environment_and_leave_nothing_behind(self):
+        temporary = pathlib.Path(self.path("temporary"))
+        temporary.mkdir()
+        output = self.script("""
+            const { startServer } = await import("holdfast-client/testing");
+            const [stopped, forgotten] = await Promise.all([startServer(), startServer()]);
+            for (const server of [stopped, forgotten]) assert.equal((await server.client().acquire("a")).token, 1);
+            await stopped.stop();
+            for (const [program, message] of [["/missing", /HOLDFAST_BINARY.*ENOENT/], ["false", /ended with 1/]]) {
+              process.env.HOLDFAST_BINARY = program;
+              await assert.rejects(startServer(), message);
+            }
+            console.log(forgotten.endpoint);""",
+                             HOLDFAST_BINARY=harness.BINARY, HOLDFAST_NAMESPACE="missing", TMPDIR=str(temporary))
+        self.assertEqual(list(temporary.iterdir()), [])
+
+        def is_stopped():
+            with socket.socket() as probe:
+                return probe.connect_ex(("127.0.0.1", int(output.split(":")[1]))) != 0
+        harness.wait_until(is_stopped, "the end of the forgotten server")
 
     def test_work_that_waits_only_for_its_signal_keeps_the_process_alive(self):
         output = self.script("""
@@ -203,7 +243,8 @@ class Package(TestCase):
 
 class Examples(TestCase):
     def test_the_cron_job_completes_once_although_two_holders_die(self):
-        lock, job = "jobs/daily-report", ("cron.mjs", self.folder)
+        self.service.json("feature-level", "6")
+        lock, job = "jobs/daily-report", ("cron.mjs",)
         for number, code in (signal.SIGINT, 1), (signal.SIGKILL, -signal.SIGKILL):
             holder = self.start(*job)
             self.printed(holder, "writing")
@@ -211,8 +252,11 @@ class Examples(TestCase):
             self.assertEqual(holder.wait().code, code)
         answers = [program.wait() for program in [self.start(*job) for _ in range(3)]]
         self.assertEqual([answer.code for answer in answers], [0, 0, 0], answers)
-        self.assertEqual(sorted(answer.out.splitlines()[-1] for answer in answers), ["already done"] * 2 + ["done"])
-        self.assertEqual(len(list(pathlib.Path(self.folder).glob("report-*"))), 1)
+        # A day may end meanwhile, and the job then runs once for each of the two.
+        written = [line for answer in answers for line in answer.out.splitlines() if line.startswith("writing")]
+        self.assertIn(len(written), (1, 2), answers)
+        self.assertEqual(len(written), len(set(written)), answers)
+        self.assertEqual(sum("already done" in answer.out for answer in answers), 3 - len(written), answers)
         self.assertEqual(self.describe(lock)["state"], "FREE")
 
     def test_the_leadership_passes_on_after_ctrl_c_and_after_a_kill(self):
@@ -283,7 +327,8 @@ class Fencing(TestCase):
             await assert.rejects(write({ fence: old.fence, check() {} }), isStaleFence);
             await assert.rejects(applyFence(db, current), /no transaction is open/);
             await assert.rejects(applyFence(pool, current), /no transaction is open/);
-            await write(current);
+            await write([await client.acquireAll(["b", "a"]), current], { beforeRead: true });
+            await write([await client.acquire("c"), current]);
             db.release();
             await pool.end();""", DATABASE_URL=self.database.url)
         self.assertEqual(self.sql("-c", "SELECT value FROM counters"), "2")

@@ -1,0 +1,66 @@
+// Makes the calls of one session take turns for a lock, which the service would refuse (rule C21).
+import type { Alarm } from "./alarm.js";
+import type { Clock } from "./clock.js";
+import { escapeName } from "./names.js";
+import { type Signals, waitAtMost } from "./waiting.js";
+
+/** The place of one call, from its start until it has failed or its lock has been released. */
+export interface Turn {
+  /** Returns true as soon as no call is ahead of this one, or false at the time `end`. */
+  wait(end: number, signals: Signals): Promise<boolean>;
+  leave(): void;
+}
+
+interface Place {
+  poll(): void;
+}
+
+export class LocalQueue {
+  readonly #alarm: Alarm;
+  readonly #now: Clock;
+  readonly #lines = new Map<string, Place[]>();
+
+  constructor(alarm: Alarm, now: Clock) {
+    this.#alarm = alarm;
+    this.#now = now;
+  }
+
+  /** The number of names for which a call is in progress or holds the lock. */
+  get size(): number {
+    return this.#lines.size;
+  }
+
+  /** A call that does not wait goes to the service at once, so it is ahead of all that do. */
+  enter(name: string, waits: boolean): Turn {
+    const key = escapeName(name);
+    const line = this.#lines.get(key) ?? [];
+    const place: Place = { poll: () => undefined };
+    this.#lines.set(key, line);
+    if (waits) line.push(place);
+    else line.unshift(place);
+    return {
+      wait: (end, signals) => this.#wait(place, () => !waits || line[0] === place, end, signals),
+      leave: () => {
+        line.splice(line.indexOf(place), 1);
+        if (line.length === 0) this.#lines.delete(key);
+        line[0]?.poll();
+      },
+    };
+  }
+
+  async #wait(place: Place, isNext: () => boolean, end: number, signals: Signals) {
+    const outcome = new Promise<boolean>((resolve) => {
+      place.poll = () => {
+        if (isNext() || this.#now() >= end) resolve(isNext());
+        else this.#alarm.wakeAt(place, end);
+      };
+    });
+    place.poll();
+    try {
+      return (await waitAtMost(outcome, Infinity, { signals })) === true;
+    } finally {
+      place.poll = () => undefined;
+      this.#alarm.remove(place);
+    }
+  }
+}

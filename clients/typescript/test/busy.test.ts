@@ -1,0 +1,89 @@
+// A process that is busy, but not hung, keeps its locks (rule C23).
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import {
+  grant,
+  hang,
+  MockServer,
+  runProgram,
+  skipSeconds,
+  temporaryPath,
+  until,
+} from "./support.js";
+
+// This yields for one turn of the event loop. The server is in another process, and runs meanwhile.
+const STEP = `
+  const step = async (ms) => {
+    await require("node:timers/promises").setImmediate();
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+  };`;
+
+test("steps that outlast an attempt fail no request, even on a new connection", async (t) => {
+  const server = await MockServer.start(t);
+  server.on("locks/watch", ({ response }) => void response.write('data: {"started_at":"1"}\n\n'));
+  const statements = `${STEP}
+    const results = [];
+    const watched = new Client({
+      endpoints: "${server.address.replace("127.0.0.1", "localhost")}",
+      timeoutMs: 60_000,
+      attemptTimeoutMs: 100,
+      onAttempt: ({ result }) => results.push(result),
+    });
+    let done = false;
+    const calls = [watched.describe("a"), watched.acquire("a", { waitMs: 1e5 }), watched.watch("a").next()];
+    Promise.all(calls).then(() => (done = true));
+    while (!done) await step(250);
+    assert.deepEqual(results, ["OK", "OK"]);
+    await watched.close();`;
+  await runProgram(t, server, {}, statements);
+});
+
+for (const kind of ["an address", "a host name", "a socket"]) {
+  test(`at the descriptor limit, waiters for ${kind} leave room for other requests`, async (t) => {
+    const server = await MockServer.start(
+      t,
+      kind === "a socket" ? temporaryPath(t, "s") : undefined,
+    );
+    const host = kind === "a host name" ? "localhost" : "127.0.0.1";
+    let isBusy = true;
+    server.on("locks/acquire", (request) =>
+      (isBusy && request.body.resource === "busy" ? hang : grant())(request),
+    );
+    server.on(
+      "locks/renew",
+      ({ socket }) => void socket.destroy(),
+      () => ({ renewed: { remaining: "600s" } }),
+    );
+    const statements = `
+      const { skipSeconds, until } = require(${JSON.stringify(require.resolve("./support.js"))});
+      let shortages = 0;
+      const endpoints = "${server.address.replace("127.0.0.1", host)}";
+      const onAttempt = ({ error }) => (shortages += /EMFILE/.test(error));
+      const other = new Client({ endpoints, timeoutMs: 600_000, attemptTimeoutMs: 30_000, onAttempt });
+      const lock = await other.acquire("held");
+      const waiters = Array.from({ length: 80 }, () => other.withLock("busy", { waitMs: 3e6 }, () => {}));
+      await until(() => shortages > 160, "the limit");
+      skipSeconds(201);
+      await until(() => lock.remainingMs() > 500_000, "the renewal");
+      await other.withLock("free", { waitMs: 3e6 }, () => {});
+      await client.describe("a");
+      await Promise.all(waiters);`;
+    const exited = runProgram(t, server, { timeoutMs: 60_000 }, statements, { descriptors: 80 });
+    await Promise.race([exited, server.received("locks/describe")]);
+    isBusy = false;
+    for (const request of server.all("locks/acquire")) {
+      if (!request.response.writableEnded) request.reply(grant()(request) as object);
+    }
+    await exited;
+    await until(() => server.all("locks/release").length === 81, "all releases");
+  });
+}
+
+test("a long pause brings the next renewal forward", async (t) => {
+  const server = await MockServer.start(t);
+  const lock = await server.client().acquire("a");
+  skipSeconds(100);
+  await server.received("locks/renew");
+  assert.ok(lock.isHeld());
+});
