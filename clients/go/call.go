@@ -259,7 +259,7 @@ func (c *Client) transportError(r *request, cause error) *Error {
 		text += " (the server may not use TLS, which https:// and the certificate settings enable)"
 	}
 	if c.endpoints.portless[r.endpoint] && !r.mayHaveArrived() && !err.noDescriptor {
-		text += " (the endpoint names no port, so the client tried " + defaultPort + "; write HOST:PORT, such as HOST:443)"
+		text += " (the endpoint names no port, which means " + defaultPort + "; write HOST:PORT for another)"
 	}
 	err.Message = fmt.Sprintf("%s at %s: %s", strings.TrimPrefix(r.path, "/v1/"), r.endpoint, text)
 	// With TLS 1.3, a client learns only after its first write that its certificate was rejected.

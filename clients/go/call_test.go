@@ -295,8 +295,10 @@ func TestResponseOfAnotherRequestIsRejectedWithItsConnection(t *testing.T) {
 	const grant = `"granted": {"lease_id": "x", "fencing_token": "99", "ttl": "30s", "remaining": "30s"}`
 	for _, m := range []*mock{newMock(t), newAgentMock(t)} {
 		m.on("elections/campaign",
-			replying(`{"resource": "job", "request_id": "other", `+grant+`}`), replying(`{"resource": "other", `+grant+`}`), granting)
-		m.on("locks/renew", replying(`{"resource": "other", "not_renewed": {"cause": "BROKEN"}}`), replying(renewedBody))
+			replying(`{"resource": "job", "request_id": "other", `+grant+`}`),
+			replying(`{"resource": "other", `+grant+`}`), granting)
+		m.on("locks/renew",
+			replying(`{"resource": "other", "not_renewed": {"cause": "BROKEN"}}`), replying(renewedBody))
 		term, err := m.client(Config{}).Campaign(ctx, "job", "")
 		must(t, err)
 		equal(t, term.Token(), 3)
@@ -314,7 +316,8 @@ func TestConnectionErrorSaysThatThePortWasNotGiven(t *testing.T) {
 	message := func(e endpoint) string {
 		return client.transportError(&request{endpoint: e, path: "/v1/allow"}, errors.New("refused")).Message
 	}
-	equal(t, strings.HasPrefix(message("a.invalid:7420"), "allow at a.invalid:7420: refused (the endpoint names no port"), true)
+	equal(t, message("a.invalid:7420"),
+		"allow at a.invalid:7420: refused (the endpoint names no port, which means 7420; write HOST:PORT for another)")
 	equal(t, message("b.invalid:7420"), "allow at b.invalid:7420: refused")
 }
 

@@ -13,7 +13,9 @@ import (
 // A lock without a session expires by itself, so its cleanup ends after the TTL or the client's
 // timeout, whichever is longer. The keepalives of a session would keep a lock forever, so there the
 // cleanup lasts as long as the session.
-func (c *Client) cleanUp(session *sessionState, name string, ttl time.Duration, requests func(send func(*call) *Error)) {
+func (c *Client) cleanUp(
+	session *sessionState, name string, ttl time.Duration, requests func(send func(*call) *Error),
+) {
 	onSession := session != nil && session.check() == nil
 	ctx, until, finish := c.background, c.now()+longer(ttl, c.timeout), func() {}
 	if onSession {

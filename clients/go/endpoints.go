@@ -50,7 +50,8 @@ func parseEndpoints(text string) (endpointList, *Error) {
 		address = strings.TrimRight(address, "/")
 		parsed, ok := parseAddress(address)
 		if !ok {
-			return endpointList{}, invalidArgument("endpoints", "HOST:PORT,...", "%q is not HOST:PORT or unix:PATH", word)
+			return endpointList{}, invalidArgument("endpoints", "HOST:PORT,...",
+				"%q is not HOST:PORT or unix:PATH", word)
 		}
 		list.all = append(list.all, parsed)
 		list.portless[parsed] = !parsed.isSocket() && !strings.HasSuffix(address, string(parsed))

@@ -30,11 +30,13 @@ func OnceFor(key string, remember time.Duration) Once { return Once{key: key, re
 func (o Once) check() *Error {
 	switch {
 	case o.period != 0 && (o.period < time.Second || o.period%time.Second != 0):
-		return invalidArgument("period", "whole seconds", "the period is %v; write a duration such as time.Hour", o.period)
+		return invalidArgument("period", "whole seconds",
+			"the period is %v; write a duration such as time.Hour", o.period)
 	case o.period == 0 && o.key == "":
 		return invalidArgument("key", "a key or a period", "the job has neither a key nor a period")
 	case o.period == 0 && o.remember < time.Second:
-		return invalidArgument("remember", "at least 1s", "remember is %v; write a duration such as time.Hour", o.remember)
+		return invalidArgument("remember", "at least 1s",
+			"remember is %v; write a duration such as time.Hour", o.remember)
 	}
 	return checkUTF8("key", o.key)
 }
@@ -125,7 +127,8 @@ func (c *Client) checkRun(ctx context.Context, name string, once Once) (Run, *wi
 	case err != nil:
 		return Run{}, nil, explainOldService(err)
 	case done != nil && done.Key != "":
-		return Run{Key: done.Key, Owner: done.Owner, Token: done.FencingToken, SucceededAt: timeOf(done.SucceededAt)}, nil, nil
+		run := Run{Key: done.Key, Owner: done.Owner, Token: done.FencingToken, SucceededAt: timeOf(done.SucceededAt)}
+		return run, nil, nil
 	case result.Due != nil && result.Due.Key != "":
 		return Run{}, result.Due, nil
 	case result.Refused != nil:
@@ -174,6 +177,7 @@ func (l *lockState) recordRun(caller context.Context, due *wire.CheckRunResponse
 	case lost != nil:
 		err = lost
 	}
-	message := fmt.Sprintf("the job of lock %q has succeeded, but was not recorded and may run again: %s", l.name, err.Message)
+	message := fmt.Sprintf("the job of lock %q has succeeded, but was not recorded and may run again: %s",
+		l.name, err.Message)
 	return &Error{Code: codeNotRecorded, Message: message, Cause: err.Cause, wrapped: err}
 }

@@ -13,7 +13,8 @@ func dueFor(key string) func(*exchange) {
 	return replying(`{"due": {"key": "` + key + `", "remember": "7200s"}}`)
 }
 
-var alreadyDone = replying(`{"done": {"key": "k", "owner": "bob", "fencing_token": "7", "succeeded_at": "2030-01-01T00:00:00Z"}}`)
+var alreadyDone = replying(`{"done": {"key": "k", "owner": "bob", "fencing_token": "7",
+	"succeeded_at": "2030-01-01T00:00:00Z"}}`)
 
 func forbiddenJob(t *testing.T) Job {
 	return func(context.Context, *Lock, string) error {
@@ -30,14 +31,16 @@ func TestRunOnceRecordsTheKeyOfTheCheckUnderTheLock(t *testing.T) {
 		m.advance(time.Minute) // A loss after the record does not matter.
 		e.reply(`{"recorded": true}`)
 	})
-	run, err := m.client(Config{Owner: "ann"}).RunOnce(ctx, "job", OncePer(time.Hour), func(_ context.Context, _ *Lock, key string) error {
+	client := m.client(Config{Owner: "ann"})
+	run, err := client.RunOnce(ctx, "job", OncePer(time.Hour), func(_ context.Context, _ *Lock, key string) error {
 		equal(t, key, "second")
 		return nil
 	})
 	must(t, err)
 	equal(t, run, Run{Ran: true, Key: "second", Owner: "ann", Token: 1})
 	equal(t, fmt.Sprint(m.await("locks/check-run", 2).fields), "map[key:first period:3600s resource:job]")
-	equal(t, fmt.Sprint(m.await("locks/record-run", 2).fields), "map[key:second lease_id:secret-lease remember:7200s resource:job]")
+	equal(t, fmt.Sprint(m.await("locks/record-run", 2).fields),
+		"map[key:second lease_id:secret-lease remember:7200s resource:job]")
 }
 
 func TestRunOnceChecksAgainAfterARefusal(t *testing.T) {
@@ -55,7 +58,9 @@ func TestRunOnceChecksAgainAfterARefusal(t *testing.T) {
 func TestRunOnceRecordsNeitherAFailureNorALoss(t *testing.T) {
 	m := newMock(t)
 	client, failure := m.client(Config{}), errors.New("failure")
-	_, err := client.RunOnce(ctx, "job", OncePer(time.Hour), func(context.Context, *Lock, string) error { return failure })
+	_, err := client.RunOnce(ctx, "job", OncePer(time.Hour), func(context.Context, *Lock, string) error {
+		return failure
+	})
 	equal(t, err == failure, true)
 	run, err := client.RunOnce(ctx, "job", OncePer(time.Hour), func(context.Context, *Lock, string) error {
 		m.advance(second)
@@ -85,7 +90,9 @@ func TestRunOnceReportsAMissingRecord(t *testing.T) {
 		func(e *exchange) { m.advance(time.Minute); unavailable(e) })
 	client := m.client(Config{})
 	for _, reason := range []error{ErrLost, ErrRefused, ErrLost} {
-		run, err := client.RunOnce(ctx, "job", OncePer(time.Hour), func(context.Context, *Lock, string) error { return nil })
+		run, err := client.RunOnce(ctx, "job", OncePer(time.Hour), func(context.Context, *Lock, string) error {
+			return nil
+		})
 		failsWith(t, err, "NOT_RECORDED", ErrRunNotRecorded, reason)
 		equal(t, run.Ran, true)
 	}

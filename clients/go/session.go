@@ -41,7 +41,8 @@ type sessionState struct {
 func (c *Client) OpenSession(ctx context.Context, options ...Option) (*Session, error) {
 	o := c.readOptions(options)
 	if o.maxWait != never || o.maxHold != never || o.metadata != nil || o.session != nil {
-		return nil, invalidArgument("options", "TTL, StopTime, Owner and QueueLocally", "an option does not apply to a session")
+		return nil, invalidArgument("options", "TTL, StopTime, Owner and QueueLocally",
+			"an option does not apply to a session")
 	}
 	if err := o.check(c); err != nil {
 		return nil, err

@@ -21,7 +21,8 @@ func (c *Client) warnOfSelfWait(ctx context.Context, name string, o options) {
 			}
 			isRefusedAtOnce := k.parent != nil && k.parent == o.session && !k.parent.queueLocally
 			if !isRefusedAtOnce && k.check() == nil {
-				log.Printf("holdfast: waiting for %s %q, which the caller holds itself; locks are not reentrant", k.kind, k.name)
+				log.Printf("holdfast: waiting for %s %q, which the caller holds itself; locks are not reentrant",
+					k.kind, k.name)
 				return
 			}
 		}
@@ -31,6 +32,7 @@ func (c *Client) warnOfSelfWait(ctx context.Context, name string, o options) {
 // warnIfDropped is a finalizer. It must not end the lease, because work may still depend on it.
 func (k *keeper) warnIfDropped() {
 	if k.check() == nil {
-		log.Printf("holdfast: %s %q was dropped while it is held, and is renewed until the client is closed", k.kind, k.name)
+		log.Printf("holdfast: %s %q was dropped while it is held, and is renewed until the client is closed",
+			k.kind, k.name)
 	}
 }

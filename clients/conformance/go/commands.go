@@ -150,7 +150,7 @@ func (d *driver) runOnce(ctx context.Context, c command) (fields, error) {
 	}
 	end := make(chan bool, 1) // It says whether the job fails.
 	d.store(c.Handle, end)
-	run, err := d.clientOf(c).RunOnce(ctx, c.Name, once, func(ctx context.Context, lock *holdfast.Lock, key string) error {
+	job := func(ctx context.Context, lock *holdfast.Lock, key string) error {
 		d.print(fields{"event": "running", "handle": c.Handle, "key": key, "token": lock.Token()})
 		select {
 		case fails := <-end:
@@ -161,7 +161,8 @@ func (d *driver) runOnce(ctx context.Context, c command) (fields, error) {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-	}, c.options()...)
+	}
+	run, err := d.clientOf(c).RunOnce(ctx, c.Name, once, job, c.options()...)
 	return fields{"ran": run.Ran, "key": run.Key}, err
 }
 

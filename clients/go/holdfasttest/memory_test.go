@@ -52,7 +52,8 @@ func startWaiter(t *testing.T, s *MemoryService, work func() error, options ...h
 	go func() {
 		waitCtx, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
-		result <- client.WithLock(waitCtx, "job", func(context.Context, *holdfast.Lock) error { return work() }, options...)
+		underLock := func(context.Context, *holdfast.Lock) error { return work() }
+		result <- client.WithLock(waitCtx, "job", underLock, options...)
 	}()
 	for describe(t, client).QueueLength == before && len(result) == 0 {
 		runtime.Gosched()

@@ -33,7 +33,8 @@ type decision struct {
 // actions Take and Check. SetPool panics unless all three numbers are positive and finite.
 func (s *MemoryService) SetPool(name string, rate float64, per time.Duration, burst float64) {
 	if !(rate > 0 && per > 0 && burst > 0) || math.IsInf(rate+burst, 0) {
-		panic(fmt.Sprintf("holdfasttest: pool %q needs positive numbers, not %v per %v with a burst of %v", name, rate, per, burst))
+		panic(fmt.Sprintf("holdfasttest: pool %q needs positive numbers, not %v per %v with a burst of %v",
+			name, rate, per, burst))
 	}
 	s.enter()
 	defer s.leave()

@@ -18,8 +18,8 @@ func (s *MemoryService) describe(m wire.DescribeRequest) any {
 		QueueLength: uint32(len(l.queue)), Value: s.leaderOf(l).Value, Index: s.index(),
 	}
 	for i := 0; i < len(l.queue) && i < maxWaiters; i++ {
-		r := l.queue[i]
-		response.Queue = append(response.Queue, &wire.Waiter{Owner: r.Owner, WaitingFor: wire.Duration(s.now() - r.since)})
+		waiter := &wire.Waiter{Owner: l.queue[i].Owner, WaitingFor: wire.Duration(s.now() - l.queue[i].since)}
+		response.Queue = append(response.Queue, waiter)
 	}
 	for i := len(s.log) - 1; i >= 0 && len(response.Transitions) < maxTransitions; i-- {
 		e := s.log[i]

@@ -29,7 +29,7 @@ func (s *MemoryService) checkRun(m wire.CheckRunRequest) any {
 	}
 	due := wire.CheckRunResponseDue{Key: m.Key, Remember: m.Remember}
 	if m.Period != 0 {
-		due = wire.CheckRunResponseDue{Key: periodKey(*wallTime(s.now()), time.Duration(m.Period)), Remember: 2 * m.Period}
+		due.Key, due.Remember = periodKey(*wallTime(s.now()), time.Duration(m.Period)), 2*m.Period
 	}
 	for _, key := range []string{m.Key, due.Key} {
 		if record := s.lock(m.Namespace, m.Resource).runs[key]; s.now() < record.forgetsAt {
@@ -51,7 +51,9 @@ func periodKey(now time.Time, period time.Duration) string {
 func (s *MemoryService) recordRun(m wire.RecordRunRequest) any {
 	r, cause := s.lease(m.LeaseID)
 	if r != nil {
-		done := wire.CheckRunResponseDone{Key: m.Key, Owner: r.Owner, FencingToken: r.token, SucceededAt: wallTime(s.now())}
+		done := wire.CheckRunResponseDone{
+			Key: m.Key, Owner: r.Owner, FencingToken: r.token, SucceededAt: wallTime(s.now()),
+		}
 		r.lock.runs[m.Key] = run{done: done, forgetsAt: s.now() + time.Duration(m.Remember)}
 	}
 	return wire.RecordRunResponse{Recorded: r != nil, Cause: cause}

@@ -68,7 +68,8 @@ func StartServer(t testing.TB) *Server {
 		}
 		lines = append(lines, scanner.Text())
 	}
-	t.Fatalf("holdfasttest: %s ended, or was not ready within %v:\n%s", program, startTimeout, strings.Join(lines, "\n"))
+	t.Fatalf("holdfasttest: %s ended, or was not ready within %v:\n%s",
+		program, startTimeout, strings.Join(lines, "\n"))
 	return nil
 }
 
