@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import asyncio
+import concurrent.futures
 import ctypes
 import json
 import os
@@ -14,10 +15,15 @@ import traceback
 from typing import Any, Callable
 
 import holdfast
+import holdfast.testing
 
 Json = dict[str, Any]
 
 _output = threading.Lock()
+
+
+class JobFailed(Exception):
+    """What a job raises when `end_job` says so."""
 
 
 def emit(message: Json) -> None:
@@ -30,6 +36,8 @@ def emit_error(command: Json, error: BaseException) -> None:
         code = error.code
     elif isinstance(error, asyncio.CancelledError):
         code = "CANCELLED"
+    elif isinstance(error, JobFailed):
+        code = "JOB_FAILED"
     else:
         code = "DRIVER_FAILED"
         traceback.print_exc()
@@ -53,9 +61,11 @@ def format_result(command: Json, result: Any) -> Json:
         return {"token": result.token, "fence": result.fence}
     if op == "lock_all":
         return {"tokens": [result[name].token for name in command["names"]]}
+    if op == "run_once":
+        return {"ran": result.ran, "key": result.key}
     if op == "describe":
         return {"held": result.holder is not None, "token": result.holder.token if result.holder else 0,
-                "queue_length": result.queue_length}
+                "queue_length": result.queue_length, "value": result.value}
     if op in ("leader", "observe"):
         return {"vacant": result is None, "value": result.value if result else "",
                 "token": result.token if result else 0}
@@ -70,8 +80,17 @@ def hold_gil(seconds: float) -> None:
 class Driver:
     """What both APIs share. Their methods have the same names and options."""
 
-    def __init__(self, client: holdfast.Client | holdfast.AsyncClient) -> None:
-        self.client = client
+    def __init__(self, is_async: bool) -> None:
+        self.is_async = is_async
+        self.service = holdfast.testing.MemoryService()
+        self.client: Any
+        if os.environ.get("CONFORMANCE_MEMORY"):
+            make_client = self.service.async_client if is_async else self.service.client
+            self.client, self.rival = make_client(), make_client(owner="rival")
+        else:
+            self.client = holdfast.AsyncClient() if is_async else holdfast.Client()
+        #: Whether the job of each handle is to fail, as soon as `end_job` has said so.
+        self.jobs: dict[str, concurrent.futures.Future[bool]] = {}
         self.handles: dict[str, Any] = {}
         #: The function that cancels the pending command of each handle.
         self.cancellers: dict[str, Callable[[], object]] = {}
@@ -84,6 +103,13 @@ class Driver:
             result = {"now": holdfast.now()}
         elif op == "cancel":
             self.cancellers.get(command["handle"], lambda: None)()
+        elif op == "end_job":
+            self.jobs[command["handle"]].set_result(command.get("fail", False))
+        elif op == "service":
+            action = command["action"]
+            fields = {"lose": ["name"], "advance": ["seconds"], "set_available": ["available"],
+                      "set_pool": ["name", "rate", "per", "burst"]}[action]
+            getattr(self.service, action)(*[command[field] for field in fields])
         elif op in ("check", "pause", "block"):
             lock = self.handles[command["handle"]]
             if op == "pause":
@@ -96,17 +122,42 @@ class Driver:
         emit({"id": command["id"], **result})
         return True
 
+    def make_job(self, handle: str) -> object:
+        ending = self.jobs[handle] = concurrent.futures.Future()
+
+        def report(lock: holdfast.BaseLock, key: str) -> None:
+            emit({"event": "running", "handle": handle, "key": key, "token": lock.token})
+
+        def job(lock: holdfast.Lock, key: str) -> None:
+            report(lock, key)
+            while not concurrent.futures.wait([ending], 0.02).done:
+                lock.check()
+            if ending.result():
+                raise JobFailed
+
+        async def async_job(lock: holdfast.AsyncLock, key: str) -> None:
+            report(lock, key)
+            if await asyncio.shield(asyncio.wrap_future(ending)):
+                raise JobFailed
+
+        return async_job if self.is_async else job
+
     def call(self, command: Json, **cancel: Any) -> Any:
         """Calls the library. With the asynchronous API, the result must be awaited."""
-        op, handle, client = command["op"], command.get("handle", ""), self.client
-        options = {name: command[name] for name in ("ttl", "stop_time") if name in command}
+        op, handle, is_rival = command["op"], command.get("handle", ""), command.get("client") == "rival"
+        client = self.rival if is_rival else self.client
+        options = {name: command[name] for name in ("ttl", "stop_time", "max_hold", "queue_locally") if name in command}
         options.update(cancel)
         if op == "open_session":
             return client.session(**options)
+        if op == "run_once":
+            options.update({name: command[name] for name in ("per", "key", "remember", "wait") if name in command})
+            return client.run_once(command["name"], self.make_job(handle), **options)
         if op in ("lock", "lock_all", "campaign"):
             options["wait"] = command.get("wait", 0)
             options["session"] = self.handles[command["session"]] if "session" in command else None
-            options["on_lost"] = lambda loss: emit({"event": "lost", "handle": handle, "cause": loss.cause})
+            if not is_rival:
+                options["on_lost"] = lambda loss: emit({"event": "lost", "handle": handle, "cause": loss.cause})
         calls: dict[str, Callable[[], Any]] = {
             "lock": lambda: client.lock(command["name"], **options),
             "lock_all": lambda: client.lock_all(command["names"], **options),
@@ -142,8 +193,8 @@ def run_blocking() -> None:
             for item in result:
                 emit_item(command, item)
 
-    with holdfast.Client() as client:
-        driver = Driver(client)
+    driver = Driver(is_async=False)
+    with driver.service, driver.client:
         emit({"event": "ready"})
         for command in map(json.loads, sys.stdin):
             if not driver.run_local(command):
@@ -164,8 +215,8 @@ async def run_async() -> None:
                 emit_item(command, item)
 
     tasks = []
-    async with holdfast.AsyncClient() as client:
-        driver = Driver(client)
+    driver = Driver(is_async=True)
+    async with driver.client:
         emit({"event": "ready"})
         while line := await asyncio.to_thread(sys.stdin.readline):
             command = json.loads(line)
@@ -173,6 +224,7 @@ async def run_async() -> None:
                 tasks.append(asyncio.create_task(run(command)))
                 driver.cancellers[command.get("handle", "")] = tasks[-1].cancel
                 await asyncio.sleep(0)  # A task that is cancelled before it has started would not respond.
+    driver.service.close()
     await asyncio.gather(*tasks, return_exceptions=True)
 
 

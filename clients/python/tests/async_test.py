@@ -73,6 +73,29 @@ class AsyncApi(TestCase):
             await self.received("locks/release", count)
 
     @with_client
+    async def test_a_cancelled_block_keeps_its_lock_and_its_session_for_the_stop_time(self, client):
+        async def work():
+            async with client.session(ttl=300) as session, client.lock("a", session=session, stop_time=60):
+                asyncio.current_task().cancel()
+                await asyncio.sleep(DEADLINE)
+
+        await asyncio.wait([asyncio.create_task(work())])
+        closing = asyncio.create_task(client.close())
+        await asyncio.sleep(0)
+        self.assertEqual([request.operation for request in self.server.received], ["sessions/open", "locks/acquire"])
+        self.skip_time(60)
+        await self.received("locks/release")
+        await self.received("sessions/close")
+        await closing
+
+    @with_client
+    async def test_a_block_that_fails_does_not_wait_for_the_stop_time(self, client):
+        with self.assertRaises(ZeroDivisionError):
+            async with client.lock("a", stop_time=20):
+                raise ZeroDivisionError
+        self.assertEqual(len(self.server.requests("locks/release")), 1)
+
+    @with_client
     async def test_waiters_neither_use_the_default_executor_nor_block_other_calls(self, client):
         asyncio.get_running_loop().set_default_executor(concurrent.futures.ThreadPoolExecutor(1))
         self.server.hold_back("locks/acquire", 70)

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
 import collections
 import contextlib
+import functools
 import json
 import logging
 import os
@@ -19,6 +21,7 @@ from typing import Any, BinaryIO, Callable
 from unittest import mock
 
 import holdfast
+import holdfast.testing
 
 DEADLINE = 30.0
 Json = dict[str, Any]
@@ -29,6 +32,10 @@ def wait_until(condition: Callable[[], object], what: str) -> None:
     while not condition():
         assert time.monotonic() < end, f"timed out waiting for {what}"
         threading.Event().wait(0.005)
+
+
+def in_event_loop(test: Callable[[Any], Any]) -> Callable[[Any], None]:
+    return functools.wraps(test)(lambda self: asyncio.run(test(self)))
 
 
 @dataclass
@@ -154,7 +161,8 @@ class FakeServer:
                     "granted": {"lease_id": secret, "fencing_token": "42", "provisional": self.provisional, **times}}
         return {"opened": {"session_id": secret, "session_fp": "fp", **times}, "renewed": times, "remaining": ttl,
                 "alive": True, "revocations": str(self.revocations), "released": True, "closed": True,
-                "proclaimed": True, "outcome": "WAITER_REMOVED", "allowed": True, "state": "FREE", "vacant": True}
+                "proclaimed": True, "outcome": "WAITER_REMOVED", "allowed": True, "state": "FREE", "vacant": True,
+                "due": {"key": "k", "remember": "60s"}, "recorded": True}
 
 
 class TestCase(unittest.TestCase):
@@ -190,6 +198,19 @@ class TestCase(unittest.TestCase):
         client = holdfast.Client(endpoints or self.server.address, **options)
         self.addCleanup(client.close)
         return client
+
+    def memory_service(self) -> holdfast.testing.MemoryService:
+        service = holdfast.testing.MemoryService()
+        self.addCleanup(service.close)
+        return service
+
+    def record_warnings(self) -> list[str]:
+        """Returns the list to which the library's warnings are added."""
+        messages: list[str] = []
+        handler = mock.Mock(level=logging.WARNING, handle=lambda record: messages.append(record.getMessage()))
+        logging.getLogger("holdfast").addHandler(handler)
+        self.addCleanup(logging.getLogger("holdfast").removeHandler, handler)
+        return messages
 
     def skip_time(self, seconds: float) -> None:
         """Moves the library's clock without waking any timer, as a suspension of the machine does."""

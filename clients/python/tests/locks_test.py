@@ -260,6 +260,23 @@ class Holding(TestCase):
                          {"Holdfast-Fence": "42@a%41+@%C3%A9%20"})
 
 
+class Fences(TestCase):
+    def statements(self, locks):
+        cursor = mock.Mock()
+        holdfast.fence_transaction(cursor, locks, check=True)
+        return [call.args[1][0] for call in cursor.execute.call_args_list]
+
+    def test_a_transaction_carries_several_fences_and_checks_them_in_order(self):
+        client = self.client()
+        locks, single = client.lock_all(["c", "a"]), client.lock("b")
+        self.assertEqual(self.statements(single), ["42@b", "42@b", "b"])
+        self.assertEqual(self.statements([locks, single, single]), ["42@a\n42@b\n42@c"] * 2 + ["a", "b", "c"])
+        locks["c"].release()
+        self.assertRaises(holdfast.LockLost, self.statements, locks)
+        for wrong in ([], "a", None):
+            self.assertRaises(holdfast.InvalidArgument, self.statements, wrong)
+
+
 class Sessions(TestCase):
     def test_one_keepalive_serves_all_locks_until_one_is_revoked(self):
         client = self.client()

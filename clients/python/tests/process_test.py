@@ -1,13 +1,16 @@
-"""Tests forks, the exit of a process, garbage collection, and the package beside generated gRPC stubs."""
+"""Tests forks, limits and the exit of a process, garbage collection, and the imports of the package."""
 
+import ast
+import graphlib
 import os
 import pathlib
 import subprocess
 import sys
 import textwrap
+from unittest import mock
 
 import holdfast
-from fake_server import DEADLINE, TestCase, wait_until
+from fake_server import DEADLINE, Reply, TestCase, wait_until
 
 
 class Processes(TestCase):
@@ -52,6 +55,60 @@ class Processes(TestCase):
         self.assertNotEqual(parent["client"]["client_id"], child["client"]["client_id"])
         self.assertNotEqual(parent["owner"], child["owner"])
 
+    def test_a_fork_that_runs_no_hooks_is_noticed(self):
+        output = self.run_program("""
+            import os
+            os.register_at_fork = lambda **hooks: None
+            import holdfast
+
+            client = holdfast.Client()
+            with client.lock("parent") as lock:
+                if os.fork() == 0:
+                    print(lock.held, client.lock("child").held, flush=True)
+                    lock.release()
+                    os._exit(0)
+                print(os.wait()[1], lock.held)
+            """)
+        self.assertEqual(output, ["False", "True", "0", "True"])
+        self.assertEqual([(request.operation, request.connection) for request in self.server.received],
+                         [("locks/acquire", 0), ("locks/acquire", 1), ("locks/release", 0)])
+
+    def test_renewals_and_releases_connect_although_the_application_has_all_descriptors(self):
+        self.server.script("locks/renew", *[Reply(drop=True), Reply()] * 5)
+        output = self.run_program("""
+            import contextlib, os, queue, resource, holdfast, holdfast._time
+
+            def take_all_descriptors(*_):
+                with contextlib.suppress(OSError):
+                    while True:
+                        os.dup(0)
+
+            def record(attempt):
+                take_all_descriptors()
+                results.put(attempt.result)
+
+            results, clock, skipped = queue.Queue(), holdfast._time._read_clock, 0
+            holdfast._time._read_clock = lambda: clock() + skipped
+            resource.setrlimit(resource.RLIMIT_NOFILE, (64, 64))
+            with holdfast.Client(on_attempt=record).lock("a", ttl=300) as lock:
+                for _ in range(5):
+                    while results.get() != "OK":
+                        pass
+                    while lock.time_left < 200:
+                        pass
+                    skipped += 100
+            print(lock.lost.is_set())
+            """)
+        self.assertEqual(output, ["False"])
+        self.assertEqual(len(self.server.requests("locks/release")), 1)
+
+    def test_a_renewal_needs_no_new_thread(self):
+        lock = self.client().lock("a", ttl=300)
+        with mock.patch("holdfast._threads._start_thread", return_value=False):
+            self.skip_time(100)
+            wait_until(lambda: lock.time_left > 200, "a renewal")
+        self.assertEqual(len(self.server.requests("locks/renew")), 1)
+
     def test_an_open_client_neither_delays_the_exit_nor_releases_its_locks(self):
         self.assertEqual(self.run_program("import holdfast; print(holdfast.Client().lock('a').token)"), ["42"])
         self.assertEqual(self.server.requests("locks/release"), [])
@@ -77,6 +134,20 @@ class Processes(TestCase):
     def test_a_dropped_client_closes_its_connections(self):
         holdfast.Client(self.server.address).describe("a")
         wait_until(lambda: self.server.ended, "the end of the connection")
+
+    def test_the_modules_do_not_import_each_other_in_a_cycle(self):
+        package = pathlib.Path(holdfast.__file__).parent
+        imports = {path: set() for path in package.rglob("*.py")}
+        for path, used in imports.items():
+            for node in ast.walk(ast.parse(path.read_text("utf-8"))):  # This includes late and conditional imports.
+                if isinstance(node, (ast.Import, ast.ImportFrom)) and not getattr(node, "level", 0):
+                    self.assertNotRegex(ast.unparse(node), r"^(from|import) holdfast", "imports must be relative")
+                elif isinstance(node, ast.ImportFrom):
+                    source = path.parents[node.level - 1].joinpath(*(node.module or "").split("."))
+                    for name in node.names:
+                        files = [source / f"{name.name}.py", source.with_suffix(".py"), source / "__init__.py"]
+                        used.add(next(file for file in files if file in imports))
+        self.assertEqual(len(list(graphlib.TopologicalSorter(imports).static_order())), len(imports))
 
     def test_generated_stubs_stay_importable(self):
         stubs = pathlib.Path(self.folder, "holdfast", "v1")

@@ -6,9 +6,13 @@ import pickle
 import socket
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 import holdfast
 from fake_server import Reply, TestCase, problem, wait_until
+from holdfast._connection import Connection
+from holdfast._endpoints import Endpoint
+from holdfast._pool import Pool
 
 
 class Calls(TestCase):
@@ -121,6 +125,53 @@ class Calls(TestCase):
         self.server.hold_back("locks/describe")
         self.assertRaises(holdfast.Unavailable, self.client(timeout=0.05).describe, "a")
 
+    def test_a_foreign_response_is_not_used_and_neither_is_its_connection(self):
+        grant = {"lease_id": "foreign", "fencing_token": "7", "ttl": "30s", "remaining": "30s"}
+        self.server.script("locks/acquire", Reply({"resource": "b", "granted": grant}),
+                           Reply({"resource": "%41", "request_id": "other", "granted": grant}),
+                           Reply({"resource": "%41", "request_id": "", "granted": {**grant, "fencing_token": "8"}}))
+        self.assertEqual(self.client().lock("A").token, 8)
+        self.assertEqual([request.connection for request in self.server.received], [0, 1, 2])
+
+    def test_a_response_that_has_arrived_during_a_pause_is_read(self):
+        near, far = socket.socketpair()
+        self.addCleanup(near.close)
+        self.addCleanup(far.close)
+
+        def time_out_and_pause(size):
+            connection._socket = near
+            self.skip_time(5)
+            far.send(b"x")
+            raise socket.timeout
+
+        connection = Connection(Endpoint(), pinned=False)
+        connection._socket, connection.deadline = mock.Mock(recv=time_out_and_pause), holdfast.now() + 3
+        self.assertEqual(connection.receive(1), b"x")
+
+    def test_a_pause_before_an_attempt_does_not_use_up_its_time(self):
+        take, attempts = Pool.take, []
+        with mock.patch.object(Pool, "take", lambda *arguments: self.skip_time(100) or take(*arguments)):
+            self.client(timeout=1000, attempt_timeout=60, on_attempt=attempts.append).describe("a")
+        self.assertEqual([attempt.result for attempt in attempts], ["OK"])
+
+    def test_few_connections_stay_open_after_a_burst(self):
+        client, gate = self.client(timeout=600, attempt_timeout=600), self.server.hold_back("locks/describe", 20)
+        with ThreadPoolExecutor(20) as threads:
+            threads.map(client.describe, ["a"] * 20)
+            self.server.wait_for("locks/describe", 20)
+            gate.set()
+        self.skip_time(1)
+        wait_until(lambda: len(self.server.ended) == 16, "the end of the surplus connections")
+        self.assertEqual((client.describe("a").state, len(self.server.connections)), ("FREE", 20))
+
+    def test_a_connection_error_says_if_the_port_was_not_given(self):
+        with mock.patch.object(Connection, "connect", side_effect=ConnectionRefusedError("refused")):
+            for endpoint, message in (("https://host", "^host:7420: refused .*no port.* host:443"),
+                                      ("[::1]", "no port"), ("https://host:7420/", "^host:7420: refused$")):
+                client = self.client(endpoint, timeout=0.01)
+                self.assertRaisesRegex(holdfast.Unavailable, message, client.describe, "a")
+                self.assertRaisesRegex(holdfast.Unavailable, message, client.watch)
+
     def test_redirects_and_proxy_variables_are_ignored(self):
         other = self.start_server()
         os.environ["http_proxy"] = os.environ["HTTP_PROXY"] = f"http://{other.address}"
@@ -168,6 +219,21 @@ class Options(TestCase):
             client.describe("a")
         self.assertEqual([request.headers["Authorization"].split()[1] for request in self.server.received],
                          ["one", "one", "two", "two", "three"])
+
+    def test_a_pickled_client_has_the_options_and_nothing_else(self):
+        path = pathlib.Path(self.folder, "token")
+        path.write_text("secret")
+        client = self.client(namespace="jobs", token_file=path)
+        lock, pickled = client.lock("a"), pickle.dumps(client)
+        self.assertNotIn(b"secret", pickled)
+        with pickle.loads(pickled) as copy:
+            copy.describe("a")
+        request = self.server.received[-1]
+        self.assertEqual((request.body["namespace"], request.headers["Authorization"], request.connection, lock.held),
+                         ("jobs", "Bearer secret", 1, True))
+        self.assertRaisesRegex(TypeError, "belongs to this process", pickle.dumps, lock)
+        secured = pickle.loads(pickle.dumps(holdfast.AsyncClient(self.server.address, tls=True)))
+        self.assertIsNotNone(secured._core.config.tls.get())
 
     def test_a_failing_token_function_is_an_error_without_its_message(self):
         with self.assertRaises(holdfast.Unauthenticated) as caught:
@@ -235,6 +301,13 @@ class Agents(TestCase):
         wait_until(first_connection_is_reused, "a request on the first connection")
         self.assertEqual(self.server.received[0].headers["Holdfast-Linger"], "0")
         self.assertEqual(self.server.ended, set())
+
+    def test_a_connection_with_a_foreign_response_stays_open_but_unused(self):
+        self.server.script("locks/acquire", Reply({"resource": "b", "refused": {"code": "HELD"}}))
+        client = self.client()
+        self.assertTrue(client.lock("a").held and client.lock("c").held)
+        self.assertEqual([request.connection for request in self.server.received], [0, 1, 1])
+        self.assertRaises(BlockingIOError, self.server.connections[0].recv, 1, socket.MSG_DONTWAIT)
 
     def test_an_oversized_request_is_not_sent(self):
         self.assertRaises(holdfast.InvalidArgument, self.client().lock, "a", metadata={"a": "x" * 70000})

@@ -1,13 +1,16 @@
-"""Tests the Python library as its users get it: the packages, the README, the examples, and the fence helpers.
+"""Tests the Python library as its users get it: the packages, the README, the examples, real runtimes and databases.
 
-The programs run on Debian's Python, which has the build tools and the PostgreSQL drivers.
+The programs run on Debian's Python, which has the build tools, gevent, pytest and the PostgreSQL drivers.
 """
 
+import http.client
 import http.server
 import pathlib
 import re
 import shutil
 import signal
+import socket
+import subprocess
 import tarfile
 import tempfile
 import textwrap
@@ -232,19 +235,104 @@ class Features(Case):
         self.assertEqual(output.split(), ["204", "409"])
 
 
+class Runtimes(Case):
+    # It returns when each lease has been renewed, and does not yield to gevent until then.
+    AWAIT_RENEWALS = """
+        def await_renewals(*leases):
+            for lease in leases:
+                left = lease.time_left
+                while lease.held and left >= (left := lease.time_left):
+                    ctypes.CDLL(None).poll(None, 0, 10)
+            return all(lease.held for lease in leases)
+        """
+    APPLICATION = AWAIT_RENEWALS + """
+        import ctypes, os, holdfast
+
+        client = holdfast.Client()
+        inherited = client.lock("master", ttl=600)
+
+        def application(environ, start):
+            with client.lock("worker", ttl=6) as lock:
+                own = client.describe("worker").holder.owner.endswith(f":{os.getpid()}")
+                start("200 OK", [])
+                return [f"{inherited.held} {own} {await_renewals(lock)}".encode()]
+        """
+    GEVENT = AWAIT_RENEWALS + """
+        from gevent import monkey
+        monkey.patch_all()
+        import ctypes, logging, os, subprocess, sys, threading, gevent, holdfast
+
+        threads, handler = set(), logging.Handler()
+        handler.emit = note_thread = lambda _: threads.add(threading.get_native_id())
+        logging.basicConfig(level=logging.DEBUG, handlers=[handler])
+        with holdfast.Client(on_attempt=note_thread, on_state_change=note_thread) as client:
+            first = client.lock("a")
+            gevent.spawn(first.release)  # It runs only if the next call yields.
+            lock = client.lock("a", ttl=6, wait=60, on_lost=note_thread)
+            with client.session(ttl=6) as session, client.lock("b", session=session) as shared:
+                print(await_renewals(lock, shared), flush=True)
+            if os.fork() == 0:
+                print(lock.held, client.lock("child").held, flush=True)
+                os._exit(0)
+            os.wait()
+            subprocess.run([sys.argv[1], "break", "a", "--now", "--unsafe", "--reason", "test"], capture_output=True)
+            print(lock.lost.wait())
+        print(threads == {threading.get_native_id()})
+        """
+
+    def test_the_workers_of_uwsgi_renew_their_own_locks_and_inherit_none(self):
+        pathlib.Path(self.path("app.py")).write_text(textwrap.dedent(self.APPLICATION))
+        listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        with open(self.path("uwsgi.log"), "wb") as log:
+            uwsgi = subprocess.Popen(
+                ["uwsgi", "--plugin", "python3", "--master", "--processes", "2", "--enable-threads", "--die-on-term",
+                 "--worker-reload-mercy", "1", "--http-socket", f"fd://{listener.fileno()}", "--wsgi-file", "app.py"],
+                env={**harness.clean_environment(), **self.env}, cwd=self.folder, pass_fds=[listener.fileno()],
+                stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        self.addCleanup(uwsgi.wait)
+        self.addCleanup(uwsgi.terminate)
+        connection = http.client.HTTPConnection(*listener.getsockname(), timeout=harness.DEADLINE)
+        self.addCleanup(connection.close)
+        connection.request("GET", "/")
+        self.assertEqual(connection.getresponse().read(), b"False True True")
+
+    def test_gevent_renews_during_a_step_that_does_not_yield_and_reports_to_greenlets(self):
+        self.assertEqual(self.run_program(self.GEVENT, harness.BINARY).splitlines(),
+                         ["True", "False True", "True", "True"])
+
+    def test_pytest_gets_a_temporary_server_from_the_installed_plugin(self):
+        temporary = pathlib.Path(self.path("temporary"))
+        temporary.mkdir()
+        pathlib.Path(self.path("test_fixture.py")).write_text(textwrap.dedent("""
+            import os, pickle, sys, pytest
+
+            def test_the_plugin_imports_nothing_early():
+                assert "holdfast" not in sys.modules
+
+            @pytest.mark.parametrize("name", "ab")
+            def test_each_test_has_a_new_server(holdfast_server, name):
+                assert holdfast_server.client().lock(name).token == 1
+                assert pickle.loads(pickle.dumps(holdfast_server.client())).describe(name).holder
+
+            def test_the_servers_have_stopped():
+                pytest.raises(ChildProcessError, os.waitpid, -1, os.WNOHANG)
+            """))
+        env = {**self.env, "HOLDFAST_BINARY": harness.BINARY, "HOLDFAST_NAMESPACE": "wrong", "HOLDFAST_CA": "wrong",
+               "TMPDIR": str(temporary)}
+        self.assertIn("4 passed", call(PYTHON, "-m", "pytest", "test_fixture.py", env=env, cwd=self.folder))
+        self.assertEqual(list(temporary.iterdir()), [])
+
+
 class Examples(Case):
-    def test_the_cron_job_takes_effect_once_despite_crashes(self):
-        reports = pathlib.Path(self.path("reports"))
-        reports.mkdir()
-        options = [str(reports), "--period", str(10**10)]
+    def test_the_cron_job_succeeds_once_despite_crashes(self):
+        options = ["--period", str(366 * 86400)]
         first, second, third = self.start_queue("cron/report", "running", "cron.py", *options, "--work", "600")
         self.interrupt(third, 130)
         self.interrupt(first, 130)
         self.wait_for(second, "running")
         others = [self.start_example("cron.py", *options, "--work", "0") for _ in range(2)]
         second.send(signal.SIGKILL)
-        self.assertCountEqual([example.wait().out for example in others], ["running\ndone", "already done"])
-        self.assertEqual([path.read_text() for path in reports.iterdir()], ["written with token 3\n"])
+        self.assertCountEqual([example.wait().out for example in others], [f"{first.lines[0]}\ndone", "already done"])
 
     def test_the_leadership_passes_on_after_ctrl_c_and_after_a_crash(self):
         first, second, third = self.start_queue("scheduler", "leading", "leader.py", "host:1")
@@ -341,6 +429,18 @@ class PostgreSql(Case):
         self.assertEqual(self.run_program(self.DRIVERS, self.database.url, name).splitlines(),
                          ["OK OK STALE STALE INVALID_ARGUMENT LOST"] * 6)
         self.assertEqual(self.query("TABLE stock"), "12")
+
+    def test_one_transaction_writes_under_two_locks(self):
+        for table in ("ann", "bob"):
+            self.query(f"CREATE TABLE {table} AS SELECT 0 AS value; SELECT holdfast.guard('{table}', '{table}')")
+        self.run_program("""
+            import sys, holdfast, psycopg2
+            with holdfast.Client() as client, client.lock_all(["bob", "ann"]) as locks:
+                with psycopg2.connect(sys.argv[1]) as connection:
+                    holdfast.fence_transaction(connection, locks, check=True)
+                    connection.cursor().execute("UPDATE ann SET value = -5; UPDATE bob SET value = 5")
+            """, self.database.url)
+        self.assertEqual(self.query("TABLE ann UNION ALL TABLE bob").split(), ["-5", "5"])
 
     def test_the_workers_lose_no_update_after_ctrl_c_a_pause_and_a_crash(self):
         first, second, third = self.start_queue("counter", "wrote", "worker.py", self.database.url)

@@ -10,13 +10,14 @@ from ._async_client import AsyncClient
 from ._async_locks import AsyncLeadership, AsyncLock, AsyncLockSet, AsyncSession, AsyncStream, Pending
 from ._cancellation import Cancellation
 from ._client import Client
+from ._decorator import current_lock
 from ._errors import (Cancelled, ClientClosed, HoldfastError, InvalidArgument, LockLost, NotFound, PermissionDenied,
-                      Refused, SessionLost, Unauthenticated, Unavailable, UnknownOutcome, Unsupported)
+                      Refused, RunNotRecorded, SessionLost, Unauthenticated, Unavailable, UnknownOutcome, Unsupported)
 from ._fencing import fence_headers, fence_transaction, fence_transaction_async, is_stale_fence
 from ._handles import BaseLock
 from ._hooks import Attempt, StateChange
 from ._locks import Leadership, Lock, LockSet, Session
-from ._results import Change, Decision, Description, Gap, Holder, Leader, Waiter
+from ._results import Change, Decision, Description, Gap, Holder, Leader, Run, Waiter
 from ._stream import Stream
 from ._time import now
 
@@ -29,7 +30,7 @@ __all__ = [
     "AsyncClient", "AsyncLeadership", "AsyncLock", "AsyncLockSet", "AsyncSession", "AsyncStream", "Attempt", "BaseLock",
     "Cancellation", "Cancelled", "Change", "Client", "ClientClosed", "Decision", "Description", "Gap", "Holder",
     "HoldfastError", "InvalidArgument", "Leader", "Leadership", "Lock", "LockLost", "LockSet", "NotFound", "Pending",
-    "PermissionDenied", "Refused", "Session", "SessionLost", "StateChange", "Stream", "Unauthenticated", "Unavailable",
-    "UnknownOutcome", "Unsupported", "Waiter", "fence_headers", "fence_transaction", "fence_transaction_async",
-    "is_stale_fence", "now",
+    "PermissionDenied", "Refused", "Run", "RunNotRecorded", "Session", "SessionLost", "StateChange", "Stream",
+    "Unauthenticated", "Unavailable", "UnknownOutcome", "Unsupported", "Waiter", "current_lock", "fence_headers",
+    "fence_transaction", "fence_transaction_async", "is_stale_fence", "now",
 ]

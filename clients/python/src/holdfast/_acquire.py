@@ -5,8 +5,9 @@ from __future__ import annotations
 import math
 import re
 import secrets
+import threading
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from typing import Any, Callable
 
 from . import _wire
@@ -18,18 +19,19 @@ from ._hold import LockHold, Renewal, SessionHold, read_keepalive, read_renewal,
 from ._hooks import logger
 from ._lease import Lease, Promise, check_stop_time, local_deadline, renewal_timeout
 from ._names import escape_name
-from ._results import read_refusal
+from ._responses import read_refusal
 from ._time import backoff, format_duration, jitter, now, parse_duration
 from ._transport import RETRYABLE, Request, Response
+from ._turns import Turn
 
-# An endless wait consists of requests that each wait this long, or for the namespace's `wait_max` if that is shorter.
-LONGEST_WAIT = 24 * 3600.0
 # A provisional grant lasts at most this long.
 CONFIRMATION_TIME = 5.0
 # Without a session, an abandoned acquire is withdrawn for its TTL, and at least for this long.
 WITHDRAWAL_TIME = 30.0
+# The service refuses a session's second request for one lock with these codes.
+_SESSION_CONFLICTS = {"ALREADY_HELD", "ALREADY_WAITING"}
 # An endless wait ends at these refusals, because trying again cannot help.
-_PERMANENT_REFUSALS = {"FENCING_REQUIRED", "SESSION_ENDED", "ALREADY_HELD", "ALREADY_WAITING"}
+_PERMANENT_REFUSALS = {"FENCING_REQUIRED", "SESSION_ENDED", *_SESSION_CONFLICTS}
 # These causes show that somebody has ended a request or its lease on purpose.
 _DELIBERATE_CAUSES = {"CANCELLED", "BROKEN", "REVOKING"}
 # The pause before a waiter queues again. It limits the rate if every request loses its place at once.
@@ -43,48 +45,45 @@ class LockOptions:
     ttl: float | None
     wait: float
     stop_time: float
+    max_hold: float
     owner: str
     metadata: Mapping[str, str]
     session: SessionHold | None
     #: The value of a campaign, or None for a lock.
     value: str | None = None
+    #: The thread or task that will hold the lock.
+    caller: object = field(default_factory=lambda: threading.current_thread())
 
 
-def acquire(core: Core, name: str, options: LockOptions, cancel: Cancellation | None,
-            wait: float | None = None) -> LockHold:
-    wait = options.wait if wait is None else wait
-    with core.operation(cancel, options.session.ended if options.session else None) as operation:
-        core.wait_for_cleanup(_check_name(name), operation)
-        if options.session and options.stop_time:
-            options.session.allow_stop_time(options.stop_time)
-        if wait == math.inf:
-            return _acquire_eventually(core, name, options, operation)
-        return _acquire_within(core, name, options, wait, operation)
+def acquire(core: Core, name: str, options: LockOptions, cancel: Cancellation | None) -> LockHold:
+    return Acquisition(core, name, options, options.wait).run(cancel)
 
 
 def acquire_all(core: Core, names: Iterable[str], options: LockOptions,
                 cancel: Cancellation | None) -> dict[str, LockHold]:
     """Returns the lock of each name. Different spellings of a name share one lock."""
-    keys = {} if isinstance(names, str) else {name: escape_name(_check_name(name)) for name in names}
+    keys = {} if isinstance(names, str) else {name: escape_name(check_name(name)) for name in names}
     if not keys:
         raise InvalidArgument("names must be a list with at least one name", field="names", limit="a list of names")
     ordered = sorted(keys, key=keys.__getitem__)
-    end = now() + options.wait
+    end = core.wait_clock() + options.wait
+    unlimited = replace(options, max_hold=math.inf)  # The maximum hold begins when the caller has all of the locks.
     holds: dict[bytes, LockHold] = {}
     try:
         for name in ordered:
             if keys[name] not in holds:
-                holds[keys[name]] = acquire(core, name, options, cancel, max(end - now(), 0))
+                holds[keys[name]] = Acquisition(core, name, unlimited, max(end - core.wait_clock(), 0)).run(cancel)
         for hold in holds.values():
             if loss := hold.loss():  # It was lost while a later lock was being awaited.
                 raise loss
+            hold.limit(options.max_hold)
     except BaseException as error:
         release_all(list(holds.values()), wait=isinstance(error, Refused))
         raise
     return {name: holds[keys[name]] for name in ordered}
 
 
-def open_session(core: Core, ttl: float | None, stop_time: float, owner: str,
+def open_session(core: Core, ttl: float | None, stop_time: float, owner: str, queue_locally: bool,
                  cancel: Cancellation | None) -> SessionHold:
     with core.operation(cancel) as operation:
         context = core.watermark.begin()
@@ -112,7 +111,7 @@ def open_session(core: Core, ttl: float | None, stop_time: float, owner: str,
                 renewal = _confirm(core, Request("sessions/keep-alive", identity), read_keepalive, ttl, stop_time,
                                    operation)
             operation._check()
-            session = SessionHold(core, name, Lease(renewal.promise, ttl, stop_time, jitter()), identity)
+            session = SessionHold(core, name, Lease(renewal.promise, ttl, stop_time, jitter()), identity, queue_locally)
             session.start()
             return session
         except BaseException:
@@ -120,54 +119,98 @@ def open_session(core: Core, ttl: float | None, stop_time: float, owner: str,
             raise
 
 
-def _check_name(name: str) -> str:
+def check_name(name: str) -> str:
     if not isinstance(name, str) or re.search(r"[\ud800-\udfff]", name):
         raise InvalidArgument(f"the name {name!r} is not valid text", field="name", limit="a string of UTF-8")
     return name
 
 
-def _acquire_within(core: Core, name: str, options: LockOptions, wait: float, cancel: Cancellation) -> LockHold:
-    """Queues again under a new request ID for as long as the waiter loses its place and has time left (C19)."""
-    end = now() + wait
-    while True:
-        request = _Acquire(core, name, options, wait)
-        try:
-            return request.run(cancel)
-        except (Refused, *RETRYABLE) as error:
-            if now() + REQUEUE_PAUSE >= end or not request.has_lost_its_place(error):
-                raise
-            logger.info("queueing again for %r: %s", name, error)
-        cancel.wait(REQUEUE_PAUSE)
-        # On a session, a new request would be refused while the old lease is still being released.
-        while options.session and core.is_cleaning_up(name) and not cancel.cancelled and now() < end:
-            core.wait_for_cleanup(name, cancel)
-        wait = max(end - now(), 0.001)
+class Acquisition:
+    """One call for one lock, which may take several requests. It has its place on a session until `run` fails."""
 
+    def __init__(self, core: Core, name: str, options: LockOptions, wait: float) -> None:
+        self._core = core
+        self._name = check_name(name)
+        self._options = options
+        self._wait = wait
+        own = core.locks.get(escape_name(name)) if wait else None
+        if own is not None and own.is_used_by(options.caller):
+            logger.warning("waiting for the lock %r, which this thread or task holds itself; locks are not reentrant",
+                           name)
+        self._turn = options.session.queue(name, waits=wait > 0) if options.session else None
 
-def _acquire_eventually(core: Core, name: str, options: LockOptions, cancel: Cancellation) -> LockHold:
-    """Waits without a limit, across the namespace's `wait_max` and across outages."""
-    wait, failures = LONGEST_WAIT, 0
-    while True:
-        started = now()
+    def run(self, cancel: Cancellation | None) -> LockHold:
+        core, options, session = self._core, self._options, self._options.session
         try:
-            return _acquire_within(core, name, options, wait, cancel)
-        except InvalidArgument as error:
-            if error.field != "wait" or wait == 0:
-                raise
-            wait = _shorten_wait(wait, error.limit)
-        except (Refused, *RETRYABLE) as error:
-            was_cancelled = isinstance(error, Refused) and error.cause == "CANCELLED"
-            if error.code in _PERMANENT_REFUSALS or (was_cancelled and options.value is None):
-                raise
-            logger.info("still waiting for %r: %s", name, error)
-            if error.code != "WAIT_TIMEOUT" or now() - started < 0.1:
-                failures += 1
-                cancel.wait(backoff(failures))
-            else:
-                failures = 0
-            # On a session, a new request would be refused while the old one is still being withdrawn.
-            while options.session and core.is_cleaning_up(name) and not cancel.cancelled:
-                core.wait_for_cleanup(name, cancel)
+            with core.operation(cancel, session.ended if session else None) as operation:
+                core.wait_for_cleanup(self._name, core.wait_clock() + core.config.attempt_timeout, operation)
+                if session and options.stop_time:
+                    session.allow_stop_time(options.stop_time)
+                if self._wait == math.inf:
+                    return self._acquire_eventually(operation)
+                return self._acquire_within(self._wait, operation)
+        except BaseException:
+            if self._turn is not None:
+                self._turn.finish()
+            raise
+
+    def _acquire_within(self, wait: float, cancel: Cancellation) -> LockHold:
+        """Queues again under a new request ID for as long as the waiter loses its place and has time left (C19)."""
+        clock = self._core.wait_clock
+        end = clock() + wait
+        while True:
+            if wait and self._wait_for_session(end, cancel):
+                wait = max(end - clock(), 0.001)
+            request = _Acquire(self._core, self._name, self._options, wait, self._turn)
+            try:
+                return request.run(cancel)
+            except (Refused, *RETRYABLE) as error:
+                # A call without a wait can overtake the one whose turn it is.
+                overtaken = wait and self._turn is not None and error.code in _SESSION_CONFLICTS
+                if not overtaken and (clock() + REQUEUE_PAUSE >= end or not request.has_lost_its_place(error)):
+                    raise
+                if clock() >= end:
+                    raise self._timeout() from error
+                logger.info("queueing again for %r: %s", self._name, error)
+            cancel.wait(REQUEUE_PAUSE)
+            wait = max(end - clock(), 0.001)
+
+    def _wait_for_session(self, end: float, cancel: Cancellation) -> bool:
+        """Waits while the session has an earlier request or lease for the lock, and returns whether it has had to."""
+        core, turn = self._core, self._turn
+        if not self._options.session or not (core.is_cleaning_up(self._name) or (turn and not turn.is_first)):
+            return False
+        if turn and not turn.wait(end, cancel):
+            raise self._timeout()
+        core.wait_for_cleanup(self._name, end, cancel)
+        return True
+
+    def _timeout(self) -> Refused:
+        return Refused(f"the lock {self._name!r} was refused: WAIT_TIMEOUT, in use by another call of the same session",
+                       code="WAIT_TIMEOUT")
+
+    def _acquire_eventually(self, cancel: Cancellation) -> LockHold:
+        """Waits without a limit, across the namespace's `wait_max` and across outages."""
+        wait, failures = self._core.transport.longest_wait, 0
+        while True:
+            self._wait_for_session(math.inf, cancel)
+            started = now()
+            try:
+                return self._acquire_within(wait, cancel)
+            except InvalidArgument as error:
+                if error.field != "wait" or wait == 0:
+                    raise
+                wait = _shorten_wait(wait, error.limit)
+            except (Refused, *RETRYABLE) as error:
+                was_cancelled = isinstance(error, Refused) and error.cause == "CANCELLED"
+                if error.code in _PERMANENT_REFUSALS or (was_cancelled and self._options.value is None):
+                    raise
+                logger.info("still waiting for %r: %s", self._name, error)
+                if error.code != "WAIT_TIMEOUT" or now() - started < 0.1:
+                    failures += 1
+                    cancel.wait(backoff(failures))
+                else:
+                    failures = 0
 
 
 def _shorten_wait(wait: float, limit: str) -> float:
@@ -197,10 +240,11 @@ def _confirm(core: Core, request: Request, read: Callable[[Response], Renewal], 
 class _Acquire:
     """One acquire or campaign, with one request ID."""
 
-    def __init__(self, core: Core, name: str, options: LockOptions, wait: float) -> None:
+    def __init__(self, core: Core, name: str, options: LockOptions, wait: float, turn: Turn | None) -> None:
         self._core = core
         self._name = name
         self._options = options
+        self._turn = turn
         self._session = options.session
         self._revocations = self._session.lease.revocations if self._session else 0
         self._fields: _wire.AcquireRequest = {"namespace": core.config.namespace, "resource": name,
@@ -225,6 +269,7 @@ class _Acquire:
         try:
             response = self._send(cancel)
             self._hold = self._make_hold(response, cancel)
+            self._hold.assign_to(self._options.caller)
             cancel._check()
             self._hold.start()
             self._core.watermark.finish(context)
@@ -271,9 +316,10 @@ class _Acquire:
         token = int(grant["fencing_token"])
         with self._core.mutex:
             lease = Lease(promise, ttl, stop_time, jitter(), session.lease if session else None, self._revocations)
+        lease.hold_until = now() + self._options.max_hold
         return LockHold(self._core, "lock" if self._options.value is None else "leadership",
                         body.get("name") or body.get("resource") or self._name, lease, identity, token=token,
-                        fence=grant.get("fence") or f"{token}@{body['resource']}", session=session)
+                        fence=grant.get("fence") or f"{token}@{body['resource']}", session=session, turn=self._turn)
 
     def _identify(self, grant: _wire.Grant) -> dict[str, Any]:
         return {"namespace": self._core.config.namespace, "resource": self._name, "lease_id": grant["lease_id"]}

@@ -3,25 +3,28 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import inspect
 import math
 from collections.abc import Awaitable, Iterable, Mapping
-from typing import Callable, TypeVar
+from typing import Any, Callable, TypeVar
 
-from ._acquire import LockOptions, acquire, acquire_all
-from ._async_locks import AsyncLeadership, AsyncLock, AsyncLockSet, AsyncSession, AsyncStream, Pending, run_blocking
+from ._acquire import acquire_all
+from ._async_locks import (AsyncLeadership, AsyncLock, AsyncLockSet, AsyncSession, AsyncStream, Pending, acquire_async,
+                           discard_hold, for_current_task, run_blocking, workers_for)
 from ._base_client import BaseClient
 from ._cancellation import Cancellation
 from ._errors import ClientClosed, LockLost
 from ._handles import OnLost
-from ._hold import Hold, LockHold, release_all
+from ._hold import LockHold, release_all
 from ._quota import Action, allow
-from ._results import Change, Decision, Description, Gap, Leader
+from ._results import Change, Decision, Description, Gap, Leader, Run
+from ._run_once import RunOnce
 from ._stream import Stream
-from ._threads import Workers
 from ._time import Seconds, pause_between_terms
+from ._work import check_function, check_result
 
 T = TypeVar("T")
-L = TypeVar("L", bound=AsyncLock)
 
 
 class AsyncClient(BaseClient):
@@ -31,49 +34,81 @@ class AsyncClient(BaseClient):
     """
 
     def lock(self, name: str, *, wait: Seconds = 0, ttl: Seconds | None = None, stop_time: Seconds = 0,
-             session: AsyncSession | None = None, owner: str | None = None, metadata: Mapping[str, str] | None = None,
-             on_lost: OnLost | None = None) -> Pending[AsyncLock]:
+             max_hold: Seconds | None = None, session: AsyncSession | None = None, owner: str | None = None,
+             metadata: Mapping[str, str] | None = None, on_lost: OnLost | None = None) -> Pending[AsyncLock]:
         """Acquires a lock. Use the call in an `async with` statement, or await it and release the lock later."""
-        options = self._lock_options(ttl, wait, stop_time, owner, metadata, session)
-        return Pending(self._acquire(AsyncLock, name, options, on_lost))
+        options = self._lock_options(ttl, wait, stop_time, max_hold, owner, metadata, session)
+        return Pending(acquire_async(AsyncLock, self._core, name, options, on_lost), lambda function: self.locked(
+            name, wait=wait, ttl=ttl, stop_time=stop_time, max_hold=max_hold, session=session, owner=owner,
+            metadata=metadata, on_lost=on_lost)(function))
 
     def lock_all(self, names: Iterable[str], *, wait: Seconds = 0, ttl: Seconds | None = None, stop_time: Seconds = 0,
-                 session: AsyncSession | None = None, owner: str | None = None,
+                 max_hold: Seconds | None = None, session: AsyncSession | None = None, owner: str | None = None,
                  metadata: Mapping[str, str] | None = None, on_lost: OnLost | None = None) -> Pending[AsyncLockSet]:
         """Acquires all of the locks within one `wait`, or none. All clients use one order, so they cannot deadlock."""
-        options = self._lock_options(ttl, wait, stop_time, owner, metadata, session)
+        options = self._lock_options(ttl, wait, stop_time, max_hold, owner, metadata, session)
         names = names if isinstance(names, str) else list(names)
 
         async def run() -> AsyncLockSet:
-            core = self._core
-            holds = await run_blocking(self._workers_for(options),
-                                       lambda cancel: acquire_all(core, names, options, cancel), _discard_all,
-                                       lambda: core.begin_cleanup(names))
+            core, own = self._core, for_current_task(options)
+            holds = await run_blocking(workers_for(core, own), lambda cancel: acquire_all(core, names, own, cancel),
+                                       _discard_all, lambda: core.begin_cleanup(names))
             return AsyncLockSet(holds)._listen(on_lost)
 
         return Pending(run())
 
+    async def run_once(self, name: str, job: Callable[[AsyncLock, str], Awaitable[T]], *, per: Seconds | None = None,
+                       key: str | None = None, remember: Seconds | None = None, wait: Seconds = math.inf,
+                       ttl: Seconds | None = None, stop_time: Seconds = 0, max_hold: Seconds | None = None,
+                       session: AsyncSession | None = None, owner: str | None = None,
+                       metadata: Mapping[str, str] | None = None, on_lost: OnLost | None = None) -> Run[T]:
+        """Awaits `job(lock, key)` under a lock, unless it has already succeeded in this period or for this key.
+
+        A loss cancels the job. Once the job has succeeded, that is recorded even if the task is cancelled.
+        """
+        check_function(job, "job")
+        core = self._core
+        options = for_current_task(self._lock_options(ttl, wait, stop_time, max_hold, owner, metadata, session))
+        once = RunOnce(core, name, per, key, remember)
+        begun = await run_blocking(workers_for(core, options), lambda cancel: once.begin(options, cancel),
+                                   discard_hold, lambda: core.begin_cleanup([name]))
+        if isinstance(begun, Run):
+            return begun
+        hold = begun
+        async with contextlib.AsyncExitStack() as block:
+            lock = await block.enter_async_context(AsyncLock(hold)._listen(on_lost))
+            work: Any = job(lock, once.key)
+            result = check_result(await work if inspect.isawaitable(work) else work, "job")
+            lock.check()
+            block.pop_all()  # From here on, a loss neither fails nor cancels the task, and `finish` releases the lock.
+            lock._task = None
+        return await run_blocking(core.async_waits, lambda cancel: once.finish(hold, options.owner, result),
+                                  begin_cleanup=lambda: core.begin_cleanup([name]))
+
     def session(self, *, ttl: Seconds | None = None, stop_time: Seconds = 0, owner: str | None = None,
-                on_lost: OnLost | None = None) -> Pending[AsyncSession]:
+                queue_locally: bool = False, on_lost: OnLost | None = None) -> Pending[AsyncSession]:
         """Opens a session, whose one keepalive renews any number of locks."""
 
         async def run() -> AsyncSession:
-            hold = await run_blocking(self._core.async_calls,
-                                      lambda cancel: self._open_session(ttl, stop_time, owner, cancel), _discard)
+            hold = await run_blocking(
+                self._core.async_calls, lambda cancel: self._open_session(ttl, stop_time, owner, queue_locally, cancel),
+                discard_hold)
             return AsyncSession([hold])._listen(on_lost)
 
         return Pending(run())
 
     def campaign(self, name: str, value: str = "", *, wait: Seconds = math.inf, ttl: Seconds | None = None,
-                 stop_time: Seconds = 0, session: AsyncSession | None = None, owner: str | None = None,
-                 metadata: Mapping[str, str] | None = None, on_lost: OnLost | None = None) -> Pending[AsyncLeadership]:
+                 stop_time: Seconds = 0, max_hold: Seconds | None = None, session: AsyncSession | None = None,
+                 owner: str | None = None, metadata: Mapping[str, str] | None = None,
+                 on_lost: OnLost | None = None) -> Pending[AsyncLeadership]:
         """Waits to become the leader of an election, and publishes `value`."""
-        options = self._lock_options(ttl, wait, stop_time, owner, metadata, session, value)
-        return Pending(self._acquire(AsyncLeadership, name, options, on_lost))
+        options = self._lock_options(ttl, wait, stop_time, max_hold, owner, metadata, session, value)
+        return Pending(acquire_async(AsyncLeadership, self._core, name, options, on_lost))
 
     async def lead(self, name: str, work: Callable[[AsyncLeadership], Awaitable[object]], *, value: str = "",
-                   ttl: Seconds | None = None, stop_time: Seconds = 0, session: AsyncSession | None = None,
-                   owner: str | None = None, metadata: Mapping[str, str] | None = None) -> None:
+                   ttl: Seconds | None = None, stop_time: Seconds = 0, max_hold: Seconds | None = None,
+                   session: AsyncSession | None = None, owner: str | None = None,
+                   metadata: Mapping[str, str] | None = None) -> None:
         """Campaigns again and again, and awaits `work` for each term. It resigns only after `work` has ended.
 
         The loss of a term cancels `work`. The loop runs until its task is cancelled, the client is closed, or `work`
@@ -81,8 +116,8 @@ class AsyncClient(BaseClient):
         """
         while not self._core.closing.cancelled:
             try:
-                term = await self.campaign(name, value, ttl=ttl, stop_time=stop_time, session=session, owner=owner,
-                                           metadata=metadata)
+                term = await self.campaign(name, value, ttl=ttl, stop_time=stop_time, max_hold=max_hold,
+                                           session=session, owner=owner, metadata=metadata)
             except ClientClosed:
                 return
             try:
@@ -132,24 +167,8 @@ class AsyncClient(BaseClient):
     async def __aexit__(self, *exception: object) -> None:
         await self.close()
 
-    def _workers_for(self, options: LockOptions) -> Workers:
-        """Each waiter needs a thread of its own, because it would otherwise delay the release that it waits for."""
-        return self._core.async_waits if options.wait else self._core.async_calls
-
-    async def _acquire(self, make: Callable[[LockHold], L], name: str, options: LockOptions,
-                       on_lost: OnLost | None) -> L:
-        core = self._core
-        hold = await run_blocking(self._workers_for(options), lambda cancel: acquire(core, name, options, cancel),
-                                  _discard, lambda: core.begin_cleanup([name]))
-        return make(hold)._listen(on_lost)
-
     async def _open_stream(self, call: Callable[[Cancellation], Stream[T]]) -> AsyncStream[T]:
         return AsyncStream(await run_blocking(self._core.async_calls, call, lambda stream: stream.close()))
-
-
-def _discard(hold: Hold) -> None:
-    """Releases a lease that was granted while its task was being cancelled."""
-    hold.release(wait=False)
 
 
 def _discard_all(holds: dict[str, LockHold]) -> None:

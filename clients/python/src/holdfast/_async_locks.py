@@ -5,23 +5,29 @@ from __future__ import annotations
 import asyncio
 import concurrent.futures
 import contextlib
+import dataclasses
 import functools
 import inspect
 import sys
+import weakref
 from collections.abc import AsyncIterator, Coroutine, Generator, Iterator, Mapping
 from types import TracebackType
-from typing import Any, Callable, Generic, Protocol, TypeVar
+from typing import Any, Callable, Generic, Protocol, TypeVar, cast
 
+from ._acquire import Acquisition, LockOptions
 from ._cancellation import Cancellation
+from ._core import Core
 from ._errors import LockLost
-from ._handles import BaseLock, Handle, OnLost
-from ._hold import LockHold
+from ._handles import NOT_A_DECORATOR, BaseLock, Handle, OnLost, SingleHandle
+from ._hold import Hold, LockHold
 from ._hooks import call_hook
 from ._stream import Stream
 from ._threads import Workers
 
 T = TypeVar("T")
 H = TypeVar("H", bound="AsyncHandle")
+L = TypeVar("L", bound="AsyncLock")
+F = TypeVar("F", bound=Callable[..., Any])
 
 
 class _ThreadCall(Generic[T]):
@@ -64,6 +70,30 @@ async def run_blocking(workers: Workers, call: Callable[[Cancellation], T],
     return running.outcome.result()
 
 
+def for_current_task(options: LockOptions) -> LockOptions:
+    return dataclasses.replace(options, caller=asyncio.current_task())
+
+
+def workers_for(core: Core, options: LockOptions) -> Workers:
+    """Each waiter needs a thread of its own, because it would otherwise delay the release that it waits for."""
+    return core.async_waits if options.wait else core.async_calls
+
+
+def discard_hold(result: object) -> None:
+    """Releases a lease that was granted while its task was being cancelled."""
+    if isinstance(result, Hold):
+        result.release(wait=False)
+
+
+async def acquire_async(make: Callable[[LockHold], L], core: Core, name: str, options: LockOptions,
+                        on_lost: OnLost | None) -> L:
+    # The call takes its place on a session in the event loop, because threads do not start in order.
+    acquisition = Acquisition(core, name, for_current_task(options), options.wait)
+    hold = await run_blocking(workers_for(core, options), acquisition.run, discard_hold,
+                              lambda: core.begin_cleanup([name]))
+    return make(hold)._listen(on_lost)
+
+
 def _call_in_loop(loop: asyncio.AbstractEventLoop, callback: Callable[..., object], *arguments: object) -> None:
     with contextlib.suppress(RuntimeError):  # The loop is closed, so nobody is waiting.
         loop.call_soon_threadsafe(callback, *arguments)
@@ -86,6 +116,7 @@ class AsyncHandle(Handle):
     """A loss cancels the body of its `async with` statement, which then raises `LockLost`."""
 
     _lost: asyncio.Event
+    _loop: asyncio.AbstractEventLoop
     #: The task that is inside the `async with` statement.
     _task: asyncio.Task[Any] | None = None
     _cancelled_task = False
@@ -97,11 +128,13 @@ class AsyncHandle(Handle):
         if self._core.inherited:
             self._lost = asyncio.Event()
             self._lost.set()
+        elif any(hold.lease.lost for hold in self._holds) and asyncio._get_running_loop() is self._loop:
+            self._lost.set()  # The report from another thread may still be on its way.
         return self._lost
 
     async def __aenter__(self: H) -> H:
         try:
-            self._enter()
+            self._enter(asyncio.current_task())
         except LockLost:
             await self._release_async()
             raise
@@ -116,10 +149,18 @@ class AsyncHandle(Handle):
         only_cancelled_by_loss = self._cancelled_task
         if sys.version_info >= (3, 11) and task is not None and self._cancelled_task:
             only_cancelled_by_loss = task.uncancel() <= self._earlier_cancellations
-        await self._release_async()
+        if isinstance(error, asyncio.CancelledError) and self._needs_stop_time():
+            # The cancellation has not stopped a thread that the block was waiting for.
+            for hold in reversed(self._holds):
+                hold.release_after_stop_time()
+        else:
+            await self._release_async()
         if only_cancelled_by_loss and isinstance(error, asyncio.CancelledError) and (loss := self._loss()):
             raise loss from error
         self._raise_loss(error)
+
+    def _needs_stop_time(self) -> bool:
+        return not self._core.inherited and any(hold.in_block and hold.lease.stop_time for hold in self._holds)
 
     async def _release_async(self) -> None:
         if not self._core.inherited:
@@ -129,13 +170,15 @@ class AsyncHandle(Handle):
                                begin_cleanup=lambda: self._core.begin_cleanup([hold.name for hold in self._holds]))
 
     def _listen(self: H, on_lost: OnLost | None) -> H:
-        loop = asyncio.get_running_loop()
-        self._lost = asyncio.Event()
+        loop = self._loop = asyncio.get_running_loop()
+        event = self._lost = asyncio.Event()
+        weak_self = weakref.ref(self)  # The library must not hide that the application has dropped the object.
 
         def report(loss: LockLost) -> None:
-            self._lost.set()
-            if self._task is not None:
-                self._cancelled_task = self._task.cancel()
+            event.set()
+            handle = weak_self()
+            if handle is not None and handle._task is not None:
+                handle._cancelled_task = handle._task.cancel()
             if on_lost is not None:
                 call_hook(functools.partial(_start_callback, on_lost), loss)
 
@@ -182,7 +225,7 @@ class AsyncLockSet(AsyncHandle):
         await self._release_async()
 
 
-class AsyncSession(AsyncHandle):
+class AsyncSession(SingleHandle, AsyncHandle):
     """One lease for many locks. Pass it as `session` to `AsyncClient.lock`."""
 
     async def close(self) -> None:
@@ -235,8 +278,16 @@ S = TypeVar("S", bound=_Scoped)
 class Pending(Coroutine[Any, Any, S]):
     """A call that can be awaited, run as a task, or used directly in an `async with` statement."""
 
-    def __init__(self, call: Coroutine[Any, Any, S]) -> None:
+    def __init__(self, call: Coroutine[Any, Any, S], decorate: Callable[[Any], Any] | None = None) -> None:
         self._call = call
+        self._decorate = decorate
+
+    def __call__(self, function: F) -> F:
+        """Makes `@client.lock(name)` mean `@client.locked(name)`, since nothing has been acquired yet."""
+        self._call.close()
+        if self._decorate is None:
+            raise TypeError(NOT_A_DECORATOR)
+        return cast(F, self._decorate(function))
 
     async def __aenter__(self) -> S:
         self._result = await self._call

@@ -2,38 +2,29 @@
 
 from __future__ import annotations
 
-import os
-import threading
+import math
 from collections.abc import Mapping, Sequence
 from typing import Any, Callable
 
-from ._acquire import LockOptions, open_session
+from ._acquire import LockOptions, acquire, open_session
+from ._async_locks import AsyncLock, AsyncSession, Pending, acquire_async
 from ._cancellation import Cancellation
-from ._config import Config, from_environment, select_endpoints, select_tls, select_tokens
+from ._config import Config, read_environment, select_endpoints, select_tls, select_tokens
 from ._core import Core
 from ._credentials import Path
 from ._cursors import LeaderCursor, WatchCursor
+from ._decorator import F, Name, decorate
 from ._errors import InvalidArgument, Refused
-from ._handles import Handle
+from ._handles import Handle, OnLost
 from ._hold import SessionHold
 from ._hooks import Attempt, StateChange
 from ._lease import check_stop_time
-from ._results import Change, Description, Gap, Leader, read_description, read_leader
+from ._locks import Lock, Session
+from ._responses import read_description, read_leader
+from ._results import Change, Description, Gap, Leader
 from ._stream import Stream
-from ._time import Seconds, now, to_seconds
+from ._time import Seconds, to_seconds
 from ._transport import Request
-
-# After a fork, several threads of the child may notice at once that a client needs a new core.
-_replacing_core = threading.Lock()
-
-
-def _reset_after_fork() -> None:
-    global _replacing_core
-    _replacing_core = threading.Lock()
-
-
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_reset_after_fork)
 
 
 class BaseClient:
@@ -61,10 +52,13 @@ class BaseClient:
             on_attempt: This is called after each attempt of a request, on any thread. It must not block.
             on_state_change: This is called for each new state of a lease, on any thread. It must not block.
         """
-        addresses, https = select_endpoints(endpoints)
-        self._current_core = Core(Config(
-            endpoints=addresses, namespace=namespace or from_environment("NAMESPACE") or "default", owner=owner,
-            tokens=select_tokens(token, token_file), tls=select_tls(tls, https, ca, cert, key),
+        environment = self._read_environment()
+        addresses, https, without_port = select_endpoints(endpoints, environment)
+        self._current_core = self._make_core(Config(
+            endpoints=addresses, endpoints_without_port=without_port,
+            namespace=namespace or environment.get("NAMESPACE") or "default", owner=owner,
+            tokens=select_tokens(token, token_file, environment),
+            tls=select_tls(tls, https, ca, cert, key, environment),
             timeout=to_seconds(timeout, "timeout", allow_zero=False),
             attempt_timeout=to_seconds(attempt_timeout, "attempt_timeout", allow_zero=False),
             on_attempt=on_attempt, on_state_change=on_state_change))
@@ -74,27 +68,51 @@ class BaseClient:
         """`DOMAIN@REGION` of the last response that named the region which serves the namespace."""
         return self._core.transport.home
 
+    def locked(self, name: Name, *, wait: Seconds = 0, ttl: Seconds | None = None, stop_time: Seconds = 0,
+               max_hold: Seconds | None = None, session: Session | AsyncSession | None = None,
+               owner: str | None = None, metadata: Mapping[str, str] | None = None,
+               on_lost: OnLost | None = None) -> Callable[[F], F]:
+        """Returns a decorator that runs each call of a plain or an async function under a lock.
+
+        `name` may be a function, which gets the arguments of the call. The options are those of `lock`. Inside the
+        call, `holdfast.current_lock()` returns the lock.
+        """
+        def options() -> LockOptions:
+            return self._lock_options(ttl, wait, stop_time, max_hold, owner, metadata, session)
+
+        options()  # An invalid option is reported now, and not by the first call.
+        return lambda function: decorate(
+            function, name, lambda name: Lock(acquire(self._core, name, options(), None))._listen(on_lost),
+            lambda name: Pending(acquire_async(AsyncLock, self._core, name, options(), on_lost)))
+
+    # `holdfast.testing` replaces the next two methods for its clients.
+
+    def _read_environment(self) -> Mapping[str, str]:
+        return read_environment()
+
+    def _make_core(self, config: Config) -> Core:
+        return Core(config)
+
     @property
     def _core(self) -> Core:
-        if self._current_core.inherited:
-            with _replacing_core:
-                if self._current_core.inherited:
-                    core = Core(self._current_core.config)
-                    if self._current_core.closing.cancelled:
-                        core.begin_close()
-                    self._current_core = core
-        return self._current_core
+        while (core := self._current_core).inherited:
+            self._current_core = core.successor()
+        return core
 
-    def _lock_options(self, ttl: Seconds | None, wait: Seconds, stop_time: Seconds, owner: str | None,
-                      metadata: Mapping[str, str] | None, session: Handle | None,
+    def _lock_options(self, ttl: Seconds | None, wait: Seconds, stop_time: Seconds, max_hold: Seconds | None,
+                      owner: str | None, metadata: Mapping[str, str] | None, session: Handle | None,
                       value: str | None = None) -> LockOptions:
         options = LockOptions(
             ttl=None if ttl is None else to_seconds(ttl, "ttl", allow_zero=False),
             wait=to_seconds(wait, "wait", allow_infinite=True), stop_time=to_seconds(stop_time, "stop_time"),
+            max_hold=math.inf if max_hold is None else to_seconds(max_hold, "max_hold", allow_zero=False),
             owner=self._core.owner if owner is None else owner, metadata=dict(metadata or {}),
             session=None if session is None else self._own_session(session), value=value)
         if options.session and options.ttl is not None:
             raise InvalidArgument("a lock on a session has no TTL of its own", field="ttl", limit="none with a session")
+        if options.session and max_hold is not None:
+            raise InvalidArgument("a lock on a session cannot have a maximum hold, because the session would keep it",
+                                  field="max_hold", limit="none with a session")
         if known_ttl := options.session.lease.ttl if options.session else options.ttl:
             check_stop_time(options.stop_time, known_ttl)
         return options
@@ -108,10 +126,10 @@ class BaseClient:
         hold.loss()  # If its deadline has passed, this ends it before a request is sent.
         return hold
 
-    def _open_session(self, ttl: Seconds | None, stop_time: Seconds, owner: str | None,
+    def _open_session(self, ttl: Seconds | None, stop_time: Seconds, owner: str | None, queue_locally: bool,
                       cancel: Cancellation | None) -> SessionHold:
-        options = self._lock_options(ttl, 0, stop_time, owner, None, None)
-        return open_session(self._core, options.ttl, options.stop_time, options.owner, cancel)
+        options = self._lock_options(ttl, 0, stop_time, None, owner, None, None)
+        return open_session(self._core, options.ttl, options.stop_time, options.owner, queue_locally, cancel)
 
     def _describe(self, name: str, cancel: Cancellation | None) -> Description:
         return read_description(self._query("locks/describe", name, cancel))
@@ -121,9 +139,7 @@ class BaseClient:
 
     def _query(self, operation: str, name: str, cancel: Cancellation | None) -> Any:
         core = self._core
-        with core.operation(cancel) as call:
-            request = Request(operation, {"namespace": core.config.namespace, "resource": name})
-            return core.transport.call(request, call, now() + core.config.timeout).body
+        return core.call(Request(operation, {"namespace": core.config.namespace, "resource": name}), cancel)
 
     def _watch(self, prefix: str, exact: bool, after_index: int, cancel: Cancellation | None) -> Stream[Change | Gap]:
         query = {"prefix": prefix, "exact": "true"} if exact else {"prefix": prefix}

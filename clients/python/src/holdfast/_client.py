@@ -2,31 +2,38 @@
 
 from __future__ import annotations
 
+import contextlib
+import inspect
 import math
 from collections.abc import Iterable, Mapping
-from typing import Callable
+from typing import Callable, TypeVar
 
 from ._acquire import acquire, acquire_all
 from ._base_client import BaseClient
 from ._cancellation import Cancellation
-from ._errors import Cancelled, LockLost
+from ._errors import Cancelled, InvalidArgument, LockLost
 from ._handles import OnLost
 from ._locks import Leadership, Lock, LockSet, Session
 from ._quota import Action, allow
-from ._results import Change, Decision, Description, Gap, Leader
+from ._results import Change, Decision, Description, Gap, Leader, Run
+from ._run_once import RunOnce
 from ._stream import Stream
 from ._time import Seconds, pause_between_terms
+from ._work import check_function, check_result
+
+T = TypeVar("T")
 
 
 class Client(BaseClient):
-    """A client of Holdfast. Threads can share it, and a forked child can go on using it.
+    """A client of Holdfast. Threads can share it, a forked child can go on using it, and a pickle has its options.
 
     Times are seconds or `timedelta`s. Every call ends with `Cancelled` when its `cancel` is cancelled.
     """
 
     def lock(self, name: str, *, wait: Seconds = 0, ttl: Seconds | None = None, stop_time: Seconds = 0,
-             session: Session | None = None, owner: str | None = None, metadata: Mapping[str, str] | None = None,
-             on_lost: OnLost | None = None, cancel: Cancellation | None = None) -> Lock:
+             max_hold: Seconds | None = None, session: Session | None = None, owner: str | None = None,
+             metadata: Mapping[str, str] | None = None, on_lost: OnLost | None = None,
+             cancel: Cancellation | None = None) -> Lock:
         """Acquires a lock. Use the result in a `with` statement, or call its `release`.
 
         Args:
@@ -34,6 +41,7 @@ class Client(BaseClient):
             wait: How long to wait in the lock's queue. 0 tries once, and `math.inf` waits even through outages.
             ttl: How long the lock outlasts a crash of this process. The default is that of the namespace.
             stop_time: How long the work needs to stop. A loss is reported this much earlier.
+            max_hold: After this time, the lock is lost with the cause `HOLD_LIMIT`, and no longer renewed.
             session: A session that keeps the lock alive, instead of a TTL and renewals of its own.
             owner: The name under which others see the holder. The default is that of the client.
             metadata: Further text about the holder, which `describe` shows.
@@ -43,32 +51,73 @@ class Client(BaseClient):
         Raises:
             Refused: The lock was not granted, for example with the code `HELD` or `WAIT_TIMEOUT`.
         """
-        options = self._lock_options(ttl, wait, stop_time, owner, metadata, session)
+        options = self._lock_options(ttl, wait, stop_time, max_hold, owner, metadata, session)
         return Lock(acquire(self._core, name, options, cancel))._listen(on_lost)
 
     def lock_all(self, names: Iterable[str], *, wait: Seconds = 0, ttl: Seconds | None = None, stop_time: Seconds = 0,
-                 session: Session | None = None, owner: str | None = None, metadata: Mapping[str, str] | None = None,
-                 on_lost: OnLost | None = None, cancel: Cancellation | None = None) -> LockSet:
+                 max_hold: Seconds | None = None, session: Session | None = None, owner: str | None = None,
+                 metadata: Mapping[str, str] | None = None, on_lost: OnLost | None = None,
+                 cancel: Cancellation | None = None) -> LockSet:
         """Acquires all of the locks within one `wait`, or none. All clients use one order, so they cannot deadlock."""
-        options = self._lock_options(ttl, wait, stop_time, owner, metadata, session)
+        options = self._lock_options(ttl, wait, stop_time, max_hold, owner, metadata, session)
         return LockSet(acquire_all(self._core, names, options, cancel))._listen(on_lost)
 
+    def run_once(self, name: str, job: Callable[[Lock, str], T], *, per: Seconds | None = None, key: str | None = None,
+                 remember: Seconds | None = None, wait: Seconds = math.inf, ttl: Seconds | None = None,
+                 stop_time: Seconds = 0, max_hold: Seconds | None = None, session: Session | None = None,
+                 owner: str | None = None, metadata: Mapping[str, str] | None = None, on_lost: OnLost | None = None,
+                 cancel: Cancellation | None = None) -> Run[T]:
+        """Calls `job(lock, key)` under a lock, unless it has already succeeded in this period or for this key.
+
+        The job succeeds if it returns while the lock is held. The options that are not listed are those of `lock`.
+
+        Args:
+            per: The length of a period in whole seconds. The service's clock decides which period it is.
+            key: Instead of `per`, a name for the run, such as a date or the name of a migration.
+            remember: For how long the success for `key` counts.
+            wait: How long to wait for another machine's run. If that run fails, this call takes over.
+
+        Raises:
+            Refused: The job was not done when the wait ended, or the service has no room for its record.
+            RunNotRecorded: The job has succeeded, but may run again.
+        """
+        check_function(job, "job")
+        if inspect.iscoroutinefunction(job):
+            raise InvalidArgument("an async job needs AsyncClient.run_once", field="job", limit="a plain function")
+        options = self._lock_options(ttl, wait, stop_time, max_hold, owner, metadata, session)
+        once = RunOnce(self._core, name, per, key, remember)
+        hold = once.begin(options, cancel)
+        if isinstance(hold, Run):
+            return hold
+        with contextlib.ExitStack() as block:
+            lock = block.enter_context(Lock(hold)._listen(on_lost))
+            result = check_result(job(lock, once.key), "job")
+            lock.check()
+            block.pop_all()  # From here on, a loss does not fail the job, and `finish` releases the lock.
+        return once.finish(hold, options.owner, result)
+
     def session(self, *, ttl: Seconds | None = None, stop_time: Seconds = 0, owner: str | None = None,
-                on_lost: OnLost | None = None, cancel: Cancellation | None = None) -> Session:
-        """Opens a session, whose one keepalive renews any number of locks."""
-        return Session([self._open_session(ttl, stop_time, owner, cancel)])._listen(on_lost)
+                queue_locally: bool = False, on_lost: OnLost | None = None,
+                cancel: Cancellation | None = None) -> Session:
+        """Opens a session, whose one keepalive renews any number of locks.
+
+        The service refuses a session's second request for one lock. With `queue_locally`, a call that has a `wait`
+        instead waits in this process until the earlier calls have failed or been released.
+        """
+        return Session([self._open_session(ttl, stop_time, owner, queue_locally, cancel)])._listen(on_lost)
 
     def campaign(self, name: str, value: str = "", *, wait: Seconds = math.inf, ttl: Seconds | None = None,
-                 stop_time: Seconds = 0, session: Session | None = None, owner: str | None = None,
-                 metadata: Mapping[str, str] | None = None, on_lost: OnLost | None = None,
+                 stop_time: Seconds = 0, max_hold: Seconds | None = None, session: Session | None = None,
+                 owner: str | None = None, metadata: Mapping[str, str] | None = None, on_lost: OnLost | None = None,
                  cancel: Cancellation | None = None) -> Leadership:
         """Waits to become the leader of an election, and publishes `value`. The options are those of `lock`."""
-        options = self._lock_options(ttl, wait, stop_time, owner, metadata, session, value)
+        options = self._lock_options(ttl, wait, stop_time, max_hold, owner, metadata, session, value)
         return Leadership(acquire(self._core, name, options, cancel))._listen(on_lost)
 
     def lead(self, name: str, work: Callable[[Leadership], object], *, value: str = "", ttl: Seconds | None = None,
-             stop_time: Seconds = 0, session: Session | None = None, owner: str | None = None,
-             metadata: Mapping[str, str] | None = None, cancel: Cancellation | None = None) -> None:
+             stop_time: Seconds = 0, max_hold: Seconds | None = None, session: Session | None = None,
+             owner: str | None = None, metadata: Mapping[str, str] | None = None,
+             cancel: Cancellation | None = None) -> None:
         """Campaigns again and again, and calls `work` for each term. It resigns only after `work` has returned.
 
         `work` must return when its term is lost. Cancelling, or closing the client, counts as a loss and makes this
@@ -77,8 +126,8 @@ class Client(BaseClient):
         with self._core.follow(cancel) as stop:
             while not stop.cancelled:
                 try:
-                    term = self.campaign(name, value, ttl=ttl, stop_time=stop_time, session=session, owner=owner,
-                                         metadata=metadata, cancel=stop)
+                    term = self.campaign(name, value, ttl=ttl, stop_time=stop_time, max_hold=max_hold, session=session,
+                                         owner=owner, metadata=metadata, cancel=stop)
                 except Cancelled:
                     return
                 _serve_term(term, work, stop)

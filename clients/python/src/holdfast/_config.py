@@ -4,21 +4,22 @@ from __future__ import annotations
 
 import functools
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Callable
 
 from ._credentials import Path, TlsSource, TokenSource, check_token, read_token_file
-from ._endpoints import DEFAULT_PORT, Endpoint, parse_endpoints
+from ._endpoints import DEFAULT_PORT, Endpoint, Endpoints, parse_endpoints
 from ._errors import InvalidArgument
 from ._hooks import Attempt, StateChange
 
 
 @dataclass(frozen=True)
 class Config:
-    """The validated options of a client. They contain no locks, so a forked child can keep using them."""
+    """The validated options of a client. They contain no locks, so a forked child or a pickle can have them."""
 
     endpoints: list[Endpoint]
+    endpoints_without_port: set[Endpoint]
     namespace: str
     owner: str | None
     tokens: TokenSource | None
@@ -29,38 +30,40 @@ class Config:
     on_state_change: Callable[[StateChange], object] | None
 
 
-def from_environment(name: str) -> str | None:
-    """Returns the value of `HOLDFAST_name`. An empty variable counts as unset."""
-    return os.environ.get(f"HOLDFAST_{name}") or None
+def read_environment() -> dict[str, str]:
+    """Returns the variables `HOLDFAST_*`, without that prefix. An empty variable counts as unset."""
+    return {name.removeprefix("HOLDFAST_"): value for name, value in os.environ.copy().items()
+            if name.startswith("HOLDFAST_") and value}
 
 
-def select_endpoints(endpoints: str | Sequence[str] | None) -> tuple[list[Endpoint], bool]:
+def select_endpoints(endpoints: str | Sequence[str] | None, environment: Mapping[str, str]) -> Endpoints:
     if endpoints is None:
-        endpoints = from_environment("ENDPOINTS") or f"127.0.0.1:{DEFAULT_PORT}"
+        endpoints = environment.get("ENDPOINTS") or f"127.0.0.1:{DEFAULT_PORT}"
     return parse_endpoints(endpoints)
 
 
-def select_tokens(token: str | Callable[[], str] | None, token_file: Path | None) -> TokenSource | None:
+def select_tokens(token: str | Callable[[], str] | None, token_file: Path | None,
+                  environment: Mapping[str, str]) -> TokenSource | None:
     if token is not None and token_file is not None:
         raise InvalidArgument("pass either a token or a token file", field="token", limit="none with token_file")
     if callable(token):
         return TokenSource(token)
     if token is not None:
         return TokenSource(functools.partial(str, check_token(token)))
-    path = token_file or from_environment("TOKEN_FILE")
+    path = token_file or environment.get("TOKEN_FILE")
     if path is None:
         return None
     read_token_file(path)  # A wrong path is reported now, and not by the first request.
     return TokenSource(functools.partial(read_token_file, os.path.abspath(path)))
 
 
-def select_tls(tls: bool | None, https: bool, ca: Path | None, cert: Path | None,
-               key: Path | None) -> TlsSource | None:
+def select_tls(tls: bool | None, https: bool, ca: Path | None, cert: Path | None, key: Path | None,
+               environment: Mapping[str, str]) -> TlsSource | None:
     if tls is False:
         if https or ca or cert or key:
             raise InvalidArgument("tls=False contradicts https://, ca, cert and key", field="tls", limit="None or True")
         return None
     if not cert:  # The key in the environment belongs to the certificate there.
-        cert, key = from_environment("CERT"), key or from_environment("KEY")
-    files = [os.path.abspath(path) if path else None for path in (ca or from_environment("CA"), cert, key)]
+        cert, key = environment.get("CERT"), key or environment.get("KEY")
+    files = [os.path.abspath(path) if path else None for path in (ca or environment.get("CA"), cert, key)]
     return TlsSource(*files) if tls or https or any(files) else None

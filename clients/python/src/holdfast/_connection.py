@@ -1,10 +1,11 @@
-"""HTTP connections whose reads have a deadline and can be cancelled, and the pool that keeps them."""
+"""HTTP connections whose reads have a deadline and can be cancelled."""
 
 from __future__ import annotations
 
 import contextlib
 import http.client
 import io
+import os
 import socket
 import ssl
 import threading
@@ -17,9 +18,6 @@ from ._time import MAX_SLEEP, now
 # What a failed exchange can raise. A malformed response causes a ValueError.
 NETWORK_ERRORS = (OSError, http.client.HTTPException, ValueError)
 
-MAX_IDLE_CONNECTIONS = 64
-# The server closes idle connections after 60 s, which must not coincide with a request.
-MAX_IDLE_TIME = 50.0
 MAX_RESPONSE_BYTES = 4 << 20
 # A pinned connection cannot be shut down to wake its reader, who therefore checks for cancellation this often.
 PINNED_POLL_INTERVAL = 0.05
@@ -40,13 +38,16 @@ class Connection:
         self.idle_since = 0.0
         #: Whether a request has been written whose response has not been read completely.
         self.awaits_response = False
-        #: Whether another connection to the endpoint has failed, so that this one is not used again.
+        #: Whether the endpoint has failed or this connection has carried a foreign response. It is not used again.
         self.is_suspect = False
+        #: Whether its descriptor comes from the reserve, so that no waiter may occupy it.
+        self.uses_spare = False
         #: The time at which connecting, writing and reading fail.
         self.deadline = 0.0
         #: This is called regularly while nothing arrives, and ends the read by raising an exception.
         self.on_silence: Callable[[], None] = lambda: None
         self._socket: socket.socket | None = None
+        self._pid = os.getpid()
         # This keeps `interrupt` away from a descriptor that has been closed and reused.
         self._mutex = threading.RLock()
         # A pinned connection keeps what it has received of a response, so that it can parse it again later.
@@ -127,13 +128,16 @@ class Connection:
 
     def _receive(self, size: int, interval: float) -> bytes:
         while self._socket is not None:
-            self._socket.settimeout(max(0.0, min(self.deadline - now(), interval)))
+            left = self.deadline - now()
+            self._socket.settimeout(max(0.0, min(left, interval)))
             try:
                 return self._socket.recv(size)
             except (socket.timeout, BlockingIOError, ssl.SSLWantReadError) as error:
                 if isinstance(error, socket.timeout) and error.errno is not None:
                     raise ConnectionError("the peer does not respond to TCP keepalives") from error
-            self._time_left()
+            # Only a read that began after the deadline shows that nothing has arrived during a pause (C23).
+            if left <= 0:
+                raise socket.timeout("timed out")
             self.on_silence()
         return b""
 
@@ -167,6 +171,8 @@ class Connection:
 
     def interrupt(self) -> None:
         """Wakes the thread that is blocked on this connection, which cannot be used afterwards."""
+        if self._pid != os.getpid():  # A shutdown would also end the parent's connection.
+            return
         with self._mutex, contextlib.suppress(OSError):
             if self._socket is not None:
                 # The method of SSLSocket would also discard the TLS state, which the other thread is using.
@@ -203,82 +209,3 @@ class _Reader(io.RawIOBase):
         data = self._connection.receive(len(buffer))
         buffer[:len(data)] = data
         return len(data)
-
-
-class Pool:
-    """Keeps idle connections. It never makes a caller wait, so a long poll cannot delay a renewal."""
-
-    def __init__(self) -> None:
-        # The garbage collector can end a stream, and so put a connection back, while this is held.
-        self._mutex = threading.RLock()
-        self._idle: dict[tuple[Endpoint, bool], list[Connection]] = {}
-        self._in_use: set[Connection] = set()
-        self._closed = False
-
-    def take(self, endpoint: Endpoint, pinned: bool, reuse: bool = True) -> Connection:
-        """Returns a live connection, or a new one that is not connected yet. Pass it to `put_back` afterwards."""
-        busy = []
-        while connection := self._pop(endpoint, pinned) if reuse else None:
-            if (pinned or now() - connection.idle_since < MAX_IDLE_TIME) and connection.check_ready():
-                break
-            if not pinned:
-                connection.close()
-            busy.append(connection)
-        for other in busy:
-            self.put_back(other)
-        connection = connection or Connection(endpoint, pinned)
-        self._in_use.add(connection)
-        return connection
-
-    def _pop(self, endpoint: Endpoint, pinned: bool) -> Connection | None:
-        with self._mutex:
-            idle = self._idle.get((endpoint, pinned))
-            if not idle:
-                return None
-            self._in_use.add(idle[-1])
-            return idle.pop()
-
-    def put_back(self, connection: Connection) -> None:
-        connection.idle_since = now()
-        connection.on_silence = lambda: None
-        with self._mutex:
-            idle = self._idle.setdefault((connection.endpoint, connection.pinned), [])
-            keep = connection.pinned or (not connection.awaits_response and len(idle) < MAX_IDLE_CONNECTIONS)
-            if keep and connection.is_open and not connection.is_suspect and not self._closed:
-                idle.insert(0 if connection.awaits_response else len(idle), connection)
-            else:
-                connection.close()
-            self._in_use.discard(connection)
-
-    def park(self, connection: Connection) -> Connection:
-        """Keeps the socket of a connection open after its use. Pass the result to `put_back` to close it."""
-        with self._mutex:
-            parked = connection.detach()
-            parked.is_suspect = True
-            self._in_use.add(parked)
-        return parked
-
-    def retire(self, endpoint: Endpoint) -> None:
-        """Stops using the present connections to a TCP endpoint, which may all lead to the same failed node."""
-        if endpoint.path:
-            return
-        with self._mutex:
-            for connection in self._in_use.copy():
-                connection.is_suspect |= connection.endpoint == endpoint
-            for connection in self._idle.pop((endpoint, False), []):
-                connection.close()
-
-    def close(self) -> None:
-        """Closes the idle connections now, and the others when they are put back."""
-        with self._mutex:
-            self._closed = True
-            for idle in self._idle.values():
-                while idle:
-                    idle.pop().close()
-
-    def close_after_fork(self) -> None:
-        self._mutex = threading.RLock()
-        for connections in (self._in_use, *self._idle.values()):
-            for connection in connections:
-                connection.close_after_fork()
-        self.close()

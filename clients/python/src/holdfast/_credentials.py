@@ -50,6 +50,9 @@ class TokenSource:
         self._token = ""
         self._read_at = -math.inf
 
+    def __reduce__(self) -> tuple[object, ...]:
+        return TokenSource, (self._read,)  # A token from a file or a function stays out of the pickle.
+
     def get(self) -> str:
         if not self._token or now() - self._read_at >= TOKEN_MAX_AGE:
             self.refresh()
@@ -77,6 +80,9 @@ class TlsSource:
         self._ca, self._cert, self._key = ca, cert, key
         self._version = self._read_version()
         self._context = self._load()
+
+    def __reduce__(self) -> tuple[object, ...]:
+        return TlsSource, (self._ca, self._cert, self._key)
 
     def get(self) -> ssl.SSLContext:
         version = self._read_version()

@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import Protocol, TypeVar
 
 from . import _wire
-from ._results import Change, Gap, Leader, read_change, read_leader
+from ._responses import read_change, read_leader
+from ._results import Change, Gap, Leader
 from ._sse import Event
 from ._transport import parse_object
 

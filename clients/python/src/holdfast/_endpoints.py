@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import math
 import re
-import threading
 from collections.abc import Sequence
 from typing import NamedTuple
 
 from ._errors import InvalidArgument
+from ._gevent import shared_mutex
 
 DEFAULT_PORT = 7420
 # A leader that has failed is not preferred for this long, because the client may be unable to reach it.
@@ -32,15 +32,25 @@ class Endpoint(NamedTuple):
         return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
 
 
-def parse_endpoints(source: str | Sequence[str]) -> tuple[list[Endpoint], bool]:
-    """Returns the endpoints without duplicates, and whether one of them asks for TLS with `https://`."""
+class Endpoints(NamedTuple):
+    #: The endpoints without duplicates.
+    addresses: list[Endpoint]
+    #: Whether one of them asks for TLS with `https://`.
+    https: bool
+    #: Those that were written without a port.
+    without_port: set[Endpoint]
+
+
+def parse_endpoints(source: str | Sequence[str]) -> Endpoints:
     words: list[str] = []
     for text in [source] if isinstance(source, str) else source:
         # In a list, the path of a socket may contain separators.
         words += [text] if text is not source and text.startswith("unix:") else _WORD.findall(text)
     if not words:
         raise InvalidArgument("the list of endpoints is empty", field="endpoints", limit="HOST:PORT,...")
-    return list(dict.fromkeys(map(_parse_endpoint, words))), any(word.startswith("https://") for word in words)
+    return Endpoints(list(dict.fromkeys(map(_parse_endpoint, words))),
+                     any(word.startswith("https://") for word in words),
+                     {_parse_endpoint(word) for word in words if not re.search(r"^unix:|:[0-9]+/*$", word)})
 
 
 def _parse_endpoint(word: str) -> Endpoint:
@@ -63,7 +73,7 @@ class Failover:
     def __init__(self, endpoints: Sequence[Endpoint]) -> None:
         self.endpoints = list(endpoints)
         self.current = self.endpoints[0]
-        self._mutex = threading.RLock()
+        self._mutex = shared_mutex()
         self._by_address = {str(endpoint): endpoint for endpoint in endpoints}
         self._failed_at: dict[Endpoint, float] = {}
         self._responded_at: dict[Endpoint, float] = {}

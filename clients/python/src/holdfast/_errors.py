@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import Any
 
-if TYPE_CHECKING:
-    from ._results import Holder
+from ._results import Holder
 
 
 class HoldfastError(Exception):
@@ -53,6 +52,15 @@ class LockLost(HoldfastError):
 
 class SessionLost(LockLost):
     """A session has ended, and with it all of its locks."""
+
+
+class RunNotRecorded(HoldfastError):
+    """The job of `run_once` has succeeded, but may run again because that is not recorded. `__cause__` says why."""
+
+    code = "NOT_RECORDED"
+    #: The key for which the job has run, and what it has returned.
+    key = ""
+    result: Any = None
 
 
 class Unavailable(HoldfastError):

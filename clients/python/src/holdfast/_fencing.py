@@ -7,10 +7,15 @@ import importlib
 import inspect
 import string
 import urllib.parse
-from typing import Any
+from collections.abc import Iterable
+from typing import Any, Union
 
 from ._errors import InvalidArgument
 from ._handles import BaseLock
+from ._names import escape_name
+
+#: A lock, the result of `lock_all`, or several of either.
+Locks = Union[BaseLock, Iterable["Locks"]]
 
 # `{0}` stands for the parameter, which each driver writes differently.
 _SET_FENCE = "SELECT set_config('holdfast.fence', {0}, true)"
@@ -25,17 +30,17 @@ def fence_headers(lock: BaseLock) -> dict[str, str]:
     return {"Holdfast-Fence": urllib.parse.quote(lock.fence, safe=string.punctuation)}
 
 
-def fence_transaction(connection: Any, lock: BaseLock, *, check: bool = False) -> None:
-    """Makes the current PostgreSQL transaction write with the fence of `lock`.
+def fence_transaction(connection: Any, lock: Locks, *, check: bool = False) -> None:
+    """Makes the current PostgreSQL transaction write with the fence of `lock`, instead of any earlier one.
 
     Args:
         connection: A connection or cursor of psycopg2, psycopg 3 or Django, or a connection or session of SQLAlchemy.
-        lock: The lock that guards the data.
+        lock: The lock that guards the data, the result of `lock_all`, or a list of locks.
         check: Whether to present the fence to the guard now. Do so before you read data that you will change,
             because the previous holder can write until the guard has seen the new token.
 
     Raises:
-        LockLost: The lock is not held.
+        LockLost: A lock is not held.
         InvalidArgument: The connection is in autocommit mode outside of a transaction, where the fence has no effect.
     """
     if inspect.iscoroutinefunction(getattr(connection, "execute", None)):
@@ -45,7 +50,7 @@ def fence_transaction(connection: Any, lock: BaseLock, *, check: bool = False) -
         _require_row(_fetch_row(connection, statement, parameter))
 
 
-async def fence_transaction_async(connection: Any, lock: BaseLock, *, check: bool = False) -> None:
+async def fence_transaction_async(connection: Any, lock: Locks, *, check: bool = False) -> None:
     """Like `fence_transaction`, for asyncpg and for the asynchronous classes of psycopg 3 and SQLAlchemy."""
     for statement, parameter in _statements(lock, check):
         _require_row(await _fetch_row_async(connection, statement, parameter))
@@ -63,10 +68,26 @@ def is_stale_fence(error: BaseException) -> bool:
     return False
 
 
-def _statements(lock: BaseLock, check: bool) -> list[tuple[str, str]]:
-    lock.check()
-    statements = [(_SET_FENCE, lock.fence), (_FIND_FENCE, lock.fence)]
-    return [*statements, (_CHECK_FENCE, lock.fence.partition("@")[2])] if check else statements
+def _flatten(locks: Any) -> list[Any]:
+    if hasattr(locks, "fence"):
+        return [locks]
+    if isinstance(locks, str) or not isinstance(locks, Iterable):
+        raise InvalidArgument(f"{locks!r} is not a lock", field="lock", limit="a lock or several locks")
+    return [lock for part in locks for lock in _flatten(part)]
+
+
+def _statements(lock: Locks, check: bool) -> list[tuple[str, str]]:
+    locks = _flatten(lock)
+    if not locks:
+        raise InvalidArgument("the list of locks is empty", field="lock", limit="a lock or several locks")
+    if len(locks) > 1:  # All transactions check in one order, so that they cannot deadlock at the guard (C8).
+        locks.sort(key=lambda each: escape_name(each.name))
+    for each in locks:
+        each.check()
+    fences = list(dict.fromkeys(each.fence for each in locks))
+    setting = "\n".join(fences)
+    checks = [(_CHECK_FENCE, fence.partition("@")[2]) for fence in fences] if check else []
+    return [(_SET_FENCE, setting), (_FIND_FENCE, setting), *checks]
 
 
 def _require_row(row: object) -> None:

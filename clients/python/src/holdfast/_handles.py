@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Iterable
 from typing import Callable
 
@@ -11,6 +12,8 @@ from ._hooks import logger
 from ._time import now
 
 OnLost = Callable[[LockLost], object]
+
+NOT_A_DECORATOR = "this call is no decorator; to take a lock for each call of a function, write @client.locked(name)"
 
 
 class Handle:
@@ -55,13 +58,14 @@ class Handle:
         for hold in self._holds:
             listen(hold)
 
-    def _enter(self) -> None:
+    def _enter(self, caller: object) -> None:
         if not self._core.inherited:
             with self._core.mutex:
                 if any(hold.in_block for hold in self._holds):
                     raise RuntimeError("another `with` statement is already using this object")
                 for hold in self._holds:
                     hold.in_block = not hold.lease.released
+                    hold.assign_to(caller)
         self.check()
 
     def _stop(self) -> None:
@@ -78,7 +82,16 @@ class Handle:
                 raise loss from error
 
 
-class BaseLock(Handle):
+class SingleHandle(Handle):
+    """The application's only way to release one lease or session."""
+
+    # The default keeps the function, because the module's names may be gone when the interpreter ends.
+    def __del__(self, is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
+        if not is_finalizing():
+            self._holds[0].warn_if_kept()
+
+
+class BaseLock(SingleHandle):
     """A lock or a leadership of either API."""
 
     def __init__(self, hold: LockHold) -> None:

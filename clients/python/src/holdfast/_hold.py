@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import math
+import weakref
 from collections.abc import Sequence
 from typing import Any, Callable, NamedTuple
 
@@ -12,12 +13,15 @@ from ._cancellation import Cancellation
 from ._cleanup import Cleanup, send_once
 from ._core import Core
 from ._errors import HoldfastError, LockLost, Refused, SessionLost
+from ._gevent import hand_over
 from ._hooks import Kind, State, StateChange, call_hook, logger
 from ._lease import Lease, Promise, renewal_timeout
-from ._results import read_cause
+from ._names import escape_name
+from ._responses import read_cause
 from ._threads import Timer
 from ._time import backoff, jitter, now, parse_duration
 from ._transport import Request, Response
+from ._turns import Queues, Turn
 
 
 class Renewal(NamedTuple):
@@ -68,6 +72,10 @@ class Hold:
         self._timer: Timer | None = None
         self._failures = 0
         self._release_started = False
+        self._user: Callable[[], object] = lambda: None
+
+    def __reduce__(self) -> tuple[object, ...]:
+        raise TypeError(f"the {self.kind} {self.name!r} belongs to this process, and cannot be pickled")
 
     def start(self) -> None:
         """Begins to keep the lease, unless the client has been closed."""
@@ -78,6 +86,29 @@ class Hold:
         if self._timer is not None and not self.core.scheduler.running:
             self.release(wait=False)
             raise HoldfastError(f"cannot start the thread that keeps the {self.kind} {self.name!r}")
+
+    def assign_to(self, caller: object) -> None:
+        """Notes the thread or task that works under the lease."""
+        if caller is not None:
+            self._user = weakref.ref(caller)
+
+    def is_used_by(self, caller: object) -> bool:
+        return caller is not None and self._user() is caller and self.lease.active
+
+    def warn_if_kept(self) -> None:
+        """The garbage collector calls this when the application can no longer release the lease."""
+        if self.lease.active and not self.core.inherited:
+            logger.warning("the %s %r was dropped without a release, and is renewed until its client is closed",
+                           self.kind, self.name)
+
+    def limit(self, max_hold: float) -> None:
+        """Makes the lease end after this time (C24)."""
+        end = now() + max_hold
+        if end != self.lease.hold_until:
+            with self.core.mutex:
+                self.lease.advance(now())
+                self.lease.hold_until = end
+            self.update()
 
     def loss(self) -> LockLost | None:
         """Returns the loss, if the lease was lost before it was released. It needs no timer and no request (C3)."""
@@ -111,12 +142,14 @@ class Hold:
 
     def update(self) -> None:
         """Does what the state of the lease requires: a renewal, a timer, or a report."""
+        if self.core.inherited:  # Unlike threads, the greenlets of gevent go on in a forked child.
+            return
         with self.core.mutex:
             if self.lease.start_renewal(now()):
-                self.core.renewals.submit(self._renew, urgent=self.kind == "session")
+                self.core.runtime.submit_renewal(self._renew, urgent=self.kind == "session")
             self._set_timer(self.lease.next_wakeup)
             state = self._state()
-            if state == self._reported:
+            if state == self._reported or hand_over(self.update):
                 return
             self._reported = state
             listeners = self._listeners
@@ -128,12 +161,12 @@ class Hold:
                 listener()
         self._report(state)
 
-    def stop(self) -> None:
-        """Declares that the work has ended, which ends the renewals. It does not block."""
+    def stop(self, *, still_stopping: bool = False) -> None:
+        """Ends the renewals, because the work has ended or has its stop time to do so. It does not block."""
         if not self.core.inherited:
             with self.core.mutex:
                 self.lease.release(now())
-                self.in_block = False
+                self.in_block &= still_stopping
             self.update()
 
     def release(self, *, wait: bool = True) -> None:
@@ -156,6 +189,22 @@ class Hold:
                 Cleanup(self.core, self.name, send_once(request), self._release_limit()).start()
             self._unregister()
 
+    def release_after_stop_time(self) -> None:
+        """Ends the renewals, but keeps others out while the work of an interrupted block may still be stopping.
+
+        The last promise covers that time, because the local deadline leaves room for it.
+        """
+        self.core.begin_task(self.name)
+        self.stop(still_stopping=True)
+
+        def release() -> None:
+            try:
+                self.release(wait=False)
+            finally:
+                self.core.end_task(self.name)
+
+        self.core.scheduler.call_at(self.stop_time_ends, release)
+
     def release_at_close(self) -> None:
         if not self.in_block:
             self.release(wait=False)
@@ -177,7 +226,9 @@ class Hold:
             if self._timer.when == when:
                 return
             self._timer.cancel()
-        self._timer = self.core.scheduler.call_at(when, self.update) if when < math.inf else None
+        self._timer = Timer(when, self.update) if when < math.inf else None
+        if self._timer is not None:
+            self.core.runtime.start_timer(self._timer)
 
     def _renew(self) -> None:
         """Makes one attempt. The scheduler watches the deadline meanwhile, and starts the next attempt."""
@@ -231,7 +282,7 @@ class Hold:
         return lambda: limit
 
     def _register(self) -> None:
-        self.core.holds.add(self)
+        self.core.remember(self)
 
     def _unregister(self) -> None:
         self.core.forget(self)
@@ -243,20 +294,23 @@ class LockHold(Hold):
     renew_operation = "locks/renew"
 
     def __init__(self, core: Core, kind: Kind, name: str, lease: Lease, identity: dict[str, Any], *, token: int,
-                 fence: str, session: SessionHold | None) -> None:
+                 fence: str, session: SessionHold | None, turn: Turn | None) -> None:
         super().__init__(core, kind, name, lease, identity)
         self.release_operation = "elections/resign" if kind == "leadership" else "locks/release"
         self.token = token
         self.fence = fence
         self._session = session
+        self._turn = turn
+
+    def warn_if_kept(self) -> None:
+        if self._session is None:  # Otherwise, the application can still close the session.
+            super().warn_if_kept()
 
     def proclaim(self, value: str, cancel: Cancellation | None) -> None:
         if error := self.loss() or (self.error("RELEASED") if self.lease.released else None):
             raise error
-        with self.core.operation(cancel) as operation:
-            request = Request("elections/proclaim", {**self.identity, "value": value})
-            deadline = now() + self.core.config.timeout
-            body: _wire.ProclaimResponse = self.core.transport.call(request, operation, deadline).body
+        request = Request("elections/proclaim", {**self.identity, "value": value})
+        body: _wire.ProclaimResponse = self.core.call(request, cancel)
         if not body.get("proclaimed"):
             cause = read_cause(body.get("cause")) or "EXPIRED"
             self.lose(cause)
@@ -282,15 +336,20 @@ class LockHold(Hold):
             self._session.ended._check()
             self._session.locks.add(self)
             self.lease.follow_session(now())
+        self.core.locks[escape_name(self.name)] = self
         super()._register()
 
     def _unregister(self) -> None:
         if self._session is not None:
             self._session.remove(self)
+        if self._turn is not None:
+            self._turn.finish()
         super()._unregister()
 
     def forget_with_session(self) -> None:
         self._release_started = True
+        if self._turn is not None:
+            self._turn.finish()
         self.core.forget(self)
 
 
@@ -300,13 +359,18 @@ class SessionHold(Hold):
     renew_operation = "sessions/keep-alive"
     release_operation = "sessions/close"
 
-    def __init__(self, core: Core, name: str, lease: Lease, identity: dict[str, Any]) -> None:
+    def __init__(self, core: Core, name: str, lease: Lease, identity: dict[str, Any], queue_locally: bool) -> None:
         super().__init__(core, "session", name, lease, identity)
+        self._queues: Queues | None = {} if queue_locally else None
         #: The locks that have not been released, including lost ones.
         self.locks: set[LockHold] = set()
         #: This ends the waiters when the session is lost or closed.
         self.ended = Cancellation()
         self._close_deferred = False
+
+    def queue(self, name: str, waits: bool) -> Turn | None:
+        """Returns the place of a new call for a lock, if the session queues locally."""
+        return None if self._queues is None else Turn(self.core, self._queues, name, waits)
 
     def allow_stop_time(self, stop_time: float) -> None:
         """Sends the keepalives early enough for a lock with this stop time."""
@@ -318,14 +382,14 @@ class SessionHold(Hold):
         """Returns until when this session could keep an abandoned lock alive. Each keepalive moves that time."""
         return 0.0 if self._release_started else self.lease.promised_until
 
-    def stop(self) -> None:
+    def stop(self, *, still_stopping: bool = False) -> None:
         """Also stops the session's locks. Those with a running `with` block are lost instead."""
         if not self.core.inherited:
             with self.core.mutex:
                 for lock in self.locks:
                     if not lock.in_block:
                         lock.lease.release(now())
-            super().stop()
+            super().stop(still_stopping=still_stopping)
 
     def release(self, *, wait: bool = True) -> None:
         """Closes the session, which releases its locks. That is deferred until their blocks have ended (C11)."""

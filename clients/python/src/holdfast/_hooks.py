@@ -6,8 +6,12 @@ import logging
 from dataclasses import dataclass
 from typing import Callable, Literal, TypeVar
 
+from ._gevent import hand_over
+
 logger = logging.getLogger("holdfast")
 logger.addHandler(logging.NullHandler())
+# Under gevent, handlers and hooks may use objects of the application's hub, so they never run on the native thread.
+logger.addFilter(lambda record: not hand_over(lambda: logger.handle(record)))
 
 T = TypeVar("T")
 Kind = Literal["lock", "leadership", "session"]
@@ -43,6 +47,8 @@ class StateChange:
 
 def call_hook(hook: Callable[[T], object], argument: T) -> None:
     """Calls a function of the application, whose failure must not break the library."""
+    if hand_over(lambda: call_hook(hook, argument)):
+        return
     try:
         hook(argument)
     except Exception:

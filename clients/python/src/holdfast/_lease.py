@@ -51,6 +51,8 @@ class Lease:
         #: For a session, the latest count of revocations. For a lock on one, the count that is known not to concern it.
         self.revocations = revocations
         self.promised_until = promise.end
+        #: The end of the maximum hold (C24).
+        self.hold_until = math.inf
         #: The time of the next renewal, which is infinite if none is needed.
         self.renew_at = math.inf
         #: The cause with which the service has refused to extend a lease that is still held.
@@ -69,7 +71,7 @@ class Lease:
 
     @property
     def deadline(self) -> float:
-        own = local_deadline(self.promised_until, self.ttl, self.stop_time)
+        own = min(local_deadline(self.promised_until, self.ttl, self.stop_time), self.hold_until)
         return own if self.session is None else min(own, self.session.deadline)
 
     @property
@@ -86,7 +88,7 @@ class Lease:
         if self.session is not None and not self.session.advance(now):
             self.lose("SESSION_EXPIRED" if self.session.lost == "EXPIRED" else self.session.lost or "SESSION_CLOSED")
         elif now >= self.deadline:
-            self.lose(_LAST_PROMISE.get(self.revoking, "EXPIRED"))
+            self.lose("HOLD_LIMIT" if self.deadline == self.hold_until else _LAST_PROMISE.get(self.revoking, "EXPIRED"))
         return self.active
 
     def lose(self, cause: str) -> None:

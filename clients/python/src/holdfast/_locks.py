@@ -6,11 +6,11 @@ import functools
 import threading
 from collections.abc import Iterator, Mapping
 from types import TracebackType
-from typing import TypeVar
+from typing import NoReturn, TypeVar
 
 from ._cancellation import Cancellation
 from ._errors import LockLost
-from ._handles import BaseLock, Handle, OnLost
+from ._handles import NOT_A_DECORATOR, BaseLock, Handle, OnLost, SingleHandle
 from ._hold import LockHold
 from ._hooks import call_hook
 
@@ -32,7 +32,7 @@ class BlockingHandle(Handle):
 
     def __enter__(self: H) -> H:
         try:
-            self._enter()
+            self._enter(threading.current_thread())
         except LockLost:
             self._release()
             raise
@@ -42,6 +42,12 @@ class BlockingHandle(Handle):
                  traceback: TracebackType | None) -> None:
         self._release()
         self._raise_loss(error)
+
+    def __call__(self, function: object) -> NoReturn:
+        """Fails `@client.lock(name)`, which has acquired the lock once, when the function was being defined."""
+        if not any(hold.in_block for hold in self._holds):
+            self._release()
+        raise TypeError(NOT_A_DECORATOR)
 
     def _listen(self: H, on_lost: OnLost | None) -> H:
         core, event = self._core, threading.Event()
@@ -99,7 +105,7 @@ class LockSet(BlockingHandle):
         self._release()
 
 
-class Session(BlockingHandle):
+class Session(SingleHandle, BlockingHandle):
     """One lease for many locks. Pass it as `session` to `Client.lock`."""
 
     def close(self) -> None:

@@ -1,13 +1,13 @@
-"""The results of requests, and their conversion from the wire types."""
+"""The results of requests."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from datetime import datetime
+from typing import Generic, TypeVar
 
-from . import _wire
-from ._errors import Refused
-from ._time import parse_duration
+T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -47,6 +47,8 @@ class Description:
     queue: tuple[Waiter, ...]
     queue_length: int
     index: int
+    #: The value that the holder has published, if the lock is an election.
+    value: str = ""
 
 
 @dataclass(frozen=True)
@@ -98,43 +100,18 @@ class Decision:
         return self.allowed
 
 
-def read_cause(cause: str | None) -> str:
-    return "" if cause in (None, "CAUSE_UNSPECIFIED") else str(cause)
+@dataclass(frozen=True)
+class Run(Generic[T]):
+    """The successful run of a job, as `run_once` returns it."""
 
-
-def read_holder(holder: _wire.Holder | None) -> Holder | None:
-    if holder is None:
-        return None
-    return Holder(holder.get("owner", ""), holder.get("principal", ""), int(holder.get("fencing_token", 0)),
-                  parse_duration(holder.get("held_for")), parse_duration(holder.get("lease_left")),
-                  holder.get("revoking", False), holder.get("metadata", {}))
-
-
-def read_description(body: _wire.DescribeResponse) -> Description:
-    queue = tuple(Waiter(waiter.get("owner", ""), waiter.get("principal", ""),
-                         parse_duration(waiter.get("waiting_for")), parse_duration(waiter.get("wait_left")))
-                  for waiter in body.get("queue", []))
-    return Description(body.get("name") or body.get("resource", ""), body.get("state", ""),
-                       read_holder(body.get("holder")), queue, body.get("queue_length", 0), int(body.get("index", 0)))
-
-
-def read_leader(body: _wire.LeaderResponse) -> Leader | None:
-    if body.get("vacant"):
-        return None
-    return Leader(body.get("value", ""), int(body.get("fencing_token", 0)), body.get("owner", ""))
-
-
-def read_change(event: _wire.WatchEvent) -> Change:
-    return Change(event.get("kind", ""), event.get("name") or event.get("resource", ""),
-                  int(event.get("fencing_token", 0)), event.get("owner", ""), read_cause(event.get("cause")),
-                  event.get("value", ""), int(event.get("index", 0)))
-
-
-def read_refusal(name: str, refusal: _wire.Refusal) -> Refused:
-    code = str(refusal.get("code", "")).removeprefix("ACQUIRE_")
-    holder, cause, limit = read_holder(refusal.get("holder")), read_cause(refusal.get("cause")), refusal.get("limit")
-    details = ", ".join(filter(None, [code, cause, limit, f"held by {holder.owner!r}" if holder else ""]))
-    error = Refused(f"the lock {name!r} was refused: {details}", code=code, limit=limit or "",
-                    retry_after=parse_duration(refusal.get("retry_after")) or None)
-    error.holder, error.queue_length, error.cause = holder, refusal.get("queue_length", 0), cause
-    return error
+    #: Whether this call has run the job. Otherwise it was done already.
+    ran: bool
+    #: The caller's key, or the start and length of the period, such as `2027-01-31T12:00:00Z/PT3600S`.
+    key: str
+    #: What the job has returned, or None unless `ran`.
+    result: T | None
+    #: The owner and the fencing token of the lock under which the job has succeeded.
+    owner: str
+    token: int
+    #: When an earlier run succeeded, by the service's clock. It is None if `ran`.
+    succeeded_at: datetime | None

@@ -11,20 +11,17 @@ from collections.abc import Generator, Iterator
 from typing import Generic, TypeVar
 
 from ._cancellation import Cancellation
-from ._connection import NETWORK_ERRORS
 from ._core import Core
 from ._cursors import Cursor
 from ._endpoints import Endpoint, parse_endpoints
 from ._errors import Cancelled, ClientClosed, HoldfastError, InvalidArgument, Unauthenticated, Unavailable
 from ._hooks import logger
-from ._sse import Event, EventParser
+from ._sse import Event
 from ._time import backoff, now
-from ._transport import RETRYABLE, parse_object, read_error
+from ._transport import RETRYABLE
 
 T = TypeVar("T")
 
-# The server sends a comment every 15 s, so a stream that is silent for this long is broken.
-MAX_SILENCE = 45.0
 MAX_QUERY_BYTES = 4096
 
 
@@ -128,7 +125,7 @@ class Stream(Generic[T]):
         self._failures += 1
         if error.field == "endpoints":
             with contextlib.suppress(InvalidArgument):
-                homes = [endpoint for endpoint in parse_endpoints(error.limit)[0] if not endpoint.path]
+                homes = [endpoint for endpoint in parse_endpoints(error.limit).addresses if not endpoint.path]
                 self._home = homes[self._failures // 2 % len(homes)] if homes else None
         # A region that has not learned of a move yet sends the stream back, which must not become a busy loop.
         if self._home is not None and not was_redirected:
@@ -149,40 +146,6 @@ class Stream(Generic[T]):
 
 def _read_events(core: Core, endpoint: Endpoint, operation: str, query: str, closed: Cancellation,
                  deadline: float) -> Generator[Event, None, None]:
-    """Yields the events of one connection, and then raises the error that has ended it."""
-    transport = core.transport
-    with core.follow(closed) as cancel, contextlib.ExitStack() as stack:
-        with transport.track_attempt(operation, endpoint), _translate_errors(endpoint, cancel):
-            message = transport.format_request(endpoint, f"/v1/{operation}?{query}")
-            deadline = min(deadline, now() + core.config.attempt_timeout)
-            connection = stack.enter_context(transport.connect(endpoint, cancel, deadline, reuse=False))
-            connection.send(message)
-            response = connection.read_head()
-            transport.record_headers(endpoint, response.headers)
-            if response.status != 200:
-                raise read_error(response.status, parse_object(connection.read_body(response)),
-                                 response.headers.get("Retry-After", ""))
-        parser = EventParser()
-        try:
-            with _translate_errors(endpoint, cancel):
-                while piece := response.read1(1 << 16):
-                    for event in parser.feed(piece):
-                        if event.name == "problem":
-                            raise read_error(500, parse_object(event.data))
-                        yield event
-                    connection.deadline = now() + MAX_SILENCE
-                raise ConnectionError("the stream has ended")
-        except RETRYABLE as error:
-            transport.record_failure(endpoint, error)
-            raise
-
-
-@contextlib.contextmanager
-def _translate_errors(endpoint: Endpoint, cancel: Cancellation) -> Iterator[None]:
-    try:
-        yield
-    except HoldfastError:
-        raise
-    except NETWORK_ERRORS as error:
-        cancel._check()
-        raise Unavailable(f"{endpoint}: {error}") from error
+    """This is no method, because a stream that the application drops must close its connection at once."""
+    with core.follow(closed) as cancel:
+        yield from core.transport.read_events(endpoint, operation, query, cancel, deadline)

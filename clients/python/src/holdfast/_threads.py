@@ -6,6 +6,7 @@ Python, so a `KeyboardInterrupt` inside them would leave the mutex locked.
 
 from __future__ import annotations
 
+import _thread
 import collections
 import heapq
 import itertools
@@ -13,10 +14,9 @@ import math
 import threading
 from typing import Callable
 
+from ._gevent import Job, is_patched
 from ._hooks import logger
 from ._time import MAX_SLEEP, now
-
-Job = Callable[[], object]
 
 IDLE_TIME = 5.0
 
@@ -29,6 +29,10 @@ def _run(job: Job) -> None:
 
 
 def _start_thread(name: str, target: Job) -> bool:
+    if is_patched():
+        # `Thread.start` would yield to other greenlets, while the caller may hold a shared mutex.
+        _thread.start_new_thread(target, ())
+        return True
     try:
         threading.Thread(target=target, name=f"holdfast-{name}", daemon=True).start()
     except RuntimeError as error:  # The process is exiting, or has too many threads.
@@ -38,11 +42,12 @@ def _start_thread(name: str, target: Job) -> bool:
 
 
 class Workers:
-    """Runs jobs on at most `limit` threads."""
+    """Runs jobs on at most `limit` threads. The last thread does not end while `keep_one` returns true."""
 
-    def __init__(self, name: str, limit: float) -> None:
+    def __init__(self, name: str, limit: float, keep_one: Callable[[], bool] = lambda: False) -> None:
         self._name = name
         self._limit = limit
+        self._keep_one = keep_one
         self._mutex = threading.RLock()
         self._changed = threading.Condition(self._mutex)
         self._jobs: collections.deque[Job] = collections.deque()
@@ -57,6 +62,11 @@ class Workers:
             elif self._threads < self._limit and _start_thread(self._name, self._work):
                 self._threads += 1
 
+    def start_one(self) -> None:
+        """Starts a thread before it is needed, unless there is one."""
+        if not self._threads:
+            self.submit(lambda: None)
+
     def _work(self) -> None:
         while job := self._take():
             _run(job)
@@ -65,7 +75,8 @@ class Workers:
     def _take(self) -> Job | None:
         with self._mutex:
             self._idle += 1
-            self._changed.wait_for(lambda: self._jobs, IDLE_TIME)
+            while not self._changed.wait_for(lambda: self._jobs, IDLE_TIME) and self._threads == 1 and self._keep_one():
+                pass
             self._idle -= 1
             if self._jobs:
                 return self._jobs.popleft()
@@ -91,22 +102,31 @@ class Scheduler:
         self._heap: list[tuple[float, int, Timer]] = []
         self._order = itertools.count()
         self._compact_at = 1024
-        #: Whether the thread exists. After `call_at`, this is false only if it could not be started.
+        #: Whether the thread exists. After `add`, this is false only if it could not be started.
         self.running = False
         self._sleeps_until = math.inf
 
-    def call_at(self, when: float, job: Job) -> Timer:
-        timer = Timer(when, job)
+    def call_at(self, when: float, job: Job) -> None:
+        self.add(Timer(when, job))
+
+    def add(self, timer: Timer) -> None:
         with self._mutex:
             if len(self._heap) >= self._compact_at:
                 self._heap = sorted(entry for entry in self._heap if entry[2].job is not None)
                 self._compact_at = 2 * len(self._heap) + 1024
-            heapq.heappush(self._heap, (when, next(self._order), timer))
+            heapq.heappush(self._heap, (timer.when, next(self._order), timer))
             if not self.running:
                 self.running = _start_thread("scheduler", self._work)
-            elif when < self._sleeps_until:
+            elif timer.when < self._sleeps_until:
                 self._changed.notify()
-        return timer
+
+    def skip(self, seconds: float) -> None:
+        """Makes all timers fire this much earlier, for a test that advances the time."""
+        with self._mutex:
+            for _, _, timer in self._heap:
+                timer.when -= seconds
+            self._heap = sorted((timer.when, order, timer) for _, order, timer in self._heap)
+            self._changed.notify()
 
     def _work(self) -> None:
         while job := self._take():

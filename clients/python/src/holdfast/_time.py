@@ -7,7 +7,7 @@ import math
 import random
 import sys
 import time
-from datetime import timedelta
+from datetime import datetime, timedelta, timezone
 from typing import Callable, Union
 
 from ._errors import InvalidArgument
@@ -81,3 +81,11 @@ def format_duration(seconds: float) -> str:
 def parse_duration(text: str | None) -> float:
     """Reads a duration of the HTTP API. An absent one is 0."""
     return float(text.removesuffix("s")) if text else 0.0
+
+
+def parse_timestamp(text: str | None) -> datetime | None:
+    """Reads a timestamp of the HTTP API, whose fraction may have more digits than `datetime` accepts."""
+    if not text:
+        return None
+    seconds, _, fraction = text.removesuffix("Z").partition(".")
+    return datetime.fromisoformat(seconds).replace(microsecond=int(fraction[:6].ljust(6, "0")), tzinfo=timezone.utc)

@@ -6,17 +6,21 @@ import contextlib
 import http.client
 import json
 import math
-from collections.abc import Iterator, Mapping
+from collections.abc import Generator, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Callable, NamedTuple, TypeVar
 
 from . import _errors
 from ._cancellation import Cancellation
 from ._config import Config
-from ._connection import NETWORK_ERRORS, Connection, Pool
+from ._connection import NETWORK_ERRORS, Connection
+from ._descriptors import Priority, is_shortage
 from ._endpoints import Endpoint, Failover
 from ._errors import HoldfastError, InvalidArgument, Unauthenticated, Unavailable, UnknownOutcome
 from ._hooks import Attempt, call_hook, logger
+from ._names import escape_name
+from ._runtime import Runtime
+from ._sse import Event, EventParser
 from ._time import backoff, now, parse_duration
 
 T = TypeVar("T")
@@ -27,11 +31,14 @@ MAX_BODY_BYTES = 64 << 10
 PROBE_INTERVAL = 5.0
 # Behind a load balancer that check may reach another node, so a waiter with one endpoint is sent again this often.
 RESEND_INTERVAL = 5.0
+# The server sends a comment every 15 s, so a stream that is silent for this long is broken.
+MAX_SILENCE = 45.0
 RETRYABLE = (Unavailable, UnknownOutcome)
 
-_OBTAIN_OR_EXTEND_LEASE = {"locks/acquire", "locks/renew", "elections/campaign", "sessions/open", "sessions/keep-alive"}
 _MAY_QUEUE = {"locks/acquire", "elections/campaign"}
-_READ_ONLY = {"locks/describe", "locks/watch", "elections/leader", "elections/observe"}
+_EXTEND_LEASE = {"locks/renew", "sessions/keep-alive"}
+_OBTAIN_OR_EXTEND_LEASE = {"sessions/open", *_MAY_QUEUE, *_EXTEND_LEASE}
+_READ_ONLY = {"locks/describe", "locks/check-run", "locks/watch", "elections/leader", "elections/observe"}
 _ERRORS: dict[str, type[HoldfastError]] = {
     "INVALID_ARGUMENT": InvalidArgument,
     "UNAUTHENTICATED": Unauthenticated,
@@ -57,9 +64,26 @@ class Request:
     #: The connection of a waiting attempt that a later one replaces. Closing it earlier would detach the waiter.
     parked: Connection | None = None
 
+    @property
+    def priority(self) -> Priority:
+        return Priority.WAIT if self.wait else Priority.RENEWAL if self.operation in _EXTEND_LEASE else Priority.CALL
+
+    def is_answered_by(self, body: Mapping[str, object]) -> bool:
+        """Returns False if a response names another request ID or another lock (C26)."""
+        fields: Any = self.body.get("acquire", self.body)
+        ids = fields.get("request_id"), body.get("request_id")
+        names = fields.get("resource"), body.get("resource")
+        if all(ids) and ids[0] != ids[1]:
+            return False
+        return not all(names) or names[0] == names[1] or escape_name(str(names[0])) == escape_name(str(names[1]))
+
 
 class _ResendDue(Exception):
     """Ends the wait for the response to one attempt, without counting as a failure."""
+
+
+class _OutOfDescriptors(Unavailable):
+    """A failure of this process, which says nothing about the endpoint."""
 
 
 class Response(NamedTuple):
@@ -103,7 +127,7 @@ def expect_success(response: Response) -> Response:
     return response
 
 
-def _encode_body(body: Mapping[str, object]) -> bytes:
+def encode_body(body: Mapping[str, object]) -> bytes:
     try:
         encoded = json.dumps(body, ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode()
     except (TypeError, ValueError) as error:
@@ -116,10 +140,13 @@ def _encode_body(body: Mapping[str, object]) -> bytes:
 class Transport:
     """The connections of one client in one process. All methods block the calling thread."""
 
-    def __init__(self, config: Config) -> None:
+    #: An endless wait consists of requests that each wait this long, or for the namespace's shorter `wait_max`.
+    longest_wait = 24 * 3600.0
+
+    def __init__(self, config: Config, runtime: Runtime) -> None:
         self.config = config
+        self.runtime = runtime
         self.failover = Failover(config.endpoints)
-        self.pool = Pool()
         #: The last `Holdfast-Home` header.
         self.home: str | None = None
 
@@ -142,6 +169,8 @@ class Transport:
             except HoldfastError as error:
                 cancel._check()
                 failures += 1
+                if isinstance(error, _OutOfDescriptors):
+                    self._replace_parked(request, None)  # Its response would go unread, and its descriptor is needed.
                 pause = max(self.pause_after(failures), error.retry_after or 0)
                 if isinstance(error, RETRYABLE) and now() + pause < deadline:
                     cancel.wait(pause)
@@ -170,14 +199,13 @@ class Transport:
              deadline: float = math.inf, timeout: float | None = None) -> T:
         """Transmits a request exactly once, and returns what `read` makes of the response."""
         pinned = bool(endpoint.path) and request.operation in _OBTAIN_OR_EXTEND_LEASE
-        message = self.format_request(endpoint, f"/v1/{request.operation}", _encode_body(request.body), pinned)
+        message = self._format_request(endpoint, f"/v1/{request.operation}", encode_body(request.body), pinned)
         had_arrived = request.may_have_arrived
         with self.track_attempt(request.operation, endpoint):
-            deadline_to_send = min(deadline, now() + (timeout or self.config.attempt_timeout))
             written = False
             try:
-                with self.connect(endpoint, cancel, deadline_to_send, pinned=pinned,
-                                  reuse=request.parked is None) as connection:
+                with self._connect(endpoint, cancel, request.priority, deadline, timeout, pinned=pinned,
+                                   reuse=request.parked is None) as connection:
                     if request.operation in _MAY_QUEUE and len(self.config.endpoints) == 1 and not endpoint.path:
                         connection.on_silence = self._make_resender(request, connection, cancel, deadline)
                     elif request.wait:
@@ -185,16 +213,19 @@ class Transport:
                     written = request.may_have_arrived = request.operation not in _READ_ONLY
                     sent = now()
                     connection.send(message)
-                    connection.deadline = min(deadline, deadline_to_send + request.wait)
+                    connection.deadline = min(deadline, connection.deadline + request.wait)
                     head = connection.read_head()
                     connection.on_silence = cancel._check
-                    body = connection.read_body(head)
+                    body = parse_object(connection.read_body(head))
+                    if not request.is_answered_by(body):
+                        connection.is_suspect = True
+                        raise ConnectionError("the response belongs to another request")
             except NETWORK_ERRORS as error:
                 cancel._check()
-                raise (UnknownOutcome if written else Unavailable)(f"{endpoint}: {error}") from error
-            self.record_headers(endpoint, head.headers)
+                raise self._explain(endpoint, error, written) from error
+            self._record_headers(endpoint, head.headers)
             try:
-                return read(Response(head.status, head.headers, parse_object(body), sent))
+                return read(Response(head.status, head.headers, body, sent))
             except UnknownOutcome as error:
                 if written:
                     raise
@@ -203,7 +234,55 @@ class Transport:
                 request.may_have_arrived = had_arrived
                 raise
 
-    def format_request(self, endpoint: Endpoint, target: str, body: bytes | None = None, pinned: bool = False) -> bytes:
+    def read_events(self, endpoint: Endpoint, operation: str, query: str, cancel: Cancellation,
+                    deadline: float) -> Generator[Event, None, None]:
+        """Yields the events of one connection, and then raises the error that has ended it."""
+        with contextlib.ExitStack() as stack:
+            with self.track_attempt(operation, endpoint), self._translate_errors(endpoint, cancel):
+                message = self._format_request(endpoint, f"/v1/{operation}?{query}")
+                connection = stack.enter_context(self._connect(endpoint, cancel, Priority.WAIT, deadline, reuse=False))
+                connection.send(message)
+                response = connection.read_head()
+                self._record_headers(endpoint, response.headers)
+                if response.status != 200:
+                    raise read_error(response.status, parse_object(connection.read_body(response)),
+                                     response.headers.get("Retry-After", ""))
+            parser = EventParser()
+            try:
+                with self._translate_errors(endpoint, cancel):
+                    while piece := response.read1(1 << 16):
+                        for event in parser.feed(piece):
+                            if event.name == "problem":
+                                raise read_error(500, parse_object(event.data))
+                            yield event
+                        connection.deadline = now() + MAX_SILENCE
+                    raise ConnectionError("the stream has ended")
+            except RETRYABLE as error:
+                self._record_failure(endpoint, error)
+                raise
+
+    @contextlib.contextmanager
+    def _translate_errors(self, endpoint: Endpoint, cancel: Cancellation) -> Iterator[None]:
+        try:
+            yield
+        except HoldfastError:
+            raise
+        except NETWORK_ERRORS as error:
+            cancel._check()
+            raise self._explain(endpoint, error, written=False) from error
+
+    def _explain(self, endpoint: Endpoint, error: Exception, written: bool) -> HoldfastError:
+        """Returns the exception for a failed connection."""
+        message = f"{endpoint}: {error}"
+        if is_shortage(error) and not written:
+            return _OutOfDescriptors(message)
+        if endpoint in self.config.endpoints_without_port:
+            message += (f" (the endpoint has no port, so {endpoint.port} was tried; to use another one, write it as in "
+                        f"{endpoint._replace(port=443)})")
+        return (UnknownOutcome if written else Unavailable)(message)
+
+    def _format_request(self, endpoint: Endpoint, target: str, body: bytes | None = None,
+                        pinned: bool = False) -> bytes:
         lines = [f"{'GET' if body is None else 'POST'} {target} HTTP/1.1",
                  f"Host: {'localhost' if endpoint.path else endpoint}"]
         if self.config.tokens:
@@ -215,18 +294,21 @@ class Transport:
         return "\r\n".join([*lines, "", ""]).encode() + (body or b"")
 
     @contextlib.contextmanager
-    def connect(self, endpoint: Endpoint, cancel: Cancellation, deadline: float, *, pinned: bool = False,
-                reuse: bool = True) -> Iterator[Connection]:
-        """Lends a connected connection, whose operations `cancel` interrupts."""
+    def _connect(self, endpoint: Endpoint, cancel: Cancellation, priority: Priority, deadline: float = math.inf,
+                 timeout: float | None = None, *, pinned: bool = False, reuse: bool = True) -> Iterator[Connection]:
+        """Lends a connected connection for one attempt. `cancel` interrupts its operations."""
         cancel._check()
-        connection = self.pool.take(endpoint, pinned, reuse)
+        pool = self.runtime.pool
+        connection = pool.take(endpoint, pinned, reuse, priority)
         subscription = cancel._subscribe((lambda: None) if pinned else connection.interrupt)
         try:
-            connection.deadline = deadline
+            # The attempt's time begins only now, because `take` may have waited long for the GIL.
+            connection.deadline = min(deadline, now() + (timeout or self.config.attempt_timeout))
             connection.on_silence = cancel._check
             if not connection.is_open:
                 try:
-                    connection.connect(self.config.tls.get() if self.config.tls else None, cancel)
+                    with pool.reserve.make_room(priority) as connection.uses_spare:
+                        connection.connect(self.config.tls.get() if self.config.tls else None, cancel)
                 except BaseException:
                     connection.close()
                     raise
@@ -234,7 +316,7 @@ class Transport:
         finally:
             if not cancel._unsubscribe(subscription) and not pinned:
                 connection.close()
-            self.pool.put_back(connection)
+            pool.put_back(connection)
 
     @contextlib.contextmanager
     def track_attempt(self, operation: str, endpoint: Endpoint) -> Iterator[None]:
@@ -251,7 +333,7 @@ class Transport:
             result = error.code
             logger.debug("%s at %s has failed: %s", operation, endpoint, error)
             if isinstance(error, RETRYABLE):
-                self.record_failure(endpoint, error)
+                self._record_failure(endpoint, error)
             elif isinstance(error, Unauthenticated) and self.config.tokens:
                 self.config.tokens.refresh()
             raise
@@ -259,32 +341,34 @@ class Transport:
             if self.config.on_attempt:
                 call_hook(self.config.on_attempt, Attempt(operation, str(endpoint), result, now() - started))
 
-    def record_failure(self, endpoint: Endpoint, error: HoldfastError) -> None:
+    def _record_failure(self, endpoint: Endpoint, error: HoldfastError) -> None:
         """Moves later attempts to the next endpoint, and to a new connection in case this is a load balancer."""
+        if isinstance(error, _OutOfDescriptors):
+            return
         self.failover.record_failure(endpoint, now())
         if error.code != "OVERLOADED":
-            self.pool.retire(endpoint)
+            self.runtime.for_each_pool(lambda pool: pool.retire(endpoint))
 
-    def record_headers(self, endpoint: Endpoint, headers: http.client.HTTPMessage) -> None:
+    def _record_headers(self, endpoint: Endpoint, headers: http.client.HTTPMessage) -> None:
         self.failover.record_response(endpoint, headers.get("Holdfast-Leader", ""), now())
         self.home = headers.get("Holdfast-Home", self.home)
 
     def _replace_parked(self, request: Request, connection: Connection | None) -> None:
         previous, request.parked = request.parked, connection
         if previous is not None:
-            self.pool.put_back(previous)
+            self.runtime.pool.put_back(previous)
 
     def _make_resender(self, request: Request, connection: Connection, cancel: Cancellation,
                        deadline: float) -> Callable[[], None]:
         """Returns a function that ends a long poll when it is time to send it again on a new connection."""
-        due = now() + RESEND_INTERVAL
+        due, pool = now() + RESEND_INTERVAL, self.runtime.pool
 
         def resend_when_due() -> None:
             cancel._check()
             if request.parked is not None and request.parked.check_ready():
                 self._replace_parked(request, None)  # The present attempt has superseded it.
-            if request.wait and due <= now() < deadline - RESEND_INTERVAL:
-                self._replace_parked(request, self.pool.park(connection))
+            if request.wait and due <= now() < deadline - RESEND_INTERVAL and pool.reserve.has_room():
+                self._replace_parked(request, pool.park(connection))
                 raise _ResendDue
 
         return resend_when_due
@@ -297,10 +381,14 @@ class Transport:
             cancel._check()
             silence = now() - max(started, self.failover.last_response(endpoint))
             if silence >= PROBE_INTERVAL and len(self.config.endpoints) > 1:
-                with self.connect(endpoint, cancel, now() + self.config.attempt_timeout) as connection:
-                    connection.send(self.format_request(endpoint, "/healthz"))
-                    head = connection.read_head()
-                    connection.read_body(head)
-                self.record_headers(endpoint, head.headers)
+                try:
+                    with self._connect(endpoint, cancel, Priority.CALL) as connection:
+                        connection.send(self._format_request(endpoint, "/healthz"))
+                        head = connection.read_head()
+                        connection.read_body(head)
+                    self._record_headers(endpoint, head.headers)
+                except OSError as error:
+                    if not is_shortage(error):
+                        raise
 
         return probe

@@ -1,0 +1,114 @@
+"""The steps of `run_once` before and after the job, which both APIs share (C25)."""
+
+from __future__ import annotations
+
+import contextlib
+import math
+from typing import Any
+
+from . import _wire
+from ._acquire import LockOptions, acquire, check_name
+from ._cancellation import Cancellation
+from ._core import Core
+from ._errors import HoldfastError, InvalidArgument, NotFound, Refused, RunNotRecorded, UnknownOutcome, Unsupported
+from ._hold import LockHold
+from ._responses import read_cause, read_refusal, read_run
+from ._results import Run
+from ._time import Seconds, format_duration, now, to_seconds
+from ._transport import RETRYABLE, Request
+
+# For how long the record of a success is retried, if the lease lasts that long.
+RECORDING_TIME = 60.0
+
+
+def _select_run(per: Seconds | None, key: str | None, remember: Seconds | None) -> _wire.CheckRunRequest:
+    if per is not None:
+        if key is not None or remember is not None:
+            raise InvalidArgument("per excludes key and remember", field="per", limit="none with key or remember")
+        return {"period": format_duration(to_seconds(per, "per", allow_zero=False))}
+    if not isinstance(key, str) or not key:
+        raise InvalidArgument("run_once needs per, or a key that is a non-empty string", field="key",
+                              limit="1 to 256 bytes of UTF-8")
+    if remember is None:
+        raise InvalidArgument("a key needs remember, which says for how long its success counts", field="remember",
+                              limit="a duration")
+    return {"key": key, "remember": format_duration(to_seconds(remember, "remember", allow_zero=False))}
+
+
+class RunOnce:
+    """One call of `run_once`."""
+
+    def __init__(self, core: Core, name: str, per: Seconds | None, key: str | None, remember: Seconds | None) -> None:
+        self._core = core
+        self._name = check_name(name)
+        self._query: _wire.CheckRunRequest = {"namespace": core.config.namespace, "resource": name}
+        self._query.update(_select_run(per, key, remember))
+        self._due: _wire.CheckRunResponseDue = {}
+
+    @property
+    def key(self) -> str:
+        """The key under which the job is due."""
+        return self._due["key"]
+
+    def begin(self, options: LockOptions, cancel: Cancellation | None) -> Run[Any] | LockHold:
+        """Returns the run that has already succeeded, or else the lock under which the job is due."""
+        if done := self._check(cancel):
+            return done
+        self._query["key"] = self.key  # The wait may end in a later period, although this one's job has succeeded.
+        try:
+            hold = acquire(self._core, self._name, options, cancel)
+        except Refused:
+            with contextlib.suppress(Refused, *RETRYABLE):
+                if done := self._check(cancel):
+                    return done
+            raise
+        try:
+            done = self._check(cancel)
+        except BaseException:
+            hold.release(wait=False)
+            raise
+        if done:
+            hold.release()
+        return done or hold
+
+    def finish(self, hold: LockHold, owner: str, result: Any) -> Run[Any]:
+        """Records the success of the job, and then releases the lock."""
+        try:
+            self._record(hold)
+        except HoldfastError as error:
+            cause = hold.loss() or error
+            failure = RunNotRecorded(f"the job of {self._name!r} has succeeded for {self.key!r}, but that could not be "
+                                     f"recorded, so it may run again: {cause}")
+            failure.key, failure.result = self.key, result
+            raise failure from cause
+        finally:
+            hold.release()
+        return Run(ran=True, key=self.key, result=result, owner=owner, token=hold.token, succeeded_at=None)
+
+    def _check(self, cancel: Cancellation | None) -> Run[Any] | None:
+        try:
+            body: _wire.CheckRunResponse = self._core.call(Request("locks/check-run", self._query), cancel)
+        except (NotFound, Unsupported) as error:
+            if isinstance(error, NotFound) and error.field != "path":
+                raise
+            raise Unsupported(f"run_once needs feature level 6, and servers and agents newer than 0.2.0: {error}",
+                              field=error.field, limit=error.limit) from error
+        if "done" in body:
+            return read_run(body["done"])
+        if "refused" in body:
+            raise read_refusal(self._name, body["refused"])
+        if not {"key", "remember"} <= body.get("due", {}).keys():
+            raise UnknownOutcome("the response says neither that the job is done nor that it is due")
+        self._due = body["due"]
+        return None
+
+    def _record(self, hold: LockHold) -> None:
+        hold.limit(math.inf)  # The maximum hold is for the job, which has ended in time.
+        lost = Cancellation()
+        hold.on_loss(lost.cancel)
+        request = Request("locks/record-run", {**hold.identity, "key": self.key, "remember": self._due["remember"]})
+        body: _wire.RecordRunResponse = self._core.transport.call(request, lost, now() + RECORDING_TIME).body
+        if "refused" in body:
+            raise read_refusal(self._name, body["refused"])
+        if not body.get("recorded"):
+            raise hold.error(read_cause(body.get("cause")) or "EXPIRED")

@@ -1,0 +1,114 @@
+"""Answers the requests of the HTTP API from the models, for any number of threads."""
+
+from __future__ import annotations
+
+import json
+import threading
+from collections.abc import Iterator
+from typing import Callable
+
+from .._cancellation import Cancellation
+from .._errors import NotFound, Unavailable, Unsupported
+from .._sse import Event
+from .._time import now
+from ._buckets import Buckets
+from ._locks import Claim, Json, Locks, key_of
+from ._names import escaped_prefix
+from ._runs import Runs
+
+# A waiting call looks at the clock and at its cancellation this often.
+POLL_INTERVAL = 0.02
+
+
+class Model:
+    def __init__(self) -> None:
+        #: This guards all of the state. Its holder never takes the mutex of a client.
+        self.mutex = threading.RLock()
+        self.locks = locks = Locks()
+        self.pools: dict[str, Buckets] = {}
+        self.available = True
+        #: By how much tests have advanced the time.
+        self.skipped = 0.0
+        self._start = now()
+        self._changed = threading.Condition(self.mutex)
+        runs = Runs(locks)
+        self._routes: dict[str, Callable[[Json], Json | Claim]] = {
+            "locks/acquire": locks.acquire, "locks/cancel": locks.cancel, "locks/renew": locks.renew,
+            "locks/release": locks.release, "locks/describe": locks.describe,
+            "locks/check-run": runs.check, "locks/record-run": runs.record,
+            "elections/campaign": lambda request: locks.acquire(request["acquire"], request["value"]),
+            "elections/proclaim": locks.proclaim, "elections/resign": locks.release, "elections/leader": locks.leader,
+            "sessions/open": locks.open_session, "sessions/keep-alive": locks.keep_alive,
+            "sessions/close": locks.close_session}
+
+    @property
+    def time(self) -> float:
+        return now() - self._start + self.skipped
+
+    def settle(self) -> None:
+        """Applies the time that has passed, hands free locks over, and wakes the calls that wait."""
+        self.locks.pass_time(self.time, grant=self.available)
+        self._changed.notify_all()
+
+    def respond(self, operation: str, request: Json, cancel: Cancellation) -> Json:
+        with self.mutex:
+            self._admit()
+            if operation not in self._routes:
+                raise Unsupported(f"the in-memory service does not offer {operation}")
+            result = self._routes[operation](request)
+            self.settle()
+            if not isinstance(result, Claim):
+                return result
+            while result.outcome is None:
+                self._wait(cancel)
+            return result.outcome
+
+    def allow(self, request: Json) -> tuple[Json, int]:
+        with self.mutex:
+            self._admit()
+            if request["pool"] not in self.pools:
+                raise NotFound(f"there is no pool {request['pool']!r}; create it with set_pool", field="pool")
+            return self.pools[request["pool"]].allow(request, self.time)
+
+    def watch(self, query: Json, cancel: Cancellation) -> Iterator[Event]:
+        with self.mutex:
+            self._admit()
+            index = int(query.get("after_index", self.locks.index))
+        prefix, exact = query["prefix"], "exact" in query
+        name = key_of({**query, "resource": prefix})[1] if exact else escaped_prefix(prefix)
+        yield Event("started", json.dumps({"started_at": index}), str(index))
+        for change in self._follow(query["namespace"], index, cancel):
+            if change["resource"] == name or (not exact and change["resource"].startswith(name)):
+                yield Event("change", json.dumps({"event": change}), str(change["index"]))
+
+    def observe(self, query: Json, cancel: Cancellation) -> Iterator[Event]:
+        with self.mutex:
+            self._admit()
+            leader, name = self.locks.leader(query), key_of(query)[1]
+        yield Event("leader", json.dumps(leader), "")
+        for change in self._follow(query["namespace"], leader["index"], cancel):
+            # A leadership that passes straight to a waiter is never vacant.
+            vacant = change["kind"] == "ENDED" and not change.get("handed_over")
+            if change["resource"] == name and (vacant or change["kind"] in ("GRANTED", "PROCLAIMED")):
+                yield Event("leader", json.dumps({**change, "vacant": vacant}), "")
+
+    def _follow(self, namespace: str, index: int, cancel: Cancellation) -> Iterator[Json]:
+        """Yields the changes in a namespace after a log position."""
+        while True:
+            with self.mutex:
+                while self.locks.index <= index:
+                    self._wait(cancel)
+                index += 1
+                change = self.locks.log[index]
+            if change.get("namespace") == namespace:
+                yield change
+
+    def _admit(self) -> None:
+        if not self.available:
+            raise Unavailable("the in-memory service has been made unavailable")
+        self.locks.pass_time(self.time, grant=True)
+
+    def _wait(self, cancel: Cancellation) -> None:
+        self._changed.wait(POLL_INTERVAL)
+        cancel._check()
+        self.locks.pass_time(self.time, grant=self.available)
