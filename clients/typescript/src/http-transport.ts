@@ -153,6 +153,8 @@ export class HttpTransport implements Transport {
   readonly #discarded = new Set<Socket>();
   /** The number of long polls for each lock. */
   readonly #waiters = new Map<string, number>();
+  /** Whether the next connection waits for each address of its host without Node's own timeout. */
+  #isPatient = false;
 
   constructor(certificates: (() => SecureContext) | undefined) {
     const createAgent = (options: http.AgentOptions) =>
@@ -194,7 +196,7 @@ export class HttpTransport implements Transport {
 
   openStream(request: HttpRequest): Stream {
     if (reserve.fill() < SPARES_TO_LEAVE.firstWaiter) throw new NoDescriptorError();
-    const sent = start(
+    const sent = this.#start(
       request,
       "socketPath" in request.endpoint ? this.#unixStreams : this.#tcpStreams,
     );
@@ -223,11 +225,30 @@ export class HttpTransport implements Transport {
     const agent = this.#agentFor(request);
     const keepsConnection = agent === this.#unix;
     return new HttpExchange({
-      start: () => start(request, agent),
+      start: () => this.#start(request, agent),
       keepsConnection,
       sparesToLeave: SPARES_TO_LEAVE[kind],
       discard: (socket) => (keepsConnection ? this.#setAside(socket) : socket.destroy()),
     });
+  }
+
+  #start({ endpoint, path, headers, body }: HttpRequest, agent: http.Agent): http.ClientRequest {
+    const patience = this.#isPatient && { autoSelectFamilyAttemptTimeout: 2 ** 30 };
+    const target =
+      "socketPath" in endpoint
+        ? { socketPath: endpoint.socketPath }
+        : { host: endpoint.host, port: endpoint.port, ...patience };
+    const method = body === undefined ? "GET" : "POST";
+    const protocol = agent instanceof TlsAgent ? https : http;
+    const request = protocol.request({ ...target, method, path, headers, agent });
+    request.once("socket", (socket) => {
+      if (request.reusedSocket) return;
+      socket.setNoDelay(true).setKeepAlive(true, TCP_KEEPALIVE_MS);
+      this.#isPatient = false;
+    });
+    // After a pause, Node gives up an address without looking whether it has connected (rule C23).
+    request.once("error", (error) => (this.#isPatient ||= hasTimedOutAddress(error)));
+    return request.end(body);
   }
 
   #countWaiters(name: string, change: number): void {
@@ -248,20 +269,11 @@ export class HttpTransport implements Transport {
   }
 }
 
-function idleSocketsOf(agent: http.Agent): Socket[] {
-  return Object.values(agent.freeSockets).flatMap((sockets) => sockets ?? []);
+function hasTimedOutAddress(error: Error): boolean {
+  const errors = error instanceof AggregateError ? (error.errors as NodeJS.ErrnoException[]) : [];
+  return errors.some(({ code }) => code === "ETIMEDOUT");
 }
 
-function start({ endpoint, path, headers, body }: HttpRequest, agent: http.Agent) {
-  const target =
-    "socketPath" in endpoint
-      ? { socketPath: endpoint.socketPath }
-      : { host: endpoint.host, port: endpoint.port };
-  const method = body === undefined ? "GET" : "POST";
-  const protocol = agent instanceof TlsAgent ? https : http;
-  const request = protocol.request({ ...target, method, path, headers, agent });
-  request.once("socket", (socket) => {
-    if (!request.reusedSocket) socket.setNoDelay(true).setKeepAlive(true, TCP_KEEPALIVE_MS);
-  });
-  return request.end(body);
+function idleSocketsOf(agent: http.Agent): Socket[] {
+  return Object.values(agent.freeSockets).flatMap((sockets) => sockets ?? []);
 }

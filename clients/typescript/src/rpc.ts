@@ -390,8 +390,8 @@ async function awaitExchange(
 /** An absent or empty field is no mismatch, since not every server and response has it. */
 function isForeign(request: Subject, { request_id: id, resource }: Subject): boolean {
   if (typeof id === "string" && id !== "" && id !== request.request_id) return true;
-  if (typeof resource !== "string" || resource === "" || resource === request.resource)
-    return false;
+  const hasName = typeof resource === "string" && resource !== "";
+  if (!hasName || resource === request.resource) return false;
   return escapeName(resource) !== escapeName(request.resource ?? "");
 }
 

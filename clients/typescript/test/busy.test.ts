@@ -1,5 +1,7 @@
 // A process that is busy, but not hung, keeps its locks (rule C23).
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:net";
 import { test } from "node:test";
 
 import {
@@ -25,7 +27,7 @@ test("steps that outlast an attempt fail no request, even on a new connection", 
   const statements = `${STEP}
     const results = [];
     const watched = new Client({
-      endpoints: "${server.address.replace("127.0.0.1", "localhost")}",
+      endpoints: "${server.address}",
       timeoutMs: 60_000,
       attemptTimeoutMs: 100,
       onAttempt: ({ result }) => results.push(result),
@@ -37,6 +39,22 @@ test("steps that outlast an attempt fail no request, even on a new connection", 
     assert.deepEqual(results, ["OK", "OK"]);
     await watched.close();`;
   await runProgram(t, server, {}, statements);
+});
+
+test("steps do not keep a client from the only address of its host that works", async (t) => {
+  const server = await MockServer.start(t);
+  const port = Number(server.address.split(":")[1]);
+  const closed = createServer().listen(port, "127.0.0.2");
+  await once(closed, "listening");
+  closed.close();
+  const statements = `${STEP}
+    const addresses = ["127.0.0.1", "127.0.0.2"].map((address) => ({ address, family: 4 }));
+    // Like a real lookup, this ends in the poll phase, just before the next step.
+    require("node:dns").lookup = (host, options, done) => fs.stat(".", () => done(null, addresses));
+    let done = false;
+    client.describe("a").then(() => (done = true));
+    while (!done) await step(300);`;
+  await runProgram(t, server, { endpoints: `mock:${port}`, timeoutMs: 60_000 }, statements);
 });
 
 for (const kind of ["an address", "a host name", "a socket"]) {

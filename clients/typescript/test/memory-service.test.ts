@@ -37,19 +37,19 @@ test("a holder hears of its loss before the next one starts", async () => {
   await assert.rejects(service.lose("A"), { code: "NOT_FOUND" });
 });
 
-test("an outage fails a waiter, and a stream catches up after it", async () => {
+test("a wait that ends in an outage fails as unavailable, and a stream catches up after it", async () => {
   const service = new MemoryService();
   await using client = service.client();
   await client.acquire("a");
   const events = client.watch("a", { afterIndex: (await client.describe("a")).index });
   await events.next();
-  const waiter = client.acquire("a", { waitMs: 600_000 });
+  const waiter = assert.rejects(client.acquire("a", { waitMs: 600_000 }), { code: "UNAVAILABLE" });
   await service.advance(0);
   service.setAvailable(false);
-  await assert.rejects(waiter, { code: "UNAVAILABLE" });
   await service.advance(DAY_MS);
+  await waiter;
   service.setAvailable(true);
-  for (const kind of ["WAITING", "WAITER_LEFT", "ENDED"]) {
+  for (const kind of ["WAITING", "ENDED", "WAITER_LEFT"]) {
     const { value } = await events.next();
     assert.equal(value?.type === "change" && value.kind, kind);
   }

@@ -48,8 +48,10 @@ export class Locks {
   readonly changes: { namespace: string; event: wire.WatchEvent }[] = [];
   readonly #now: Clock;
   readonly #locks = new Map<string, Lock>();
-  readonly #held = new Set<Lock>();
+  /** The locks that are held or waited for. */
+  readonly #inUse = new Set<Lock>();
   readonly #sessions = new Map<string | undefined, Expiry>();
+  #isSuspended = false;
   #lastToken = 0;
   #lastSession = 0;
 
@@ -180,7 +182,7 @@ export class Locks {
 
   endSession(id: string | undefined, cause: wire.Cause): wire.CloseSessionResponse {
     const isOnSession = (claim: Claim) => claim.request.session_id === id;
-    for (const lock of [...this.#held]) {
+    for (const lock of [...this.#inUse]) {
       this.#dismiss(lock, isOnSession, "SESSION_ENDED", cause);
       if (lock.hold !== undefined && isOnSession(lock.hold)) this.#end(lock, lock.hold, cause);
     }
@@ -189,7 +191,7 @@ export class Locks {
 
   /** Returns the leases on the locks of that escaped name, in all namespaces. */
   holdsOf(resource: string): Target[] {
-    const locks = [...this.#held].filter((lock) => lock.resource === resource);
+    const locks = [...this.#inUse].filter((lock) => lock.hold && lock.resource === resource);
     return locks.map(({ namespace, hold }) => ({ namespace, resource, lease_id: hold?.token }));
   }
 
@@ -199,16 +201,16 @@ export class Locks {
     if (hold !== undefined) this.#end(lock, hold, "BROKEN");
   }
 
-  /** Empties all queues, because an outage has broken the connections of their waiters. */
-  dropWaiters(): void {
-    for (const lock of this.#held)
-      this.#dismiss(lock, () => true, "ACQUIRE_CANCELLED", "DETACHED_TOO_LONG");
+  /** During an outage, waiters keep their places, but no lock passes to them. */
+  setSuspended(isSuspended: boolean): void {
+    this.#isSuspended = isSuspended;
+    for (const lock of [...this.#inUse]) this.#handOver(lock);
   }
 
   /** Returns the expiries of all leases and sessions, by their IDs. */
   expiries(): Map<string | undefined, Expiry> {
     const expiries = new Map(this.#sessions);
-    for (const { hold } of this.#held) {
+    for (const { hold } of this.#inUse) {
       if (hold !== undefined && hold.request.session_id === undefined)
         expiries.set(hold.token, hold.expiry);
     }
@@ -219,19 +221,20 @@ export class Locks {
   nextTimeout(kept: { has(id: string | undefined): boolean } = new Set()): number {
     let next = Infinity;
     for (const [id, { at }] of this.expiries()) if (!kept.has(id)) next = Math.min(next, at);
-    for (const { queue } of this.#held) for (const { until } of queue) next = Math.min(next, until);
+    for (const { queue } of this.#inUse)
+      for (const { until } of queue) next = Math.min(next, until);
     return next;
   }
 
   /** Ends the waits, sessions and leases whose time has come. */
   processTimeouts(): void {
     const now = this.#now();
-    for (const lock of this.#held) {
+    for (const lock of this.#inUse) {
       this.#dismiss(lock, ({ until }) => until <= now, "WAIT_TIMEOUT", "WAIT_TIMED_OUT");
     }
     for (const [id, { at }] of this.#sessions)
       if (at <= now) this.endSession(id, "SESSION_EXPIRED");
-    for (const lock of [...this.#held]) {
+    for (const lock of [...this.#inUse]) {
       if (lock.hold !== undefined && lock.hold.expiry.at <= now)
         this.#end(lock, lock.hold, "EXPIRED");
     }
@@ -254,7 +257,7 @@ export class Locks {
     const provisional = cause === "HANDED_OVER";
     const hold = { ...claim, token, provisional, since: this.#now() };
     lock.hold = hold;
-    this.#held.add(lock);
+    this.#inUse.add(lock);
     this.#publish(lock, { kind: "GRANTED", cause, ...describeHold(hold) });
     const fence = `${token}@${lock.inFence}`;
     const granted = {
@@ -274,10 +277,15 @@ export class Locks {
 
   #end(lock: Lock, hold: Hold, cause: wire.Cause): void {
     lock.hold = undefined;
-    this.#held.delete(lock);
     this.#publish(lock, { kind: "ENDED", cause, ...describeHold(hold) });
+    this.#handOver(lock);
+  }
+
+  #handOver(lock: Lock): void {
+    if (lock.hold !== undefined || this.#isSuspended) return;
     const next = lock.queue.shift();
-    next?.respond(this.#grant(lock, next, "HANDED_OVER"));
+    if (next === undefined) this.#inUse.delete(lock);
+    else next.respond(this.#grant(lock, next, "HANDED_OVER"));
   }
 
   #dismiss(

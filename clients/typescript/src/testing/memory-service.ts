@@ -45,11 +45,14 @@ export class MemoryService {
     this.#transport.pools.set(name, options);
   }
 
-  /** While the service is unavailable, requests and waits fail at once, and nothing is renewed. */
+  /**
+   * While the service is unavailable, new requests fail at once and nothing is renewed. Waiters keep
+   * their places until their waits end.
+   */
   setAvailable(available: boolean): void {
     checkType("available", available, "boolean");
     this.#transport.isDown = !available;
-    if (!available) this.#transport.locks.dropWaiters();
+    this.#transport.locks.setSuspended(!available);
     this.#transport.poll();
   }
 
