@@ -300,6 +300,21 @@ class Runtimes(Case):
         self.assertEqual(self.run_program(self.GEVENT, harness.BINARY).splitlines(),
                          ["True", "False True", "True", "True"])
 
+    def test_a_gevent_process_exits_cleanly_while_its_locks_are_being_renewed(self):
+        self.assertEqual(self.run_program("""
+            from gevent import monkey
+            monkey.patch_all()
+            import ctypes, holdfast
+
+            class SlowEnd:
+                def __del__(self, poll=ctypes.CDLL(None).poll):
+                    poll(None, 0, 500)
+
+            client = holdfast.Client()
+            locks, end = [client.lock(f"a{number}", ttl=1) for number in range(30)], SlowEnd()
+            print(len(locks))
+            """), "30")
+
     def test_pytest_gets_a_temporary_server_from_the_installed_plugin(self):
         temporary = pathlib.Path(self.path("temporary"))
         temporary.mkdir()

@@ -74,15 +74,14 @@ class AsyncClient(BaseClient):
                                    discard_hold, lambda: core.begin_cleanup([name]))
         if isinstance(begun, Run):
             return begun
-        hold = begun
         async with contextlib.AsyncExitStack() as block:
-            lock = await block.enter_async_context(AsyncLock(hold)._listen(on_lost))
+            lock = await block.enter_async_context(AsyncLock(begun)._listen(on_lost))
             work: Any = job(lock, once.key)
             result = check_result(await work if inspect.isawaitable(work) else work, "job")
             lock.check()
             block.pop_all()  # From here on, a loss neither fails nor cancels the task, and `finish` releases the lock.
             lock._task = None
-        return await run_blocking(core.async_waits, lambda cancel: once.finish(hold, options.owner, result),
+        return await run_blocking(core.async_waits, lambda cancel: once.finish(lock, options.owner, result),
                                   begin_cleanup=lambda: core.begin_cleanup([name]))
 
     def session(self, *, ttl: Seconds | None = None, stop_time: Seconds = 0, owner: str | None = None,

@@ -94,7 +94,7 @@ class Client(BaseClient):
             result = check_result(job(lock, once.key), "job")
             lock.check()
             block.pop_all()  # From here on, a loss does not fail the job, and `finish` releases the lock.
-        return once.finish(hold, options.owner, result)
+        return once.finish(lock, options.owner, result)
 
     def session(self, *, ttl: Seconds | None = None, stop_time: Seconds = 0, owner: str | None = None,
                 queue_locally: bool = False, on_lost: OnLost | None = None,

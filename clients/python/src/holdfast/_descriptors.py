@@ -6,8 +6,9 @@ import contextlib
 import enum
 import errno
 import os
-import threading
 from collections.abc import Iterator
+
+from ._gevent import shared_mutex
 
 SPARES = 4
 
@@ -20,70 +21,71 @@ class Priority(enum.IntEnum):
     WAIT = SPARES
 
 
-# The process ID of each loan whose socket may not exist yet. No other client of the process may take its descriptor.
-_loans: dict[object, int] = {}
-
-
 def is_shortage(error: BaseException) -> bool:
     return isinstance(error, OSError) and error.errno in (errno.EMFILE, errno.ENFILE)
+
+
+def _shortage() -> OSError:
+    return OSError(errno.EMFILE, "the process has reached its limit of open files")
 
 
 class Reserve:
     """Open files that are closed to make room for an urgent connection."""
 
     def __init__(self) -> None:
-        self._mutex = threading.RLock()
+        self._mutex = shared_mutex()
         self._spares: list[int] = []
         self._size = SPARES
+        #: The number of descriptors that were freed for a socket which may not exist yet.
+        self._loans = 0
+
+    @property
+    def is_full(self) -> bool:
+        return len(self._spares) >= self._size
 
     def refill(self) -> None:
         """Takes back what was lent. Call it after closing a connection, before anything else gets its descriptor."""
-        if len(self._spares) < self._size:
-            self._fill(self._size)
+        if not self.is_full:
+            self.has_room()
 
     def has_room(self) -> bool:
-        """Returns whether a descriptor is free beside the spare ones."""
+        """Fills the reserve as far as it can, and returns whether another descriptor is free."""
         with self._mutex:
-            found = self._fill(self._size + 1)
-            self._shrink(self._size)
-            return found
+            if self._loans:
+                return False
+            try:
+                while not self.is_full:
+                    self._spares.append(os.open(os.devnull, os.O_RDONLY))
+                os.close(os.open(os.devnull, os.O_RDONLY))
+            except OSError as error:
+                if is_shortage(error):
+                    return False
+                self._size = len(self._spares)  # A sandbox without the device has to do without spares.
+            return True
 
     @contextlib.contextmanager
-    def make_room(self, priority: Priority) -> Iterator[bool]:
-        """Frees a descriptor for the block if there is none, and yields whether it has done so."""
-        loan = object()
+    def make_room(self, priority: Priority) -> Iterator[None]:
+        """Frees a descriptor for the connection that the block opens, if there is none and the priority allows it."""
+        loan = 0
         try:
             with self._mutex:
                 if not self.has_room():
                     if len(self._spares) <= priority:
-                        raise OSError(errno.EMFILE, "the process has reached its limit of open files")
-                    _loans[loan] = os.getpid()
+                        raise _shortage()
+                    loan = 1
+                    self._loans += loan
                     os.close(self._spares.pop())
-            yield loan in _loans
+            yield
         finally:
-            _loans.pop(loan, None)
+            with self._mutex:
+                self._loans -= loan
+        if priority is Priority.WAIT and not self.is_full:
+            raise _shortage()  # The waiter may have got a descriptor that was freed for somebody else.
 
-    def close(self) -> None:
-        with self._mutex:
-            self._size = 0
-            self._shrink(0)
 
-    def close_after_fork(self) -> None:
-        self._mutex = threading.RLock()
-        self.close()
+_reserves: dict[int, Reserve] = {}
 
-    def _fill(self, count: int) -> bool:
-        """Returns False if the process has too few descriptors."""
-        with self._mutex:
-            while len(self._spares) < count:
-                if os.getpid() in _loans.copy().values():
-                    return False
-                try:
-                    self._spares.append(os.open(os.devnull, os.O_RDONLY))
-                except OSError as error:
-                    return not is_shortage(error)  # A sandbox without the device has to do without spares.
-            return True
 
-    def _shrink(self, count: int) -> None:
-        while len(self._spares) > count:
-            os.close(self._spares.pop())
+def reserve() -> Reserve:
+    """Returns the reserve that all clients of this process share, as they share its limit."""
+    return _reserves.get(os.getpid()) or _reserves.setdefault(os.getpid(), Reserve())

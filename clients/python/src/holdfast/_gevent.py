@@ -7,12 +7,16 @@ gevent belong to one hub. The two sides therefore share only native mutexes, and
 from __future__ import annotations
 
 import _thread
+import atexit
 import os
 import sys
 import threading
 from typing import Any, Callable, cast
 
 Job = Callable[[], object]
+
+# An exiting process waits this long for the native thread to stop.
+HALT_TIMEOUT = 5.0
 
 
 def is_patched() -> bool:
@@ -33,12 +37,17 @@ class NativeThread:
         self.pid = os.getpid()
         self._gevent = sys.modules["gevent"]
         self._application_hub = self._gevent.get_hub()
-        start, make_lock, self._get_ident = sys.modules["gevent.monkey"].get_original(
+        start, self._make_lock, self._get_ident = sys.modules["gevent.monkey"].get_original(
             "_thread", ["start_new_thread", "allocate_lock", "get_ident"])
-        started = make_lock()
-        started.acquire()
+        started = self._make_gate()
         self._ident = start(self._run, (started.release,))
         started.acquire()
+
+    def _make_gate(self) -> Any:
+        """Returns a native lock whose `acquire` blocks the whole thread until another one calls `release`."""
+        gate = self._make_lock()
+        gate.acquire()
+        return gate
 
     def _run(self, report_start: Job) -> None:
         try:
@@ -58,11 +67,29 @@ class NativeThread:
         elif self.pid == os.getpid():
             self._hub.loop.run_callback_threadsafe(self._gevent.spawn, job)
 
+    def halt(self) -> None:
+        """Blocks the thread for good. A hub that wakes up while the interpreter is ending crashes the process."""
+        halted = self._make_gate()
+
+        def block() -> None:
+            halted.release()
+            self._make_gate().acquire()
+
+        if self.pid == os.getpid():
+            self.call(block)
+            halted.acquire(timeout=HALT_TIMEOUT)
+
     def send_to_application(self, job: Job) -> None:
         self._application_hub.loop.run_callback_threadsafe(self._gevent.spawn, job)
 
 
 _native: NativeThread | None = None
+
+
+@atexit.register
+def _halt_at_exit() -> None:
+    if _native is not None:
+        _native.halt()
 
 
 def native_thread() -> NativeThread | None:

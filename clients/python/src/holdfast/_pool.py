@@ -6,7 +6,7 @@ import os
 import threading
 
 from ._connection import Connection
-from ._descriptors import Priority, Reserve
+from ._descriptors import Priority, reserve
 from ._endpoints import Endpoint
 from ._threads import Scheduler
 from ._time import now
@@ -22,7 +22,6 @@ class Pool:
     """Keeps idle connections. It never makes a caller wait, so a long poll cannot delay a renewal."""
 
     def __init__(self, scheduler: Scheduler) -> None:
-        self.reserve = Reserve()
         self._scheduler = scheduler
         self._pid = os.getpid()
         # The garbage collector can end a stream, and so put a connection back, while this is held.
@@ -67,7 +66,7 @@ class Pool:
                 self._plan_trim()
             else:
                 connection.close()
-                self.reserve.refill()
+                reserve().refill()
             self._in_use.discard(connection)
 
     def _plan_trim(self) -> None:
@@ -110,15 +109,13 @@ class Pool:
             self.close_after_fork()
         with self._mutex:
             self._closed = True
-            self.reserve.close()
             for idle in self._idle.values():
                 while idle:
                     idle.pop().close()
 
     def close_after_fork(self) -> None:
-        """Closes all descriptors in a child, without waiting for a mutex whose owner exists only in the parent."""
+        """Closes all connections in a child, without waiting for a mutex whose owner exists only in the parent."""
         self._mutex, self._closed = threading.RLock(), True
-        self.reserve.close_after_fork()
         for connections in (self._in_use, *self._idle.values()):
             for connection in connections:
                 connection.close_after_fork()

@@ -11,6 +11,7 @@ from ._acquire import LockOptions, acquire, check_name
 from ._cancellation import Cancellation
 from ._core import Core
 from ._errors import HoldfastError, InvalidArgument, NotFound, Refused, RunNotRecorded, UnknownOutcome, Unsupported
+from ._handles import BaseLock
 from ._hold import LockHold
 from ._responses import read_cause, read_refusal, read_run
 from ._results import Run
@@ -71,8 +72,9 @@ class RunOnce:
             hold.release()
         return done or hold
 
-    def finish(self, hold: LockHold, owner: str, result: Any) -> Run[Any]:
+    def finish(self, lock: BaseLock, owner: str, result: Any) -> Run[Any]:
         """Records the success of the job, and then releases the lock."""
+        hold = lock._hold
         try:
             self._record(hold)
         except HoldfastError as error:

@@ -14,7 +14,7 @@ from . import _errors
 from ._cancellation import Cancellation
 from ._config import Config
 from ._connection import NETWORK_ERRORS, Connection
-from ._descriptors import Priority, is_shortage
+from ._descriptors import Priority, is_shortage, reserve
 from ._endpoints import Endpoint, Failover
 from ._errors import HoldfastError, InvalidArgument, Unauthenticated, Unavailable, UnknownOutcome
 from ._hooks import Attempt, call_hook, logger
@@ -307,8 +307,9 @@ class Transport:
             connection.on_silence = cancel._check
             if not connection.is_open:
                 try:
-                    with pool.reserve.make_room(priority) as connection.uses_spare:
+                    with reserve().make_room(priority):
                         connection.connect(self.config.tls.get() if self.config.tls else None, cancel)
+                    connection.uses_spare = not reserve().is_full
                 except BaseException:
                     connection.close()
                     raise
@@ -361,14 +362,14 @@ class Transport:
     def _make_resender(self, request: Request, connection: Connection, cancel: Cancellation,
                        deadline: float) -> Callable[[], None]:
         """Returns a function that ends a long poll when it is time to send it again on a new connection."""
-        due, pool = now() + RESEND_INTERVAL, self.runtime.pool
+        due = now() + RESEND_INTERVAL
 
         def resend_when_due() -> None:
             cancel._check()
             if request.parked is not None and request.parked.check_ready():
                 self._replace_parked(request, None)  # The present attempt has superseded it.
-            if request.wait and due <= now() < deadline - RESEND_INTERVAL and pool.reserve.has_room():
-                self._replace_parked(request, pool.park(connection))
+            if request.wait and due <= now() < deadline - RESEND_INTERVAL and reserve().has_room():
+                self._replace_parked(request, self.runtime.pool.park(connection))
                 raise _ResendDue
 
         return resend_when_due

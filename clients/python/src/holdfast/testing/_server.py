@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import atexit
 import contextlib
 import os
 import pathlib
@@ -37,9 +38,11 @@ class TemporaryServer(ClientSource):
             cleanup.callback(_stop, process)
             self.endpoint = _wait_until_ready(process, log)
             self._cleanup = cleanup.pop_all()
+        atexit.register(self._cleanup.close)
 
     def close(self) -> None:
         """Closes all clients, stops the server, and removes its directory."""
+        atexit.unregister(self._cleanup.close)
         with self._cleanup:
             super().close()
 
