@@ -300,20 +300,27 @@ class Runtimes(Case):
         self.assertEqual(self.run_program(self.GEVENT, harness.BINARY).splitlines(),
                          ["True", "False True", "True", "True"])
 
-    def test_a_gevent_process_exits_cleanly_while_its_locks_are_being_renewed(self):
+    def test_a_gevent_process_exits_cleanly_while_its_native_thread_is_busy(self):
         self.assertEqual(self.run_program("""
             from gevent import monkey
             monkey.patch_all()
-            import ctypes, holdfast
+            import ctypes, functools, gevent, holdfast._gevent
 
             class SlowEnd:
                 def __del__(self, poll=ctypes.CDLL(None).poll):
-                    poll(None, 0, 500)
+                    poll(None, 0, 300)
 
-            client = holdfast.Client()
-            locks, end = [client.lock(f"a{number}", ttl=1) for number in range(30)], SlowEnd()
-            print(len(locks))
-            """), "30")
+            def stay_busy(steps, poll=ctypes.CDLL(None).poll, sleep=gevent.sleep):
+                while True:
+                    steps.append(poll(None, 0, 10))
+                    sleep()
+
+            steps, end = [], SlowEnd()
+            holdfast._gevent.native_thread().call(functools.partial(stay_busy, steps))
+            while not steps:
+                pass
+            print("exiting")
+            """), "exiting")
 
     def test_pytest_gets_a_temporary_server_from_the_installed_plugin(self):
         temporary = pathlib.Path(self.path("temporary"))
