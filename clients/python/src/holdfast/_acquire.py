@@ -86,6 +86,7 @@ def acquire_all(core: Core, names: Iterable[str], options: LockOptions,
 def open_session(core: Core, ttl: float | None, stop_time: float, owner: str, queue_locally: bool,
                  cancel: Cancellation | None) -> SessionHold:
     with core.operation(cancel) as operation:
+        core.runtime.prepare()
         context = core.watermark.begin()
         request: _wire.OpenSessionRequest = {"namespace": core.config.namespace, "request_id": secrets.token_hex(16),
                                              "owner": owner, "client": context}
@@ -143,6 +144,7 @@ class Acquisition:
         core, options, session = self._core, self._options, self._options.session
         try:
             with core.operation(cancel, session.ended if session else None) as operation:
+                core.runtime.prepare()
                 core.wait_for_cleanup(self._name, core.wait_clock() + core.config.attempt_timeout, operation)
                 if session and options.stop_time:
                     session.allow_stop_time(options.stop_time)

@@ -35,6 +35,14 @@ class Runtime:
     def close_after_fork(self) -> None:
         self._pool.close_after_fork()
 
+    def prepare(self) -> None:
+        """Starts the threads of a lease before its request, so that they are asleep when the caller gets it.
+
+        uWSGI forks right after it has loaded the application, and the worker hangs if a thread has the GIL just then.
+        """
+        if not self.scheduler.running:
+            self.start_timer(Timer(0, lambda: None))
+
     def start_timer(self, timer: Timer) -> None:
         """Starts the timer of a lease, whose job must tolerate being run twice."""
         self.scheduler.add(timer)
