@@ -57,7 +57,7 @@ func (c *Client) obtain(ctx context.Context, name string, o options) (*Lock, *Er
 	if err != nil {
 		return nil, err
 	}
-	lock := &Lock{state}
+	lock := &Lock{lockState: state, name: state.name, fence: state.fence, token: state.token}
 	if !o.scoped && o.session == nil {
 		runtime.SetFinalizer(lock, (*Lock).warnIfDropped)
 	}
@@ -74,13 +74,11 @@ func sessionEndedError(ended *Error) *Error {
 // acquireInRounds sends one request after another, each with its own ID. It needs more than one
 // only if the waiter loses its place, waits for longer than the namespace allows, or has no limit.
 func (c *Client) acquireInRounds(ctx context.Context, name string, o options) (*lockState, *Error) {
-	if o.session != nil {
-		o.session.awaitCleanup(ctx, name)
-	}
+	o.awaitCleanup(ctx, name)
 	start, connectBy := c.waitClock(), c.now()+c.timeout
 	// A waiter for which no file descriptor is free asks without a wait in every other round.
 	polls := false
-	for failures := 0; ; {
+	for failures := 0; ; o.awaitCleanup(ctx, name) {
 		left := longer(o.maxWait-(c.waitClock()-start).Truncate(time.Millisecond), 0)
 		wait := shorter(left, time.Duration(c.waitMax.Load()))
 		if polls {
@@ -109,8 +107,6 @@ func (c *Client) acquireInRounds(ctx context.Context, name string, o options) (*
 		switch {
 		case polled && left > 0 && err.transient() && (err.noDescriptor || connectBy == 0):
 			connectBy = 0
-		case err.Code == codeHeld && left == 0 && o.maxWait > 0:
-			return nil, err.withCode(codeWaitTimeout)
 		case err.Code == codeInvalidArgument && err.Field == "wait" && wait > 0:
 			c.waitMax.Store(int64(parseWaitMax(err.Limit, wait)))
 			continue
@@ -130,9 +126,6 @@ func (c *Client) acquireInRounds(ctx context.Context, name string, o options) (*
 		failures++
 		pause := longer(backoff(failures, requeuePause, time.Second), shorter(err.RetryAfter, time.Second))
 		sleep(ctx, shorter(pause, left))
-		if o.session != nil {
-			o.session.awaitCleanup(ctx, name)
-		}
 	}
 }
 

@@ -303,8 +303,7 @@ func TestResponseOfAnotherRequestIsRejectedWithItsConnection(t *testing.T) {
 		must(t, err)
 		equal(t, term.Token(), 3)
 		equal(t, m.opened.Load(), 3)
-		m.advance(10 * second)
-		eventually(t, "the second renewal", func() bool { return term.Remaining() == 28500*time.Millisecond })
+		awaitRenewal(t, term.Lock, m.advance)
 		if endpoint(m.address).isSocket() {
 			equal(t, m.closed.Load(), 0)
 		}
@@ -328,4 +327,12 @@ func TestEndedContextStillNamesTheEndpointThatFailed(t *testing.T) {
 	m.on("locks/acquire", (*exchange).drop, func(e *exchange) { cancel(); e.hang() })
 	_, err := m.client(Config{}).Lock(callCtx, "job")
 	equal(t, strings.Contains(failsWith(t, err, "CANCELLED", context.Canceled).Message, m.address), true)
+}
+
+func TestAttemptWhoseTimerFiresLateGetsTimeToRead(t *testing.T) {
+	begin := time.Now()
+	attemptCtx, cancel := withAttemptTimeout(ctx, -time.Hour) // The timer fires an hour after its deadline.
+	defer cancel()
+	receive(t, attemptCtx.Done())
+	equal(t, time.Since(begin) >= readGrace, true)
 }

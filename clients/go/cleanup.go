@@ -62,9 +62,13 @@ func (s *sessionState) beginCleanup(name string) (context.Context, func()) {
 	}
 }
 
-// awaitCleanup waits for a cleanup of the same lock. A new request that overtook it would be
-// refused, because the session would still hold the lock or wait for it.
-func (s *sessionState) awaitCleanup(ctx context.Context, name string) {
+// awaitCleanup waits for a cleanup of the same lock on the session, if there is one. A new request
+// that overtook it would be refused, because the session would still hold the lock or wait for it.
+func (o options) awaitCleanup(ctx context.Context, name string) {
+	s := o.session
+	if s == nil {
+		return
+	}
 	s.client.mu.Lock()
 	done := s.cleanups[lockname.Decode(name)]
 	s.client.unlock()

@@ -115,6 +115,9 @@ func applyFences[Result any](ctx context.Context, locks []*Lock, exec execFunc[R
 // sortedFences returns the fences of held locks in the order of rule C8. Each check locks a row of
 // the guard, so two transactions could deadlock in any other order.
 func sortedFences(locks []*Lock) ([]string, *Error) {
+	if len(locks) == 0 {
+		return nil, invalidArgument("locks", "held locks", "the set has no locks")
+	}
 	var fences []string
 	escapedNames := map[string]string{}
 	for _, lock := range locks {

@@ -3,6 +3,7 @@ package holdfast
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"time"
 )
 
@@ -39,6 +40,8 @@ type keeper struct {
 	parent *sessionState // The session of a lock, or nil.
 	done   chan struct{}
 	send   renewFunc
+	// watched is set when the caller has a channel or a context that tells it of the lease's end.
+	watched atomic.Bool
 
 	// A session sets these functions to drive its locks.
 	onRenewal func(now time.Duration, r renewal)
@@ -70,6 +73,13 @@ func checkAll(keepers ...*keeper) *Error {
 }
 
 func (k *keeper) check() *Error { return checkAll(k) }
+
+// watch gives the caller the channel that is closed when the lease has ended.
+func (k *keeper) watch() <-chan struct{} {
+	k.watched.Store(true)
+	k.check()
+	return k.done
+}
 
 func (k *keeper) context(parent context.Context) (context.Context, context.CancelFunc) {
 	return withLeases(parent, k)

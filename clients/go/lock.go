@@ -12,7 +12,12 @@ const briefWait = time.Second
 
 // Lock is a lock that was acquired. It is safe for concurrent use. It is never acquired again:
 // once it is lost or released, it stays so.
-type Lock struct{ *lockState }
+type Lock struct {
+	*lockState
+	// These copies let the zero value, which programs use as a stub in tests, describe itself.
+	name, fence string
+	token       uint64
+}
 
 // lockState is what the client keeps of a lock. Only the caller has the Lock itself, so that the
 // client can notice when the caller has dropped it.
@@ -82,10 +87,7 @@ func (l *Lock) Held() bool { return l.check() == nil }
 func (l *Lock) Err() error { return l.check().orNil() }
 
 // Done returns a channel that is closed when the lock is lost or released.
-func (l *Lock) Done() <-chan struct{} {
-	l.check()
-	return l.done
-}
+func (l *Lock) Done() <-chan struct{} { return l.watch() }
 
 // Remaining returns the time until the lock is lost if no further renewal succeeds, or 0 if it is
 // not held.
@@ -109,6 +111,7 @@ func (l *Lock) Remaining() time.Duration {
 // The context's Err and Done methods read the clock, as [Lock.Held] does. A context that is derived
 // from it follows within 250 ms even after the machine was suspended.
 func (l *Lock) Context(parent context.Context) (context.Context, context.CancelFunc) {
+	l.watched.Store(true)
 	return l.context(parent)
 }
 

@@ -402,3 +402,19 @@ func TestMaxHoldOfASetBeginsWithItsLastLock(t *testing.T) {
 	equal(t, set.Get("a").Remaining(), 5*second)
 	equal(t, set.Get("b").Remaining(), 5*second)
 }
+
+func TestZeroHandlesServeAsStubs(t *testing.T) {
+	term, set := &Leadership{Lock: &Lock{}}, &LockSet{}
+	equal(t, term.Name()+term.Fence()+term.String()+new(Session).String(), "")
+	equal(t, term.Token(), 0)
+	equal(t, set.Get("job") == nil && len(set.Locks()) == 0, true)
+	must(t, set.Release(ctx))
+	failsWith(t, set.FenceTx(ctx, &recordingTx{}, CheckFence()), "INVALID_ARGUMENT")
+}
+
+func TestRenewalNeedsNoSecondConnection(t *testing.T) {
+	for _, m := range []*mock{newMock(t), newAgentMock(t)} {
+		awaitRenewal(t, mustLock(t, m.client(Config{}), "job"), m.advance)
+		equal(t, m.opened.Load(), 1)
+	}
+}

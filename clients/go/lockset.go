@@ -47,6 +47,9 @@ func (s *LockSet) Err() error { return s.check().orNil() }
 
 // Context returns a child of parent that also ends when any lock is lost or released.
 func (s *LockSet) Context(parent context.Context) (context.Context, context.CancelFunc) {
+	for _, lock := range s.locks {
+		lock.watched.Store(true)
+	}
 	return withLeases(parent, keepersOf(s.locks)...)
 }
 

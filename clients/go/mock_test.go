@@ -287,6 +287,12 @@ func mustLock(t *testing.T, client *Client, name string, options ...Option) *Loc
 	return lock
 }
 
+func awaitRenewal(t *testing.T, lock *Lock, advance func(time.Duration)) {
+	t.Helper()
+	advance(10 * second)
+	eventually(t, "a renewal", func() bool { return lock.Remaining() == 28500*time.Millisecond })
+}
+
 func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {

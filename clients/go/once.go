@@ -2,7 +2,6 @@ package holdfast
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -59,7 +58,8 @@ type Run struct {
 type Job func(ctx context.Context, lock *Lock, key string) error
 
 // RunOnce runs a job under a lock, unless it has already succeeded in this period or for this key,
-// in any process. The job has succeeded if it returns nil while the lock is held.
+// in any process. The job has succeeded if it returns nil while the lock is held, so a job
+// that stops early because its context has ended must return an error.
 //
 // While another process runs the job, RunOnce waits. It takes over if that run fails, and otherwise
 // returns a [Run] whose Ran is false. The options, the job's context and the errors are those of
@@ -85,7 +85,7 @@ func (c *Client) RunOnce(ctx context.Context, name string, once Once, job Job, o
 	once.key = due.Key
 	lock, err := c.acquire(ctx, name, o)
 	if err != nil {
-		if errors.Is(err, ErrHeld) {
+		if err.refusal {
 			if run, due, checkErr := c.checkRun(ctx, name, once); due == nil && checkErr == nil {
 				return run, nil
 			}
@@ -96,6 +96,9 @@ func (c *Client) RunOnce(ctx context.Context, name string, once Once, job Job, o
 	releaseErr, workErr := runWork(ctx, []*Lock{lock}, func(workCtx context.Context) error {
 		if run, due, err = c.checkRun(workCtx, name, once); due == nil {
 			return err.orNil()
+		}
+		if err := lock.check(); err != nil {
+			return err // Another process may have run the job since the response.
 		}
 		if err := job(workCtx, lock, due.Key); err != nil {
 			return err

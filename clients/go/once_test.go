@@ -45,7 +45,7 @@ func TestRunOnceRecordsTheKeyOfTheCheckUnderTheLock(t *testing.T) {
 
 func TestRunOnceChecksAgainAfterARefusal(t *testing.T) {
 	m := newMock(t)
-	m.on("locks/acquire", refusing("HELD"))
+	m.on("locks/acquire", refusing("HELD"), refusing("QUEUE_FULL"))
 	m.on("locks/check-run", dueFor("k"), dueFor("k"), dueFor("k"), alreadyDone)
 	client := m.client(Config{})
 	_, err := client.RunOnce(ctx, "job", OnceFor("k", time.Hour), forbiddenJob(t), NoWait())
@@ -53,6 +53,15 @@ func TestRunOnceChecksAgainAfterARefusal(t *testing.T) {
 	run, err := client.RunOnce(ctx, "job", OnceFor("k", time.Hour), forbiddenJob(t), NoWait())
 	must(t, err)
 	equal(t, run, Run{Key: "k", Owner: "bob", Token: 7, SucceededAt: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)})
+}
+
+func TestRunOnceDoesNotStartUnderALostLock(t *testing.T) {
+	m := newMock(t)
+	client := m.client(Config{})
+	// No timer notices the loss, as in a process that was paused while the response arrived.
+	m.on("locks/check-run", dueFor("k"), func(e *exchange) { m.advance(time.Minute); dueFor("k")(e) })
+	_, err := client.RunOnce(ctx, "job", OncePer(time.Hour), forbiddenJob(t))
+	failsWith(t, err, "LOST")
 }
 
 func TestRunOnceRecordsNeitherAFailureNorALoss(t *testing.T) {

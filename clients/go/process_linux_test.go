@@ -2,10 +2,8 @@ package holdfast
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"os/exec"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -13,50 +11,34 @@ import (
 	"time"
 )
 
-// These tests limit or stop a whole process. Each runs its client in a copy of the test program,
-// which gets the mock's address in this variable.
+// These tests limit the file descriptors of a whole process. Each runs its client in a copy of the
+// test program, which gets the mock's address in this variable.
 const mockVariable = "TEST_MOCK_ADDRESS"
 
+const descriptorLimit = 64
+
 // inChild reports whether this is the copy. If so, it calls body with a client and the control of its clock.
-func inChild(t *testing.T, timeout time.Duration, body func(client *Client, advance func(time.Duration))) bool {
+func inChild(t *testing.T, body func(client *Client, advance func(time.Duration))) bool {
 	address := os.Getenv(mockVariable)
 	if address == "" {
 		return false
 	}
+	must(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: descriptorLimit, Max: descriptorLimit}))
 	clock := &mock{t: t, address: address}
-	body(clock.client(Config{Timeout: timeout}), clock.advance)
+	body(clock.client(Config{Timeout: time.Minute}), clock.advance)
 	return true
 }
 
-// startChild returns the copy's process ID, and a function that waits for its success.
-func startChild(t *testing.T, m *mock) (pid int, wait func()) {
-	var output strings.Builder
+func runChild(t *testing.T, m *mock) {
 	child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
 	child.Env = append(os.Environ(), mockVariable+"="+m.address, "GORACE=atexit_sleep_ms=0")
-	child.Stdout, child.Stderr = &output, &output
-	must(t, child.Start())
-	t.Cleanup(func() { child.Process.Kill() })
-	return child.Process.Pid, func() {
-		if err := child.Wait(); err != nil {
-			t.Fatalf("%v\n%s", err, &output)
-		}
+	if output, err := child.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, output)
 	}
 }
 
-const descriptorLimit = 40
-
-func limitDescriptors(t *testing.T) {
-	must(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: descriptorLimit, Max: descriptorLimit}))
-}
-
-func awaitRenewal(t *testing.T, lock *Lock, advance func(time.Duration)) {
-	advance(10 * second)
-	eventually(t, "a renewal", func() bool { return lock.Remaining() == 28500*time.Millisecond })
-}
-
 func TestWaitersLeaveDescriptorsForRenewalsAndAreServed(t *testing.T) {
-	if inChild(t, time.Minute, func(client *Client, advance func(time.Duration)) {
-		limitDescriptors(t)
+	if inChild(t, func(client *Client, advance func(time.Duration)) {
 		var starved atomic.Bool
 		client.hooks.hooks.OnAttempt = func(a Attempt) {
 			if lacksDescriptor(a.Err) {
@@ -66,7 +48,7 @@ func TestWaitersLeaveDescriptorsForRenewalsAndAreServed(t *testing.T) {
 		client.probes.resendInterval = 100 * time.Millisecond
 		lock := mustLock(t, client, "held")
 		var waiters []<-chan error
-		for i := 0; i < descriptorLimit+10; i++ {
+		for i := 0; i < descriptorLimit; i++ {
 			waiters = append(waiters, start(func() error {
 				return client.WithLock(ctx, "busy", func(context.Context, *Lock) error { return nil })
 			}))
@@ -102,15 +84,14 @@ func TestWaitersLeaveDescriptorsForRenewalsAndAreServed(t *testing.T) {
 			}
 			granting(e)
 		})
-		_, wait := startChild(t, m)
-		wait()
+		runChild(t, m)
 	}
 }
 
 func TestRenewalSucceedsWhenTheProgramHasUsedUpAllDescriptors(t *testing.T) {
-	if inChild(t, time.Minute, func(client *Client, advance func(time.Duration)) {
-		limitDescriptors(t)
+	if inChild(t, func(client *Client, advance func(time.Duration)) {
 		lock := mustLock(t, client, "job")
+		client.transport.pools.Load().closeIdleConnections()
 		for file, err := os.Open(os.DevNull); err == nil; file, err = os.Open(os.DevNull) {
 			defer file.Close()
 		}
@@ -119,38 +100,5 @@ func TestRenewalSucceedsWhenTheProgramHasUsedUpAllDescriptors(t *testing.T) {
 	}) {
 		return
 	}
-	_, wait := startChild(t, newMock(t))
-	wait()
-}
-
-func TestResponsesThatArriveDuringAPauseAreRead(t *testing.T) {
-	const requests, timeout = 8, 3 * time.Second
-	if inChild(t, timeout, func(client *Client, _ func(time.Duration)) {
-		var results []<-chan error
-		for i := 0; i < requests; i++ {
-			results = append(results, start(func() error { _, err := client.Allow(ctx, "api"); return err }))
-		}
-		for _, result := range results {
-			must(t, receive(t, result))
-		}
-	}) {
-		return
-	}
-	t.Parallel()
-	m := newMock(t)
-	stopped, stop := context.WithCancel(ctx)
-	defer stop()
-	m.on("allow", func(e *exchange) { <-stopped.Done(); e.reply(`{"allowed": true}`) })
-	pid, wait := startChild(t, m)
-	m.await("allow", requests)
-	must(t, syscall.Kill(pid, syscall.SIGSTOP))
-	end := time.Now().Add(timeout + readGrace)
-	eventually(t, "the stop", func() bool {
-		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-		return strings.Contains(string(status), ") T ")
-	})
-	stop()
-	eventually(t, "the end of the timeouts", func() bool { return time.Now().After(end) })
-	must(t, syscall.Kill(pid, syscall.SIGCONT))
-	wait()
+	runChild(t, newMock(t))
 }

@@ -14,7 +14,10 @@ const maxCheckers = 8
 
 // Session is one lease that many locks share. One keepalive renews all of them, and they are all
 // lost if the session is. Pass [OnSession] to acquire a lock on it. It is safe for concurrent use.
-type Session struct{ *sessionState }
+type Session struct {
+	*sessionState
+	name string // As in Lock, this copy serves the zero value.
+}
 
 // sessionState is what the client keeps of a session. It is separate for the same reason as lockState.
 type sessionState struct {
@@ -86,7 +89,7 @@ func (c *Client) openSession(ctx context.Context, o options) (*Session, *Error) 
 		c.cleanUp(nil, "", 0, func(send func(*call) *Error) { send(s.closeCall()) })
 		return nil, err
 	}
-	session := &Session{s}
+	session := &Session{sessionState: s, name: s.name}
 	runtime.SetFinalizer(session, (*Session).warnIfDropped)
 	return session, nil
 }
@@ -142,10 +145,7 @@ func (s *Session) String() string { return s.name }
 func (s *Session) Err() error { return s.check().orNil() }
 
 // Done returns a channel that is closed when the session is lost or closed.
-func (s *Session) Done() <-chan struct{} {
-	s.check()
-	return s.done
-}
+func (s *Session) Done() <-chan struct{} { return s.watch() }
 
 // Close ends the session with all of its locks and waiters. Call it also for a lost session.
 //

@@ -3,7 +3,12 @@ package holdfast
 import (
 	"context"
 	"fmt"
+	"io"
+	"net/http"
 	"runtime"
+	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -228,5 +233,34 @@ func TestNextRoundOnASessionWaitsForTheCleanup(t *testing.T) {
 		}
 	})
 	client := m.client(Config{})
+	mustLock(t, client, "job", OnSession(mustOpen(t, client)))
+}
+
+// starvingTransport has a file descriptor for only one acquire that waits.
+type starvingTransport struct {
+	http.Transport
+	waiters atomic.Int32
+}
+
+func (s *starvingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	body, _ := r.GetBody()
+	if text, _ := io.ReadAll(body); strings.Contains(string(text), `"wait"`) && s.waiters.Add(1) > 1 {
+		return nil, syscall.EMFILE
+	}
+	return s.Transport.RoundTrip(r)
+}
+
+func TestWaiterWithoutADescriptorPollsOnlyAfterItsWithdrawal(t *testing.T) {
+	m := newMock(t)
+	m.on("locks/cancel", unavailable, unavailable, replying(`{"outcome": "WAITER_REMOVED"}`))
+	m.on("locks/acquire", (*exchange).drop, func(e *exchange) {
+		if m.count("locks/cancel") < 3 {
+			refusing("ALREADY_WAITING")(e)
+		} else {
+			granting(e)
+		}
+	})
+	client := m.client(Config{})
+	client.transport.memory = &starvingTransport{Transport: http.Transport{DisableKeepAlives: true}}
 	mustLock(t, client, "job", OnSession(mustOpen(t, client)))
 }

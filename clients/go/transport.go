@@ -62,7 +62,8 @@ type poolKind int
 const (
 	// ordinaryPool leaves the last file descriptors of the process alone.
 	ordinaryPool poolKind = iota
-	// reservedPool may use any descriptor, and never serves a waiter or a stream (rule C23).
+	// reservedPool may use any descriptor. It serves the requests for which the ordinary pool has
+	// none, but never a waiter or a stream (rule C23).
 	reservedPool
 )
 
@@ -141,15 +142,14 @@ func (t *transport) exchange(ctx context.Context, r *request) (*response, error)
 	if r.ownsLease {
 		t.spare.keep()
 	}
-	if r.renews {
-		response, err := t.exchangeOn(ctx, r, reservedPool)
-		if lacksDescriptor(err) && t.spare.release() {
-			return t.exchangeOn(ctx, r, reservedPool)
-		}
-		return response, err
-	}
 	response, err := t.exchangeOn(ctx, r, ordinaryPool)
 	if r.waits || !lacksDescriptor(err) {
+		return response, err
+	}
+	if r.renews {
+		if response, err = t.exchangeOn(ctx, r, reservedPool); lacksDescriptor(err) && t.spare.release() {
+			return t.exchangeOn(ctx, r, reservedPool)
+		}
 		return response, err
 	}
 	// The waiters may depend on this request, which can be the release of their lock.

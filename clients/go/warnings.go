@@ -8,9 +8,10 @@ import (
 )
 
 // warnOfSelfWait warns if ctx is the context of work under the lock that is wanted (rule C22). That
-// context ends with the lock, so the wait cannot succeed on any goroutine.
+// context ends with the lock, so the wait cannot succeed on any goroutine. A context that was
+// detached from it has its values, but does not end.
 func (c *Client) warnOfSelfWait(ctx context.Context, name string, o options) {
-	if o.maxWait == 0 {
+	if o.maxWait == 0 || ctx.Done() == nil {
 		return
 	}
 	key := lockname.Decode(name)
@@ -30,8 +31,9 @@ func (c *Client) warnOfSelfWait(ctx context.Context, name string, o options) {
 }
 
 // warnIfDropped is a finalizer. It must not end the lease, because work may still depend on it.
+// A caller that watches the lease may mean to hold it until the program exits.
 func (k *keeper) warnIfDropped() {
-	if k.check() == nil {
+	if !k.watched.Load() && k.check() == nil {
 		log.Printf("holdfast: %s %q was dropped while it is held, and is renewed until the client is closed",
 			k.kind, k.name)
 	}

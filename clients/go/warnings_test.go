@@ -6,6 +6,14 @@ import (
 	"testing"
 )
 
+// detached has only the values of another context, like the result of context.WithoutCancel.
+type detached struct {
+	context.Context
+	values context.Context
+}
+
+func (d detached) Value(key any) any { return d.values.Value(key) }
+
 func TestWaitForOnesOwnLockIsReported(t *testing.T) {
 	m, lines := newMock(t), captureLog(t)
 	client := m.client(Config{})
@@ -13,6 +21,7 @@ func TestWaitForOnesOwnLockIsReported(t *testing.T) {
 	must(t, client.WithLock(ctx, "A", func(outer context.Context, _ *Lock) error {
 		return client.WithLock(outer, "other", func(inner context.Context, _ *Lock) error {
 			must(t, client.WithLock(ctx, "A", nothing))
+			must(t, client.WithLock(detached{ctx, inner}, "A", nothing))
 			must(t, client.WithLock(inner, "A", nothing, NoWait()))
 			must(t, m.client(Config{Namespace: "shop"}).WithLock(inner, "A", nothing))
 			equal(t, lines.count("holds itself"), 0)
@@ -28,18 +37,23 @@ func TestDroppedLeasesAreReportedAndKept(t *testing.T) {
 	kept, session := mustLock(t, client, "kept"), mustOpen(t, client)
 	must(t, mustLock(t, client, "released").Release(ctx))
 	mustLock(t, client, "on-a-session", OnSession(session))
-	done := mustLock(t, client, "dropped").Done()
+	// A program may hold these until it exits, and only wait for their loss.
+	mustLock(t, client, "watched").Done()
+	mustOpen(t, client).Done()
+	_, cancel := mustLock(t, client, "with-a-context").Context(ctx)
+	defer cancel()
+	set, err := client.LockAll(ctx, []string{"in-a-set"})
+	must(t, err)
+	_, cancel = set.Context(ctx)
+	defer cancel()
+	dropped := mustLock(t, client, "dropped").lockState
 	mustOpen(t, client)
 	eventually(t, "the warnings", func() bool {
 		runtime.GC()
 		return lines.count(`lock "dropped" was dropped`) == 1 && lines.count(`session "" was dropped`) == 1
 	})
 	equal(t, lines.count("was dropped"), 2)
-	select {
-	case <-done:
-		t.Error("the dropped lock has ended")
-	default:
-	}
+	must(t, dropped.check().orNil())
 	must(t, kept.Release(ctx))
 	must(t, session.Close(ctx))
 }

@@ -10,6 +10,7 @@ import (
 	"log"
 	"os"
 	"sync"
+	"testing"
 	"time"
 
 	"example.com/holdfast"
@@ -65,6 +66,12 @@ type driver struct {
 	cancels map[string]context.CancelFunc
 }
 
+// endlessTest stands for a test that lasts as long as the driver.
+type endlessTest struct{ testing.TB }
+
+func (endlessTest) Helper()        {}
+func (endlessTest) Cleanup(func()) {}
+
 func main() {
 	d := &driver{
 		output:  json.NewEncoder(os.Stdout),
@@ -72,7 +79,7 @@ func main() {
 		cancels: map[string]context.CancelFunc{},
 	}
 	if os.Getenv("CONFORMANCE_MEMORY") == "1" {
-		d.service = holdfasttest.NewMemoryService()
+		d.service = holdfasttest.NewMemoryService(endlessTest{})
 		d.client, d.rival = d.service.Client(holdfast.Config{}), d.service.Client(holdfast.Config{Owner: "rival"})
 	} else {
 		var err error

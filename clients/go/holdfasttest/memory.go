@@ -1,8 +1,7 @@
 // Package holdfasttest helps to test programs that use Holdfast. [MemoryService] needs no server, and
 // lets a test control time and failures. [StartServer] runs a real one.
 //
-//	service := holdfasttest.NewMemoryService()
-//	defer service.Close()
+//	service := holdfasttest.NewMemoryService(t)
 //	client := service.Client(holdfast.Config{})
 package holdfasttest
 
@@ -10,6 +9,7 @@ import (
 	"fmt"
 	"math"
 	"sync"
+	"testing"
 	"time"
 
 	"example.com/holdfast"
@@ -32,6 +32,7 @@ var epoch = time.Date(2030, time.January, 1, 0, 0, 0, 0, time.UTC)
 // size. What the model lacks fails with [holdfast.ErrUnsupported]. Its wall clock starts at
 // 2030-01-01T00:00:00Z, and then runs normally.
 type MemoryService struct {
+	t       testing.TB
 	started time.Time
 
 	// mu guards the fields below. Use enter and leave.
@@ -39,7 +40,6 @@ type MemoryService struct {
 	skipped  time.Duration
 	down     bool
 	timer    *time.Timer // It fires at the next deadline.
-	clients  []*holdfast.Client
 	controls []bridge.Control
 
 	token    uint64
@@ -52,9 +52,10 @@ type MemoryService struct {
 	changed  chan struct{} // It is closed and replaced when streams may have something to deliver.
 }
 
-// NewMemoryService returns an empty service.
-func NewMemoryService() *MemoryService {
+// NewMemoryService returns an empty service that lives as long as a test.
+func NewMemoryService(t testing.TB) *MemoryService {
 	return &MemoryService{
+		t:        t,
 		started:  time.Now(),
 		byName:   map[lockID]*lock{},
 		requests: map[string]*request{},
@@ -65,9 +66,10 @@ func NewMemoryService() *MemoryService {
 	}
 }
 
-// Client returns a new client of the service. It uses Namespace, Owner, Timeout and Hooks of the
-// configuration, and ignores the other fields and the environment. It panics if they are invalid.
+// Client returns a new client of the service, which is closed at the end of the test. It uses Namespace,
+// Owner, Timeout and Hooks of the configuration, and ignores the other fields and the environment.
 func (s *MemoryService) Client(config holdfast.Config) *holdfast.Client {
+	s.t.Helper()
 	created, control, err := bridge.NewMemoryClient(holdfast.Config{
 		Endpoints: []string{"memory:7420"},
 		Namespace: config.Namespace,
@@ -75,27 +77,11 @@ func (s *MemoryService) Client(config holdfast.Config) *holdfast.Client {
 		Timeout:   config.Timeout,
 		Hooks:     config.Hooks,
 	}, transport{s})
-	if err != nil {
-		panic(err)
-	}
-	client := created.(*holdfast.Client)
+	client := adoptClient(s.t, created, err)
 	s.enter()
 	defer s.leave()
-	s.clients, s.controls = append(s.clients, client), append(s.controls, control)
+	s.controls = append(s.controls, control)
 	return client
-}
-
-// Close closes all clients of the service, and returns the first of their errors.
-func (s *MemoryService) Close() (first error) {
-	s.enter()
-	clients := s.clients
-	s.leave()
-	for _, client := range clients {
-		if err := client.Close(); first == nil {
-			first = err
-		}
-	}
-	return first
 }
 
 // Lose ends the lease of a lock or a leadership, in every namespace. When it returns, the holder has

@@ -18,8 +18,7 @@ var ctx = context.Background()
 const patience = 30 * time.Second
 
 func newService(t *testing.T) (*MemoryService, *holdfast.Client) {
-	s := NewMemoryService()
-	t.Cleanup(func() { expect(t, s.Close(), nil) })
+	s := NewMemoryService(t)
 	// A call that retried until this timeout would not end within the test.
 	return s, s.Client(holdfast.Config{Timeout: time.Hour})
 }
@@ -62,6 +61,12 @@ func startWaiter(t *testing.T, s *MemoryService, work func() error, options ...h
 }
 
 func nothing() error { return nil }
+
+func TestTheEndOfATestClosesItsClients(t *testing.T) {
+	var lock *holdfast.Lock
+	t.Run("inner", func(t *testing.T) { lock = mustLock(t, NewMemoryService(t).Client(holdfast.Config{})) })
+	expect(t, lock.Err(), holdfast.ErrLost)
+}
 
 func TestLoseTellsTheHolderBeforeTheNextWaiter(t *testing.T) {
 	s, client := newService(t)
@@ -167,9 +172,10 @@ func TestPool(t *testing.T) {
 	t.Setenv("HOLDFAST_TOKEN_FILE", "absent")
 	s, client := newService(t)
 	s.SetPool("api", 1, time.Hour, 2)
+	key := holdfast.Key("ann")
 	allow := func(allowed bool, remaining int64, options ...holdfast.QuotaOption) time.Duration {
 		t.Helper()
-		decision, err := client.Allow(ctx, "api", options...)
+		decision, err := client.Allow(ctx, "api", append(options, key)...)
 		if err != nil || decision.Allowed != allowed || decision.Remaining != remaining {
 			t.Fatalf("got %+v and the error %v", decision, err)
 		}
@@ -179,8 +185,12 @@ func TestPool(t *testing.T) {
 	allow(true, 0, holdfast.Cost(2))
 	s.Advance(allow(false, 0))
 	allow(true, 0)
-	_, err := client.Allow(ctx, "api", holdfast.Cost(3))
+	_, err := client.Allow(ctx, "api", key, holdfast.Cost(3))
 	expect(t, err, holdfast.ErrInvalidArgument)
-	_, err = client.Allow(ctx, "api", holdfast.Action(holdfast.Refund))
+	_, err = client.Allow(ctx, "api")
+	if failure := new(holdfast.Error); !errors.As(err, &failure) || failure.Field != "key" {
+		t.Errorf("a request without a key got the error %v", err)
+	}
+	_, err = client.Allow(ctx, "api", key, holdfast.Action(holdfast.Refund))
 	expect(t, err, holdfast.ErrUnsupported)
 }

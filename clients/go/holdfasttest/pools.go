@@ -29,8 +29,8 @@ type decision struct {
 }
 
 // SetPool creates or replaces a rate limit in every namespace. Each key has a bucket that starts
-// with burst tokens, and gains rate tokens in each period of the length per. The pool supports the
-// actions Take and Check. SetPool panics unless all three numbers are positive and finite.
+// with burst tokens, and gains rate tokens in each period of the length per. A request needs a key,
+// and the action Take or Check. SetPool panics unless all three numbers are positive and finite.
 func (s *MemoryService) SetPool(name string, rate float64, per time.Duration, burst float64) {
 	if !(rate > 0 && per > 0 && burst > 0) || math.IsInf(rate+burst, 0) {
 		panic(fmt.Sprintf("holdfasttest: pool %q needs positive numbers, not %v per %v with a burst of %v",
@@ -52,6 +52,10 @@ func (s *MemoryService) allow(m wire.AllowRequest) any {
 		return &wire.Problem{Status: http.StatusNotFound, Reason: "NOT_FOUND", Field: "pool", Detail: detail}
 	case m.Action != "" && m.Action != wire.AllowRequestActionTake && m.Action != wire.AllowRequestActionCheck:
 		return unsupported("the action " + string(m.Action))
+	case m.Key == "":
+		problem := invalid("key", "at least one byte", "is missing")
+		problem.Detail = fmt.Sprintf("the pool %s is per key, but the request has no key", m.Pool)
+		return problem
 	case cost < 0 || cost > p.burst:
 		return invalid("cost", "0 to the burst of the pool", "is %v", cost)
 	}

@@ -79,13 +79,19 @@ func (s *Server) Client(config holdfast.Config) *holdfast.Client {
 	s.t.Helper()
 	config.Endpoints = []string{s.Endpoint}
 	created, err := bridge.NewClient(config)
+	return adoptClient(s.t, created, err)
+}
+
+// adoptClient takes a result of package bridge, and closes the client at the end of the test.
+func adoptClient(t testing.TB, created any, err error) *holdfast.Client {
+	t.Helper()
 	if err != nil {
-		s.t.Fatal(err)
+		t.Fatal(err)
 	}
 	client := created.(*holdfast.Client)
-	s.t.Cleanup(func() {
+	t.Cleanup(func() {
 		if err := client.Close(); err != nil {
-			s.t.Error(err)
+			t.Error(err)
 		}
 	})
 	return client
