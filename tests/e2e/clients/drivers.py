@@ -55,7 +55,12 @@ def build_typescript(folder, bug):
     library = copy_library("typescript", folder, bug)
     tools = node.install(os.path.join(CLIENTS, "typescript"))
     os.symlink(os.path.join(tools, "node_modules"), os.path.join(library, "node_modules"))
-    run_tool("npm", "run", "build", cwd=library)
+    if bug is None:
+        run_tool("npm", "run", "build", cwd=library)
+    else:
+        # These settings check no types, and the driver needs only CommonJS.
+        run_tool("node_modules/.bin/tsc", "--project", "tsconfig.esm.json", "--module", "node16",
+                 "--moduleResolution", "node16", "--outDir", "dist", cwd=library)
     return Program("node", os.path.join(DRIVERS, "typescript", "driver.mjs"), CONFORMANCE_LIBRARY=library)
 
 
