@@ -40,9 +40,9 @@ function parseEndpoint(word: string): Endpoint {
 }
 
 /** Describes a failed connection. Users of an ingress expect `https://` to mean port 443. */
-export function describeFailure(endpoint: Endpoint, cause: unknown): string {
+export function describeFailure(endpoint: Endpoint, cause: unknown, hasConnected: boolean): string {
   const failure = `${endpoint.address}: ${messageOf(cause)}`;
-  if (!("host" in endpoint && endpoint.isDefaultPort)) return failure;
+  if (hasConnected || !("host" in endpoint && endpoint.isDefaultPort)) return failure;
   const example = endpoint.address.replace(/\d+$/, "443");
   return `${failure} (the endpoint has no port, so ${DEFAULT_PORT} was tried; write another one as in ${example})`;
 }

@@ -118,7 +118,8 @@ class StreamConnection {
       ending = yield* this.#read(await this.#open());
     } catch (cause) {
       throwIfAborted(this.#signals);
-      const broken = new UnavailableError(describeFailure(this.#endpoint, cause), { cause });
+      const message = describeFailure(this.#endpoint, cause, this.delivered);
+      const broken = new UnavailableError(message, { cause });
       ending = { error: cause instanceof HoldfastError ? cause : broken };
     } finally {
       stopListening();

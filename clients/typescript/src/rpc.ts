@@ -279,7 +279,7 @@ export class Rpc {
       failure = { error, retryAfterMs: retryAfterOf(problem, response.headers) };
     } catch (cause) {
       const Kind = exchange.written ? UnknownOutcomeError : UnavailableError;
-      failure = { error: new Kind(describeFailure(endpoint, cause), { cause }) };
+      failure = { error: new Kind(describeFailure(endpoint, cause, exchange.written), { cause }) };
       if (options.signals?.some((signal) => signal?.aborted) === true) {
         options.onFailure?.(failure.error);
         report("CANCELLED");

@@ -1,5 +1,8 @@
 // Timers and waits that an abort signal can end.
-import { setImmediate } from "node:timers";
+import timers from "node:timers";
+
+/** Is taken now, so that requests still finish in a test that has replaced the timers. */
+export const { setImmediate } = timers;
 
 /** An operation ends as soon as one of its signals aborts. */
 export type Signals = readonly (AbortSignal | undefined)[];

@@ -1,6 +1,4 @@
 // Warns of two mistakes that would otherwise look like a lock that is busy forever.
-import { AsyncLocalStorage } from "node:async_hooks";
-
 import type { LockLease, Origin } from "./grant.js";
 import type { Lease } from "./lease.js";
 import { escapeName } from "./names.js";
@@ -9,16 +7,9 @@ function warn(code: string, message: string): void {
   process.emitWarning(message, { type: "HoldfastWarning", code });
 }
 
-const heldByCaller = new AsyncLocalStorage<readonly LockLease[]>();
-
-function callersLeases(): LockLease[] {
-  return heldByCaller.getStore()?.filter((lease) => lease.isHeld()) ?? [];
-}
-
-/** Runs `work`, and all that it starts, as the holder of the leases. */
-export function runAsHolder<Result>(leases: readonly LockLease[], work: () => Result): Result {
-  return heldByCaller.run([...callersLeases(), ...leases], work);
-}
+/** The locks under which a function runs, each with the name of that function's stack frame. */
+const holders = new Map<string, { lease: LockLease; frame: string }>();
+let frames = 0;
 
 /** Two clients of one service and namespace compete for the same locks. */
 function identify({ scope }: Origin, name: string): string {
@@ -26,16 +17,48 @@ function identify({ scope }: Origin, name: string): string {
   return [...endpoints.map(({ address }) => address).sort(), namespace, escapeName(name)].join(" ");
 }
 
+/**
+ * Runs `work` below a stack frame with a unique name, which the stack trace of everything that it
+ * awaits then shows. An `AsyncLocalStorage` would slow down every promise of the process, and would
+ * also mark the tasks that `work` starts but does not wait for.
+ */
+export async function runAsHolder<Result>(
+  leases: readonly LockLease[],
+  work: () => Result | PromiseLike<Result>,
+): Promise<Result> {
+  const frame = `holdfast_${++frames}_work`;
+  const run = Object.defineProperty(async () => await work(), "name", { value: frame });
+  const byLock = new Map(
+    leases.map((lease) => [identify(lease.grant.origin, lease.grant.requestedName), lease]),
+  );
+  for (const [lock, lease] of byLock) holders.set(lock, { lease, frame });
+  try {
+    return await run();
+  } finally {
+    for (const lock of byLock.keys()) if (holders.get(lock)?.frame === frame) holders.delete(lock);
+  }
+}
+
+function captureWholeStack(): string {
+  const { stackTraceLimit } = Error;
+  // An assignment would throw with `node --frozen-intrinsics`.
+  Reflect.set(Error, "stackTraceLimit", Infinity);
+  const error = new Error();
+  Reflect.set(Error, "stackTraceLimit", stackTraceLimit);
+  return String(error.stack);
+}
+
 /** Call this before a wait for a lock (rule C22). */
 export function warnOfSelfWait(origin: Origin, name: string): void {
+  const holder = holders.get(identify(origin, name));
+  if (holder?.lease.isHeld() !== true) return;
+  const { grant } = holder.lease;
   const { session } = origin;
-  for (const { grant } of callersLeases()) {
-    if (identify(grant.origin, grant.requestedName) !== identify(origin, name)) continue;
-    // The service refuses such a request at once.
-    if (session && session === grant.origin.session && session.queue === undefined) continue;
-    const problem = `the function that holds the lock "${grant.name}" is waiting for it again`;
-    warn("HOLDFAST_SELF_WAIT", `${problem}, but locks are not reentrant`);
-  }
+  // The service refuses such a request at once.
+  if (session && session === grant.origin.session && session.queue === undefined) return;
+  if (!captureWholeStack().includes(holder.frame)) return;
+  const problem = `the function that holds the lock "${grant.name}" is waiting for it again`;
+  warn("HOLDFAST_SELF_WAIT", `${problem}, but locks are not reentrant`);
 }
 
 const handles = new FinalizationRegistry<readonly Lease[]>((leases) => {

@@ -1,8 +1,9 @@
 // A process that is busy, but not hung, keeps its locks (rule C23).
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { appendFileSync } from "node:fs";
 import { createServer } from "node:net";
-import { test } from "node:test";
+import { test, type TestContext } from "node:test";
 
 import {
   grant,
@@ -14,17 +15,27 @@ import {
   until,
 } from "./support.js";
 
-// This yields for one turn of the event loop. The server is in another process, and runs meanwhile.
-const STEP = `
-  const step = async (ms) => {
-    await require("node:timers/promises").setImmediate();
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
-  };`;
+/**
+ * Returns a program's function `step`, which yields for one turn of the event loop and then blocks
+ * it. The time counts only while the server in this process runs, however busy the machine is.
+ */
+function defineStep(t: TestContext): string {
+  const ticker = setInterval(() => appendFileSync(path, "."), 10);
+  t.after(() => clearInterval(ticker));
+  const path = temporaryPath(t, "ticks");
+  return `
+    const elapsedMs = () => 10 * (fs.statSync("${path}", { throwIfNoEntry: false })?.size ?? 0);
+    const step = async (ms) => {
+      await require("node:timers/promises").setImmediate();
+      const end = elapsedMs() + ms;
+      while (elapsedMs() < end) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10);
+    };`;
+}
 
 test("steps that outlast an attempt fail no request, even on a new connection", async (t) => {
   const server = await MockServer.start(t);
   server.on("locks/watch", ({ response }) => void response.write('data: {"started_at":"1"}\n\n'));
-  const statements = `${STEP}
+  const statements = `${defineStep(t)}
     const results = [];
     const watched = new Client({
       endpoints: "${server.address}",
@@ -47,7 +58,7 @@ test("steps do not keep a client from the only address of its host that works", 
   const closed = createServer().listen(port, "127.0.0.2");
   await once(closed, "listening");
   closed.close();
-  const statements = `${STEP}
+  const statements = `${defineStep(t)}
     const addresses = ["127.0.0.1", "127.0.0.2"].map((address) => ({ address, family: 4 }));
     // Like a real lookup, this ends in the poll phase, just before the next step.
     require("node:dns").lookup = (host, options, done) => fs.stat(".", () => done(null, addresses));

@@ -2,12 +2,13 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test, type TestContext } from "node:test";
+import { setImmediate } from "node:timers/promises";
 
 import { Alarm } from "../src/alarm.js";
 import { clockMs } from "../src/clock.js";
 import { LocalQueue } from "../src/local-queue.js";
 import { MemoryService } from "../src/testing.js";
-import { grant, MockServer, runProgram, skipSeconds } from "./support.js";
+import { grant, MockServer, runProgram, skipSeconds, until } from "./support.js";
 
 test("the maximum hold ends without a timer, and causes no extra renewals", async (t) => {
   const server = await MockServer.start(t);
@@ -85,16 +86,36 @@ test("only a wait for the caller's own lock causes a warning", async (t) => {
   await client.withLock("a", async () => {
     gate.dispatchEvent(new Event("held"));
     afterwards = once(gate, "released").then(() => wait("a"));
-    await Promise.all([unrelated, wait("b"), wait("a", new MemoryService().client())]);
+    await Promise.all([wait("b"), wait("a", new MemoryService().client())]);
     await wait("a", service.client({ namespace: "other" }));
     await assert.rejects(client.acquire("a"), { code: "HELD" });
+    // The function starts this task, but does not wait for it.
+    void setImmediate().then(() => wait("a"));
+    await client.describe("a");
     assert.deepEqual(warnings(), []);
     await client.withLock("b", () => wait("%61", service.client()));
   });
   gate.dispatchEvent(new Event("released"));
-  await afterwards;
+  await Promise.all([unrelated, afterwards]);
   assert.equal(warnings().length, 1);
   assert.match(warnings().join(), /"a" is waiting for it again/);
+});
+
+test("a wait for oneself is found through many calls, and among several locks", async (t) => {
+  const warnings = recordWarnings(t);
+  const client = new MemoryService().client();
+  const controller = new AbortController();
+  const { signal } = controller;
+  const descend = async (depth: number): Promise<void> => {
+    await setImmediate();
+    if (depth > 0) await Promise.all([descend(depth - 1)]);
+    else await client.withLocks(["a", "b"], { waitMs: 60_000, signal }, () => undefined);
+  };
+  const work = client.withLock("b", () => descend(20));
+  await until(() => warnings().length > 0, "the warning");
+  controller.abort();
+  await assert.rejects(work, { name: "AbortError" });
+  assert.match(warnings().join(), /"b" is waiting for it again/);
 });
 
 test("a lock or session that can no longer be released causes a warning", async (t) => {

@@ -85,5 +85,15 @@ test("a bucket refills, and says when", async () => {
   assert.deepEqual([reason, Math.round(retryAfterMs / DAY_MS)], ["EMPTY", 1]);
   await service.advance(retryAfterMs);
   assert.ok((await client.allow("api", { key: "ann", cost: 2 })).allowed);
-  await assert.rejects(client.allow("api", { action: "refund" }), { code: "UNSUPPORTED" });
+  const refund = client.allow("api", { key: "ann", action: "refund" });
+  await assert.rejects(refund, { code: "UNSUPPORTED" });
+  await assert.rejects(client.allow("api"), { code: "INVALID_ARGUMENT", field: "key" });
+  await assert.rejects(client.allow("api", { key: "ann", cost: 4 }), { field: "cost" });
+});
+
+test("the service works while a test has replaced the timers", async (t) => {
+  t.mock.timers.enable();
+  const service = new MemoryService();
+  const work = service.client().withLock("a", { maxHoldMs: 60_000 }, () => service.advance(60_000));
+  await assert.rejects(work, { reason: "HOLD_LIMIT" });
 });

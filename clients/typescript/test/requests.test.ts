@@ -324,7 +324,9 @@ test("a connection error says which port was tried, and whether it was given", a
   });
   const [endpoint] = parseEndpoints("https://[::1]").endpoints;
   assert.ok(endpoint);
-  assert.match(describeFailure(endpoint, "refused"), /^\[::1]:7420: refused .*no port.*\[::1]:443/);
+  const refused = describeFailure(endpoint, "refused", false);
+  assert.match(refused, /^\[::1]:7420: refused .*no port.*\[::1]:443/);
+  assert.equal(describeFailure(endpoint, "reset", true), "[::1]:7420: reset");
 });
 
 test("a transaction gets several fences, which are checked in the order of their locks", async (t) => {

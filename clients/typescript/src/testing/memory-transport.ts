@@ -1,12 +1,12 @@
 // Carries the requests of real clients to the models of the in-memory service, without sockets.
 import { PassThrough } from "node:stream";
-import { setImmediate } from "node:timers";
 
 import { Alarm } from "../alarm.js";
 import type { Clock } from "../clock.js";
 import { HoldfastError, InvalidArgumentError, UnavailableError } from "../errors.js";
 import type { Operation, RequestOf, ResponseOf } from "../operations.js";
 import type { Exchange, HttpRequest, HttpResponse, Stream, Transport } from "../transport.js";
+import { setImmediate } from "../waiting.js";
 import { readName, readPrefix } from "./inputs.js";
 import { Locks } from "./locks.js";
 import { Pools } from "./pools.js";

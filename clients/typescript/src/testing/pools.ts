@@ -41,11 +41,16 @@ export class Pools {
     const { namespace = "default", pool: name = "", key = "", cost = 1, action = "take" } = request;
     const pool = this.#pools.get(name);
     if (pool === undefined) throw new NotFoundError(`there is no pool "${name}"; call setPool`);
+    if (key === "") {
+      const problem = `the pool ${name} is per key, but the request has no key`;
+      throw new InvalidArgumentError("key", "at least one byte", problem);
+    }
     if (!["take", "check", "charge"].includes(action)) {
       throw new UnsupportedError(`the in-memory service does not support the action ${action}`);
     }
     if (cost > pool.burst && action !== "charge") {
-      throw new InvalidArgumentError("cost", `at most ${pool.burst}`, "the cost exceeds the burst");
+      const problem = `the cost exceeds the burst of the pool ${name}, so the request can never be admitted`;
+      throw new InvalidArgumentError("cost", "at most the burst of the pool", problem);
     }
     const id = `${namespace} ${key}`;
     const at = this.#now();
