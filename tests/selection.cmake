@@ -19,9 +19,9 @@ holdfast_pattern(HOLDFAST_TESTS_OF_quota
   e2e.restore e2e.quota_ e2e.agent$ e2e.agent_envoy e2e.agent_resp e2e.agent_rights e2e.reverse_proxies
   e2e.shortage_agent e2e.limiter e2e.central_ sim.central e2e.deployed_smoke)
 holdfast_pattern(HOLDFAST_TESTS_OF_agent agent relay gossip cluster[.] sim.agents sim.mixed e2e.agent e2e.gossip
-  e2e.restore e2e.rights_paths e2e.rotation e2e.shortage_agent e2e.deployed_faults)
+  e2e.restore e2e.rights_paths e2e.rotation e2e.run_once e2e.shortage_agent e2e.deployed_faults)
 holdfast_pattern(HOLDFAST_TESTS_OF_regions region core[.] cluster[.] sim.regions sim.mixed e2e.*regions
-  e2e.rights_paths)
+  e2e.rights_paths e2e.run_once)
 holdfast_pattern(HOLDFAST_TESTS_OF_fencing guard redis_locks kubernetes e2e.kubernetes e2e.guard e2e.redis_ e2e.redlock)
 holdfast_pattern(HOLDFAST_TESTS_OF_clients clients[.] e2e.client_ e2e.conformance_ e2e.openapi e2e.one_address
   e2e.deployed_conformance e2e.deployed_faults)
@@ -32,7 +32,7 @@ holdfast_pattern(HOLDFAST_TESTS_OF_dynamodb values expression keyspace items dyn
 holdfast_pattern(HOLDFAST_TESTS_OF_console console[.] clients.console e2e.console e2e.inspection e2e.deployed_smoke)
 # These belong to locks in addition.
 holdfast_pattern(HOLDFAST_TESTS_OF_locks core[.] check[.] client[.] cluster[.] sim.seeds sim.planted redis_locks json http[.]
-  sim.mixed e2e.restore e2e.rights_paths e2e.rotation e2e.conformance_cpp e2e.openapi e2e.one_address
+  sim.mixed e2e.restore e2e.rights_paths e2e.rotation e2e.run_once e2e.conformance_cpp e2e.openapi e2e.one_address
   e2e.deployed_)
 
 # What `./dev asan` runs by default. The tests of `cluster` cover the modules

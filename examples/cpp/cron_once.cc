@@ -1,10 +1,7 @@
-// A job that every host starts at the same time and only one may do.
+// A job that every host starts at the same time, and that runs until it has succeeded once.
 //
-//   cron_once HOST:PORT FILE PERIOD        for example: cron_once localhost:7420 runs 2026-11-30
-//
-// The lock keeps two hosts from doing it at once. That it is done once in each period is written
-// down where the work is: a lock that is free again says nothing about the past.
-#include <fstream>
+//   cron_once HOST:PORT          once in each hour
+//   cron_once HOST:PORT KEY      once for this key, such as a date
 #include <iostream>
 #include <string>
 
@@ -12,24 +9,10 @@
 
 #include "program.h"
 
-namespace {
-
-bool IsDone(const std::string& file, const std::string& period) {
-  std::ifstream lines(file);
-  for (std::string line; std::getline(lines, line);) {
-    if (line == period) {
-      return true;
-    }
-  }
-  return false;
-}
-
-}  // namespace
-
 int main(int argc, char** argv) {
   using namespace holdfast::client;
-  if (argc != 4) {
-    std::cerr << "usage: cron_once HOST:PORT FILE PERIOD\n";
+  if (argc != 2 && argc != 3) {
+    std::cerr << "usage: cron_once HOST:PORT [KEY]\n";
     return 64;
   }
   const StopSignals signals;
@@ -37,29 +20,33 @@ int main(int argc, char** argv) {
   if (client == nullptr) {
     return 64;
   }
-  const std::string file = argv[2];
-  const std::string period = argv[3];
+  RunOnceGoal goal;
+  goal.lock.acquire.resource = "examples/cron";
+  goal.lock.acquire.owner = "cron_once";
+  goal.once = argc == 2 ? Once{.period = std::chrono::hours(1)}
+                        : Once{.key = argv[2], .remember = std::chrono::days(7)};
 
-  LockGoal goal;
-  goal.acquire.resource = "examples/cron";
-  goal.acquire.owner = "cron_once";
-  goal.acquire.ttl = holdfast::Seconds(10);
-  goal.acquire.wait = holdfast::Seconds(30);  // for the host that is doing it
-  goal.stop_time = holdfast::Seconds(1);
-  Stored stored = Stored::kYes;
-  const LockUpdate end = RunWhileHeld(*client, goal, signals, [&](Work& work) {
-    if (IsDone(file, period)) {
+  const auto job = [](Work& work, const std::string& key) {
+    std::cout << "running for " << key << std::endl;
+    Pause(work.stop_token(), std::chrono::milliseconds(200));  // This stands for the work.
+    return !work.stop_token().stop_requested();
+  };
+  // The other hosts wait, and one of them takes over if the job fails or its host dies.
+  const RunOnceResult result = client->RunOnce(goal, job, signals.token());
+  switch (result.outcome) {
+    case RunOnceResult::Outcome::kSucceeded:
+      std::cout << "done" << std::endl;
+      return 0;
+    case RunOnceResult::Outcome::kAlreadyDone:
       std::cout << "already done" << std::endl;
-      return;
-    }
-    // The work itself would be here, with a look at work.stop_token() now and then.
-    stored = AppendLine(file, work, period);
-    if (stored != Stored::kFailed) {
-      std::cout << (stored == Stored::kYes ? "done" : "refused") << std::endl;
-    }
-  });
-  if (stored != Stored::kYes) {
-    return stored == Stored::kFailed ? 69 : 76;
+      return 0;
+    case RunOnceResult::Outcome::kFailed:
+      return 1;
+    case RunOnceResult::Outcome::kNotRecorded:
+      return Explain(*result.lock.error);
+    case RunOnceResult::Outcome::kNotRun:
+    case RunOnceResult::Outcome::kLost:
+      break;
   }
-  return Explain(end);
+  return Explain(result.lock);
 }

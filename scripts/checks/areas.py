@@ -16,6 +16,7 @@ class Area(NamedTuple):
 AREAS = (
     Area("the Kubernetes guide", r"docs/guides/kubernetes|scripts/install_client_go",
          "e2e.(kubernetes_guide|manual_kubernetes|pages)"),
+    Area("the testing guide", r"docs/guides/testing", "e2e.client_testing_guide"),
     Area("the manual", r"docs/|(?!clients/|examples/).*\.md$",
          "e2e.(manual_reference|pages|reference_pages|when_not_to)"),
     Area("the benchmarks", r"bench/|src/(programs/bench|tools/(bench|load|orders_bench))/", "e2e.bench bench_"),
@@ -65,6 +66,8 @@ AREAS = (
          "locks regions"),
     Area("the journal", r"src/(service/(journal|codec)|common/storage)/",
          "e2e.(journal|durability|directory|faults_restart|restore|live_files) sim.seeds_201 fuzz", EVERYTHING),
+    Area("jobs that run once", r"src/service/(core/runs/|api/run_table)", "e2e.(run_once|clock|rights_paths)$ sim.mixed",
+         "locks clients"),
     Area("searches", r"src/service/core/inspection/", "e2e.inspection", "console locks"),
     Area("recovery", r"src/service/core/recovery/", "e2e.(restore|cluster_recover|cluster_went_back)$ sim.mixed",
          EVERYTHING),

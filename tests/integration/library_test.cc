@@ -368,5 +368,37 @@ TEST_F(LibraryTest, AnUnknownOutcomeIsCounted) {
   EXPECT_GT(metrics->Count("GetStatus NOTHING_DONE") + metrics->Count("GetStatus UNKNOWN"), 0);
 }
 
+TEST_F(LibraryTest, WaitersBeyondTheLimitOfAConnectionDoNotHoldUpOtherCalls) {
+  config().max_streams = 32;
+  Start();
+  const auto client = MakeClient();
+  LockGoal goal = GoalOf("busy");
+  goal.acquire.ttl = Seconds(60);
+  const auto holder = client->Lock(goal);
+  ASSERT_EQ(holder->WaitUntilAcquired().state, LockState::kHeld);
+  goal.acquire.wait = Seconds(60);
+  std::vector<std::unique_ptr<Hold>> waiters;
+  for (int i = 0; i < 40; ++i) {
+    waiters.push_back(client->Lock(goal));
+  }
+  // On one connection, 32 waiters would leave no room for the last eight, or for a renewal.
+  EXPECT_TRUE(WaitUntil([&] { return Describe("busy").queue_length() == 40; }));
+  EXPECT_TRUE(client->Renew({{}, "busy", holder->Current().grant->lease_id}).ok());
+}
+
+TEST_F(LibraryTest, WorkStopsAtItsMaximumHoldAndTheLockIsFreeAfterwards) {
+  Start();
+  const auto client = MakeClient();
+  LockGoal goal = GoalOf("job");
+  goal.acquire.ttl = Seconds(60);
+  goal.max_hold = Millis(200);
+  const LockUpdate end = client->RunWhileHeld(goal, [](Work& work) {
+    EXPECT_TRUE(WaitUntil([&] { return work.stop_token().stop_requested(); }));
+    EXPECT_FALSE(work.EnsureHeld());
+  });
+  EXPECT_EQ(end.cause, Cause::kHoldLimit);
+  EXPECT_EQ(Describe("job").state(), v1::DescribeResponse::FREE);
+}
+
 }  // namespace
 }  // namespace holdfast::client

@@ -22,12 +22,12 @@ with_line(messages.h "#include \"service/core/sessions/messages.h\"\n"
           "#include \"service/core/sessions/messages.h\"\n#include \"tests/trial_part/messages.h\"\n")
 with_line(fields.h "#include \"service/core/sessions/fields.h\"\n"
           "#include \"service/core/sessions/fields.h\"\n#include \"tests/trial_part/fields.h\"\n")
-with_line(messages.h "KubernetesMessages>" "KubernetesMessages, TallyMessages>")
+with_line(messages.h "RunMessages>" "RunMessages, TallyMessages>")
 with_line(parts.h "#include \"service/core/sessions/sessions.h\"\n"
           "#include \"service/core/sessions/sessions.h\"\n#include \"tests/trial_part/tallies.h\"\n")
 with_line(parts.h "  CentralQuota central{namespaces, central_pools, quota};\n"
           "  CentralQuota central{namespaces, central_pools, quota};\n  Tallies tallies;\n")
-with_line(parts.h "self.lease_objects)" "self.lease_objects, self.tallies)")
+with_line(parts.h "self.runs)" "self.runs, self.tallies)")
 with_line(limits.h "kFeatureLevelMax = 6" "kFeatureLevelMax = 8")
 foreach(file IN ITEMS messages.h fields.h parts.h limits.h)
   set(next "${CMAKE_CURRENT_BINARY_DIR}/service/core/${file}.next")

@@ -1,6 +1,7 @@
 // The conformance driver of the C++ library (clients/conformance/README.md). Each command runs on a
 // thread of its own.
 #include <chrono>
+#include <condition_variable>
 #include <csignal>
 #include <cstdlib>
 #include <future>
@@ -52,17 +53,50 @@ Json Failure(const LockUpdate& update) {
   return update.error.has_value() ? Failure(*update.error) : Json{{"error", "CANCELLED"}};
 }
 
+void PrintLoss(const Json& handle, const LockUpdate& update) {
+  if (update.state == LockState::kLost) {
+    Print({{"event", "lost"}, {"handle", handle}, {"cause", Name(update.cause)}});
+  }
+}
+
+Json ToJson(const RunOnceResult& result) {
+  switch (result.outcome) {
+    case RunOnceResult::Outcome::kNotRun:
+      return Failure(result.lock);
+    case RunOnceResult::Outcome::kFailed:
+      return {{"error", "JOB_FAILED"}};
+    case RunOnceResult::Outcome::kLost:
+      return {{"error", "LOST"}};
+    case RunOnceResult::Outcome::kNotRecorded:
+      return {{"error", "NOT_RECORDED"}};
+    case RunOnceResult::Outcome::kAlreadyDone:
+    case RunOnceResult::Outcome::kSucceeded:
+      break;
+  }
+  return {{"ran", !result.done.has_value()}, {"key", result.key}};
+}
+
+// What later commands tell a `run_once`.
+struct JobControl {
+  std::stop_source cancel;
+  std::mutex mutex;
+  std::condition_variable_any changed;
+  std::optional<bool> succeeds;
+};
+
 Json ToJson(const LeaderInfo& leader) {
   return {{"vacant", leader.vacant}, {"value", leader.value}, {"token", leader.fencing_token}};
+}
+
+std::optional<Duration> OptionalTimeOf(const Json& command, const char* field) {
+  return command.contains(field) ? std::optional(TimeOf(command, field)) : std::nullopt;
 }
 
 AcquireRequest RequestOf(const Json& command) {
   AcquireRequest request;
   request.resource = command.value("name", "");
   request.wait = TimeOf(command, "wait");
-  if (command.contains("ttl")) {
-    request.ttl = TimeOf(command, "ttl");
-  }
+  request.ttl = OptionalTimeOf(command, "ttl");
   return request;
 }
 
@@ -104,6 +138,9 @@ class Driver {
     if (op == "lock" || op == "campaign") {
       return BeginLock(command);
     }
+    if (op == "run_once") {
+      return BeginRunOnce(command);
+    }
     if (op == "watch") {
       return BeginWatch(command);
     }
@@ -113,6 +150,7 @@ class Driver {
     static const std::map<std::string, Json (Driver::*)(const Json&)> kOperations = {
         {"lock_all", &Driver::LockAll},
         {"cancel", &Driver::Cancel},
+        {"end_job", &Driver::EndJob},
         {"check", &Driver::Check},
         {"release", &Driver::Release},
         {"proclaim", &Driver::Proclaim},
@@ -129,15 +167,12 @@ class Driver {
 
  private:
   std::function<Json()> BeginLock(const Json& command) {
-    LockGoal goal{RequestOf(command), std::nullopt, TimeOf(command, "stop_time")};
+    LockGoal goal{RequestOf(command), std::nullopt, TimeOf(command, "stop_time"),
+                  OptionalTimeOf(command, "max_hold")};
     if (command.contains("value")) {
       goal.value = command["value"].get<std::string>();
     }
-    const auto on_update = [handle = command["handle"]](const LockUpdate& update) {
-      if (update.state == LockState::kLost) {
-        Print({{"event", "lost"}, {"handle", handle}, {"cause", Name(update.cause)}});
-      }
-    };
+    const auto on_update = std::bind_front(PrintLoss, command["handle"]);
     const auto session = sessions_.Find(command.value("session", ""));
     const auto hold =
         holds_.Put(command["handle"], session != nullptr ? session->Lock(goal, on_update)
@@ -153,7 +188,8 @@ class Driver {
 
   Json LockAll(const Json& command) {
     const auto names = command["names"].get<std::vector<std::string>>();
-    AcquireAllResult result = client_.AcquireAll({names, RequestOf(command), {}});
+    AcquireAllResult result =
+        client_.AcquireAll({names, RequestOf(command), {}, OptionalTimeOf(command, "max_hold")});
     if (result.held == nullptr) {
       return Failure(result.failed);
     }
@@ -165,12 +201,50 @@ class Driver {
         }
       }
     }
-    sets_.Put(command["handle"], std::move(result.held));
+    const auto set = sets_.Put(command["handle"], std::move(result.held));
+    // A set has no callback. Its first lock is the first to reach a maximum hold.
+    if (command.contains("max_hold")) {
+      watchers_.Put(command["handle"], std::make_shared<std::jthread>([set, command] {
+                      PrintLoss(command["handle"], set->holds().front()->WaitUntilOver());
+                    }));
+    }
     return {{"tokens", tokens}};
   }
 
+  std::function<Json()> BeginRunOnce(const Json& command) {
+    const auto control = jobs_.Put(command["handle"], std::make_shared<JobControl>());
+    const RunOnceGoal goal{
+        {RequestOf(command), std::nullopt, {}},
+        {TimeOf(command, "per"), command.value("key", ""), TimeOf(command, "remember")},
+        OptionalTimeOf(command, "wait")};
+    const auto job = [control, handle = command["handle"]](Work& work, const std::string& key) {
+      Print({{"event", "running"},
+             {"handle", handle},
+             {"key", key},
+             {"token", work.fencing_token()}});
+      std::unique_lock lock(control->mutex);
+      control->changed.wait(lock, work.stop_token(), [&] { return control->succeeds.has_value(); });
+      return control->succeeds.value_or(false);
+    };
+    return [this, control, goal, job] {
+      return ToJson(client_.RunOnce(goal, job, control->cancel.get_token()));
+    };
+  }
+
+  Json EndJob(const Json& command) {
+    const auto control = jobs_.Find(command["handle"]);
+    const std::lock_guard lock(control->mutex);
+    control->succeeds = !command.value("fail", false);
+    control->changed.notify_all();
+    return Json::object();
+  }
+
   Json Cancel(const Json& command) {
-    holds_.Find(command["handle"])->Release();
+    if (const auto job = jobs_.Find(command["handle"])) {
+      job->cancel.request_stop();
+    } else {
+      holds_.Find(command["handle"])->Release();
+    }
     return Json::object();
   }
 
@@ -208,6 +282,7 @@ class Driver {
     SessionGoal goal;
     goal.open.ttl = TimeOf(command, "ttl");
     goal.stop_time = TimeOf(command, "stop_time");
+    goal.queue_locally = command.value("queue_locally", false);
     const SessionUpdate update =
         sessions_.Put(command["handle"], client_.KeepSession(goal))->WaitUntilOpen();
     return IsFinal(update.state) ? Failure(update.error.value_or(Error())) : Json::object();
@@ -227,7 +302,8 @@ class Driver {
     }
     return {{"held", lock->state == ResourceState::kTaken},
             {"token", lock->holder.value_or(Holder()).fencing_token},
-            {"queue_length", lock->queue_length}};
+            {"queue_length", lock->queue_length},
+            {"value", lock->value}};
   }
 
   Json Leader(const Json& command) {
@@ -319,6 +395,8 @@ class Driver {
   Handles<Session> sessions_;
   Handles<Hold> holds_;
   Handles<HoldSet> sets_;
+  Handles<std::jthread> watchers_;
+  Handles<JobControl> jobs_;
   std::list<std::jthread> streams_;  // Only the main thread changes this list.
 };
 

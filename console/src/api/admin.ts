@@ -119,6 +119,7 @@ export interface Policy {
   detach_grace: Duration;
   redis_ttl_max: Duration;
   redis_endless_locks: boolean;
+  runs_per_tenant: number;
 }
 
 export interface Namespace {

@@ -40,6 +40,7 @@ function PolicyCard({ namespace: { name, policy } }: { namespace: Namespace }) {
     "Waiters of each tenant": formatCount(policy.waiters_per_tenant),
     "Locks of each tenant": formatCount(policy.holds_per_tenant),
     "Sessions of each tenant": formatCount(policy.sessions_per_tenant),
+    "Remembered runs of each tenant": formatCount(policy.runs_per_tenant),
     "Request IDs are kept for": formatDuration(policy.request_memory),
     "Request IDs of each tenant": formatBytes(Number(policy.request_bytes_per_tenant)),
   };

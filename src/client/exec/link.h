@@ -21,6 +21,7 @@ struct ToSupervisor {
   // kTyped: a signal that the terminal has sent to the process group that the command began in.
   enum class Kind { kStart, kLease, kRevoked, kLost, kSignal, kTyped };
   static constexpr std::size_t kLeaseIdSize = 64;
+  static constexpr std::size_t kRunKeySize = 257;
 
   Kind kind = Kind::kLease;
   int signal = 0;       // kSignal, kTyped
@@ -29,6 +30,7 @@ struct ToSupervisor {
   StopTimes times;
   std::uint64_t fencing_token = 0;
   char lease_id[kLeaseIdSize] = {};  // with a 0 behind it
+  char run_key[kRunKeySize] = {};    // The same. It is empty unless the command runs once.
 };
 
 struct ToWrapper {

@@ -28,11 +28,14 @@ namespace {
 
 // The environment of the command, and what the lease adds to it.
 std::vector<std::string> EnvironmentOf(const Command& command, const ToSupervisor& start) {
-  const std::vector<std::string> added = {
+  std::vector<std::string> added = {
       "HOLDFAST_RESOURCE=" + command.resource,
       "HOLDFAST_FENCING_TOKEN=" + std::to_string(start.fencing_token),
       "HOLDFAST_FENCE=" + std::to_string(start.fencing_token) + "@" + command.fence_name,
       std::string("HOLDFAST_LEASE_ID=") + start.lease_id};
+  if (start.run_key[0] != 0) {
+    added.push_back(std::string("HOLDFAST_RUN_KEY=") + start.run_key);
+  }
   std::vector<std::string> all = added;
   for (const std::string& text : InheritedEnvironment()) {
     const std::string name = text.substr(0, text.find('=') + 1);

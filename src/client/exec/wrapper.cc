@@ -88,10 +88,12 @@ void KillDescendants(Duration patience, const Notices& notices) {
 // One acquisition, from the wish to the release.
 class Wrapper::Holding {
  public:
-  Holding(Wrapper& wrapper, const BeginHold& begin, const StopTimes& times, const Notices& notices)
+  Holding(Wrapper& wrapper, const BeginHold& begin, const StopTimes& times, const Notices& notices,
+          client::JobRun* job)
       : wrapper_(wrapper),
         times_(times),
         notices_(notices),
+        job_(job),
         changed_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
     HF_CHECK(changed_.get() >= 0, "an eventfd");
     lock_ = begin([this](const LockUpdate&) {
@@ -111,15 +113,31 @@ class Wrapper::Holding {
       Listen();
       TellOfSuspension();
     }
-    if (sent_start_) {
+    if (job_ != nullptr && end_.kind == RunEnd::Kind::kCommandEnded && end_.exit_code == 0) {
+      RecordJob();
+    }
+    if (sent_start_ || end_.kind == RunEnd::Kind::kSkipped) {
       Release(release_timeout);
     }
     return std::move(end_);
   }
 
  private:
+  void RecordJob() {
+    // A command that is told to end may exit with 0 in the middle of its work.
+    if (was_told_to_end_) {
+      return job_->SkipRecord("a signal had told it to end");
+    }
+    job_->Record(end_.lock.grant->lease_id, [this] {
+      return lock_->EnsureHeld() && !Ends(NextSignal(wrapper_.signal_file_).number);
+    });
+  }
+
   // Renewals move the deadline without a call, so that is looked at several times a renewal.
   Duration Pause() const {
+    if (job_is_due_ && !sent_start_) {
+      return Millis(1);
+    }
     return sent_start_ ? std::clamp<Duration>(ttl_ / 20, Millis(20), Seconds(1)) : Seconds(1);
   }
 
@@ -148,6 +166,7 @@ class Wrapper::Holding {
       const bool typed = signal.typed && wrapper_.at_terminal_ && signal.number != SIGHUP;
       Tell(typed ? ToSupervisor::Kind::kTyped : ToSupervisor::Kind::kSignal, {}, signal.number);
       if (Ends(signal.number)) {
+        was_told_to_end_ = true;
         Tell(ToSupervisor::Kind::kSignal, {}, SIGCONT);  // a suspended one could not end
       }
       return;
@@ -186,6 +205,9 @@ class Wrapper::Holding {
         return;
       case LockState::kLost:
         over_ = over_ || !sent_start_;
+        if (job_is_due_ && !sent_start_ && end_.signal == 0) {
+          end_.kind = RunEnd::Kind::kOwnershipLost;
+        }
         if (sent_start_ && !told_lost_) {
           told_lost_ = true;
           Tell(ToSupervisor::Kind::kLost);
@@ -195,6 +217,13 @@ class Wrapper::Holding {
   }
 
   void OnHeld(const LockUpdate& update) {
+    if (job_ != nullptr && !job_is_due_) {
+      // The check takes time, so the command starts after another look at signals and the lease.
+      job_is_due_ = job_->Check();
+      over_ = !job_is_due_;
+      end_.kind = job_is_due_ ? end_.kind : RunEnd::Kind::kSkipped;
+      return;
+    }
     if (!sent_start_) {
       SendStart(update);
     }
@@ -218,6 +247,9 @@ class Wrapper::Holding {
     const std::string& id = update.grant->lease_id;
     HF_CHECK(id.size() < ToSupervisor::kLeaseIdSize, "the size of a lease id");
     id.copy(message.lease_id, id.size());
+    if (job_ != nullptr) {
+      job_->result().key.copy(message.run_key, ToSupervisor::kRunKeySize - 1);
+    }
     Send(wrapper_.supervisor_.link.get(), message);
     sent_start_ = true;
     ttl_ = update.grant->ttl;
@@ -326,8 +358,10 @@ class Wrapper::Holding {
     end_.released = update.state == LockState::kReleased && !update.error.has_value();
     // An end that is not of this lease's own time may have come while the command ran.
     const bool in_time =
-        update.cause == client::Cause::kExpired || update.cause == client::Cause::kSessionExpired;
-    if (update.state == LockState::kLost && !in_time && end_.kind != RunEnd::Kind::kUnsupervised) {
+        update.cause == client::Cause::kExpired || update.cause == client::Cause::kSessionExpired ||
+        (update.cause == client::Cause::kHoldLimit && end_.kind != RunEnd::Kind::kOwnershipLost);
+    if (update.state == LockState::kLost && !in_time && end_.kind != RunEnd::Kind::kUnsupervised &&
+        end_.kind != RunEnd::Kind::kSkipped) {
       end_.kind = RunEnd::Kind::kOwnershipLost;
       end_.lock = update;
     }
@@ -336,10 +370,13 @@ class Wrapper::Holding {
   Wrapper& wrapper_;
   const StopTimes times_;
   const Notices& notices_;
+  client::JobRun* const job_;  // It is null unless the command runs once.
+  bool job_is_due_ = false;
   SystemClock clock_;
   FileDescriptor changed_;  // an eventfd: the state of the lock changed
   std::unique_ptr<client::Hold> lock_;
   bool sent_start_ = false;
+  bool was_told_to_end_ = false;
   bool told_revoked_ = false;
   bool told_lost_ = false;
   bool reported_ = false;  // that processes are left which cannot be killed
@@ -424,8 +461,8 @@ void Wrapper::Interruptible(const std::function<void()>& ask) {
 }
 
 RunEnd Wrapper::Run(const BeginHold& begin, const StopTimes& times, Duration release_timeout,
-                    const Notices& notices) {
-  return Holding(*this, begin, times, notices).Run(release_timeout);
+                    const Notices& notices, client::JobRun* job) {
+  return Holding(*this, begin, times, notices, job).Run(release_timeout);
 }
 
 void DieOf(int signal) {

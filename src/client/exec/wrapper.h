@@ -14,6 +14,7 @@
 #include <string>
 
 #include "client/exec/supervisor.h"
+#include "client/library/job_run.h"
 #include "holdfast/client.h"
 #include "holdfast/result.h"
 
@@ -23,6 +24,7 @@ struct RunEnd {
   enum class Kind {
     kNotAcquired,    // `lock` says why; nothing ran
     kInterrupted,    // by `signal`, before it was held; nothing ran, and the wish was withdrawn
+    kSkipped,        // the job was not due under the lock; nothing ran
     kCommandEnded,   // with `exit_code`
     kCannotRun,      // exec_error, `exit_code` 126 or 127
     kOwnershipLost,  // the command was stopped, or was covered no longer to its end
@@ -75,10 +77,10 @@ class Wrapper {
   void Interruptible(const std::function<void()>& ask);
 
   // Acquires, runs the command, stops what is left of it, releases (for at most `release_timeout`).
-  // The stop time of the hold must be the sum of `times`. If it ends with kNotAcquired it may be
-  // called again.
+  // The stop time of the hold must be the sum of `times`. After kNotAcquired or kSkipped it may be
+  // called again. With a `job`, the command runs only if that is due, and exit code 0 is recorded.
   RunEnd Run(const BeginHold& begin, const StopTimes& times, Duration release_timeout,
-             const Notices& notices);
+             const Notices& notices, client::JobRun* job = nullptr);
 
  private:
   class Holding;

@@ -4,7 +4,7 @@ holdfast_module(client
           quota_messages.cc quota_leases.cc lock_flow.cc names.cc observe.cc offer_listener.cc process_agent.cc
           quota.cc renewal.cc retry.cc runner.cc session.cc session_flow.cc decision_counter.cc redis_master.cc
           redis_wire.cc redlock.cc redlock_flow.cc tls_credentials.cc transport.cc watermark.cc wire_members.cc
-          wire_central.cc wire_inspection.cc wire_recovery.cc wire_regions.cc
+          wire_central.cc wire_inspection.cc wire_recovery.cc wire_regions.cc job_run.cc run_once.cc
   DEPS base bucket proto
   LIBS OpenSSL::Crypto
   TESTS call_test.cc deadline_test.cc lease_keeper_test.cc quota_messages_test.cc lock_flow_test.cc

@@ -109,7 +109,8 @@ class Leadership::Impl {
   std::shared_ptr<Hold> Campaign() {
     LockGoal goal{.acquire = goal_.campaign.acquire,
                   .value = goal_.campaign.value,
-                  .stop_time = goal_.stop_time};
+                  .stop_time = goal_.stop_time,
+                  .max_hold = goal_.max_hold};
     if (goal.acquire.wait == Duration::zero()) {
       goal.acquire.wait = kStandDefault;
     }

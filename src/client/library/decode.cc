@@ -95,13 +95,13 @@ NamespaceResult From(const v1::NamespaceResponse& from) {
   result.name = from.name();
   result.policy.protection = From(policy.protection());
   // A server does not report the fields of feature levels that it does not know.
-#define HOLDFAST_TIME(Type, name, usual, low, high, level, help) \
-  if ((level) == 0 || policy.has_##name()) {                     \
-    result.policy.name = From(policy.name());                    \
+#define HOLDFAST_TIME(Type, name, default_value, low, high, level, help) \
+  if ((level) == 0 || policy.has_##name()) {                             \
+    result.policy.name = From(policy.name());                            \
   }
-#define HOLDFAST_VALUE(Type, name, usual, low, high, level, help) \
-  if ((level) == 0 || policy.has_##name()) {                      \
-    result.policy.name = policy.name();                           \
+#define HOLDFAST_VALUE(Type, name, default_value, low, high, level, help) \
+  if ((level) == 0 || policy.has_##name()) {                              \
+    result.policy.name = policy.name();                                   \
   }
   HOLDFAST_POLICY_FIELDS(HOLDFAST_TIME, HOLDFAST_VALUE)
 #undef HOLDFAST_TIME
@@ -110,6 +110,10 @@ NamespaceResult From(const v1::NamespaceResponse& from) {
 }
 
 }  // namespace
+
+Refusal RefusalOf(const v1::Refusal& from) {
+  return From(from);
+}
 
 WallTime TimeOf(const google::protobuf::Timestamp& from) {
   return From(from);

@@ -2,9 +2,11 @@
 #pragma once
 
 #include <algorithm>
+#include <string>
 #include <string_view>
 
 #include "client/library/machine.h"
+#include "common/base/lock_name.h"
 #include "holdfast/result.h"
 #include "holdfast/time.h"
 #include "holdfast/types.h"
@@ -16,6 +18,7 @@ class Timestamp;
 
 namespace holdfast::v1 {
 class Holder;
+class Refusal;
 class Waiter;
 }  // namespace holdfast::v1
 
@@ -26,6 +29,7 @@ Duration DurationOf(const google::protobuf::Duration& from);
 void WriteDuration(Duration from, google::protobuf::Duration& to);
 WallTime TimeOf(const google::protobuf::Timestamp& from);
 Holder HolderOf(const v1::Holder& from);
+Refusal RefusalOf(const v1::Refusal& from);
 Waiter WaiterOf(const v1::Waiter& from);
 
 // The enumerators have the numbers of the API. A newer server may send one that this build does not
@@ -49,6 +53,28 @@ RawRequest Raw(const char* method, const Message& message) {
   const bool ascii = std::all_of(request.body.begin(), request.body.end(),
                                  [](char c) { return static_cast<unsigned char>(c) < 0x80; });
   request.is_text = ascii || Message().ParseFromString(request.body);
+  return request;
+}
+
+// Makes the request reject a response that names another lock or request ID. An empty text on
+// either side is not compared.
+template <typename Response>
+RawRequest Expecting(RawRequest request, const std::string& resource,
+                     const std::string& request_id = {}) {
+  request.is_own_response = [resource, request_id](const std::string& body) {
+    Response response;
+    bool is_own = true;
+    Parse(body, response);  // The decoder reports a body that cannot be read.
+    if constexpr (requires { response.resource(); }) {
+      is_own = response.resource().empty() ||
+               KeyOfLockName(response.resource()) == KeyOfLockName(resource);
+    }
+    if constexpr (requires { response.request_id(); }) {
+      is_own &= request_id.empty() || response.request_id().empty() ||
+                response.request_id() == request_id;
+    }
+    return is_own;
+  };
   return request;
 }
 

@@ -134,29 +134,40 @@ v1::SetNamespaceRequest ToWire(const std::string& name, const Policy& from) {
   return request;
 }
 
+RawRequest AsAcquire(RawRequest request, const AcquireRequest& from) {
+  request.waits = from.wait > Duration::zero();
+  return Expecting<v1::AcquireResponse>(std::move(request), from.resource, from.request_id);
+}
+
 struct Encoder {
   RawRequest operator()(const AcquireRequest& from) const {
-    return Raw("/holdfast.v1.Locks/Acquire", ToWire(from));
+    return AsAcquire(Raw("/holdfast.v1.Locks/Acquire", ToWire(from)), from);
   }
   RawRequest operator()(const CampaignRequest& from) const {
     v1::CampaignRequest to;
     *to.mutable_acquire() = ToWire(from.acquire);
     to.set_value(from.value);
-    return Raw("/holdfast.v1.Elections/Campaign", to);
+    return AsAcquire(Raw("/holdfast.v1.Elections/Campaign", to), from.acquire);
   }
   RawRequest operator()(const RenewRequest& from) const {
-    return Raw("/holdfast.v1.Locks/Renew",
-               LeaseMessage<v1::RenewRequest>(from.namespace_name, from.resource, from.lease_id));
+    return Expecting<v1::RenewResponse>(
+        Raw("/holdfast.v1.Locks/Renew",
+            LeaseMessage<v1::RenewRequest>(from.namespace_name, from.resource, from.lease_id)),
+        from.resource);
   }
   RawRequest operator()(const ReleaseRequest& from) const {
-    return Raw("/holdfast.v1.Locks/Release",
-               LeaseMessage<v1::ReleaseRequest>(from.namespace_name, from.resource, from.lease_id));
+    return Expecting<v1::ReleaseResponse>(
+        Raw("/holdfast.v1.Locks/Release",
+            LeaseMessage<v1::ReleaseRequest>(from.namespace_name, from.resource, from.lease_id)),
+        from.resource);
   }
   RawRequest operator()(const CancelRequest& from) const {
-    return Raw("/holdfast.v1.Locks/Cancel", ToWire(from));
+    return Expecting<v1::CancelResponse>(Raw("/holdfast.v1.Locks/Cancel", ToWire(from)),
+                                         from.resource);
   }
   RawRequest operator()(const OpenSessionRequest& from) const {
-    return Raw("/holdfast.v1.Sessions/Open", ToWire(from));
+    return Expecting<v1::OpenSessionResponse>(Raw("/holdfast.v1.Sessions/Open", ToWire(from)), {},
+                                              from.request_id);
   }
   RawRequest operator()(const KeepAliveRequest& from) const {
     return Raw("/holdfast.v1.Sessions/KeepAlive",
@@ -176,8 +187,10 @@ RawRequest Encode(const Request& request) {
 }
 
 RawRequest EncodeDescribe(const std::string& namespace_name, const std::string& resource) {
-  return Raw("/holdfast.v1.Locks/Describe",
-             ResourceMessage<v1::DescribeRequest>(namespace_name, resource));
+  return Expecting<v1::DescribeResponse>(
+      Raw("/holdfast.v1.Locks/Describe",
+          ResourceMessage<v1::DescribeRequest>(namespace_name, resource)),
+      resource);
 }
 
 RawRequest EncodeList(const ListRequest& request) {
@@ -207,7 +220,7 @@ RawRequest EncodeBreak(const BreakRequest& request) {
   to.set_dry_run(request.dry_run);
   to.set_now(request.now);
   to.set_unsafe(request.unsafe);
-  return Raw("/holdfast.v1.Locks/Break", to);
+  return Expecting<v1::BreakResponse>(Raw("/holdfast.v1.Locks/Break", to), request.resource);
 }
 
 RawRequest EncodeWatch(const WatchRequest& request) {
@@ -233,9 +246,11 @@ RawRequest EncodeProclaim(const ProclaimRequest& request) {
 }
 
 RawRequest EncodeResign(const ReleaseRequest& request) {
-  return Raw(
-      "/holdfast.v1.Elections/Resign",
-      LeaseMessage<v1::ReleaseRequest>(request.namespace_name, request.resource, request.lease_id));
+  return Expecting<v1::ReleaseResponse>(
+      Raw("/holdfast.v1.Elections/Resign",
+          LeaseMessage<v1::ReleaseRequest>(request.namespace_name, request.resource,
+                                           request.lease_id)),
+      request.resource);
 }
 
 RawRequest EncodeLeader(const std::string& namespace_name, const std::string& resource) {

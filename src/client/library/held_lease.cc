@@ -1,6 +1,7 @@
 #include "client/library/held_lease.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace holdfast::client {
 
@@ -14,9 +15,7 @@ HeldLease::HeldLease(CallShared& shared, const HoldOptions& options, const Grant
       revocations_(options.revocations),
       revocations_to_check_(options.revocations) {
   if (!grant.provisional && now < deadline()) {
-    state_ = LockState::kHeld;
-    was_held_ = true;
-    PlanRenewal(timing.sent);
+    BecomeHeld(timing.sent, now);
     return;
   }
   // An answer that is older than its lease is worth one renewal: the service may have extended the
@@ -52,7 +51,9 @@ void HeldLease::Advance(BootTime now, std::vector<Outgoing>& out) {
 
 BootTime HeldLease::NextWake() const {
   BootTime wake = release_.has_value() ? release_->NextWake() : kNever;
-  if (state_ == LockState::kConfirming) {
+  if (awaits_release_) {
+    wake = promise_.until;
+  } else if (state_ == LockState::kConfirming) {
     wake = std::min({wake, confirm_until_, renewal_.NextWake()});
   } else if (state_ == LockState::kHeld || state_ == LockState::kRevoking) {
     wake = std::min({wake, deadline(), renewal_.NextWake()});
@@ -112,9 +113,16 @@ void HeldLease::OnRenewed(AttemptId attempt, const Renewed& renewed, const Reply
     renewal_.Now(now);  // confirming, and the answer was too slow again
     return;
   }
+  BecomeHeld(timing.sent, now);
+}
+
+void HeldLease::BecomeHeld(BootTime sent, BootTime now) {
+  if (!was_held_ && options_.max_hold.has_value()) {
+    hold_until_ = now + BoundedWait(*options_.max_hold);
+  }
   state_ = LockState::kHeld;
   was_held_ = true;
-  PlanRenewal(timing.sent);
+  PlanRenewal(sent);
 }
 
 void HeldLease::OnNotRenewed(const NotRenewed& answer, const ReplyTiming& timing, BootTime now) {
@@ -137,6 +145,9 @@ bool HeldLease::EnsureHeld(BootTime now) const {
 
 void HeldLease::Release(BootTime now) {
   EndIfOver(now);
+  if (std::exchange(awaits_release_, false)) {
+    StartRelease(now);
+  }
   if (IsFinal(state_) || state_ == LockState::kReleasing) {
     return;
   }
@@ -193,7 +204,7 @@ void HeldLease::OnSessionOver(Cause cause, const std::optional<Error>& error, Bo
 }
 
 BootTime HeldLease::deadline() const {
-  return std::min(LocalDeadline(promise_, options_.stop_time), session_deadline_);
+  return std::min({LocalDeadline(promise_, options_.stop_time), session_deadline_, hold_until_});
 }
 
 ReleaseRequest HeldLease::MakeRelease() const {
@@ -206,11 +217,15 @@ ReleaseRequest HeldLease::MakeRelease() const {
 void HeldLease::EndIfOver(BootTime now) {
   if (state_ == LockState::kConfirming && now >= confirm_until_) {
     Lose(Cause::kUnconfirmed, now);
+  } else if (state_ == LockState::kHeld && now >= hold_until_ && deadline() == hold_until_) {
+    Lose(Cause::kHoldLimit, now);
+    awaits_release_ = true;
   } else if (state_ == LockState::kHeld && now >= deadline()) {
     Lose(now >= session_deadline_ ? Cause::kSessionExpired : Cause::kExpired, now);
   } else if (state_ == LockState::kRevoking && now >= deadline()) {
     Lose(cause_ == Cause::kRevoking ? Cause::kBroken : cause_, now);
   }
+  awaits_release_ = awaits_release_ && now < promise_.until;
 }
 
 void HeldLease::Lose(Cause cause, BootTime now) {

@@ -35,6 +35,7 @@ struct HoldOptions {
   Duration attempt_timeout = Seconds(3);  // of a release
   bool on_session = false;
   std::uint64_t revocations = 0;  // of the session, as known when the lock was asked for
+  std::optional<Duration> max_hold = std::nullopt;
 };
 
 class HeldLease {
@@ -47,7 +48,7 @@ class HeldLease {
   BootTime NextWake() const;
   void OnReply(AttemptId attempt, const Reply& reply, BootTime now);
   void OnFailure(AttemptId attempt, const Failure& failure, BootTime now);
-  bool Done() const { return IsFinal(state_) && !release_.has_value(); }
+  bool Done() const { return IsFinal(state_) && !release_.has_value() && !awaits_release_; }
 
   // Gate for new work; right also before Advance was called at the deadline.
   bool EnsureHeld(BootTime now) const;
@@ -75,6 +76,7 @@ class HeldLease {
   ReleaseRequest MakeRelease() const;
 
  private:
+  void BecomeHeld(BootTime sent, BootTime now);
   void EndIfOver(BootTime now);
   void PlanRenewal(BootTime sent);
   void OnRenewed(AttemptId attempt, const Renewed& renewed, const ReplyTiming& timing,
@@ -91,6 +93,9 @@ class HeldLease {
   LockState state_ = LockState::kConfirming;
   LeasePromise promise_;
   BootTime session_deadline_ = kNever;
+  BootTime hold_until_ = kNever;  // The end of its maximum hold.
+  // It was lost at hold_until_, but the service counts it as held until its promise ends.
+  bool awaits_release_ = false;
   BootTime confirm_until_{};
   // Not revoked as far as this number of the session's revocations goes.
   std::uint64_t revocations_ = 0;

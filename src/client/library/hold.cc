@@ -10,14 +10,32 @@ namespace holdfast::client {
 void StartFlow(const std::shared_ptr<Hold::Impl>& hold, const LockGoal& goal,
                const FlowOptions& options, std::shared_ptr<SessionFlow> session) {
   Runner& runner = hold->runner;
+  if (goal.max_hold.has_value() &&
+      (*goal.max_hold <= Duration::zero() || !goal.acquire.session_id.empty())) {
+    LockUpdate update;
+    update.state = LockState::kNotAcquired;
+    update.resource = goal.acquire.resource;
+    update.error = InvalidArgument("max_hold", "more than 0, and absent on a session",
+                                   goal.acquire.session_id.empty()
+                                       ? "max_hold is not positive"
+                                       : "a lock on a session cannot have a max_hold, because the "
+                                         "session's keepalives would keep it");
+    return hold->Publish(update);
+  }
+  const std::weak_ptr<SessionFlow> local_queue =
+      session != nullptr && session->queues_locally() ? session : nullptr;
   // The machine keeps `hold` alive, and the runner keeps the machine until it is done.
-  const auto on_update = [hold](const LockUpdate& update) {
+  const auto on_update = [hold, local_queue](const LockUpdate& update) {
     hold->Publish(update);
     if (IsFinal(update.state)) {
       // It may have ended with its session, and then nobody else looks after it.
-      hold->runner.Post([hold] {
+      hold->runner.Post([hold, local_queue] {
         if (const auto ended = hold->flow.lock()) {
           hold->runner.Touch(*ended);
+        }
+        const auto queue = local_queue.lock();
+        if (LockFlow* next = queue ? queue->FirstFor(KeyOfLockName(hold->resource)) : nullptr) {
+          hold->runner.Touch(*next);
         }
       });
     }

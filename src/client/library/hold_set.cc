@@ -56,7 +56,10 @@ AcquireAllResult AcquireInOrder(const AcquireAllGoal& goal, const std::function<
   std::vector<std::unique_ptr<Hold>> holds;
   LockUpdate failed;
   for (const auto& [escaped, name] : by_escaped_name) {
-    LockGoal one{.acquire = goal.acquire, .value = {}, .stop_time = goal.stop_time};
+    LockGoal one{.acquire = goal.acquire,
+                 .value = {},
+                 .stop_time = goal.stop_time,
+                 .max_hold = goal.max_hold};
     one.acquire.resource = name;
     one.acquire.wait = std::max(deadline - now(), Duration::zero());
     holds.push_back(lock(one));

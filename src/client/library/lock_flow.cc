@@ -5,6 +5,7 @@
 
 #include "client/library/lost_place.h"
 #include "client/library/session_flow.h"
+#include "common/base/lock_name.h"
 
 namespace holdfast::client {
 
@@ -15,8 +16,15 @@ LockFlow::LockFlow(CallShared& shared, const LockGoal& goal, const FlowOptions& 
       options_(options),
       session_(std::move(session)),
       on_update_(std::move(on_update)),
-      wait_ends_(now + BoundedWait(goal.acquire.wait)) {
-  StartRequest(now);
+      wait_ends_(now + BoundedWait(goal.acquire.wait)),
+      key_(KeyOfLockName(goal.acquire.resource)) {
+  if (session_ != nullptr && session_->queues_locally() && now < wait_ends_ &&
+      goal.acquire.request_id.empty() && session_->FirstFor(key_) != nullptr) {
+    phase_ = Phase::kQueued;
+    current_.resource = goal.acquire.resource;
+  } else {
+    StartRequest(now);
+  }
   if (session_ != nullptr) {
     session_->Attach(*this);
   }
@@ -26,6 +34,25 @@ LockFlow::~LockFlow() {
   if (session_ != nullptr) {
     session_->Detach(*this);
   }
+}
+
+void LockFlow::AdvanceQueued(BootTime now) {
+  const SessionState state = session_->current().state;
+  if (state != SessionState::kSafe && state != SessionState::kJeopardy) {
+    Refuse(RefusalCode::kSessionEnded);
+  } else if (now >= wait_ends_) {
+    Refuse(RefusalCode::kWaitTimeout);
+  } else if (session_->FirstFor(key_) == this) {
+    goal_.acquire.wait = std::max<Duration>(wait_ends_ - now, Millis(1));
+    phase_ = Phase::kAsking;
+    StartRequest(now);
+  }
+}
+
+void LockFlow::Refuse(RefusalCode code) {
+  LockUpdate update = current_;
+  update.refusal.emplace().code = code;
+  NotAcquired(std::move(update));
 }
 
 void LockFlow::StartRequest(BootTime now) {
@@ -71,6 +98,9 @@ void LockFlow::Advance(BootTime now, std::vector<Outgoing>& out) {
 
 void LockFlow::AdvanceOnce(BootTime now, std::vector<Outgoing>& out) {
   switch (phase_) {
+    case Phase::kQueued:
+      AdvanceQueued(now);
+      return;
     case Phase::kAsking:
     case Phase::kAskingAgain:
       if (const auto order = ask_->Poll(now)) {
@@ -107,6 +137,8 @@ void LockFlow::AdvanceOnce(BootTime now, std::vector<Outgoing>& out) {
 
 BootTime LockFlow::NextWake() const {
   switch (phase_) {
+    case Phase::kQueued:
+      return wait_ends_;
     case Phase::kAsking:
     case Phase::kAskingAgain:
       return ask_->NextWake();
@@ -172,6 +204,8 @@ void LockFlow::Release(BootTime now) {
     ReportHold(now);
   } else if (phase_ == Phase::kAsking) {
     Withdraw(now);
+  } else if (phase_ == Phase::kQueued) {
+    Refuse(RefusalCode::kCancelled);
   }
 }
 
@@ -181,7 +215,11 @@ void LockFlow::OnAcquireAnswer(const AcquireResult& result, const ReplyTiming& t
     shared_.identity.Answered(sequence_);
   }
   if (const Refusal* refusal = result.refused()) {
-    if (CanRequeue(now) && LostItsPlace(goal_.acquire, *refusal)) {
+    // The flow before this one has ended, but its release or cancel may still be on its way.
+    const bool is_early = session_ != nullptr && session_->queues_locally() &&
+                          (refusal->code == RefusalCode::kAlreadyHeld ||
+                           refusal->code == RefusalCode::kAlreadyWaiting);
+    if (CanRequeue(now) && (is_early || LostItsPlace(goal_.acquire, *refusal))) {
       return Requeue(now);
     }
     LockUpdate update = current_;
@@ -327,6 +365,8 @@ void LockFlow::OnSessionOver(Cause cause, const std::optional<Error>& error, Boo
   if (phase_ == Phase::kHolding) {
     hold_->OnSessionOver(cause, error, now);
     ReportHold(now);
+  } else if (phase_ == Phase::kQueued) {
+    Refuse(RefusalCode::kSessionEnded);
   } else if (IsFinal(current_.state)) {
     phase_ = Phase::kOver;  // what it was still withdrawing went with the session
   }
@@ -427,7 +467,8 @@ HoldOptions LockFlow::HoldOptionsOf() const {
                      .timeout = options_.timeout,
                      .attempt_timeout = options_.attempt_timeout,
                      .on_session = session_ != nullptr,
-                     .revocations = revocations_};
+                     .revocations = revocations_,
+                     .max_hold = goal_.max_hold};
 }
 
 }  // namespace holdfast::client

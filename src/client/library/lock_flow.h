@@ -52,9 +52,11 @@ class LockFlow : public HoldMachine {
   void GiveWay(const std::string& request_id);
 
   const LockUpdate& current() const { return current_; }
+  const std::string& key() const { return key_; }
 
  private:
   enum class Phase {
+    kQueued,  // in this process, behind other flows of its session
     kAsking,
     kWithdrawing,  // Cancel is on its way
     kAskingAgain,  // Cancel said that it is granted: for the lease id, to release it
@@ -62,6 +64,8 @@ class LockFlow : public HoldMachine {
     kOver,  // not acquired
   };
 
+  void AdvanceQueued(BootTime now);
+  void Refuse(RefusalCode code);
   void StartRequest(BootTime now);
   bool CanRequeue(BootTime now) const;
   void Requeue(BootTime now);
@@ -86,6 +90,7 @@ class LockFlow : public HoldMachine {
   std::shared_ptr<SessionFlow> session_;
   LockCallback on_update_;
   const BootTime wait_ends_;
+  const std::string key_;  // It is the same for all spellings of the name.
   Phase phase_ = Phase::kAsking;
   std::uint64_t sequence_ = 0;  // 0: the caller's own request id, not under the watermark
   std::optional<Call> ask_;

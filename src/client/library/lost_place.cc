@@ -18,6 +18,24 @@ bool LostItsPlace(const AcquireRequest& request, const Refusal& refusal) {
          (refusal.code == RefusalCode::kSessionEnded && request.session_id.empty());
 }
 
+bool IsTemporary(const Error& error) {
+  return error.code == ErrorCode::kUnavailable || error.code == ErrorCode::kUnknownOutcome ||
+         error.code == ErrorCode::kDeadlineExceeded || error.code == ErrorCode::kOverloaded;
+}
+
+bool AsksAgain(const LockUpdate& end, bool asked_before) {
+  if (end.state != LockState::kNotAcquired) {
+    return false;
+  }
+  if (end.refusal.has_value()) {
+    // The last two: the connection was gone for so long that the place in the queue was too, or the
+    // lock when its turn had come.
+    return end.refusal->code == RefusalCode::kWaitTimeout ||
+           end.refusal->code == RefusalCode::kCancelled || end.refusal->code == RefusalCode::kEnded;
+  }
+  return asked_before && end.error.has_value() && IsTemporary(*end.error);
+}
+
 Failure SupersededFailure() {
   return {.kind = FailureKind::kUnknown,
           .error = MakeError(ErrorCode::kUnknownOutcome,

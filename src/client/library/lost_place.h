@@ -3,6 +3,7 @@
 
 #include "client/library/call.h"
 #include "common/base/time.h"
+#include "holdfast/states.h"
 #include "holdfast/types.h"
 
 namespace holdfast::client {
@@ -16,6 +17,13 @@ bool IsDeliberate(Cause cause);
 // Returns whether a waiting `request` ended with `refusal` only because its client was out of touch
 // with the service. A request ID keeps its outcome, so the waiter needs a new one to queue again.
 bool LostItsPlace(const AcquireRequest& request, const Refusal& refusal);
+
+// Returns whether the same request may succeed later.
+bool IsTemporary(const Error& error);
+
+// Returns whether a caller that waits without a limit sends a new request after this end of one. A
+// service that has responded before is expected to come back.
+bool AsksAgain(const LockUpdate& end, bool asked_before);
 
 // Describes an attempt whose place in the queue was taken by a delayed earlier one. The next
 // attempt takes it back.

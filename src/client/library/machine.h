@@ -4,6 +4,7 @@
 // Not thread-safe.
 #pragma once
 
+#include <functional>
 #include <string>
 #include <variant>
 #include <vector>
@@ -19,6 +20,9 @@ struct RawRequest {
   const char* method = "";  // "/holdfast.v1.Locks/List"
   std::string body;
   bool is_text = true;  // false: a text in it is not UTF-8, and the service could not read it
+  bool waits = false;   // Whether it may stay open while it waits in a queue.
+  // Returns false for a response that names another lock or request. It may be null.
+  std::function<bool(const std::string& response)> is_own_response = {};
 };
 struct RawReply {
   std::string body;

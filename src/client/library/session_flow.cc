@@ -275,6 +275,13 @@ void SessionFlow::Attach(LockFlow& flow) {
   holds_.push_back(&flow);
 }
 
+LockFlow* SessionFlow::FirstFor(const std::string& key) const {
+  const auto first = std::find_if(holds_.begin(), holds_.end(), [&](const LockFlow* flow) {
+    return flow->key() == key && !IsFinal(flow->current().state);
+  });
+  return first == holds_.end() ? nullptr : *first;
+}
+
 void SessionFlow::Detach(LockFlow& flow) {
   holds_.erase(std::remove(holds_.begin(), holds_.end(), &flow), holds_.end());
 }

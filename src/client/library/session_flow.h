@@ -44,6 +44,9 @@ class SessionFlow : public Machine {
   std::uint64_t revocations() const { return revocations_; }
   const std::string& namespace_name() const { return goal_.open.namespace_name; }
   const std::vector<LockFlow*>& holds() const { return holds_; }
+  bool queues_locally() const { return goal_.queue_locally; }
+  // Returns the oldest flow for the lock with this key that has not ended, or null.
+  LockFlow* FirstFor(const std::string& key) const;
 
   // For the flows of its holds: take part in what happens to the session; be told how it stands
   // after a grant; have a lost lease released when that is safe and useful.

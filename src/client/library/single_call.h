@@ -32,8 +32,15 @@ class SingleCall : public Machine {
     needs_retry_ = std::move(needs_retry);
   }
 
+  // Ends the call without its response. Advance must follow.
+  void Abandon() {
+    if (!std::exchange(done_, true)) {
+      completion_(MakeError(ErrorCode::kUnknownOutcome, "the call was stopped"));
+    }
+  }
+
   void Advance(BootTime now, std::vector<Outgoing>& out) override {
-    if (const auto order = call_.Poll(now)) {
+    if (const auto order = done_ ? std::nullopt : call_.Poll(now)) {
       out.push_back({*order, request_});
     }
     if (!done_ && call_.error().has_value()) {

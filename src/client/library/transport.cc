@@ -19,6 +19,10 @@ namespace {
 
 using Event = Transport::Event;
 
+// A connection carries a limited number of calls at once, which is about 100 at most proxies. Waits
+// and streams beyond this number use a second connection, so that they cannot hold up renewals.
+constexpr std::size_t kLongCallsBesideRenewals = 16;
+
 // gRPC's own timers follow the monotonic clock here: steps of the wall clock change nothing.
 gpr_timespec After(Duration duration) {
   const auto span = gpr_time_from_nanos(std::max<std::int64_t>(duration.count(), 0), GPR_TIMESPAN);
@@ -76,7 +80,9 @@ std::string InWords(const std::string& message) {
 class Transport::Impl {
  public:
   Impl(const TransportOptions& options, std::optional<TlsCredentials> tls)
-      : options_(options), channels_(options.endpoints, std::move(tls), options.connect_timeout) {}
+      : options_(options),
+        channels_(options.endpoints, tls, options.connect_timeout),
+        overflow_channels_(options.endpoints, std::move(tls), options.connect_timeout) {}
 
   Impl(const Impl&) = delete;
   Impl& operator=(const Impl&) = delete;
@@ -99,10 +105,14 @@ class Transport::Impl {
   void Start(AttemptId id, std::size_t endpoint, const RawRequest& request, Duration timeout) {
     Add(std::make_unique<Attempt>(*this, id, endpoint, request, After(timeout)));
   }
-  void Open(AttemptId id, std::size_t endpoint, const RawRequest& request) {
+  void Open(AttemptId id, std::size_t endpoint, RawRequest request) {
+    request.waits = true;
     Add(std::make_unique<Stream>(*this, id, endpoint, request));
   }
-  std::size_t Learn(const std::string& address) { return channels_.Learn(address); }
+  std::size_t Learn(const std::string& address) {
+    overflow_channels_.Learn(address);
+    return channels_.Learn(address);
+  }
   void Read(AttemptId id) {
     if (const auto found = operations_.find(id); found != operations_.end()) {
       found->second->Read();
@@ -188,15 +198,19 @@ class Transport::Impl {
           id_(id),
           endpoint_(endpoint),
           request_(std::move(request)),
-          deadline_(deadline) {
+          deadline_(deadline),
+          channels_(request_.waits && owner.long_calls_ >= kLongCallsBesideRenewals
+                        ? owner.overflow_channels_
+                        : owner.channels_) {
+      owner_.long_calls_ += IsLongBesideRenewals() ? 1 : 0;
       connect_deadline_ = gpr_time_min(deadline, After(owner.options_.connect_timeout));
     }
-    virtual ~Operation() = default;
+    virtual ~Operation() { owner_.long_calls_ -= IsLongBesideRenewals() ? 1 : 0; }
     Operation(const Operation&) = delete;
     Operation& operator=(const Operation&) = delete;
 
     void Connect() {
-      channel_ = owner_.channels_.Get(endpoint_, BootNow());
+      channel_ = channels_.Get(endpoint_, BootNow());
       AwaitConnection();
     }
 
@@ -205,7 +219,7 @@ class Transport::Impl {
         case Phase::kConnecting:
           if (cancelled_ || Passed(connect_deadline_)) {
             if (!cancelled_) {
-              owner_.channels_.ReplaceConnecting(endpoint_, channel_);
+              channels_.ReplaceConnecting(endpoint_, channel_);
             }
             return Fail(WireFailure{.sent = false,
                                     .grpc_code = grpc::StatusCode::UNAVAILABLE,
@@ -215,7 +229,7 @@ class Transport::Impl {
           AwaitConnection();
           return {};
         case Phase::kDiagnosing:
-          owner_.channels_.Replace(endpoint_, channel_);
+          channels_.Replace(endpoint_, channel_);
           return Fail(WireFailure{.sent = false,
                                   .grpc_code = grpc::StatusCode::UNAVAILABLE,
                                   .message = "cannot connect to " + endpoint_name() + ": " +
@@ -251,18 +265,19 @@ class Transport::Impl {
                           .message = endpoint_name() + ": " + status_.error_message(),
                           .details = status_.error_details()};
       if (!cancelled_ && NeedsNewConnection(Classify(failure))) {
-        owner_.channels_.Replace(endpoint_, channel_);
+        channels_.Replace(endpoint_, channel_);
       }
       return Fail(std::move(failure));
     }
-    const std::string& endpoint_name() const { return owner_.channels_.address(endpoint_); }
-    void NoteAgent() { owner_.channels_.Pin(channel_); }
+    const std::string& endpoint_name() const { return channels_.address(endpoint_); }
+    void NoteAgent() { channels_.Pin(channel_); }
 
     Impl& owner_;
     const AttemptId id_;
     const std::size_t endpoint_;
     RawRequest request_;
     const gpr_timespec deadline_;
+    ChannelPool& channels_;
     std::string token_;  // that it was sent with
     grpc::ClientContext context_;
     grpc::Status status_;
@@ -270,6 +285,8 @@ class Transport::Impl {
 
    private:
     enum class Phase { kConnecting, kDiagnosing, kSent };
+
+    bool IsLongBesideRenewals() const { return request_.waits && &channels_ == &owner_.channels_; }
 
     void AwaitConnection() {
       const grpc_connectivity_state state = channel_->GetState(/*try_to_connect=*/true);
@@ -330,10 +347,13 @@ class Transport::Impl {
       if (trailer.count("holdfast-agent") > 0) {
         NoteAgent();
       }
+      Event event{Event::Kind::kReply, id_, ToString(reply_), {}, {}};
+      if (status_.ok() && request_.is_own_response && !request_.is_own_response(event.body)) {
+        status_ = {grpc::StatusCode::UNKNOWN, "the response belongs to another request"};
+      }
       if (!status_.ok()) {
         return FailWithStatus();
       }
-      Event event{Event::Kind::kReply, id_, ToString(reply_), {}, {}};
       if (const auto leader = trailer.find("holdfast-leader"); leader != trailer.end()) {
         event.leader.assign(leader->second.data(), leader->second.size());
       }
@@ -433,6 +453,8 @@ class Transport::Impl {
   const TransportOptions options_;
   grpc::CompletionQueue queue_;
   ChannelPool channels_;
+  ChannelPool overflow_channels_;
+  std::size_t long_calls_ = 0;  // Those on channels_.
   std::map<AttemptId, std::unique_ptr<Operation>> operations_;
 
   std::mutex token_mutex_;

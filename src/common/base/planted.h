@@ -123,6 +123,9 @@ enum class Bug {
   kDroppedWaiterGivesUp,    // a waiter that lost its place fails although it has time left
   kKeepsUnreadyConnection,  // a client stays connected to a node that cannot serve it
   kStaleReleaseFreesLease,  // a former leader's release frees its successor's Lease object
+  kFormerHolderRecordsRun,  // a run is recorded with a lease that has ended
+  kRunForgottenEarly,       // the record of a run lasts for half of its time
+  kPeriodChangesOnTheHour,  // a period begins at the moment when schedulers start their jobs
 };
 
 #ifdef HOLDFAST_PLANTED_BUGS

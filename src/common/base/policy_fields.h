@@ -49,13 +49,15 @@ inline constexpr Duration kPolicyDay = Seconds(86'400);
   TIME(Duration, redis_ttl_max, 7 * kPolicyDay, Millis(100), 365 * kPolicyDay, 5,                  \
        "Longest expiry of a Redis lock")                                                           \
   VALUE(bool, redis_endless_locks, false, false, true, 5,                                          \
-        "Keep a Redis lock without an expiry until it is released, instead of for 24 hours")
+        "Keep a Redis lock without an expiry until it is released, instead of for 24 hours")       \
+  VALUE(std::uint32_t, runs_per_tenant, 10'000, 0, 1'000'000, 6,                                   \
+        "Maximum number of successful runs that are remembered per identity")
 // clang-format on
 
 template <typename T>
 struct PolicyField {
   const char* name;
-  T usual;  // The default.
+  T default_value;
   T low;
   T high;
   std::uint32_t level;

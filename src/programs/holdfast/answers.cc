@@ -423,24 +423,6 @@ Object StatusAnswer(const client::DetailedStatus& detailed) {
   return answer;
 }
 
-bool AsksAgain(const client::LockUpdate& end, bool asked_before) {
-  if (end.state != client::LockState::kNotAcquired) {
-    return false;
-  }
-  if (end.refusal.has_value()) {
-    // The last two: the connection was gone for so long that the place in the queue was too, or the
-    // lock when its turn had come.
-    return end.refusal->code == client::RefusalCode::kWaitTimeout ||
-           end.refusal->code == client::RefusalCode::kCancelled ||
-           end.refusal->code == client::RefusalCode::kEnded;
-  }
-  return asked_before && end.error.has_value() &&
-         (end.error->code == ErrorCode::kUnavailable ||
-          end.error->code == ErrorCode::kUnknownOutcome ||
-          end.error->code == ErrorCode::kDeadlineExceeded ||
-          end.error->code == ErrorCode::kOverloaded);
-}
-
 ExitCode ExitCodeOf(const client::Refusal& refusal) {
   switch (refusal.code) {
     case client::RefusalCode::kRequestIdReused:

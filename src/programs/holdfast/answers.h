@@ -45,10 +45,7 @@ Object PolicyAnswer(const client::Policy& policy);
 Object NamespacesAnswer(const std::vector<client::NamespaceResult>& all);
 Object StatusAnswer(const client::DetailedStatus& detailed);
 
-// Of somebody who waits without an end: whether this end of one wait means to ask again. A service
-// that was there when an earlier wait began comes back.
-bool AsksAgain(const client::LockUpdate& end, bool asked_before);
-// Before that, after an error.
+// The pause before a wait without a limit is sent again after an error.
 constexpr Duration kPauseToAskAgain = Seconds(1);
 
 ExitCode ExitCodeOf(const client::Refusal& refusal);

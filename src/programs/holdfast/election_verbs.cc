@@ -10,6 +10,7 @@
 #include "client/connect/service.h"
 #include "client/exec/signals.h"
 #include "client/exec/wrapper.h"
+#include "client/library/lost_place.h"
 #include "common/base/lock_name.h"
 #include "programs/holdfast/answers.h"
 #include "programs/holdfast/feature_level.h"

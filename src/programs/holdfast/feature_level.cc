@@ -101,8 +101,8 @@ void AddFeatureLevelCommand(CommandLine& line) {
                  "data afterwards. `holdfast status` shows the current level.")
       .Number("LEVEL", *level,
               "Level to enable. 2: quota; 3: Redis locks and tokens for Redlock; 4: regions; 5: "
-              "central pools, Kubernetes Leases and long lock names; 6: lifting a promotion block, "
-              "and the cause of a dropped waiter")
+              "central pools, Kubernetes Leases and long lock names; 6: jobs that run once, "
+              "lifting a promotion block, and the cause of a dropped waiter")
       .Required()
       .Example("holdfast feature-level 2")
       .Exits({kOutcomeUnknown, kNotAcquired})

@@ -14,33 +14,23 @@
 #include "client/exec/wrapper.h"
 #include "client/library/lost_place.h"
 #include "common/base/lock_name.h"
+#include "common/base/time_text.h"
 #include "programs/holdfast/answers.h"
 #include "programs/holdfast/feature_level.h"
 #include "programs/holdfast/ttl_warning.h"
 #include "service/core/keys/messages.h"
+#include "service/core/runs/messages.h"
 
 namespace holdfast::cli {
 namespace {
 
 constexpr Duration kLongestGrace = Seconds(5);
 constexpr std::uint64_t kHighestExitCode = 255;
+static_assert(exec::ToSupervisor::kRunKeySize > core::kRunKeyBytesMax);
 
 // For people the sentence, for programs the object.
 void Say(const Invocation& invocation, const std::string& sentence, const Object& object) {
   PrintNotice(invocation.format, sentence, object);
-}
-
-int SayError(const Invocation& invocation, const Error& error) {
-  const bool unknown = error.code == ErrorCode::kUnknownOutcome;
-  std::string sentence = error.message;
-  if (!error.field.empty()) {
-    sentence += fmt::format(" (field={}, limit={})", error.field, error.limit);
-  }
-  if (unknown) {
-    sentence += "; the command was not run, so it is safe to retry";
-  }
-  Say(invocation, sentence, ErrorAnswer(error));
-  return ExitCodeOf(error);
 }
 
 Result<exec::StopTimes> StopTimesOf(const HoldingCommand& holding, Duration ttl) {
@@ -150,6 +140,7 @@ int SayEnd(const Invocation& invocation, const HoldingCommand& holding, const ex
       Say(invocation, "the supervisor process was killed, so the command was killed too",
           EndOf(holding, "UNSUPERVISED", end.exit_code));
       break;
+    case exec::RunEnd::Kind::kSkipped:
     case exec::RunEnd::Kind::kCommandEnded:
       break;
   }
@@ -159,6 +150,76 @@ int SayEnd(const Invocation& invocation, const HoldingCommand& holding, const ex
         EndOf(holding, "NOT_RELEASED", end.exit_code));
   }
   return end.exit_code;
+}
+
+// Reports a job that has not run, or whose success has no record.
+int SayJobEnd(const Invocation& invocation, const HoldingCommand& holding,
+              const client::RunOnceResult& job, const client::Client& client) {
+  if (job.outcome == client::RunOnceResult::Outcome::kNotRun) {
+    HoldingCommand plain = holding;
+    plain.conflict_exit_code.reset();  // At a limit, no other machine can run the job either.
+    return SayNotAcquired(invocation, plain, job.lock, client.LastHome());
+  }
+  const bool is_done = job.done.has_value();
+  const int code = is_done ? kDone : kOutcomeUnknown;
+  Object object = EndOf(holding, is_done ? "ALREADY_DONE" : "NOT_RECORDED", code);
+  object.push_back({"key", job.key});
+  if (!is_done) {
+    object.push_back({"error", job.lock.error->message});
+    Say(invocation, job.lock.error->message, object);
+    return code;
+  }
+  const client::DoneRun& done = *job.done;
+  const std::string time = FormatRfc3339Seconds(done.succeeded_at);
+  object.insert(object.end(), {{"owner", done.owner},
+                               {"fencing_token", Token(done.fencing_token)},
+                               {"succeeded_at", FormatRfc3339(done.succeeded_at)}});
+  Say(invocation,
+      fmt::format("{} is already done for {}: it succeeded at {}{}", ReadableNameOf(holding),
+                  job.key, time, done.owner.empty() ? "" : " on " + done.owner),
+      object);
+  return code;
+}
+
+// Makes the first check of a job, so that one which is done needs no lock.
+bool CheckJob(const Invocation& invocation, const HoldingCommand& holding, exec::Wrapper& wrapper,
+              client::Client& client, client::JobRun& job) {
+  // The default wait has no limit, but a wrong address must not make a cron job hang for ever.
+  Patience patience(holding.wait.value_or(Duration::zero()));
+  bool is_due = false;
+  do {
+    wrapper.Interruptible([&] {
+      LevelNotice level_notice(invocation, client, core::RunMessages::kFirstLevel);
+      is_due = job.Check();
+      if (!job.result().lock.error.has_value()) {
+        level_notice.Print();
+      }
+    });
+  } while (job.result().lock.error.has_value() && patience.GoesOn(*job.result().lock.error));
+  return is_due;
+}
+
+// Does what is left after the last attempt to run the command, and returns the exit code.
+int Finish(const Invocation& invocation, const HoldingCommand& holding, exec::Wrapper& wrapper,
+           client::Client& client, exec::RunEnd end, client::JobRun* job) {
+  // The library releases a lease that has reached its maximum hold only in the background, for
+  // which this process would not wait.
+  if (holding.goal.max_hold.has_value() && end.lock.grant.has_value() &&
+      end.lock.cause == client::Cause::kHoldLimit) {
+    std::ignore = client.Release({{}, end.lock.resource, end.lock.grant->lease_id});
+  }
+  if (job == nullptr) {
+    return SayEnd(invocation, holding, end, client);
+  }
+  bool is_about_job = end.kind == exec::RunEnd::Kind::kSkipped ||
+                      job->result().outcome == client::RunOnceResult::Outcome::kNotRecorded;
+  if (end.kind == exec::RunEnd::Kind::kNotAcquired && end.lock.refusal.has_value()) {
+    wrapper.Interruptible([&] { is_about_job = job->CheckAfterRefusal(); });
+  } else if (job->result().outcome == client::RunOnceResult::Outcome::kSucceeded) {
+    end.kind = exec::RunEnd::Kind::kCommandEnded;  // The record proves that it held the lock.
+  }
+  return is_about_job ? SayJobEnd(invocation, holding, job->result(), client)
+                      : SayEnd(invocation, holding, end, client);
 }
 
 // What the namespace says where the command line says nothing.
@@ -236,12 +297,33 @@ bool LacksLevel(const exec::RunEnd& end) {
          NeedsLevel(*end.lock.error);
 }
 
+// Returns whether a wait without a limit goes on with a new request.
+bool KeepsWaiting(const HoldingCommand& holding, const exec::RunEnd& end,
+                  const client::JobRun* job) {
+  if (holding.wait.has_value()) {
+    return false;
+  }
+  if (end.kind == exec::RunEnd::Kind::kSkipped) {
+    const std::optional<Error>& error = job->result().lock.error;
+    return error.has_value() && client::IsTemporary(*error);
+  }
+  return end.kind == exec::RunEnd::Kind::kNotAcquired &&
+         (holding.goal.value.has_value() || !client::IsDeliberate(end.lock.cause)) &&
+         AsksAgain(end.lock, true);
+}
+
 // `typed_signal`: that was typed at the terminal and ended it, or 0.
 int Run(const Invocation& invocation, const HoldingCommand& holding, exec::Wrapper& wrapper,
         client::Client& client, int& typed_signal) {
   client::LockGoal goal = holding.goal;
   goal.acquire.wait = holding.wait.value_or(Duration::zero());
   Patience patience(holding.wait);
+  const auto job = holding.once.has_value()
+                       ? std::make_unique<client::JobRun>(client, goal.acquire, *holding.once)
+                       : nullptr;
+  if (job != nullptr && !CheckJob(invocation, holding, wrapper, client, *job)) {
+    return SayJobEnd(invocation, holding, job->result(), client);
+  }
   if (const Status filled = FillFromPolicy(invocation, holding, wrapper, client, patience, goal);
       !filled.ok()) {
     return SayError(invocation, filled.error());
@@ -264,8 +346,8 @@ int Run(const Invocation& invocation, const HoldingCommand& holding, exec::Wrapp
     return client.Lock(goal, level_notice->PrintOnGrant(std::move(on_update)));
   };
   for (bool raised_level = false;;) {
-    const exec::RunEnd end =
-        wrapper.Run(begin, *times, invocation.connection.timeout.value_or(Seconds(10)), notices);
+    const exec::RunEnd end = wrapper.Run(
+        begin, *times, invocation.connection.timeout.value_or(Seconds(10)), notices, job.get());
     if (LacksLevel(end) && !std::exchange(raised_level, true)) {
       Status raised;
       wrapper.Interruptible(
@@ -275,11 +357,9 @@ int Run(const Invocation& invocation, const HoldingCommand& holding, exec::Wrapp
       }
       continue;
     }
-    if (holding.wait.has_value() || end.kind != exec::RunEnd::Kind::kNotAcquired ||
-        (!holding.goal.value.has_value() && client::IsDeliberate(end.lock.cause)) ||
-        !AsksAgain(end.lock, true)) {
+    if (!KeepsWaiting(holding, end, job.get())) {
       typed_signal = end.typed_signal;
-      return SayEnd(invocation, holding, end, client);
+      return Finish(invocation, holding, wrapper, client, end, job.get());
     }
     if (end.lock.error.has_value()) {
       wrapper.Interruptible([] { std::this_thread::sleep_for(kPauseToAskAgain); });
@@ -359,6 +439,19 @@ int RunSupervised(const Invocation& invocation, const HoldingCommand& holding, i
 }
 
 }  // namespace
+
+int SayError(const Invocation& invocation, const Error& error) {
+  const bool unknown = error.code == ErrorCode::kUnknownOutcome;
+  std::string sentence = error.message;
+  if (!error.field.empty()) {
+    sentence += fmt::format(" (field={}, limit={})", error.field, error.limit);
+  }
+  if (unknown) {
+    sentence += "; the command was not run, so it is safe to retry";
+  }
+  Say(invocation, sentence, ErrorAnswer(error));
+  return ExitCodeOf(error);
+}
 
 const char* const kCommandExits =
     "Otherwise the exit code is the command's own, or 126 if it cannot be run, 127 if it\n"

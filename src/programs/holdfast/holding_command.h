@@ -10,6 +10,7 @@
 
 #include "common/cmdline/command_line.h"
 #include "holdfast/redlock.h"
+#include "holdfast/run_once.h"
 
 namespace holdfast::cli {
 
@@ -24,10 +25,14 @@ struct HoldingCommand {
   std::vector<std::string> command;
   std::optional<client::RedlockOptions> redlock =
       {};  // where it is held instead; needs ttl and wait
+  std::optional<client::Once> once = {};
 };
 
 // On the main thread, before any other was started. Gives the exit code.
 int RunHolding(const Invocation& invocation, const HoldingCommand& holding);
+
+// Reports an error that kept the command from running, and returns the exit code.
+int SayError(const Invocation& invocation, const Error& error);
 
 // About the exit code, for the help.
 extern const char* const kCommandExits;

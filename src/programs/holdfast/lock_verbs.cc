@@ -361,9 +361,41 @@ struct LockOptions {
   std::optional<std::uint64_t> conflict_exit_code;
   bool leave_daemons = false;
   std::vector<std::string> command;
+  std::optional<Duration> max_hold;
+  std::optional<Duration> once_per;
+  std::optional<std::string> once_key;
+  std::optional<Duration> remember;
 };
 
+// The service checks the values. This names the flags of a combination that makes no sense.
+Status CheckOnceOptions(const LockOptions& options) {
+  if (options.once_per.has_value() && options.once_key.has_value()) {
+    return InvalidArgument("once", "absent with --once-per",
+                           "--once and --once-per exclude each other");
+  }
+  if (options.once_key.has_value() != options.remember.has_value()) {
+    return InvalidArgument(
+        "remember", "given together with --once",
+        "--once KEY and --remember TIME need each other, as in --once v42 --remember 365d");
+  }
+  if (options.once_per == Duration::zero()) {
+    return InvalidArgument("period", "1s to 366d", "--once-per is 0");
+  }
+  return {};
+}
+
 int Lock(const Invocation& invocation, const LockOptions& options) {
+  if (const Status valid = CheckOnceOptions(options); !valid.ok()) {
+    return SayError(invocation, valid.error());
+  }
+  std::optional<client::Once> once;
+  std::optional<Duration> wait = options.wait;
+  if (options.once_per.has_value() || options.once_key.has_value()) {
+    once = {options.once_per.value_or(Duration::zero()), options.once_key.value_or(""),
+            options.remember.value_or(Duration::zero())};
+  } else {
+    wait = wait.value_or(Duration::zero());
+  }
   return RunHolding(invocation,
                     {.goal = {.acquire = {.namespace_name = {},
                                           .resource = EscapedLockName(options.resource),
@@ -375,12 +407,14 @@ int Lock(const Invocation& invocation, const LockOptions& options) {
                                           .metadata = options.metadata,
                                           .context = {}},
                               .value = {},
-                              .stop_time = {}},
-                     .wait = options.wait.value_or(Duration::zero()),
+                              .stop_time = {},
+                              .max_hold = options.max_hold},
+                     .wait = wait,
                      .stop_time = options.stop_time,
                      .conflict_exit_code = options.conflict_exit_code,
                      .leave_daemons = options.leave_daemons,
-                     .command = options.command});
+                     .command = options.command,
+                     .once = once});
 }
 
 void AddLock(CommandLine& line) {
@@ -398,7 +432,18 @@ void AddLock(CommandLine& line) {
       .Required()
       .Command(options->command)
       .Time("--ttl", options->ttl, "TTL of the lease (the namespace's default, 30s)")
-      .Time("--wait", options->wait, "Wait in the queue for at most this long (0s: try once)")
+      .Time("--wait", options->wait,
+            "Wait in the queue for at most this long (0s: try once; no limit with --once-per or "
+            "--once)")
+      .Time("--once-per", options->once_per,
+            "Run the command only until it has succeeded once in each period of this length, on "
+            "any machine; afterwards exit with 0")
+      .Text("--once", options->once_key,
+            "Do the same for this key, such as a date; HOLDFAST_RUN_KEY has the key or the period")
+      .Time("--remember", options->remember,
+            "How long the success for the key of --once is remembered")
+      .Time("--max-hold", options->max_hold,
+            "Stop the command when it has held the lock for this long (no limit)")
       .Time("--stop-time", options->stop_time,
             "Time from SIGTERM to SIGKILL; SIGTERM is sent early enough to allow for it (a quarter "
             "of the TTL, at most 5s)")
@@ -410,7 +455,9 @@ void AddLock(CommandLine& line) {
       .Text("--owner", options->owner,
             "Label that identifies the holder to other users (this host's name)")
       .Pairs("--metadata", options->metadata, "Metadata that `holdfast describe` shows; repeatable")
-      .Example("holdfast lock backups/db --ttl 30s --wait 10m -- pg_dump -f db.dump db")
+      .Example(
+          "holdfast lock backups/db --ttl 30s --wait 10m -- pg_dump -f db.dump db\n"
+          "  holdfast lock reports --once-per 1h -- ./send-report")
       .Exits({kOutcomeUnknown, kNotAcquired, kOwnershipLost})
       .Note(kCommandExits)
       .Run([options](const Invocation& invocation) { return Lock(invocation, *options); });

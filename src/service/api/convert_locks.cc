@@ -61,19 +61,6 @@ void WriteGrant(const core::Granted& granted, v1::Grant& out) {
   WriteTime(granted.expires_at, *out.mutable_expires_at());
 }
 
-void WriteRefusal(const core::Refused& refused, v1::Refusal& out) {
-  out.set_code(static_cast<v1::RefusalCode>(refused.code));
-  if (refused.holder != nullptr) {
-    WriteHolder(*refused.holder, *out.mutable_holder());
-  }
-  out.set_queue_length(refused.queue_length);
-  if (refused.retry_after.has_value()) {
-    WriteDuration(*refused.retry_after, *out.mutable_retry_after());
-  }
-  out.set_cause(static_cast<v1::Cause>(refused.cause));
-  out.set_limit(refused.limit);
-}
-
 Status WriteAcquire(const v1::AcquireRequest& request, engine::Reply& reply,
                     v1::AcquireResponse& response) {
   const auto outcome = OutcomeIn(reply, request.namespace_());
@@ -238,6 +225,19 @@ Status WriteAllotToken(const v1::AllotTokenRequest& request, engine::Reply& repl
 }
 
 }  // namespace
+
+void WriteRefusal(const core::Refused& refused, v1::Refusal& out) {
+  out.set_code(static_cast<v1::RefusalCode>(refused.code));
+  if (refused.holder != nullptr) {
+    WriteHolder(*refused.holder, *out.mutable_holder());
+  }
+  out.set_queue_length(refused.queue_length);
+  if (refused.retry_after.has_value()) {
+    WriteDuration(*refused.retry_after, *out.mutable_retry_after());
+  }
+  out.set_cause(static_cast<v1::Cause>(refused.cause));
+  out.set_limit(refused.limit);
+}
 
 constinit const Verb<v1::AllotTokenRequest, v1::AllotTokenResponse> kAllotToken{
     "AllotToken", Access::kUser, ReadAllotToken, WriteAllotToken};

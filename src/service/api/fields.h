@@ -23,6 +23,7 @@ namespace holdfast::v1 {
 class ClientContext;
 class Holder;
 class Process;
+class Refusal;
 class Waiter;
 }  // namespace holdfast::v1
 
@@ -58,6 +59,7 @@ core::ClientContext ReadClient(const v1::ClientContext& client);
 void WriteDuration(Duration value, google::protobuf::Duration& out);
 void WriteTime(WallTime value, google::protobuf::Timestamp& out);
 void WriteHolder(const core::HolderView& holder, v1::Holder& out);
+void WriteRefusal(const core::Refused& refused, v1::Refusal& out);
 // Writes everything but the process, which only some views have.
 void WriteWaiter(const core::WaiterView& waiter, v1::Waiter& out);
 void WriteProcess(const core::Process& process, v1::Process& out);

@@ -14,6 +14,7 @@ const std::vector<Row>& Table() {
              LockTable(),
              SessionTable(),
              ElectionTable(),
+             RunTable(),
              AdminTable(),
              QuotaTable(),
              CentralQuotaTable(),

@@ -67,6 +67,7 @@ bool IsAboutNode(std::string_view verb);
 std::vector<Row> LockTable();
 std::vector<Row> SessionTable();
 std::vector<Row> ElectionTable();
+std::vector<Row> RunTable();
 std::vector<Row> AdminTable();
 std::vector<Row> QuotaTable();
 std::vector<Row> CentralQuotaTable();

@@ -36,6 +36,10 @@ void Fill(Message& message) {
       reflection.SetString(&message, &field, "a");
     } else if (name == "spec" || (name == "limit" && field.message_type() != nullptr)) {
       Fill(*reflection.MutableMessage(&message, &field));
+    } else if (name == "remember") {
+      Message& duration = *reflection.MutableMessage(&message, &field);
+      duration.GetReflection()->SetInt64(&duration, field.message_type()->field(0), 60);
+      reflection.SetString(&message, type.FindFieldByName("key"), "a");
     } else if (name == "regions" || name == "prices") {
       Fill(*reflection.AddMessage(&message, &field));
     } else if (name == "rate" || name == "burst" || name == "start" || name == "tokens" ||

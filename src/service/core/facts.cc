@@ -69,7 +69,7 @@ void OmitDefaultPolicyAbove(std::uint32_t level, Command& command) {
   if (auto* change = std::get_if<ChangeNamespace>(&command.body)) {
     ForEachPolicyField(
         [level](const auto& field, auto& value) {
-          if (field.level > level && value == field.usual) {
+          if (field.level > level && value == field.default_value) {
             value.reset();
           }
         },

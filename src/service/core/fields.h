@@ -30,4 +30,5 @@
 #include "service/core/namespaces/fields.h"
 #include "service/core/quota/fields.h"
 #include "service/core/recovery/fields.h"
+#include "service/core/runs/fields.h"
 #include "service/core/sessions/fields.h"

@@ -236,7 +236,8 @@ Status Machine::AdmitAt(std::uint32_t level, const Command& command) const {
   }
   if (LevelOf(command) > level) {
     const std::string* subject = SubjectOf(command);
-    const bool is_long = subject != nullptr && subject->size() > kShortLockNameBytesMax;
+    const bool is_long = LevelOf(command) == kLongLockNamesLevel && subject != nullptr &&
+                         subject->size() > kShortLockNameBytesMax;
     const auto* change = std::get_if<ChangeNamespace>(&command.body);
     return Error{
         ErrorCode::kUnsupported,

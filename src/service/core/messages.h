@@ -12,6 +12,7 @@
 #include "service/core/namespaces/messages.h"
 #include "service/core/quota/messages.h"
 #include "service/core/recovery/messages.h"
+#include "service/core/runs/messages.h"
 #include "service/core/sessions/messages.h"
 
 namespace holdfast::core {
@@ -44,6 +45,6 @@ struct AllOf {
 
 using Messages = AllOf<LockMessages, SessionMessages, NamespaceMessages, LogMessages, QuotaMessages,
                        KeyMessages, DomainMessages, RecoveryMessages, CentralMessages,
-                       InspectionMessages, KubernetesMessages>;
+                       InspectionMessages, KubernetesMessages, RunMessages>;
 
 }  // namespace holdfast::core

@@ -14,6 +14,7 @@
 #include "service/core/quota/quota.h"
 #include "service/core/recovery/recovery.h"
 #include "service/core/requests/requests.h"
+#include "service/core/runs/runs.h"
 #include "service/core/sessions/sessions.h"
 
 namespace holdfast::core {
@@ -30,6 +31,7 @@ struct Parts {
   Domains domains{namespaces, sessions, locks};
   CentralQuota central{namespaces, central_pools, quota};
   LeaseObjects lease_objects{namespaces, locks};
+  Runs runs{namespaces, locks};
   // It has no state, and so no place in the snapshot.
   Inspection inspection{namespaces, sessions, locks};
 
@@ -39,7 +41,7 @@ struct Parts {
   static decltype(auto) Give(Self& self, Use&& use) {
     return std::forward<Use>(use)(self.namespaces, self.requests, self.sessions, self.locks,
                                   self.quota, self.keys, self.domains, self.central,
-                                  self.lease_objects);
+                                  self.lease_objects, self.runs);
   }
 
   // Calls `act` with each part that exists at this feature level.

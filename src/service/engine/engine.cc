@@ -26,12 +26,14 @@ void DrawIds(core::Command& command, Clock& clock) {
       command.body);
 }
 
-// Gives each take the wall clock as it is. The batch's own stamp never falls, so after one jump of
-// the clock it would freeze all windows until the real time had caught up.
-void StampTakes(core::Batch& batch, WallTime wall) {
+// Gives the wall clock as it is to the commands that need it. The batch's own stamp never falls, so
+// after one jump of the clock it would freeze all windows and periods until the time had caught up.
+void StampCommands(core::Batch& batch, WallTime wall) {
   for (core::Command& command : batch.commands) {
     if (auto* take = std::get_if<core::TakeTokens>(&command.body)) {
       take->stamp = wall;
+    } else if (auto* check = std::get_if<core::CheckRun>(&command.body)) {
+      check->stamp = wall;
     }
   }
 }
@@ -223,7 +225,7 @@ const std::vector<journal::Entry>& Engine::Seal(Clock& clock) {
   batch_.time = timer_.Stamp(present);
   const WallTime wall = clock.Wall();
   batch_.wall = std::max(machine_->wall(), wall);
-  StampTakes(batch_, wall);
+  StampCommands(batch_, wall);
   Encode();
   if (Planted(Bug::kStateTimeBeforeSeal)) {
     early_stamp_ = clock.Now();

@@ -23,7 +23,7 @@ bool RequestIsIn(const engine::Request& request) {
 
 bool IsAboutLocks(const engine::Request& request) {
   return RequestIsIn<MessagesOfParts<core::LockMessages, core::SessionMessages, core::KeyMessages,
-                                     core::KubernetesMessages>>(request);
+                                     core::KubernetesMessages, core::RunMessages>>(request);
 }
 
 bool CanGrant(const engine::Request& request) {

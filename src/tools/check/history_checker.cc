@@ -4,6 +4,7 @@
 #include "tools/check/election_rules.h"
 #include "tools/check/lock_rules.h"
 #include "tools/check/quota_rules.h"
+#include "tools/check/run_rules.h"
 
 namespace holdfast::check {
 
@@ -13,6 +14,7 @@ HistoryChecker::HistoryChecker() {
   rules_.push_back(std::make_unique<QuotaRules>());
   rules_.push_back(std::make_unique<CentralRules>());
   rules_.push_back(std::make_unique<ElectionRules>());
+  rules_.push_back(std::make_unique<RunRules>());
 }
 
 std::string HistoryChecker::Observe(const core::Batch& batch, const core::Applied& applied,

@@ -1,5 +1,6 @@
 #include "tools/sim/load.h"
 
+#include "tools/sim/job_load.h"
 #include "tools/sim/key_load.h"
 #include "tools/sim/limits_load.h"
 #include "tools/sim/lock_load.h"
@@ -7,7 +8,7 @@
 
 namespace holdfast::sim {
 
-// Add a new load at the end and give it its own generator, dice.Split(400) and so on. Then the
+// Add a new load at the end and give it its own generator, dice.Split(500) and so on. Then the
 // clients of the other loads draw the same random numbers as before.
 std::vector<std::unique_ptr<Load>> MakeLoads(Site& site, int clients, const Dice& dice) {
   std::vector<std::unique_ptr<Load>> loads;
@@ -23,6 +24,9 @@ std::vector<std::unique_ptr<Load>> MakeLoads(Site& site, int clients, const Dice
   // Mixed runs combine this load with the two before it.
   if (const Dice limits_dice = dice.Split(300); loads.size() == 1 && Dice(limits_dice).OneIn(3)) {
     loads.push_back(std::make_unique<LimitsLoad>(site, limits_dice, /*raises_level=*/true));
+  }
+  if (const Dice job_dice = dice.Split(400); loads.size() == 1 && Dice(job_dice).OneIn(4)) {
+    loads.push_back(std::make_unique<JobLoad>(site, job_dice, /*raises_level=*/true));
   }
   return loads;
 }

@@ -30,7 +30,7 @@ MixedAdmin::MixedAdmin(Deployment& deployment, MixedLocks& locks, const MixedPla
   const bool is_behind = dice_.Split(1).OneIn(2);
   const std::uint32_t known_level =
       plan.upgrade ? (is_behind ? kOlderReleaseLevel : kLastReleaseLevel) : core::kFeatureLevelMax;
-  if (dice_.OneIn(3) || plan.limits || plan.kubernetes_leases) {
+  if (dice_.OneIn(3) || plan.limits || plan.kubernetes_leases || plan.jobs) {
     level_ = std::min(known_level, is_behind ? kLastReleaseLevel : core::kFeatureLevelMax);
   }
   const BootTime now = deployment.site().now();

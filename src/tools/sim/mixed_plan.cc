@@ -15,6 +15,7 @@ MixedPlan::MixedPlan(Dice dice, const std::set<std::string>& without) {
   quota = choose("quota", 350, true);
   reserves = choose("quota reserves", 350, quota);
   redis_locks = choose("Redis locks", 300, true);
+  jobs = choose("jobs that run once", 300, true);
   regions = choose("regions", 400, true);
   aliases = choose("aliases", 650, regions);
   restore = choose("restore", 600, true);

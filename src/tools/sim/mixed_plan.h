@@ -31,6 +31,7 @@ struct MixedPlan {
   bool limits = false;    // Central pools and local limits are in use.
   bool redis_locks = false;
   bool kubernetes_leases = false;
+  bool jobs = false;
   bool regions = false;
   bool aliases = false;  // It is chosen only together with regions.
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "tools/sim/faults.h"
+#include "tools/sim/job_load.h"
 #include "tools/sim/key_load.h"
 #include "tools/sim/lease_load.h"
 #include "tools/sim/limits_load.h"
@@ -106,6 +107,9 @@ class MixedRun {
     }
     if (plan_.kubernetes_leases) {
       loads_.push_back(std::make_unique<LeaseLoad>(site(), dice_.Split(40)));
+    }
+    if (plan_.jobs) {
+      loads_.push_back(std::make_unique<JobLoad>(site(), dice_.Split(41), /*raises_level=*/false));
     }
     for (const auto& load : loads_) {
       const std::vector<Client*> clients = load->clients();

@@ -272,6 +272,8 @@ const std::vector<std::string>& RareEvents() {
                                                   "mass expiry",
                                                   "value proclaimed",
                                                   "former leader's value refused",
+                                                  "job found done",
+                                                  "former holder's run refused",
                                                   "change of keys found made",
                                                   "take spent without a response",
                                                   "take admitted without the service",

@@ -148,7 +148,7 @@ class Deployment:
             for path in ("direct", "region"):
                 self.wait(path, ("namespace", "alias", f"redis-{database}", f"eu.{name}"))
         for path in ("direct", "region"):
-            self.wait(path, ("feature-level", "5"))
+            self.wait(path, ("feature-level", "6"))
         # While this lock is held, DeleteNamespace leaves the namespace alone.
         self.wait("direct", ("acquire", "anchor", "--namespace", "eu.default", "--ttl", "10m"))
 
@@ -210,7 +210,7 @@ class Batch:
         values = {"namespace": self.namespace, "name": self.namespace, "resource": f"app/{unique}",
                   "pool": f"app/{unique}", "prefix": f"app/{unique}", "request_id": unique, "agent": unique,
                   "domain": self.tag, "lease_id": "1" * 32, "fencing_token": 1, "ttl": "20s", "owner": "owner",
-                  "reason": "reason", "value": "value", "region": "a", "start": 1}
+                  "reason": "reason", "value": "value", "region": "a", "start": 1, "key": "key", "remember": "60s"}
         if name.startswith(("Quota.", "CentralQuota.")):
             values["namespace"] = "default"  # a namespace of a domain has no pools
         if "ttl" not in message.fields_by_name:  # an acquire has either a ttl or a session

@@ -21,8 +21,9 @@ from lib import resp
 
 RESP_CODES = {"NOAUTH": "UNAUTHENTICATED", "WRONGPASS": "UNAUTHENTICATED", "NOPERM": "PERMISSION_DENIED",
               "INVALIDARG": "INVALID_ARGUMENT", "NOTFOUND": "NOT_FOUND", "UNSUPPORTED": "FAILED_PRECONDITION"}
-RESP_OPTIONS = {"namespace": "NAMESPACE", "owner": "OWNER", "prefix": "PREFIX", "request_id": "REQUEST", "ttl": "TTL"}
-RESP_PLACEHOLDERS = {"name": "resource", "text": "reason", "v": "value"}
+RESP_OPTIONS = {"namespace": "NAMESPACE", "owner": "OWNER", "prefix": "PREFIX", "request_id": "REQUEST", "ttl": "TTL",
+                "key": "KEY", "remember": "REMEMBER"}
+RESP_PLACEHOLDERS = {"name": "resource", "text": "reason", "v": "value", "remember_ms": "remember"}
 # RESP has commands for these two streams, although they are in no table.
 RESP_FEEDS = {"Watch": ("HOLDFAST.WATCH", ""), "Observe": ("HOLDFAST.OBSERVE", "name")}
 
@@ -191,8 +192,8 @@ class Resp:
     def call(self, method, request):
         """The usage text of the command names the arguments that it needs."""
         fields = {**request.get("acquire", {}), **request}
-        if "ttl" in fields:
-            fields["ttl"] = int(fields["ttl"].removesuffix("s")) * 1000
+        for duration in fields.keys() & {"ttl", "remember"}:
+            fields[duration] = int(fields[duration].removesuffix("s")) * 1000
         words = [word if word.isupper() else fields.pop(RESP_PLACEHOLDERS.get(word, word))
                  for word in re.split(r"[\[,]", method.usage)[0].split()]
         for field in fields.keys() & RESP_OPTIONS.keys():
@@ -200,7 +201,9 @@ class Resp:
         reply = self.connection.call(method.resp, *words)
         if isinstance(reply, Exception):
             return self.code_of(reply)
-        return "REFUSED" if method.can_refuse and not reply.keys() & {"fencing_token", "session_id"} else "OK"
+        if not method.can_refuse or reply.get("outcome") in ("DUE", "NOT_RECORDED"):
+            return "OK"
+        return "OK" if reply.keys() & {"fencing_token", "session_id"} else "REFUSED"
 
     @staticmethod
     def code_of(error):

@@ -283,7 +283,7 @@ class Server(Daemon):
         return answer.json
 
     def background(self, *words, env=None):
-        return Background([*words, "--endpoints", self.address], env=env)
+        return Background(with_options(words, "--endpoints", self.address), env=env)
 
     def restart(self):
         self.kill()

@@ -46,6 +46,26 @@ class Clock(harness.TestCase):
         seconds = time.mktime(time.strptime(since[:19], "%Y-%m-%dT%H:%M:%S")) - time.timezone
         return seconds - time.time()
 
+    def test_fifty_machines_around_the_full_hour_run_a_job_once(self):
+        holdfast = self.server(env=self.env())
+        full_hour = HOUR - int(time.time()) % HOUR + HOUR
+        jobs = []
+        for machine in range(50):
+            own_shift = self.path(f"shift-{machine}")
+            with open(own_shift, "wb") as file:
+                file.write(struct.pack("q", full_hour + machine % 11 - 5))
+            self.jump(full_hour + (-10 if machine < 25 else 5))
+            jobs.append(self.background(holdfast, "lock", "job", "--once-per", "1h", "--", "echo", "ran",
+                                        env=self.env(WALL_CLOCK_SHIFT_FILE=own_shift)))
+            if machine == 24:
+                harness.wait_until(lambda: any(job.lines for job in jobs), "a run before the full hour")
+        answers = [job.wait() for job in jobs]
+        self.assertEqual(sorted((answer.code, answer.out) for answer in answers), [(0, "")] * 49 + [(0, "ran")])
+        # A clock that was once far ahead does not freeze the periods.
+        for shift in (1000 * HOUR, HOUR):
+            self.jump(full_hour + shift)
+            self.assertEqual(holdfast.run("lock", "job", "--once-per", "1h", "--", "echo", "ran").out, "ran\n")
+
     def test_jumps_on_the_server(self):
         holdfast = self.server(env=self.env())
         self.assertLess(abs(self.wall_of_server(holdfast)), 60)

@@ -90,9 +90,9 @@ class CppExamples(harness.TestCase):
     def test_a_mistake_is_one_line(self) -> None:
         os.mkdir(self.path("folder"))
         for example, words, code, text in (
-                ("cron_once", (self.path("none/file"), "monday"), 69, "No such file or directory"),
-                ("cron_once", (self.path("folder"), "monday"), 69, "Is a directory"),
+                ("cron_once", ("a\nb",), 64, "key"),
                 ("fenced_writer", (self.path("none/file"), "anna"), 69, "No such file or directory"),
+                ("fenced_writer", (self.path("folder"), "anna"), 69, "Is a directory"),
                 ("fenced_writer", (self.path("file"), "a\nb"), 64, "owner"),
                 ("leader", ("a\nb",), 64, "owner"),
                 ("worker_pool", (self.path("none"), "3"), 69, "No such file or directory"),
@@ -110,7 +110,7 @@ class CppExamples(harness.TestCase):
 
     def test_they_leave_the_queue(self) -> None:
         for example, resource, words, code in (
-                ("cron_once", "examples/cron", (self.path("runs"), "monday"), 75),
+                ("cron_once", "examples/cron", ("monday",), 75),
                 ("fenced_writer", "examples/store", (self.store, "anna"), 75),
                 ("leader", "examples/leader", ("anna",), 0)):
             self.holdfast.json("acquire", resource, "--ttl", "60s")
@@ -145,7 +145,7 @@ class CppExamples(harness.TestCase):
     def test_they_end_without_a_service(self) -> None:
         self.holdfast.kill()
         for example, words, code in (
-                ("cron_once", (self.path("runs"), "monday"), 75), ("fenced_writer", (self.store, "anna"), 75),
+                ("cron_once", ("monday",), 75), ("fenced_writer", (self.store, "anna"), 75),
                 ("worker_pool", (self.folder, "3"), 75), ("leader", ("anna",), 0)):
             with self.subTest(example):
                 waiting = self.start(example, *words)

@@ -117,6 +117,9 @@ class Operations(OpenApiCase):
         self.assertTrue(self.read("/v1/locks/check-token", **lock, fencing_token=grant["fencing_token"])["current"])
         self.assertIn("refused", self.post("/v1/locks/allot-token", **lock))
         self.assertIn("fencing_token", self.post("/v1/locks/allot-token", resource="elsewhere"))
+        due = self.post("/v1/locks/check-run", **lock, period="86400s")["due"]
+        self.assertTrue(self.post("/v1/locks/record-run", **lease, **due)["recorded"])
+        self.assertEqual(due["key"], self.post("/v1/locks/check-run", **lock, **due)["done"]["key"])
         self.assertEqual("REVOKING_STARTED", self.post("/v1/locks/break", **lock, reason="stuck")["outcome"])
         self.assertEqual("REVOKING", self.post("/v1/locks/renew", **lease)["not_renewed"]["cause"])
         self.post("/v1/locks/release", **lease)

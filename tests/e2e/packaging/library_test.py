@@ -126,12 +126,10 @@ class LibraryTest(harness.TestCase):
     def test_cron_once(self):
         server = self.server()
         for period in ("monday", "tuesday"):
-            hosts = [self.start(server, "cron_once", self.path("runs"), period) for _ in range(3)]
+            hosts = [self.start(server, "cron_once", period) for _ in range(3)]
             self.assertEqual([host.wait().code for host in hosts], [0, 0, 0])
             said = sorted(line for host in hosts for line in host.lines)
-            self.assertEqual(said, ["already done", "already done", "done"])
-        with open(self.path("runs"), encoding="utf-8") as runs:
-            self.assertEqual(runs.read(), "monday\ntuesday\n")
+            self.assertEqual(said, ["already done", "already done", "done", f"running for {period}"])
 
     def test_worker_pool(self):
         server = self.server()

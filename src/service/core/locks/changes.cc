@@ -109,21 +109,24 @@ Released Locks::Run(Context& context, const Origin& from, const Release& command
   return Released{true, Cause::kReleased};
 }
 
-Proclaimed Locks::Run(Context& context, const Origin& from, const Proclaim& command) {
-  const NamespaceId id = from.name_space;
-  const Slot known = Find(id, command.resource);
-  if (known == kNoSlot) {
-    return Proclaimed{false, Cause::kNeverHeld};
-  }
-  const Slot slot = Settle(context, known);
+Cause Locks::WhyNotHeld(Context& context, NamespaceId id, const std::string& name,
+                        const Id128& lease_id) {
+  const Slot known = Find(id, name);
+  const Slot slot = known == kNoSlot ? kNoSlot : Settle(context, known);
   if (slot == kNoSlot || !resources_[slot].held ||
-      (resources_[slot].lease->id != command.lease_id && !Planted(Bug::kFormerLeaderProclaims))) {
-    return Proclaimed{false, NotCurrent(id, command.resource, command.lease_id).cause};
+      (resources_[slot].lease->id != lease_id && !Planted(Bug::kFormerLeaderProclaims))) {
+    return NotCurrent(id, name, lease_id).cause;
   }
+  return OnRecoveredSession(*resources_[slot].lease) ? Cause::kSessionExpired : Cause::kNone;
+}
+
+Proclaimed Locks::Run(Context& context, const Origin& from, const Proclaim& command) {
+  if (const Cause ended = WhyNotHeld(context, from.name_space, command.resource, command.lease_id);
+      ended != Cause::kNone) {
+    return Proclaimed{false, ended};
+  }
+  const Slot slot = Find(from.name_space, command.resource);
   Resource& resource = resources_[slot];
-  if (OnRecoveredSession(*resource.lease)) {
-    return Proclaimed{false, Cause::kSessionExpired};
-  }
   resource.lease->value = command.value;
   if (!Planted(Bug::kProclaimSkipsIndex)) {
     indexes_.OnValueChanged(slot);

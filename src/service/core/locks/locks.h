@@ -71,6 +71,10 @@ class Locks final : public Part {
   LeaderView Answer(const Look& look, const Leader& query) const;
   Duration TimeLeft(const Look& look, const Renew& command) const;
 
+  // Returns how the lease has ended, or kNone if its holder may still act with it.
+  Cause WhyNotHeld(Context& context, NamespaceId id, const std::string& name,
+                   const Id128& lease_id);
+
   // For the part Keys (as_keys.cc), which has made sure that a change is possible.
   struct Needs {
     std::size_t tokens = 0;

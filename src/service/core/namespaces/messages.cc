@@ -78,7 +78,7 @@ PolicyPatch DifferenceFromNew(const Policy& policy) {
   difference.protection = policy.protection;
   ForEachPolicyField(
       [](const auto& field, auto& change, const auto& value) {
-        if (value != field.usual) {
+        if (value != field.default_value) {
           change = value;
         }
       },

@@ -134,6 +134,7 @@ void Namespaces::Close(NamespaceId id) {
   Namespace& entry = At(id);
   by_name_.erase(entry.name);
   entry.deleted = true;
+  ++closed_;
   if (entry.leftovers == 0) {
     Erase(id);
   }

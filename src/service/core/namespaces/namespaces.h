@@ -46,6 +46,7 @@ struct Tenant {
   std::uint64_t holds = 0;
   std::uint64_t waiters = 0;
   std::uint64_t sessions = 0;
+  std::uint64_t runs = 0;
   std::uint64_t request_bytes = 0;
   std::uint64_t references = 0;  // of everything that names this tenant
 };
@@ -74,6 +75,8 @@ class Namespaces final : public Part {
   void Open(const std::string& name, const Policy& policy, const Tenure& tenure);
   // Its name is free at once, whatever is left in it.
   void Close(NamespaceId id);
+  // Counts the calls of Close since this object was created. It is not a part of the state.
+  std::uint64_t closed() const { return closed_; }
   bool IsEmpty(NamespaceId id, Timestamp now) const;
   // Whether a command may close it: it is empty and, from kStrictRulesLevel on, has no lock-delay.
   bool MayClose(const Context& context, NamespaceId id) const;
@@ -143,6 +146,7 @@ class Namespaces final : public Part {
   mutable Recent recent_;
   absl::btree_map<std::string, NamespaceId, std::less<>> by_name_;
   NamespaceId last_id_ = 0;
+  std::uint64_t closed_ = 0;
   Aliases aliases_;  // names that are taken, and what they stand for
   FormerAliases former_aliases_;
   Slab<Tenant> tenants_;

@@ -18,9 +18,11 @@ Policy Patched(Policy policy, const PolicyPatch& patch) {
 }
 
 void ResetFieldsAbove(std::uint32_t level, Policy& policy) {
-  ForEachPolicyField([level](const auto& field,
-                             auto& value) { value = field.level > level ? field.usual : value; },
-                     policy);
+  ForEachPolicyField(
+      [level](const auto& field, auto& value) {
+        value = field.level > level ? field.default_value : value;
+      },
+      policy);
 }
 
 FieldLevel LatestFieldOf(const PolicyPatch& patch) {
@@ -39,7 +41,7 @@ std::uint32_t FollowBitsOf(const Policy& policy) {
   std::uint32_t bits = 0;
   ForEachPolicyField(
       [&bits](const auto& field, const auto& value) {
-        bits |= value != field.usual ? FollowBitOf(field.level) : 0;
+        bits |= value != field.default_value ? FollowBitOf(field.level) : 0;
       },
       policy);
   return bits;

@@ -22,7 +22,7 @@ const char* GuaranteeName(Guarantee guarantee);  // "FENCED"
 // common/base/policy_fields.h has the fields of both structs.
 struct Policy {
   Guarantee protection = Guarantee::kAdvisory;
-#define HOLDFAST_MEMBER(Type, name, usual, ...) Type name = usual;
+#define HOLDFAST_MEMBER(Type, name, default_value, ...) Type name = default_value;
   HOLDFAST_POLICY_FIELDS(HOLDFAST_MEMBER, HOLDFAST_MEMBER)
 #undef HOLDFAST_MEMBER
 

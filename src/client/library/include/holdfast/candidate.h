@@ -48,6 +48,7 @@ struct ElectionGoal {
   // After a term of office, and after a failed attempt, before the next campaign. Drawn between
   // half of it and the whole.
   Duration pause = Seconds(1);
+  std::optional<Duration> max_hold = std::nullopt;  // As in LockGoal, for each term.
 };
 
 // Methods are thread-safe.

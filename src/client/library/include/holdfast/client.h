@@ -37,6 +37,7 @@
 #include "holdfast/redlock.h"
 #include "holdfast/regions.h"
 #include "holdfast/result.h"
+#include "holdfast/run_once.h"
 #include "holdfast/session.h"
 #include "holdfast/time.h"
 #include "holdfast/types.h"
@@ -95,6 +96,17 @@ class HOLDFAST_API Client {
   LockUpdate RunWhileHeld(const LockGoal& goal, const std::function<void(Work&)>& work);
   // Blocks: takes several locks in the order of their names, and all or none; see hold_set.h.
   AcquireAllResult AcquireAll(const AcquireAllGoal& goal);
+
+  // --- jobs that run once; see run_once.h ---
+  // Blocks: runs `job` in the calling thread under the lock, unless it is done. A request to `stop`
+  // ends the wait with kCancelled, or asks the job to stop.
+  RunOnceResult RunOnce(const RunOnceGoal& goal, const Job& job, const std::stop_token& stop = {});
+  // These are the two requests that RunOnce is made of. Both may be repeated.
+  Result<CheckRunResult> CheckRun(const std::string& resource, const Once& once,
+                                  const std::string& namespace_name = {},
+                                  const std::stop_token& stop = {});
+  Result<RecordRunResult> RecordRun(const std::string& resource, const std::string& lease_id,
+                                    const DueRun& run, const std::string& namespace_name = {});
 
   // --- locks that are kept elsewhere; from feature level 3 ---
   // The next token, for whoever holds such a lock. Look whether it is still held when this returns.

@@ -16,7 +16,8 @@ struct AcquireAllGoal {
   std::vector<std::string> resources;  // at least one; a name that comes twice counts once
   // For each of them; `resource` and `request_id` stay empty. `wait` is the time for all together.
   AcquireRequest acquire;
-  Duration stop_time{};  // as in LockGoal
+  Duration stop_time{};                             // as in LockGoal
+  std::optional<Duration> max_hold = std::nullopt;  // As in LockGoal, from the grant of each lock.
 };
 
 // Methods are thread-safe.

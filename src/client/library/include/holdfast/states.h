@@ -46,6 +46,9 @@ struct LockGoal {
   std::optional<std::string> value;  // present: a campaign that proclaims this value
   // How long the work needs to stop; the local deadline comes earlier by this.
   Duration stop_time{};
+  // After this time the lease is lost with kHoldLimit, and is not renewed again. A lock on a
+  // session cannot have it.
+  std::optional<Duration> max_hold = std::nullopt;
 };
 
 enum class SessionState {
@@ -80,6 +83,9 @@ struct SessionGoal {
   Duration stop_time{};  // of the slowest work on its holds
   // How long a session in jeopardy is asked for before it counts as expired.
   Duration jeopardy = Seconds(45);
+  // The service refuses a session's second request for one lock. With this option, a Lock that has
+  // a wait and no request id of its own waits in this process for the earlier ones instead.
+  bool queue_locally = false;
 };
 
 }  // namespace holdfast::client
