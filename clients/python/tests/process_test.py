@@ -102,6 +102,31 @@ class Processes(TestCase):
         self.assertEqual(output, ["False"])
         self.assertEqual(len(self.server.requests("locks/release")), 1)
 
+    def test_a_rate_limit_gets_a_spare_descriptor_and_the_last_close_frees_them_all(self):
+        self.server.script("locks/describe", Reply(drop=True))
+        output = self.run_program("""
+            import contextlib, os, resource, holdfast
+
+            def take_all_descriptors(*_):
+                with contextlib.suppress(OSError):
+                    while True:
+                        taken.append(os.dup(0))
+
+            def count_free_descriptors():
+                take_all_descriptors()
+                return len([os.close(taken.pop()) for _ in list(taken)])
+
+            resource.setrlimit(resource.RLIMIT_NOFILE, (64, 64))
+            taken = []
+            free = count_free_descriptors()
+            with holdfast.Client(on_attempt=take_all_descriptors) as client:
+                client.describe("a")
+                holdfast.Client().close()
+                print(client.allow("api").allowed)
+            print(free - count_free_descriptors())
+            """)
+        self.assertEqual(output, ["True", "0"])
+
     def test_a_renewal_needs_no_new_thread(self):
         lock = self.client().lock("a", ttl=300)
         with mock.patch("holdfast._threads._start_thread", return_value=False):

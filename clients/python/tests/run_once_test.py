@@ -3,6 +3,7 @@
 import asyncio
 import datetime
 import pickle
+from concurrent.futures import Future
 
 import holdfast
 from fake_server import DEADLINE, Reply, TestCase, in_event_loop, problem, refusal
@@ -66,7 +67,9 @@ class RunOnce(TestCase):
         def generator(*_):
             yield
 
-        for job in ("job", coroutine, generator, lambda *_: coroutine(), lambda *_: generator()):
+        failed = Future()
+        failed.set_exception(ZeroDivisionError())
+        for job in ("job", coroutine, generator, lambda *_: coroutine(), lambda *_: generator(), lambda *_: failed):
             self.assertRaisesRegex(holdfast.InvalidArgument, "job", self.run_once, job)
         self.assertNotIn("record-run", self.operations())
 

@@ -81,13 +81,27 @@ class Memory(TestCase):
 
     def test_what_is_not_modelled_or_not_valid_is_an_error(self):
         self.service.set_pool("api", 2, per=3600)
-        self.assertEqual(self.ann.allow("api"), holdfast.Decision(True, "", 0, 1))
-        self.assertRaises(holdfast.Unsupported, self.ann.allow, "api", action="refund")
+        self.assertEqual(self.ann.allow("api", "ann"), holdfast.Decision(True, "", 0, 1))
+        self.assertRaises(holdfast.Unsupported, self.ann.allow, "api", "ann", action="refund")
         self.assertRaises(holdfast.Unsupported, pickle.dumps, self.ann)
         self.assertRaises(holdfast.NotFound, self.ann.allow, "other")
-        for call in (lambda: self.ann.allow("api", cost=3), lambda: self.service.set_pool("api", 0),
+        for call in (lambda: self.ann.allow("api", "ann", cost=3), lambda: self.service.set_pool("api", 0),
                      lambda: self.service.advance(-1), lambda: self.ann.lock("a" * 1025)):
             self.assertRaises(holdfast.InvalidArgument, call)
+
+    def test_what_a_server_refuses_is_refused_with_the_same_field_and_limit(self):
+        self.service.set_pool("api", 2)
+        cases = [(lambda: self.ann.lock("a", ttl=0.01), "ttl", "1s to 600s"),
+                 (lambda: self.ann.campaign("a", ttl=1e6), "ttl", "1s to 600s"),
+                 (lambda: self.ann.session(ttl=0.01), "ttl", "1s to 600s"),
+                 (lambda: self.ann.session(ttl=1e6), "ttl", "1s to 600s"),
+                 (lambda: self.ann.lock("a", wait=1e6), "wait", "0s to 3600s"),
+                 (lambda: self.ann.run_once("a", print, per=1.5), "period", "whole seconds"),
+                 (lambda: self.ann.allow("api"), "key", "at least one byte")]
+        for call, field, limit in cases:
+            with self.assertRaises(holdfast.InvalidArgument) as caught:
+                call()
+            self.assertEqual((caught.exception.field, caught.exception.limit), (field, limit))
 
 
 class Server(TestCase):

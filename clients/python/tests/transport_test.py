@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import holdfast
-from fake_server import Reply, TestCase, problem, wait_until
+from fake_server import DEADLINE, Reply, TestCase, problem, wait_until
 from holdfast._connection import Connection
 from holdfast._endpoints import Endpoint
 from holdfast._pool import Pool
@@ -163,6 +163,18 @@ class Calls(TestCase):
         self.skip_time(1)
         wait_until(lambda: len(self.server.ended) == 16, "the end of the surplus connections")
         self.assertEqual((client.describe("a").state, len(self.server.connections)), ("FREE", 20))
+
+    def test_a_finalizer_on_the_thread_of_the_scheduler_cannot_deadlock_with_the_pool(self):
+        def call_at(*_):
+            finalizers.submit(pool.put_back, Connection(Endpoint(), pinned=False)).result(DEADLINE)
+
+        pool = Pool(scheduler := mock.Mock(**{"call_at.side_effect": call_at}))
+        with ThreadPoolExecutor() as finalizers:
+            for _ in range(5):
+                connection = Connection(Endpoint(), pinned=False)
+                connection._socket = mock.Mock()
+                pool.put_back(connection)
+        scheduler.call_at.assert_called_once()
 
     def test_a_connection_error_says_if_the_port_was_not_given(self):
         with mock.patch.object(Connection, "connect", side_effect=ConnectionRefusedError("refused")):

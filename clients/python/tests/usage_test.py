@@ -148,6 +148,7 @@ class Warnings(InMemory):
     @in_event_loop
     async def test_a_dropped_lock_or_session(self):
         self.blocking.lock("released").release()
+        self.blocking.lock("limited", max_hold=600)
         with self.blocking.session() as session:
             self.blocking.lock("on a session", session=session)
         kept = self.blocking.lock_all(["kept"])["kept"]

@@ -246,10 +246,12 @@ class Runtimes(Case):
             return all(lease.held for lease in leases)
         """
     APPLICATION = AWAIT_RENEWALS + """
-        import ctypes, os, holdfast
+        import ctypes, os, unittest.mock, holdfast
 
         client = holdfast.Client()
-        inherited = client.lock("master", ttl=600)
+        # A worker gets none of the master's threads anyway, and would hang if one had the GIL at the fork.
+        with unittest.mock.patch("holdfast._threads._start_thread", return_value=True):
+            inherited = client.lock("master", ttl=600)
 
         def application(environ, start):
             with client.lock("worker", ttl=6) as lock:
@@ -300,6 +302,18 @@ class Runtimes(Case):
         self.assertEqual(self.run_program(self.GEVENT, harness.BINARY).splitlines(),
                          ["True", "False True", "True", "True"])
 
+    def test_a_gevent_process_whose_event_loop_hangs_loses_its_lock(self):
+        self.assertEqual(self.run_program("""
+            from gevent import monkey
+            monkey.patch_all()
+            import ctypes, holdfast
+
+            lock = holdfast.Client().lock("a", ttl=1, wait=60)
+            while lock.held:
+                ctypes.CDLL(None).poll(None, 0, 10)
+            print("lost")
+            """), "lost")
+
     def test_a_gevent_process_exits_cleanly_while_its_native_thread_is_busy(self):
         self.assertEqual(self.run_program("""
             from gevent import monkey
@@ -343,6 +357,11 @@ class Runtimes(Case):
                "TMPDIR": str(temporary)}
         self.assertIn("4 passed", call(PYTHON, "-m", "pytest", "test_fixture.py", env=env, cwd=self.folder))
         self.assertEqual(list(temporary.iterdir()), [])
+
+    def test_pytest_does_not_warn_if_the_library_was_imported_before_it(self):
+        pathlib.Path(self.path("test_other.py")).write_text("def test_other(): pass")
+        program = "import holdfast, pytest; pytest.main(['test_other.py'])"
+        self.assertIn("1 passed in", call(PYTHON, "-c", program, env=self.env, cwd=self.folder))
 
 
 class Examples(Case):

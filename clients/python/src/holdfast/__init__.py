@@ -2,6 +2,8 @@
 
     with holdfast.Client() as client, client.lock("orders/42", wait=10) as lock:
         print(lock.token)
+
+The marker PYTEST_DONT_REWRITE keeps pytest from warning if this package, which has a plugin, was imported before it.
 """
 
 import pkgutil

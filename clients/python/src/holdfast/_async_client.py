@@ -64,7 +64,8 @@ class AsyncClient(BaseClient):
                        metadata: Mapping[str, str] | None = None, on_lost: OnLost | None = None) -> Run[T]:
         """Awaits `job(lock, key)` under a lock, unless it has already succeeded in this period or for this key.
 
-        A loss cancels the job. Once the job has succeeded, that is recorded even if the task is cancelled.
+        A loss cancels the job. Once the job has succeeded, cancelling the task does not stop the record, but closing
+        the client does.
         """
         check_function(job, "job")
         core = self._core

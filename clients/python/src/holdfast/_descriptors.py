@@ -38,10 +38,21 @@ class Reserve:
         self._size = SPARES
         #: The number of descriptors that were freed for a socket which may not exist yet.
         self._loans = 0
+        #: The open pools that have had a connection. Without any, there are no spares.
+        self._users: set[object] = set()
 
     @property
     def is_full(self) -> bool:
-        return len(self._spares) >= self._size
+        return not self._users or len(self._spares) >= self._size
+
+    def add_user(self, user: object) -> None:
+        self._users.add(user)
+
+    def remove_user(self, user: object) -> None:
+        with self._mutex:
+            self._users.discard(user)
+            while self._spares and not self._users:
+                os.close(self._spares.pop())
 
     def refill(self) -> None:
         """Takes back what was lent. Call it after closing a connection, before anything else gets its descriptor."""

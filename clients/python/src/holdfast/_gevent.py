@@ -8,10 +8,13 @@ from __future__ import annotations
 
 import _thread
 import atexit
+import math
 import os
 import sys
 import threading
 from typing import Any, Callable, cast
+
+from ._time import now
 
 Job = Callable[[], object]
 
@@ -37,6 +40,8 @@ class NativeThread:
         self.pid = os.getpid()
         self._gevent = sys.modules["gevent"]
         self._application_hub = self._gevent.get_hub()
+        #: When the application's hub last received a job.
+        self.delivered_at = -math.inf
         start, self._make_lock, self._get_ident = sys.modules["gevent.monkey"].get_original(
             "_thread", ["start_new_thread", "allocate_lock", "get_ident"])
         started = self._make_gate()
@@ -80,7 +85,11 @@ class NativeThread:
             halted.acquire(timeout=HALT_TIMEOUT)
 
     def send_to_application(self, job: Job) -> None:
-        self._application_hub.loop.run_callback_threadsafe(self._gevent.spawn, job)
+        self._application_hub.loop.run_callback_threadsafe(self._deliver, job)
+
+    def _deliver(self, job: Job) -> None:
+        self.delivered_at = now()
+        self._gevent.spawn(job)
 
 
 _native: NativeThread | None = None

@@ -97,7 +97,7 @@ class Hold:
 
     def warn_if_kept(self) -> None:
         """The garbage collector calls this when the application can no longer release the lease."""
-        if self.lease.active and not self.core.inherited:
+        if self.lease.active and self.lease.hold_until == math.inf and not self.core.inherited:
             logger.warning("the %s %r was dropped without a release, and is renewed until its client is closed",
                            self.kind, self.name)
 
@@ -237,6 +237,8 @@ class Hold:
                 return
             revocations = self.lease.session.revocations if self.lease.session else 0
         try:
+            if self.core.runtime.is_hung(self.lease.ttl):
+                raise TimeoutError("the event loop has not run for a whole TTL")
             renewal = self._read_renewal(self.core.transport.attempt(
                 Request(self.renew_operation, self.identity), Cancellation(), self.lease.deadline,
                 renewal_timeout(self.lease.ttl)), revocations)

@@ -24,7 +24,8 @@ class Pool:
     def __init__(self, scheduler: Scheduler) -> None:
         self._scheduler = scheduler
         self._pid = os.getpid()
-        # The garbage collector can end a stream, and so put a connection back, while this is held.
+        # The garbage collector can end a stream, and so put a connection back, while this or any other mutex is held.
+        # Its holder therefore never waits for the scheduler or the reserve.
         self._mutex = threading.RLock()
         self._idle: dict[tuple[Endpoint, bool], list[Connection]] = {}
         self._in_use: set[Connection] = set()
@@ -44,7 +45,10 @@ class Pool:
         for other in busy:
             self.put_back(other)
         connection = connection or Connection(endpoint, pinned)
-        self._in_use.add(connection)
+        with self._mutex:
+            self._in_use.add(connection)
+            if not self._closed:
+                reserve().add_user(self)
         return connection
 
     def _pop(self, endpoint: Endpoint, pinned: bool) -> Connection | None:
@@ -63,16 +67,20 @@ class Pool:
             idle = self._idle.setdefault((connection.endpoint, connection.pinned), [])
             if (reusable or connection.pinned) and connection.is_open and not self._closed:
                 idle.insert(len(idle) if reusable else 0, connection)
-                self._plan_trim()
             else:
                 connection.close()
-                reserve().refill()
             self._in_use.discard(connection)
+        if connection.is_open:
+            self._plan_trim()
+        else:
+            reserve().refill()
 
     def _plan_trim(self) -> None:
-        if not self._trimming and any(len(idle) > MAX_IDLE_CONNECTIONS for idle in self._closable()):
+        with self._mutex:
+            if self._trimming or all(len(idle) <= MAX_IDLE_CONNECTIONS for idle in self._closable()):
+                return
             self._trimming = True
-            self._scheduler.call_at(now() + SURPLUS_IDLE_TIME, self._trim)
+        self._scheduler.call_at(now() + SURPLUS_IDLE_TIME, self._trim)
 
     def _trim(self) -> None:
         with self._mutex:
@@ -80,7 +88,7 @@ class Pool:
                 while len(idle) > MAX_IDLE_CONNECTIONS and now() - idle[0].idle_since >= SURPLUS_IDLE_TIME:
                     idle.pop(0).close()
             self._trimming = False
-            self._plan_trim()
+        self._plan_trim()
 
     def _closable(self) -> list[list[Connection]]:
         return [idle for (_, pinned), idle in self._idle.copy().items() if not pinned]
@@ -112,6 +120,7 @@ class Pool:
             for idle in self._idle.values():
                 while idle:
                     idle.pop().close()
+        reserve().remove_user(self)
 
     def close_after_fork(self) -> None:
         """Closes all connections in a child, without waiting for a mutex whose owner exists only in the parent."""

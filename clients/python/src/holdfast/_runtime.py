@@ -8,6 +8,7 @@ from typing import Callable
 from ._gevent import Job, NativeThread, call_in_application
 from ._pool import Pool
 from ._threads import Scheduler, Timer, Workers
+from ._time import now
 
 RENEWAL_THREADS = 32
 
@@ -51,6 +52,10 @@ class Runtime:
     def submit_renewal(self, job: Job, urgent: bool) -> None:
         self._renewals.submit(job, urgent=urgent)
 
+    def is_hung(self, ttl: float) -> bool:
+        """Returns whether the application counts as hung, so that a lease with this TTL must not be renewed (C23)."""
+        return False
+
 
 class GeventRuntime(Runtime):
     """Renews on the native thread, which has a second runtime of its own."""
@@ -79,3 +84,7 @@ class GeventRuntime(Runtime):
 
     def submit_renewal(self, job: Job, urgent: bool) -> None:
         self._thread.call(functools.partial(self._native.submit_renewal, job, urgent))
+
+    def is_hung(self, ttl: float) -> bool:
+        # The application's scheduler shows when a long step began. A brief yield between steps only delivers jobs.
+        return now() - max(self.scheduler.active_at, self._thread.delivered_at) >= ttl

@@ -104,6 +104,8 @@ class Scheduler:
         self._compact_at = 1024
         #: Whether the thread exists. After `add`, this is false only if it could not be started.
         self.running = False
+        #: When the thread last woke up or got a timer.
+        self.active_at = -math.inf
         self._sleeps_until = math.inf
 
     def call_at(self, when: float, job: Job) -> None:
@@ -111,6 +113,7 @@ class Scheduler:
 
     def add(self, timer: Timer) -> None:
         with self._mutex:
+            self.active_at = now()
             if len(self._heap) >= self._compact_at:
                 self._heap = sorted(entry for entry in self._heap if entry[2].job is not None)
                 self._compact_at = 2 * len(self._heap) + 1024
@@ -137,7 +140,7 @@ class Scheduler:
         idle_until = now() + IDLE_TIME
         with self._mutex:
             while self._heap or now() < idle_until:
-                when = math.inf
+                self.active_at, when = now(), math.inf
                 if self._heap:
                     when, _, timer = self._heap[0]
                     if timer.job is None or when <= now():

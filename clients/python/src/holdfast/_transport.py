@@ -66,7 +66,9 @@ class Request:
 
     @property
     def priority(self) -> Priority:
-        return Priority.WAIT if self.wait else Priority.RENEWAL if self.operation in _EXTEND_LEASE else Priority.CALL
+        if self.operation in _EXTEND_LEASE:
+            return Priority.RENEWAL
+        return Priority.WAIT if self.wait and self.operation in _MAY_QUEUE else Priority.CALL
 
     def is_answered_by(self, body: Mapping[str, object]) -> bool:
         """Returns False if a response names another request ID or another lock (C26)."""

@@ -24,11 +24,11 @@ def check_function(function: object, field: str) -> None:
 
 
 def check_result(result: T, field: str) -> T:
-    """Returns `result`, unless it stands for work that is still to be done."""
+    """Returns `result`, unless it stands for other work. Even a future that is done may have failed."""
     if isinstance(result, Coroutine):
         result.close()
     elif not (inspect.isgenerator(result) or inspect.isasyncgen(result)
-              or (isinstance(result, (asyncio.Future, concurrent.futures.Future)) and not result.done())):
+              or isinstance(result, (asyncio.Future, concurrent.futures.Future))):
         return result
-    raise InvalidArgument(f"the {field} has returned an unfinished {type(result).__name__}, whose work would run after "
-                          "the release of the lock", field=field, limit=_LIMIT)
+    raise InvalidArgument(f"the {field} has returned a {type(result).__name__}, whose work could fail unnoticed or "
+                          "run after the release of the lock", field=field, limit=_LIMIT)

@@ -17,6 +17,9 @@ class Buckets:
     def allow(self, request: Json, time: float) -> tuple[Json, int]:
         """Returns the body of the response, and the number of whole tokens that are left."""
         key, cost, action = request.get("key", ""), request["cost"], request["action"]
+        if not key:
+            raise InvalidArgument(f"the pool {request['pool']} is per key, but the request has no key (allowed: at "
+                                  "least one byte)", field="key", limit="at least one byte")
         if action not in ("take", "check"):
             raise Unsupported(f"the in-memory service has only the actions take and check, and not {action!r}")
         if not isinstance(cost, (int, float)) or not 0 <= cost <= self._burst:

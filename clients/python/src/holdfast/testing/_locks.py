@@ -14,12 +14,24 @@ Json = dict[str, Any]
 #: A namespace and an escaped name.
 Key = tuple[str, str]
 
+# These are the values of the default policy.
 DEFAULT_TTL = 30.0
+MIN_TTL = 1
+MAX_TTL = 600
+MAX_WAIT = 3600
+
 PRINCIPAL = "anonymous"
 
 
 def key_of(request: Json) -> Key:
     return request["namespace"], _names.escaped(request["resource"])
+
+
+def _check_policy(request: Json) -> None:
+    if "ttl" in request:
+        _names.read_duration(request, "ttl", MIN_TTL, MAX_TTL)
+    if 0 < parse_duration(request.get("wait")) < math.inf:  # Only the in-memory transport sends an endless wait.
+        _names.read_duration(request, "wait", 0, MAX_WAIT)
 
 
 @dataclass(eq=False)
@@ -94,6 +106,7 @@ class Locks:
 
     def acquire(self, request: Json, value: str = "") -> Claim:
         """Returns a claim that has no outcome while it waits."""
+        _check_policy(request)
         key, wait = key_of(request), parse_duration(request.get("wait"))
         session = self.claims.get(request.get("session_id", ""))
         claim = Claim(request, self.time, key, session, value, end=self.time + wait)
@@ -140,6 +153,7 @@ class Locks:
         return {"proclaimed": False, "cause": self.ended[request["lease_id"]]}
 
     def open_session(self, request: Json) -> Json:
+        _check_policy(request)
         session = Claim(request, self.time, outcome={})
         self.claims[session.id] = session
         return {"opened": {"session_id": session.id, "session_fp": secrets.token_hex(6), **self.extend(session)}}

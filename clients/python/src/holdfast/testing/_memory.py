@@ -35,7 +35,8 @@ CALLBACK_TIME = 1.0
 class MemoryService(ClientSource):
     """A service without sockets, whose clients compete with each other as they do at a server.
 
-    Its wall clock starts at 2030-01-01T00:00:00Z. Every namespace exists, and has no lock-delay and no limits.
+    Its wall clock starts at 2030-01-01T00:00:00Z. Every namespace exists, and has no lock-delay. TTLs and waits have
+    the limits of the default policy.
     """
 
     endpoint = "memory:7420"
@@ -191,7 +192,7 @@ class _PromptCallbacks(Workers):
 
 class _MemoryTransport(Transport):
     # An endless wait is one request, so that its waiter keeps its place however far the time advances.
-    longest_wait = 1e11
+    longest_wait = math.inf
 
     def __init__(self, config: Config, model: Model) -> None:
         super().__init__(config, Runtime())

@@ -1,13 +1,15 @@
-"""How the service validates and spells the names of locks."""
+"""How the service validates the fields of a request, and how it spells the names of locks."""
 
 from __future__ import annotations
 
 import hashlib
 import re
 import urllib.parse
+from typing import Any
 
 from .._errors import InvalidArgument
 from .._names import escape_name
+from .._time import parse_duration
 
 MAX_NAME_BYTES = 1024
 MAX_FENCE_NAME_BYTES = 255
@@ -19,6 +21,14 @@ def check_text(text: object, field: str, longest: int, *, escapes: bool = False)
             return text
     limit = f"1 to {longest} bytes of UTF-8 without control characters"
     raise InvalidArgument(f"{field} must be {limit}, but is {text!r}", field=field, limit=limit)
+
+
+def read_duration(request: dict[str, Any], field: str, least: int, most: int) -> float:
+    seconds = parse_duration(request[field])
+    if not least <= seconds <= most:
+        limit = f"{least}s to {most}s"
+        raise InvalidArgument(f"{field} is {request[field]} (allowed: {limit})", field=field, limit=limit)
+    return seconds
 
 
 def escaped(name: object) -> str:

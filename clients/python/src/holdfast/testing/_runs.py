@@ -7,7 +7,7 @@ from datetime import datetime, timezone
 from .._errors import InvalidArgument
 from .._time import format_duration, parse_duration
 from ._locks import Json, Key, Locks, key_of
-from ._names import check_text
+from ._names import check_text, read_duration
 
 # The wall clock starts at midnight, so that a test knows where its periods end.
 START = datetime(2030, 1, 1, tzinfo=timezone.utc).timestamp()
@@ -20,14 +20,6 @@ def _format_time(timestamp: float) -> str:
     return datetime.fromtimestamp(timestamp, timezone.utc).isoformat().replace("+00:00", "Z")
 
 
-def _read_duration(request: Json, field: str, days: int, *, whole: bool = False) -> float:
-    seconds = parse_duration(request[field])
-    if not 1 <= seconds <= days * DAY or (whole and seconds % 1):
-        limit = f"{'whole seconds ' if whole else ''}from 1 s to {days} days"
-        raise InvalidArgument(f"{field} must be {limit}, but is {request[field]}", field=field, limit=limit)
-    return seconds
-
-
 class Runs:
     def __init__(self, locks: Locks) -> None:
         self._locks = locks
@@ -38,12 +30,14 @@ class Runs:
         lock, time = key_of(request), self._locks.time
         keys = [check_text(request["key"], "key", 256)] if "key" in request else []
         if "period" in request:
-            period = _read_duration(request, "period", 366, whole=True)
+            period = read_duration(request, "period", 1, 366 * DAY)
+            if period % 1:
+                raise InvalidArgument("period has a fraction of a second", field="period", limit="whole seconds")
             start = (START + time + min(EARLY, period / 2)) // period * period
             keys.append(f"{_format_time(start)}/PT{period:.0f}S")
             remember = 2 * period
         else:
-            remember = _read_duration(request, "remember", 3650)
+            remember = read_duration(request, "remember", 1, 3650 * DAY)
         for key in keys:
             forgotten_at, done = self._records.get((lock, key), (0.0, {}))
             if time < forgotten_at:
