@@ -63,22 +63,17 @@ struct QueryFacts {
   std::uint32_t first_level = 0;
 };
 
+// clang-format off
+template <typename Body> concept DrawsId = requires { &Body::DrawnId; };
+template <typename Body> concept HasLeaseId = requires { &Body::lease_id; };
+template <typename Body> concept HasSessionId = requires { &Body::session_id; };
+template <typename Body> concept HasReport = requires { &Body::Report::cause; };
+// clang-format on
+
 // Whether the facts of a command are complete, and agree with its members.
 template <typename Body>
 constexpr bool IsDeclaredCommand() {
   constexpr CommandFacts kFacts = Body::kFacts;
-  constexpr bool kDrawsId = requires(Body body) {
-    body.DrawnId();
-  };
-  constexpr bool kHasLease = requires(Body body) {
-    body.lease_id;
-  };
-  constexpr bool kHasSession = requires(Body body) {
-    body.session_id;
-  };
-  constexpr bool kHasReport = requires(typename Body::Report report) {
-    report.cause;
-  };
   if (kFacts.engine_only || kFacts.at_agent == AtAgent::kUndeclared) {
     return kFacts.engine_only;
   }
@@ -86,12 +81,12 @@ constexpr bool IsDeclaredCommand() {
     case Held::kUndeclared:
       break;
     case Held::kNothing:
-      return kDrawsId || (!kHasLease && !kHasSession);
+      return DrawsId<Body> || (!HasLeaseId<Body> && !HasSessionId<Body>);
     case Held::kLease:
-      return kHasLease && kHasReport;
+      return HasLeaseId<Body> && HasReport<Body>;
     case Held::kSession:
       // The sessions of local processes exist only in their agent.
-      return kHasSession && kHasReport && kFacts.at_agent != AtAgent::kForward;
+      return HasSessionId<Body> && HasReport<Body> && kFacts.at_agent != AtAgent::kForward;
   }
   return false;
 }

@@ -27,27 +27,21 @@ void JobLoad::After(Machine& machine, Duration delay, const std::function<void()
 
 void JobLoad::Send(Machine& machine, const core::CommandBody& body, const OnOutcome& on_outcome) {
   After(machine, kJobRequestTimeout, [this, &machine] { Begin(machine); });
+  Serve({"cron", "default", body}, [this, &machine, step = machine.step,
+                                    on_outcome](engine::Reply&& reply) {
+    const auto* error = std::get_if<Error>(&reply.answer);
+    if (error == nullptr && machine.step == step) {
+      on_outcome(std::get<core::Outcome>(reply.answer));
+    }
+    needs_level_ = needs_level_ || (error != nullptr && error->code == ErrorCode::kUnsupported);
+  });
+}
+
+void JobLoad::Serve(core::Command command, OnReply on_reply) {
   const int node = static_cast<int>(dice_.Below(static_cast<std::uint64_t>(site_.size())));
-  if (!site_.IsUp(node) || site_.IsPaused(node)) {
-    return;
+  if (site_.IsUp(node) && !site_.IsPaused(node)) {
+    site_.Serve(node, std::move(command), std::move(on_reply));
   }
-  site_.Serve(
-      node, core::Command{"cron", "default", body},
-      [this, &machine, step = machine.step, node, on_outcome](engine::Reply&& reply) {
-        const auto* error = std::get_if<Error>(&reply.answer);
-        if (error == nullptr && machine.step == step) {
-          on_outcome(std::get<core::Outcome>(reply.answer));
-        } else if (error != nullptr && error->code == ErrorCode::kUnsupported && raises_level_) {
-          site_.scheduler().In({}, [this, node] {
-            if (site_.IsUp(node) && !site_.IsPaused(node)) {
-              site_.Serve(
-                  node,
-                  core::Command{"admin", "", core::SetFeatureLevel{core::RunMessages::kFirstLevel}},
-                  [](engine::Reply&& /*reply*/) {});
-            }
-          });
-        }
-      });
 }
 
 void JobLoad::Begin(Machine& machine) {
@@ -59,6 +53,10 @@ void JobLoad::Begin(Machine& machine) {
 }
 
 void JobLoad::Check(Machine& machine) {
+  if (raises_level_ && std::exchange(needs_level_, false)) {
+    Serve({"admin", "", core::SetFeatureLevel{core::RunMessages::kFirstLevel}},
+          [](engine::Reply&& /*reply*/) {});
+  }
   Send(machine, machine.check,
        [this, &machine, promised = remembered_until_](const core::Outcome& outcome) {
          const auto* due = std::get_if<core::RunDue>(&outcome);

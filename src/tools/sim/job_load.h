@@ -37,6 +37,8 @@ class JobLoad final : public Load {
   void After(Machine& machine, Duration delay, const std::function<void()>& action);
   // The machine begins again if the request fails or gets no response.
   void Send(Machine& machine, const core::CommandBody& body, const OnOutcome& on_outcome);
+  // Hands the command to a random node, unless that one does not run.
+  void Serve(core::Command command, OnReply on_reply);
   void Begin(Machine& machine);
   void Check(Machine& machine);
   void Lock(Machine& machine);
@@ -51,6 +53,7 @@ class JobLoad final : public Load {
   std::map<std::string, BootTime> remembered_until_;
   std::uint64_t requests_ = 0;
   std::uint64_t recorded_ = 0;
+  bool needs_level_ = false;
   bool ending_ = false;
 };
 
