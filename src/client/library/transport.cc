@@ -4,6 +4,8 @@
 #include <cstdint>
 #include <map>
 #include <mutex>
+#include <set>
+#include <string_view>
 #include <utility>
 
 #include <grpcpp/alarm.h>
@@ -22,6 +24,18 @@ using Event = Transport::Event;
 // A connection carries a limited number of calls at once, which is about 100 at most proxies. Waits
 // and streams beyond this number use a second connection, so that they cannot hold up renewals.
 constexpr std::size_t kLongCallsBesideRenewals = 16;
+
+// After a pause, gRPC's timer would end a call whose response is waiting to be read. So the
+// transport times renewals out itself, and gives gRPC a deadline that is later by this much. Other
+// calls keep theirs, because an agent decides a rate limit in time for it.
+constexpr Duration kGrpcDeadlineMargin = Seconds(60);
+// A thread that is late by kPauseMin was paused. It then reads for kReadAfterPause first.
+constexpr Duration kPauseMin = Millis(100);
+constexpr Duration kReadAfterPause = Millis(20);
+
+bool IsRenewal(std::string_view method) {
+  return method.ends_with("/Renew") || method.ends_with("/KeepAlive");
+}
 
 // gRPC's own timers follow the monotonic clock here: steps of the wall clock change nothing.
 gpr_timespec After(Duration duration) {
@@ -103,7 +117,12 @@ class Transport::Impl {
   }
 
   void Start(AttemptId id, std::size_t endpoint, const RawRequest& request, Duration timeout) {
-    Add(std::make_unique<Attempt>(*this, id, endpoint, request, After(timeout)));
+    auto attempt = std::make_unique<Attempt>(*this, id, endpoint, request, After(timeout));
+    if (IsRenewal(request.method)) {
+      attempt->expires_at = BootNow() + timeout;
+      timeouts_.emplace(attempt->expires_at, id);
+    }
+    Add(std::move(attempt));
   }
   void Open(AttemptId id, std::size_t endpoint, RawRequest request) {
     request.waits = true;
@@ -127,7 +146,11 @@ class Transport::Impl {
   std::optional<Event> Next(Duration timeout) {
     void* tag = nullptr;
     bool ok = false;
-    if (queue_.AsyncNext(&tag, &ok, After(timeout)) != grpc::CompletionQueue::GOT_EVENT) {
+    const BootTime now = NoteTime(returned_at_);
+    timeout = std::min(timeout, TimeOutAttempts(now) - now);
+    const auto status = queue_.AsyncNext(&tag, &ok, After(timeout));
+    returned_at_ = NoteTime(now + timeout);
+    if (status != grpc::CompletionQueue::GOT_EVENT) {
       return std::nullopt;
     }
     if (tag == nullptr) {
@@ -246,10 +269,16 @@ class Transport::Impl {
       context_.TryCancel();
       diagnosis_context_.TryCancel();
     }
+    void TimeOut() {
+      timed_out_ = true;
+      context_.TryCancel();
+    }
     virtual void Read() {}
     AttemptId id() const { return id_; }
     bool cancelled() const { return cancelled_; }
     const std::string& token() const { return token_; }
+
+    BootTime expires_at = kNever;  // It is set if the transport times the attempt out itself.
 
    protected:
     // Sends, with itself as the tag of what comes next.
@@ -260,6 +289,9 @@ class Transport::Impl {
       return Outcome{Event{Event::Kind::kFailure, id_, {}, std::move(failure), {}}, true, id_};
     }
     Outcome FailWithStatus() {
+      if (timed_out_ && status_.error_code() == grpc::StatusCode::CANCELLED) {
+        status_ = {grpc::StatusCode::DEADLINE_EXCEEDED, "Deadline Exceeded"};
+      }
       WireFailure failure{.sent = true,
                           .grpc_code = status_.error_code(),
                           .message = endpoint_name() + ": " + status_.error_message(),
@@ -282,6 +314,7 @@ class Transport::Impl {
     grpc::ClientContext context_;
     grpc::Status status_;
     bool cancelled_ = false;
+    bool timed_out_ = false;
 
    private:
     enum class Phase { kConnecting, kDiagnosing, kSent };
@@ -292,7 +325,8 @@ class Transport::Impl {
       const grpc_connectivity_state state = channel_->GetState(/*try_to_connect=*/true);
       if (state == GRPC_CHANNEL_READY) {
         phase_ = Phase::kSent;
-        context_.set_deadline(deadline_);
+        context_.set_deadline(
+            expires_at == kNever ? deadline_ : After(expires_at - BootNow() + kGrpcDeadlineMargin));
         token_ = owner_.Token();
         if (!token_.empty()) {
           context_.AddMetadata("authorization", "Bearer " + token_);
@@ -427,6 +461,24 @@ class Transport::Impl {
     grpc::ByteBuffer message_;
   };
 
+  // Returns the time, and notices a pause if that is well after `expected`.
+  BootTime NoteTime(BootTime expected) {
+    const BootTime now = BootNow();
+    if (now - expected > kPauseMin) {
+      reads_until_ = now + kReadAfterPause;
+    }
+    return now;
+  }
+
+  // Returns when the next attempt times out.
+  BootTime TimeOutAttempts(BootTime now) {
+    while (!timeouts_.empty() && std::max(timeouts_.begin()->first, reads_until_) <= now) {
+      operations_.at(timeouts_.begin()->second)->TimeOut();
+      timeouts_.erase(timeouts_.begin());
+    }
+    return timeouts_.empty() ? kNever : std::max(timeouts_.begin()->first, reads_until_);
+  }
+
   void Add(std::unique_ptr<Operation> operation) {
     Operation& added = *operation;
     operations_[added.id()] = std::move(operation);
@@ -445,6 +497,7 @@ class Transport::Impl {
       outcome.event.reset();
     }
     if (outcome.over) {
+      timeouts_.erase({operations_.at(outcome.id)->expires_at, outcome.id});
       operations_.erase(outcome.id);
     }
     return std::move(outcome.event);
@@ -456,6 +509,9 @@ class Transport::Impl {
   ChannelPool overflow_channels_;
   std::size_t long_calls_ = 0;  // Those on channels_.
   std::map<AttemptId, std::unique_ptr<Operation>> operations_;
+  std::set<std::pair<BootTime, AttemptId>> timeouts_;
+  BootTime returned_at_{};  // When Next last returned.
+  BootTime reads_until_{};  // No attempt times out before this.
 
   std::mutex token_mutex_;
   std::string token_ = options_.token;

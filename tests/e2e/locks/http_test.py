@@ -258,6 +258,9 @@ class Verbs(HttpCase):
         post("/v1/feature-level/set", level=3)
         self.assertGreater(int(post("/v1/locks/allot-token", resource="elsewhere")["fencing_token"]), 1)
         self.check_central_pools(post, both)
+        due = post("/v1/locks/check-run", resource="report", period="3600s")["due"]
+        self.assertEqual(post("/v1/locks/record-run", resource="report", lease_id="1" * 32, **due)["cause"],
+                         "NEVER_HELD")
         self.assertEqual(both("/v1/status")["role"], "leader")
         self.assertEqual(both("/v1/whoami")["principal"], "anonymous")
         self.assertEqual(both("/v1/leader-changes")["changes"], [])

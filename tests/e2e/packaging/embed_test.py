@@ -156,7 +156,7 @@ class EmbedTest(harness.TestCase):
             run("cmake", "--build", built, "-j2", env={"CCACHE_BASEDIR": self.folder, "CCACHE_NOHASHDIR": "1"})
             run("cmake", "--install", built, "--prefix", prefix)
             for program in (f"{built}/out/app", f"{prefix}/bin/app"):
-                self.assertEqual(run(program, server.address, self.path("runs"), shared + program), "done\n")
+                self.assertEqual(run(program, server.address, shared + program).splitlines()[-1], "done")
             if shared == "OFF":
                 self.assertEqual(sorted(os.listdir(f"{built}/out")), ["app", *(
                     f"libholdfast_{module}.a" for module in ("base", "bucket", "client", "proto"))])

@@ -79,8 +79,7 @@ class LibraryTest(harness.TestCase):
                     env={"PKG_CONFIG_PATH": folders[0]}).split()
         program = self.path("cron_once")
         run("c++", "-std=c++20", os.path.join(EXAMPLES, "cron_once.cc"), *flags, "-o", program)
-        runs = self.path("runs")
-        self.assertEqual(run(program, server.address, runs, "monday"), "done\n")
+        self.assertEqual(run(program, server.address, "monday"), "running for monday\ndone\n")
 
     def test_who_has_built_the_program_can_install_the_library(self) -> None:
         commands = run("ninja", "-C", os.path.dirname(harness.BINARY), "-t", "commands", "holdfast")
