@@ -87,6 +87,7 @@ class History(Case):
         history = self.wait_history(lambda changes: changes)
         leader = history[0]["to_node"]
         (standby,) = self.nodes.keys() - {leader}
+        self.nodes[standby].cli("namespace", "list")  # It retries until the standby has its link to the leader.
         epoch = int(self.nodes[standby].get("/v1/status")["epoch"])
 
         def steps_down(node, **fields):
