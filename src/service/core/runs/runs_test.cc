@@ -1,6 +1,7 @@
 // Tests the periods, the records and the limits of jobs that run once.
 #include <memory>
 #include <string>
+#include <tuple>
 #include <utility>
 
 #include <gtest/gtest.h>
@@ -8,6 +9,7 @@
 #include "service/core/hash.h"
 #include "service/core/limits.h"
 #include "service/core/machine.h"
+#include "service/core/recovery/promises.h"
 
 namespace holdfast::core {
 namespace {
