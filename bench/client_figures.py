@@ -1,18 +1,26 @@
 #!/usr/bin/env python3
 """Compares each client library with the clients of etcd and Redis in the same language.
 
-usage: bench/client_figures.py HOLDFAST [LANGUAGE ...] [--count N] [--repetitions N] [--work-dir DIRECTORY]
+usage: bench/client_figures.py HOLDFAST [LANGUAGE ...] [--loads LOAD,...] [--count N] [--repetitions N] [--waiters N]
+                               [--work-dir DIRECTORY]
 
 It starts one Holdfast server, one etcd member, and Redis with `appendfsync always`, all with their data in the work
 directory, which must be on a disk. The programs in bench/clients take the arguments `LOAD ADDRESS COUNT`, and print the
 seconds of each operation. An operation is an uncontended lock and unlock from one client, or a hand-over: the time from
 the holder's call to release until the waiter's code runs. The first fifth of each run is a warm-up and is left out.
-The loads take turns in each repetition, and a ratio compares the medians of one repetition.
+The loads take turns in each repetition, and a ratio compares the medians of one repetition. A client's CPU time is that
+of its process, minus that of a run which ends after the warm-up.
+
+The load holdfast-waiters runs once. It makes COUNT calls wait in one asyncio process, and prints a JSON object with the
+fields `threads`, `megabytes` and `seconds`.
 """
 
 import argparse
 import contextlib
+import dataclasses
+import json
 import os
+import resource
 import shutil
 import statistics
 import subprocess
@@ -22,6 +30,7 @@ from collections.abc import Callable
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 SOURCES = os.path.join(ROOT, "bench", "clients")
+WAITERS = "holdfast-waiters"
 sys.path.insert(0, os.path.join(ROOT, "tests", "e2e"))
 
 from clients import drivers  # type: ignore[attr-defined]  # noqa: E402
@@ -43,7 +52,7 @@ def build_typescript(folder: str) -> list[str]:
 
 
 def build_go(folder: str) -> list[str]:
-    """Debian's copy of etcd's client is not a module, so this builds in GOPATH mode."""
+    """Debian's copies of the other clients are not modules, so this builds in GOPATH mode."""
     shutil.copytree(os.path.join(drivers.CLIENTS, "go"), os.path.join(folder, "src", "example.com", "holdfast"))
     program, source = os.path.join(folder, "load"), os.path.join(SOURCES, "load.go")
     for words in (["vet", source], ["build", "-o", program, source]):
@@ -52,9 +61,17 @@ def build_go(folder: str) -> list[str]:
 
 
 LANGUAGES: dict[str, tuple[Callable[[str], list[str]], list[str]]] = {
-    "python": (build_python, ["holdfast", "holdfast-async", "etcd", "redis", "holdfast-hand-over"]),
-    "typescript": (build_typescript, ["holdfast", "etcd", "redis", "holdfast-hand-over"]),
-    "go": (build_go, ["holdfast", "etcd", "holdfast-hand-over", "etcd-hand-over"]),
+    "python": (build_python, ["holdfast", "redis", "holdfast-async", "redis-async", "etcd", "holdfast-hand-over",
+                              WAITERS]),
+    "typescript": (build_typescript, ["holdfast", "redis", "etcd", "holdfast-hand-over"]),
+    "go": (build_go, ["holdfast", "redis", "etcd", "holdfast-hand-over", "etcd-hand-over"]),
+}
+
+# The loads to which each load of Holdfast is compared. Python's client of etcd has no asyncio form.
+PEERS = {
+    "holdfast": {"Redis": "redis", "etcd": "etcd"},
+    "holdfast-async": {"Redis": "redis-async", "etcd": "etcd"},
+    "holdfast-hand-over": {"etcd": "etcd-hand-over"},
 }
 
 
@@ -72,37 +89,98 @@ def start_servers(stack: contextlib.ExitStack, folder: str) -> dict[str, str]:
     return {"holdfast": server.address, "etcd": etcd.clients[0], "redis": f"127.0.0.1:{port}"}
 
 
-def measure(program: list[str], load: str, address: str, count: int) -> tuple[float, float]:
-    """Returns the p50 and the p99 in milliseconds."""
-    output = subprocess.run([*program, load, address, str(count)], stdout=subprocess.PIPE, check=True).stdout
-    times = [1000 * float(line) for line in output.split()][count // 5:]
-    return statistics.median(times), statistics.quantiles(times, n=100)[-1]
+@dataclasses.dataclass
+class Series:
+    """The figures of one load in milliseconds, with one entry for each repetition."""
+
+    p50: list[float] = dataclasses.field(default_factory=list)
+    p99: list[float] = dataclasses.field(default_factory=list)
+    cpu: list[float] = dataclasses.field(default_factory=list)  # The client's time for one lock and unlock.
 
 
-def report(language: str, runs: dict[str, list[tuple[float, float]]]) -> None:
-    for load, own in runs.items():
-        p50s, p99s = zip(*own)
-        line = (f"{language:11}{load:20}p50 {statistics.median(p50s):5.2f} ms ({min(p50s):.2f} to {max(p50s):.2f})"
-                f"   p99 {statistics.median(p99s):5.2f} ms")
-        peer = "etcd-hand-over" if load.endswith("hand-over") else "etcd"
-        if peer in runs and load != peer:
-            ratios = [ours[0] / theirs[0] for ours, theirs in zip(own, runs[peer])]
-            line += f"   {statistics.median(ratios):.2f} of etcd's time ({min(ratios):.2f} to {max(ratios):.2f})"
-        print(line, flush=True)
+@dataclasses.dataclass
+class Runner:
+    """Runs the loads of one language."""
+
+    program: list[str]
+    addresses: dict[str, str]
+
+    def run(self, load: str, count: int) -> tuple[bytes, float]:
+        """Returns the program's output, and its CPU time in milliseconds."""
+        command = [*self.program, load, self.addresses[load.split("-")[0]], str(count)]
+        # Only children that have ended are counted, so the servers are not.
+        before = resource.getrusage(resource.RUSAGE_CHILDREN)
+        output = subprocess.run(command, stdout=subprocess.PIPE, check=True).stdout
+        after = resource.getrusage(resource.RUSAGE_CHILDREN)
+        return output, 1000 * (after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime)
+
+    def measure(self, loads: list[str], pairs: int, repetitions: int) -> dict[str, Series]:
+        series = {load: Series() for load in loads}
+        # A hand-over takes several times as long as a pair, and its CPU time is mostly the holder's polling.
+        counts = {load: max(pairs // 5, 10) if load.endswith("hand-over") else pairs for load in loads}
+        warm_up_cpu = {load: statistics.median(self.run(load, pairs // 5)[1] for _ in range(min(repetitions, 3)))
+                       for load in loads if not load.endswith("hand-over")}
+        for repetition in range(repetitions):
+            first = repetition % len(loads)
+            for load in loads[first:] + loads[:first]:
+                output, cpu = self.run(load, counts[load])
+                times = [1000 * float(line) for line in output.split()][counts[load] // 5:]
+                series[load].p50.append(statistics.median(times))
+                series[load].p99.append(statistics.quantiles(times, n=100)[-1])
+                if load in warm_up_cpu:
+                    series[load].cpu.append((cpu - warm_up_cpu[load]) / len(times))
+        return series
 
 
-def main() -> None:
+def median_and_range(values: list[float], unit: str) -> str:
+    return f"{statistics.median(values):5.2f} {unit} ({min(values):.2f} to {max(values):.2f})"
+
+
+def report(language: str, series: dict[str, Series]) -> None:
+    for load, own in series.items():
+        columns = [f"{language:11}{load:20}p50 {median_and_range(own.p50, 'ms')}",
+                   f"p99 {statistics.median(own.p99):5.2f} ms"]
+        if own.cpu:
+            columns.append(f"client CPU {statistics.median(own.cpu):5.2f} ms")
+        for system, peer in PEERS.get(load, {}).items():
+            if peer in series:
+                ratios = [ours / theirs for ours, theirs in zip(own.p50, series[peer].p50)]
+                columns.append(median_and_range(ratios, f"of {system}'s time"))
+        print(*columns, sep="   ", flush=True)
+
+
+def report_waiters(language: str, count: int, output: bytes) -> None:
+    figures = json.loads(output)
+    print(f"{language:11}{WAITERS:20}{count:,} waiting calls   {figures['threads']} threads"
+          f"   {figures['megabytes']:.0f} MB   {figures['seconds']:.1f} s", flush=True)
+
+
+def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("holdfast")
     parser.add_argument("languages", nargs="*", default=list(LANGUAGES), metavar="language")
-    parser.add_argument("--count", type=int, default=1000, help="operations in each run")
-    parser.add_argument("--repetitions", type=int, default=5)
+    parser.add_argument("--loads", type=lambda text: text.split(","), help="run only these, such as holdfast,redis")
+    parser.add_argument("--count", type=int, default=500, help="pairs in each run; it has a fifth as many hand-overs")
+    parser.add_argument("--repetitions", type=int, default=10)
+    parser.add_argument("--waiters", type=int, default=10_000, help=f"the calls of {WAITERS}")
     parser.add_argument("--work-dir", default=harness.DISK)
     options = parser.parse_args()
     if unknown := set(options.languages) - set(LANGUAGES):
         parser.error(f"{unknown.pop()} is not one of {', '.join(LANGUAGES)}")
-    if options.count < 10 or options.repetitions < 1:
-        parser.error("it needs at least 10 operations and one repetition")
+    known = sorted({load for language in options.languages for load in LANGUAGES[language][1]})
+    options.loads = options.loads or known
+    if unknown := set(options.loads) - set(known):
+        parser.error(f"{unknown.pop()} is not one of {', '.join(known)}")
+    if options.count < 10 or options.repetitions < 1 or options.waiters < 1:
+        parser.error("it needs at least 10 operations, one repetition and one waiter")
+    return options
+
+
+def main() -> None:
+    options = parse_options()
+    # Each waiting call has a connection. The servers and the loads inherit this limit.
+    _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
     harness.BINARY = os.path.abspath(options.holdfast)
     subprocess.run([os.path.join(ROOT, "scripts", "install_deps.sh"), "--clients", "--clientpeers", "etcd-server",
                     "python3-redis", "redis-server"], stdout=sys.stderr, check=True)
@@ -112,13 +190,14 @@ def main() -> None:
         addresses = start_servers(stack, folder)
         for language in options.languages:
             build, loads = LANGUAGES[language]
-            program = build(folder)
-            runs: dict[str, list[tuple[float, float]]] = {load: [] for load in loads}
-            for repetition in range(options.repetitions):
-                first = repetition % len(loads)
-                for load in loads[first:] + loads[:first]:
-                    runs[load].append(measure(program, load, addresses[load.split("-")[0]], options.count))
-            report(language, runs)
+            chosen = [load for load in loads if load in options.loads]
+            if not chosen:
+                continue
+            runner = Runner(build(folder), addresses)
+            if timed := [load for load in chosen if load != WAITERS]:
+                report(language, runner.measure(timed, options.count, options.repetitions))
+            if WAITERS in chosen:
+                report_waiters(language, options.waiters, runner.run(WAITERS, options.waiters)[0])
 
 
 if __name__ == "__main__":

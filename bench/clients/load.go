@@ -3,6 +3,8 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
+	"encoding/hex"
 	"fmt"
 	"log"
 	"os"
@@ -13,6 +15,7 @@ import (
 	"example.com/holdfast"
 	"go.etcd.io/etcd/clientv3"
 	"go.etcd.io/etcd/clientv3/concurrency"
+	"gopkg.in/redis.v5"
 )
 
 // locker is one client of a lock service.
@@ -66,6 +69,29 @@ func newEtcd(ctx context.Context, address string) locker {
 	}
 }
 
+// newRedis takes a lock with SET NX, and releases it with a script that compares the holder's
+// random value. Redis has no queue, so there is no hand-over to measure.
+func newRedis(_ context.Context, address string) locker {
+	client := redis.NewClient(&redis.Options{Addr: address})
+	release := redis.NewScript(`return redis.call("GET", KEYS[1]) == ARGV[1] and redis.call("DEL", KEYS[1]) or 0`)
+	return locker{
+		withLock: func(work func()) {
+			var random [16]byte
+			_, err := rand.Read(random[:])
+			check(err)
+			value := hex.EncodeToString(random[:])
+			acquired, err := client.SetNX("job", value, 30*time.Second).Result()
+			check(err)
+			work()
+			deleted, err := release.Run(client, []string{"job"}, value).Result()
+			check(err)
+			if !acquired || deleted != int64(1) {
+				log.Fatal("another client holds the lock")
+			}
+		},
+	}
+}
+
 func timePair(holder locker) time.Duration {
 	start := time.Now()
 	holder.withLock(func() {})
@@ -92,10 +118,9 @@ func main() {
 	load, address := os.Args[1], os.Args[2]
 	count, err := strconv.Atoi(os.Args[3])
 	check(err)
-	connect := newHoldfast
-	if strings.HasPrefix(load, "etcd") {
-		connect = newEtcd
-	}
+	connect := map[string]func(context.Context, string) locker{
+		"holdfast": newHoldfast, "etcd": newEtcd, "redis": newRedis,
+	}[strings.TrimSuffix(load, "-hand-over")]
 	holder, waiter := connect(context.Background(), address), connect(context.Background(), address)
 	times := make([]time.Duration, count)
 	for i := range times {
