@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/base/text_file.h"
 #include "common/process/local_server.h"
 #include "common/process/program_path.h"
 #include "programs/holdfast/bench_program.h"
@@ -78,8 +79,12 @@ bench::LocksBenchOptions BenchOf(const Connection& connection, const LocksOption
   bench::LocksBenchOptions bench;
   bench.endpoints = connection.endpoints;
   bench.name_space = connection.name_space;
+  if (connection.tls || !connection.ca.empty() || !connection.cert.empty()) {
+    bench.tls = {.certificate = connection.cert, .key = connection.key, .ca = connection.ca};
+  }
   if (options.mode.has_value()) {
     bench.mode = *options.mode == "unary"    ? bench::LoadMode::kUnary
+                 : *options.mode == "http"   ? bench::LoadMode::kHttp
                  : *options.mode == "shared" ? bench::LoadMode::kShared
                                              : bench::LoadMode::kStream;
   }
@@ -109,15 +114,31 @@ bench::LocksBenchOptions BenchOf(const Connection& connection, const LocksOption
   return bench;
 }
 
-int RunLocks(const Invocation& invocation, const LocksOptions& options) {
-  const Connection& connection = invocation.connection;
-  if (connection.tls || !connection.ca.empty() || !connection.token_file.empty()) {
-    const Error error = InvalidArgument("tls", "a server without TLS and identities",
-                                        "the benchmark supports neither TLS nor bearer tokens");
-    PrintError(invocation.format, error);
-    return ExitCodeOf(error);
+// Returns the first token of the file, or "" without a file.
+Result<std::string> ReadBearerToken(const std::string& path) {
+  if (path.empty()) {
+    return std::string();
   }
-  return Finish(invocation, bench::RunLocksBench(BenchOf(connection, options)), options.json);
+  const Result<std::string> text = ReadTextFile(path);
+  if (!text.ok()) {
+    return InvalidArgument("token_file", "a readable file", text.error().message);
+  }
+  const std::vector<std::string> tokens = TokensOf(*text);
+  if (tokens.empty()) {
+    return InvalidArgument("token_file", "a file with a token", path + " contains no token");
+  }
+  return tokens.front();
+}
+
+int RunLocks(const Invocation& invocation, const LocksOptions& options) {
+  const Result<std::string> token = ReadBearerToken(invocation.connection.token_file);
+  if (!token.ok()) {
+    PrintError(invocation.format, token.error());
+    return ExitCodeOf(token.error());
+  }
+  bench::LocksBenchOptions bench = BenchOf(invocation.connection, options);
+  bench.token = *token;
+  return Finish(invocation, bench::RunLocksBench(bench), options.json);
 }
 
 void AddLocksBench(CommandLine& line) {
@@ -127,9 +148,10 @@ void AddLocksBench(CommandLine& line) {
           "Measure the throughput and latency of locks on a running server. Each client sends "
           "pairs of acquire and release. The report shows pairs per second and latency percentiles "
           "(p50, p95, p99, p99.9). The load is a closed loop unless --rate is given.")
-      .Choice("--mode", options->mode, {"stream", "unary", "shared"},
-              "With stream or unary, each concurrent operation has its own connection. With "
-              "shared, all of them use one stream (stream)")
+      .Choice("--mode", options->mode, {"stream", "unary", "shared", "http"},
+              "With stream, unary or http, each concurrent operation has its own connection. With "
+              "shared, all of them use one gRPC stream. Only http supports TLS and tokens, and it "
+              "runs only a closed loop of uncontended pairs (stream)")
       .Number("--concurrency", options->concurrency, "Number of operations in flight (64)")
       .Time("--warm-up", options->warm_up, "Time under load before the measurement starts (2s)")
       .Time("--duration", options->duration, "Duration of the measurement (10s)")

@@ -10,6 +10,7 @@
 #include "common/net/descriptors.h"
 #include "tools/bench/grpc_link.h"
 #include "tools/bench/hold_keeper.h"
+#include "tools/bench/http_load.h"
 #include "tools/bench/pacer.h"
 #include "tools/bench/pair_runner.h"
 #include "tools/bench/schedule.h"
@@ -33,6 +34,28 @@ Status ValidateShares(const LocksBenchOptions& options) {
       (options.mode == LoadMode::kUnary || options.request_ids == RequestIds::kNone)) {
     return InvalidArgument("impatient", "with streams and request ids",
                            "cancelling waits needs streams and request IDs");
+  }
+  return {};
+}
+
+Status ValidateMode(const LocksBenchOptions& options) {
+  if (options.mode != LoadMode::kHttp) {
+    if (options.tls.has_value() || !options.token.empty()) {
+      return InvalidArgument("tls", "a server without TLS and identities, or the mode http",
+                             "the benchmark supports TLS and bearer tokens only over HTTP");
+    }
+    return {};
+  }
+  for (const auto& [name, is_set] :
+       {std::pair("rate", options.rate > 0), std::pair("resources", options.resources > 0),
+        std::pair("choice", options.choice != ResourceChoice::kOwn),
+        std::pair("wait", options.wait > Duration(0)), std::pair("renewals", options.renewals > 0),
+        std::pair("holds", options.holds > 0), std::pair("impatient", options.impatient > 0),
+        std::pair("abandoned", options.abandoned > 0)}) {
+    if (is_set) {
+      return InvalidArgument(name, "a mode other than http",
+                             "over HTTP, the benchmark runs only a closed loop of plain pairs");
+    }
   }
   return {};
 }
@@ -62,7 +85,8 @@ Status Validate(const LocksBenchOptions& options) {
     return InvalidArgument(options.wait < Duration(0) ? "wait" : "ttl", "positive",
                            "the TTL must be positive, and the wait must not be negative");
   }
-  return ValidateShares(options);
+  const Status shares = ValidateShares(options);
+  return shares.ok() ? ValidateMode(options) : shares;
 }
 
 // The queue, the links on it, and the loop that serves both.
@@ -121,12 +145,7 @@ class Load {
     if (options_.on_begin) {
       options_.on_begin(begin);
     }
-    Recorder recorder({.begin = begin,
-                       .warm_up = options_.warm_up,
-                       .duration = options_.duration,
-                       .server_pid = options_.server_pid,
-                       .progress = options_.progress,
-                       .label = options_.progress_label});
+    Recorder recorder(RecorderOf(options_, begin));
     Schedule schedule(begin, options_.rate);
     PairRunner runner(options_, &recorder, &schedule);
     relay_.runner = &runner;
@@ -265,6 +284,8 @@ const char* LoadModeName(LoadMode mode) {
       return "unary";
     case LoadMode::kShared:
       return "shared";
+    case LoadMode::kHttp:
+      return "http";
   }
   return "unknown";
 }
@@ -276,6 +297,9 @@ Result<BenchReport> RunLocksBench(const LocksBenchOptions& options) {
   const int connections = options.mode == LoadMode::kShared ? 1 : options.concurrency;
   if (Status fits = net::RequireDescriptors(static_cast<std::size_t>(connections)); !fits.ok()) {
     return fits.error();
+  }
+  if (options.mode == LoadMode::kHttp) {
+    return RunHttpLoad(options);
   }
   Load load(options);
   if (Status connected = load.Connect(); !connected.ok()) {

@@ -1,16 +1,18 @@
-// Load on a running Holdfast server: acquire + release pairs over gRPC, `holdfast bench locks`. One
-// thread and one completion queue make the load; every connection is a TCP connection of its own.
+// Load on a running Holdfast server: acquire + release pairs over gRPC or HTTP, `holdfast bench
+// locks`. One thread makes the load; every connection is a TCP connection of its own.
 #pragma once
 
 #include <cstdint>
 #include <cstdio>
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include <sys/types.h>
 
 #include "common/base/time.h"
+#include "common/tls/tls_files.h"
 #include "holdfast/result.h"
 #include "tools/load/recorder.h"
 
@@ -20,6 +22,9 @@ enum class LoadMode {
   kStream,  // `concurrency` connections, each a bidirectional stream with one operation outstanding
   kUnary,   // `concurrency` connections, each with one unary call outstanding
   kShared,  // one stream, `concurrency` operations outstanding, packed into frames
+  // `concurrency` HTTP/1.1 connections, each with one request outstanding. It is a closed loop of
+  // uncontended pairs, and refuses the options for anything else.
+  kHttp,
 };
 
 enum class ResourceChoice {
@@ -37,6 +42,9 @@ enum class RequestIds {
 struct LocksBenchOptions {
   std::vector<std::string> endpoints;  // HOST:PORT; connections take them in turn
   LoadMode mode = LoadMode::kStream;
+  // Only LoadMode::kHttp supports TLS and a bearer token.
+  std::optional<tls::TlsFiles> tls = {};
+  std::string token = {};
   int concurrency = 64;
   Duration warm_up = Seconds(2);
   Duration duration = Seconds(10);
@@ -61,14 +69,25 @@ struct LocksBenchOptions {
   // Further leases, held over the whole run on a connection of their own and renewed every third of
   // the ttl.
   int holds = 0;
-  std::uint64_t seed = 1;  // of ResourceChoice::kRandom, `impatient` and `abandoned`
-  pid_t server_pid = 0;    // a local server whose CPU is reported; 0: none
+  std::uint64_t seed = 1;             // of ResourceChoice::kRandom, `impatient` and `abandoned`
+  pid_t server_pid = 0;               // a local server whose CPU is reported; 0: none
+  std::vector<pid_t> more_pids = {};  // further members of its cluster
   Duration connect_timeout = Seconds(10);
   std::FILE* progress = nullptr;  // one line per second; null: none
   std::string progress_label;
   // Called once by the thread of the load when the holds are taken and the warm-up begins.
   std::function<void(LoadTime begin)> on_begin = {};
 };
+
+inline Recorder::Options RecorderOf(const LocksBenchOptions& options, LoadTime begin) {
+  return {.begin = begin,
+          .warm_up = options.warm_up,
+          .duration = options.duration,
+          .server_pid = options.server_pid,
+          .more_pids = options.more_pids,
+          .progress = options.progress,
+          .label = options.progress_label};
+}
 
 struct BenchReport {
   LocksBenchOptions options;
@@ -83,7 +102,8 @@ struct BenchReport {
 // Blocks for warm-up + duration and a little more. kInvalidArgument names the option; kUnavailable:
 // no connection; other errors: the service refused for good (such as an unknown namespace).
 // Transient errors and refusals are counted, and the operation is sent again under the same request
-// id. Leaves no lease behind unless the server is gone.
+// id. Leaves no lease behind unless the server is gone. Over HTTP, a broken connection ends the
+// run.
 Result<BenchReport> RunLocksBench(const LocksBenchOptions& options);
 
 // One JSON object, with a newline at the end. docs/reference/benchmarks.md lists the fields.

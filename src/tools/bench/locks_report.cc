@@ -6,6 +6,7 @@
 #include <fmt/core.h>
 #include <nlohmann/json.hpp>
 
+#include "tools/bench/cpu_per_operation.h"
 #include "tools/bench/locks_bench.h"
 
 namespace holdfast::bench {
@@ -62,6 +63,7 @@ Json OfTimeline(const std::vector<LoadSecond>& timeline) {
 Json OfOptions(const LocksBenchOptions& options) {
   return Json{{"endpoints", options.endpoints},
               {"mode", LoadModeName(options.mode)},
+              {"tls", options.tls.has_value()},
               {"concurrency", options.concurrency},
               {"warm_up_ms", ToMillis(options.warm_up)},
               {"duration_ms", ToMillis(options.duration)},
@@ -123,7 +125,9 @@ std::string ToJson(const BenchReport& report) {
                   {"errors", load.errors},
                   {"client_cpu_percent", load.client_cpu_percent},
                   {"server_cpu_percent", load.server_cpu_percent},
-                  {"other_cpu_percent", load.other_cpu_percent}};
+                  {"other_cpu_percent", load.other_cpu_percent},
+                  {"client_cpu_us_per_op", ClientCpuMicros(load)},
+                  {"server_cpu_us_per_op", ServerCpuMicros(load)}};
   return json.dump(2) + "\n";
 }
 
@@ -153,6 +157,9 @@ std::string ToText(const BenchReport& report) {
       load.client_cpu_percent,
       options.server_pid == 0 ? "not measured" : fmt::format("{:.0f} %", load.server_cpu_percent),
       load.other_cpu_percent);
+  text += fmt::format(
+      "CPU per operation: client {:.1f} us, server {}\n", ClientCpuMicros(load),
+      options.server_pid == 0 ? "not measured" : fmt::format("{:.1f} us", ServerCpuMicros(load)));
   return text;
 }
 

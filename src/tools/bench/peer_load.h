@@ -17,6 +17,9 @@ namespace holdfast::bench {
 
 struct PeerLoadOptions {
   int port = 0;  // on 127.0.0.1
+  // RunRespLoad sends its load to this port over TLS unless it is 0, and trusts the file `ca`.
+  int tls_port = 0;
+  std::string ca = {};
   // Of Redlock's servers, in place of `port`.
   std::vector<int> ports = {};
   int connections = 1;

@@ -1,219 +1,113 @@
-#include <algorithm>
-#include <deque>
-#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 #include <fmt/core.h>
 
-#include "common/base/id.h"
+#include "tools/bench/pair_load.h"
 #include "tools/bench/peer_load.h"
+#include "tools/bench/peer_servers.h"
 #include "tools/bench/resp_wire.h"
 #include "tools/load/load_loop.h"
 
 namespace holdfast::bench {
 namespace {
 
-// Who takes one lock and gives it back, again and again.
-struct Worker {
-  std::string key;
-  std::string value;  // what proves that the lock is ours: a value of our own, or the lease id
-  std::uint64_t turn = 0;
-  bool releasing = false;
-  LoadTime pair_from;
-  LoadTime from;
-};
-
-// How a system spells lock and unlock.
-class Dialect {
+class RespDialect : public Dialect {
  public:
-  virtual ~Dialect() = default;
-  // Asked once, on a fresh connection.
-  virtual Status Prepare(const FileDescriptor& socket) = 0;
-  virtual void Acquire(Worker& worker, int connection, Duration ttl, std::string& out) = 0;
-  virtual void Release(const Worker& worker, std::string& out) = 0;
-  // Whether the reply says that the lock was granted, or given back.
-  virtual bool Granted(Worker& worker, const Reply& reply) = 0;
-  virtual bool Released(const Reply& reply) = 0;
-};
+  explicit RespDialect(Duration ttl) : ttl_millis_(std::to_string(ToMillis(ttl))) {}
 
-class RedisDialect final : public Dialect {
- public:
-  Status Prepare(const FileDescriptor& socket) override {
-    Result<std::string> script = LoadCompareAndDelete(socket);
-    if (!script.ok()) {
-      return script.error();
+  std::optional<PairResponse> TakeResponse(PairWorker& worker, std::string_view& in) final {
+    const std::optional<Reply> reply = TakeReply(in);
+    if (!reply.has_value()) {
+      return std::nullopt;
     }
-    script_ = std::move(*script);
-    return {};
+    if (reply->kind == '-') {
+      return PairResponse{PairResponse::Kind::kFailure, "REPLY"};
+    }
+    if (worker.releasing ? IsReleased(*reply) : TakeGrant(worker, *reply)) {
+      return PairResponse{};
+    }
+    return PairResponse{PairResponse::Kind::kRefusal, worker.releasing ? "RELEASE_GONE" : "HELD"};
   }
-  void Acquire(Worker& worker, int connection, Duration ttl, std::string& out) override {
-    worker.value = fmt::format("{}-{:016x}", connection, ++worker.turn);
-    AppendCommand(out,
-                  {"SET", worker.key, worker.value, "NX", "PX", std::to_string(ToMillis(ttl))});
-  }
-  void Release(const Worker& worker, std::string& out) override {
-    AppendCommand(out, {"EVALSHA", script_, "1", worker.key, worker.value});
-  }
-  bool Granted(Worker& /*worker*/, const Reply& reply) override {
-    return reply.kind == '+' && reply.text == "OK";
-  }
-  bool Released(const Reply& reply) override { return reply.kind == ':' && reply.text == "1"; }
+
+ protected:
+  // Returns whether the reply grants the lock, and keeps what its release needs.
+  virtual bool TakeGrant(PairWorker& worker, const Reply& reply) = 0;
+  virtual bool IsReleased(const Reply& reply) = 0;
+
+  const std::string& ttl_millis() const { return ttl_millis_; }
 
  private:
-  std::string script_;
+  const std::string ttl_millis_;
 };
 
-// With request id and client context, as the client library sends them: each worker is a client of
-// its own, with one request at a time, so its turns are the sequences.
-class HoldfastDialect final : public Dialect {
+class RedisDialect final : public RespDialect {
  public:
-  Status Prepare(const FileDescriptor& /*socket*/) override { return {}; }
-  void Acquire(Worker& worker, int /*connection*/, Duration ttl, std::string& out) override {
-    const std::string sequence = std::to_string(++worker.turn);
-    const std::string client = run_ + worker.key;
-    AppendCommand(out, {"HOLDFAST.ACQUIRE", worker.key, "TTL", std::to_string(ToMillis(ttl)),
-                        "OWNER", "bench", "REQUEST", fmt::format("{}-{}", client, sequence),
-                        "CLIENT", client, sequence, sequence});
+  RedisDialect(Duration ttl, std::string script) : RespDialect(ttl), script_(std::move(script)) {}
+
+  void AppendAcquire(PairWorker& worker, std::string& out) override {
+    worker.proof = fmt::format("{:.2}-{:016x}", worker.client_id, worker.turn);
+    AppendCommand(out, {"SET", worker.key, worker.proof, "NX", "PX", ttl_millis()});
   }
-  void Release(const Worker& worker, std::string& out) override {
-    AppendCommand(out, {"HOLDFAST.RELEASE", worker.key, worker.value});
+  void AppendRelease(const PairWorker& worker, std::string& out) override {
+    AppendCommand(out, {"EVALSHA", script_, "1", worker.key, worker.proof});
   }
-  bool Granted(Worker& worker, const Reply& reply) override {
+
+ private:
+  bool TakeGrant(PairWorker& /*worker*/, const Reply& reply) override {
+    return reply.kind == '+' && reply.text == "OK";
+  }
+  bool IsReleased(const Reply& reply) override { return reply.kind == ':' && reply.text == "1"; }
+
+  const std::string script_;
+};
+
+// Sends a request ID and a client context, as the client library does. Each worker is a client with
+// one request at a time, so its turns are the sequence numbers.
+class HoldfastDialect final : public RespDialect {
+ public:
+  using RespDialect::RespDialect;
+
+  void AppendAcquire(PairWorker& worker, std::string& out) override {
+    const std::string sequence = std::to_string(worker.turn);
+    const std::string_view client = std::string_view(worker.client_id).substr(0, 24);
+    AppendCommand(out,
+                  {"HOLDFAST.ACQUIRE", worker.key, "TTL", ttl_millis(), "OWNER", "bench", "REQUEST",
+                   fmt::format("{}-{}", client, sequence), "CLIENT", client, sequence, sequence});
+  }
+  void AppendRelease(const PairWorker& worker, std::string& out) override {
+    AppendCommand(out, {"HOLDFAST.RELEASE", worker.key, worker.proof});
+  }
+
+ private:
+  bool TakeGrant(PairWorker& worker, const Reply& reply) override {
     constexpr std::string_view kLease = "$8\r\nlease_id\r\n$32\r\n";
     const std::size_t at = reply.text.find(kLease);
     if (reply.kind != '*' || at == std::string_view::npos) {
       return false;
     }
-    worker.value = std::string(reply.text.substr(at + kLease.size(), 32));
+    worker.proof = reply.text.substr(at + kLease.size(), 32);
     return true;
   }
-  bool Released(const Reply& reply) override {
+  bool IsReleased(const Reply& reply) override {
     return reply.text.find("\r\nRELEASED\r\n") != std::string_view::npos;
   }
-
- private:
-  const std::string run_ = ToHex(RandomId()).substr(0, 16) + "-";
 };
 
-class Connection final : public LoadConnection {
- public:
-  Connection(FileDescriptor socket, Dialect& dialect, const PeerLoadOptions& options,
-             int first_worker)
-      : LoadConnection(std::move(socket)), dialect_(dialect), options_(options) {
-    for (int i = 0; i < options.outstanding; ++i) {
-      workers_.emplace_back().key = fmt::format("bench/{}", first_worker + i);
-    }
+Result<LoadResult> RunRespDialect(const PeerLoadOptions& options, Dialect& dialect) {
+  PairLoadOptions load{.endpoints = {Listen(options.port)},
+                       .connections = options.connections,
+                       .outstanding = options.outstanding,
+                       .recorder = RecorderOf(options, {})};
+  if (options.tls_port != 0) {
+    load.endpoints = {Listen(options.tls_port)};
+    load.tls = tls::TlsFiles{.certificate = {}, .key = {}, .ca = options.ca};
   }
-
-  bool Idle() const { return waiting_.empty(); }
-
-  void Begin(Recorder& recorder, LoadTime now) {
-    recorder_ = &recorder;
-    for (Worker& worker : workers_) {
-      Acquire(worker, now);
-    }
-  }
-
- private:
-  Status OnInput(std::string_view& in, LoadTime now) override {
-    while (const std::optional<Reply> reply = TakeReply(in)) {
-      if (waiting_.empty()) {
-        return Error{
-            ErrorCode::kInternal, "resp: received a reply that matches no request", {}, {}};
-      }
-      Worker& worker = *waiting_.front();
-      waiting_.pop_front();
-      OnReply(worker, *reply, now);
-    }
-    return {};
-  }
-
-  void OnReply(Worker& worker, const Reply& reply, LoadTime now) {
-    if (reply.kind == '-') {
-      recorder_->Failed("REPLY", now);
-    } else if (!worker.releasing && dialect_.Granted(worker, reply)) {
-      recorder_->Operation(Verb::kAcquire, worker.from, now);
-      worker.releasing = true;
-      worker.from = now;
-      dialect_.Release(worker, out());
-      waiting_.push_back(&worker);
-      return;
-    } else if (!worker.releasing) {
-      recorder_->Refused("HELD", now);
-    } else if (dialect_.Released(reply)) {
-      recorder_->Operation(Verb::kRelease, worker.from, now);
-      recorder_->Pair(worker.pair_from, now);
-    } else {
-      recorder_->Refused("RELEASE_GONE", now);
-    }
-    if (!recorder_->Over(now)) {
-      Acquire(worker, now);
-    }
-  }
-
-  void Acquire(Worker& worker, LoadTime now) {
-    worker.releasing = false;
-    worker.pair_from = now;
-    worker.from = now;
-    dialect_.Acquire(worker, socket().get(), options_.ttl, out());
-    waiting_.push_back(&worker);
-  }
-
-  Dialect& dialect_;
-  const PeerLoadOptions& options_;
-  Recorder* recorder_ = nullptr;
-  std::deque<Worker> workers_;   // a deque, since waiting_ points into it
-  std::deque<Worker*> waiting_;  // for their replies, in order
-};
-
-class RespLoad {
- public:
-  RespLoad(const PeerLoadOptions& options, Dialect& dialect)
-      : options_(options), dialect_(dialect) {}
-
-  Status Connect() {
-    for (int i = 0; i < options_.connections; ++i) {
-      Result<FileDescriptor> socket = ConnectTo(options_.port);
-      if (!socket.ok()) {
-        return socket.error();
-      }
-      if (i == 0) {
-        if (Status prepared = dialect_.Prepare(*socket); !prepared.ok()) {
-          return prepared;
-        }
-      }
-      connections_.push_back(std::make_unique<Connection>(std::move(*socket), dialect_, options_,
-                                                          i * options_.outstanding));
-      loop_.Add(*connections_.back());
-    }
-    return {};
-  }
-
-  Result<LoadResult> Run() {
-    const LoadTime begin = LoadClock::now();
-    Recorder recorder(RecorderOf(options_, begin));
-    for (const auto& connection : connections_) {
-      connection->Begin(recorder, begin);
-      if (Status sent = loop_.Flush(*connection); !sent.ok()) {
-        return sent.error();
-      }
-    }
-    return loop_.Run(recorder, [this] {
-      return std::all_of(connections_.begin(), connections_.end(),
-                         [](const auto& connection) { return connection->Idle(); });
-    });
-  }
-
- private:
-  const PeerLoadOptions& options_;
-  Dialect& dialect_;
-  std::vector<std::unique_ptr<Connection>> connections_;
-  LoadLoop loop_;
-};
+  Result<PairLoadResult> result = RunPairLoad(load, dialect);
+  return result.ok() ? Result<LoadResult>(std::move(result->load)) : result.error();
+}
 
 }  // namespace
 
@@ -227,13 +121,17 @@ bool RespAnswers(int port) {
 }
 
 Result<LoadResult> RunRespLoad(const PeerLoadOptions& options, RespSystem system) {
-  RedisDialect redis;
-  HoldfastDialect holdfast;
-  RespLoad load(options, system == RespSystem::kRedis ? static_cast<Dialect&>(redis) : holdfast);
-  if (Status connected = load.Connect(); !connected.ok()) {
-    return connected.error();
+  if (system == RespSystem::kHoldfast) {
+    HoldfastDialect holdfast(options.ttl);
+    return RunRespDialect(options, holdfast);
   }
-  return load.Run();
+  const Result<FileDescriptor> socket = ConnectTo(options.port);
+  Result<std::string> script = socket.ok() ? LoadCompareAndDelete(*socket) : socket.error();
+  if (!script.ok()) {
+    return script.error();
+  }
+  RedisDialect redis(options.ttl, std::move(*script));
+  return RunRespDialect(options, redis);
 }
 
 }  // namespace holdfast::bench
