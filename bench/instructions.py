@@ -1,7 +1,10 @@
 #!/usr/bin/env python3
-"""Counts the instructions that a server executes per lock operation, per order and per DynamoDB put.
+"""Counts the instructions that a server executes per lock operation, rate limit decision, order and DynamoDB put.
 
-usage: bench/instructions.py BUILD_DIRECTORY [locks|orders|puts ...]
+usage: bench/instructions.py BUILD_DIRECTORY [locks|http|https|allow|allow-tls|orders|puts ...]
+
+`locks` pipelines 64 locks over RESP. `http` and `https` send one request for a lock on each of 64 connections before
+they read the responses, and `allow` and `allow-tls` do the same with /v1/allow.
 
 Each server runs under callgrind (Debian's valgrind), which counts all of its threads, but not the kernel.
 Counting starts after a warm-up. Timer-driven work is counted too, so compare two builds on a
@@ -14,22 +17,31 @@ import json
 import os
 import pathlib
 import re
+import secrets
 import socket
+import ssl
 import subprocess
 import sys
 import tempfile
 from collections.abc import Callable, Iterator
+from typing import Any, NamedTuple
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "tests", "e2e"))
 
 from lib import harness  # type: ignore[import]  # noqa: E402
+from lib.kubernetes import make_certificate  # type: ignore[import]  # noqa: E402
 
-ROUNDS = 1000
-WARM_UP = 100
-PIPELINE = 64  # locks per round
+PIPELINE = 64  # locks or decisions per round
 
 # A round sends its requests and returns the number of operations.
 Round = Callable[[int], int]
+
+
+class Server(NamedTuple):
+    program: str
+    port: int
+    #: The file that clients trust, or "" without TLS.
+    ca: str
 
 
 def resp_array(command: str) -> str:
@@ -38,8 +50,8 @@ def resp_array(command: str) -> str:
 
 
 @contextlib.contextmanager
-def locks(port: int) -> Iterator[Round]:
-    with socket.create_connection(("127.0.0.1", port)) as connection, connection.makefile("rb") as replies:
+def locks(server: Server) -> Iterator[Round]:
+    with socket.create_connection(("127.0.0.1", server.port)) as connection, connection.makefile("rb") as replies:
         def call(commands: list[str]) -> bytes:
             connection.sendall("".join(map(resp_array, [*commands, "PING"])).encode())
             return b"".join(iter(replies.readline, b"+PONG\r\n"))
@@ -53,6 +65,63 @@ def locks(port: int) -> Iterator[Round]:
         yield one_round
 
 
+@contextlib.contextmanager
+def http_clients(server: Server) -> Iterator[Callable[[str, list[dict[str, Any]]], list[Any]]]:
+    """Yields a function that posts one body on each connection, as the libraries do, and returns the responses."""
+    with contextlib.ExitStack() as stack:
+        connections = [stack.enter_context(socket.create_connection(("127.0.0.1", server.port)))
+                       for _ in range(PIPELINE)]
+        if server.ca:
+            tls = ssl.create_default_context(cafile=server.ca)
+            connections = [stack.enter_context(tls.wrap_socket(plain, server_hostname="127.0.0.1"))
+                           for plain in connections]
+
+        def receive(connection: socket.socket) -> Any:
+            with http.client.HTTPResponse(connection) as response:
+                response.begin()
+                text = response.read()
+            if response.status != 200:
+                sys.exit(f"unexpected response: {response.status} {text!r}")
+            return json.loads(text)
+
+        def post_all(path: str, bodies: list[dict[str, Any]]) -> list[Any]:
+            for connection, body in zip(connections, bodies, strict=True):
+                text = json.dumps(body, separators=(",", ":"))
+                connection.sendall(f"POST {path} HTTP/1.1\r\nHost: 127.0.0.1:{server.port}\r\nContent-Type: "
+                                   f"application/json\r\nContent-Length: {len(text)}\r\n\r\n{text}".encode())
+            return [receive(connection) for connection in connections]
+        yield post_all
+
+
+@contextlib.contextmanager
+def http_locks(server: Server) -> Iterator[Round]:
+    clients = [secrets.token_hex(16) for _ in range(PIPELINE)]
+    with http_clients(server) as post_all:
+        def one_round(number: int) -> int:
+            names = [{"namespace": "", "resource": f"lock/{number}/{i}"} for i in range(PIPELINE)]
+            sequence = str(number + 1)
+            grants = post_all("/v1/locks/acquire", [
+                {**name, "request_id": secrets.token_hex(16), "owner": "me", "ttl": "60s",
+                 "client": {"client_id": client, "sequence": sequence, "answered_below": sequence}}
+                for name, client in zip(names, clients)])
+            releases = post_all("/v1/locks/release", [{**name, "lease_id": grant["granted"]["lease_id"]}
+                                                      for name, grant in zip(names, grants)])
+            if not all(release["released"] for release in releases):
+                sys.exit(f"a lock was not released: {releases}")
+            return 2 * PIPELINE
+        yield one_round
+
+
+@contextlib.contextmanager
+def allow(server: Server) -> Iterator[Round]:
+    subprocess.run([server.program, "quota", "create", "users", "--mode", "central", "--per-key", "--rate", "1/15min",
+                    "--burst", "100000", "--endpoints", f"127.0.0.1:{server.port}", "--timeout", "60s",
+                    *(["--ca", server.ca] if server.ca else [])], check=True, stdout=subprocess.DEVNULL)
+    bodies = [{"pool": "users", "key": f"user-{i}"} for i in range(PIPELINE)]
+    with http_clients(server) as post_all:
+        yield lambda _: len(post_all("/v1/allow", bodies))
+
+
 def post(connection: http.client.HTTPConnection, path: str, body: object, headers: dict[str, str]) -> int:
     connection.request("POST", path, json.dumps(body).encode(), headers)
     response = connection.getresponse()
@@ -63,8 +132,8 @@ def post(connection: http.client.HTTPConnection, path: str, body: object, header
 
 
 @contextlib.contextmanager
-def orders(port: int) -> Iterator[Round]:
-    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port)) as connection:
+def orders(server: Server) -> Iterator[Round]:
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", server.port)) as connection:
         def call(path: str, key: str, body: object) -> int:
             return post(connection, path, body, {"Content-Type": "application/json", "Idempotency-Key": key})
 
@@ -74,8 +143,8 @@ def orders(port: int) -> Iterator[Round]:
 
 
 @contextlib.contextmanager
-def puts(port: int) -> Iterator[Round]:
-    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port)) as connection:
+def puts(server: Server) -> Iterator[Round]:
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", server.port)) as connection:
         def call(operation: str, body: dict[str, object]) -> int:
             return post(connection, "/", dict(body, TableName="items"), {
                 "Content-Type": "application/x-amz-json-1.0", "X-Amz-Target": f"DynamoDB_20120810.{operation}",
@@ -88,12 +157,24 @@ def puts(port: int) -> Iterator[Round]:
         yield lambda number: call("PutItem", {"Item": {"p": {"S": f"key-{number}"}, "v": {"S": "x" * 200}}})
 
 
-# Each load has a server command line, whose last option takes the listen address.
+class Load(NamedTuple):
+    connect: Callable[[Server], contextlib.AbstractContextManager[Round]]
+    #: The server's command line, whose last option takes the listen address.
+    command: list[str]
+    #: The rounds that are counted. A tenth as many come before them.
+    rounds: int = 1000
+    tls: bool = False
+
+
+HOLDFAST = ["holdfast", "server", "--log-level", "error", "--listen"]
 LOADS = {
-    "locks": (locks, ["holdfast", "server", "--log-level", "warning", "--listen", f"127.0.0.1:{harness.free_port()}",
-                      "--resp"]),
-    "orders": (orders, ["holdfast-orders", "serve", "--listen"]),
-    "puts": (puts, ["holdfast-dynamodb", "--listen"]),
+    "locks": Load(locks, [*HOLDFAST, f"127.0.0.1:{harness.free_port()}", "--resp"]),
+    "http": Load(http_locks, HOLDFAST, rounds=50),
+    "https": Load(http_locks, HOLDFAST, rounds=50, tls=True),
+    "allow": Load(allow, HOLDFAST, rounds=100),
+    "allow-tls": Load(allow, HOLDFAST, rounds=100, tls=True),
+    "orders": Load(orders, ["holdfast-orders", "serve", "--listen"]),
+    "puts": Load(puts, ["holdfast-dynamodb", "--listen"]),
 }
 
 
@@ -103,22 +184,27 @@ def listens(port: int) -> bool:
 
 
 def instructions_per_operation(build: str, name: str, scratch: str) -> int:
-    load, (program, *words) = LOADS[name]
-    port = harness.free_port()
+    load, port = LOADS[name], harness.free_port()
+    program = os.path.join(build, load.command[0])
+    words = [*load.command[1:], f"127.0.0.1:{port}", "--data-dir", os.path.join(scratch, "data")]
+    certificate = ""
+    if load.tls:
+        certificate, key = make_certificate(scratch, "server")
+        words += ["--set", f"tls.cert={certificate}", "--set", f"tls.key={key}"]
     counts = pathlib.Path(scratch, "counts")
     with subprocess.Popen(["valgrind", "--quiet", "--tool=callgrind", "--instr-atstart=no",
-                           f"--callgrind-out-file={counts}", os.path.join(build, program), *words, f"127.0.0.1:{port}",
-                           "--data-dir", os.path.join(scratch, "data")], stdout=subprocess.DEVNULL) as server:
+                           f"--callgrind-out-file={counts}", program, *words], stdout=subprocess.DEVNULL) as server:
         def count(state: str) -> None:
             subprocess.run(["callgrind_control", f"--instr={state}", str(server.pid)], check=True, capture_output=True)
 
         try:
             harness.wait_until(lambda: listens(port), f"{program} listens", 120)
-            with load(port) as one_round:
-                for number in range(WARM_UP):
+            with load.connect(Server(program, port, certificate)) as one_round:
+                warm_up = load.rounds // 10
+                for number in range(warm_up):
                     one_round(number)
                 count("on")
-                operations = sum(map(one_round, range(WARM_UP, WARM_UP + ROUNDS)))
+                operations = sum(map(one_round, range(warm_up, warm_up + load.rounds)))
                 count("off")
         finally:
             server.terminate()
