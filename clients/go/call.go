@@ -184,21 +184,12 @@ func (c *Client) attempt(ctx context.Context, call *call) *Error {
 	}
 	attemptCtx, cancel := withAttemptTimeout(ctx, shorter(call.wait+timeout, call.until-sent))
 	defer cancel()
-	if call.wait > probeInterval && len(c.endpoints.all) > 1 {
-		defer c.cancelIfSilent(attemptCtx, r.endpoint, cancel)()
-	}
 
 	var err *Error
 	if r.token, err = c.tokens.get(attemptCtx); err != nil {
 		return err
 	}
-	var response *response
-	var ioErr error
-	if call.wait > 0 && len(c.endpoints.all) == 1 && !r.endpoint.isSocket() {
-		response, ioErr = c.exchangeWithResends(attemptCtx, call, r)
-	} else {
-		response, ioErr = c.transport.exchange(attemptCtx, r)
-	}
+	response, ioErr := c.exchange(attemptCtx, cancel, call, r)
 	if ioErr == nil && response.isForeign(body) {
 		response.closeConnection()
 		ioErr = errors.New("the response belongs to another request")
@@ -225,6 +216,22 @@ func (c *Client) attempt(ctx context.Context, call *call) *Error {
 	}
 	c.hooks.reportAttempt(call.operation, r.endpoint, err, c.now()-sent)
 	return err
+}
+
+// exchange carries out the request of an attempt. If a waiter gets no prompt response, it also
+// notices a node that has gone silent (rule C20).
+func (c *Client) exchange(ctx context.Context, cancel func(), call *call, r *request) (*response, error) {
+	if err := c.transport.send(ctx, r); err != nil {
+		return nil, err
+	}
+	switch {
+	case call.wait == 0 || c.transport.respondsPromptly(r):
+	case len(c.endpoints.all) == 1 && !r.endpoint.isSocket():
+		return c.receiveWithResends(ctx, call, r)
+	case len(c.endpoints.all) > 1 && call.wait > probeInterval:
+		defer c.cancelIfSilent(ctx, r.endpoint, cancel)()
+	}
+	return c.transport.receive(ctx, r)
 }
 
 // recordFailure moves later attempts to the next endpoint, and to new connections (rule C13).
@@ -271,21 +278,25 @@ func (c *Client) transportError(r *request, cause error) *Error {
 }
 
 // subject holds the fields by which a request and its response can be matched.
-type subject struct {
-	Resource  string   `json:"resource"`
-	RequestID string   `json:"request_id"`
-	Acquire   *subject `json:"acquire"` // A campaign has them here.
+type subject struct{ Resource, RequestID string }
+
+// subjectOf reads these fields from a message of any type.
+func subjectOf(message []byte) subject {
+	return subject{
+		Resource:  wire.LeadingString(wire.Member(message, "resource")),
+		RequestID: wire.LeadingString(wire.Member(message, "request_id")),
+	}
 }
 
 // isForeign reports whether a response names another lock or request ID than the request (rule C26).
 func (r *response) isForeign(requestBody []byte) bool {
-	var got, want subject
-	if r.status != http.StatusOK || json.Unmarshal(r.body, &got) != nil || got == (subject{}) {
+	if r.status != http.StatusOK {
 		return false
 	}
-	if json.Unmarshal(requestBody, &want) == nil && want.Acquire != nil {
-		want = *want.Acquire
+	if acquire := wire.Member(requestBody, "acquire"); acquire != nil {
+		requestBody = acquire // It is a campaign.
 	}
+	got, want := subjectOf(r.body), subjectOf(requestBody)
 	return got.RequestID != "" && got.RequestID != want.RequestID ||
 		got.Resource != "" && lockname.Decode(got.Resource) != lockname.Decode(want.Resource)
 }

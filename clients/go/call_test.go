@@ -176,9 +176,12 @@ func TestConnectionsToAnAgentStayOpen(t *testing.T) {
 	m.advance(10 * second)
 	equal(t, m.await("locks/renew", 1).Header.Get("Holdfast-Linger"), "0")
 	equal(t, m.await("locks/acquire", 1).Header.Get("Holdfast-Linger"), "0")
-	client.transport.owning.closeIdleConnections()
 	must(t, describe(client))
 	equal(t, m.closed.Load(), 0)
+	client.transport.pool.closeIdle(time.Now())
+	for conn := range client.transport.pool.owning {
+		must(t, conn.socket.SetWriteDeadline(time.Time{})) // This fails if the socket is closed.
+	}
 
 	must(t, lock.Release(ctx))
 	must(t, client.Close())

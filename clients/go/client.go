@@ -43,6 +43,7 @@ type Client struct {
 	afterUnlock []func()
 	closed      bool
 	calls       contextSet
+	schedule    schedule
 	locks       map[*lockState]struct{} // The locks that are not on a session.
 	sessions    map[*sessionState]struct{}
 }

@@ -3,6 +3,7 @@ package holdfast
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -51,26 +52,66 @@ const readGrace = 250 * time.Millisecond
 // withAttemptTimeout is like context.WithTimeout, but lets an attempt go on briefly if its timer
 // fires late. The process was then paused, and the response may be waiting to be read (rule C23).
 func withAttemptTimeout(parent context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(parent)
-	deadline := time.Now().Add(timeout)
-	timer := time.AfterFunc(timeout, func() {
-		sleep(ctx, shorter(time.Since(deadline), readGrace))
+	ctx := &attemptContext{parent: parent, deadline: time.Now().Add(timeout)}
+	return ctx, ctx.cancel
+}
+
+// attemptContext starts its timer only when something needs its Done channel. Nothing does during
+// an attempt that has a connection and gets a prompt response.
+type attemptContext struct {
+	parent    context.Context
+	deadline  time.Time
+	cancelled atomic.Bool
+
+	mu      sync.Mutex
+	started context.Context // It is nil until the timer has started.
+	stop    func()
+}
+
+func (c *attemptContext) start() context.Context {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.started != nil {
+		return c.started
+	}
+	ctx, cancel := context.WithCancel(c.parent)
+	timer := time.AfterFunc(time.Until(c.deadline), func() {
+		sleep(ctx, shorter(time.Since(c.deadline), readGrace))
 		cancel()
 	})
-	return attemptContext{ctx, deadline}, func() {
+	c.started, c.stop = ctx, func() {
 		timer.Stop()
 		cancel()
 	}
+	if c.cancelled.Load() {
+		c.stop()
+	}
+	return ctx
 }
 
-// attemptContext reports a deadline that it does not enforce itself.
-type attemptContext struct {
-	context.Context
-	deadline time.Time
+func (c *attemptContext) cancel() {
+	c.cancelled.Store(true)
+	c.mu.Lock()
+	stop := c.stop
+	c.mu.Unlock()
+	if stop != nil {
+		stop()
+	}
 }
 
-func (c attemptContext) Deadline() (time.Time, bool) {
-	if outer, ok := c.Context.Deadline(); ok && outer.Before(c.deadline) {
+func (c *attemptContext) Done() <-chan struct{} { return c.start().Done() }
+
+func (c *attemptContext) Err() error {
+	if !c.cancelled.Load() && time.Now().Before(c.deadline) && c.parent.Err() == nil {
+		return nil
+	}
+	return c.start().Err()
+}
+
+func (c *attemptContext) Value(key any) any { return c.start().Value(key) }
+
+func (c *attemptContext) Deadline() (time.Time, bool) {
+	if outer, ok := c.parent.Deadline(); ok && outer.Before(c.deadline) {
 		return outer, true
 	}
 	return c.deadline, true

@@ -161,7 +161,7 @@ func TestTLS(t *testing.T) {
 	failsWith(t, describe(m.impatientClient(Config{CAFile: certFile})), "UNAVAILABLE")
 
 	writeFile(t, keyFile, "")
-	_, err = client.transport.dialTLS(ordinaryPool)(ctx, "tcp", m.address)
+	_, err = client.transport.pool.dial(ctx, route{endpoint: endpoint(m.address)})
 	equal(t, err != nil && strings.Contains(err.Error(), keyFile), true)
 }
 

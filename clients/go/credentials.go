@@ -87,7 +87,7 @@ func firstToken(text string) string {
 	return ""
 }
 
-// checkToken rejects what net/http would reject with a message that quotes the token.
+// checkToken rejects a token that cannot be written into a header.
 func checkToken(token string) *Error {
 	isControl := func(r rune) bool { return r < ' ' || r == 0x7f }
 	if len(token) > maxTokenBytes || strings.IndexFunc(token, isControl) >= 0 {

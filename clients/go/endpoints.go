@@ -24,6 +24,18 @@ func (e endpoint) isSocket() bool {
 	return ok
 }
 
+// host returns the value of the Host header, which has no place for the zone of an IPv6 address.
+func (e endpoint) host() string {
+	if e.isSocket() {
+		return "localhost"
+	}
+	address, zone, _ := strings.Cut(string(e), "%")
+	if end := strings.LastIndexByte(zone, ']'); end >= 0 {
+		return address + zone[end:]
+	}
+	return string(e)
+}
+
 // endpointList is a parsed list of endpoints.
 type endpointList struct {
 	all      []endpoint

@@ -29,9 +29,9 @@ type renewFunc func(ctx context.Context, ttl, until time.Duration) (renewal, *Er
 
 // keeper connects a lease to the clock, the network and the holder. Locks and sessions embed it.
 //
-// A keeper has one timer, and a goroutine only during a renewal. The keeper of a lock on a session
-// has neither, because the session drives it. Methods that take the time expect the caller to hold
-// the client's mutex.
+// A keeper has a place in the client's schedule, and a goroutine only during a renewal. The keeper
+// of a lock on a session has neither, because the session drives it. Methods that take the time
+// expect the caller to hold the client's mutex.
 type keeper struct {
 	client *Client
 	kind   string
@@ -53,8 +53,11 @@ type keeper struct {
 	err      *Error // It is set when the lease has ended.
 	detail   string // What the message of a loss should add to the cause.
 	renewing bool
-	timer    *time.Timer
 	contexts contextSet
+
+	// The client's schedule sets these fields.
+	tickAt    time.Time
+	tickIndex int
 }
 
 // checkAll returns nil while all of the leases are held. It reads the clock, and needs no timer
@@ -113,9 +116,7 @@ func (k *keeper) refresh(now time.Duration) {
 	}
 	close(k.done)
 	k.contexts.cancelAll(k.client, k.err)
-	if k.timer != nil {
-		k.timer.Stop()
-	}
+	k.client.cancelTick(k)
 	if k.onEnd != nil {
 		k.onEnd(now)
 	}
@@ -135,7 +136,7 @@ func (k *keeper) lose(now time.Duration, cause string) {
 	k.refresh(now)
 }
 
-// tick starts a renewal if one is due, and sets the timer.
+// tick starts a renewal if one is due, and schedules the next tick.
 func (k *keeper) tick(now time.Duration) {
 	k.refresh(now)
 	if k.lease.ended() {
@@ -153,15 +154,7 @@ func (k *keeper) tick(now time.Duration) {
 	default:
 		next = shorter(next, k.lease.renewAt)
 	}
-	if k.timer != nil {
-		k.timer.Reset(next - now)
-		return
-	}
-	k.timer = time.AfterFunc(next-now, func() {
-		k.client.mu.Lock()
-		defer k.client.unlock()
-		k.tick(k.client.now())
-	})
+	k.client.scheduleTick(k, next-now)
 }
 
 // renew renews the lease, with retries until its deadline. It then records the result, and calls

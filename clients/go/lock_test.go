@@ -179,7 +179,9 @@ func TestChecksSeeTheLossWithoutATimer(t *testing.T) {
 	locks := []*Lock{mustLock(t, client, "a"), mustLock(t, client, "b"), mustLock(t, client, "c"), mustLock(t, client, "d")}
 	var contexts []context.Context
 	for _, lock := range locks {
-		lock.timer.Stop()
+		client.mu.Lock()
+		client.cancelTick(&lock.keeper)
+		client.unlock()
 		lockCtx, cancel := lock.Context(ctx)
 		defer cancel()
 		contexts = append(contexts, lockCtx)

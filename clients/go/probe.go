@@ -51,25 +51,18 @@ func (c *Client) responds(e endpoint) bool {
 	return cache.alive
 }
 
-// exchangeWithResends carries out a long poll at an endpoint that may be a load balancer, where a
+// receiveWithResends waits for a long poll at an endpoint that may be a load balancer, where a
 // health check could reach another node. It sends the request again and again on new connections.
 // The previous one stays open meanwhile, so that the waiter is never detached.
-func (c *Client) exchangeWithResends(ctx context.Context, call *call, first *request) (*response, error) {
-	type result struct {
-		response *response
-		err      error
-	}
-	send := func(r *request) (<-chan result, context.CancelFunc) {
+func (c *Client) receiveWithResends(ctx context.Context, call *call, first *request) (*response, error) {
+	start := func(
+		step func(context.Context, *request) (*response, error), r *request,
+	) (<-chan exchangeResult, context.CancelFunc) {
 		ctx, cancel := context.WithCancel(ctx)
-		done := make(chan result, 1)
-		go func() {
-			response, err := c.transport.exchange(ctx, r)
-			done <- result{response, err}
-		}()
-		return done, cancel
+		return inBackground(func() (*response, error) { return step(ctx, r) }), cancel
 	}
-	done, cancelLatest := send(first)
-	var previous <-chan result
+	done, cancelLatest := start(c.transport.receive, first)
+	var previous <-chan exchangeResult
 	cancelPrevious := context.CancelFunc(func() {})
 	defer func() {
 		cancelPrevious()
@@ -89,9 +82,8 @@ func (c *Client) exchangeWithResends(ctx context.Context, call *call, first *req
 			continue
 		case <-ticker.C:
 		}
-		// The outcome is judged by the first request, so it must have been written. A request that is
-		// sent just before the deadline would have no time to complete.
-		if end, _ := ctx.Deadline(); !first.connected.Load() || time.Until(end) < c.probes.resendInterval {
+		// A request that is sent just before the deadline would have no time to complete.
+		if end, _ := ctx.Deadline(); time.Until(end) < c.probes.resendInterval {
 			continue
 		}
 		token, err := c.tokens.get(ctx)
@@ -101,7 +93,7 @@ func (c *Client) exchangeWithResends(ctx context.Context, call *call, first *req
 		call.arrived, call.uncertain = true, true // The earlier request waits, whatever becomes of this one.
 		cancelPrevious()
 		previous, cancelPrevious = done, cancelLatest
-		done, cancelLatest = send(&request{
+		done, cancelLatest = start(c.transport.exchange, &request{
 			endpoint: first.endpoint, path: first.path, body: first.body, token: token, waits: true, newConnection: true,
 		})
 	}

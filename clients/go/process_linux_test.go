@@ -91,7 +91,7 @@ func TestWaitersLeaveDescriptorsForRenewalsAndAreServed(t *testing.T) {
 func TestRenewalSucceedsWhenTheProgramHasUsedUpAllDescriptors(t *testing.T) {
 	if inChild(t, func(client *Client, advance func(time.Duration)) {
 		lock := mustLock(t, client, "job")
-		client.transport.pools.Load().closeIdleConnections()
+		client.transport.pool.closeIdle(time.Now())
 		for file, err := os.Open(os.DevNull); err == nil; file, err = os.Open(os.DevNull) {
 			defer file.Close()
 		}

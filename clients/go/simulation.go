@@ -1,8 +1,11 @@
 package holdfast
 
 import (
+	"bytes"
+	"context"
 	"errors"
 	"net/http"
+	"net/http/httptrace"
 	"sync/atomic"
 	"time"
 
@@ -22,10 +25,21 @@ func init() {
 			return nil, nil, err
 		}
 		s.client, c.simulation, c.transport.memory = c, s, service
-		c.transport.spare.close()
 		c.waitMax.Store(int64(never)) // A waiter keeps its place however much time is skipped.
 		return c, s, nil
 	}
+}
+
+// exchangeInMemory passes a request to an in-memory service, which calls GotConn if it has arrived.
+func exchangeInMemory(ctx context.Context, service http.RoundTripper, r *request) (*http.Response, error) {
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GotConn: func(httptrace.GotConnInfo) { r.connected.Store(true) },
+	})
+	message, err := http.NewRequestWithContext(ctx, r.method(), "http://"+r.endpoint.host()+r.target(), bytes.NewReader(r.body))
+	if err != nil {
+		return nil, err
+	}
+	return service.RoundTrip(message)
 }
 
 // simulation implements bridge.Control. The client's clock leaves out the skipped time in which

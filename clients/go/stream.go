@@ -17,8 +17,8 @@ const (
 	streamPause  = 50 * time.Millisecond
 )
 
-// stream reads server-sent events, and reconnects by itself (rule C16). It has no goroutine: the
-// caller of next does the work.
+// stream reads server-sent events, and reconnects by itself (rule C16). The caller of next does
+// the work.
 type stream struct {
 	client    *Client
 	operation string
@@ -114,17 +114,16 @@ func (s *stream) connect() (err *Error) {
 	if s.request.token, err = c.tokens.get(ctx); err != nil {
 		return err
 	}
-	message, ioErr := c.transport.open(ctx, s.request, ordinaryPool)
-	if ioErr == nil && message.StatusCode == http.StatusOK {
+	message, ioErr := c.transport.openStream(ctx, s.request)
+	if ioErr != nil {
+		return c.transportError(s.request, ioErr)
+	}
+	if message.StatusCode == http.StatusOK {
 		c.recordRouting(message.Header)
 		s.events = newEventReader(&timedReader{message.Body, timer, &s.silence})
-		s.disconnect = func() {
-			cancel()
-			message.Body.Close()
-		}
 		return nil
 	}
-	response, ioErr := s.request.readResponse(message, ioErr)
+	response, ioErr := c.transport.finish(s.request, message)
 	if ioErr != nil {
 		return c.transportError(s.request, ioErr)
 	}

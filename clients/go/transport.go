@@ -1,263 +1,187 @@
 package holdfast
 
 import (
-	"bytes"
 	"context"
-	"crypto/tls"
-	"encoding/hex"
-	"io"
-	"math"
-	"net"
 	"net/http"
-	"net/http/httptrace"
-	"net/url"
-	"strings"
-	"sync"
-	"sync/atomic"
-	"time"
 )
 
-const maxResponseBytes = 4 << 20
-
-// request is one HTTP request. It is a POST if it has a body, and otherwise a GET.
-type request struct {
-	endpoint endpoint
-	path     string
-	query    url.Values
-	body     []byte
-	token    string
-	// ownsLease is set if the request obtains or extends a lease or a session.
-	ownsLease bool
-	renews    bool // It is a renewal or a keepalive.
-	waits     bool // It may occupy its connection for a long time.
-	// newConnection asks for a TCP connection of its own, which a load balancer routes again.
-	newConnection bool
-
-	pools     *pools      // The pools that were current when the request was sent.
-	conn      net.Conn    // Only the goroutine that sends the request may use this field.
-	connected atomic.Bool // The request has a connection, and may have been written to it.
-	abandoned bool        // The caller has stopped waiting, but the request goes on.
-}
-
-func (r *request) mayHaveArrived() bool { return r.abandoned || r.connected.Load() }
-
-// response is a complete HTTP response.
-type response struct {
-	status int
-	header http.Header
-	body   []byte
-	conn   net.Conn // It is nil in memory.
-}
-
-// closeConnection keeps further requests off the connection that has delivered the response.
-func (r *response) closeConnection() {
-	if r.conn != nil {
-		r.conn.Close()
-	}
-}
-
-// poolKind selects one of the pools.
-type poolKind int
-
-const (
-	// ordinaryPool leaves the last file descriptors of the process alone.
-	ordinaryPool poolKind = iota
-	// reservedPool may use any descriptor. It serves the requests for which the ordinary pool has
-	// none, but never a waiter or a stream (rule C23).
-	reservedPool
-)
-
-type pools [2]*http.Transport
-
-func (p *pools) closeIdleConnections() {
-	for _, pool := range p {
-		pool.CloseIdleConnections()
-	}
-}
-
-// transport owns the connections of a client. It uses http.Transport without http.Client, so it
-// never follows a redirect, and it has neither a proxy nor HTTP/2.
+// transport carries the requests of a client over HTTP/1.1. It never sends a request twice (rule
+// C15), follows no redirect, and uses no proxy.
 //
-// An agent releases a lease when the connection that last obtained or extended it closes. Such
-// requests therefore have pools of their own, whose connections stay open (rule C17).
+// A request is written and its response is read on the caller's goroutine. http.Transport would
+// pass each of them through two other goroutines, which doubles the client's CPU time.
 type transport struct {
-	config Config
-	useTLS bool
-	pools  atomic.Pointer[pools]
-	single *http.Transport // It uses each connection for one request.
-	owning pools
-	memory http.RoundTripper // If it is set, it takes the place of all pools.
+	pool   *pool
+	memory http.RoundTripper // If it is set, it takes the place of the pool.
 
 	spare   spareDescriptor
-	borrows chan struct{} // It counts the requests other than renewals that use the reserved pool.
-
-	mu          sync.Mutex
-	owningConns map[*owningConn]struct{}
-	closed      bool
+	borrows chan struct{} // It counts the requests other than renewals on reserved connections.
 }
 
 func newTransport(config Config, useTLS bool) *transport {
-	t := &transport{
-		config: config, useTLS: useTLS,
-		borrows: make(chan struct{}, maxBorrows), owningConns: map[*owningConn]struct{}{},
-	}
-	t.pools.Store(t.newPools())
-	t.single = t.newPool(ordinaryPool, 0)
-	t.single.DisableKeepAlives = true
-	for _, kind := range []poolKind{ordinaryPool, reservedPool} {
-		t.owning[kind] = &http.Transport{
-			DialContext:         t.dialOwning(kind),
-			DisableCompression:  true,
-			MaxIdleConnsPerHost: math.MaxInt32,
-		}
-	}
-	return t
-}
-
-func (t *transport) newPools() *pools {
-	return &pools{t.newPool(ordinaryPool, 64), t.newPool(reservedPool, 8)}
-}
-
-func (t *transport) newPool(kind poolKind, maxIdle int) *http.Transport {
-	return &http.Transport{
-		DialContext:         kind.dial,
-		DialTLSContext:      t.dialTLS(kind),
-		TLSNextProto:        map[string]func(string, *tls.Conn) http.RoundTripper{},
-		DisableCompression:  true,
-		MaxIdleConnsPerHost: maxIdle,
-		IdleConnTimeout:     45 * time.Second, // The server closes idle connections after 60 s.
-	}
-}
-
-// retire replaces the pools that a failed TCP request has used, because behind a load balancer all of
-// their connections may lead to the same node. Those that are in use close after their responses.
-func (t *transport) retire(r *request) {
-	if r.pools != nil && t.pools.Load() == r.pools && t.pools.CompareAndSwap(r.pools, t.newPools()) {
-		r.pools.closeIdleConnections()
-	}
+	return &transport{pool: newPool(dialer{config, useTLS}), borrows: make(chan struct{}, maxBorrows)}
 }
 
 // exchange sends a request and reads its whole response.
 func (t *transport) exchange(ctx context.Context, r *request) (*response, error) {
+	if err := t.send(ctx, r); err != nil {
+		return nil, err
+	}
+	return t.receive(ctx, r)
+}
+
+// send writes a request. If it succeeds, the caller has to call receive.
+func (t *transport) send(ctx context.Context, r *request) (err error) {
+	if err := ctx.Err(); err != nil || t.memory != nil {
+		return err
+	}
 	if r.ownsLease {
 		t.spare.keep()
 	}
-	response, err := t.exchangeOn(ctx, r, ordinaryPool)
-	if r.waits || !lacksDescriptor(err) {
-		return response, err
-	}
-	if r.renews {
-		if response, err = t.exchangeOn(ctx, r, reservedPool); lacksDescriptor(err) && t.spare.release() {
-			return t.exchangeOn(ctx, r, reservedPool)
+	r.generation = t.pool.currentGeneration()
+	if r.conn, err = t.connect(ctx, r); err == nil {
+		r.connected.Store(true)
+		if err = r.conn.write(ctx, r); err != nil {
+			t.pool.drop(r.conn)
 		}
-		return response, err
+	}
+	if err != nil {
+		t.endBorrow(r)
+	}
+	return err
+}
+
+// connect returns a reserved connection only if the process has no file descriptor for another.
+func (t *transport) connect(ctx context.Context, r *request) (*connection, error) {
+	route := route{endpoint: r.endpoint, owning: r.needsOwningConnection()}
+	if r.newConnection {
+		return t.pool.dial(ctx, route)
+	}
+	conn, err := t.pool.get(ctx, route)
+	if r.waits || !lacksDescriptor(err) {
+		return conn, err
+	}
+	route.reserved = true
+	if r.renews {
+		if conn, err = t.pool.get(ctx, route); lacksDescriptor(err) && t.spare.release() {
+			return t.pool.get(ctx, route)
+		}
+		return conn, err
 	}
 	// The waiters may depend on this request, which can be the release of their lock.
 	select {
 	case t.borrows <- struct{}{}:
-		defer func() { <-t.borrows }()
-		return t.exchangeOn(ctx, r, reservedPool)
+		r.borrows = true
+		return t.pool.get(ctx, route)
 	case <-ctx.Done():
 		return nil, err
 	}
 }
 
-func (t *transport) exchangeOn(ctx context.Context, r *request, kind poolKind) (*response, error) {
-	if !r.ownsLease || !r.endpoint.isSocket() {
-		return r.readResponse(t.open(ctx, r, kind))
+func (t *transport) endBorrow(r *request) {
+	if r.borrows {
+		<-t.borrows
 	}
-	// net/http closes the connection of a cancelled request. This request therefore runs without
-	// ctx, and returns its connection to the pool whenever the agent responds.
-	type result struct {
-		response *response
-		err      error
+}
+
+// respondsPromptly waits for at most watchDelay after send. It reports whether receive can go ahead.
+func (t *transport) respondsPromptly(r *request) bool {
+	return r.conn != nil && r.conn.respondsPromptly()
+}
+
+// receive reads the whole response to a request that was sent.
+func (t *transport) receive(ctx context.Context, r *request) (*response, error) {
+	defer t.endBorrow(r)
+	if !r.needsOwningConnection() || t.respondsPromptly(r) {
+		return t.readResponse(ctx, r)
 	}
-	done := make(chan result, 1)
-	go func() {
-		response, err := r.readResponse(t.open(context.Background(), r, kind))
-		done <- result{response, err}
-	}()
+	// The connection stays open in any case. It is therefore read without ctx, so that it returns to
+	// the pool whenever the agent responds.
 	select {
-	case result := <-done:
+	case result := <-inBackground(func() (*response, error) { return t.readResponse(context.Background(), r) }):
 		return result.response, result.err
 	case <-ctx.Done():
-		r.abandoned = true
 		return nil, ctx.Err()
 	}
 }
 
-// open sends a request and returns when the response's headers have arrived.
-func (t *transport) open(ctx context.Context, r *request, kind poolKind) (*http.Response, error) {
-	// net/http asks for a second connection for a POST only if it wrote nothing to the first. It
-	// never sends a POST twice unless it has an Idempotency-Key header (rule C15).
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GetConn: func(string) { r.connected.Store(false) },
-		GotConn: func(info httptrace.GotConnInfo) {
-			r.conn = info.Conn
-			r.connected.Store(true)
-		},
-	})
-	target := url.URL{Scheme: "http", Host: string(r.endpoint), Path: r.path}
-	// Not every server reads a plus sign as a space.
-	target.RawQuery = strings.ReplaceAll(r.query.Encode(), "+", "%20")
-	current, host := t.pools.Load(), target.Host
-	pool := current[kind]
-	header := http.Header{"User-Agent": {"holdfast-go/" + Version}}
-	if path, ok := r.endpoint.socketPath(); ok {
-		target.Host, host = hex.EncodeToString([]byte(path))+socketHostSuffix, "localhost"
-		if r.ownsLease {
-			pool = t.owning[kind]
-			header.Set("Holdfast-Linger", "0")
-		}
-	} else {
-		r.pools = current
-		if r.newConnection {
-			pool = t.single
-		}
-		if t.useTLS {
-			target.Scheme = "https"
-		}
-	}
-	method, body := http.MethodGet, io.Reader(nil)
-	if r.body != nil {
-		method, body = http.MethodPost, bytes.NewReader(r.body)
-		header.Set("Content-Type", "application/json")
-	}
-	if r.token != "" {
-		header.Set("Authorization", "Bearer "+r.token)
-	}
-	message, err := http.NewRequestWithContext(ctx, method, target.String(), body)
-	if err != nil {
-		return nil, err
-	}
-	message.Header, message.Host = header, host
-	if t.memory != nil {
-		return t.memory.RoundTrip(message)
-	}
-	return pool.RoundTrip(message)
+// exchangeResult is the outcome of a request that another goroutine has carried out.
+type exchangeResult struct {
+	response *response
+	err      error
 }
 
-func (r *request) readResponse(message *http.Response, err error) (*response, error) {
+func inBackground(exchange func() (*response, error)) <-chan exchangeResult {
+	done := make(chan exchangeResult, 1)
+	go func() {
+		response, err := exchange()
+		done <- exchangeResult{response, err}
+	}()
+	return done
+}
+
+// openStream sends a request, and returns when the response's headers have arrived. The connection
+// closes when ctx ends, unless the caller has passed the response to finish.
+func (t *transport) openStream(ctx context.Context, r *request) (*http.Response, error) {
+	r.waits = true
+	if err := t.send(ctx, r); err != nil {
+		return nil, err
+	}
+	if r.conn != nil {
+		r.conn.watch(ctx)
+	}
+	return t.readHead(ctx, r)
+}
+
+func (t *transport) readResponse(ctx context.Context, r *request) (*response, error) {
+	message, err := t.readHead(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	defer message.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(message.Body, maxResponseBytes))
+	return t.finish(r, message)
+}
+
+func (t *transport) readHead(ctx context.Context, r *request) (*http.Response, error) {
+	if t.memory != nil {
+		return exchangeInMemory(ctx, t.memory, r)
+	}
+	message, err := r.conn.readHead(ctx)
+	if err != nil {
+		t.release(r.conn, false)
+	}
+	return message, err
+}
+
+// finish reads the body of a response, and releases its connection.
+func (t *transport) finish(r *request, message *http.Response) (*response, error) {
+	body, err := readBody(message)
+	if r.conn != nil {
+		t.release(r.conn, err == nil && len(body) < maxResponseBytes && !message.Close && !r.newConnection)
+	}
 	if err != nil {
 		return nil, err
 	}
 	return &response{status: message.StatusCode, header: message.Header, body: body, conn: r.conn}, nil
 }
 
+func (t *transport) release(conn *connection, keepAlive bool) {
+	if conn.endRequest() && keepAlive {
+		t.pool.put(conn)
+	} else {
+		t.pool.drop(conn)
+	}
+}
+
+// retire replaces the connections that existed when a failed TCP request was sent, because behind a
+// load balancer all of them may lead to the same node.
+func (t *transport) retire(r *request) {
+	if !r.endpoint.isSocket() {
+		t.pool.retire(r.generation)
+	}
+}
+
 // close closes the idle connections, and all connections that may own a lease.
 func (t *transport) close() {
-	t.mu.Lock()
-	conns := t.owningConns
-	t.owningConns, t.closed = nil, true
-	t.mu.Unlock()
-	for conn := range conns {
-		conn.Conn.Close()
-	}
-	t.pools.Load().closeIdleConnections()
+	t.pool.close()
 	t.spare.close()
 }

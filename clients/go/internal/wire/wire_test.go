@@ -39,6 +39,26 @@ func TestDurationRejectsOtherForms(t *testing.T) {
 	}
 }
 
+func TestMember(t *testing.T) {
+	for object, want := range map[string]string{
+		`{"a":"x"}`:                         "x",
+		` { "b": "a", "a" : "\u003cx\"" } `: `<x"`,
+		`{"b": {"a": "inner"}, "c": ["a", {"a": "inner"}], "a": "x"}`: "x",
+		`{"b": "}\\", "c": "\"a\": \"text", "a": "x"}`:                "x",
+		`{"b": 1}, "a": "outside"}`:                                   "",
+		`{"a": 1, "b": "x"}`:                                          "",
+		`{"a": "cut\`:                                                 "",
+		`{"a":`:                                                       "",
+		`{"a"`:                                                        "",
+		`["a", "x"]`:                                                  "",
+		``:                                                            "",
+	} {
+		if got := LeadingString(Member([]byte(object), "a")); got != want {
+			t.Errorf("%s has the member %q; want %q", object, got, want)
+		}
+	}
+}
+
 func TestDecodeGrant(t *testing.T) {
 	body := `{"fencing_token": "9007199254740993", "ttl": null, "remaining": "1.500s",
 		"guarantee": "FENCED", "expires_at": "2026-01-31T12:00:00.250Z"}`

@@ -1,0 +1,176 @@
+package holdfast
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"io"
+	"math"
+	"net"
+	"net/http"
+	"os"
+	"sync/atomic"
+	"time"
+)
+
+// watchDelay is how long a request waits for its response before a goroutine starts to watch its
+// context. Most responses arrive sooner, and waking another thread would cost more than the request
+// itself. A cancellation can therefore take this long to be noticed, but a deadline is exact.
+const watchDelay = 10 * time.Millisecond
+
+// maxHeadBytes limits the status line and the headers of a response.
+const maxHeadBytes = 1 << 20
+
+// connection carries one HTTP/1.1 request at a time, and does its I/O on the goroutine of that
+// request. Only discard may be called concurrently with other methods.
+type connection struct {
+	route  route
+	socket net.Conn
+	stream net.Conn // It is the socket, or TLS on top of it.
+	reader *bufio.Reader
+	output []byte // The latest request, whose memory the next one reuses.
+
+	discarded atomic.Bool // It carries no further request.
+	ended     bool        // The other side has closed it, or it has failed.
+
+	// The pool sets these fields.
+	generation uint64
+	idleSince  time.Time
+
+	// These fields belong to the current request.
+	ctx          context.Context // While it is nil, a read ends after watchDelay.
+	stopWatching func()          // It is nil unless a goroutine watches ctx.
+	readLimit    int64           // The number of bytes that may still be read.
+	readErr      error           // The kernel reports some errors only once.
+}
+
+func newConnection(route route, socket, stream net.Conn) *connection {
+	c := &connection{route: route, socket: socket, stream: stream}
+	c.reader = bufio.NewReader(c)
+	return c
+}
+
+// write sends a request. It fails only if the server does not take the request in time. After any
+// other failure, the read that follows has the better explanation, such as a TLS alert or a 503.
+func (c *connection) write(ctx context.Context, r *request) error {
+	now, limit := time.Now(), attemptTimeout
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = shorter(limit, deadline.Sub(now))
+	}
+	// The deadlines are not cleared afterwards, because it is much cheaper to postpone a timer than
+	// to start one.
+	c.socket.SetWriteDeadline(now.Add(longer(limit, readGrace)))
+	c.socket.SetReadDeadline(now.Add(shorter(limit, watchDelay)))
+	c.output, c.readLimit = r.appendTo(c.output[:0]), maxHeadBytes
+	_, err := c.stream.Write(c.output)
+	if err != nil {
+		c.discarded.Store(true)
+	}
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return context.DeadlineExceeded
+	}
+	return nil
+}
+
+// respondsPromptly reports whether the response, or a failure, arrives within watchDelay of the write.
+func (c *connection) respondsPromptly() bool {
+	_, err := c.reader.Peek(1)
+	return !errors.Is(err, os.ErrDeadlineExceeded)
+}
+
+// readHead reads the status and the headers of the response. The context also governs its body.
+func (c *connection) readHead(ctx context.Context) (*http.Response, error) {
+	c.ctx = ctx
+	for {
+		// ReadResponse would hide the cause if the connection ends before the first byte.
+		if _, err := c.reader.Peek(1); err != nil {
+			return nil, err
+		}
+		message, err := http.ReadResponse(c.reader, nil)
+		switch {
+		case err != nil && c.readErr != nil && c.readErr != io.EOF:
+			return nil, c.readErr // The parser only complains of the line that was cut off.
+		case err != nil:
+			return nil, err
+		case message.StatusCode/100 != 1:
+			c.readLimit = math.MaxInt64
+			return message, nil
+		}
+	}
+}
+
+// Read supplies c.reader. It starts to watch the context when watchDelay has passed.
+func (c *connection) Read(buffer []byte) (int, error) {
+	if c.readErr == nil && c.readLimit <= 0 {
+		c.readErr = errors.New("the headers of the response are too long")
+	}
+	if c.readErr != nil {
+		return 0, c.readErr
+	}
+	n, err := c.stream.Read(buffer)
+	c.readLimit -= int64(n)
+	switch {
+	case err == nil:
+		return n, nil
+	case !errors.Is(err, os.ErrDeadlineExceeded):
+		c.ended = true
+	case n > 0:
+		return n, nil
+	case c.ctx == nil:
+		return 0, err
+	case c.stopWatching == nil:
+		c.watch(c.ctx)
+		return c.Read(buffer)
+	}
+	if c.stopWatching != nil && c.ctx.Err() != nil {
+		err = c.ctx.Err()
+	}
+	c.readErr = err
+	return n, err
+}
+
+// watch discards the connection if ctx ends before the request does.
+func (c *connection) watch(ctx context.Context) {
+	c.socket.SetReadDeadline(time.Time{})
+	stop, stopped := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(stopped)
+		select {
+		case <-ctx.Done():
+			c.discard()
+		case <-stop:
+		}
+	}()
+	c.ctx, c.stopWatching = ctx, func() {
+		close(stop)
+		<-stopped
+	}
+}
+
+// endRequest reports whether the connection can carry another request.
+func (c *connection) endRequest() bool {
+	if c.stopWatching != nil {
+		c.stopWatching()
+	}
+	c.ctx, c.stopWatching = nil, nil
+	return !c.discarded.Load() && c.readErr == nil && c.reader.Buffered() == 0
+}
+
+// isUsable reports whether an idle connection is still open and silent. A request that is written
+// to a closed one has an unknown outcome, so this is checked before each reuse (rule C15).
+func (c *connection) isUsable() bool {
+	hasData, hasEnded := pollIdleSocket(c.socket, c.idleSince)
+	c.ended = hasEnded
+	return !hasData && !hasEnded && !c.discarded.Load()
+}
+
+// discard ends the current request, and keeps further ones off the connection. It leaves open a
+// connection that may own a lease.
+func (c *connection) discard() {
+	c.discarded.Store(true)
+	if c.route.owning {
+		c.socket.SetReadDeadline(processStart)
+	} else {
+		c.socket.Close()
+	}
+}
