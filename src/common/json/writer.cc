@@ -110,6 +110,19 @@ void JsonWriter::String(std::string_view text) {
   out_.push_back('"');
 }
 
+void JsonWriter::EscapedName(std::string_view name) {
+  EscapedString(name);
+  out_.push_back(':');
+  first_ = true;
+}
+
+void JsonWriter::EscapedString(std::string_view text) {
+  Separate();
+  out_.push_back('"');
+  out_.append(text);
+  out_.push_back('"');
+}
+
 void JsonWriter::Integer(std::int64_t number) {
   Raw(std::to_string(number));
 }

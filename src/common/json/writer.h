@@ -1,8 +1,9 @@
-// Writes compact JSON directly into a string. It is used for DynamoDB responses, orders, audit
-// records and command output. Order fingerprints hash its output and audit files store it, so the
-// bytes that it produces must not change.
+// Writes compact JSON directly into a string. It is used for HTTP responses, orders, audit records
+// and command output. Order fingerprints hash its output and audit files store it, so the bytes
+// that it produces must not change.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -27,6 +28,9 @@ class JsonWriter {
   JsonWriter() = default;
   explicit JsonWriter(ShortEscapes escapes) : escapes_(escapes) {}
 
+  // Allocates room for this much output at once.
+  void Reserve(std::size_t bytes) { out_.reserve(bytes); }
+
   void BeginObject();
   void EndObject();
   void BeginArray();
@@ -41,6 +45,10 @@ class JsonWriter {
   void Null();
   // Writes text that is already JSON. Callers use it for fractions, whose precision they choose.
   void Raw(std::string_view json_text);
+
+  // These are Name and String for text that needs no escapes, or already has them.
+  void EscapedName(std::string_view name);
+  void EscapedString(std::string_view text);
 
   // Returns the output. The writer must not be used afterwards.
   std::string Take() { return std::move(out_); }

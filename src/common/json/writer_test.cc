@@ -68,5 +68,16 @@ TEST(ReplaceInvalidUtf8Test, ReplacesBytesOrSequences) {
   }
 }
 
+TEST(JsonWriter, CopiesTextThatIsAlreadyEscaped) {
+  JsonWriter out;
+  out.BeginObject();
+  out.EscapedName("a");
+  out.EscapedString(R"(\u003c)");
+  out.EscapedName(R"(\n)");
+  out.Null();
+  out.EndObject();
+  EXPECT_EQ(out.Take(), R"({"a":"\u003c","\n":null})");
+}
+
 }  // namespace
 }  // namespace holdfast::json

@@ -1,5 +1,5 @@
 holdfast_module(json_reader
-  SOURCES reader.cc scanner.cc
+  SOURCES document.cc reader.cc scanner.cc
   DEPS base json
   LIBS fmt::fmt PkgConfig::simdjson
   TESTS reader_test.cc scanner_test.cc)

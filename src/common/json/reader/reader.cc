@@ -1,4 +1,4 @@
-// Converts the output of simdjson into the tree of reader.h.
+// Converts the output of simdjson into the tree of reader.h. document.cc runs the parser.
 #include "common/json/reader/reader.h"
 
 #include <algorithm>
@@ -7,11 +7,10 @@
 #include <simdjson.h>
 
 #include "common/base/overloaded.h"
+#include "common/json/reader/document.h"
 
 namespace holdfast::json {
 namespace {
-
-constexpr std::size_t kRetainedBytes = std::size_t{64} * 1024;
 
 Json ToTree(const simdjson::dom::element& element);
 
@@ -71,24 +70,15 @@ const Json* JsonObject::Find(std::string_view name) const {
 }
 
 Result<Json> ParseJson(std::string_view text) {
-  // The parser keeps its buffers between calls, unless a large text has enlarged them.
-  thread_local simdjson::dom::parser parser;
-  if (text.size() > kRetainedBytes || parser.capacity() > kRetainedBytes) {
-    parser = simdjson::dom::parser();
-  }
-  simdjson::error_code error = simdjson::SUCCESS;
-  if (parser.capacity() < text.size() || parser.max_depth() != kJsonDepthMax) {
-    error = parser.allocate(std::max(text.size(), kRetainedBytes), kJsonDepthMax);
-  }
   simdjson::dom::element root;
-  if (error == simdjson::SUCCESS) {
-    // An empty view may have a null pointer, which simdjson would pass to memcpy.
-    error = text.empty() ? simdjson::EMPTY : parser.parse(text.data(), text.size()).get(root);
-  }
-  if (error != simdjson::SUCCESS) {
-    return InvalidArgument("body", "JSON", simdjson::error_message(error));
-  }
-  return ToTree(root);
+  const Status parsed = ParseDocument(text, root);
+  return parsed.ok() ? Result<Json>(ToTree(root)) : parsed.error();
+}
+
+Result<Json> ParseJsonLeniently(std::string_view text) {
+  simdjson::dom::element root;
+  const Status parsed = ParseDocumentLeniently(text, root);
+  return parsed.ok() ? Result<Json>(ToTree(root)) : parsed.error();
 }
 
 void WriteJson(const Json& value, JsonWriter& out) {

@@ -1,5 +1,4 @@
-// Parses JSON into a small tree of bounded depth. The parser is simdjson, which the program
-// `holdfast` does not link.
+// Parses JSON into a small tree of bounded depth. The parser is simdjson.
 #pragma once
 
 #include <cstddef>
@@ -55,6 +54,8 @@ constexpr int kJsonDepthMax = 250;
 
 // Fails with kInvalidArgument if the text is not JSON, is not UTF-8, or is nested too deeply.
 Result<Json> ParseJson(std::string_view text);
+// Also accepts a byte order mark, and rounds an integer of more than 64 bits to a double.
+Result<Json> ParseJsonLeniently(std::string_view text);
 
 // Writes a parsed value again, with its members in the same order.
 void WriteJson(const Json& value, JsonWriter& out);
