@@ -53,12 +53,12 @@ endfunction()
 # What the program `holdfast` needs.
 add_subdirectory(proto)
 add_subdirectory(src/guard)
-add_folders(common base storage auth plot net tls grpc metrics http json settings cmdline process csv)
+add_folders(common base storage auth plot net tls grpc metrics http json json/reader settings cmdline process csv)
 add_folders(gossip protocol transport)
 add_folders(client bucket library exec connect)
 add_folders(service core codec journal engine replication replication/etcd replication/peers rights region quota
-                    redis_locks kubernetes relay limits observe api console front front/grpc front/http front/resp
-                    server)
+                    redis_locks kubernetes relay limits observe api/json api console front front/grpc front/http
+                    front/resp server)
 add_folders(agent limiter quota resp envoy sessions daemon)
 add_folders(tools check verify scheduler quota_sim demo demo/console demo/locks demo/quota demo/regions)
 add_folders(programs holdfast)
@@ -67,7 +67,7 @@ if(HOLDFAST_SERVER_ONLY)
 endif()
 
 # The other programs.
-add_folders(common json/reader fetch)
+add_folders(common fetch)
 add_folders(dynamodb values expression keyspace items protocol server)
 add_folders(orders core store aws api server admin)
 add_folders(tools load bench orders_bench demo/orders)

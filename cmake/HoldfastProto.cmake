@@ -50,6 +50,10 @@ function(holdfast_proto_module name)
                               "--cpp_out=${CMAKE_CURRENT_BINARY_DIR}/generated")
   set_target_properties(holdfast_${name} PROPERTIES ${HOLDFAST_CLIENT_PROPERTIES} PROTO_ROOT "${arg_ROOT}")
   target_compile_options(holdfast_${name} PRIVATE $<$<CONFIG:Release,RelWithDebInfo>:-O1>)
+  if(HOLDFAST_FUZZ)
+    # Instrumenting protobuf's own code would take longer than a short run of all fuzzers.
+    target_compile_options(holdfast_${name} PRIVATE -O0 -fno-sanitize=all)
+  endif()
   # These files cannot be compiled together, because each defines the same static names.
   list(LENGTH arg_PROTOS count)
   if(HOLDFAST_PRECOMPILE AND count GREATER 4)

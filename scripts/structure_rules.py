@@ -70,6 +70,7 @@ NARROW_ARROWS: dict[str, str] = {
     "service/console": "common/http",
     "service/observe": "common proto service/core service/engine",
     "service/api": "common proto service/core service/engine service/rights service/observe service/quota",
+    "service/api/json": "common/json proto",
     "orders/core": "common/json dynamodb/values",
     "agent/sessions": "common/auth service/core service/codec service/engine service/rights service/relay",
 }

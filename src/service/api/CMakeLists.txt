@@ -4,7 +4,7 @@ holdfast_module(api
           convert_reads.cc convert_regions.cc convert_sessions.cc convert_stream.cc fields.cc gossip_table.cc
           lock_table.cc problem.cc quota_table.cc recovery_table.cc region_table.cc resp_locks.cc
           resp_sessions.cc run_table.cc session_table.cc table.cc
-  DEPS auth base core engine observe proto quota rights
+  DEPS api_json auth base core engine observe proto quota rights
   LIBS absl::strings fmt::fmt
   TESTS alarms_test.cc auth_test.cc convert_test.cc table_test.cc
   TEST_LABELS unit threaded)

@@ -4,6 +4,7 @@
 
 #include <type_traits>
 
+#include "service/api/json/mapping.h"
 #include "service/api/table.h"
 
 namespace holdfast::api {
@@ -18,6 +19,12 @@ AnyVerb AnyVerbOf() {
   verb.access = kVerb.access;
   verb.request = []() -> const Message& { return Request::default_instance(); };
   verb.response = []() -> const Message& { return Response::default_instance(); };
+  verb.from_json = [](std::string_view text, Message& request) {
+    return JsonToMessage(text, static_cast<Request&>(request));
+  };
+  verb.to_json = [](const Message& response) {
+    return MessageToJson(static_cast<const Response&>(response));
+  };
   verb.read = [](Message& request, const std::string& principal) {
     return kVerb.read(static_cast<Request&>(request), principal);
   };

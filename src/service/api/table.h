@@ -27,6 +27,9 @@ struct AnyVerb {
   // These return empty messages, which serve as prototypes.
   const google::protobuf::Message& (*request)() = nullptr;
   const google::protobuf::Message& (*response)() = nullptr;
+  // These convert between the messages and the JSON of the HTTP front (json/mapping.h).
+  Status (*from_json)(std::string_view text, google::protobuf::Message& request) = nullptr;
+  std::string (*to_json)(const google::protobuf::Message& response) = nullptr;
   Result<EngineRequest> (*read)(google::protobuf::Message& request,
                                 const std::string& principal) = nullptr;
   Status (*write)(const google::protobuf::Message& request, engine::Reply& reply,

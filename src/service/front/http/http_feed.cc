@@ -8,6 +8,7 @@
 #include "holdfast/v1/elections.pb.h"
 #include "holdfast/v1/locks.pb.h"
 #include "service/api/fields.h"
+#include "service/api/json/mapping.h"
 #include "service/front/http/http_routes.h"
 #include "service/front/leader_feed.h"
 
@@ -17,9 +18,9 @@ namespace {
 // Events are gathered up to this size before they are sent.
 constexpr std::size_t kPieceBytes = std::size_t{64} * 1024;
 
-void AppendEvent(std::string& text, const char* type, const google::protobuf::Message& message,
-                 std::uint64_t id) {
-  text += fmt::format("event: {}\ndata: {}\n", type, MessageToJson(message));
+template <typename Response>
+void AppendEvent(std::string& text, const char* type, const Response& response, std::uint64_t id) {
+  text += fmt::format("event: {}\ndata: {}\n", type, api::MessageToJson(response));
   // A client that comes back with an id gets what follows it.
   text += id != 0 ? fmt::format("id: {}\n\n", id) : "\n";
 }
@@ -73,7 +74,7 @@ class WatchFeed final : public HttpFeed {
   Result<api::EngineRequest> Read(const std::string& json, const std::string& last_event_id,
                                   const std::string& /*principal*/) override {
     v1::WatchRequest request;
-    const Status parsed = JsonToMessage(json, request);
+    const Status parsed = api::JsonToMessage(json, request);
     if (!parsed.ok()) {
       return parsed.error();
     }
@@ -155,7 +156,7 @@ class ObserveFeed final : public HttpFeed {
   // The current leader always comes first, so a client that comes back needs no position.
   Result<api::EngineRequest> Read(const std::string& json, const std::string& /*last_event_id*/,
                                   const std::string& principal) override {
-    const Status parsed = JsonToMessage(json, request_);
+    const Status parsed = api::JsonToMessage(json, request_);
     if (!parsed.ok()) {
       return parsed.error();
     }

@@ -2,6 +2,7 @@
 #include <set>
 #include <string>
 
+#include <google/protobuf/util/time_util.h>
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
 
@@ -57,44 +58,11 @@ TEST(HttpProblemTest, HasTheReasonAndRetryDelayOfTheProtobufProblem) {
     const Error error = MakeError(static_cast<ErrorCode>(code), "m");
     v1::Problem problem;
     api::WriteProblem(error, problem);
-    const json expected = json::parse(MessageToJson(problem));
     const json actual = json::parse(ProblemResponse(error).body);
-    EXPECT_EQ(actual["reason"], expected["code"]) << code;
-    EXPECT_EQ(actual.value("retry_after", ""), expected.value("retry_after", "")) << code;
+    EXPECT_EQ(actual["reason"], v1::Problem::Code_Name(problem.code())) << code;
+    const std::string delay = google::protobuf::util::TimeUtil::ToString(problem.retry_after());
+    EXPECT_EQ(actual.value("retry_after", ""), problem.has_retry_after() ? delay : "") << code;
   }
-}
-
-TEST(HttpJsonTest, ErrorsNameTheField) {
-  const auto field = [](const std::string& text) {
-    v1::AcquireRequest request;
-    const Status status = JsonToMessage(text, request);
-    return status.ok() ? std::string("none") : status.error().field;
-  };
-  EXPECT_EQ(field(R"({"resource":"a","ttl":"1.5s","client":{"sequence":"7"}})"), "none");
-  EXPECT_EQ(field(R"({"requestId":"camel case is the mapping's other spelling"})"), "none");
-  EXPECT_EQ(field(R"({"resourc":"a"})"), "resourc");
-  EXPECT_EQ(field(R"({"client":{"no":1}})"), "client.no");
-  EXPECT_EQ(field(R"({"client":{"sequence":-5}})"), "client.sequence");
-  EXPECT_EQ(field(R"({"ttl":"5x"})"), "ttl");
-  EXPECT_EQ(field(R"({"ttl":5})"), "ttl");
-  EXPECT_EQ(field(R"({"resource":5})"), "resource");
-  for (const char* text : {"", "{", "[]", "null", "\"a\"", "{} {}", "{'resource':'a'}",
-                           "{resource:\"a\"}", "{\"resource\":\"\xff\"}"}) {
-    EXPECT_EQ(field(text), "body") << text;
-  }
-  EXPECT_EQ(field(std::string(100'000, '[')), "body");
-  EXPECT_EQ(field(R"({"metadata":)" + std::string(50'000, '[') + std::string(50'000, ']') + "}"),
-            "body");
-}
-
-TEST(HttpJsonTest, AnswersShowWhatIsFalse) {
-  v1::ReleaseResponse response;
-  response.set_resource("a");
-  EXPECT_EQ(json::parse(MessageToJson(response)),
-            json({{"released", false}, {"cause", "CAUSE_UNSPECIFIED"}, {"resource", "a"}}));
-  v1::AcquireResponse acquired;
-  acquired.mutable_granted()->set_fencing_token((std::uint64_t{1} << 53U) - 1);
-  EXPECT_EQ(json::parse(MessageToJson(acquired))["granted"]["fencing_token"], "9007199254740991");
 }
 
 }  // namespace

@@ -16,7 +16,7 @@ class JsonVerb final : public HttpVerb {
   explicit JsonVerb(const api::AnyVerb& verb) : verb_(verb), request_(verb.request().New()) {}
 
   Result<api::EngineRequest> Read(const std::string& json, const std::string& principal) override {
-    const Status parsed = JsonToMessage(json, *request_);
+    const Status parsed = verb_.from_json(json, *request_);
     if (!parsed.ok()) {
       return parsed.error();
     }
@@ -41,7 +41,7 @@ class JsonVerb final : public HttpVerb {
     if (verb_.complete != nullptr) {
       verb_.complete(loop.surroundings(), caller, *request_, *response);
     }
-    return MessageToJson(*response);
+    return verb_.to_json(*response);
   }
 
  private:

@@ -15,10 +15,6 @@
 #include "service/engine/front.h"
 #include "service/front/loop.h"
 
-namespace google::protobuf {
-class Message;
-}
-
 namespace holdfast::http {
 
 // One request, from its JSON to the JSON of its answer.
@@ -83,10 +79,6 @@ struct HttpRoute {
 const std::vector<HttpRoute>& HttpRoutes();
 // Null if there is no such path.
 const HttpRoute* FindHttpRoute(std::string_view path);
-
-// The JSON mapping of proto3 with the names of the .proto files, for a message of any kind.
-Status JsonToMessage(const std::string& json, google::protobuf::Message& message);
-std::string MessageToJson(const google::protobuf::Message& message);
 
 std::unique_ptr<HttpFeed> MakeWatchFeed(front::Call& call, std::function<void()> wake);
 std::unique_ptr<HttpFeed> MakeObserveFeed(front::Call& call, std::function<void()> wake);

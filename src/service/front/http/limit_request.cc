@@ -2,13 +2,14 @@
 #include "service/front/http/limit_request.h"
 
 #include <algorithm>
+#include <array>
+#include <map>
 #include <utility>
-
-#include <nlohmann/json.hpp>
 
 #include "common/base/check.h"
 #include "common/base/text.h"
 #include "common/http/problem.h"
+#include "common/json/reader/reader.h"
 #include "service/front/http/client_address.h"
 #include "service/front/http/limit_response.h"
 
@@ -49,43 +50,78 @@ Status ReadLimitFields(const LimitFields& fields, LimitRequest& request) {
   return {};
 }
 
-Status ReadAllowBody(const std::string& body, LimitRequest& request) {
-  const nlohmann::json json = nlohmann::json::parse(body, nullptr, /*allow_exceptions=*/false);
-  if (!json.is_object()) {
+Status ReadAllowMember(const json::JsonMember& member, LimitFields& fields) {
+  const std::string& name = member.name;
+  const auto* text = member.value.As<std::string>();
+  const auto* number = member.value.As<json::JsonNumber>();
+  const char* type = "a string";
+  std::string* field = nullptr;
+  if (name == "pool") {
+    field = &fields.pool;
+  } else if (name == "action") {
+    field = &fields.action;
+  } else if (name == "namespace") {
+    field = &fields.name_space;
+  } else if (name == "key") {
+    field = &fields.key;
+    type = "a string, or an integer of at most 64 bits";
+    // The parser rounds any other number, so two keys could end up in one bucket.
+    if (number != nullptr && number->text.find_first_of(".e") == std::string::npos) {
+      text = &number->text;
+    }
+  } else if (name == "cost") {
+    field = &fields.cost;
+    type = "a number";
+    text = number == nullptr ? nullptr : &number->text;
+  } else {
+    return InvalidArgument(
+        "body", "only the fields pool, key, cost, action and namespace",
+        "the body has an unknown field" + (name.size() <= kEchoedNameMax ? ": " + name : ""));
+  }
+  if (text == nullptr) {
+    return InvalidArgument(name, type, "the " + name + " has the wrong type");
+  }
+  *field = *text;
+  return {};
+}
+
+Status ReadAllowBody(std::string_view body, LimitRequest& request) {
+  // A client in C may send the zero byte that ends its string.
+  const Result<json::Json> parsed = json::ParseJsonLeniently(body.substr(0, body.find('\0')));
+  const auto* object = parsed.ok() ? parsed->As<json::JsonObject>() : nullptr;
+  if (object == nullptr) {
     return InvalidArgument("body", "a JSON object", "the body is not a JSON object");
   }
+  // The last member of each name counts, and errors are reported in the order of the names.
+  std::map<std::string_view, const json::JsonMember*> members;
+  for (const json::JsonMember& member : object->members) {
+    members[member.name] = &member;
+  }
   LimitFields fields;
-  for (const auto& [name, value] : json.items()) {
-    const char* type = "a string";
-    bool has_type = value.is_string();
-    std::string* field = nullptr;
-    if (name == "pool") {
-      field = &fields.pool;
-    } else if (name == "action") {
-      field = &fields.action;
-    } else if (name == "namespace") {
-      field = &fields.name_space;
-    } else if (name == "key") {
-      // The parser rounds any other number, so two keys could end up in one bucket.
-      field = &fields.key;
-      type = "a string, or an integer of at most 64 bits";
-      has_type = has_type || value.is_number_integer();
-    } else if (name == "cost") {
-      field = &fields.cost;
-      type = "a number";
-      has_type = value.is_number();
-    } else {
-      return InvalidArgument(
-          "body", "only the fields pool, key, cost, action and namespace",
-          "the body has an unknown field" + (name.size() <= kEchoedNameMax ? ": " + name : ""));
+  for (const auto& [name, member] : members) {
+    if (Status status = ReadAllowMember(*member, fields); !status.ok()) {
+      return status;
     }
-    if (!has_type) {
-      return InvalidArgument(name, type, "the " + name + " has the wrong type");
-    }
-    *field = value.is_string() ? value.get<std::string>() : value.dump();
   }
   return ReadLimitFields(fields, request);
 }
+
+// The parameters of a query string, all of which are strings.
+class CheckQuery {
+ public:
+  // `text` is a result of QueryToJson.
+  explicit CheckQuery(std::string_view text)
+      : object_(std::get<json::JsonObject>(std::move(json::ParseJson(text)->data))) {}
+
+  bool Has(std::string_view name) const { return object_.Find(name) != nullptr; }
+  std::string Get(std::string_view name, const char* fallback = "") const {
+    const json::Json* value = object_.Find(name);
+    return value == nullptr ? fallback : std::get<std::string>(value->data);
+  }
+
+ private:
+  json::JsonObject object_;
+};
 
 // A repeated header is an error. Otherwise a client could show one value to the limit and another
 // to the application.
@@ -99,13 +135,14 @@ Result<std::string> SingleHeader(const HttpRequest& request, const std::string& 
 }
 
 // Returns the key that the query contains or points to. It is empty if the query asks for none.
-Result<std::string> KeyOfQuery(const HttpRequest& request, const nlohmann::json& query) {
-  if (query.count("key") + query.count("key_header") + query.count("key_from") > 1) {
+Result<std::string> KeyOfQuery(const HttpRequest& request, const CheckQuery& query) {
+  const std::array sources = {query.Has("key"), query.Has("key_header"), query.Has("key_from")};
+  if (std::ranges::count(sources, true) > 1) {
     return InvalidArgument("query", "one of key, key_header and key_from",
                            "the query names several sources of the key");
   }
-  if (query.contains("key_header")) {
-    const std::string header = query["key_header"];
+  if (query.Has("key_header")) {
+    const std::string header = query.Get("key_header");
     if (header.empty()) {
       return InvalidArgument("key_header", "the name of a header", "key_header is empty");
     }
@@ -116,17 +153,17 @@ Result<std::string> KeyOfQuery(const HttpRequest& request, const nlohmann::json&
     }
     return key;
   }
-  if (query.contains("key_from")) {
-    if (query["key_from"] != "address") {
+  if (query.Has("key_from")) {
+    if (query.Get("key_from") != "address") {
       return InvalidArgument("key_from", "address", "key_from must be address");
     }
-    const std::string proxies = query.value("proxies", "1");
+    const std::string proxies = query.Get("proxies", "1");
     if (proxies.size() != 1 || proxies[0] < '0' || proxies[0] > '9') {
       return InvalidArgument("proxies", "0 to 9", "proxies must be a number from 0 to 9");
     }
     return ClientAddressKey(request, static_cast<std::size_t>(proxies[0] - '0'));
   }
-  return query.value("key", "");
+  return query.Get("key");
 }
 
 Status ReadRefusalStatus(const std::string& status, LimitRequest& request) {
@@ -158,13 +195,13 @@ Status ReadCheckRequest(const HttpRequest& http, LimitRequest& request) {
   if (!text.ok()) {
     return text.error();
   }
-  const auto query = nlohmann::json::parse(*text);
-  if (query.contains("refuse")) {
-    if (Status status = ReadRefusalStatus(query["refuse"], request); !status.ok()) {
+  const CheckQuery query(*text);
+  if (query.Has("refuse")) {
+    if (Status status = ReadRefusalStatus(query.Get("refuse"), request); !status.ok()) {
       return status;
     }
   }
-  if (!query.contains("pool")) {
+  if (!query.Has("pool")) {
     return ReadCheckHeaders(http, request);
   }
   // One of the two comes from the proxy's client, and nothing tells which.
@@ -180,11 +217,11 @@ Status ReadCheckRequest(const HttpRequest& http, LimitRequest& request) {
   if (!key.ok()) {
     return key.error();
   }
-  return ReadLimitFields({.pool = query["pool"],
+  return ReadLimitFields({.pool = query.Get("pool"),
                           .key = *key,
-                          .cost = query.value("cost", ""),
-                          .action = query.value("action", ""),
-                          .name_space = query.value("namespace", "")},
+                          .cost = query.Get("cost"),
+                          .action = query.Get("action"),
+                          .name_space = query.Get("namespace")},
                          request);
 }
 

@@ -46,6 +46,14 @@ TEST(LimitRequest, ReadsABody) {
             "take 1000 of /api[" + core::NormalizeLimitKey(long_key) + "]");
 }
 
+TEST(LimitRequest, AcceptsUnusualBodies) {
+  const std::string body = R"({"pool":"api"})";
+  EXPECT_EQ(ParsedAllow("\xef\xbb\xbf" + body), "take 1000 of /api[]");
+  EXPECT_EQ(ParsedAllow(body + '\0'), "take 1000 of /api[]");
+  EXPECT_EQ(ParsedAllow(R"({"pool":7,"cost":2e1,"key":-5,"pool":"api"})"),
+            "take 20000 of /api[-5]");
+}
+
 TEST(LimitRequest, NamesTheFieldOfABadBody) {
   const std::vector<std::pair<std::string, std::string>> cases = {
       {"", "body"},
@@ -61,6 +69,8 @@ TEST(LimitRequest, NamesTheFieldOfABadBody) {
       {R"({"pool":"api","key":null})", "key"},
       {R"({"pool":"api","key":["a"]})", "key"},
       {R"({"pool":"api","key":18446744073709551616})", "key"},
+      {R"({"pool":"api","key":5.0})", "key"},
+      {R"({"pool":7,"key":null,"zone":1})", "key"},
       {R"({"pool":"api","action":"steal"})", "action"},
       {R"({"pool":"api","action":1})", "action"}};
   for (const auto& [body, field] : cases) {
