@@ -76,10 +76,11 @@ func (c *Client) send(ctx context.Context, call *call) *Error {
 			}
 			return call.interrupted(err)
 		}
-		if c.now() >= call.limit() {
+		now := c.now()
+		if now >= call.limit() {
 			return call.failed(last)
 		}
-		err := c.attempt(ctx, call)
+		err := c.attempt(ctx, call, now)
 		if err == nil || err.refusal {
 			return err
 		}
@@ -164,8 +165,8 @@ func (call *call) interrupted(err *Error) *Error {
 	return err
 }
 
-// attempt sends the request once, to the current endpoint.
-func (c *Client) attempt(ctx context.Context, call *call) *Error {
+// attempt sends the request once, to the current endpoint. It counts as sent at the given time.
+func (c *Client) attempt(ctx context.Context, call *call, sent time.Duration) *Error {
 	body, jsonErr := json.Marshal(call.body())
 	if jsonErr != nil {
 		return invalidArgument("body", "", "cannot encode the request: %v", jsonErr)
@@ -177,7 +178,6 @@ func (c *Client) attempt(ctx context.Context, call *call) *Error {
 		endpoint: c.endpoints.current(), path: "/v1/" + call.operation, body: body,
 		ownsLease: call.ownsLease, renews: call.renews, waits: call.wait > 0,
 	}
-	sent := c.now()
 	timeout := call.timeout
 	if timeout == 0 {
 		timeout = attemptTimeout
@@ -214,7 +214,7 @@ func (c *Client) attempt(ctx context.Context, call *call) *Error {
 	if ioErr == nil {
 		c.recordRouting(response.header)
 	}
-	c.hooks.reportAttempt(call.operation, r.endpoint, err, c.now()-sent)
+	c.reportAttempt(call.operation, r.endpoint, err, sent)
 	return err
 }
 
@@ -271,7 +271,7 @@ func (c *Client) transportError(r *request, cause error) *Error {
 	err.Message = fmt.Sprintf("%s at %s: %s", strings.TrimPrefix(r.path, "/v1/"), r.endpoint, text)
 	// With TLS 1.3, a client learns only after its first write that its certificate was rejected.
 	rejected := strings.Contains(text, "remote error: tls:") && strings.Contains(text, "certificate")
-	if r.mayHaveArrived() && !rejected && !strings.Contains(text, "malformed HTTP") {
+	if r.mayHaveArrived() && !rejected && !errors.Is(cause, errNotHTTP) {
 		err.Code = codeUnknownOutcome
 	}
 	return err

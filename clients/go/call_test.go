@@ -178,10 +178,6 @@ func TestConnectionsToAnAgentStayOpen(t *testing.T) {
 	equal(t, m.await("locks/acquire", 1).Header.Get("Holdfast-Linger"), "0")
 	must(t, describe(client))
 	equal(t, m.closed.Load(), 0)
-	client.transport.pool.closeIdle(time.Now())
-	for conn := range client.transport.pool.owning {
-		must(t, conn.socket.SetWriteDeadline(time.Time{})) // This fails if the socket is closed.
-	}
 
 	must(t, lock.Release(ctx))
 	must(t, client.Close())

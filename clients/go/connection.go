@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"io"
 	"math"
 	"net"
 	"net/http"
@@ -14,8 +13,8 @@ import (
 )
 
 // watchDelay is how long a request waits for its response before a goroutine starts to watch its
-// context. Most responses arrive sooner, and waking another thread would cost more than the request
-// itself. A cancellation can therefore take this long to be noticed, but a deadline is exact.
+// context. Most responses arrive sooner, and starting a goroutine or a timer wakes another thread.
+// A cancellation can therefore take this long to be noticed, but a deadline is exact.
 const watchDelay = 10 * time.Millisecond
 
 // maxHeadBytes limits the status line and the headers of a response.
@@ -78,23 +77,14 @@ func (c *connection) respondsPromptly() bool {
 	return !errors.Is(err, os.ErrDeadlineExceeded)
 }
 
-// readHead reads the status and the headers of the response. The context also governs its body.
+// readHead reads the response up to its body, and skips interim ones. The context also governs the body.
 func (c *connection) readHead(ctx context.Context) (*http.Response, error) {
 	c.ctx = ctx
 	for {
-		// ReadResponse would hide the cause if the connection ends before the first byte.
-		if _, err := c.reader.Peek(1); err != nil {
-			return nil, err
-		}
-		message, err := http.ReadResponse(c.reader, nil)
-		switch {
-		case err != nil && c.readErr != nil && c.readErr != io.EOF:
-			return nil, c.readErr // The parser only complains of the line that was cut off.
-		case err != nil:
-			return nil, err
-		case message.StatusCode/100 != 1:
+		message, err := parseHead(c.reader)
+		if err != nil || message.StatusCode >= http.StatusOK {
 			c.readLimit = math.MaxInt64
-			return message, nil
+			return message, err
 		}
 	}
 }

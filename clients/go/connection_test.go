@@ -67,10 +67,21 @@ func TestConnectionThatTheServerHasClosedIsNotUsed(t *testing.T) {
 		must(t, allow(ctx, client))
 		mustLock(t, client, "job")
 		equal(t, len(client.failedEndpoints()), 0)
-		if endpoint(m.address).isSocket() {
-			equal(t, len(client.transport.pool.owning), 1)
-		}
 	}
+}
+
+func TestIdleConnectionToAnAgentIsClosedOnlyAfterTheAgentHasClosedIt(t *testing.T) {
+	m := newAgentMock(t)
+	client := m.client(Config{})
+	pool := client.transport.pool
+	mustLock(t, client, "job")
+	pool.closeIdle(time.Now())
+	equal(t, len(pool.idleSockets()), 1)
+	m.server.CloseClientConnections()
+	eventually(t, "the end of the connection", func() bool {
+		pool.closeIdle(time.Now())
+		return len(pool.owning) == 0
+	})
 }
 
 func TestConnectionIsNotUsedAgainAfterTheseResponses(t *testing.T) {

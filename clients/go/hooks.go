@@ -71,11 +71,12 @@ type hookQueue struct {
 	drained chan struct{} // It is nil while no goroutine is running.
 }
 
-func (q *hookQueue) reportAttempt(operation string, e endpoint, err *Error, duration time.Duration) {
+func (c *Client) reportAttempt(operation string, e endpoint, err *Error, sent time.Duration) {
+	q := &c.hooks
 	if q.hooks.OnAttempt == nil {
 		return
 	}
-	attempt := Attempt{Operation: operation, Endpoint: string(e), Result: "OK", Duration: duration}
+	attempt := Attempt{Operation: operation, Endpoint: string(e), Result: "OK", Duration: c.now() - sent}
 	if err != nil {
 		attempt.Result, attempt.Err = err.Code, err
 	}

@@ -3,6 +3,7 @@ package holdfast
 import (
 	"context"
 	"fmt"
+	"strconv"
 	"sync/atomic"
 	"time"
 )
@@ -112,7 +113,7 @@ func (k *keeper) refresh(now time.Duration) {
 	case k.kind == kindSession:
 		k.err = &Error{Code: codeClosed, Cause: causeSessionClosed, Message: "the session is closed"}
 	default:
-		k.err = newError(codeReleased, "%s %q was released", k.kind, k.name)
+		k.err = &Error{Code: codeReleased, Message: k.kind + " " + strconv.Quote(k.name) + " was released"}
 	}
 	close(k.done)
 	k.contexts.cancelAll(k.client, k.err)

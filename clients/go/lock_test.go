@@ -173,6 +173,22 @@ func TestLockIsRenewedThroughAnyError(t *testing.T) {
 	equal(t, m.count("locks/renew"), 3)
 }
 
+func TestLocksThatShareTheTimerAreRenewedAfterOthersWereReleased(t *testing.T) {
+	m := newMock(t)
+	client := m.client(Config{})
+	var locks []*Lock
+	for _, name := range []string{"a", "b", "c", "d", "e"} {
+		locks = append(locks, mustLock(t, client, name))
+	}
+	must(t, locks[0].Release(ctx))
+	must(t, locks[3].Release(ctx))
+	m.advance(10 * second)
+	for _, lock := range []*Lock{locks[1], locks[2], locks[4]} {
+		eventually(t, "a renewal", func() bool { return lock.Remaining() == 28500*time.Millisecond })
+	}
+	equal(t, m.count("locks/renew"), 3)
+}
+
 func TestChecksSeeTheLossWithoutATimer(t *testing.T) {
 	m := newMock(t)
 	client := m.client(Config{})

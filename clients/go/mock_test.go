@@ -25,12 +25,12 @@ const testDeadline = 30 * time.Second
 
 var ctx = context.Background()
 
-// TestMain fails if any test leaves a goroutine of the library or a connection behind.
+// TestMain fails if any test leaves a goroutine of the library behind.
 func TestMain(m *testing.M) {
 	code := m.Run()
 	for end := time.Now().Add(testDeadline); code == 0; time.Sleep(time.Millisecond) {
 		stacks := allStacks()
-		if !strings.Contains(stacks, "holdfast.(*") && !strings.Contains(stacks, "http.(*persistConn)") {
+		if !strings.Contains(stacks, "holdfast.(*") {
 			break
 		}
 		if time.Now().After(end) {

@@ -35,7 +35,7 @@ type pool struct {
 	owning map[*connection]struct{}
 	// generation counts the calls of retire. Only connections of the current one are used again.
 	generation uint64
-	expiry     *time.Timer // It is nil while no connection can time out.
+	expiry     *time.Timer // It runs while any connection is idle.
 	closed     bool
 }
 
@@ -106,7 +106,7 @@ func (p *pool) put(conn *connection) {
 	isWanted := !p.closed && (conn.route.owning || conn.generation == p.generation && len(idle) < limit)
 	if isWanted {
 		p.idle[conn.route] = append(idle, conn)
-		if p.expiry == nil && !conn.route.owning {
+		if p.expiry == nil {
 			p.expiry = time.AfterFunc(idleTimeout, func() { p.closeIdle(time.Now().Add(-idleTimeout)) })
 		}
 	}
@@ -140,7 +140,8 @@ func (p *pool) retire(generation uint64) {
 	closeAll(retired)
 }
 
-// closeIdle closes the connections that have not been used after the given time.
+// closeIdle closes the connections that have not been used after the given time. Of the owning ones,
+// it closes those that the agent has closed.
 func (p *pool) closeIdle(usedBy time.Time) {
 	p.mu.Lock()
 	expired := p.removeIdle(usedBy)
@@ -148,18 +149,20 @@ func (p *pool) closeIdle(usedBy time.Time) {
 	closeAll(expired)
 }
 
-// removeIdle also sets the timer for the connections that remain. The caller holds p.mu.
+// removeIdle returns the connections that closeIdle has to close, and sets the timer for those that
+// remain. The caller holds p.mu.
 func (p *pool) removeIdle(usedBy time.Time) (removed []*connection) {
 	next := never
 	for route, idle := range p.idle {
-		if route.owning {
-			continue
-		}
 		var kept []*connection
 		for _, conn := range idle {
-			if conn.idleSince.After(usedBy) {
+			switch {
+			case !route.owning && conn.idleSince.After(usedBy):
 				kept, next = append(kept, conn), shorter(next, idleTimeout-time.Since(conn.idleSince))
-			} else {
+			case route.owning && !p.closed && conn.isUsable():
+				kept, next = append(kept, conn), shorter(next, idleTimeout)
+			case !route.owning || conn.ended:
+				delete(p.owning, conn)
 				removed = append(removed, conn)
 			}
 		}
@@ -179,11 +182,12 @@ func (p *pool) removeIdle(usedBy time.Time) (removed []*connection) {
 // close closes the idle connections, and all connections that may own a lease.
 func (p *pool) close() {
 	p.mu.Lock()
+	p.closed = true
 	conns := p.removeIdle(time.Now())
 	for conn := range p.owning {
 		conns = append(conns, conn)
 	}
-	p.owning, p.closed = nil, true
+	p.owning = nil
 	p.mu.Unlock()
 	closeAll(conns)
 }

@@ -1,15 +1,12 @@
 package holdfast
 
 import (
-	"io"
 	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
 	"sync/atomic"
 )
-
-const maxResponseBytes = 4 << 20
 
 // request is one HTTP request. It is a POST if it has a body, and otherwise a GET.
 type request struct {
@@ -77,29 +74,4 @@ func (r *request) appendTo(message []byte) []byte {
 	}
 	add("\r\n\r\n")
 	return append(message, r.body...)
-}
-
-// response is a complete HTTP response.
-type response struct {
-	status int
-	header http.Header
-	body   []byte
-	conn   *connection // It is nil in memory.
-}
-
-// closeConnection keeps further requests off the connection that has delivered the response.
-func (r *response) closeConnection() {
-	if r.conn != nil {
-		r.conn.discard()
-	}
-}
-
-// readBody reads at most maxResponseBytes.
-func readBody(message *http.Response) ([]byte, error) {
-	if message.ContentLength <= 0 || message.ContentLength > maxResponseBytes {
-		return io.ReadAll(io.LimitReader(message.Body, maxResponseBytes))
-	}
-	body := make([]byte, message.ContentLength)
-	_, err := io.ReadFull(message.Body, body)
-	return body, err
 }

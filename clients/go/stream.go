@@ -79,7 +79,7 @@ func (s *stream) read() (serverEvent, *Error) {
 	if s.events == nil {
 		started := s.client.now()
 		err := s.connect()
-		s.client.hooks.reportAttempt(s.operation, s.request.endpoint, err, s.client.now()-started)
+		s.client.reportAttempt(s.operation, s.request.endpoint, err, started)
 		if err != nil {
 			return serverEvent{}, err
 		}
