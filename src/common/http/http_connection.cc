@@ -298,7 +298,7 @@ void SocketConnection::Parse() {
   std::memmove(input_.get(), input_.get() + parsed, input_size_);
   switch (reader_.state()) {
     case State::kDone:
-      request_ = reader_.Take();
+      request_ = reader_.Take(std::move(request_));
       request_.peer_address = peer_address_;
       is_head_ = request_.method == "HEAD";
       if (is_head_) {
@@ -306,9 +306,10 @@ void SocketConnection::Parse() {
       }
       Enter(Phase::kServing);
       server_.handler->OnRequest(shared_from_this());
-      // This read notices a client that leaves. If the next request is already here, reading waits
-      // for the response, so that the client cannot fill the buffer.
-      if (observer_ != nullptr && phase_ == Phase::kServing && input_size_ == 0) {
+      // This read notices a client that leaves a long poll. If the next request is already here,
+      // reading waits for the response, so that the client cannot fill the buffer.
+      if (observer_ != nullptr && phase_ == Phase::kServing && input_size_ == 0 &&
+          observer_->IsLongPoll()) {
         Read();
       }
       return;

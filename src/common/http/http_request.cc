@@ -5,6 +5,7 @@
 #include <cstdint>
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/match.h>
 #include <boost/asio/buffer.hpp>
 #include <boost/beast/http/basic_parser.hpp>
 #include <boost/beast/http/error.hpp>
@@ -27,10 +28,22 @@ PercentDecoded DecodeQueryPart(std::string_view part) {
   return PercentDecode(encoded);
 }
 
+// An idle connection must not keep the memory of a large request.
+bool IsWorthKeeping(const HttpRequest& spare) {
+  constexpr std::size_t kKeptBytesMax = 4096;
+  std::size_t bytes = spare.method.capacity() + spare.target.capacity() + spare.body.capacity() +
+                      spare.fields.capacity() * sizeof(spare.fields.front());
+  for (const auto& [name, value] : spare.fields) {
+    bytes += name.capacity() + value.capacity();
+  }
+  return bytes <= kKeptBytesMax;
+}
+
 }  // namespace
 
 bool IsJson(std::string_view content_type) {
-  return Lower(Trim(CutAt(content_type, ';'))) == "application/json";
+  const std::string_view type = Trim(CutAt(content_type, ';'));
+  return absl::EqualsIgnoreCase({type.data(), type.size()}, "application/json");
 }
 
 Result<std::string> QueryToJson(std::string_view target) {
@@ -66,8 +79,10 @@ std::string_view HttpRequest::Field(std::string_view name) const {
 // costs more than the parsing does.
 class RequestReader::Parser final : public beast::http::basic_parser<true> {
  public:
-  Parser(std::size_t max_head_bytes, std::size_t max_body_bytes)
-      : max_field_bytes_(max_head_bytes) {
+  Parser(std::size_t max_head_bytes, std::size_t max_body_bytes, HttpRequest&& spare = {})
+      : request(std::move(spare)), max_field_bytes_(max_head_bytes) {
+    request.target.clear();
+    request.body.clear();
     eager(true);
     header_limit(static_cast<std::uint32_t>(max_head_bytes));
     body_limit(max_body_bytes);
@@ -95,7 +110,10 @@ class RequestReader::Parser final : public beast::http::basic_parser<true> {
       error = beast::http::error::header_limit;
       return;
     }
-    auto& [own_name, own_value] = request.fields.emplace_back();
+    if (++field_count_ > request.fields.size()) {
+      request.fields.emplace_back();
+    }
+    auto& [own_name, own_value] = request.fields[field_count_ - 1];
     own_name.resize(name.size());
     std::transform(name.begin(), name.end(), own_name.begin(), absl::ascii_tolower);
     own_value.assign(value.data(), value.size());
@@ -121,10 +139,12 @@ class RequestReader::Parser final : public beast::http::basic_parser<true> {
     request.body.append(part.data(), part.size());
     return part.size();
   }
-  void on_finish_impl(error_code& /*error*/) override {}
+  void on_finish_impl(error_code& /*error*/) override { request.fields.resize(field_count_); }
 
   const std::size_t max_field_bytes_;
   std::size_t field_bytes_ = 0;
+  // Until the request is complete, `request.fields` may have more entries, from an earlier one.
+  std::size_t field_count_ = 0;
 };
 
 RequestReader::RequestReader(std::size_t max_head_bytes, std::size_t max_body_bytes)
@@ -163,11 +183,12 @@ bool RequestReader::TakeExpectContinue() {
   return parser_->state == State::kInBody && std::exchange(parser_->expects_continue, false);
 }
 
-HttpRequest RequestReader::Take() {
+HttpRequest RequestReader::Take(HttpRequest&& spare) {
   HF_CHECK(parser_->state == State::kDone, "the request is complete");
   parser_->request.keep_alive = parser_->keep_alive();
   HttpRequest request = std::move(parser_->request);
-  parser_ = std::make_unique<Parser>(max_head_bytes_, max_body_bytes_);
+  parser_ = std::make_unique<Parser>(max_head_bytes_, max_body_bytes_,
+                                     IsWorthKeeping(spare) ? std::move(spare) : HttpRequest());
   return request;
 }
 

@@ -71,8 +71,9 @@ class RequestReader {
   // Returns true, once per request, if the client waits for "100 Continue" to send the body.
   bool TakeExpectContinue();
 
-  // Returns the request and starts on the next one. The state must be kDone.
-  HttpRequest Take();
+  // Returns the request and starts on the next one. The state must be kDone. The next request is
+  // read into the memory of `spare`, so a caller that passes its previous one saves allocations.
+  HttpRequest Take(HttpRequest&& spare = {});
 
   // Tells the client why its request cannot be read. The state must be one after kDone.
   Error ParseError() const;

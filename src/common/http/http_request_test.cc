@@ -50,6 +50,25 @@ TEST(RequestReader, PiecesOfAnySizeMakeTheSameRequest) {
   }
 }
 
+TEST(RequestReader, NothingOfASpareRequestShowsInTheNextOne) {
+  RequestReader reader;
+  HttpRequest request;
+  for (const std::string& text : {kPut, kPut, kChunks, std::string("GET /g HTTP/1.0\r\n\r\n"), kPut,
+                                  kChunks, kChunks, kPut}) {
+    RequestReader fresh;
+    ASSERT_EQ(Read(fresh, text, text.size()), State::kDone);
+    const HttpRequest expected = fresh.Take();
+    EXPECT_EQ(reader.target(), "");
+    ASSERT_EQ(Read(reader, text, 7), State::kDone);
+    request = reader.Take(std::move(request));
+    EXPECT_EQ(request.method, expected.method);
+    EXPECT_EQ(request.target, expected.target);
+    EXPECT_EQ(request.fields, expected.fields);
+    EXPECT_EQ(request.body, expected.body);
+    EXPECT_EQ(request.keep_alive, expected.keep_alive);
+  }
+}
+
 TEST(RequestReader, LeavesTheBytesOfTheNextRequest) {
   RequestReader reader;
   EXPECT_EQ(reader.Read(kPut + "GET"), kPut.size());

@@ -36,23 +36,23 @@ HttpResponse TextResponse(std::string text) {
 }
 
 std::string SerializeHead(const HttpResponse& response, std::string_view date, Framing framing) {
-  std::string head;
-  head.reserve(320);
-  head.append("HTTP/1.1 ").append(std::to_string(response.status)).append(" ");
-  head.append(ReasonPhrase(response.status)).append("\r\n");
+  // Every request pays for this, and `append` on a std::string is a call into a shared library.
+  fmt::memory_buffer head;
+  const auto add = [&head](const auto&... parts) { (head.append(std::string_view(parts)), ...); };
+  add("HTTP/1.1 ", fmt::format_int(response.status).c_str(), " ", ReasonPhrase(response.status),
+      "\r\n");
   if (!response.content_type.empty()) {
-    head.append("Content-Type: ").append(response.content_type);
-    head.append("\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n");
+    add("Content-Type: ", response.content_type,
+        "\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n");
   }
-  head.append(response.fields);
+  add(response.fields);
   // A 304 never has a body, and a length in it would describe the client's copy.
   if (framing == Framing::kContentLength && response.status != 304) {
-    head.append("Content-Length: ").append(std::to_string(response.body.size())).append("\r\n");
+    add("Content-Length: ", fmt::format_int(response.body.size()).c_str(), "\r\n");
   }
   const bool closes = response.close || framing == Framing::kUntilClose;
-  head.append("Date: ").append(date);
-  head.append(closes ? "\r\nConnection: close\r\n\r\n" : "\r\nConnection: keep-alive\r\n\r\n");
-  return head;
+  add("Date: ", date, "\r\nConnection: ", closes ? "close" : "keep-alive", "\r\n\r\n");
+  return fmt::to_string(head);
 }
 
 std::string_view ReasonPhrase(int status) {

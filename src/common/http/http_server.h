@@ -28,16 +28,16 @@ class context;
 
 namespace holdfast::http {
 
-// Follows one connection, for a handler that streams or must know when a client disconnects. An
-// observed connection keeps watching its socket while a request is served, which costs a read.
+// Follows one connection, for a handler that streams or must know when a client disconnects.
 class ConnectionObserver {
  public:
   virtual ~ConnectionObserver() = default;
 
   // The connection is closed. This is the last call, and may come from inside a method of Exchange.
   virtual void OnClosed() = 0;
-  // Asked when the client shuts down its sending side while its request is served. True means that
-  // the client is taken to be gone. Otherwise it still gets its response.
+  // Asked after OnRequest. If it is true, the connection reads while the request is served, and a
+  // client that shuts down its sending side is taken to be gone. Any other client gets its
+  // response.
   virtual bool IsLongPoll() const = 0;
   // The stream can take its next piece. This never comes from inside a method of Exchange.
   virtual void OnPieceSent() = 0;

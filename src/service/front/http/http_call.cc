@@ -257,7 +257,7 @@ Status HttpCall::NameSender(const HttpRequest& request) {
 }
 
 void HttpCall::Begin(const HttpRequest& request) {
-  std::string json = request.body;
+  std::string query_json;
   if (request.method == "POST") {
     // Also what keeps web pages of others out: a browser asks before it sends this type elsewhere.
     if (!IsJson(request.Field("content-type"))) {
@@ -278,8 +278,9 @@ void HttpCall::Begin(const HttpRequest& request) {
           "body", "none with GET",
           "a GET request takes its parameters in the query string, not in the body"));
     }
-    json = std::move(*query);
+    query_json = std::move(*query);
   }
+  const std::string& json = request.method == "POST" ? request.body : query_json;
   if (route_->kind == HttpRoute::Kind::kFeed) {
     return BeginFeed(request, json, [this] { return route_->make_feed(*this, Waker()); });
   }
