@@ -6,9 +6,12 @@ usage: bench/cluster_peers.py HOLDFAST [options of `holdfast bench peers`]
 
 Starts three etcd members and three nodes on loopback, `holdfast bench peers` the other servers. All
 clients go to the leader: Holdfast's, etcd's, ZooKeeper's. `--zookeeper ''` and `--redlock ''` leave
-these out. Standard library only.
+these out. For the row `https`, three more nodes with TLS use the same etcd. The CPU time of a
+Holdfast row is that of all nodes and etcd members. Standard library only.
 """
 
+import argparse
+import contextlib
 import os
 import subprocess
 import sys
@@ -17,6 +20,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 from lib import cluster as clusters  # noqa: E402
 from lib import harness  # noqa: E402
+from lib.kubernetes import make_certificate  # noqa: E402
 
 
 PEERS = {"--redis": "", "--postgres": "", "--zookeeper": "/usr/share/java/zookeeper.jar",
@@ -34,20 +38,49 @@ def port_of(address):
     return address.rpartition(":")[2]
 
 
+def wants_https(words):
+    parser = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
+    parser.add_argument("--modes", action="append")
+    return "https" in ",".join(parser.parse_known_args(words)[0].modes or ["https"]).split(",")
+
+
+class TlsCluster(clusters.Cluster):
+    """Three nodes that require TLS, over the etcd of another cluster."""
+
+    def __init__(self, beside):
+        self.ca, key = make_certificate(beside.folder, "server")
+        super().__init__("--set", "etcd.prefix=/holdfast-tls", "--set", f"tls.cert={self.ca}",
+                         "--set", f"tls.key={key}", shared_etcd=beside.etcd)
+
+    def status(self, number):
+        answer = self.nodes[number].run("status", "-o", "json", "--timeout", "500ms", "--ca", self.ca)
+        return answer.json if answer.code == 0 else None
+
+
+def repeated(option, processes):
+    return [word for process in processes for word in (option, str(process.pid))]
+
+
 def main():
     if len(sys.argv) < 2:
         sys.exit(__doc__)
-    harness.BINARY = os.path.abspath(sys.argv[1])
-    cluster = clusters.Cluster(etcd_words=clusters.QUICK_ELECTIONS)
-    try:
-        node = cluster.nodes[cluster.wait_leader()]
+    harness.BINARY, given = os.path.abspath(sys.argv[1]), sys.argv[2:]
+    with contextlib.ExitStack() as stack:
+        cluster = stack.enter_context(contextlib.closing(clusters.Cluster(etcd_words=clusters.QUICK_ELECTIONS)))
+        words, nodes, members = defaults(given, cluster.folder), list(cluster.nodes), cluster.etcd.processes
+        if wants_https(given):
+            secure = stack.enter_context(contextlib.closing(TlsCluster(cluster)))
+            words += ["--running-https", port_of(secure.nodes[secure.wait_leader()].address),
+                      "--running-ca", secure.ca]
+            nodes += secure.nodes
+        leader = cluster.nodes[cluster.wait_leader()]
         return subprocess.run(
-            [harness.BINARY, "bench", "peers", *defaults(sys.argv[2:], cluster.folder),
+            [harness.BINARY, "bench", "peers", *words,
              "--running-etcd", port_of(cluster.etcd.clients[cluster.etcd.leader()]),
-             "--running-holdfast", port_of(node.address), "--running-resp", port_of(node.resp),
-             *sys.argv[2:]], check=False).returncode
-    finally:
-        cluster.close()
+             "--running-holdfast", port_of(leader.address), "--running-resp", port_of(leader.resp),
+             *repeated("--running-etcd-pids", members),
+             *repeated("--running-holdfast-pids", members + [node.process for node in nodes]),
+             *given], check=False).returncode
 
 
 if __name__ == "__main__":

@@ -13,9 +13,12 @@
 
 #include "common/base/errors.h"
 #include "interrupt.h"
+#include "tools/bench/client_connection.h"
+#include "tools/bench/peer_servers.h"
 #include "tools/bench/resp_wire.h"
 #include "tools/load/cpu_usage.h"
 #include "tools/load/load_loop.h"
+#include "tools/load/wires.h"
 
 namespace holdfast::bench {
 namespace {
@@ -41,12 +44,8 @@ class DecisionLoad {
 
   // If `measured` is empty, the load ends after `requests_max` requests.
   Result<DecisionResult> Run(LoadShape shape, Duration warm_up, std::optional<Duration> measured) {
-    for (int i = 0; i < shape.connections; ++i) {
-      Result<FileDescriptor> socket = ConnectTo(target_.port);
-      if (!socket.ok()) {
-        return socket.error();
-      }
-      loop_.Add(connections_.emplace_back(std::move(*socket), *this));
+    if (const Status connected = Connect(shape.connections); !connected.ok()) {
+      return connected.error();
     }
     const std::vector<Duration> cpu_before = SampleCpuTimes();
     const LoadTime begin = LoadClock::now();
@@ -58,7 +57,7 @@ class DecisionLoad {
       for (int i = 0; i < shape.outstanding; ++i) {
         connection.SendNext(begin);
       }
-      if (const Status sent = loop_.Flush(connection); !sent.ok()) {
+      if (const Status sent = connection.SendRequests(loop_); !sent.ok()) {
         return sent.error();
       }
     }
@@ -83,20 +82,20 @@ class DecisionLoad {
   }
 
  private:
-  class Connection final : public LoadConnection {
+  class Connection final : public ClientConnection {
    public:
-    Connection(FileDescriptor socket, DecisionLoad& load)
-        : LoadConnection(std::move(socket)), load_(load) {}
+    Connection(ClientSocket socket, DecisionLoad& load)
+        : ClientConnection(std::move(socket)), load_(load) {}
 
     void SendNext(LoadTime now) {
-      if (load_.AppendRequest(out(), now)) {
+      if (load_.AppendRequest(requests(), now)) {
         sent_at_.push_back(now);
       }
     }
 
    private:
-    Status OnInput(std::string_view& in, LoadTime now) override {
-      while (const std::optional<Reply> reply = TakeReply(in)) {
+    Status OnResponses(std::string_view& in, LoadTime now) override {
+      while (const std::optional<Reply> reply = load_.TakeDecision(in)) {
         if (sent_at_.empty() || !load_.RecordReply(*reply, sent_at_.front(), now)) {
           return UnexpectedReply(reply->kind, reply->text);
         }
@@ -109,6 +108,32 @@ class DecisionLoad {
     DecisionLoad& load_;
     std::deque<LoadTime> sent_at_;
   };
+
+  Status Connect(int connections) {
+    const Result<Dialer> dialer =
+        Dialer::Create(target_.ca.empty() ? std::nullopt : std::optional(TrustOnly(target_.ca)));
+    for (int i = 0; i < connections; ++i) {
+      Result<ClientSocket> socket =
+          dialer.ok() ? dialer->Dial(Listen(target_.port)) : dialer.error();
+      if (!socket.ok()) {
+        return socket.error();
+      }
+      loop_.Add(connections_.emplace_back(std::move(*socket), *this));
+    }
+    return {};
+  }
+
+  // An HTTP response counts as an array if it reports success, and otherwise as an error reply.
+  std::optional<Reply> TakeDecision(std::string_view& in) const {
+    if (!target_.is_http) {
+      return TakeReply(in);
+    }
+    const std::optional<Answer> response = TakeHttpResponse(in);
+    if (!response.has_value()) {
+      return std::nullopt;
+    }
+    return Reply{response->good ? '*' : '-', response->text};
+  }
 
   // Returns false if the load is over.
   bool AppendRequest(std::string& out, LoadTime now) {

@@ -1,5 +1,5 @@
-// A closed-loop load of rate limit decisions over the Redis protocol. It uses one thread, checks
-// every reply, and fails at the first one that it does not expect.
+// A closed-loop load of rate limit decisions over the Redis protocol or HTTP. It uses one thread,
+// checks every reply, and fails at the first one that it does not expect.
 #pragma once
 
 #include <cstdint>
@@ -31,6 +31,9 @@ struct DecisionTarget {
   std::string_view admits;  // The first elements of a reply that admits.
   // The reasons for which HOLDFAST.ALLOW may refuse without failing the load.
   std::vector<std::string_view> expected_refusals{};
+  // If true, `command` is an HTTP request, and `admits` is the start of a response's body.
+  bool is_http = false;
+  std::string ca{};  // Unless it is empty, the load uses TLS and trusts this file.
 };
 
 struct LoadShape {

@@ -3,8 +3,10 @@
 //
 // It takes the command line of `holdfast server`. Like that, it reads all requests that are ready,
 // writes and syncs a preallocated file once, and then responds to them. Every request succeeds.
+// Unlike that, it serves HTTP on the RESP address, because gRPC owns the main one.
 #include <array>
 #include <filesystem>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -12,6 +14,7 @@
 #include <vector>
 
 #include <CLI/CLI.hpp>
+#include <fmt/core.h>
 #include <grpcpp/grpcpp.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -24,8 +27,10 @@
 #include "common/grpc/queue.h"
 #include "common/net/listen.h"
 #include "common/storage/posix_file_system.h"
+#include "holdfast/v1/locks.grpc.pb.h"
 #include "holdfast/v1/stream.grpc.pb.h"
 #include "tools/bench/resp_wire.h"
+#include "tools/load/wires.h"
 
 namespace holdfast::bench {
 namespace {
@@ -52,10 +57,19 @@ class Log {
   std::size_t offset_ = 0;
 };
 
-// Serves the commands of RespSystem::kRedis.
-class RespEcho {
+// Returns a response with Holdfast's header fields, so that a client has as much to read.
+std::string HttpResponse(std::string_view body) {
+  return fmt::format(
+      "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nCache-Control: no-store\r\n"
+      "X-Content-Type-Options: nosniff\r\nContent-Length: {}\r\n"
+      "Date: Thu, 01 Jan 2026 00:00:00 GMT\r\nConnection: keep-alive\r\n\r\n{}",
+      body.size(), body);
+}
+
+// Serves the commands of RespSystem::kRedis, and acquires and releases over HTTP.
+class SocketEcho {
  public:
-  RespEcho(const std::string& address, Log& log)
+  SocketEcho(const std::string& address, Log& log)
       : listener_(net::Listen(address).value().descriptor), log_(log) {
     Watch(listener_.get());
   }
@@ -116,18 +130,45 @@ class RespEcho {
     input.append(buffer.data(), static_cast<std::size_t>(size));
     std::string& replies = replies_.emplace_back(descriptor, std::string()).second;
     std::string_view rest = input;
-    // A command has the same encoding as a reply that is an array.
-    while (std::optional<Reply> command = TakeReply(rest)) {
-      const std::string_view name = TakeReply(command->text).value_or(Reply{}).text;
-      replies += name == "SET"       ? "+OK\r\n"
-                 : name == "EVALSHA" ? ":1\r\n"
-                 : name == "SCRIPT"  ? "$1\r\n0\r\n"
-                                     : "+PONG\r\n";
+    while (rest.starts_with('*') ? AnswerResp(rest, replies) : AnswerHttp(rest, replies)) {
       ++requests_;
     }
     input.erase(0, input.size() - rest.size());
   }
 
+  // These remove one request from the front of `in`, or return false if it is incomplete.
+  static bool AnswerResp(std::string_view& in, std::string& replies) {
+    // A command has the same encoding as a reply that is an array.
+    std::optional<Reply> command = TakeReply(in);
+    if (!command.has_value()) {
+      return false;
+    }
+    const std::string_view name = TakeReply(command->text).value_or(Reply{}).text;
+    replies += name == "SET"       ? "+OK\r\n"
+               : name == "EVALSHA" ? ":1\r\n"
+               : name == "SCRIPT"  ? "$1\r\n0\r\n"
+                                   : "+PONG\r\n";
+    return true;
+  }
+
+  bool AnswerHttp(std::string_view& in, std::string& replies) const {
+    const bool is_acquire = in.starts_with("POST /v1/locks/acquire ");
+    // A request is delimited like a response.
+    if (!TakeHttpResponse(in).has_value()) {
+      return false;
+    }
+    replies += is_acquire ? granted_ : released_;
+    return true;
+  }
+
+  const std::string granted_ = HttpResponse(
+      R"({"resource":"bench/10","request_id":"00000000000000000000000000000000","granted":{)"
+      R"("lease_id":"00000000000000000000000000000000","fencing_token":"100000",)"
+      R"("provisional":false,"guarantee":"ADVISORY","lease_fp":"000000000000",)"
+      R"("fence":"100000@bench/10","ttl":"30s","remaining":"30s",)"
+      R"("expires_at":"2026-01-01T00:00:30.000000001Z"},"name":"bench/10"})");
+  const std::string released_ =
+      HttpResponse(R"({"released":true,"cause":"RELEASED","resource":"bench/10"})");
   const FileDescriptor epoll_{epoll_create1(EPOLL_CLOEXEC)};
   const FileDescriptor listener_;
   Log& log_;
@@ -136,20 +177,62 @@ class RespEcho {
   std::size_t requests_ = 0;
 };
 
-// Serves acquires and releases on streams that have one frame in flight.
+void Succeed(v1::AcquireResponse& response) {
+  response.mutable_granted()->set_lease_id(std::string(32, 'a'));
+}
+
+void Succeed(v1::ReleaseResponse& response) {
+  response.set_released(true);
+}
+
+// Serves acquires and releases as unary calls, and on streams that have one frame in flight.
 class GrpcEcho {
  public:
   GrpcEcho(const std::string& address, Log& log) : log_(log) {
     queue_.server_builder().AddListeningPort(address, grpc::InsecureServerCredentials());
-    server_ = queue_.server_builder().RegisterService(&service_).BuildAndStart();
+    server_ =
+        queue_.server_builder().RegisterService(&service_).RegisterService(&locks_).BuildAndStart();
     HF_CHECK(server_ != nullptr, "the gRPC port is free");
     queue_.Run([this] {
       queue_.SetTurnEnd([this] { EndTurn(); });
       new Stream(*this);
+      for (int i = 0; i < kCallsAwaited; ++i) {
+        new Call<v1::AcquireRequest, v1::AcquireResponse, &Locks::RequestAcquire>(*this);
+        new Call<v1::ReleaseRequest, v1::ReleaseResponse, &Locks::RequestRelease>(*this);
+      }
     });
   }
 
  private:
+  using Locks = v1::Locks::AsyncService;
+  static constexpr int kCallsAwaited = 64;
+
+  // It deletes itself when it has responded.
+  template <typename Request, typename Response, auto kAwait>
+  struct Call {
+    explicit Call(GrpcEcho& owner) : echo(owner) {
+      auto* queue = echo.queue_.get();
+      (echo.locks_.*kAwait)(&context, &request, &writer, queue, queue, opened.tag());
+    }
+    void OnOpened(bool /*ok*/) {
+      new Call(echo);
+      echo.ready_.emplace_back([this] { Respond(); });
+    }
+    void OnFinished(bool /*ok*/) { delete this; }
+    void Respond() {
+      Response response;
+      Succeed(response);
+      writer.Finish(response, grpc::Status::OK, finished.tag());
+    }
+
+    GrpcEcho& echo;
+    grpc::ServerContext context;
+    grpc::ServerAsyncResponseWriter<Response> writer{&context};
+    Request request;
+    rpc::Event<Call> opened{*this, &Call::OnOpened};
+    rpc::Event<Call> finished{*this, &Call::OnFinished};
+  };
+
   // It deletes itself when its client has gone.
   struct Stream {
     explicit Stream(GrpcEcho& owner) : echo(owner) {
@@ -160,7 +243,9 @@ class GrpcEcho {
       new Stream(echo);
       OnWritten(ok);
     }
-    void OnRead(bool ok) { ok ? echo.ready_.push_back(this) : delete this; }
+    void OnRead(bool ok) {
+      ok ? echo.ready_.push_back([this] { Respond(); }) : delete this;
+    }
     void OnWritten(bool ok) { ok ? stream.Read(&in, read.tag()) : delete this; }
     void Respond() {
       out.Clear();
@@ -168,9 +253,9 @@ class GrpcEcho {
         v1::OperationResult& result = *out.add_results();
         result.set_tag(operation.tag());
         if (operation.has_acquire()) {
-          result.mutable_acquire()->mutable_granted()->set_lease_id(std::string(32, 'a'));
+          Succeed(*result.mutable_acquire());
         } else {
-          result.mutable_release()->set_released(true);
+          Succeed(*result.mutable_release());
         }
       }
       stream.Write(out, written.tag());
@@ -190,17 +275,18 @@ class GrpcEcho {
     if (!ready_.empty()) {
       log_.Commit(ready_.size());
     }
-    for (Stream* stream : ready_) {
-      stream->Respond();
+    for (const std::function<void()>& respond : ready_) {
+      respond();
     }
     ready_.clear();
   }
 
   Log& log_;
   v1::Operations::AsyncService service_;
+  Locks locks_;
   rpc::Queue queue_;
   std::unique_ptr<grpc::Server> server_;
-  std::vector<Stream*> ready_;
+  std::vector<std::function<void()>> ready_;  // Each sends one response.
 };
 
 }  // namespace
@@ -217,11 +303,11 @@ int main(int argc, char** argv) {
   CLI::App& server = *app.require_subcommand()->add_subcommand("server", "Run until a signal");
   server.add_option("--data-dir", directory, "New directory for the log")->required();
   server.add_option("--listen", grpc_address, "HOST:PORT for gRPC")->required();
-  server.add_option("--resp", resp_address, "HOST:PORT for RESP")->required();
+  server.add_option("--resp", resp_address, "HOST:PORT for RESP and HTTP")->required();
   CLI11_PARSE(app, argc, argv);
   std::filesystem::create_directories(directory);
   bench::Log grpc_log(directory + "/grpc");
   bench::Log resp_log(directory + "/resp");
   const bench::GrpcEcho grpc_echo(grpc_address, grpc_log);
-  bench::RespEcho(resp_address, resp_log).Run();
+  bench::SocketEcho(resp_address, resp_log).Run();
 }

@@ -74,7 +74,7 @@ void ForEachDeployment(const PeersBenchOptions& options,
     measure(deployment);
   };
   auto server = Must(StartServer(options, {}, "holdfast"));
-  at("embedded", Listen(server->port), server->second_port);
+  at("embedded", Listen(server->port), server->resp_port);
   server.reset();
   const auto cluster =
       Must(ClusterServers::Start({options.holdfast, kUsualEtcd, options.work_dir, "256MiB"}));

@@ -20,6 +20,7 @@ std::vector<Scenario> Scenarios(const TargetsOptions& options, TargetRows& rows)
   return {{"capacity", [&] { return MeasureCapacity(options, rows); }},
           {"full", [&] { return MeasureFullServer(options, rows); }},
           {"server", [&] { return MeasureOneServer(options, rows); }},
+          {"protocols", [&] { return MeasureProtocols(options, rows); }},
           {"cluster", [&] { return MeasureCluster(options, rows); }},
           {"core", [&] { return MeasureStateMachine(options, rows); }}};
 }

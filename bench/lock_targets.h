@@ -52,6 +52,7 @@ using TargetRows = std::vector<TargetRow>;
 Status MeasureCapacity(const TargetsOptions& options, TargetRows& rows);
 Status MeasureFullServer(const TargetsOptions& options, TargetRows& rows);
 Status MeasureOneServer(const TargetsOptions& options, TargetRows& rows);
+Status MeasureProtocols(const TargetsOptions& options, TargetRows& rows);
 Status MeasureCluster(const TargetsOptions& options, TargetRows& rows);
 Status MeasureStateMachine(const TargetsOptions& options, TargetRows& rows);
 

@@ -13,8 +13,9 @@
 #include "interrupt.h"
 #include "lock_targets.h"
 #include "tools/bench/cluster_servers.h"
-#include "tools/bench/locks_bench.h"
+#include "tools/bench/cpu_per_operation.h"
 #include "tools/bench/peer_load.h"
+#include "tools/bench/peer_row.h"
 #include "tools/bench/peer_servers.h"
 
 namespace holdfast::bench {
@@ -24,9 +25,29 @@ constexpr int kClients = 64;
 constexpr Duration kWarmUp = Millis(200);
 
 enum class System : std::uint8_t { kNow, kBaseline, kEcho, kPeer };
-enum class Load : std::uint8_t { kNative, kSetNx, kPipelined, kStreams, kOneClient };
+enum class Load : std::uint8_t {
+  kNative,
+  kSetNx,
+  kPipelined,
+  kRespTls,
+  kHttp,
+  kHttps,
+  kStreams,
+  kUnary,
+  kOneClient
+};
 constexpr std::array kSystemNames{"Holdfast", "baseline", "echo server", "peer"};
-constexpr std::array kLoadNames{"native RESP", "SET NX", "pipelined", "gRPC streams", "one client"};
+constexpr std::array kLoadNames{"native RESP",   "SET NX",     "pipelined",
+                                "RESP with TLS", "HTTP",       "HTTP with TLS",
+                                "gRPC streams",  "unary gRPC", "one client"};
+
+// Returns the load on the peer that a load is compared with.
+Load PeerLoadFor(Load load) {
+  if (load == Load::kHttps) {
+    return Load::kRespTls;
+  }
+  return load == Load::kSetNx || load == Load::kPipelined ? load : Load::kNative;
+}
 
 // The results of each system under each load, one for each round.
 class Results {
@@ -41,23 +62,27 @@ class Results {
     }
     Measured& measured = measured_[{system, load}];
     measured.pairs_per_s.values.push_back(result->pairs_per_s);
-    const double cores = (result->server_cpu_percent + result->client_cpu_percent) / 100;
-    measured.cpu_micros.values.push_back(cores * 1e6 / result->ops_per_s);
+    measured.server_micros.values.push_back(ServerCpuMicros(*result));
+    measured.client_micros.values.push_back(ClientCpuMicros(*result));
+    measured.cpu_micros.values.push_back(ServerCpuMicros(*result) + ClientCpuMicros(*result));
     return CheckInterrupt();
   }
 
   // Returns the ratio to the peer in each round, or nothing if the system was not measured.
-  Samples RatioToPeer(System system, Load load, Load of_peer) {
+  Samples RatioToPeer(System system, Load load) const {
     const Samples rates = Of(system, load).pairs_per_s;
-    return rates.values.empty() ? rates : rates.DividedBy(Of(System::kPeer, of_peer).pairs_per_s);
+    return rates.values.empty() ? rates
+                                : rates.DividedBy(Of(System::kPeer, PeerLoadFor(load)).pairs_per_s);
   }
   Samples CpuMicros(System system, Load load) { return Of(system, load).cpu_micros; }
 
   void Print(const std::string& title) const {
-    PrintTableHead(title, {"system and load", "pairs/s", "CPU µs per operation, with the client"});
+    PrintTableHead(title, {"system and load", "pairs/s", "to the peer",
+                           "server CPU µs per operation", "client CPU µs per operation"});
     for (const auto& [key, measured] : measured_) {
-      fmt::print("| {} | {:.0f} | {:.1f} |\n", NameOf(key), measured.pairs_per_s.Median(),
-                 measured.cpu_micros.Median());
+      fmt::print("| {} | {:.0f} | {} | {:.1f} | {:.1f} |\n", NameOf(key),
+                 measured.pairs_per_s.Median(), RatioToPeer(key.first, key.second).ToString(),
+                 measured.server_micros.Median(), measured.client_micros.Median());
     }
   }
 
@@ -65,7 +90,9 @@ class Results {
   using Key = std::pair<System, Load>;
   struct Measured {
     Samples pairs_per_s;
-    Samples cpu_micros;
+    Samples server_micros;
+    Samples client_micros;
+    Samples cpu_micros;  // The sum of both.
   };
 
   static std::string NameOf(const Key& key) {
@@ -90,61 +117,98 @@ PeerLoadOptions PeerLoad(const TargetsOptions& options, int port, pid_t server) 
   return load;
 }
 
-Result<LoadResult> RunOnServer(const TargetsOptions& options, System system, Load load,
-                               const Running& server) {
-  if (load == Load::kStreams) {
-    LocksBenchOptions streams;
-    streams.endpoints = {Listen(server.port)};
-    streams.concurrency = kClients;
-    streams.warm_up = kWarmUp;
-    streams.duration = options.measured;
-    streams.server_pid = server.pid();
-    Result<BenchReport> report = RunLocksBench(streams);
-    return report.ok() ? Result<LoadResult>(std::move(report->load)) : report.error();
+// Returns the row of `holdfast bench peers` that makes this load, or nothing if the system is not
+// measured under it.
+std::optional<Contender> ContenderFor(System system, Load load) {
+  const bool is_peer = system == System::kPeer;
+  const bool is_holdfast = system == System::kNow || system == System::kBaseline;
+  const auto only_if = [](bool is_measured, Contender contender) {
+    return is_measured ? std::optional(std::move(contender)) : std::nullopt;
+  };
+  switch (load) {
+    case Load::kNative:
+      return is_holdfast ? Contender{"holdfast", "resp"} : Contender{"redis", "connections"};
+    case Load::kSetNx:
+      return Contender{"redis", "connections"};
+    case Load::kPipelined:
+      return is_holdfast ? Contender{"holdfast", "resp-shared"} : Contender{"redis", "shared"};
+    case Load::kRespTls:
+      return only_if(is_peer, {"redis", "tls"});
+    case Load::kHttp:
+      return only_if(!is_peer, {"holdfast", "http"});
+    case Load::kHttps:
+      return only_if(is_holdfast, {"holdfast", "https"});
+    case Load::kStreams:
+      return only_if(!is_peer, {"holdfast", "stream"});
+    case Load::kUnary:
+      return only_if(!is_peer, {"holdfast", "unary"});
+    case Load::kOneClient:
+      break;
   }
-  PeerLoadOptions resp =
-      PeerLoad(options, system == System::kPeer ? server.port : server.second_port, server.pid());
-  if (load == Load::kPipelined) {
-    resp.outstanding = std::exchange(resp.connections, 1);
-  }
-  const bool is_native = load != Load::kSetNx && system <= System::kBaseline;
-  return RunRespLoad(resp, is_native ? RespSystem::kHoldfast : RespSystem::kRedis);
+  return std::nullopt;
 }
 
-// Starts each server, and then measures them one after the other under each load.
-Status RunServerRound(const TargetsOptions& options, int round, Results& results) {
-  std::vector<std::pair<System, std::unique_ptr<Running>>> servers;
-  for (const auto& [system, program] :
-       {std::pair(System::kPeer, std::string()), std::pair(System::kNow, options.holdfast),
-        std::pair(System::kBaseline, options.baseline),
-        std::pair(System::kEcho, options.echo_server)}) {
-    if (system == System::kBaseline && program.empty()) {
-      continue;
+// The servers of one round, by their system and transport.
+using RoundServers = std::map<std::pair<System, Transport>, std::unique_ptr<Running>>;
+
+// Starts the server that the load needs, unless it is already running.
+Status MeasureOnServer(const TargetsOptions& options, System system, Load load,
+                       const Contender& contender, RoundServers& servers, Results& results) {
+  PeersBenchOptions peers;
+  peers.holdfast = system == System::kEcho       ? options.echo_server
+                   : system == System::kBaseline ? options.baseline
+                                                 : options.holdfast;
+  peers.work_dir = options.work_dir;
+  peers.warm_up = kWarmUp;
+  peers.duration = options.measured;
+  std::unique_ptr<Running>& server = servers[{system, contender.transport()}];
+  if (server == nullptr) {
+    PeerPrograms programs;
+    programs.redis = kUsualRedis;
+    auto started = StartServer(peers, programs, system == System::kPeer ? "redis" : "holdfast",
+                               contender.transport());
+    if (!started.ok()) {
+      return started.error();
     }
-    PeersBenchOptions start;
-    start.holdfast = program;
-    start.work_dir = options.work_dir;
-    PeerPrograms peers;
-    peers.redis = kUsualRedis;
-    auto server = StartServer(start, peers, system == System::kPeer ? "redis" : "holdfast");
-    if (!server.ok()) {
-      return server.error();
-    }
-    servers.emplace_back(system, std::move(*server));
+    server = std::move(*started);
+    server->http_port = system == System::kEcho ? server->resp_port : server->http_port;
   }
-  std::rotate(servers.begin(), servers.begin() + round % std::ssize(servers), servers.end());
-  for (const Load load : {Load::kNative, Load::kSetNx, Load::kPipelined, Load::kStreams}) {
-    for (const auto& [system, server] : servers) {
-      if (system == System::kPeer && load == Load::kStreams) {
-        continue;
-      }
-      if (Status added = results.Add(system, load, RunOnServer(options, system, load, *server));
-          !added.ok()) {
-        return added;
+  return results.Add(system, load, MeasureRow(peers, contender, kClients, *server));
+}
+
+// Each round has new servers, and begins with another load and another system.
+Status RunServerRounds(const TargetsOptions& options, std::vector<Load> loads, Results& results) {
+  std::vector systems{System::kPeer, System::kNow, System::kBaseline, System::kEcho};
+  if (options.baseline.empty()) {
+    std::erase(systems, System::kBaseline);
+  }
+  for (int round = 0; round < options.rounds; ++round) {
+    RoundServers servers;
+    for (const Load load : loads) {
+      for (const System system : systems) {
+        const std::optional<Contender> contender = ContenderFor(system, load);
+        if (!contender.has_value()) {
+          continue;
+        }
+        if (Status done = MeasureOnServer(options, system, load, *contender, servers, results);
+            !done.ok()) {
+          return done;
+        }
       }
     }
+    std::ranges::rotate(loads, loads.begin() + 1);
+    std::ranges::rotate(systems, systems.begin() + 1);
   }
   return {};
+}
+
+TargetRow RatioToRedis(const Results& results, const char* name, Load load, double target) {
+  return {.name = name,
+          .now = results.RatioToPeer(System::kNow, load),
+          .baseline = results.RatioToPeer(System::kBaseline, load),
+          .target = target,
+          .bound = results.RatioToPeer(System::kEcho, load),
+          .bound_name = "the echo server"};
 }
 
 // A cluster that is idle still commits ticks, so only one of them runs at a time.
@@ -211,23 +275,15 @@ class BusyMachine {
 
 Status MeasureOneServer(const TargetsOptions& options, TargetRows& rows) {
   Results results;
-  for (int round = 0; round < options.rounds; ++round) {
-    if (Status done = RunServerRound(options, round, results); !done.ok()) {
-      return done;
-    }
+  if (Status done = RunServerRounds(
+          options, {Load::kNative, Load::kSetNx, Load::kPipelined, Load::kStreams}, results);
+      !done.ok()) {
+    return done;
   }
   results.Print("One server, with Redis as the peer");
-  const auto add_ratio = [&](const char* name, Load load, double target) {
-    rows.push_back({.name = name,
-                    .now = results.RatioToPeer(System::kNow, load, load),
-                    .baseline = results.RatioToPeer(System::kBaseline, load, load),
-                    .target = target,
-                    .bound = results.RatioToPeer(System::kEcho, load, load),
-                    .bound_name = "the echo server"});
-  };
-  add_ratio("Native RESP, to Redis", Load::kNative, 1.25);
-  add_ratio("SET NX, to Redis", Load::kSetNx, 1.1);
-  add_ratio("Pipelined, to Redis", Load::kPipelined, 1.5);
+  rows.push_back(RatioToRedis(results, "Native RESP, to Redis", Load::kNative, 1.25));
+  rows.push_back(RatioToRedis(results, "SET NX, to Redis", Load::kSetNx, 1.1));
+  rows.push_back(RatioToRedis(results, "Pipelined, to Redis", Load::kPipelined, 1.5));
   rows.push_back({.name = "gRPC, CPU per operation",
                   .unit = " µs",
                   .better = TargetRow::Better::kLower,
@@ -236,6 +292,22 @@ Status MeasureOneServer(const TargetsOptions& options, TargetRows& rows) {
                   .target_factor = 0.75,
                   .bound = results.CpuMicros(System::kEcho, Load::kStreams),
                   .bound_name = "the echo server"});
+  return {};
+}
+
+Status MeasureProtocols(const TargetsOptions& options, TargetRows& rows) {
+  Results results;
+  if (Status done = RunServerRounds(
+          options,
+          {Load::kHttp, Load::kNative, Load::kStreams, Load::kUnary, Load::kRespTls, Load::kHttps},
+          results);
+      !done.ok()) {
+    return done;
+  }
+  results.Print("Each protocol, with Redis as the peer");
+  rows.push_back(RatioToRedis(results, "HTTP, to Redis", Load::kHttp, 0.85));
+  rows.push_back(RatioToRedis(results, "gRPC streams, to Redis", Load::kStreams, 0.7));
+  rows.push_back(RatioToRedis(results, "Unary gRPC, to Redis", Load::kUnary, 0.55));
   return {};
 }
 
@@ -252,13 +324,13 @@ Status MeasureCluster(const TargetsOptions& options, TargetRows& rows) {
   now.Print("A cluster, with etcd as the peer");
   // Each operation of etcd's single client is one commit, and at best each commit serves all
   // clients.
-  Samples bound = now.RatioToPeer(System::kPeer, Load::kOneClient, Load::kNative);
+  Samples bound = now.RatioToPeer(System::kPeer, Load::kOneClient);
   for (double& ratio : bound.values) {
     ratio *= kClients;
   }
   rows.push_back({.name = "Cluster, to etcd's lock",
-                  .now = now.RatioToPeer(System::kNow, Load::kNative, Load::kNative),
-                  .baseline = baseline.RatioToPeer(System::kNow, Load::kNative, Load::kNative),
+                  .now = now.RatioToPeer(System::kNow, Load::kNative),
+                  .baseline = baseline.RatioToPeer(System::kNow, Load::kNative),
                   .target_factor = 1,
                   .bound = bound,
                   .bound_name = "64 operations in each commit of etcd"});

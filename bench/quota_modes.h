@@ -55,8 +55,13 @@ Result<DecisionTarget> StartScriptTarget(QuotaTestbed& testbed, RedisPersistence
 // Starts the server and creates the central per-key pool kPoolName, with these further flags of
 // `holdfast quota create`.
 inline constexpr const char* kPoolName = "users";
-Result<Process> StartServerWithPool(QuotaTestbed& testbed, const std::vector<std::string>& flags);
+Result<Process> StartServerWithPool(QuotaTestbed& testbed, const std::vector<std::string>& flags,
+                                    Transport transport = Transport::kPlain);
 DecisionTarget PoolTarget(const Process& server);
+// Starts the server with a pool that has the limit of ThrottleTarget, and gives `keys` keys a
+// bucket. The target posts to /v1/allow at the server's main address.
+Result<DecisionTarget> StartAllowTarget(QuotaTestbed& testbed, Transport transport,
+                                        std::uint64_t keys);
 
 // Starts an agent without a service, which decides CL.THROTTLE alone.
 Result<Process> StartLocalAgent(QuotaTestbed& testbed, std::uint64_t keys_max);

@@ -8,6 +8,7 @@
 #include "common/base/errors.h"
 #include "interrupt.h"
 #include "quota_modes.h"
+#include "tools/bench/http_wire.h"
 #include "tools/bench/metrics_text.h"
 
 namespace holdfast::bench {
@@ -71,10 +72,11 @@ Result<DecisionTarget> StartScriptTarget(QuotaTestbed& testbed, RedisPersistence
   return target;
 }
 
-Result<Process> StartServerWithPool(QuotaTestbed& testbed, const std::vector<std::string>& flags) {
+Result<Process> StartServerWithPool(QuotaTestbed& testbed, const std::vector<std::string>& flags,
+                                    Transport transport) {
   std::vector<std::string> create = {"create", kPoolName, "--mode", "central", "--per-key"};
   create.insert(create.end(), flags.begin(), flags.end());
-  const Result<Process> server = testbed.StartServer();
+  const Result<Process> server = testbed.StartServer(transport);
   const Status created = server.ok() ? testbed.RunQuotaCommand(create) : server.error();
   return created.ok() ? server : created.error();
 }
@@ -85,6 +87,30 @@ DecisionTarget PoolTarget(const Process& server) {
           .pids = {server.pid},
           .command = EncodeCommand({"HOLDFAST.ALLOW", kPoolName, "1", "KEY", kKeyPlaceholder}),
           .admits = kAllowAdmits};
+}
+
+Result<DecisionTarget> StartAllowTarget(QuotaTestbed& testbed, Transport transport,
+                                        std::uint64_t keys) {
+  const Result<Process> server = StartServerWithPool(
+      testbed, {"--rate", "1/15min", "--burst", "100000", "--max-keys", std::to_string(keys)},
+      transport);
+  KeySequence sequence = KeySequence::Distinct();
+  const Result<DecisionResult> loaded =
+      server.ok() ? SendDecisions(PoolTarget(*server), kPipelined, sequence, keys) : server.error();
+  if (!loaded.ok()) {
+    return loaded.error();
+  }
+  std::string request;
+  AppendPost(request, "/v1/allow", Listen(server->main_port), "",
+             fmt::format(R"({{"pool":"{}","key":"{}"}})", kPoolName, kKeyPlaceholder));
+  return DecisionTarget{
+      .name = transport == Transport::kTls ? "server, /v1/allow with TLS" : "server, /v1/allow",
+      .port = server->main_port,
+      .pids = {server->pid},
+      .command = std::move(request),
+      .admits = R"({"allowed":true)",
+      .is_http = true,
+      .ca = server->ca};
 }
 
 Result<Process> StartLocalAgent(QuotaTestbed& testbed, std::uint64_t keys_max) {

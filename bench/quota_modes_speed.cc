@@ -1,4 +1,5 @@
 // The scenarios `central` and `local`, which compare decisions per second with a script in Redis.
+#include <deque>
 #include <utility>
 
 #include <fmt/format.h>
@@ -111,6 +112,15 @@ Status MeasureCentral(const ModesOptions& options, Findings& findings) {
   relayed.pids.push_back(server->pid);
   rows.push_back({direct, kUnpipelined});
   rows.push_back({relayed, kUnpipelined});
+  std::deque<QuotaTestbed> http_testbeds;
+  for (const Transport transport : {Transport::kPlain, Transport::kTls}) {
+    const Result<DecisionTarget> allow =
+        StartAllowTarget(http_testbeds.emplace_back(options.testbed), transport, options.keys);
+    if (!allow.ok()) {
+      return allow.error();
+    }
+    rows.push_back({*allow, kUnpipelined});
+  }
   Status done = Preload(direct, &*server, options.keys);
   if (done.ok()) {
     // The server's count of keys stays the same only if the agent uses the same pool.

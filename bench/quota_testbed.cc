@@ -10,8 +10,8 @@
 #include "common/base/errors.h"
 #include "common/process/free_port.h"
 #include "interrupt.h"
+#include "tools/bench/loopback_certificate.h"
 #include "tools/bench/peer_load.h"
-#include "tools/bench/peer_servers.h"
 #include "tools/load/cpu_usage.h"
 
 namespace holdfast::bench {
@@ -35,16 +35,31 @@ Result<Process> QuotaTestbed::StartRedis(RedisPersistence persistence) {
                *resources);
 }
 
-Result<Process> QuotaTestbed::StartServer() {
+Result<Process> QuotaTestbed::StartServer(Transport transport) {
   const Result<Resources> resources = Allocate();
   if (!resources.ok()) {
     return resources.error();
   }
-  return Start(
-      "server",
-      {options_.holdfast, "server", "--data-dir", resources->directory + "/data", "--listen",
-       endpoint_, "--resp", Listen(resources->resp_port), "--http", Listen(resources->http_port)},
-      *resources);
+  std::vector<std::string> command = {options_.holdfast, "server",
+                                      "--data-dir",      resources->directory + "/data",
+                                      "--listen",        Listen(main_port_),
+                                      "--resp",          Listen(resources->resp_port),
+                                      "--http",          Listen(resources->http_port)};
+  if (transport == Transport::kTls) {
+    const Result<tls::TlsFiles> files = WriteLoopbackCertificate(resources->directory);
+    if (!files.ok()) {
+      return files.error();
+    }
+    ca_ = files->ca;
+    const std::vector<std::string> arguments = ServerTlsArguments(*files);
+    command.insert(command.end(), arguments.begin(), arguments.end());
+  }
+  Result<Process> server = Start("server", std::move(command), *resources);
+  if (server.ok()) {
+    server->main_port = main_port_;
+    server->ca = ca_;
+  }
+  return server;
 }
 
 Result<Process> QuotaTestbed::StartAgent(const std::vector<std::string>& flags) {
@@ -53,7 +68,7 @@ Result<Process> QuotaTestbed::StartAgent(const std::vector<std::string>& flags) 
     return resources.error();
   }
   std::vector<std::string> command = {options_.holdfast, "agent",
-                                      "--endpoints",     endpoint_,
+                                      "--endpoints",     Listen(main_port_),
                                       "--resp",          Listen(resources->resp_port),
                                       "--http",          Listen(resources->http_port)};
   command.insert(command.end(), flags.begin(), flags.end());
@@ -64,7 +79,10 @@ Status QuotaTestbed::RunQuotaCommand(const std::vector<std::string>& arguments) 
   HF_CHECK(scratch_.has_value(), "the server has been started");
   std::vector<std::string> command = {options_.holdfast, "quota"};
   command.insert(command.end(), arguments.begin(), arguments.end());
-  command.insert(command.end(), {"--endpoints", endpoint_});
+  command.insert(command.end(), {"--endpoints", Listen(main_port_)});
+  if (!ca_.empty()) {
+    command.insert(command.end(), {"--ca", ca_});
+  }
   const Status done = RunToEnd({.name = "quota " + arguments.front(),
                                 .command = std::move(command),
                                 .log_file = scratch_->path() + "/commands.log",
@@ -83,7 +101,7 @@ Result<QuotaTestbed::Resources> QuotaTestbed::Allocate() {
       return scratch.error();
     }
     scratch_.emplace(std::move(*scratch));
-    endpoint_ = Listen(ports->back());
+    main_port_ = ports->back();
   }
   Resources resources{.directory = fmt::format("{}/{}", scratch_->path(), processes_.size()),
                       .resp_port = (*ports)[0],

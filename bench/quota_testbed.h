@@ -12,6 +12,7 @@
 
 #include "common/process/local_server.h"
 #include "holdfast/result.h"
+#include "tools/bench/peer_servers.h"
 
 namespace holdfast::bench {
 
@@ -26,6 +27,8 @@ struct Process {
   pid_t pid = 0;
   int resp_port = 0;
   int http_port = 0;  // Redis has none.
+  int main_port = 0;  // Only a Holdfast server has one.
+  std::string ca{};   // The file that clients trust, if the main and HTTP ports have TLS.
 
   // Returns 0 if the process has ended.
   double ResidentBytes() const;
@@ -39,7 +42,7 @@ class QuotaTestbed {
 
   Result<Process> StartRedis(RedisPersistence persistence);
   // A testbed has at most one Holdfast server.
-  Result<Process> StartServer();
+  Result<Process> StartServer(Transport transport = Transport::kPlain);
   // If no server has been started, the agent's endpoint is a reserved port without a listener.
   Result<Process> StartAgent(const std::vector<std::string>& flags);
   // Runs `holdfast quota ARGUMENTS` against the server.
@@ -59,7 +62,8 @@ class QuotaTestbed {
                         const Resources& resources);
 
   const TestbedOptions options_;
-  std::string endpoint_;
+  int main_port_ = 0;
+  std::string ca_;  // It is empty unless the server uses TLS.
   std::optional<ScratchDirectory> scratch_;
   // The newest process is at the front, so that agents stop before their server. This is the last
   // member, so that all of them stop before their data is removed.

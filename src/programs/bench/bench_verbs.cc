@@ -35,6 +35,15 @@ int IntOr(const std::optional<std::uint64_t>& number, int fallback) {
                             : fallback;
 }
 
+std::vector<int> IntsOf(const std::vector<std::uint64_t>& numbers) {
+  std::vector<int> ints;
+  ints.reserve(numbers.size());
+  for (const std::uint64_t number : numbers) {
+    ints.push_back(IntOr(number, 0));
+  }
+  return ints;
+}
+
 template <typename Report>
 int Finish(const Invocation& invocation, const Result<Report>& report, const std::string& file) {
   if (!report.ok()) {
@@ -79,7 +88,8 @@ bench::LocksBenchOptions BenchOf(const Connection& connection, const LocksOption
   bench::LocksBenchOptions bench;
   bench.endpoints = connection.endpoints;
   bench.name_space = connection.name_space;
-  if (connection.tls || !connection.ca.empty() || !connection.cert.empty()) {
+  if (connection.tls || !connection.ca.empty() || !connection.cert.empty() ||
+      !connection.key.empty()) {
     bench.tls = {.certificate = connection.cert, .key = connection.key, .ca = connection.ca};
   }
   if (options.mode.has_value()) {
@@ -192,6 +202,10 @@ struct PeersOptions {
   std::optional<std::uint64_t> running_etcd;
   std::optional<std::uint64_t> running_holdfast;
   std::optional<std::uint64_t> running_resp;
+  std::optional<std::uint64_t> running_https;
+  std::vector<std::uint64_t> running_etcd_pids;
+  std::vector<std::uint64_t> running_holdfast_pids;
+  std::vector<std::string> modes;
   std::string json;
   bool no_unary = false;
   bool no_lease_per_lock = false;
@@ -201,11 +215,17 @@ struct PeersOptions {
 int RunPeers(const Invocation& invocation, const PeersOptions& options) {
   bench::PeersBenchOptions bench = options.bench;
   if (!options.concurrency.empty()) {
-    bench.concurrency.clear();
+    bench.concurrency = IntsOf(options.concurrency);
   }
-  for (const std::uint64_t connections : options.concurrency) {
-    bench.concurrency.push_back(IntOr(connections, 0));
+  if (!options.modes.empty()) {
+    bench.modes = options.modes;
   }
+  if (options.no_unary) {
+    std::erase(bench.modes, "unary");
+  }
+  bench.running_etcd_pids = IntsOf(options.running_etcd_pids);
+  bench.running_holdfast_pids = IntsOf(options.running_holdfast_pids);
+  bench.running_https = IntOr(options.running_https, 0);
   bench.running_etcd = IntOr(options.running_etcd, 0);
   bench.running_holdfast = IntOr(options.running_holdfast, 0);
   bench.running_resp = IntOr(options.running_resp, 0);
@@ -221,7 +241,6 @@ int RunPeers(const Invocation& invocation, const PeersOptions& options) {
   bench.warm_up = options.warm_up.value_or(bench.warm_up);
   bench.duration = options.duration.value_or(bench.duration);
   bench.zookeeper_warm_up = options.zookeeper_warm_up.value_or(bench.zookeeper_warm_up);
-  bench.unary = !options.no_unary;
   bench.lease_per_lock = !options.no_lease_per_lock;
   bench.holdfast = HoldfastProgram();
   bench.progress = options.quiet ? nullptr : stderr;
@@ -240,6 +259,9 @@ void AddPeersBench(CommandLine& line) {
                "Numbers of connections to measure, each with one operation in flight (1,16,64,256)")
       .Number("--shared", options->shared,
               "Also measure one connection with this many operations in flight; 0 skips it (64)")
+      .Names("--modes", options->modes,
+             "Holdfast's rows with separate connections; https also adds Redis with TLS "
+             "(resp,http,https,stream,unary)")
       .Flag("--no-unary", options->no_unary, "Skip Holdfast's unary calls")
       .Flag("--no-lease-per-lock", options->no_lease_per_lock,
             "Skip the etcd variant that grants and revokes a lease for each lock")
@@ -264,9 +286,17 @@ void AddPeersBench(CommandLine& line) {
               "Use the etcd that already runs on this loopback port, such as a member of a cluster")
       .Number(
           "--running-holdfast", options->running_holdfast,
-          "Use the Holdfast server that already runs on this gRPC port, such as a cluster's leader")
+          "Use the Holdfast server that already runs at this main port, such as a cluster's leader")
       .Number("--running-resp", options->running_resp,
               "RESP port of the server given by --running-holdfast")
+      .Number("--running-https", options->running_https,
+              "With --running-holdfast, the main port of a second server that requires TLS")
+      .Path("--running-ca", options->bench.running_ca,
+            "CA of the certificate of the server given by --running-https")
+      .Numbers("--running-etcd-pids", options->running_etcd_pids,
+               "Processes whose CPU time is reported for --running-etcd")
+      .Numbers("--running-holdfast-pids", options->running_holdfast_pids,
+               "Processes whose CPU time is reported for --running-holdfast and --running-https")
       .Path("--work-dir", options->bench.work_dir,
             "Directory for the servers' data, which must be on a disk (.)")
       .Path("--json", options->json, "Write the report to this file as JSON")

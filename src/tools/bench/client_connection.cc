@@ -1,9 +1,9 @@
 #include "tools/bench/client_connection.h"
 
 #include <array>
+#include <system_error>
 #include <utility>
 
-#include <fmt/core.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -20,9 +20,13 @@ namespace {
 
 // Returns the reason of this thread's first OpenSSL error, and forgets all of them.
 std::string TakeOpenSslReason() {
-  const char* reason = ERR_reason_error_string(ERR_get_error());
+  const auto code = ERR_get_error();
   ERR_clear_error();
-  return reason == nullptr ? "the connection or the file cannot be used" : reason;
+  if (ERR_SYSTEM_ERROR(code)) {
+    return std::generic_category().message(ERR_GET_REASON(code));
+  }
+  const char* reason = ERR_reason_error_string(code);
+  return reason == nullptr ? "the server closed the connection" : reason;
 }
 
 Error TlsError() {
@@ -124,7 +128,7 @@ Result<Dialer> Dialer::Create(const std::optional<tls::TlsFiles>& tls) {
                        : SSL_CTX_load_verify_file(context, tls->ca.c_str())) != 1) {
     return unusable("ca", tls->ca);
   }
-  if (tls->certificate.empty()) {
+  if (tls->certificate.empty() && tls->key.empty()) {
     return dialer;
   }
   if (SSL_CTX_use_certificate_chain_file(context, tls->certificate.c_str()) != 1) {

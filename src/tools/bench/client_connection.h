@@ -29,6 +29,11 @@ struct ClientSocket {
   std::unique_ptr<ssl_st, OpenSslDeleter> tls = {};
 };
 
+// Returns the files of a client that trusts this CA and has no certificate of its own.
+inline tls::TlsFiles TrustOnly(const std::string& ca) {
+  return {.certificate = {}, .key = {}, .ca = ca};
+}
+
 // Opens the connections of one load.
 class Dialer {
  public:

@@ -253,6 +253,18 @@ TEST(LocksBench, NamesTheOptionThatIsWrong) {
   EXPECT_EQ(RunLocksBench(options).error().field, "impatient");
 }
 
+TEST(LocksBench, RefusesWhatItsModeDoesNotSupport) {
+  LocksBenchOptions options;
+  options.endpoints = {"127.0.0.1:1"};
+  options.token = "secret";
+  EXPECT_EQ(RunLocksBench(options).error().field, "tls");
+  options.mode = LoadMode::kHttp;
+  options.holds = 1;
+  EXPECT_EQ(RunLocksBench(options).error().field, "holds");
+  options.rate = 100;
+  EXPECT_EQ(RunLocksBench(options).error().field, "rate");
+}
+
 TEST(LocksBench, SaysWhereItCannotConnect) {
   LocksBenchOptions options;
   options.endpoints = {"127.0.0.1:1"};
@@ -288,7 +300,8 @@ TEST(LocksReport, JsonHasEveryFigure) {
   EXPECT_EQ(json.at("refusals").at("HELD"), 7);
   EXPECT_EQ(json.at("errors").at("UNAVAILABLE"), 2);
   for (const char* name : {"seconds", "operations", "ops_per_s", "longest_gap_ms", "backlog",
-                           "client_cpu_percent", "server_cpu_percent", "other_cpu_percent"}) {
+                           "client_cpu_percent", "server_cpu_percent", "other_cpu_percent",
+                           "client_cpu_us_per_op", "server_cpu_us_per_op"}) {
     EXPECT_TRUE(json.at(name).is_number()) << name;
   }
   EXPECT_NE(ToText(report).find("HELD=7"), std::string::npos);

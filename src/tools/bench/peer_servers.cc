@@ -10,8 +10,10 @@
 
 #include "common/process/free_port.h"
 #include "tools/bench/channel.h"
+#include "tools/bench/loopback_certificate.h"
 #include "tools/bench/peer_load.h"
 #include "tools/bench/zookeeper_server.h"
+#include "tools/load/load_loop.h"
 
 namespace holdfast::bench {
 namespace {
@@ -85,44 +87,73 @@ LocalServer::Options RedisServer(const std::string& binary, const std::string& d
           .ready = [port] { return RespAnswers(port); }};
 }
 
-Result<LocalServer> StartIn(const std::string& directory, const PeersBenchOptions& options,
-                            const PeerPrograms& programs, const std::string& system, int port,
-                            int second_port) {
+// Makes Redis or Holdfast serve `running.port` over TLS.
+Status AddTls(const std::string& system, Running& running, LocalServer::Options& start) {
+  const Result<tls::TlsFiles> files = WriteLoopbackCertificate(running.directory->path());
+  if (!files.ok()) {
+    return files.error();
+  }
+  running.ca = files->ca;
+  const std::vector<std::string> arguments =
+      system == "holdfast"
+          ? ServerTlsArguments(*files)
+          : std::vector<std::string>{"--tls-port",         std::to_string(running.port),
+                                     "--tls-cert-file",    files->certificate,
+                                     "--tls-key-file",     files->key,
+                                     "--tls-auth-clients", "no"};
+  start.command.insert(start.command.end(), arguments.begin(), arguments.end());
+  start.ready = [&running] {
+    return RespAnswers(running.resp_port) && ConnectTo(running.port).ok();
+  };
+  return {};
+}
+
+// `second_port` is a further free port.
+Result<LocalServer> StartIn(const PeersBenchOptions& options, const PeerPrograms& programs,
+                            const std::string& system, Transport transport, int second_port,
+                            Running& running) {
+  const std::string& directory = running.directory->path();
   const std::string data = directory + "/data";
+  const int port = running.port;
   LocalServer::Options start;
   start.name = system;
   start.log_file = directory + "/log";
   if (system == "postgresql") {
+    running.password = programs.postgres->password();
     return programs.postgres->Start(port, MostConnections(options), start.log_file);
   }
   if (system == "redis") {
-    return LocalServer::Start(RedisServer(programs.redis, directory, port));
-  }
-  if (system == "etcd") {
+    running.resp_port = transport == Transport::kTls ? second_port : port;
+    start = RedisServer(programs.redis, directory, running.resp_port);
+  } else if (system == "etcd") {
     start.command = EtcdCommand(programs.etcd, data, port, second_port);
     start.ready = [port] { return EtcdAnswers(port); };
   } else {
+    running.resp_port = second_port;
+    running.http_port = port;
     start.command = HoldfastCommand(options, data, port, second_port);
     start.ready = [port, second_port] { return HoldfastAnswers(port) && RespAnswers(second_port); };
+  }
+  if (transport == Transport::kTls) {
+    if (const Status added = AddTls(system, running, start); !added.ok()) {
+      return added.error();
+    }
   }
   return LocalServer::Start(std::move(start));
 }
 
 Status StartOne(const PeersBenchOptions& options, const PeerPrograms& programs,
-                const std::string& system, Running& running) {
+                const std::string& system, Transport transport, Running& running) {
   const Result<std::vector<int>> ports = FreePorts(2);
   if (!ports.ok()) {
     return ports.error();
   }
   running.port = (*ports)[0];
-  running.second_port = (*ports)[1];
-  Result<LocalServer> server = StartIn(running.directory->path(), options, programs, system,
-                                       running.port, running.second_port);
+  Result<LocalServer> server = StartIn(options, programs, system, transport, (*ports)[1], running);
   if (!server.ok()) {
     return server.error();
   }
   running.servers.push_back(std::move(*server));
-  running.password = system == "postgresql" ? programs.postgres->password() : "";
   return {};
 }
 
@@ -169,24 +200,24 @@ std::string Listen(int port) {
 }
 
 std::vector<pid_t> Running::more_pids() const {
-  std::vector<pid_t> pids;
-  for (std::size_t i = 1; i < servers.size(); ++i) {
-    pids.push_back(servers[i].pid());
-  }
-  return pids;
+  return {pids.begin() + (pids.empty() ? 0 : 1), pids.end()};
 }
 
 Result<std::unique_ptr<Running>> StartServer(const PeersBenchOptions& options,
                                              const PeerPrograms& programs,
-                                             const std::string& system) {
+                                             const std::string& system, Transport transport) {
   auto running = std::make_unique<Running>();
   if (system == "etcd" && options.running_etcd != 0) {
     running->port = options.running_etcd;
+    running->pids = options.running_etcd_pids;
     return running;
   }
   if (system == "holdfast" && options.running_holdfast != 0) {
     running->port = options.running_holdfast;
-    running->second_port = options.running_resp;
+    running->resp_port = options.running_resp;
+    running->http_port = transport == Transport::kTls ? options.running_https : running->port;
+    running->ca = options.running_ca;
+    running->pids = options.running_holdfast_pids;
     return running;
   }
   Result<ScratchDirectory> directory = ScratchDirectory::Create(options.work_dir);
@@ -194,10 +225,17 @@ Result<std::unique_ptr<Running>> StartServer(const PeersBenchOptions& options,
     return directory.error();
   }
   running->directory.emplace(std::move(*directory));
-  const Status started = system == "redlock"     ? StartRedlock(programs.redlock, *running)
-                         : system == "zookeeper" ? StartZooKeeper(programs.zookeeper, *running)
-                                                 : StartOne(options, programs, system, *running);
-  return started.ok() ? Result<std::unique_ptr<Running>>(std::move(running)) : started.error();
+  const Status started = system == "redlock" ? StartRedlock(programs.redlock, *running)
+                         : system == "zookeeper"
+                             ? StartZooKeeper(programs.zookeeper, *running)
+                             : StartOne(options, programs, system, transport, *running);
+  if (!started.ok()) {
+    return started.error();
+  }
+  for (const LocalServer& server : running->servers) {
+    running->pids.push_back(server.pid());
+  }
+  return running;
 }
 
 }  // namespace holdfast::bench

@@ -2,27 +2,23 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <map>
 #include <memory>
 #include <optional>
 #include <system_error>
 #include <utility>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "common/net/descriptors.h"
 #include "common/process/local_server.h"
-#include "tools/bench/locks_bench.h"
 #include "tools/bench/peer_load.h"
+#include "tools/bench/peer_row.h"
 #include "tools/bench/peer_servers.h"
 #include "tools/load/postgres_server.h"
 
 namespace holdfast::bench {
 namespace {
-
-struct Contender {
-  std::string system;
-  std::string mode;
-};
 
 Status Validate(const PeersBenchOptions& options) {
   if (options.repetitions < 1 || options.repetitions > 1000) {
@@ -41,6 +37,12 @@ Status Validate(const PeersBenchOptions& options) {
   }
   if (options.zookeeper_warm_up < Duration(0) || options.zookeeper_warm_up > Seconds(600)) {
     return InvalidArgument("zookeeper_warm_up", "0s..600s", "the warm-up time is out of range");
+  }
+  for (const std::string& mode : options.modes) {
+    if (std::ranges::find(kHoldfastModes, mode) == kHoldfastModes.end()) {
+      return InvalidArgument("modes", fmt::format("{}", fmt::join(kHoldfastModes, ", ")),
+                             "there is no mode " + mode);
+    }
   }
   return CheckOnDisk(options.work_dir);
 }
@@ -72,50 +74,6 @@ Status WarmZooKeeper(const PeersBenchOptions& options, const Running& running) {
   return {};
 }
 
-Result<LoadResult> Measure(const PeersBenchOptions& options, const Contender& contender,
-                           int concurrency, const Running& running) {
-  const bool shared = IsShared(contender.mode);
-  const bool resp = contender.system == "redis" || contender.mode.substr(0, 4) == "resp";
-  if (contender.system == "holdfast" && !resp) {
-    LocksBenchOptions load;
-    load.endpoints = {Listen(running.port)};
-    load.mode = shared                      ? LoadMode::kShared
-                : contender.mode == "unary" ? LoadMode::kUnary
-                                            : LoadMode::kStream;
-    load.concurrency = concurrency;
-    load.warm_up = options.warm_up;
-    load.duration = options.duration;
-    load.server_pid = running.pid();
-    Result<BenchReport> report = RunLocksBench(load);
-    return report.ok() ? Result<LoadResult>(std::move(report->load)) : report.error();
-  }
-  PeerLoadOptions load;
-  load.port = contender.system == "holdfast" ? running.second_port : running.port;
-  load.connections = shared ? 1 : concurrency;
-  load.outstanding = shared ? concurrency : 1;
-  load.warm_up = options.warm_up;
-  load.duration = options.duration;
-  load.server_pid = running.pid();
-  load.more_pids = running.more_pids();
-  if (contender.system == "zookeeper") {
-    return RunZooKeeperLoad(load);
-  }
-  if (contender.system == "redlock") {
-    load.ports = running.ports;
-    return RunRedlockLoad(load);
-  }
-  if (contender.system == "postgresql") {
-    load.password = running.password;
-    return RunPostgresLoad(load);
-  }
-  if (!resp) {
-    return RunEtcdLoad(
-        load, contender.mode == "lease-per-lock" ? EtcdLease::kPerLock : EtcdLease::kReused);
-  }
-  return RunRespLoad(load,
-                     contender.system == "redis" ? RespSystem::kRedis : RespSystem::kHoldfast);
-}
-
 class PeersRun {
  public:
   explicit PeersRun(const PeersBenchOptions& options) : options_(options) {
@@ -126,7 +84,7 @@ class PeersRun {
     if (Status found = FindPeers(); !found.ok()) {
       return found.error();
     }
-    AddSystem("redis", !programs_.redis.empty(), {"connections"}, {"shared"});
+    AddSystem("redis", !programs_.redis.empty(), RedisModes(), {"shared"});
     AddSystem(
         "etcd", !programs_.etcd.empty(),
         options_.lease_per_lock ? Modes{"connections", "lease-per-lock"} : Modes{"connections"},
@@ -134,9 +92,7 @@ class PeersRun {
     AddSystem("zookeeper", !programs_.zookeeper.empty(), {"connections"}, {"shared"});
     AddSystem("redlock", !programs_.redlock.empty(), {"connections"}, {"shared"});
     AddSystem("postgresql", programs_.postgres.has_value(), {"advisory"}, {});
-    AddSystem("holdfast", !options_.holdfast.empty(),
-              options_.unary ? Modes{"resp", "stream", "unary"} : Modes{"resp", "stream"},
-              {"shared", "resp-shared"});
+    AddSystem("holdfast", !options_.holdfast.empty(), HoldfastModes(), {"shared", "resp-shared"});
     for (int repetition = 1; repetition <= options_.repetitions; ++repetition) {
       if (Status done = Repeat(repetition); !done.ok()) {
         return done.error();
@@ -147,6 +103,34 @@ class PeersRun {
 
  private:
   using Modes = std::vector<std::string>;
+  using Servers = std::map<std::pair<std::string, Transport>, std::unique_ptr<Running>>;
+
+  bool WantsMode(std::string_view mode) const {
+    return std::ranges::find(options_.modes, mode) != options_.modes.end();
+  }
+
+  // Redis can be built without TLS, which shows only when it is started.
+  Modes RedisModes() {
+    if (programs_.redis.empty() || !WantsMode("https")) {
+      return {"connections"};
+    }
+    const auto trial = StartServer(options_, programs_, "redis", Transport::kTls);
+    if (!trial.ok()) {
+      LeaveOut("redis tls", trial.error().message);
+      return {"connections"};
+    }
+    return {"connections", "tls"};
+  }
+
+  Modes HoldfastModes() {
+    Modes modes(kHoldfastModes.begin(), kHoldfastModes.end());
+    std::erase_if(modes, [this](const std::string& mode) { return !WantsMode(mode); });
+    if (options_.running_holdfast != 0 && options_.running_https == 0 &&
+        std::erase(modes, "https") > 0) {
+      LeaveOut("holdfast https", "no running server with TLS was given");
+    }
+    return modes;
+  }
 
   Status FindPeers() {
     const Result<std::string> redis =
@@ -209,48 +193,54 @@ class PeersRun {
     if (!runs) {
       return;
     }
-    systems_.push_back(system);
     for (const std::string& mode : separate) {
       separate_.push_back({system, mode});
+    }
+    if (options_.shared == 0) {
+      return;
     }
     for (const std::string& mode : shared) {
       shared_.push_back({system, mode});
     }
   }
 
-  Status Repeat(int repetition) {
-    std::vector<std::pair<std::string, std::unique_ptr<Running>>> servers;
-    for (const std::string& system : systems_) {
-      Result<std::unique_ptr<Running>> server = StartServer(options_, programs_, system);
-      if (!server.ok()) {
-        return server.error();
+  // Starts the servers that the contenders need, unless they are among `servers`.
+  Status StartServers(const std::vector<Contender>& contenders, Servers& servers) {
+    for (const Contender& contender : contenders) {
+      std::unique_ptr<Running>& running = servers[{contender.system, contender.transport()}];
+      if (running != nullptr) {
+        continue;
       }
-      servers.emplace_back(system, std::move(*server));
-      if (system == "zookeeper") {
-        if (Status warmed = WarmZooKeeper(options_, *servers.back().second); !warmed.ok()) {
+      auto started = StartServer(options_, programs_, contender.system, contender.transport());
+      if (!started.ok()) {
+        return started.error();
+      }
+      running = std::move(*started);
+      if (contender.system == "zookeeper") {
+        if (Status warmed = WarmZooKeeper(options_, *running); !warmed.ok()) {
           return warmed;
         }
       }
     }
-    const auto server_of = [&servers](const std::string& system) -> const Running& {
-      return *std::find_if(servers.begin(), servers.end(), [&system](const auto& entry) {
-                return entry.first == system;
-              })->second;
-    };
+    return {};
+  }
+
+  Status Repeat(int repetition) {
+    Servers servers;
+    for (const std::vector<Contender>* contenders : {&separate_, &shared_}) {
+      if (Status started = StartServers(*contenders, servers); !started.ok()) {
+        return started;
+      }
+    }
     for (const int concurrency : options_.concurrency) {
       for (const Contender& contender : Ordered(separate_, repetition)) {
-        if (Status row = Row(contender, concurrency, repetition, server_of(contender.system));
-            !row.ok()) {
+        if (Status row = Row(contender, concurrency, repetition, servers); !row.ok()) {
           return row;
         }
       }
     }
     for (const Contender& contender : Ordered(shared_, repetition)) {
-      if (options_.shared == 0) {
-        break;
-      }
-      if (Status row = Row(contender, options_.shared, repetition, server_of(contender.system));
-          !row.ok()) {
+      if (Status row = Row(contender, options_.shared, repetition, servers); !row.ok()) {
         return row;
       }
     }
@@ -270,8 +260,9 @@ class PeersRun {
     return contenders;
   }
 
-  Status Row(const Contender& contender, int concurrency, int repetition, const Running& running) {
-    Result<LoadResult> load = Measure(options_, contender, concurrency, running);
+  Status Row(const Contender& contender, int concurrency, int repetition, const Servers& servers) {
+    const Running& running = *servers.at({contender.system, contender.transport()});
+    Result<LoadResult> load = MeasureRow(options_, contender, concurrency, running);
     if (!load.ok()) {
       return load.error().WithContext(
           fmt::format("{} {} x {}", contender.system, contender.mode, concurrency));
@@ -291,7 +282,6 @@ class PeersRun {
 
   const PeersBenchOptions& options_;
   PeerPrograms programs_;
-  std::vector<std::string> systems_;
   std::vector<Contender> separate_;
   std::vector<Contender> shared_;
   PeersReport report_;

@@ -6,11 +6,14 @@
 // machine drifts: ratios are taken inside one repetition, and only ratios are to be quoted.
 #pragma once
 
+#include <array>
 #include <cstdio>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
+
+#include <sys/types.h>
 
 #include "common/base/time.h"
 #include "holdfast/result.h"
@@ -21,6 +24,8 @@ namespace holdfast::bench {
 inline constexpr const char* kUsualRedis = "redis-server";
 inline constexpr const char* kUsualEtcd = "etcd";
 inline constexpr const char* kUsualPostgres = "/usr/lib/postgresql/15/bin";
+// The ways in which separate connections reach Holdfast. The last two use gRPC.
+inline constexpr std::array kHoldfastModes{"resp", "http", "https", "stream", "unary"};
 
 struct PeersBenchOptions {
   std::string holdfast;                         // path of the binary; empty: only the peers run
@@ -38,13 +43,19 @@ struct PeersBenchOptions {
   Duration zookeeper_warm_up = Seconds(15);
   // Ports of servers on loopback that run already, and are not started afresh: a cluster. 0: none.
   int running_etcd = 0;
-  int running_holdfast = 0;  // gRPC
+  int running_holdfast = 0;  // gRPC and HTTP
   int running_resp = 0;      // Holdfast's RESP
+  int running_https = 0;     // of a second Holdfast, whose certificate `running_ca` has signed
+  std::string running_ca;
+  // The processes whose CPU time is reported for those servers.
+  std::vector<pid_t> running_etcd_pids;
+  std::vector<pid_t> running_holdfast_pids;
   // Where the servers keep their data: has to be a disk, or fsync costs nothing.
   std::string work_dir = ".";
   // Connections with one operation outstanding each.
   std::vector<int> concurrency = {1, 16, 64, 256};
-  bool unary = true;           // a row for Holdfast's unary calls too
+  // Which of kHoldfastModes get a row. With "https", Redis gets a row with TLS too.
+  std::vector<std::string> modes = {kHoldfastModes.begin(), kHoldfastModes.end()};
   bool lease_per_lock = true;  // a row for etcd with a lease granted for each acquire too
   // One connection with that many operations outstanding, in every system. 0: no such rows.
   int shared = 64;
@@ -65,15 +76,19 @@ inline bool IsDurable(std::string_view system) {
   return system != "postgresql";
 }
 
-// Whether the ratios to a peer refer to its rows of this mode: to etcd's with a reused lease.
-inline bool IsReference(std::string_view mode) {
-  return mode == "connections" || mode == "shared";
+// Returns the mode of the peer's rows that a row of `mode` is compared with. Only Redis has a row
+// with TLS, and etcd's reference is the reused lease.
+inline std::string_view ReferenceMode(std::string_view peer, std::string_view mode) {
+  if (peer == "redis" && mode == "https") {
+    return "tls";
+  }
+  return IsShared(mode) ? "shared" : "connections";
 }
 
 // One measurement.
 struct PeerRow {
   std::string system;  // redis, etcd, zookeeper, redlock, postgresql, holdfast
-  // connections, lease-per-lock, advisory, resp, stream, unary, shared, resp-shared
+  // connections, tls, lease-per-lock, advisory, shared, resp-shared, or one of kHoldfastModes
   std::string mode;
   int concurrency = 0;
   int repetition = 0;  // from 1
@@ -100,6 +115,8 @@ struct PeerSummary {
   double client_cpu_percent = 0;
   double server_cpu_percent = 0;
   double other_cpu_percent = 0;
+  double client_cpu_us_per_op = 0;
+  double server_cpu_us_per_op = 0;
   std::uint64_t errors = 0;  // sum of all repetitions, refusals included: nothing is contended
   Ratio to_redis;            // median 0: that peer was left out
   Ratio to_etcd;

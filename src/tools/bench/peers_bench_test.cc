@@ -54,6 +54,34 @@ TEST(PeersReport, RatiosReferToEtcdWithAReusedLease) {
   EXPECT_DOUBLE_EQ(summary[2].to_etcd.max, 3);
 }
 
+TEST(PeersReport, HttpsIsComparedWithRedisOverTls) {
+  std::vector<PeerRow> rows = {Row("holdfast", "http", 1, 900), Row("holdfast", "https", 1, 400),
+                               Row("redis", "connections", 1, 1000),
+                               Row("etcd", "connections", 1, 100), Row("redis", "tls", 1, 500)};
+  const std::vector<PeerSummary> summary = Summarize(rows);
+  EXPECT_DOUBLE_EQ(summary[0].to_redis.median, 0.9);
+  EXPECT_DOUBLE_EQ(summary[1].to_redis.median, 0.8);
+  EXPECT_DOUBLE_EQ(summary[1].to_etcd.median, 4);
+  EXPECT_DOUBLE_EQ(summary[4].to_redis.median, 0.5);
+  rows.pop_back();
+  EXPECT_DOUBLE_EQ(Summarize(rows)[1].to_redis.median, 0);
+}
+
+TEST(PeersReport, GivesTheCpuTimePerOperation) {
+  PeersReport report;
+  report.rows = {Row("holdfast", "http", 1, 10'000), Row("holdfast", "unary", 1, 1)};
+  report.rows[0].load.ops_per_s = 20'000;
+  report.rows[0].load.server_cpu_percent = 75;
+  report.rows[0].load.client_cpu_percent = 25;
+  const auto json = nlohmann::json::parse(ToJson(report));
+  for (const char* list : {"rows", "summary"}) {
+    EXPECT_EQ(json.at(list).at(0).at("server_cpu_us_per_op"), 37.5);
+    EXPECT_EQ(json.at(list).at(0).at("client_cpu_us_per_op"), 12.5);
+    EXPECT_EQ(json.at(list).at(1).at("server_cpu_us_per_op"), 0.0) << "nothing completed";
+  }
+  EXPECT_NE(ToText(report).find("37.5     12.5"), std::string::npos);
+}
+
 TEST(PeersReport, JsonAndTextHaveEveryRow) {
   PeersReport report;
   report.rows = TwoRepetitions();
@@ -127,7 +155,7 @@ TEST(PeersBench, RunsEveryPeerSideBySide) {
   Result<PeersReport> report = RunPeersBench(options);
   ASSERT_TRUE(report.ok()) << report.error().message;
   ASSERT_TRUE(report->left_out.empty()) << report->left_out.front().reason;
-  ASSERT_EQ(report->rows.size(), 6U);
+  ASSERT_EQ(report->rows.size(), 7U);
   for (const PeerRow& row : report->rows) {
     EXPECT_GT(row.load.pairs, 0U) << row.system << " " << row.mode;
     // Pairs that lie across the begin or the end of the measurement count with one operation only.
@@ -137,8 +165,9 @@ TEST(PeersBench, RunsEveryPeerSideBySide) {
     EXPECT_EQ(Total(row.load.errors) + Total(row.load.refusals), 0U) << row.system;
   }
   const std::vector<PeerSummary> summary = Summarize(report->rows);
-  EXPECT_EQ(summary[1].system, "etcd");
-  EXPECT_GT(summary[1].to_redis.median, 0);
+  EXPECT_EQ(summary[1].mode, "tls");
+  EXPECT_EQ(summary[2].system, "etcd");
+  EXPECT_GT(summary[2].to_redis.median, 0);
 }
 
 TEST(PeersBench, RunsClustersOnRequest) {
@@ -230,6 +259,9 @@ TEST(PeersBench, NamesTheOptionThatIsWrong) {
   options.repetitions = 0;
   EXPECT_EQ(RunPeersBench(options).error().field, "repetitions");
   options.repetitions = 1;
+  options.modes = {"http", "http3"};
+  EXPECT_EQ(RunPeersBench(options).error().field, "modes");
+  options.modes = {"http"};
   for (std::optional<std::string>* peer : {&options.redis, &options.etcd, &options.postgres}) {
     *peer = "/nonexistent/program";
   }

@@ -5,6 +5,7 @@
 #include <fmt/core.h>
 #include <nlohmann/json.hpp>
 
+#include "tools/bench/cpu_per_operation.h"
 #include "tools/bench/median.h"
 #include "tools/bench/peers_bench.h"
 
@@ -13,17 +14,13 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
-bool Comparable(const PeerRow& a, const PeerRow& b) {
-  return a.concurrency == b.concurrency && a.repetition == b.repetition &&
-         IsShared(a.mode) == IsShared(b.mode);
-}
-
 Ratio RatioTo(const std::string& peer, const std::vector<const PeerRow*>& group,
               const std::vector<PeerRow>& rows) {
   std::vector<double> ratios;
   for (const PeerRow* row : group) {
     for (const PeerRow& other : rows) {
-      if (other.system == peer && IsReference(other.mode) && Comparable(*row, other) &&
+      if (other.system == peer && other.mode == ReferenceMode(peer, row->mode) &&
+          other.concurrency == row->concurrency && other.repetition == row->repetition &&
           other.load.pairs_per_s > 0) {
         ratios.push_back(row->load.pairs_per_s / other.load.pairs_per_s);
       }
@@ -57,6 +54,8 @@ PeerSummary SummarizeGroup(const std::vector<const PeerRow*>& group,
   summary.client_cpu_percent = median([](const LoadResult& l) { return l.client_cpu_percent; });
   summary.server_cpu_percent = median([](const LoadResult& l) { return l.server_cpu_percent; });
   summary.other_cpu_percent = median([](const LoadResult& l) { return l.other_cpu_percent; });
+  summary.client_cpu_us_per_op = median(ClientCpuMicros);
+  summary.server_cpu_us_per_op = median(ServerCpuMicros);
   for (const PeerRow* row : group) {
     summary.errors += Total(row->load.errors) + Total(row->load.refusals);
   }
@@ -82,7 +81,9 @@ Json OfRow(const PeerRow& row) {
               {"errors", Total(row.load.errors) + Total(row.load.refusals)},
               {"client_cpu_percent", row.load.client_cpu_percent},
               {"server_cpu_percent", row.load.server_cpu_percent},
-              {"other_cpu_percent", row.load.other_cpu_percent}};
+              {"other_cpu_percent", row.load.other_cpu_percent},
+              {"client_cpu_us_per_op", ClientCpuMicros(row.load)},
+              {"server_cpu_us_per_op", ServerCpuMicros(row.load)}};
 }
 
 Json OfRatio(const Ratio& ratio) {
@@ -106,6 +107,8 @@ Json OfSummary(const PeerSummary& summary) {
               {"client_cpu_percent", summary.client_cpu_percent},
               {"server_cpu_percent", summary.server_cpu_percent},
               {"other_cpu_percent", summary.other_cpu_percent},
+              {"client_cpu_us_per_op", summary.client_cpu_us_per_op},
+              {"server_cpu_us_per_op", summary.server_cpu_us_per_op},
               {"to_redis", OfRatio(summary.to_redis)},
               {"to_etcd", OfRatio(summary.to_etcd)},
               {"to_zookeeper", OfRatio(summary.to_zookeeper)},
@@ -199,7 +202,9 @@ std::string ToJson(const PeersReport& report) {
 std::string ToText(const PeersReport& report) {
   std::string text = fmt::format(
       "Medians of {} repetitions of {:.1f} s. Latency is in ms per pair. Ratios compare pairs/s "
-      "within one repetition: median (min..max)\n",
+      "within one repetition: median (min..max)\n"
+      "CPU is in % of one core, and us/op is CPU time per operation. The ratio of https to Redis "
+      "refers to Redis with TLS\n",
       report.options.repetitions, ToMillisExact(report.options.duration) / 1000);
   if (WarmedZooKeeper(report)) {
     text += fmt::format("ZooKeeper's servers had {:.1f} s of load before their first measurement\n",
@@ -212,7 +217,8 @@ std::string ToText(const PeersReport& report) {
   for (const RatioColumn& column : columns) {
     text += fmt::format("{:<21} ", column.title);
   }
-  text += fmt::format("{:>14} {:>6}\n", "CPU srv/cl/oth", "errors");
+  text += fmt::format("{:>14} {:>9} {:>8} {:>6}\n", "CPU srv/cl/oth", "srv us/op", "cl us/op",
+                      "errors");
   for (const PeerSummary& row : summary) {
     text +=
         fmt::format("{:<10} {:<14} {:>5} {:>9.0f} {:>9.3f} {:>9.3f} {:>9.3f}  ", row.system,
@@ -222,7 +228,8 @@ std::string ToText(const PeersReport& report) {
     }
     const std::string cpu = fmt::format("{:.0f}/{:.0f}/{:.0f}", row.server_cpu_percent,
                                         row.client_cpu_percent, row.other_cpu_percent);
-    text += fmt::format("{:>14} {:>6}{}\n", cpu, row.errors,
+    text += fmt::format("{:>14} {:>9.1f} {:>8.1f} {:>6}{}\n", cpu, row.server_cpu_us_per_op,
+                        row.client_cpu_us_per_op, row.errors,
                         IsDurable(row.system) ? "" : "  no durability");
   }
   for (const LeftOut& peer : report.left_out) {

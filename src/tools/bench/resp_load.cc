@@ -5,6 +5,7 @@
 
 #include <fmt/core.h>
 
+#include "tools/bench/client_connection.h"
 #include "tools/bench/pair_load.h"
 #include "tools/bench/peer_load.h"
 #include "tools/bench/peer_servers.h"
@@ -103,7 +104,7 @@ Result<LoadResult> RunRespDialect(const PeerLoadOptions& options, Dialect& diale
                        .recorder = RecorderOf(options, {})};
   if (options.tls_port != 0) {
     load.endpoints = {Listen(options.tls_port)};
-    load.tls = tls::TlsFiles{.certificate = {}, .key = {}, .ca = options.ca};
+    load.tls = TrustOnly(options.ca);
   }
   Result<PairLoadResult> result = RunPairLoad(load, dialect);
   return result.ok() ? Result<LoadResult>(std::move(result->load)) : result.error();

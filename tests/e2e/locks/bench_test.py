@@ -10,7 +10,8 @@ from lib import harness
 REPOSITORY = harness.REPOSITORY
 SCRIPT = os.path.join(REPOSITORY, "bench/peers")
 CLUSTER = os.path.join(REPOSITORY, "bench/cluster_peers.py")
-FIELDS = {"system", "mode", "concurrency", "pairs_per_s", "p50_ms", "p95_ms", "p99_ms", "errors"}
+FIELDS = {"system", "mode", "concurrency", "pairs_per_s", "p50_ms", "p95_ms", "p99_ms", "errors",
+          "server_cpu_us_per_op", "client_cpu_us_per_op"}
 
 
 def peers(*words, script=SCRIPT, program=None):
@@ -41,7 +42,7 @@ class Peers(harness.TestCase):
         rows = {(row["system"], row["mode"]): row for row in report["rows"]}
         separate = {("redis", "connections"), ("etcd", "connections"), ("etcd", "lease-per-lock"),
                     ("postgresql", "advisory"), ("holdfast", "resp"), ("holdfast", "stream"),
-                    ("holdfast", "unary")}
+                    ("holdfast", "unary"), ("holdfast", "http"), ("holdfast", "https"), ("redis", "tls")}
         shared = {("redis", "shared"), ("etcd", "shared"), ("holdfast", "shared"),
                   ("holdfast", "resp-shared")}
         self.assertEqual(set(rows), separate | shared)
@@ -66,6 +67,7 @@ class Peers(harness.TestCase):
             ("zookeeper", "connections"), ("zookeeper", "shared"),
             ("redlock", "connections"), ("redlock", "shared"),
             ("holdfast", "resp"), ("holdfast", "stream"), ("holdfast", "unary"),
+            ("holdfast", "http"), ("holdfast", "https"),
             ("holdfast", "shared"), ("holdfast", "resp-shared")})
         self.assertEqual(report["zookeeper_warm_up_ms"], 500)
         for row in report["summary"]:
@@ -73,9 +75,22 @@ class Peers(harness.TestCase):
                 self.assertGreater(row["pairs_per_s"], 0)
                 self.assertEqual(row["errors"], 0, [each for each in report["rows"] if each["errors"]])
                 self.assertTrue(row["durable"])
+                self.assertGreater(row["server_cpu_us_per_op"], 0)
                 self.assertIsNone(row["to_redis"])
                 for peer in ("to_etcd", "to_zookeeper", "to_redlock"):
                     self.assertGreater(row[peer]["median"], 0)
+
+    def test_chosen_rows_beside_a_redis_without_tls(self):
+        redis = self.path("redis")
+        with open(redis, "w", encoding="utf-8") as script:
+            script.write('#!/bin/sh\ncase "$*" in *--tls-port*) exit 1;; esac\nexec redis-server "$@"\n')
+        os.chmod(redis, 0o755)
+        _, report = self.measure("--work-dir", harness.DISK, "--modes", "https", "--redis", redis, "--etcd", "",
+                                 "--postgres", "")
+        self.assertEqual([peer["system"] for peer in report["left_out"]], ["redis tls"])
+        rows = {(row["system"], row["mode"]): row for row in report["summary"] if row["concurrency"] == 2}
+        self.assertEqual(set(rows), {("redis", "connections"), ("holdfast", "https")})
+        self.assertIsNone(rows["holdfast", "https"]["to_redis"])
 
     def test_a_peer_that_was_named_has_to_be_there(self):
         answer = peers("--redis", "", "--etcd", "", "--postgres", "/nonexistent")
