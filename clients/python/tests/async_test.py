@@ -1,13 +1,16 @@
 """Tests what the asynchronous API adds: cancellation in both directions, and an event loop that stays free."""
 
 import asyncio
-import concurrent.futures
 import functools
+import select
+import socket
 import sys
 import threading
+from unittest import mock
 
 import holdfast
-from fake_server import DEADLINE, TestCase, events, wait_until
+from fake_server import DEADLINE, Reply, TestCase, events, in_event_loop, wait_until
+from holdfast._core import MAX_LOOP_CALLS
 
 
 def with_client(test):
@@ -96,26 +99,104 @@ class AsyncApi(TestCase):
         self.assertEqual(len(self.server.requests("locks/release")), 1)
 
     @with_client
-    async def test_waiters_neither_use_the_default_executor_nor_block_other_calls(self, client):
-        asyncio.get_running_loop().set_default_executor(concurrent.futures.ThreadPoolExecutor(1))
+    async def test_waiters_neither_start_threads_nor_block_other_calls(self, client):
+        await client.lock("held")  # This starts the threads for renewals.
         self.server.hold_back("locks/acquire", 70)
-        waiters = [asyncio.create_task(client.lock(f"a{number}", wait=60)) for number in range(70)]
-        await self.received("locks/acquire", 70)
-        self.assertIsNone(await client.leader("a"))
+        with mock.patch("holdfast._threads._start_thread") as start_thread:
+            waiters = [asyncio.create_task(client.lock(f"a{number}", wait=60)) for number in range(70)]
+            await self.received("locks/acquire", 71)
+            self.assertIsNone(await client.leader("a"))
+        start_thread.assert_not_called()
         for waiter in waiters:
             waiter.cancel()
         await self.received("locks/cancel", 70)
 
     @with_client
+    async def test_a_burst_of_calls_shares_a_limited_number_of_connections(self, client):
+        self.assertTrue(all(await asyncio.gather(*[client.allow("api") for _ in range(3 * MAX_LOOP_CALLS)])))
+        self.assertEqual(len(self.server.connections), MAX_LOOP_CALLS)
+
+    @with_client
+    async def test_a_release_that_is_cancelled_while_it_waits_for_a_slot_is_sent(self, client):
+        lock, gate = await client.lock("a"), self.server.hold_back("locks/describe", MAX_LOOP_CALLS)
+        calls = asyncio.gather(*[client.describe("a") for _ in range(MAX_LOOP_CALLS)])
+        releasing = asyncio.create_task(lock.release())
+        await self.received("locks/describe", MAX_LOOP_CALLS)
+        self.assertEqual((lock.held, self.server.requests("locks/release")), (False, []))
+        releasing.cancel()
+        await self.received("locks/release")
+        gate.set()
+        await calls
+
+    @with_client
     async def test_a_grant_that_the_cancelled_task_has_not_seen_is_released(self, client):
         gate = self.server.hold_back("locks/acquire")
+        self.server.script("locks/cancel", Reply({"outcome": "STILL_GRANTED"}))
         waiter = asyncio.create_task(client.lock("a"))
         await self.received("locks/acquire")
         gate.set()
-        wait_until(lambda: client._core.holds and not client._core._tasks, "the grant")  # This blocks the loop.
         waiter.cancel()
         await self.received("locks/release")
         self.assertTrue(waiter.cancelled())
+
+    @with_client
+    async def test_a_response_that_arrives_while_the_loop_is_blocked_is_read(self, client):
+        gate = self.server.hold_back("allow")
+        call = asyncio.create_task(client.allow("api"))
+        await self.received("allow")
+        gate.set()
+        (connection,) = client._core.runtime.pool._in_use
+        select.select([connection._socket], [], [], DEADLINE)
+        self.skip_time(100)
+        self.assertTrue(await call)
+
+    @in_event_loop
+    async def test_a_silent_server_makes_a_call_time_out(self):
+        self.server.hold_back("locks/describe")
+        async with holdfast.AsyncClient(self.server.address, timeout=0.05) as client:
+            with self.assertRaisesRegex(holdfast.Unavailable, "timed out"):
+                await client.describe("a")
+
+    @in_event_loop
+    async def test_a_lookup_and_a_token_function_do_not_block_the_loop(self):
+        loop, port = asyncio.get_running_loop(), int(self.server.address.split(":")[1])
+
+        def on_loop(result):
+            return asyncio.run_coroutine_threadsafe(asyncio.sleep(0, result), loop).result(DEADLINE)
+
+        addresses = [(socket.AF_INET, 0, 0, "", ("127.0.0.1", each))
+                     for each in (int(self.dead_address().split(":")[1]), port)]
+        with mock.patch("socket.getaddrinfo", lambda *_, **__: on_loop(addresses)):
+            async with holdfast.AsyncClient("service.test", token=lambda: on_loop("secret")) as client:
+                await client.describe("a")
+        self.assertEqual(self.server.received[0].headers["Authorization"], "Bearer secret")
+
+    @in_event_loop
+    async def test_a_lookup_that_hangs_ends_at_the_timeout(self):
+        gate = threading.Event()
+        self.addCleanup(gate.set)
+        with mock.patch("socket.getaddrinfo", lambda *_, **__: gate.wait()):
+            async with holdfast.AsyncClient("service.test", timeout=0.05) as client:
+                with self.assertRaisesRegex(holdfast.Unavailable, "timed out"):
+                    await client.describe("a")
+
+    @with_client
+    async def test_a_loop_that_cannot_watch_sockets_uses_threads(self, client):
+        with mock.patch.object(asyncio.get_running_loop(), "add_reader", side_effect=NotImplementedError):
+            self.assertEqual((await client.describe("a")).state, "FREE")
+
+    @in_event_loop
+    async def test_waiters_share_one_health_check_and_all_leave_a_stalled_endpoint(self):
+        other = self.start_server()
+        self.server.hold_back("locks/acquire", 10)
+        self.server.script("/healthz", Reply(drop=True))
+        with mock.patch("holdfast._steps.MAX_SUSPENSION", 0.01):
+            async with holdfast.AsyncClient([self.server.address, other.address]) as client:
+                waiters = asyncio.gather(*[client.lock(f"a{number}", wait=600) for number in range(10)])
+                await self.received("locks/acquire", 10)
+                self.skip_time(6)
+                self.assertTrue(all(lock.held for lock in await waiters))
+        self.assertEqual((len(self.server.requests("/healthz")), len(other.requests("locks/acquire"))), (1, 10))
 
     @with_client
     async def test_a_new_acquire_follows_the_withdrawal_of_a_cancelled_one(self, client):
@@ -132,7 +213,7 @@ class AsyncApi(TestCase):
 
     @with_client
     async def test_closing_waits_for_the_release_of_a_cancelled_task(self, client):
-        gate = self.server.hold_back("locks/release")
+        gate = self.server.hold_back("locks/release", 2)
         releasing = asyncio.create_task((await client.lock("a")).release())
         await self.received("locks/release")
         releasing.cancel()
@@ -182,3 +263,17 @@ class AsyncApi(TestCase):
             late.gate.set()
             self.assertEqual((await observer.__anext__()).value, "me")
         self.assertEqual([each async for each in observer], [])
+
+    @with_client
+    async def test_closing_a_stream_or_its_client_ends_a_running_read(self, client):
+        for number in range(2):
+            silent = events(("started", {"started_at": "5"}, 5))
+            silent.headers["Content-Length"] = "9999"  # The client waits for the rest.
+            self.server.script("locks/watch", silent)
+            watch = await client.watch()
+            reader = asyncio.create_task(watch.__anext__())
+            await asyncio.sleep(0)
+            await (watch, client)[number].close()
+            with self.assertRaises(StopAsyncIteration):
+                await reader
+            await asyncio.to_thread(wait_until, lambda: number in self.server.ended, "the end of the connection")

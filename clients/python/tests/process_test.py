@@ -145,8 +145,8 @@ class Processes(TestCase):
             import asyncio, threading, holdfast
             from holdfast._connection import Connection
 
-            client, sent, read_head = holdfast.AsyncClient(), threading.Event(), Connection.read_head
-            Connection.read_head = lambda connection: sent.set() or read_head(connection)
+            client, sent, receive = holdfast.AsyncClient(), threading.Event(), Connection.receive
+            Connection.receive = lambda *arguments: sent.set() or receive(*arguments)
 
             async def main():
                 waiter = asyncio.create_task(client.lock("a", wait=60))
@@ -155,6 +155,21 @@ class Processes(TestCase):
             asyncio.run(main())
             """)
         self.assertEqual(len(self.server.requests("locks/cancel")), 1)
+
+    def test_a_call_that_is_still_suspended_does_not_disturb_the_exit(self):
+        self.server.hold_back("locks/acquire")
+        self.assertEqual(self.run_program("""
+            import asyncio, logging, warnings, holdfast
+            from holdfast._connection import Connection
+
+            logging.disable()  # asyncio itself complains about the task and the loop.
+            warnings.simplefilter("ignore")
+            loop, receive = asyncio.new_event_loop(), Connection.receive
+            Connection.receive = lambda *arguments: loop.stop() or receive(*arguments)
+            waiter = loop.create_task(holdfast.AsyncClient().lock("a", wait=60))
+            loop.run_forever()
+            print(waiter.done())
+            """), ["False"])
 
     def test_a_dropped_client_closes_its_connections(self):
         holdfast.Client(self.server.address).describe("a")

@@ -13,6 +13,7 @@ from fake_server import DEADLINE, Reply, TestCase, problem, wait_until
 from holdfast._connection import Connection
 from holdfast._endpoints import Endpoint
 from holdfast._pool import Pool
+from holdfast._steps import run_blocking
 
 
 class Calls(TestCase):
@@ -137,16 +138,25 @@ class Calls(TestCase):
         near, far = socket.socketpair()
         self.addCleanup(near.close)
         self.addCleanup(far.close)
+        near.setblocking(False)
+        connection = Connection(Endpoint(), pinned=False)
+        connection.deadline, connection.awaits_response = holdfast.now() + 3, True
 
-        def time_out_and_pause(size):
+        def find_nothing_and_pause(size):
             connection._socket = near
             self.skip_time(5)
-            far.send(b"x")
-            raise socket.timeout
+            far.send(b"HTTP/1.1 204 No Content\r\n\r\n")
+            raise BlockingIOError
 
-        connection = Connection(Endpoint(), pinned=False)
-        connection._socket, connection.deadline = mock.Mock(recv=time_out_and_pause), holdfast.now() + 3
-        self.assertEqual(connection.receive(1), b"x")
+        connection._socket = mock.Mock(recv=find_nothing_and_pause, fileno=near.fileno)
+        run_blocking(connection.receive(holdfast.Cancellation()))
+        self.assertEqual(connection.response.head.status, 204)
+
+    def test_a_connection_with_bytes_after_its_response_is_not_used_again(self):
+        self.server.script("locks/describe", Reply(b'{"state":"FREE"}HTTP', headers={"Content-Length": "16"}))
+        client = self.client()
+        self.assertEqual([client.describe("a").state for _ in range(2)], ["FREE", "FREE"])
+        self.assertEqual([request.connection for request in self.server.received], [0, 1])
 
     def test_a_pause_before_an_attempt_does_not_use_up_its_time(self):
         take, attempts = Pool.take, []

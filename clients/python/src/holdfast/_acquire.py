@@ -3,24 +3,23 @@
 from __future__ import annotations
 
 import math
+import os
 import re
-import secrets
-import threading
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field, replace
-from typing import Any, Callable
+from typing import Any, Callable, NamedTuple
 
 from . import _wire
 from ._cancellation import Cancellation
-from ._cleanup import Cleanup, Steps, send_once
-from ._core import Core
+from ._cleanup import Cleanup, Requests, send_once
+from ._core import Core, Operation
 from ._errors import InvalidArgument, Refused, UnknownOutcome
-from ._hold import LockHold, Renewal, SessionHold, read_keepalive, read_renewal, release_all
+from ._hold import LockHold, Renewal, SessionHold, read_keepalive, read_renewal, release_all, release_all_later
 from ._hooks import logger
 from ._lease import Lease, Promise, check_stop_time, local_deadline, renewal_timeout
 from ._names import escape_name
 from ._responses import read_refusal
-from ._time import backoff, format_duration, jitter, now, parse_duration
+from ._steps import sleep
+from ._time import backoff, format_duration, now, parse_duration
 from ._transport import RETRYABLE, Request, Response
 from ._turns import Turn
 
@@ -38,8 +37,7 @@ _DELIBERATE_CAUSES = {"CANCELLED", "BROKEN", "REVOKING"}
 REQUEUE_PAUSE = 0.05
 
 
-@dataclass(frozen=True)
-class LockOptions:
+class LockOptions(NamedTuple):
     """The validated options of an acquire."""
 
     ttl: float | None
@@ -51,50 +49,54 @@ class LockOptions:
     session: SessionHold | None
     #: The value of a campaign, or None for a lock.
     value: str | None = None
-    #: The thread or task that will hold the lock.
-    caller: object = field(default_factory=lambda: threading.current_thread())
 
 
-def acquire(core: Core, name: str, options: LockOptions, cancel: Cancellation | None) -> LockHold:
-    return Acquisition(core, name, options, options.wait).run(cancel)
+async def acquire(core: Core, name: str, options: LockOptions, caller: object, cancel: Cancellation | None) -> LockHold:
+    """`caller` is the thread or task that will hold the lock."""
+    return await _Acquisition(core, name, options, options.wait, caller).run(cancel)
 
 
-def acquire_all(core: Core, names: Iterable[str], options: LockOptions,
-                cancel: Cancellation | None) -> dict[str, LockHold]:
+async def acquire_all(core: Core, names: Iterable[str], options: LockOptions, caller: object,
+                      cancel: Cancellation | None) -> dict[str, LockHold]:
     """Returns the lock of each name. Different spellings of a name share one lock."""
     keys = {} if isinstance(names, str) else {name: escape_name(check_name(name)) for name in names}
     if not keys:
         raise InvalidArgument("names must be a list with at least one name", field="names", limit="a list of names")
     ordered = sorted(keys, key=keys.__getitem__)
     end = core.wait_clock() + options.wait
-    unlimited = replace(options, max_hold=math.inf)  # The maximum hold begins when the caller has all of the locks.
+    unlimited = options._replace(max_hold=math.inf)  # The maximum hold begins when the caller has all of the locks.
     holds: dict[bytes, LockHold] = {}
     try:
         for name in ordered:
             if keys[name] not in holds:
-                holds[keys[name]] = Acquisition(core, name, unlimited, max(end - core.wait_clock(), 0)).run(cancel)
+                wait = max(end - core.wait_clock(), 0)
+                holds[keys[name]] = await _Acquisition(core, name, unlimited, wait, caller).run(cancel)
         for hold in holds.values():
             if loss := hold.loss():  # It was lost while a later lock was being awaited.
                 raise loss
             hold.limit(options.max_hold)
     except BaseException as error:
-        release_all(list(holds.values()), wait=isinstance(error, Refused))
+        if holds and isinstance(error, Refused):
+            await release_all(list(holds.values()))
+        else:
+            release_all_later(list(holds.values()))
         raise
     return {name: holds[keys[name]] for name in ordered}
 
 
-def open_session(core: Core, ttl: float | None, stop_time: float, owner: str, queue_locally: bool,
-                 cancel: Cancellation | None) -> SessionHold:
-    with core.operation(cancel) as operation:
+async def open_session(core: Core, ttl: float | None, stop_time: float, owner: str, queue_locally: bool,
+                       cancel: Cancellation | None) -> SessionHold:
+    with Operation(core, cancel) as operation:
         core.runtime.prepare()
         context = core.watermark.begin()
-        request: _wire.OpenSessionRequest = {"namespace": core.config.namespace, "request_id": secrets.token_hex(16),
+        request: _wire.OpenSessionRequest = {"namespace": core.config.namespace, "request_id": os.urandom(16).hex(),
                                              "owner": owner, "client": context}
         if ttl is not None:
             request["ttl"] = format_duration(ttl)
         try:
             # If this fails, the server may have a session without locks, which nobody keeps alive.
-            response = core.transport.call(Request("sessions/open", request), operation, now() + core.config.timeout)
+            deadline = now() + core.config.timeout
+            response = await core.transport.call(Request("sessions/open", request), operation, deadline)
         finally:
             core.watermark.finish(context)
         body: _wire.OpenSessionResponse = response.body
@@ -109,10 +111,11 @@ def open_session(core: Core, ttl: float | None, stop_time: float, owner: str, qu
         try:
             check_stop_time(stop_time, ttl)
             if now() >= local_deadline(renewal.promise.end, ttl, stop_time):
-                renewal = _confirm(core, Request("sessions/keep-alive", identity), read_keepalive, ttl, stop_time,
-                                   operation)
+                renewal = await _confirm(core, Request("sessions/keep-alive", identity), read_keepalive, ttl, stop_time,
+                                         operation)
             operation._check()
-            session = SessionHold(core, name, Lease(renewal.promise, ttl, stop_time, jitter()), identity, queue_locally)
+            lease = Lease(renewal.promise, ttl, stop_time, core.jitter())
+            session = SessionHold(core, name, lease, identity, queue_locally)
             session.start()
             return session
         except BaseException:
@@ -121,51 +124,53 @@ def open_session(core: Core, ttl: float | None, stop_time: float, owner: str, qu
 
 
 def check_name(name: str) -> str:
-    if not isinstance(name, str) or re.search(r"[\ud800-\udfff]", name):
+    if not isinstance(name, str) or (not name.isascii() and re.search(r"[\ud800-\udfff]", name)):
         raise InvalidArgument(f"the name {name!r} is not valid text", field="name", limit="a string of UTF-8")
     return name
 
 
-class Acquisition:
+class _Acquisition:
     """One call for one lock, which may take several requests. It has its place on a session until `run` fails."""
 
-    def __init__(self, core: Core, name: str, options: LockOptions, wait: float) -> None:
+    def __init__(self, core: Core, name: str, options: LockOptions, wait: float, caller: object) -> None:
         self._core = core
         self._name = check_name(name)
         self._options = options
         self._wait = wait
+        self._caller = caller
         own = core.locks.get(escape_name(name)) if wait else None
-        if own is not None and own.is_used_by(options.caller):
+        if own is not None and own.is_used_by(caller):
             logger.warning("waiting for the lock %r, which this thread or task holds itself; locks are not reentrant",
                            name)
         self._turn = options.session.queue(name, waits=wait > 0) if options.session else None
 
-    def run(self, cancel: Cancellation | None) -> LockHold:
+    async def run(self, cancel: Cancellation | None) -> LockHold:
         core, options, session = self._core, self._options, self._options.session
         try:
-            with core.operation(cancel, session.ended if session else None) as operation:
+            with Operation(core, cancel, session.ended if session else None) as operation:
                 core.runtime.prepare()
-                core.wait_for_cleanup(self._name, core.wait_clock() + core.config.attempt_timeout, operation)
+                if core.is_cleaning_up(self._name):
+                    await core.wait_for_cleanup(self._name, core.wait_clock() + core.config.attempt_timeout, operation)
                 if session and options.stop_time:
                     session.allow_stop_time(options.stop_time)
                 if self._wait == math.inf:
-                    return self._acquire_eventually(operation)
-                return self._acquire_within(self._wait, operation)
+                    return await self._acquire_eventually(operation)
+                return await self._acquire_within(self._wait, operation)
         except BaseException:
             if self._turn is not None:
                 self._turn.finish()
             raise
 
-    def _acquire_within(self, wait: float, cancel: Cancellation) -> LockHold:
+    async def _acquire_within(self, wait: float, cancel: Cancellation) -> LockHold:
         """Queues again under a new request ID for as long as the waiter loses its place and has time left (C19)."""
         clock = self._core.wait_clock
         end = clock() + wait
         while True:
-            if wait and self._wait_for_session(end, cancel):
+            if wait and await self._wait_for_session(end, cancel):
                 wait = max(end - clock(), 0.001)
             request = _Acquire(self._core, self._name, self._options, wait, self._turn)
             try:
-                return request.run(cancel)
+                return await request.run(self._caller, cancel)
             except (Refused, *RETRYABLE) as error:
                 # A call without a wait can overtake the one whose turn it is.
                 overtaken = wait and self._turn is not None and error.code in _SESSION_CONFLICTS
@@ -174,31 +179,31 @@ class Acquisition:
                 if clock() >= end:
                     raise self._timeout() from error
                 logger.info("queueing again for %r: %s", self._name, error)
-            cancel.wait(REQUEUE_PAUSE)
+            await sleep(REQUEUE_PAUSE, cancel)
             wait = max(end - clock(), 0.001)
 
-    def _wait_for_session(self, end: float, cancel: Cancellation) -> bool:
+    async def _wait_for_session(self, end: float, cancel: Cancellation) -> bool:
         """Waits while the session has an earlier request or lease for the lock, and returns whether it has had to."""
         core, turn = self._core, self._turn
         if not self._options.session or not (core.is_cleaning_up(self._name) or (turn and not turn.is_first)):
             return False
-        if turn and not turn.wait(end, cancel):
+        if turn and not await turn.wait(end, cancel):
             raise self._timeout()
-        core.wait_for_cleanup(self._name, end, cancel)
+        await core.wait_for_cleanup(self._name, end, cancel)
         return True
 
     def _timeout(self) -> Refused:
         return Refused(f"the lock {self._name!r} was refused: WAIT_TIMEOUT, in use by another call of the same session",
                        code="WAIT_TIMEOUT")
 
-    def _acquire_eventually(self, cancel: Cancellation) -> LockHold:
+    async def _acquire_eventually(self, cancel: Cancellation) -> LockHold:
         """Waits without a limit, across the namespace's `wait_max` and across outages."""
         wait, failures = self._core.transport.longest_wait, 0
         while True:
-            self._wait_for_session(math.inf, cancel)
+            await self._wait_for_session(math.inf, cancel)
             started = now()
             try:
-                return self._acquire_within(wait, cancel)
+                return await self._acquire_within(wait, cancel)
             except InvalidArgument as error:
                 if error.field != "wait" or wait == 0:
                     raise
@@ -210,7 +215,7 @@ class Acquisition:
                 logger.info("still waiting for %r: %s", self._name, error)
                 if error.code != "WAIT_TIMEOUT" or now() - started < 0.1:
                     failures += 1
-                    cancel.wait(backoff(failures))
+                    await sleep(backoff(failures), cancel)
                 else:
                     failures = 0
 
@@ -222,18 +227,18 @@ def _shorten_wait(wait: float, limit: str) -> float:
     return longest if longest < wait else float(int(wait / 2))
 
 
-def _confirm(core: Core, request: Request, read: Callable[[Response], Renewal], ttl: float, stop_time: float,
-             cancel: Cancellation) -> Renewal:
+async def _confirm(core: Core, request: Request, read: Callable[[Response], Renewal], ttl: float, stop_time: float,
+                   cancel: Cancellation) -> Renewal:
     """Renews a new lease until a response leaves time to use it (C6)."""
     deadline = now() + max(min(ttl, CONFIRMATION_TIME), 2 * renewal_timeout(ttl))
     cause = ""
     while not cause and now() < deadline:
-        renewal = read(core.transport.call(request, cancel, deadline, renewal_timeout(ttl)))
+        renewal = read(await core.transport.call(request, cancel, deadline, renewal_timeout(ttl)))
         cause = renewal.refusal
         if not cause:
             if now() < local_deadline(renewal.promise.end, ttl, stop_time):
                 return renewal
-            cancel.wait(renewal_timeout(ttl) / 10)
+            await sleep(renewal_timeout(ttl) / 10, cancel)
     error = Refused(f"the lease ended before it could be used: {cause or 'UNCONFIRMED'}", code="ENDED")
     error.cause = cause or "UNCONFIRMED"
     raise error
@@ -250,7 +255,7 @@ class _Acquire:
         self._session = options.session
         self._revocations = self._session.lease.revocations if self._session else 0
         self._fields: _wire.AcquireRequest = {"namespace": core.config.namespace, "resource": name,
-                                              "request_id": secrets.token_hex(16), "owner": options.owner}
+                                              "request_id": os.urandom(16).hex(), "owner": options.owner}
         if wait:
             self._fields["wait"] = format_duration(wait)
         if options.ttl is not None:
@@ -266,12 +271,12 @@ class _Acquire:
         self._grant: _wire.Grant | None = None
         self._hold: LockHold | None = None
 
-    def run(self, cancel: Cancellation) -> LockHold:
+    async def run(self, caller: object, cancel: Cancellation) -> LockHold:
         context = self._fields["client"] = self._core.watermark.begin()
         try:
-            response = self._send(cancel)
-            self._hold = self._make_hold(response, cancel)
-            self._hold.assign_to(self._options.caller)
+            response = await self._send(cancel)
+            self._hold = await self._make_hold(response, cancel)
+            self._hold.assign_to(caller)
             cancel._check()
             self._hold.start()
             self._core.watermark.finish(context)
@@ -288,10 +293,10 @@ class _Acquire:
         return error.cause not in _DELIBERATE_CAUSES and (
             error.code in ("CANCELLED", "ENDED") or (error.code == "SESSION_ENDED" and not self._session))
 
-    def _send(self, cancel: Cancellation) -> Response:
+    async def _send(self, cancel: Cancellation) -> Response:
         deadline = now() + self._request.wait + self._core.config.timeout
         while True:
-            response = self._core.transport.call(self._request, cancel, deadline)
+            response = await self._core.transport.call(self._request, cancel, deadline)
             body: _wire.AcquireResponse = response.body
             if "granted" in body:
                 self._grant = body["granted"]
@@ -303,7 +308,7 @@ class _Acquire:
                 self._request.may_have_arrived = False
                 raise read_refusal(self._name, body["refused"])
 
-    def _make_hold(self, response: Response, cancel: Cancellation) -> LockHold:
+    async def _make_hold(self, response: Response, cancel: Cancellation) -> LockHold:
         body: _wire.AcquireResponse = response.body
         grant, session = body["granted"], self._session
         ttl = session.lease.ttl if session else parse_duration(grant["ttl"])
@@ -313,11 +318,12 @@ class _Acquire:
         promise = Promise(response.sent, parse_duration(grant["remaining"]))
         if grant.get("provisional") or now() >= local_deadline(promise.end, ttl, stop_time):
             self._revocations = session.lease.revocations if session else 0
-            promise = _confirm(self._core, Request("locks/renew", identity), read_renewal, ttl, stop_time,
-                               cancel).promise
+            renewal = await _confirm(self._core, Request("locks/renew", identity), read_renewal, ttl, stop_time, cancel)
+            promise = renewal.promise
         token = int(grant["fencing_token"])
         with self._core.mutex:
-            lease = Lease(promise, ttl, stop_time, jitter(), session.lease if session else None, self._revocations)
+            lease = Lease(promise, ttl, stop_time, self._core.jitter(), session.lease if session else None,
+                          self._revocations)
         lease.hold_until = now() + self._options.max_hold
         return LockHold(self._core, "lock" if self._options.value is None else "leadership",
                         body.get("name") or body.get("resource") or self._name, lease, identity, token=token,
@@ -328,7 +334,7 @@ class _Acquire:
 
     def _abandon(self) -> None:
         if self._hold is not None and self._hold in self._core.holds:
-            self._hold.release(wait=False)
+            self._hold.release_later()
         elif self._request.may_have_arrived:
             limit = now() + max(self._options.ttl or 0, WITHDRAWAL_TIME)
             give_up_at = self._session.cleanup_limit if self._session else lambda: limit
@@ -336,7 +342,7 @@ class _Acquire:
             return
         self._core.watermark.finish(self._fields["client"])
 
-    def _withdraw(self) -> Steps:
+    def _withdraw(self) -> Requests:
         fields, grant = self._fields, self._grant
         try:
             if grant is None:

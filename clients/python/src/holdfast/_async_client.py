@@ -11,15 +11,17 @@ from typing import Any, Callable, TypeVar
 
 from ._acquire import acquire_all
 from ._async_locks import (AsyncLeadership, AsyncLock, AsyncLockSet, AsyncSession, AsyncStream, Pending, acquire_async,
-                           discard_hold, for_current_task, run_blocking, workers_for)
+                           run_call)
 from ._base_client import BaseClient
 from ._cancellation import Cancellation
-from ._errors import ClientClosed, LockLost
+from ._core import Core
+from ._errors import ClientClosed, LockLost, RunNotRecorded
 from ._handles import OnLost
-from ._hold import LockHold, release_all
+from ._hooks import logger
 from ._quota import Action, allow
 from ._results import Change, Decision, Description, Gap, Leader, Run
 from ._run_once import RunOnce
+from ._steps import Steps, resume_in_loop, run_blocking, run_in_loop, sleep
 from ._stream import Stream
 from ._time import Seconds, pause_between_terms
 from ._work import check_function, check_result
@@ -50,9 +52,8 @@ class AsyncClient(BaseClient):
         names = names if isinstance(names, str) else list(names)
 
         async def run() -> AsyncLockSet:
-            core, own = self._core, for_current_task(options)
-            holds = await run_blocking(workers_for(core, own), lambda cancel: acquire_all(core, names, own, cancel),
-                                       _discard_all, lambda: core.begin_cleanup(names))
+            core = self._core
+            holds = await run_call(core, acquire_all(core, names, options, asyncio.current_task(), None), options.wait)
             return AsyncLockSet(holds)._listen(on_lost)
 
         return Pending(run())
@@ -69,10 +70,9 @@ class AsyncClient(BaseClient):
         """
         check_function(job, "job")
         core = self._core
-        options = for_current_task(self._lock_options(ttl, wait, stop_time, max_hold, owner, metadata, session))
+        options = self._lock_options(ttl, wait, stop_time, max_hold, owner, metadata, session)
         once = RunOnce(core, name, per, key, remember)
-        begun = await run_blocking(workers_for(core, options), lambda cancel: once.begin(options, cancel),
-                                   discard_hold, lambda: core.begin_cleanup([name]))
+        begun = await run_call(core, once.begin(options, asyncio.current_task(), None), options.wait)
         if isinstance(begun, Run):
             return begun
         async with contextlib.AsyncExitStack() as block:
@@ -82,17 +82,14 @@ class AsyncClient(BaseClient):
             lock.check()
             block.pop_all()  # From here on, a loss neither fails nor cancels the task, and `finish` releases the lock.
             lock._task = None
-        return await run_blocking(core.async_waits, lambda cancel: once.finish(lock, options.owner, result),
-                                  begin_cleanup=lambda: core.begin_cleanup([name]))
+        return await _finish_run(core, name, once.finish(lock, options.owner, result))
 
     def session(self, *, ttl: Seconds | None = None, stop_time: Seconds = 0, owner: str | None = None,
                 queue_locally: bool = False, on_lost: OnLost | None = None) -> Pending[AsyncSession]:
         """Opens a session, whose one keepalive renews any number of locks."""
 
         async def run() -> AsyncSession:
-            hold = await run_blocking(
-                self._core.async_calls, lambda cancel: self._open_session(ttl, stop_time, owner, queue_locally, cancel),
-                discard_hold)
+            hold = await run_call(self._core, self._open_session(ttl, stop_time, owner, queue_locally, None))
             return AsyncSession([hold])._listen(on_lost)
 
         return Pending(run())
@@ -129,37 +126,46 @@ class AsyncClient(BaseClient):
 
     async def leader(self, name: str) -> Leader | None:
         """Returns the current leader of an election, or None if there is none."""
-        return await run_blocking(self._core.async_calls, lambda cancel: self._leader(name, cancel))
+        return await run_call(self._core, self._leader(name, None))
 
     def observe(self, name: str) -> Pending[AsyncStream[Leader | None]]:
         """Returns a stream of the current leader and then of each new leader or value. None is a vacancy."""
-        return Pending(self._open_stream(lambda cancel: self._observe(name, cancel)))
+        return Pending(self._open_stream(lambda: self._observe(name, None)))
 
     def watch(self, prefix: str = "", *, exact: bool = False,
               after_index: int = 0) -> Pending[AsyncStream[Change | Gap]]:
         """Returns a stream of the changes to the locks whose names begin with `prefix`, or equal it if `exact`."""
-        return Pending(self._open_stream(lambda cancel: self._watch(prefix, exact, after_index, cancel)))
+        return Pending(self._open_stream(lambda: self._watch(prefix, exact, after_index, None)))
 
     async def describe(self, name: str) -> Description:
         """Returns the holder and the queue of a lock."""
-        return await run_blocking(self._core.async_calls, lambda cancel: self._describe(name, cancel))
+        return await run_call(self._core, self._describe(name, None))
 
     async def allow(self, pool: str, key: str | int | None = None, *, cost: float = 1,
                     action: Action = "take") -> Decision:
         """Asks a rate limit for `cost` tokens. A refusal is a result, and not an exception."""
-        return await run_blocking(self._core.async_calls,
-                                  lambda cancel: allow(self._core, pool, key, cost, action, cancel))
+        core = self._core
+        return await run_call(core, allow(core, pool, key, cost, action, None))
 
     async def close(self) -> None:
         """Ends all calls and streams, reports all leases as lost, and releases them after their stop time.
 
         A lock whose `async with` block is still running is released only when that block ends.
         """
-        finish_close = self._core.begin_close()
+        core, closed = self._core, Cancellation()
+        finish_close = core.begin_close()
+
+        def finish() -> None:
+            try:
+                finish_close()
+            finally:
+                closed.cancel()
+
         try:
             await asyncio.sleep(0)  # This delivers the losses before anything is released.
         finally:
-            await run_blocking(self._core.async_waits, lambda cancel: finish_close())
+            core.finishers.submit(finish)
+        await run_in_loop(sleep(math.inf, closed))
 
     async def __aenter__(self) -> AsyncClient:
         return self
@@ -167,9 +173,24 @@ class AsyncClient(BaseClient):
     async def __aexit__(self, *exception: object) -> None:
         await self.close()
 
-    async def _open_stream(self, call: Callable[[Cancellation], Stream[T]]) -> AsyncStream[T]:
-        return AsyncStream(await run_blocking(self._core.async_calls, call, lambda stream: stream.close()))
+    async def _open_stream(self, call: Callable[[], Steps[Stream[T]]]) -> AsyncStream[T]:
+        return AsyncStream(await run_call(self._core, call()))
 
 
-def _discard_all(holds: dict[str, LockHold]) -> None:
-    release_all(list(holds.values()), wait=False)
+async def _finish_run(core: Core, name: str, steps: Steps[T]) -> T:
+    """Records the success of a job. If the task is cancelled, a thread continues where the event loop has stopped."""
+
+    def go_on() -> None:
+        try:
+            run_blocking(steps)
+        except RunNotRecorded as error:
+            logger.warning("%s", error)
+        finally:
+            core.end_task(name)
+
+    try:
+        return await resume_in_loop(steps)
+    except asyncio.CancelledError:
+        core.begin_task(name)
+        core.finishers.submit(go_on)
+        raise

@@ -1,11 +1,8 @@
-"""The locks, sessions and streams of the asynchronous API, and its bridge to the blocking code."""
+"""The locks, sessions and streams of the asynchronous API."""
 
 from __future__ import annotations
 
 import asyncio
-import concurrent.futures
-import contextlib
-import dataclasses
 import functools
 import inspect
 import sys
@@ -14,15 +11,14 @@ from collections.abc import AsyncIterator, Coroutine, Generator, Iterator, Mappi
 from types import TracebackType
 from typing import Any, Callable, Generic, Protocol, TypeVar, cast
 
-from ._acquire import Acquisition, LockOptions
-from ._cancellation import Cancellation
+from ._acquire import LockOptions, acquire
 from ._core import Core
 from ._errors import LockLost
 from ._handles import NOT_A_DECORATOR, BaseLock, Handle, OnLost, SingleHandle
-from ._hold import Hold, LockHold
+from ._hold import LockHold, release_all, release_all_later
 from ._hooks import call_hook
+from ._steps import Steps, call_in_loop, resume_in_loop, run_in_loop
 from ._stream import Stream
-from ._threads import Workers
 
 T = TypeVar("T")
 H = TypeVar("H", bound="AsyncHandle")
@@ -30,73 +26,21 @@ L = TypeVar("L", bound="AsyncLock")
 F = TypeVar("F", bound=Callable[..., Any])
 
 
-class _ThreadCall(Generic[T]):
-    """A blocking call that runs on one of the library's threads, and not in the event loop's default executor."""
-
-    def __init__(self, workers: Workers, call: Callable[[], T]) -> None:
-        loop = asyncio.get_running_loop()
-        self.outcome: concurrent.futures.Future[T] = concurrent.futures.Future()
-        self.finished = asyncio.Event()
-
-        def run() -> None:
-            try:
-                self.outcome.set_result(call())
-            except BaseException as error:
-                self.outcome.set_exception(error)
-            _call_in_loop(loop, self.finished.set)
-
-        workers.submit(run)
-
-
-async def run_blocking(workers: Workers, call: Callable[[Cancellation], T],
-                       discard: Callable[[T], object] = lambda result: None,
-                       begin_cleanup: Callable[[], Callable[[], None]] | None = None) -> T:
-    """Runs `call` on a thread. If the task is cancelled, so is the call, and a result that it has goes to `discard`.
-
-    A cancelled task goes on before its thread has cleaned up. It first calls `begin_cleanup`, whose result is called
-    when the thread is done.
-    """
-    cancel = Cancellation()
-    running = _ThreadCall(workers, lambda: call(cancel))
+async def run_call(core: Core, steps: Steps[T], wait: float = 0) -> T:
+    """Runs a call on the event loop. One with a wait takes no slot, or it would delay the release that it waits for."""
+    if wait:
+        return await run_in_loop(steps)
     try:
-        await running.finished.wait()
-    except BaseException:
-        cancel.cancel()
-        running.outcome.add_done_callback(lambda done: done.exception() or discard(done.result()))
-        if begin_cleanup is not None:
-            end_cleanup = begin_cleanup()
-            running.outcome.add_done_callback(lambda done: end_cleanup())
-        raise
-    return running.outcome.result()
-
-
-def for_current_task(options: LockOptions) -> LockOptions:
-    return dataclasses.replace(options, caller=asyncio.current_task())
-
-
-def workers_for(core: Core, options: LockOptions) -> Workers:
-    """Each waiter needs a thread of its own, because it would otherwise delay the release that it waits for."""
-    return core.async_waits if options.wait else core.async_calls
-
-
-def discard_hold(result: object) -> None:
-    """Releases a lease that was granted while its task was being cancelled."""
-    if isinstance(result, Hold):
-        result.release(wait=False)
+        async with core.loop_calls.get():
+            return await resume_in_loop(steps)
+    finally:
+        steps.close()
 
 
 async def acquire_async(make: Callable[[LockHold], L], core: Core, name: str, options: LockOptions,
                         on_lost: OnLost | None) -> L:
-    # The call takes its place on a session in the event loop, because threads do not start in order.
-    acquisition = Acquisition(core, name, for_current_task(options), options.wait)
-    hold = await run_blocking(workers_for(core, options), acquisition.run, discard_hold,
-                              lambda: core.begin_cleanup([name]))
+    hold = await run_call(core, acquire(core, name, options, asyncio.current_task(), None), options.wait)
     return make(hold)._listen(on_lost)
-
-
-def _call_in_loop(loop: asyncio.AbstractEventLoop, callback: Callable[..., object], *arguments: object) -> None:
-    with contextlib.suppress(RuntimeError):  # The loop is closed, so nobody is waiting.
-        loop.call_soon_threadsafe(callback, *arguments)
 
 
 # The event loop refers to its tasks only weakly.
@@ -164,10 +108,15 @@ class AsyncHandle(Handle):
 
     async def _release_async(self) -> None:
         if not self._core.inherited:
-            self._stop()
-            # The release ignores the cancellation, so it is completed even if this task is cancelled.
-            await run_blocking(self._core.async_calls, lambda cancel: self._release(),
-                               begin_cleanup=lambda: self._core.begin_cleanup([hold.name for hold in self._holds]))
+            for hold in self._holds:  # The release may have to wait for a slot.
+                hold.stop()
+            try:
+                if any(hold.lease.lost for hold in self._holds):
+                    await asyncio.sleep(0)  # This delivers the loss to `on_lost` before the block raises it.
+                await run_call(self._core, release_all(self._holds))
+            except BaseException:
+                release_all_later(self._holds)
+                raise
 
     def _listen(self: H, on_lost: OnLost | None) -> H:
         loop = self._loop = asyncio.get_running_loop()
@@ -182,7 +131,7 @@ class AsyncHandle(Handle):
             if on_lost is not None:
                 call_hook(functools.partial(_start_callback, on_lost), loss)
 
-        self._on_first_loss(lambda loss: _call_in_loop(loop, report, loss))
+        self._on_first_loss(lambda loss: call_in_loop(loop, report, loss))
         return self
 
 
@@ -200,7 +149,7 @@ class AsyncLeadership(AsyncLock):
     async def proclaim(self, value: str) -> None:
         """Replaces the value that observers see. Raises `LockLost` if the term has ended."""
         self.check()
-        await run_blocking(self._core.async_calls, lambda cancel: self._hold.proclaim(value, cancel))
+        await run_call(self._core, self._hold.proclaim(value, None))
 
     async def resign(self) -> None:
         """Ends the term. This is the same as `release`."""
@@ -238,25 +187,26 @@ class AsyncStream(Generic[T]):
 
     def __init__(self, stream: Stream[T]) -> None:
         self._stream = stream
-        self._read: _ThreadCall[T] | None = None
+        self._reading = asyncio.Lock()
+        #: A read outlives a cancelled task, so that a timeout around `__anext__` does not end the connection.
+        self._read: Steps[bool] | None = None
 
     def __aiter__(self) -> AsyncIterator[T]:
         return self
 
     async def __anext__(self) -> T:
         self._stream._check_process()
-        # A read outlives a cancelled task, so that a timeout around this method loses no item.
-        read = self._read = self._read or _ThreadCall(self._stream._core.async_waits, self._stream.__next__)
-        await read.finished.wait()
-        if self._read is not read:  # Another task has taken the item.
-            return await self.__anext__()
-        self._read = None
-        if isinstance(read.outcome.exception(), StopIteration):
-            raise StopAsyncIteration
-        return read.outcome.result()
+        async with self._reading:
+            if self._read is None or inspect.getcoroutinestate(self._read) == inspect.CORO_CLOSED:
+                self._read = self._stream._fill()
+            if not await resume_in_loop(self._read):
+                raise StopAsyncIteration
+            return self._stream._items.popleft()
 
     async def close(self) -> None:
         """Ends the iteration."""
+        if self._read is not None and not self._reading.locked() and not self._stream._core.inherited:
+            self._read.close()
         self._stream.close()
 
     async def __aenter__(self) -> AsyncStream[T]:

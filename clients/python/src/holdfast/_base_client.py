@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import threading
 from collections.abc import Mapping, Sequence
 from typing import Any, Callable
 
@@ -22,6 +23,7 @@ from ._lease import check_stop_time
 from ._locks import Lock, Session
 from ._responses import read_description, read_leader
 from ._results import Change, Description, Gap, Leader
+from ._steps import run_blocking
 from ._stream import Stream
 from ._time import Seconds, to_seconds
 from ._transport import Request
@@ -80,10 +82,13 @@ class BaseClient:
         def options() -> LockOptions:
             return self._lock_options(ttl, wait, stop_time, max_hold, owner, metadata, session)
 
+        def lock(name: str) -> Lock:
+            hold = run_blocking(acquire(self._core, name, options(), threading.current_thread(), None))
+            return Lock(hold)._listen(on_lost)
+
         options()  # An invalid option is reported now, and not by the first call.
         return lambda function: decorate(
-            function, name, lambda name: Lock(acquire(self._core, name, options(), None))._listen(on_lost),
-            lambda name: Pending(acquire_async(AsyncLock, self._core, name, options(), on_lost)))
+            function, name, lock, lambda name: Pending(acquire_async(AsyncLock, self._core, name, options(), on_lost)))
 
     # `holdfast.testing` replaces the next two methods for its clients.
 
@@ -126,24 +131,25 @@ class BaseClient:
         hold.loss()  # If its deadline has passed, this ends it before a request is sent.
         return hold
 
-    def _open_session(self, ttl: Seconds | None, stop_time: Seconds, owner: str | None, queue_locally: bool,
-                      cancel: Cancellation | None) -> SessionHold:
+    async def _open_session(self, ttl: Seconds | None, stop_time: Seconds, owner: str | None, queue_locally: bool,
+                            cancel: Cancellation | None) -> SessionHold:
         options = self._lock_options(ttl, 0, stop_time, None, owner, None, None)
-        return open_session(self._core, options.ttl, options.stop_time, options.owner, queue_locally, cancel)
+        return await open_session(self._core, options.ttl, options.stop_time, options.owner, queue_locally, cancel)
 
-    def _describe(self, name: str, cancel: Cancellation | None) -> Description:
-        return read_description(self._query("locks/describe", name, cancel))
+    async def _describe(self, name: str, cancel: Cancellation | None) -> Description:
+        return read_description(await self._query("locks/describe", name, cancel))
 
-    def _leader(self, name: str, cancel: Cancellation | None) -> Leader | None:
-        return read_leader(self._query("elections/leader", name, cancel))
+    async def _leader(self, name: str, cancel: Cancellation | None) -> Leader | None:
+        return read_leader(await self._query("elections/leader", name, cancel))
 
-    def _query(self, operation: str, name: str, cancel: Cancellation | None) -> Any:
+    async def _query(self, operation: str, name: str, cancel: Cancellation | None) -> Any:
         core = self._core
-        return core.call(Request(operation, {"namespace": core.config.namespace, "resource": name}), cancel)
+        return await core.call(Request(operation, {"namespace": core.config.namespace, "resource": name}), cancel)
 
-    def _watch(self, prefix: str, exact: bool, after_index: int, cancel: Cancellation | None) -> Stream[Change | Gap]:
+    async def _watch(self, prefix: str, exact: bool, after_index: int,
+                     cancel: Cancellation | None) -> Stream[Change | Gap]:
         query = {"prefix": prefix, "exact": "true"} if exact else {"prefix": prefix}
-        return Stream(self._core, "locks/watch", query, WatchCursor(after_index))._open(cancel)
+        return await Stream(self._core, "locks/watch", query, WatchCursor(after_index))._open(cancel)
 
-    def _observe(self, name: str, cancel: Cancellation | None) -> Stream[Leader | None]:
-        return Stream(self._core, "elections/observe", {"resource": name}, LeaderCursor())._open(cancel)
+    async def _observe(self, name: str, cancel: Cancellation | None) -> Stream[Leader | None]:
+        return await Stream(self._core, "elections/observe", {"resource": name}, LeaderCursor())._open(cancel)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Generator
 from typing import Any, Callable
 
@@ -9,27 +10,30 @@ from ._cancellation import Cancellation
 from ._core import Core
 from ._errors import HoldfastError, InvalidArgument, NotFound
 from ._hooks import logger
+from ._steps import run_blocking
 from ._time import now
 from ._transport import Request
 
 #: A generator that yields requests and receives the bodies of their responses. Yielding one again retries it.
-Steps = Generator[Request, Any, None]
+Requests = Generator[Request, Any, None]
 
 
 class Cleanup:
-    """Runs steps until they end, or until an attempt fails after the time that `give_up_at` returns."""
+    """Sends requests until they end, or until an attempt fails after the time that `give_up_at` returns."""
 
-    def __init__(self, core: Core, name: str, steps: Steps, give_up_at: Callable[[], float]) -> None:
+    def __init__(self, core: Core, name: str, requests: Requests, give_up_at: Callable[[], float]) -> None:
         self._core = core
         self._name = name
-        self._steps = steps
+        self._requests = requests
         self._give_up_at = give_up_at
-        self._request = next(steps)
+        self._request = next(requests)
         self._failures = 0
 
     def start(self) -> None:
-        self._core.begin_task(self._name)
-        self._submit()
+        # A forked child or an ending interpreter can close a suspended call, whose request is not theirs to withdraw.
+        if not self._core.inherited and not sys.is_finalizing():
+            self._core.begin_task(self._name)
+            self._submit()
 
     def _submit(self) -> None:
         self._core.cleanups.submit(self._attempt)
@@ -38,7 +42,8 @@ class Cleanup:
         finished = True
         try:
             request = self._request
-            self._request = self._steps.send(self._core.transport.attempt(request, Cancellation()).body)
+            response = run_blocking(self._core.transport.attempt(request, Cancellation()))
+            self._request = self._requests.send(response.body)
             if self._request is request:
                 finished = not self._retry("the service cannot record it", 0)
             else:
@@ -52,7 +57,7 @@ class Cleanup:
             finished = not self._retry(str(error), error.retry_after or 0)
         finally:
             if finished:
-                self._steps.close()
+                self._requests.close()
                 self._core.end_task(self._name)
 
     def _retry(self, reason: str, retry_after: float) -> bool:
@@ -66,5 +71,5 @@ class Cleanup:
         return True
 
 
-def send_once(request: Request) -> Steps:
+def send_once(request: Request) -> Requests:
     yield request

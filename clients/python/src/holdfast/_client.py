@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import inspect
 import math
+import threading
 from collections.abc import Iterable, Mapping
 from typing import Callable, TypeVar
 
@@ -17,6 +18,7 @@ from ._locks import Leadership, Lock, LockSet, Session
 from ._quota import Action, allow
 from ._results import Change, Decision, Description, Gap, Leader, Run
 from ._run_once import RunOnce
+from ._steps import run_blocking
 from ._stream import Stream
 from ._time import Seconds, pause_between_terms
 from ._work import check_function, check_result
@@ -52,7 +54,8 @@ class Client(BaseClient):
             Refused: The lock was not granted, for example with the code `HELD` or `WAIT_TIMEOUT`.
         """
         options = self._lock_options(ttl, wait, stop_time, max_hold, owner, metadata, session)
-        return Lock(acquire(self._core, name, options, cancel))._listen(on_lost)
+        hold = run_blocking(acquire(self._core, name, options, threading.current_thread(), cancel))
+        return Lock(hold)._listen(on_lost)
 
     def lock_all(self, names: Iterable[str], *, wait: Seconds = 0, ttl: Seconds | None = None, stop_time: Seconds = 0,
                  max_hold: Seconds | None = None, session: Session | None = None, owner: str | None = None,
@@ -60,7 +63,8 @@ class Client(BaseClient):
                  cancel: Cancellation | None = None) -> LockSet:
         """Acquires all of the locks within one `wait`, or none. All clients use one order, so they cannot deadlock."""
         options = self._lock_options(ttl, wait, stop_time, max_hold, owner, metadata, session)
-        return LockSet(acquire_all(self._core, names, options, cancel))._listen(on_lost)
+        holds = run_blocking(acquire_all(self._core, names, options, threading.current_thread(), cancel))
+        return LockSet(holds)._listen(on_lost)
 
     def run_once(self, name: str, job: Callable[[Lock, str], T], *, per: Seconds | None = None, key: str | None = None,
                  remember: Seconds | None = None, wait: Seconds = math.inf, ttl: Seconds | None = None,
@@ -86,7 +90,7 @@ class Client(BaseClient):
             raise InvalidArgument("an async job needs AsyncClient.run_once", field="job", limit="a plain function")
         options = self._lock_options(ttl, wait, stop_time, max_hold, owner, metadata, session)
         once = RunOnce(self._core, name, per, key, remember)
-        hold = once.begin(options, cancel)
+        hold = run_blocking(once.begin(options, threading.current_thread(), cancel))
         if isinstance(hold, Run):
             return hold
         with contextlib.ExitStack() as block:
@@ -94,7 +98,7 @@ class Client(BaseClient):
             result = check_result(job(lock, once.key), "job")
             lock.check()
             block.pop_all()  # From here on, a loss does not fail the job, and `finish` releases the lock.
-        return once.finish(lock, options.owner, result)
+        return run_blocking(once.finish(lock, options.owner, result))
 
     def session(self, *, ttl: Seconds | None = None, stop_time: Seconds = 0, owner: str | None = None,
                 queue_locally: bool = False, on_lost: OnLost | None = None,
@@ -104,7 +108,8 @@ class Client(BaseClient):
         The service refuses a session's second request for one lock. With `queue_locally`, a call that has a `wait`
         instead waits in this process until the earlier calls have failed or been released.
         """
-        return Session([self._open_session(ttl, stop_time, owner, queue_locally, cancel)])._listen(on_lost)
+        hold = run_blocking(self._open_session(ttl, stop_time, owner, queue_locally, cancel))
+        return Session([hold])._listen(on_lost)
 
     def campaign(self, name: str, value: str = "", *, wait: Seconds = math.inf, ttl: Seconds | None = None,
                  stop_time: Seconds = 0, max_hold: Seconds | None = None, session: Session | None = None,
@@ -112,7 +117,8 @@ class Client(BaseClient):
                  cancel: Cancellation | None = None) -> Leadership:
         """Waits to become the leader of an election, and publishes `value`. The options are those of `lock`."""
         options = self._lock_options(ttl, wait, stop_time, max_hold, owner, metadata, session, value)
-        return Leadership(acquire(self._core, name, options, cancel))._listen(on_lost)
+        hold = run_blocking(acquire(self._core, name, options, threading.current_thread(), cancel))
+        return Leadership(hold)._listen(on_lost)
 
     def lead(self, name: str, work: Callable[[Leadership], object], *, value: str = "", ttl: Seconds | None = None,
              stop_time: Seconds = 0, max_hold: Seconds | None = None, session: Session | None = None,
@@ -135,11 +141,11 @@ class Client(BaseClient):
 
     def leader(self, name: str, *, cancel: Cancellation | None = None) -> Leader | None:
         """Returns the current leader of an election, or None if there is none."""
-        return self._leader(name, cancel)
+        return run_blocking(self._leader(name, cancel))
 
     def observe(self, name: str, *, cancel: Cancellation | None = None) -> Stream[Leader | None]:
         """Returns a stream of the current leader and then of each new leader or value. None is a vacancy."""
-        return self._observe(name, cancel)
+        return run_blocking(self._observe(name, cancel))
 
     def watch(self, prefix: str = "", *, exact: bool = False, after_index: int = 0,
               cancel: Cancellation | None = None) -> Stream[Change | Gap]:
@@ -147,11 +153,11 @@ class Client(BaseClient):
 
         The stream has every change after this call has returned, or after the log position `after_index`.
         """
-        return self._watch(prefix, exact, after_index, cancel)
+        return run_blocking(self._watch(prefix, exact, after_index, cancel))
 
     def describe(self, name: str, *, cancel: Cancellation | None = None) -> Description:
         """Returns the holder and the queue of a lock."""
-        return self._describe(name, cancel)
+        return run_blocking(self._describe(name, cancel))
 
     def allow(self, pool: str, key: str | int | None = None, *, cost: float = 1, action: Action = "take",
               cancel: Cancellation | None = None) -> Decision:
@@ -160,7 +166,7 @@ class Client(BaseClient):
         Raises:
             UnknownOutcome: The tokens may have been spent. The library never sends the request twice.
         """
-        return allow(self._core, pool, key, cost, action, cancel)
+        return run_blocking(allow(self._core, pool, key, cost, action, cancel))
 
     def close(self) -> None:
         """Ends all calls and streams, reports all leases as lost, and releases them after their stop time.

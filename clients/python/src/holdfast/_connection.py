@@ -1,170 +1,230 @@
-"""HTTP connections whose reads have a deadline and can be cancelled."""
+"""HTTP connections whose operations have a deadline and can be cancelled."""
 
 from __future__ import annotations
 
 import contextlib
-import http.client
-import io
+import errno
+import functools
+import ipaddress
+import math
 import os
 import socket
 import ssl
 import threading
-from typing import Any, Callable, cast
+from typing import Any
 
 from ._cancellation import Cancellation
+from ._credentials import TlsSource
+from ._descriptors import Priority, reserve
 from ._endpoints import Endpoint
+from ._http import ResponseParser
+from ._steps import SocketWait, call_off_loop
+from ._threads import Workers
 from ._time import MAX_SLEEP, now
 
 # What a failed exchange can raise. A malformed response causes a ValueError.
-NETWORK_ERRORS = (OSError, http.client.HTTPException, ValueError)
+NETWORK_ERRORS = (OSError, ValueError)
 
-MAX_RESPONSE_BYTES = 4 << 20
-# A pinned connection cannot be shut down to wake its reader, who therefore checks for cancellation this often.
+# A pinned connection cannot be shut down to wake a blocked thread, which therefore checks for cancellation this often.
 PINNED_POLL_INTERVAL = 0.05
+# This is more than a TLS record holds, so no decrypted bytes stay behind where a wait for the socket would miss them.
+READ_BYTES = 1 << 16
 
 _TCP_OPTIONS = {"TCP_NODELAY": 1, "TCP_KEEPIDLE": 10, "TCP_KEEPALIVE": 10, "TCP_KEEPINTVL": 3, "TCP_KEEPCNT": 3}
+_WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
+_CONNECTING = (errno.EINPROGRESS, errno.EALREADY, errno.EWOULDBLOCK, errno.EINTR)
+
+#: The address family of a socket, and the address in the form of that family.
+Address = tuple[int, Any]
+
+
+@functools.lru_cache(maxsize=64)
+def _literal_address(endpoint: Endpoint) -> Address | None:
+    """Returns the address of an endpoint that needs no lookup."""
+    if endpoint.path:
+        return socket.AF_UNIX, endpoint.path
+    try:
+        version = ipaddress.ip_address(endpoint.host).version
+    except ValueError:
+        return None
+    family = socket.AF_INET if version == 4 else socket.AF_INET6
+    return None if "%" in endpoint.host else (family, (endpoint.host, endpoint.port))
+
+
+def _look_up(endpoint: Endpoint, priority: Priority) -> list[Address]:
+    with reserve().make_room(priority):
+        found = socket.getaddrinfo(endpoint.host, endpoint.port, type=socket.SOCK_STREAM)
+    return [(family, address) for family, _, _, _, address in found]
 
 
 class Connection:
-    """One socket, which one thread uses at a time.
+    """One non-blocking socket, which one call uses at a time.
 
     A *pinned* connection carries leases to an agent, which releases them when the connection closes. It therefore
     stays open even if its request is abandoned (C17).
+
+    An operation times out only if it still cannot proceed after the deadline. What has arrived during a pause of the
+    process or its event loop is therefore read first (C23).
     """
 
-    def __init__(self, endpoint: Endpoint, pinned: bool) -> None:
+    def __init__(self, endpoint: Endpoint, pinned: bool, generation: int = 0) -> None:
         self.endpoint = endpoint
         self.pinned = pinned
+        #: How often the pool had retired the endpoint's connections when this one was created.
+        self.generation = generation
         self.idle_since = 0.0
         #: Whether a request has been written whose response has not been read completely.
         self.awaits_response = False
-        #: Whether the endpoint has failed or this connection has carried a foreign response. It is not used again.
+        #: Whether it has carried a foreign response, or must not be used again for another reason.
         self.is_suspect = False
         #: Whether its descriptor comes from the reserve, so that no waiter may occupy it.
         self.uses_spare = False
         #: The time at which connecting, writing and reading fail.
         self.deadline = 0.0
-        #: This is called regularly while nothing arrives, and ends the read by raising an exception.
-        self.on_silence: Callable[[], None] = lambda: None
+        #: What has arrived of the response to the latest request.
+        self.response = ResponseParser()
         self._socket: socket.socket | None = None
         self._pid = os.getpid()
         # This keeps `interrupt` away from a descriptor that has been closed and reused.
         self._mutex = threading.RLock()
-        # A pinned connection keeps what it has received of a response, so that it can parse it again later.
-        self._received = bytearray()
-        self._position = 0
 
     @property
     def is_open(self) -> bool:
         return self._socket is not None
 
-    def connect(self, tls: ssl.SSLContext | None, cancel: Cancellation) -> None:
-        if self.endpoint.path:
-            self._connect_to(socket.AF_UNIX, self.endpoint.path, self._time_left(), cancel)
-            return
-        addresses = socket.getaddrinfo(self.endpoint.host, self.endpoint.port, type=socket.SOCK_STREAM)
+    async def connect(self, tls: TlsSource | None, priority: Priority, lookups: Workers, cancel: Cancellation) -> None:
+        """Connects to the first address that accepts. The caller must close the connection if this fails."""
+        literal = _literal_address(self.endpoint)
+        addresses = [literal] if literal else await call_off_loop(
+            lookups, functools.partial(_look_up, self.endpoint, priority), cancel, self.deadline)
         while True:
-            family, _, _, _, address = addresses.pop(0)
+            family, address = addresses.pop(0)
             try:
-                plain = self._connect_to(family, address, self._time_left() / (len(addresses) + 1), cancel)
+                # No wait may happen in this block, because a blocked event loop would keep the reserve from refilling.
+                with reserve().make_room(priority):
+                    context = tls.get() if tls and not self.endpoint.path else None
+                    plain = self._socket = socket.socket(family, socket.SOCK_STREAM)
+                self.uses_spare = not reserve().is_full
+                await self._connect_to(plain, address, now() + (self.deadline - now()) / (len(addresses) + 1), cancel)
                 break
             except OSError:
                 self.close()
                 if not addresses:
                     raise
-        plain.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-        for name, value in _TCP_OPTIONS.items():
-            with contextlib.suppress(AttributeError, OSError):  # Each system has only some of them.
-                plain.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
-        if tls is not None:
-            self._socket = tls.wrap_socket(plain, server_hostname=self.endpoint.host, do_handshake_on_connect=False)
-            cancel._check()
-            self._socket.settimeout(self._time_left())
+        if not self.endpoint.path:
+            plain.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+            for name, value in _TCP_OPTIONS.items():
+                with contextlib.suppress(AttributeError, OSError):  # Each system has only some of them.
+                    plain.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
+        if context is not None:
+            await self._shake_hands(context, plain, cancel)
+
+    async def _connect_to(self, plain: socket.socket, address: Any, deadline: float, cancel: Cancellation) -> None:
+        cancel._check()
+        plain.setblocking(False)
+        if self.endpoint.path:
+            plain.connect(address)  # A Unix socket connects or fails at once.
+            return
+        code = plain.connect_ex(address)
+        while code in _CONNECTING:
+            is_late = await self._wait(True, deadline, cancel)
+            code = plain.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) or plain.connect_ex(address)
+            if is_late and code in _CONNECTING:
+                raise socket.timeout("timed out")
+        if code not in (0, errno.EISCONN):
+            raise OSError(code, os.strerror(code))
+
+    async def _shake_hands(self, context: ssl.SSLContext, plain: socket.socket, cancel: Cancellation) -> None:
+        secured = self._socket = context.wrap_socket(plain, server_hostname=self.endpoint.host,
+                                                     do_handshake_on_connect=False)
+        cancel._check()
+        is_late = False
+        while True:
             try:
-                self._socket.do_handshake()
+                return secured.do_handshake()
+            except _WOULD_BLOCK as blocked:
+                writing = isinstance(blocked, ssl.SSLWantWriteError)
             except ssl.SSLError as error:
                 if error.reason == "WRONG_VERSION_NUMBER":
                     raise ConnectionError("the client uses TLS, but the server does not") from error
                 raise
-
-    def _connect_to(self, family: int, address: Any, timeout: float, cancel: Cancellation) -> socket.socket:
-        self._socket = socket.socket(family, socket.SOCK_STREAM)
-        cancel._check()
-        self._socket.settimeout(timeout)
-        self._socket.connect(address)
-        return self._socket
-
-    def send(self, request: bytes) -> None:
-        assert self._socket is not None
-        self._socket.settimeout(self._time_left())
-        self._received.clear()
-        self.awaits_response = True
-        self._socket.sendall(request)
-
-    def read_head(self) -> http.client.HTTPResponse:
-        self._position = 0
-        response = http.client.HTTPResponse(cast(socket.socket, _Reader(self)))
-        response.begin()
-        return response
-
-    def read_body(self, response: http.client.HTTPResponse) -> bytes:
-        body = response.read(min(response.length or MAX_RESPONSE_BYTES, MAX_RESPONSE_BYTES))
-        if response.length or response.read(1):
-            raise http.client.HTTPException("the response is incomplete or too long")
-        self.awaits_response = False
-        if response.will_close:
-            self.close()
-        return body
-
-    def receive(self, size: int) -> bytes:
-        """Returns at most `size` bytes, or none at the end of the connection."""
-        if not self.pinned:
-            return self._receive(size, MAX_SLEEP)
-        if self._position == len(self._received):
-            self._received += self._receive(size, PINNED_POLL_INTERVAL)
-        data = bytes(self._received[self._position:self._position + size])
-        self._position += len(data)
-        return data
-
-    def _receive(self, size: int, interval: float) -> bytes:
-        while self._socket is not None:
-            left = self.deadline - now()
-            self._socket.settimeout(max(0.0, min(left, interval)))
-            try:
-                return self._socket.recv(size)
-            except (socket.timeout, BlockingIOError, ssl.SSLWantReadError) as error:
-                if isinstance(error, socket.timeout) and error.errno is not None:
-                    raise ConnectionError("the peer does not respond to TCP keepalives") from error
-            # Only a read that began after the deadline shows that nothing has arrived during a pause (C23).
-            if left <= 0:
+            if is_late:
                 raise socket.timeout("timed out")
-            self.on_silence()
-        return b""
+            is_late = await self._wait(writing, self.deadline, cancel)
 
-    def _time_left(self) -> float:
-        left = self.deadline - now()
-        if left <= 0:
-            raise socket.timeout("timed out")
-        return left
+    async def _wait(self, writing: bool, deadline: float, cancel: Cancellation) -> bool:
+        """Waits for the socket, and returns whether the deadline has passed."""
+        await self._make_wait(writing, deadline, cancel)
+        cancel._check()
+        return now() >= deadline
+
+    def _make_wait(self, writing: bool, until: float, cancel: Cancellation) -> SocketWait:
+        if self._socket is None:
+            raise ConnectionError("the connection has been closed")
+        return SocketWait(self._socket, writing, until, cancel, PINNED_POLL_INTERVAL if self.pinned else MAX_SLEEP)
+
+    async def send(self, request: bytes, cancel: Cancellation) -> None:
+        self.response, self.awaits_response = ResponseParser(), True
+        is_late = False
+        while request := request[self._write(request):]:
+            if is_late:
+                raise socket.timeout("timed out")
+            is_late = await self._wait(True, self.deadline, cancel)
+
+    def _write(self, data: bytes) -> int:
+        assert self._socket is not None
+        try:
+            return self._socket.send(data)
+        except _WOULD_BLOCK:
+            return 0
+
+    async def receive(self, cancel: Cancellation, until: float = math.inf) -> bool:
+        """Adds the next piece to `response` and returns True, or returns False if nothing has arrived by `until`."""
+        while True:
+            await self._make_wait(False, min(until, self.deadline), cancel)
+            time = now()
+            if self._read():
+                return True
+            cancel._check()
+            if time >= self.deadline:
+                raise socket.timeout("timed out")
+            if time >= until:
+                return False
+
+    def _read(self) -> bool:
+        """Parses what has arrived, and returns whether anything has."""
+        if self._socket is None:
+            raise ConnectionError("the connection has been closed")
+        try:
+            piece = self._socket.recv(READ_BYTES)
+        except _WOULD_BLOCK:
+            return False
+        if not self.awaits_response:
+            raise ConnectionError("the idle connection has ended, or has received something")
+        response = self.response
+        response.feed(piece)
+        if response.is_complete:
+            self.awaits_response = False
+            if response.head.will_close:
+                self.close()
+            elif response.unparsed:
+                self.is_suspect = True
+        return True
 
     def check_ready(self) -> bool:
         """Returns without waiting whether a request can be sent, and closes the socket if the peer has done so."""
-        self.deadline = 0.0
         try:
-            if self.awaits_response:
-                self.read_body(self.read_head())  # This discards the response to an abandoned request.
-            self._receive(1, 0)
-        except socket.timeout:
-            return not self.awaits_response
+            while self._read():  # This discards the response to an abandoned request.
+                pass
         except NETWORK_ERRORS:
-            pass
-        self.close()
-        return False
+            self.close()
+            return False
+        return not self.awaits_response and not self.is_suspect
 
     def detach(self) -> Connection:
         """Moves the socket to a new object, which the caller must close."""
         other = Connection(self.endpoint, self.pinned)
-        other.awaits_response = self.awaits_response
+        other.awaits_response, other.response = self.awaits_response, self.response
         with self._mutex:
             other._socket, self._socket = self._socket, None
         return other
@@ -188,24 +248,3 @@ class Connection:
     def close_after_fork(self) -> None:
         self._mutex = threading.RLock()  # Its owner may be a thread that exists only in the parent.
         self.close()
-
-
-class _Reader(io.RawIOBase):
-    """Stands in for the socket from which `http.client` reads a response."""
-
-    def __init__(self, connection: Connection) -> None:
-        self._connection = connection
-
-    def makefile(self, mode: str) -> io.BufferedReader:
-        return io.BufferedReader(self)
-
-    def close(self) -> None:
-        """Stays open, because the garbage collector may close this before a response that still flushes it."""
-
-    def readable(self) -> bool:
-        return True
-
-    def readinto(self, buffer: Any) -> int:
-        data = self._connection.receive(len(buffer))
-        buffer[:len(data)] = data
-        return len(data)

@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import atexit
+import collections
 import contextlib
 import functools
 import math
 import os
+import random
 import secrets
 import socket
 import threading
 import weakref
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from typing import Any, Callable, Protocol
 
 from . import _wire
@@ -19,16 +21,19 @@ from ._cancellation import Cancellation
 from ._config import Config
 from ._endpoints import Endpoint
 from ._errors import ClientClosed, InvalidArgument
-from ._gevent import native_thread, shared_mutex
+from ._gevent import Job, native_thread, shared_mutex
 from ._lease import Lease
 from ._names import escape_name
 from ._runtime import GeventRuntime, Runtime
+from ._steps import LoopLimit, Sleep
 from ._threads import Workers
 from ._time import now
 from ._transport import Request, Transport
 
 # An exiting process waits this long for cancellations and releases that are still being sent.
 EXIT_GRACE = 1.0
+# An event loop runs this many calls without a wait at a time, so that a burst needs no more connections.
+MAX_LOOP_CALLS = 64
 
 
 class Watermark:
@@ -38,14 +43,15 @@ class Watermark:
         self._client_id = secrets.token_hex(16)
         self._mutex = threading.RLock()
         self._last = 0
-        self._unfinished: dict[str, None] = {}  # It is ordered, so its first key is the lowest.
+        # The first key is the lowest. A plain dict would search for it among all that have been removed.
+        self._unfinished: collections.OrderedDict[str, None] = collections.OrderedDict()
 
     def begin(self) -> _wire.ClientContext:
         with self._mutex:
             self._last += 1
-            self._unfinished[str(self._last)] = None
-            return {"client_id": self._client_id, "sequence": str(self._last),
-                    "answered_below": next(iter(self._unfinished))}
+            sequence = str(self._last)
+            self._unfinished[sequence] = None
+            return {"client_id": self._client_id, "sequence": sequence, "answered_below": next(iter(self._unfinished))}
 
     def finish(self, context: _wire.ClientContext) -> None:
         with self._mutex:
@@ -69,9 +75,25 @@ class Held(Protocol):
     def is_used_by(self, caller: object) -> bool: ...
 
 
-class _ThreadState(threading.local):
-    #: The number of calls and callbacks that this thread is inside of.
-    tasks = 0
+class Operation:
+    """A call of the application, which `close` waits for. Entering it returns the cancellation that ends the call."""
+
+    def __init__(self, core: Core, *causes: Cancellation | None) -> None:
+        self._core = core
+        self._follower = core.follow(*causes) if causes.count(None) < len(causes) else None
+
+    def __enter__(self) -> Cancellation:
+        cancel = self._follower.__enter__() if self._follower else self._core.closing
+        self._core._operations[self] = threading.get_ident()
+        if cancel.cancelled:
+            self.__exit__()
+            cancel._check()
+        return cancel
+
+    def __exit__(self, *exception: object) -> None:
+        self._core.end_operation(self)
+        if self._follower:
+            self._follower.__exit__(None, None, None)
 
 
 class Core:
@@ -87,17 +109,20 @@ class Core:
         self.runtime = transport.runtime
         self.scheduler = self.runtime.scheduler
         self.watermark = Watermark()
+        #: Returns a random number from 0 up to 1 without a system call. A forked child's new core has a new seed.
+        self.jitter = random.Random().random
         # The kinds of work have separate threads, so that none of them can delay another.
         self.cleanups = Workers("cleanup", 8)
         self.callbacks = Workers("callback", 32)
-        self.async_calls = Workers("call", 64)
-        self.async_waits = Workers("wait", math.inf)
+        self.loop_calls = LoopLimit(MAX_LOOP_CALLS)
+        #: These finish what must go on even if its task is cancelled: closing, and the record of a job's success.
+        self.finishers = Workers("finish", math.inf)
         #: This guards the state of all leases. It is never held during I/O or a call to the application.
         self.mutex = shared_mutex()
         #: The leases and sessions that have not been released. Their timers keep those alive that are held.
         self.holds: weakref.WeakSet[Held] = weakref.WeakSet()
-        #: The latest lease of each lock, by its escaped name.
-        self.locks: weakref.WeakValueDictionary[bytes, Held] = weakref.WeakValueDictionary()
+        #: The latest lease of each lock, by its escaped name, until it is lost or released.
+        self.locks: dict[bytes, Held] = {}
         #: The endpoints that have turned out to be agents of earlier releases, which accept no namespace in `allow`.
         self.old_agents: set[Endpoint] = set()
         #: This is cancelled when the client is closed.
@@ -105,9 +130,13 @@ class Core:
         self._pid: int | None = os.getpid()
         self._successor: dict[None, Core] = {}
         self._changed = threading.Condition(self.mutex)
-        # The number of tasks for each lock name. Calls and callbacks have the empty name.
+        # The running calls and callbacks, with the thread of each. Single operations of a dict need no mutex.
+        self._operations: dict[object, int | None] = {}
+        # The number of cleanup tasks for each lock name.
         self._tasks: dict[bytes, int] = {}
-        self._thread = _ThreadState()
+        # These are cancelled when the last task of their lock name ends.
+        self._cleaned: dict[bytes, Cancellation] = {}
+        self._waiting_threads = 0
         self._closed = False
         weakref.finalize(self, self.runtime.close).atexit = False
         _cores.add(self)
@@ -139,10 +168,14 @@ class Core:
         """Returns the time on the clock that measures a caller's `wait`, which a test may advance."""
         return now()
 
-    def call(self, request: Request, cancel: Cancellation | None) -> Any:
+    def sleep_until(self, end: float, *wakers: Cancellation) -> Sleep:
+        """Returns a step that ends at the latest when `wait_clock` reaches `end`."""
+        return Sleep(end, *wakers)
+
+    async def call(self, request: Request, cancel: Cancellation | None) -> Any:
         """Sends a request of the application with the client's timeout, and returns the body of its response."""
-        with self.operation(cancel) as operation:
-            return self.transport.call(request, operation, now() + self.config.timeout).body
+        with Operation(self, cancel) as operation:
+            return (await self.transport.call(request, operation, now() + self.config.timeout)).body
 
     @contextlib.contextmanager
     def follow(self, *causes: Cancellation | None) -> Iterator[Cancellation]:
@@ -157,29 +190,31 @@ class Core:
             for cause, subscription in subscriptions:
                 cause._unsubscribe(subscription)
 
-    @contextlib.contextmanager
-    def operation(self, *causes: Cancellation | None) -> Iterator[Cancellation]:
-        """Like `follow`, for a call of the application. `close` waits until it has cleaned up."""
-        self.begin_task()
-        with self.run_task(), self.follow(*causes) as cancel:
-            cancel._check()
-            yield cancel
+    def submit_callback(self, callback: Job) -> None:
+        """Runs a function of the application on another thread. `close` waits for it."""
 
-    @contextlib.contextmanager
-    def run_task(self) -> Iterator[None]:
-        """Runs a task without a name on this thread, and ends it. The task must have been begun."""
-        self._thread.tasks += 1
-        try:
-            yield
-        finally:
-            self._thread.tasks -= 1
-            self.end_task()
+        def run() -> None:
+            self._operations[run] = threading.get_ident()
+            try:
+                callback()
+            finally:
+                self.end_operation(run)
 
-    def begin_task(self, lock_name: str = "") -> None:
-        """Counts work that `close` waits for. With a name, the next acquire of that lock waits for it too."""
+        self._operations[run] = None
+        self.callbacks.submit(run)
+
+    def end_operation(self, operation: object) -> None:
+        self._operations.pop(operation, None)
+        # A thread that begins to wait after this check sees the removal.
+        if self._waiting_threads and not self.inherited:
+            with self.mutex:
+                self._changed.notify_all()
+
+    def begin_task(self, lock_name: str) -> None:
+        """Counts work that `close` and the next acquire of this lock wait for."""
         self._count_tasks(lock_name, 1)
 
-    def end_task(self, lock_name: str = "") -> None:
+    def end_task(self, lock_name: str) -> None:
         self._count_tasks(lock_name, -1)
 
     def _count_tasks(self, lock_name: str, change: int) -> None:
@@ -190,32 +225,30 @@ class Core:
             self._tasks[key] = self._tasks.get(key, 0) + change
             if not self._tasks[key]:
                 del self._tasks[key]
+                if key in self._cleaned:
+                    self._cleaned.pop(key).cancel()
                 self._changed.notify_all()
 
-    def begin_cleanup(self, lock_names: Iterable[object]) -> Callable[[], None]:
-        """Begins a task for each name that is a string, and returns the function that ends them."""
-        names = [name for name in lock_names if isinstance(name, str)]
-        for name in names:
-            self.begin_task(name)
-
-        def end() -> None:
-            for name in names:
-                self.end_task(name)
-
-        return end
-
     def is_cleaning_up(self, lock_name: str) -> bool:
-        return bool(lock_name) and escape_name(lock_name) in self._tasks
+        return escape_name(lock_name) in self._tasks
 
-    def wait_for_cleanup(self, lock_name: str, end: float, cancel: Cancellation) -> None:
+    async def wait_for_cleanup(self, lock_name: str, end: float, cancel: Cancellation) -> None:
         """Keeps an acquire from being refused because of this client's own abandoned request or lease."""
-        while self.is_cleaning_up(lock_name) and self.wait_clock() < end and not cancel.cancelled:
-            self.wait_until(lambda: not self.is_cleaning_up(lock_name), 0.05)
+        while self.wait_clock() < end and not cancel.cancelled:
+            with self.mutex:
+                if not self.is_cleaning_up(lock_name):
+                    return
+                cleaned = self._cleaned.setdefault(escape_name(lock_name), Cancellation())
+            await self.sleep_until(end, cleaned, cancel)
 
     def wait_until(self, condition: Callable[[], bool], timeout: float) -> None:
         """Waits for a condition on the tasks or the holds."""
         with self.mutex:
-            self._changed.wait_for(condition, timeout)
+            self._waiting_threads += 1
+            try:
+                self._changed.wait_for(condition, timeout)
+            finally:
+                self._waiting_threads -= 1
 
     def remember(self, hold: Held) -> None:
         """The caller must hold the mutex."""
@@ -224,7 +257,8 @@ class Core:
     def forget(self, hold: Held) -> None:
         with self.mutex:
             self.holds.discard(hold)
-            self._changed.notify_all()
+            if self._waiting_threads:
+                self._changed.notify_all()
             self._close_pool_if_unused()
 
     def begin_close(self) -> Callable[[], None]:
@@ -241,17 +275,17 @@ class Core:
         timeout = min(self.config.timeout, self.config.attempt_timeout * len(self.config.endpoints))
         stop_time_ends = max((hold.stop_time_ends for hold in holds if hold.in_block or not hold.lease.released),
                              default=0)
-        # A callback or a signal handler that closes the client cannot wait for the tasks of its own thread.
-        own_tasks = self._thread.tasks
-        self._count_tasks("", -own_tasks)
-        try:
-            self.wait_until(lambda: not self.holds, stop_time_ends - now())
-            self.wait_until(lambda: b"" not in self._tasks, timeout)  # These include the `on_lost` callbacks.
-            for hold in holds:
-                hold.release_at_close()
-            self.wait_until(lambda: not self._tasks, timeout)
-        finally:
-            self._count_tasks("", own_tasks)
+        thread = threading.get_ident()
+
+        def is_alone() -> bool:
+            """A callback or a signal handler that closes the client cannot wait for its own thread."""
+            return all(other == thread for other in self._operations.copy().values())
+
+        self.wait_until(lambda: not self.holds, stop_time_ends - now())
+        self.wait_until(is_alone, timeout)  # This includes the `on_lost` callbacks.
+        for hold in holds:
+            hold.release_at_close()
+        self.wait_until(lambda: not self._tasks and is_alone(), timeout)
         with self.mutex:
             self._closed = True
             self._close_pool_if_unused()
@@ -277,7 +311,7 @@ def _finish_cleanups_at_exit() -> None:
     end = now() + EXIT_GRACE
     for core in list(_cores):
         if not core.inherited:
-            core.wait_until(lambda: not any(core._tasks), end - now())
+            core.wait_until(lambda: not core._tasks, end - now())
 
 
 if hasattr(os, "register_at_fork"):

@@ -53,8 +53,13 @@ class TokenSource:
     def __reduce__(self) -> tuple[object, ...]:
         return TokenSource, (self._read,)  # A token from a file or a function stays out of the pickle.
 
+    @property
+    def fresh(self) -> str:
+        """The token if it need not be read again, and otherwise nothing. Unlike `get`, this never blocks."""
+        return self._token if now() - self._read_at < TOKEN_MAX_AGE else ""
+
     def get(self) -> str:
-        if not self._token or now() - self._read_at >= TOKEN_MAX_AGE:
+        if not self.fresh:
             self.refresh()
         return self._token
 

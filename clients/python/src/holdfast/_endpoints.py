@@ -87,11 +87,11 @@ class Failover:
 
     def record_response(self, endpoint: Endpoint, leader_address: str, now: float) -> None:
         """Notes that `endpoint` is alive, and switches to the leader that it has named, if any."""
-        with self._mutex:
-            self._responded_at[endpoint] = now
-            leader = self._by_address.get(leader_address)
-            if leader is not None and now - self._failed_at.get(leader, -math.inf) >= AVOID_FAILED_LEADER:
-                self.current = leader
+        self._responded_at[endpoint] = now
+        if leader := self._by_address.get(leader_address):
+            with self._mutex:
+                if now - self._failed_at.get(leader, -math.inf) >= AVOID_FAILED_LEADER:
+                    self.current = leader
 
     def last_response(self, endpoint: Endpoint) -> float:
         return self._responded_at.get(endpoint, -math.inf)

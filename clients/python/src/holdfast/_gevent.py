@@ -8,8 +8,10 @@ from __future__ import annotations
 
 import _thread
 import atexit
+import importlib
 import math
 import os
+import select
 import sys
 import threading
 from typing import Any, Callable, cast
@@ -23,9 +25,17 @@ HALT_TIMEOUT = 5.0
 
 
 def is_patched() -> bool:
-    """Returns whether gevent has replaced threads with greenlets. The library never imports gevent itself."""
+    """Returns whether gevent has replaced threads with greenlets. Otherwise, the library never imports it."""
     monkey = sys.modules.get("gevent.monkey")
     return monkey is not None and bool(monkey.is_module_patched("threading"))
+
+
+def cooperative_select() -> Any:
+    """Returns the module `select` in the form that suits the sockets, even if gevent has patched only those."""
+    monkey = sys.modules.get("gevent.monkey")
+    if monkey is not None and monkey.is_module_patched("socket"):
+        return importlib.import_module("gevent.select")
+    return select
 
 
 def shared_mutex() -> threading.RLock:

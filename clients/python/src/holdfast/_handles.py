@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from typing import Callable
 
 from ._errors import LockLost
-from ._hold import Hold, LockHold, release_all
+from ._hold import Hold, LockHold
 from ._hooks import logger
 from ._time import now
 
@@ -42,7 +42,10 @@ class Handle:
                 raise hold.error("RELEASED")
 
     def _loss(self) -> LockLost | None:
-        return next(filter(None, (hold.loss() for hold in self._holds)), None)
+        for hold in self._holds:
+            if loss := hold.loss():
+                return loss
+        return None
 
     def _on_first_loss(self, listener: OnLost) -> None:
         """Calls `listener` once, on whichever thread notices the loss."""
@@ -61,19 +64,13 @@ class Handle:
     def _enter(self, caller: object) -> None:
         if not self._core.inherited:
             with self._core.mutex:
-                if any(hold.in_block for hold in self._holds):
-                    raise RuntimeError("another `with` statement is already using this object")
+                for hold in self._holds:
+                    if hold.in_block:
+                        raise RuntimeError("another `with` statement is already using this object")
                 for hold in self._holds:
                     hold.in_block = not hold.lease.released
                     hold.assign_to(caller)
         self.check()
-
-    def _stop(self) -> None:
-        for hold in self._holds:
-            hold.stop()
-
-    def _release(self) -> None:
-        release_all(self._holds, wait=True)
 
     def _raise_loss(self, error: BaseException | None) -> None:
         """Fails a block whose lease was lost (C12), unless it has reported a loss or the program is ending."""

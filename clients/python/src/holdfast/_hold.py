@@ -18,8 +18,9 @@ from ._hooks import Kind, State, StateChange, call_hook, logger
 from ._lease import Lease, Promise, renewal_timeout
 from ._names import escape_name
 from ._responses import read_cause
+from ._steps import run_blocking
 from ._threads import Timer
-from ._time import backoff, jitter, now, parse_duration
+from ._time import backoff, now, parse_duration
 from ._transport import Request, Response
 from ._turns import Queues, Turn
 
@@ -84,7 +85,7 @@ class Hold:
             self._register()
         self.update()
         if self._timer is not None and not self.core.scheduler.running:
-            self.release(wait=False)
+            self.release_later()
             raise HoldfastError(f"cannot start the thread that keeps the {self.kind} {self.name!r}")
 
     def assign_to(self, caller: object) -> None:
@@ -169,25 +170,27 @@ class Hold:
                 self.in_block &= still_stopping
             self.update()
 
-    def release(self, *, wait: bool = True) -> None:
+    async def release(self) -> None:
         """Stops and releases the lease. A release that does not succeed promptly continues in the background."""
-        self.stop()
-        if self.core.inherited or not self._begin_release():
+        if not self._begin_release():
             return
-        request = Request(self.release_operation, self.identity)
         done = False
         try:
             # The holder of a lost lease does not wait, since the service is probably unreachable.
-            if wait and not self.lease.lost:
-                timeout = min(self.core.config.attempt_timeout, self.core.config.timeout)
-                self._record_release(self.core.transport.call(request, Cancellation(), now() + timeout).body)
+            if not self.lease.lost:
+                request = Request(self.release_operation, self.identity)
+                deadline = now() + min(self.core.config.attempt_timeout, self.core.config.timeout)
+                self._record_release((await self.core.transport.call(request, Cancellation(), deadline)).body)
                 done = True
         except HoldfastError as error:
             logger.info("the release of the %s %r continues in the background: %s", self.kind, self.name, error)
         finally:
-            if not done:
-                Cleanup(self.core, self.name, send_once(request), self._release_limit()).start()
-            self._unregister()
+            self._end_release(done)
+
+    def release_later(self) -> None:
+        """Stops the lease, and releases it in the background."""
+        if self._begin_release():
+            self._end_release(done=False)
 
     def release_after_stop_time(self) -> None:
         """Ends the renewals, but keeps others out while the work of an interrupted block may still be stopping.
@@ -199,7 +202,7 @@ class Hold:
 
         def release() -> None:
             try:
-                self.release(wait=False)
+                self.release_later()
             finally:
                 self.core.end_task(self.name)
 
@@ -207,7 +210,7 @@ class Hold:
 
     def release_at_close(self) -> None:
         if not self.in_block:
-            self.release(wait=False)
+            self.release_later()
 
     def _state(self) -> State:
         if self.lease.lost:
@@ -215,9 +218,10 @@ class Hold:
         return "released" if self.lease.released else "revoking" if self.lease.revoking else "held"
 
     def _report(self, state: State) -> None:
-        cause = {"lost": self.lease.lost, "revoking": self.lease.revoking}.get(state, "")
+        cause = self.lease.lost if state == "lost" else self.lease.revoking if state == "revoking" else ""
         level = logging.WARNING if cause else logging.DEBUG
-        logger.log(level, "the %s %r is %s%s", self.kind, self.name, state, cause and f": {cause}")
+        if logger.isEnabledFor(level):
+            logger.log(level, "the %s %r is %s%s", self.kind, self.name, state, cause and f": {cause}")
         if self.core.config.on_state_change:
             call_hook(self.core.config.on_state_change, StateChange(self.kind, self.name, state, cause))
 
@@ -239,9 +243,9 @@ class Hold:
         try:
             if self.core.runtime.is_hung(self.lease.ttl):
                 raise TimeoutError("the event loop has not run for a whole TTL")
-            renewal = self._read_renewal(self.core.transport.attempt(
+            renewal = self._read_renewal(run_blocking(self.core.transport.attempt(
                 Request(self.renew_operation, self.identity), Cancellation(), self.lease.deadline,
-                renewal_timeout(self.lease.ttl)), revocations)
+                renewal_timeout(self.lease.ttl))), revocations)
         except Exception as error:  # Even after a malformed response, the next attempt may succeed (C9).
             logger.info("a renewal of the %s %r has failed: %s", self.kind, self.name, error)
             with self.core.mutex:
@@ -253,7 +257,7 @@ class Hold:
                 if renewal.refusal:
                     self.lease.record_refusal(renewal.refusal, renewal.promise, now())
                 else:
-                    self.lease.record_renewal(renewal.promise, renewal.revocations, now(), jitter())
+                    self.lease.record_renewal(renewal.promise, renewal.revocations, now(), self.core.jitter())
         self._after_renewal()
 
     def _pause_after(self, error: Exception) -> float:
@@ -271,10 +275,19 @@ class Hold:
         self.update()
 
     def _begin_release(self) -> bool:
-        """Returns whether the caller is the one who sends the release."""
+        """Stops the lease, and returns whether the caller is the one who sends the release."""
+        self.stop()
+        if self.core.inherited:
+            return False
         with self.core.mutex:
             started, self._release_started = self._release_started, True
         return not started
+
+    def _end_release(self, done: bool) -> None:
+        if not done:
+            request = Request(self.release_operation, self.identity)
+            Cleanup(self.core, self.name, send_once(request), self._release_limit()).start()
+        self._unregister()
 
     def _record_release(self, body: Any) -> None:
         """Handles the response to a release."""
@@ -308,11 +321,11 @@ class LockHold(Hold):
         if self._session is None:  # Otherwise, the application can still close the session.
             super().warn_if_kept()
 
-    def proclaim(self, value: str, cancel: Cancellation | None) -> None:
+    async def proclaim(self, value: str, cancel: Cancellation | None) -> None:
         if error := self.loss() or (self.error("RELEASED") if self.lease.released else None):
             raise error
         request = Request("elections/proclaim", {**self.identity, "value": value})
-        body: _wire.ProclaimResponse = self.core.call(request, cancel)
+        body: _wire.ProclaimResponse = await self.core.call(request, cancel)
         if not body.get("proclaimed"):
             cause = read_cause(body.get("cause")) or "EXPIRED"
             self.lose(cause)
@@ -329,6 +342,14 @@ class LockHold(Hold):
             with self.core.mutex:
                 self.lease.lost = cause or "EXPIRED"
             self.update()
+
+    def _report(self, state: State) -> None:
+        if state in ("lost", "released"):
+            key = escape_name(self.name)
+            with self.core.mutex:
+                if self.core.locks.get(key) is self:
+                    del self.core.locks[key]
+        super()._report(state)
 
     def _release_limit(self) -> Callable[[], float]:
         return self._session.cleanup_limit if self._session else super()._release_limit()
@@ -393,27 +414,27 @@ class SessionHold(Hold):
                         lock.lease.release(now())
             super().stop(still_stopping=still_stopping)
 
-    def release(self, *, wait: bool = True) -> None:
-        """Closes the session, which releases its locks. That is deferred until their blocks have ended (C11)."""
+    def _begin_release(self) -> bool:
+        """Closing the session releases its locks, so it is deferred until their blocks have ended (C11)."""
         self.stop()
         if self.core.inherited:
-            return
+            return False
         with self.core.mutex:
             self._close_deferred = any(lock.in_block for lock in self.locks)
             if self._close_deferred:
-                return
+                return False
             locks, self.locks = self.locks, set()
             for lock in locks:
                 lock.forget_with_session()
         for lock in locks:
             lock.update()
-        super().release(wait=wait)
+        return super()._begin_release()
 
     def remove(self, lock: LockHold) -> None:
         with self.core.mutex:
             self.locks.discard(lock)
         if self._close_deferred:
-            self.release(wait=False)
+            self.release_later()
 
     def _report(self, state: State) -> None:
         if state in ("lost", "released"):
@@ -440,15 +461,20 @@ class SessionHold(Hold):
             lock.update()
 
 
-def release_all(holds: Sequence[Hold], *, wait: bool) -> None:
+async def release_all(holds: Sequence[Hold]) -> None:
     """Releases leases in reverse order. If that takes long or is interrupted, the rest goes on in the background."""
-    for hold in holds:
+    for hold in holds[:-1]:  # The release of the last one stops it at once.
         hold.stop()
-    started, pending = now(), list(holds)
+    end, pending = now() + holds[0].core.config.attempt_timeout, list(holds)
     try:
-        while wait and pending and now() - started < pending[-1].core.config.attempt_timeout:
-            pending[-1].release()
+        while pending and now() < end:
+            await pending[-1].release()
             pending.pop()
     finally:
-        for hold in reversed(pending):
-            hold.release(wait=False)
+        if pending:
+            release_all_later(pending)
+
+
+def release_all_later(holds: Sequence[Hold]) -> None:
+    for hold in reversed(holds):
+        hold.release_later()

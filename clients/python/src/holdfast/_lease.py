@@ -85,11 +85,13 @@ class Lease:
 
     def advance(self, now: float) -> bool:
         """Applies the passage of time, and returns whether the lease is held (C3)."""
+        if self.lost or self.released:
+            return False
         if self.session is not None and not self.session.advance(now):
             self.lose("SESSION_EXPIRED" if self.session.lost == "EXPIRED" else self.session.lost or "SESSION_CLOSED")
         elif now >= self.deadline:
             self.lose("HOLD_LIMIT" if self.deadline == self.hold_until else _LAST_PROMISE.get(self.revoking, "EXPIRED"))
-        return self.active
+        return not self.lost
 
     def lose(self, cause: str) -> None:
         if self.active:

@@ -11,8 +11,9 @@ from typing import NoReturn, TypeVar
 from ._cancellation import Cancellation
 from ._errors import LockLost
 from ._handles import NOT_A_DECORATOR, BaseLock, Handle, OnLost, SingleHandle
-from ._hold import LockHold
+from ._hold import LockHold, release_all
 from ._hooks import call_hook
+from ._steps import run_blocking
 
 H = TypeVar("H", bound="BlockingHandle")
 
@@ -20,7 +21,8 @@ H = TypeVar("H", bound="BlockingHandle")
 class BlockingHandle(Handle):
     """Leaving its `with` block releases it, and raises `LockLost` if it was lost during the block."""
 
-    _lost: threading.Event
+    #: The event is created on demand, because it is costly and most locks never need it.
+    _lost: threading.Event | None = None
 
     @property
     def lost(self) -> threading.Event:
@@ -28,7 +30,7 @@ class BlockingHandle(Handle):
         if self._core.inherited:  # Another thread may have been using the parent's event at the fork.
             self._lost = threading.Event()
             self._lost.set()
-        return self._lost
+        return self._lost or self._create_event()
 
     def __enter__(self: H) -> H:
         try:
@@ -49,21 +51,20 @@ class BlockingHandle(Handle):
             self._release()
         raise TypeError(NOT_A_DECORATOR)
 
+    def _release(self) -> None:
+        run_blocking(release_all(self._holds))
+
+    def _create_event(self) -> threading.Event:
+        event = threading.Event()
+        self._on_first_loss(lambda loss: event.set())
+        first: threading.Event = vars(self).setdefault("_lost", event)  # Another thread may have been faster.
+        return first
+
     def _listen(self: H, on_lost: OnLost | None) -> H:
-        core, event = self._core, threading.Event()
-
-        def run_callback(callback: OnLost, loss: LockLost) -> None:
-            with core.run_task():
-                call_hook(callback, loss)
-
-        def report(loss: LockLost) -> None:
-            event.set()
-            if on_lost is not None:
-                core.begin_task()
-                core.callbacks.submit(functools.partial(run_callback, on_lost, loss))
-
-        self._lost = event
-        self._on_first_loss(report)
+        if on_lost is not None:
+            self._create_event()  # It is set before the callback starts.
+            core = self._core
+            self._on_first_loss(lambda loss: core.submit_callback(functools.partial(call_hook, on_lost, loss)))
         return self
 
 
@@ -80,7 +81,7 @@ class Leadership(Lock):
 
     def proclaim(self, value: str, *, cancel: Cancellation | None = None) -> None:
         """Replaces the value that observers see. Raises `LockLost` if the term has ended."""
-        self._hold.proclaim(value, cancel)
+        run_blocking(self._hold.proclaim(value, cancel))
 
     def resign(self) -> None:
         """Ends the term. This is the same as `release`."""
@@ -92,7 +93,7 @@ class LockSet(BlockingHandle):
 
     def __init__(self, holds: Mapping[str, LockHold]) -> None:
         super().__init__(holds.values())
-        self._locks = {name: Lock(hold)._listen(None) for name, hold in holds.items()}
+        self._locks = {name: Lock(hold) for name, hold in holds.items()}
 
     def __getitem__(self, name: str) -> Lock:
         return self._locks[name]

@@ -29,6 +29,8 @@ class Pool:
         self._mutex = threading.RLock()
         self._idle: dict[tuple[Endpoint, bool], list[Connection]] = {}
         self._in_use: set[Connection] = set()
+        #: How often the connections to each endpoint have been retired.
+        self._generations: dict[Endpoint, int] = {}
         self._trimming = False
         self._closed = False
 
@@ -44,7 +46,9 @@ class Pool:
             busy.append(connection)
         for other in busy:
             self.put_back(other)
-        connection = connection or Connection(endpoint, pinned)
+        if connection is not None:
+            return connection
+        connection = Connection(endpoint, pinned, self._generations.get(endpoint, 0))
         with self._mutex:
             self._in_use.add(connection)
             if not self._closed:
@@ -61,19 +65,20 @@ class Pool:
 
     def put_back(self, connection: Connection) -> None:
         connection.idle_since = now()
-        connection.on_silence = lambda: None
         reusable = not (connection.awaits_response or connection.is_suspect or connection.uses_spare)
         with self._mutex:
             idle = self._idle.setdefault((connection.endpoint, connection.pinned), [])
-            if (reusable or connection.pinned) and connection.is_open and not self._closed:
+            is_kept = (reusable or connection.pinned) and connection.is_open and not self._closed and (
+                connection.generation == self._generations.get(connection.endpoint, 0))
+            if is_kept:
                 idle.insert(len(idle) if reusable else 0, connection)
             else:
                 connection.close()
             self._in_use.discard(connection)
-        if connection.is_open:
-            self._plan_trim()
-        else:
+        if not is_kept:
             reserve().refill()
+        elif len(idle) > MAX_IDLE_CONNECTIONS:
+            self._plan_trim()
 
     def _plan_trim(self) -> None:
         with self._mutex:
@@ -106,8 +111,7 @@ class Pool:
         if endpoint.path:
             return
         with self._mutex:
-            for connection in self._in_use.copy():
-                connection.is_suspect |= connection.endpoint == endpoint
+            self._generations[endpoint] = self._generations.get(endpoint, 0) + 1
             for connection in self._idle.pop((endpoint, False), []):
                 connection.close()
 

@@ -6,17 +6,18 @@ import re
 
 from . import _wire
 from ._cancellation import Cancellation
-from ._core import Core
+from ._core import Core, Operation
 from ._errors import InvalidArgument, Unavailable
 from ._results import Decision
+from ._steps import sleep
 from ._time import now, parse_duration
 from ._transport import Request, Response, expect_success
 
 Action = _wire.AllowRequestAction
 
 
-def allow(core: Core, pool: str, key: str | int | None, cost: float, action: Action,
-          cancel: Cancellation | None) -> Decision:
+async def allow(core: Core, pool: str, key: str | int | None, cost: float, action: Action,
+                cancel: Cancellation | None) -> Decision:
     fields: _wire.AllowRequest = {"pool": pool, "cost": cost, "action": action}
     if key is not None:
         fields["key"] = str(key)
@@ -30,7 +31,7 @@ def allow(core: Core, pool: str, key: str | int | None, cost: float, action: Act
         responded = True
         return _read_decision(response)
 
-    with core.operation(cancel) as operation:
+    with Operation(core, cancel) as operation:
         while True:
             endpoint = transport.failover.current
             with_namespace = core.config.namespace != "default" and endpoint not in core.old_agents
@@ -39,7 +40,8 @@ def allow(core: Core, pool: str, key: str | int | None, cost: float, action: Act
                 body["namespace"] = core.config.namespace
             responded = False
             try:
-                return transport.send(Request("allow", body, core.config.timeout), endpoint, read, operation, deadline)
+                request = Request("allow", body, core.config.timeout)
+                return await transport.send(request, endpoint, read, operation, deadline)
             except InvalidArgument as error:
                 # An agent of an earlier release does not know the field, and rejects it before it takes anything.
                 if not (with_namespace and error.field == "body" and "unknown field: namespace" in str(error)):
@@ -50,7 +52,7 @@ def allow(core: Core, pool: str, key: str | int | None, cost: float, action: Act
                 pause = transport.pause_after(failures)
                 if responded or now() + pause >= deadline:
                     raise
-                operation.wait(pause)
+                await sleep(pause, operation)
 
 
 def _read_decision(response: Response) -> Decision:
@@ -60,6 +62,6 @@ def _read_decision(response: Response) -> Decision:
         response.status == 503 and str(body.get("type")).endswith("#temporary-reduced-capacity")))
     if not refused:
         expect_success(response)
-    remaining = re.search(r";r=(\d+)", response.headers.get("RateLimit", ""))
+    remaining = re.search(r";r=(\d+)", response.headers.get("ratelimit", ""))
     return Decision(body.get("allowed") is True, body.get("reason", ""), parse_duration(body.get("retry_after")),
                     int(remaining[1]) if remaining else None)

@@ -51,45 +51,48 @@ class RunOnce:
         """The key under which the job is due."""
         return self._due["key"]
 
-    def begin(self, options: LockOptions, cancel: Cancellation | None) -> Run[Any] | LockHold:
+    async def begin(self, options: LockOptions, caller: object, cancel: Cancellation | None) -> Run[Any] | LockHold:
         """Returns the run that has already succeeded, or else the lock under which the job is due."""
-        if done := self._check(cancel):
+        if done := await self._check(cancel):
             return done
         self._query["key"] = self.key  # The wait may end in a later period, although this one's job has succeeded.
         try:
-            hold = acquire(self._core, self._name, options, cancel)
+            hold = await acquire(self._core, self._name, options, caller, cancel)
         except Refused:
             with contextlib.suppress(Refused, *RETRYABLE):
-                if done := self._check(cancel):
+                if done := await self._check(cancel):
                     return done
             raise
         try:
-            done = self._check(cancel)
+            done = await self._check(cancel)
         except BaseException:
-            hold.release(wait=False)
+            hold.release_later()
             raise
         if done:
-            hold.release()
+            await hold.release()
         return done or hold
 
-    def finish(self, lock: BaseLock, owner: str, result: Any) -> Run[Any]:
+    async def finish(self, lock: BaseLock, owner: str, result: Any) -> Run[Any]:
         """Records the success of the job, and then releases the lock."""
         hold = lock._hold
         try:
-            self._record(hold)
+            await self._record(hold)
         except HoldfastError as error:
             cause = hold.loss() or error
             failure = RunNotRecorded(f"the job of {self._name!r} has succeeded for {self.key!r}, but that could not be "
                                      f"recorded, so it may run again: {cause}")
             failure.key, failure.result = self.key, result
+            await hold.release()
             raise failure from cause
-        finally:
-            hold.release()
+        except BaseException:
+            hold.release_later()
+            raise
+        await hold.release()
         return Run(ran=True, key=self.key, result=result, owner=owner, token=hold.token, succeeded_at=None)
 
-    def _check(self, cancel: Cancellation | None) -> Run[Any] | None:
+    async def _check(self, cancel: Cancellation | None) -> Run[Any] | None:
         try:
-            body: _wire.CheckRunResponse = self._core.call(Request("locks/check-run", self._query), cancel)
+            body: _wire.CheckRunResponse = await self._core.call(Request("locks/check-run", self._query), cancel)
         except (NotFound, Unsupported) as error:
             if isinstance(error, NotFound) and error.field != "path":
                 raise
@@ -104,12 +107,12 @@ class RunOnce:
         self._due = body["due"]
         return None
 
-    def _record(self, hold: LockHold) -> None:
+    async def _record(self, hold: LockHold) -> None:
         hold.limit(math.inf)  # The maximum hold is for the job, which has ended in time.
         lost = Cancellation()
         hold.on_loss(lost.cancel)
         request = Request("locks/record-run", {**hold.identity, "key": self.key, "remember": self._due["remember"]})
-        body: _wire.RecordRunResponse = self._core.transport.call(request, lost, now() + RECORDING_TIME).body
+        body: _wire.RecordRunResponse = (await self._core.transport.call(request, lost, now() + RECORDING_TIME)).body
         if "refused" in body:
             raise read_refusal(self._name, body["refused"])
         if not body.get("recorded"):

@@ -17,6 +17,7 @@ from ._endpoints import Endpoint, parse_endpoints
 from ._errors import Cancelled, ClientClosed, HoldfastError, InvalidArgument, Unauthenticated, Unavailable
 from ._hooks import logger
 from ._sse import Event
+from ._steps import Step, run_blocking, sleep
 from ._time import backoff, now
 from ._transport import RETRYABLE
 
@@ -34,9 +35,9 @@ class Stream(Generic[T]):
         self._query = {"namespace": core.config.namespace, **query}
         self._cursor = cursor
         self._closed = Cancellation()
-        self._reading = threading.RLock()
+        self._reading = threading.Lock()
         self._items: collections.deque[T] = collections.deque()
-        self._events: Generator[Event, None, None] | None = None
+        self._events: Generator[Event | Step, None, None] | None = None
         self._failures = 0
         #: The endpoint in another region to which the service has sent the stream.
         self._home: Endpoint | None = None
@@ -46,12 +47,8 @@ class Stream(Generic[T]):
 
     def __next__(self) -> T:
         self._check_process()
-        try:
-            while not self._items:
-                self._read(math.inf)
-            self._closed._check()
-        except Cancelled:
-            raise StopIteration from None
+        if not run_blocking(self._fill()):
+            raise StopIteration
         return self._items.popleft()
 
     def close(self) -> None:
@@ -75,24 +72,36 @@ class Stream(Generic[T]):
         if self._core.inherited:
             raise ClientClosed("the stream belongs to the parent process")
 
-    def _open(self, cancel: Cancellation | None) -> Stream[T]:
+    async def _fill(self) -> bool:
+        """Returns True when there is an item, or False when the stream has been closed."""
+        try:
+            while not self._items:
+                await self._read(math.inf)
+            self._closed._check()
+        except Cancelled:
+            return False
+        return True
+
+    async def _open(self, cancel: Cancellation | None) -> Stream[T]:
         """Returns once the first event has arrived. From then on, the stream misses nothing."""
         subscription = cancel._forward_to(self._closed) if cancel else None
         try:
-            self._read(now() + self._core.config.timeout)
+            await self._read(now() + self._core.config.timeout)
         finally:
             if cancel:
                 cancel._unsubscribe(subscription)
         return self
 
-    def _read(self, deadline: float) -> None:
+    async def _read(self, deadline: float) -> None:
         """Processes one event, and reconnects as often as that takes."""
         with self._reading:
             retried_token = False
             while True:
                 try:
                     self._events = self._events or self._connect(deadline)
-                    self._items += self._cursor.accept(next(self._events))
+                    while isinstance(event := next(self._events), Step):
+                        await event
+                    self._items += self._cursor.accept(event)
                     self._failures = 0
                     self._closed._check()
                     return
@@ -108,7 +117,7 @@ class Stream(Generic[T]):
                         raise Unavailable(str(error), field=error.field, limit=error.limit) from error
                     logger.info("reconnecting %s: %s", self._operation, error)
                     with self._core.follow(self._closed) as cancel:
-                        cancel.wait(pause)
+                        await sleep(pause, cancel)
                 except BaseException:
                     self._disconnect()
                     raise
@@ -116,8 +125,7 @@ class Stream(Generic[T]):
     def _disconnect(self) -> None:
         events, self._events = self._events, None
         if events is not None:
-            with contextlib.suppress(ValueError):  # A signal handler has closed the stream during a read.
-                events.close()
+            events.close()
 
     def _plan_reconnection(self, error: HoldfastError) -> float:
         """Chooses the next endpoint, and returns the pause before it is tried."""
@@ -133,7 +141,7 @@ class Stream(Generic[T]):
         pause = backoff(self._failures) if was_redirected else self._core.transport.pause_after(self._failures)
         return max(pause, error.retry_after or 0)
 
-    def _connect(self, deadline: float) -> Generator[Event, None, None]:
+    def _connect(self, deadline: float) -> Generator[Event | Step, None, None]:
         try:
             query = urllib.parse.urlencode({**self._query, **self._cursor.reconnect()}, quote_via=urllib.parse.quote)
         except UnicodeError:
@@ -145,7 +153,7 @@ class Stream(Generic[T]):
 
 
 def _read_events(core: Core, endpoint: Endpoint, operation: str, query: str, closed: Cancellation,
-                 deadline: float) -> Generator[Event, None, None]:
+                 deadline: float) -> Generator[Event | Step, None, None]:
     """This is no method, because a stream that the application drops must close its connection at once."""
     with core.follow(closed) as cancel:
         yield from core.transport.read_events(endpoint, operation, query, cancel, deadline)

@@ -73,11 +73,13 @@ def to_seconds(value: Seconds, field: str, *, allow_zero: bool = True, allow_inf
     raise InvalidArgument(f"{field} must be {limit}, but is {value!r}", field=field, limit=limit)
 
 
+@functools.lru_cache(maxsize=64)  # Most programs use the same few TTLs for all of their locks.
 def format_duration(seconds: float) -> str:
     """Returns a duration in the form of the HTTP API, such as `1.5s`."""
     return f"{seconds:.6f}".rstrip("0").rstrip(".") + "s"
 
 
+@functools.lru_cache(maxsize=64)
 def parse_duration(text: str | None) -> float:
     """Reads a duration of the HTTP API. An absent one is 0."""
     return float(text.removesuffix("s")) if text else 0.0

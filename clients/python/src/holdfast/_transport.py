@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import contextlib
-import http.client
 import json
 import math
-from collections.abc import Generator, Iterator, Mapping
+import socket
+from collections.abc import Generator, Mapping
 from dataclasses import dataclass
-from typing import Any, Callable, NamedTuple, TypeVar
+from typing import Any, Callable, TypeVar
 
 from . import _errors
 from ._cancellation import Cancellation
@@ -21,7 +20,9 @@ from ._hooks import Attempt, call_hook, logger
 from ._names import escape_name
 from ._runtime import Runtime
 from ._sse import Event, EventParser
-from ._time import backoff, now, parse_duration
+from ._steps import Pace, Step, call_off_loop, sleep
+from ._threads import Workers
+from ._time import MAX_SLEEP, backoff, jitter, now, parse_duration
 
 T = TypeVar("T")
 
@@ -33,8 +34,14 @@ PROBE_INTERVAL = 5.0
 RESEND_INTERVAL = 5.0
 # The server sends a comment every 15 s, so a stream that is silent for this long is broken.
 MAX_SILENCE = 45.0
+# An event loop begins this many connections for waiters at a time. A server closes one whose request is late.
+CONNECT_BATCH = 32
+# A waiter that queues for a connection cannot read its grant, so it postpones its next attempt behind a longer queue.
+MAX_CONNECT_QUEUE = 16 * CONNECT_BATCH
 RETRYABLE = (Unavailable, UnknownOutcome)
 
+_DECODER = json.JSONDecoder()
+_ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, check_circular=False, separators=(",", ":"))
 _MAY_QUEUE = {"locks/acquire", "elections/campaign"}
 _EXTEND_LEASE = {"locks/renew", "sessions/keep-alive"}
 _OBTAIN_OR_EXTEND_LEASE = {"sessions/open", *_MAY_QUEUE, *_EXTEND_LEASE}
@@ -73,11 +80,11 @@ class Request:
     def is_answered_by(self, body: Mapping[str, object]) -> bool:
         """Returns False if a response names another request ID or another lock (C26)."""
         fields: Any = self.body.get("acquire", self.body)
-        ids = fields.get("request_id"), body.get("request_id")
-        names = fields.get("resource"), body.get("resource")
-        if all(ids) and ids[0] != ids[1]:
+        own, other = fields.get("request_id"), body.get("request_id")
+        if own and other and own != other:
             return False
-        return not all(names) or names[0] == names[1] or escape_name(str(names[0])) == escape_name(str(names[1]))
+        own, other = fields.get("resource"), body.get("resource")
+        return not own or not other or own == other or escape_name(str(own)) == escape_name(str(other))
 
 
 class _ResendDue(Exception):
@@ -88,21 +95,24 @@ class _OutOfDescriptors(Unavailable):
     """A failure of this process, which says nothing about the endpoint."""
 
 
-class Response(NamedTuple):
+@dataclass
+class Response:
     status: int
-    headers: http.client.HTTPMessage
+    #: The names are in lower case.
+    headers: Mapping[str, str]
     #: The JSON object, which is empty if the body is anything else.
     body: Any
     #: When this attempt was sent.
     sent: float
 
 
-def parse_object(text: str | bytes) -> Any:
+def parse_object(text: str | bytearray) -> Any:
     try:
-        value = json.loads(text)
+        text = (text if isinstance(text, str) else text.decode()).strip()
+        value, end = _DECODER.raw_decode(text)
     except (ValueError, RecursionError):
         return {}
-    return value if isinstance(value, dict) else {}
+    return value if isinstance(value, dict) and end == len(text) else {}
 
 
 def read_error(status: int, problem: Mapping[str, Any], retry_after: str = "") -> HoldfastError:
@@ -125,14 +135,14 @@ def read_error(status: int, problem: Mapping[str, Any], retry_after: str = "") -
 
 def expect_success(response: Response) -> Response:
     if response.status != 200 or not response.body:
-        raise read_error(response.status, response.body, response.headers.get("Retry-After", ""))
+        raise read_error(response.status, response.body, response.headers.get("retry-after", ""))
     return response
 
 
 def encode_body(body: Mapping[str, object]) -> bytes:
     try:
-        encoded = json.dumps(body, ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode()
-    except (TypeError, ValueError) as error:
+        encoded = _ENCODER.encode(body).encode()
+    except (TypeError, ValueError, RecursionError) as error:
         raise InvalidArgument(f"the request cannot be encoded: {error}", field="body", limit="JSON in UTF-8") from None
     if len(encoded) > MAX_BODY_BYTES:
         raise InvalidArgument(f"the request has {len(encoded)} bytes", field="body", limit=f"{MAX_BODY_BYTES} bytes")
@@ -140,7 +150,7 @@ def encode_body(body: Mapping[str, object]) -> bytes:
 
 
 class Transport:
-    """The connections of one client in one process. All methods block the calling thread."""
+    """The connections of one client in one process. Its coroutines need a driver from `_steps`."""
 
     #: An endless wait consists of requests that each wait this long, or for the namespace's shorter `wait_max`.
     longest_wait = 24 * 3600.0
@@ -151,127 +161,173 @@ class Transport:
         self.failover = Failover(config.endpoints)
         #: The last `Holdfast-Home` header.
         self.home: str | None = None
+        #: The threads on which tasks look up host names and call the function that returns the token.
+        self.helpers = Workers("lookup", 16)
+        self.pace = Pace(CONNECT_BATCH)
+        #: For each endpoint, when its running health check will have ended, and when the latest one has failed.
+        self._probe_ends: dict[Endpoint, float] = {}
+        self._probe_failed_at: dict[Endpoint, float] = {}
 
-    def call(self, request: Request, cancel: Cancellation, deadline: float,
-             attempt_timeout: float | None = None) -> Response:
+    async def call(self, request: Request, cancel: Cancellation, deadline: float,
+                   attempt_timeout: float | None = None) -> Response:
         """Repeats an idempotent request until the service has decided it, or until `deadline`."""
-        try:
-            return self._repeat(request, cancel, deadline, attempt_timeout)
-        finally:
-            self._replace_parked(request, None)
-
-    def _repeat(self, request: Request, cancel: Cancellation, deadline: float,
-                attempt_timeout: float | None) -> Response:
         failures = 0
-        while True:
-            try:
-                return self.attempt(request, cancel, deadline, attempt_timeout)
-            except _ResendDue:
-                failures = 0
-            except HoldfastError as error:
-                cancel._check()
-                failures += 1
-                if isinstance(error, _OutOfDescriptors):
-                    self._replace_parked(request, None)  # Its response would go unread, and its descriptor is needed.
-                pause = max(self.pause_after(failures), error.retry_after or 0)
-                if isinstance(error, RETRYABLE) and now() + pause < deadline:
-                    cancel.wait(pause)
-                    continue
-                if request.may_have_arrived and not isinstance(error, UnknownOutcome):
-                    raise UnknownOutcome(f"an earlier attempt got no response; last error: {error}") from error
-                raise
+        try:
+            while True:
+                try:
+                    return await self.attempt(request, cancel, deadline, attempt_timeout)
+                except _ResendDue:
+                    failures = 0
+                except HoldfastError as error:
+                    cancel._check()
+                    failures += 1
+                    if isinstance(error, _OutOfDescriptors):
+                        self._replace_parked(request, None)  # Its response would go unread, and it has a descriptor.
+                    pause = max(self.pause_after(failures), error.retry_after or 0)
+                    if isinstance(error, RETRYABLE) and now() + pause < deadline:
+                        await sleep(pause, cancel)
+                        continue
+                    if request.may_have_arrived and not isinstance(error, UnknownOutcome):
+                        raise UnknownOutcome(f"an earlier attempt got no response; last error: {error}") from error
+                    raise
+        finally:
+            if request.parked is not None:
+                self._replace_parked(request, None)
 
     def pause_after(self, failures: int) -> float:
         """Each endpoint gets one immediate attempt before the client backs off."""
         return backoff(failures - len(self.config.endpoints) + 1)
 
-    def attempt(self, request: Request, cancel: Cancellation, deadline: float = math.inf,
-                timeout: float | None = None) -> Response:
+    async def attempt(self, request: Request, cancel: Cancellation, deadline: float = math.inf,
+                      timeout: float | None = None) -> Response:
         """Sends a request to the current endpoint, and once more if it has rejected a token that is out of date."""
-        tokens = self.config.tokens
-        token = tokens.get() if tokens else ""
+        token = await self._get_token(cancel) if self.config.tokens else ""
         try:
-            return self.send(request, self.failover.current, expect_success, cancel, deadline, timeout)
+            return await self.send(request, self.failover.current, expect_success, cancel, deadline, timeout)
         except Unauthenticated:
-            if not tokens or tokens.get() == token:
+            if await self._get_token(cancel) == token:
                 raise
-        return self.send(request, self.failover.current, expect_success, cancel, deadline, timeout)
+        return await self.send(request, self.failover.current, expect_success, cancel, deadline, timeout)
 
-    def send(self, request: Request, endpoint: Endpoint, read: Callable[[Response], T], cancel: Cancellation,
-             deadline: float = math.inf, timeout: float | None = None) -> T:
+    async def send(self, request: Request, endpoint: Endpoint, read: Callable[[Response], T], cancel: Cancellation,
+                   deadline: float = math.inf, timeout: float | None = None) -> T:
         """Transmits a request exactly once, and returns what `read` makes of the response."""
-        pinned = bool(endpoint.path) and request.operation in _OBTAIN_OR_EXTEND_LEASE
-        message = self._format_request(endpoint, f"/v1/{request.operation}", encode_body(request.body), pinned)
-        had_arrived = request.may_have_arrived
-        with self.track_attempt(request.operation, endpoint):
-            written = False
+        token = await self._get_token(cancel) if self.config.tokens else ""
+        body, had_arrived = encode_body(request.body), request.may_have_arrived
+        started, result = now(), "CANCELLED"
+        try:
+            response = await self._exchange(request, body, token, endpoint, cancel, deadline, timeout)
             try:
-                with self._connect(endpoint, cancel, request.priority, deadline, timeout, pinned=pinned,
-                                   reuse=request.parked is None) as connection:
-                    if request.operation in _MAY_QUEUE and len(self.config.endpoints) == 1 and not endpoint.path:
-                        connection.on_silence = self._make_resender(request, connection, cancel, deadline)
-                    elif request.wait:
-                        connection.on_silence = self._make_probe(endpoint, cancel)
-                    written = request.may_have_arrived = request.operation not in _READ_ONLY
-                    sent = now()
-                    connection.send(message)
-                    connection.deadline = min(deadline, connection.deadline + request.wait)
-                    head = connection.read_head()
-                    connection.on_silence = cancel._check
-                    body = parse_object(connection.read_body(head))
-                    if not request.is_answered_by(body):
-                        connection.is_suspect = True
-                        raise ConnectionError("the response belongs to another request")
-            except NETWORK_ERRORS as error:
-                cancel._check()
-                raise self._explain(endpoint, error, written) from error
-            self._record_headers(endpoint, head.headers)
-            try:
-                return read(Response(head.status, head.headers, body, sent))
+                value = read(response)
             except UnknownOutcome as error:
-                if written:
+                if request.operation not in _READ_ONLY:
                     raise
                 raise Unavailable(str(error), field=error.field, limit=error.limit) from None
             except HoldfastError:
                 request.may_have_arrived = had_arrived
                 raise
+            result = "OK"
+            return value
+        except _ResendDue:
+            result = "SUPERSEDED"
+            raise
+        except HoldfastError as error:
+            result = error.code
+            await self._prepare_retry(request.operation, endpoint, error, cancel)
+            raise
+        finally:
+            self._report_attempt(request.operation, endpoint, result, started)
+
+    async def _exchange(self, request: Request, content: bytes, token: str, endpoint: Endpoint, cancel: Cancellation,
+                        deadline: float, timeout: float | None) -> Response:
+        pinned = bool(endpoint.path) and request.operation in _OBTAIN_OR_EXTEND_LEASE
+        message = _format_request(endpoint, f"/v1/{request.operation}", token, content, pinned)
+        written = False
+        try:
+            with _Loan(self, endpoint, cancel, request.priority, pinned, reuse=request.parked is None) as loan:
+                connection = await loan.connect(deadline, timeout)
+                written = request.may_have_arrived = request.operation not in _READ_ONLY
+                sent = now()
+                await connection.send(message, cancel)
+                if request.wait:
+                    connection.deadline = min(deadline, connection.deadline + request.wait)
+                    await self._poll(request, connection, cancel, deadline)
+                while connection.awaits_response:
+                    await connection.receive(cancel)
+                head, body = connection.response.head, parse_object(connection.response.body)
+                if not request.is_answered_by(body):
+                    connection.is_suspect = True
+                    raise ConnectionError("the response belongs to another request")
+        except NETWORK_ERRORS as error:
+            cancel._check()
+            raise self._explain(endpoint, error, written) from error
+        self._record_headers(endpoint, head.headers)
+        return Response(head.status, head.headers, body, sent)
 
     def read_events(self, endpoint: Endpoint, operation: str, query: str, cancel: Cancellation,
-                    deadline: float) -> Generator[Event, None, None]:
-        """Yields the events of one connection, and then raises the error that has ended it."""
-        with contextlib.ExitStack() as stack:
-            with self.track_attempt(operation, endpoint), self._translate_errors(endpoint, cancel):
-                message = self._format_request(endpoint, f"/v1/{operation}?{query}")
-                connection = stack.enter_context(self._connect(endpoint, cancel, Priority.WAIT, deadline, reuse=False))
-                connection.send(message)
-                response = connection.read_head()
-                self._record_headers(endpoint, response.headers)
-                if response.status != 200:
-                    raise read_error(response.status, parse_object(connection.read_body(response)),
-                                     response.headers.get("Retry-After", ""))
-            parser = EventParser()
+                    deadline: float) -> Generator[Event | Step, None, None]:
+        """Yields the events of one connection and the steps to await between them, and then raises an error."""
+        started, result = now(), "CANCELLED"
+        with _Loan(self, endpoint, cancel, Priority.WAIT, reuse=False) as loan:
             try:
-                with self._translate_errors(endpoint, cancel):
-                    while piece := response.read1(1 << 16):
-                        for event in parser.feed(piece):
-                            if event.name == "problem":
-                                raise read_error(500, parse_object(event.data))
-                            yield event
-                        connection.deadline = now() + MAX_SILENCE
-                    raise ConnectionError("the stream has ended")
+                connection = yield from self._open_stream(loan, f"/v1/{operation}?{query}", deadline).__await__()
+                result = "OK"
+            except HoldfastError as error:
+                result = error.code
+                yield from self._prepare_retry(operation, endpoint, error, cancel).__await__()
+                raise
+            finally:
+                self._report_attempt(operation, endpoint, result, started)
+            try:
+                yield from self._follow_stream(connection, cancel)
             except RETRYABLE as error:
                 self._record_failure(endpoint, error)
                 raise
 
-    @contextlib.contextmanager
-    def _translate_errors(self, endpoint: Endpoint, cancel: Cancellation) -> Iterator[None]:
+    async def _open_stream(self, loan: _Loan, target: str, deadline: float) -> Connection:
+        endpoint, cancel = loan.endpoint, loan.cancel
+        message = _format_request(endpoint, target, await self._get_token(cancel))
         try:
-            yield
+            connection = await loan.connect(deadline)
+            await connection.send(message, cancel)
+            response = connection.response
+            while connection.awaits_response and response.head.status != 200:
+                await connection.receive(cancel)
+        except NETWORK_ERRORS as error:
+            cancel._check()
+            raise self._explain(endpoint, error, written=False) from error
+        head = response.head
+        self._record_headers(endpoint, head.headers)
+        if head.status != 200:
+            raise read_error(head.status, parse_object(response.body), head.headers.get("retry-after", ""))
+        return connection
+
+    def _follow_stream(self, connection: Connection, cancel: Cancellation) -> Generator[Event | Step, None, None]:
+        parser, body = EventParser(), connection.response.body
+        try:
+            while True:
+                piece = bytes(body)
+                body.clear()
+                for event in parser.feed(piece):
+                    if event.name == "problem":
+                        raise read_error(500, parse_object(event.data))
+                    yield event
+                if not connection.awaits_response:
+                    raise ConnectionError("the stream has ended")
+                if piece:
+                    connection.deadline = now() + MAX_SILENCE
+                yield from connection.receive(cancel).__await__()
         except HoldfastError:
             raise
         except NETWORK_ERRORS as error:
             cancel._check()
-            raise self._explain(endpoint, error, written=False) from error
+            raise self._explain(connection.endpoint, error, written=False) from error
+
+    async def _get_token(self, cancel: Cancellation) -> str:
+        tokens = self.config.tokens
+        if tokens is None:
+            return ""
+        return tokens.fresh or await call_off_loop(self.helpers, tokens.get, cancel)
 
     def _explain(self, endpoint: Endpoint, error: Exception, written: bool) -> HoldfastError:
         """Returns the exception for a failed connection."""
@@ -283,66 +339,17 @@ class Transport:
                         f"{endpoint._replace(port=443)})")
         return (UnknownOutcome if written else Unavailable)(message)
 
-    def _format_request(self, endpoint: Endpoint, target: str, body: bytes | None = None,
-                        pinned: bool = False) -> bytes:
-        lines = [f"{'GET' if body is None else 'POST'} {target} HTTP/1.1",
-                 f"Host: {'localhost' if endpoint.path else endpoint}"]
-        if self.config.tokens:
-            lines.append(f"Authorization: Bearer {self.config.tokens.get()}")
-        if pinned:
-            lines.append("Holdfast-Linger: 0")
-        if body is not None:
-            lines += ["Content-Type: application/json", f"Content-Length: {len(body)}"]
-        return "\r\n".join([*lines, "", ""]).encode() + (body or b"")
+    async def _prepare_retry(self, operation: str, endpoint: Endpoint, error: HoldfastError,
+                             cancel: Cancellation) -> None:
+        logger.debug("%s at %s has failed: %s", operation, endpoint, error)
+        if isinstance(error, RETRYABLE):
+            self._record_failure(endpoint, error)
+        elif isinstance(error, Unauthenticated) and self.config.tokens:
+            await call_off_loop(self.helpers, self.config.tokens.refresh, cancel)
 
-    @contextlib.contextmanager
-    def _connect(self, endpoint: Endpoint, cancel: Cancellation, priority: Priority, deadline: float = math.inf,
-                 timeout: float | None = None, *, pinned: bool = False, reuse: bool = True) -> Iterator[Connection]:
-        """Lends a connected connection for one attempt. `cancel` interrupts its operations."""
-        cancel._check()
-        pool = self.runtime.pool
-        connection = pool.take(endpoint, pinned, reuse, priority)
-        subscription = cancel._subscribe((lambda: None) if pinned else connection.interrupt)
-        try:
-            # The attempt's time begins only now, because `take` may have waited long for the GIL.
-            connection.deadline = min(deadline, now() + (timeout or self.config.attempt_timeout))
-            connection.on_silence = cancel._check
-            if not connection.is_open:
-                try:
-                    with reserve().make_room(priority):
-                        connection.connect(self.config.tls.get() if self.config.tls else None, cancel)
-                    connection.uses_spare = not reserve().is_full
-                except BaseException:
-                    connection.close()
-                    raise
-            yield connection
-        finally:
-            if not cancel._unsubscribe(subscription) and not pinned:
-                connection.close()
-            pool.put_back(connection)
-
-    @contextlib.contextmanager
-    def track_attempt(self, operation: str, endpoint: Endpoint) -> Iterator[None]:
-        """Reports the attempt that runs inside, and prepares the next one after a failure."""
-        started = now()
-        result = "CANCELLED"
-        try:
-            yield
-            result = "OK"
-        except _ResendDue:
-            result = "SUPERSEDED"
-            raise
-        except HoldfastError as error:
-            result = error.code
-            logger.debug("%s at %s has failed: %s", operation, endpoint, error)
-            if isinstance(error, RETRYABLE):
-                self._record_failure(endpoint, error)
-            elif isinstance(error, Unauthenticated) and self.config.tokens:
-                self.config.tokens.refresh()
-            raise
-        finally:
-            if self.config.on_attempt:
-                call_hook(self.config.on_attempt, Attempt(operation, str(endpoint), result, now() - started))
+    def _report_attempt(self, operation: str, endpoint: Endpoint, result: str, started: float) -> None:
+        if self.config.on_attempt:
+            call_hook(self.config.on_attempt, Attempt(operation, str(endpoint), result, now() - started))
 
     def _record_failure(self, endpoint: Endpoint, error: HoldfastError) -> None:
         """Moves later attempts to the next endpoint, and to a new connection in case this is a load balancer."""
@@ -352,46 +359,124 @@ class Transport:
         if error.code != "OVERLOADED":
             self.runtime.for_each_pool(lambda pool: pool.retire(endpoint))
 
-    def _record_headers(self, endpoint: Endpoint, headers: http.client.HTTPMessage) -> None:
-        self.failover.record_response(endpoint, headers.get("Holdfast-Leader", ""), now())
-        self.home = headers.get("Holdfast-Home", self.home)
+    def _record_headers(self, endpoint: Endpoint, headers: Mapping[str, str]) -> None:
+        self.failover.record_response(endpoint, headers.get("holdfast-leader", ""), now())
+        self.home = headers.get("holdfast-home", self.home)
 
     def _replace_parked(self, request: Request, connection: Connection | None) -> None:
         previous, request.parked = request.parked, connection
         if previous is not None:
             self.runtime.pool.put_back(previous)
 
-    def _make_resender(self, request: Request, connection: Connection, cancel: Cancellation,
-                       deadline: float) -> Callable[[], None]:
-        """Returns a function that ends a long poll when it is time to send it again on a new connection."""
-        due = now() + RESEND_INTERVAL
+    async def _poll(self, request: Request, connection: Connection, cancel: Cancellation, deadline: float) -> None:
+        """Waits until the response to a long poll begins, and leaves a node that has stalled (C20)."""
+        endpoint, started = connection.endpoint, now()
+        if len(self.config.endpoints) > 1:
+            look_at = started + PROBE_INTERVAL
+            while not await connection.receive(cancel, look_at) or not connection.response.head.status:
+                look_at = await self._probe(endpoint, started, cancel)
+        elif request.operation in _MAY_QUEUE and not endpoint.path:
+            due = started + RESEND_INTERVAL
+            look_at = started + MAX_SLEEP if request.parked else due
+            while not await connection.receive(cancel, look_at) or not connection.response.head.status:
+                look_at = self._resend_if_due(request, connection, due, deadline)
 
-        def resend_when_due() -> None:
-            cancel._check()
-            if request.parked is not None and request.parked.check_ready():
+    def _resend_if_due(self, request: Request, connection: Connection, due: float, deadline: float) -> float:
+        """Ends a long poll when it is time to send it again on a new connection, or returns when to look again."""
+        if request.parked is not None:
+            request.parked.check_ready()
+            if not request.parked.awaits_response or not request.parked.is_open:
                 self._replace_parked(request, None)  # The present attempt has superseded it.
-            if request.wait and due <= now() < deadline - RESEND_INTERVAL and reserve().has_room():
-                self._replace_parked(request, self.runtime.pool.park(connection))
-                raise _ResendDue
+        time = now()
+        if time >= deadline - RESEND_INTERVAL:
+            due = math.inf
+        if time < due:
+            return due if request.parked is None else min(due, time + 1)
+        if len(self.pace.queued) > MAX_CONNECT_QUEUE or not reserve().has_room():
+            return time + 0.5 + jitter()
+        self._replace_parked(request, self.runtime.pool.park(connection))
+        raise _ResendDue
 
-        return resend_when_due
+    async def _probe(self, endpoint: Endpoint, started: float, cancel: Cancellation) -> float:
+        """Fails a long poll if its endpoint has stalled, or returns when to look again. Waiters share one check."""
+        silent_since = max(started, self.failover.last_response(endpoint))
+        if now() < silent_since + PROBE_INTERVAL:
+            return silent_since + PROBE_INTERVAL
+        if self._probe_failed_at.get(endpoint, -math.inf) > silent_since:
+            raise ConnectionError("the health check has failed")
+        if now() >= self._probe_ends.get(endpoint, -math.inf):
+            message = _format_request(endpoint, "/healthz", await self._get_token(cancel))
+            self._probe_ends[endpoint] = now() + self.config.attempt_timeout
+            try:
+                with _Loan(self, endpoint, cancel, Priority.CALL) as loan:
+                    connection = await loan.connect(math.inf)
+                    await connection.send(message, cancel)
+                    while connection.awaits_response:
+                        await connection.receive(cancel)
+                    self._record_headers(endpoint, connection.response.head.headers)
+            except NETWORK_ERRORS as error:
+                cancel._check()
+                if not is_shortage(error):
+                    self._probe_failed_at[endpoint] = now()
+                    raise
+            finally:
+                self._probe_ends.pop(endpoint, None)
+        return now() + MAX_SLEEP
 
-    def _make_probe(self, endpoint: Endpoint, cancel: Cancellation) -> Callable[[], None]:
-        """Returns a function that fails a long poll if its endpoint has stalled and there is another one."""
-        started = now()
 
-        def probe() -> None:
-            cancel._check()
-            silence = now() - max(started, self.failover.last_response(endpoint))
-            if silence >= PROBE_INTERVAL and len(self.config.endpoints) > 1:
-                try:
-                    with self._connect(endpoint, cancel, Priority.CALL) as connection:
-                        connection.send(self._format_request(endpoint, "/healthz"))
-                        head = connection.read_head()
-                        connection.read_body(head)
-                    self._record_headers(endpoint, head.headers)
-                except OSError as error:
-                    if not is_shortage(error):
-                        raise
+def _format_request(endpoint: Endpoint, target: str, token: str, body: bytes | None = None,
+                    pinned: bool = False) -> bytes:
+    host = "localhost" if endpoint.path else str(endpoint)
+    head = f"{'GET' if body is None else 'POST'} {target} HTTP/1.1\r\nHost: {host}"
+    if token:
+        head += f"\r\nAuthorization: Bearer {token}"
+    if pinned:
+        head += "\r\nHoldfast-Linger: 0"
+    if body is not None:
+        head += f"\r\nContent-Type: application/json\r\nContent-Length: {len(body)}"
+    return f"{head}\r\n\r\n".encode() + (body or b"")
 
-        return probe
+
+class _Loan:
+    """Borrows a connection from the pool for one attempt. `cancel` interrupts its operations."""
+
+    def __init__(self, transport: Transport, endpoint: Endpoint, cancel: Cancellation, priority: Priority,
+                 pinned: bool = False, *, reuse: bool = True) -> None:
+        cancel._check()
+        self.endpoint = endpoint
+        self.cancel = cancel
+        self._transport = transport
+        self._priority = priority
+        self._pool = transport.runtime.pool
+        self._connection = self._pool.take(endpoint, pinned, reuse, priority)
+        self._subscription = None if pinned else cancel._subscribe(self._connection.interrupt)
+
+    async def connect(self, deadline: float, timeout: float | None = None) -> Connection:
+        """Returns the connection when it is ready for a request, with the deadline of the attempt."""
+        config, connection = self._transport.config, self._connection
+        timeout = timeout or config.attempt_timeout
+        if not connection.is_open and self._priority is Priority.WAIT:
+            await self._transport.pace
+        # The attempt's time begins only now, because `take` may have waited long for the GIL.
+        time = now()
+        connection.deadline = min(deadline, time + timeout)
+        if not connection.is_open:
+            try:
+                await connection.connect(config.tls, self._priority, self._transport.helpers, self.cancel)
+            except BaseException:
+                connection.close()
+                raise
+            time = now()
+            if time >= connection.deadline:  # It has connected after its deadline, so the delay was not the server's.
+                connection.deadline = min(deadline, time + timeout)
+        if time >= connection.deadline:
+            raise socket.timeout("timed out")
+        return connection
+
+    def __enter__(self) -> _Loan:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        if self._subscription is not None and not self.cancel._unsubscribe(self._subscription):
+            self._connection.close()
+        self._pool.put_back(self._connection)

@@ -5,7 +5,6 @@ from __future__ import annotations
 from ._cancellation import Cancellation
 from ._core import Core
 from ._names import escape_name
-from ._time import MAX_SLEEP
 
 #: The unfinished calls for each escaped name. The first one has its turn. The mutex of the core guards it.
 Queues = dict[bytes, list["Turn"]]
@@ -28,12 +27,12 @@ class Turn:
     def is_first(self) -> bool:
         return self._queue[0] is self
 
-    def wait(self, end: float, cancel: Cancellation) -> bool:
+    async def wait(self, end: float, cancel: Cancellation) -> bool:
         """Returns True when it is this call's turn, or False at `end`."""
-        while not self.is_first and (left := end - self._core.wait_clock()) > 0:
-            with self._core.follow(cancel) as self._wakeup:
-                if not self.is_first:
-                    self._wakeup.wait(min(left, MAX_SLEEP))
+        while not self.is_first and self._core.wait_clock() < end:
+            self._wakeup = Cancellation()
+            if not self.is_first:
+                await self._core.sleep_until(end, self._wakeup, cancel)
             cancel._check()
         return self.is_first
 

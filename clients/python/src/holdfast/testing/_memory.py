@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import http.client
 import json
 import math
 import threading
 import urllib.parse
 from collections.abc import Generator
-from typing import Callable, NoReturn, TypeVar
+from typing import Callable, NoReturn
 
 from .._cancellation import Cancellation
 from .._config import Config
@@ -18,15 +17,14 @@ from .._errors import InvalidArgument, NotFound, Unavailable, Unsupported
 from .._gevent import Job
 from .._runtime import Runtime
 from .._sse import Event
+from .._steps import Sleep, Step
 from .._threads import Workers
 from .._time import Seconds, now, to_seconds
-from .._transport import Request, Response, Transport, encode_body
+from .._transport import Request, Response, Transport
 from ._buckets import Buckets
 from ._clients import ClientSource
 from ._locks import Claim, key_of
 from ._model import POLL_INTERVAL, Model
-
-T = TypeVar("T")
 
 # A callback that takes longer than this may be waiting for the test, which therefore goes on.
 CALLBACK_TIME = 1.0
@@ -169,6 +167,9 @@ class _MemoryCore(Core):
     def wait_clock(self) -> float:
         return self._model.time
 
+    def sleep_until(self, end: float, *wakers: Cancellation) -> Sleep:
+        return Sleep(now() + POLL_INTERVAL, *wakers)
+
     def remember(self, hold: Held) -> None:
         super().remember(hold)
         self._adopt(hold)
@@ -198,31 +199,30 @@ class _MemoryTransport(Transport):
         super().__init__(config, Runtime())
         self._model = model
 
-    def call(self, request: Request, cancel: Cancellation, deadline: float,
-             attempt_timeout: float | None = None) -> Response:
-        return self.attempt(request, cancel)  # Retries would only make the test of an outage slow.
+    async def call(self, request: Request, cancel: Cancellation, deadline: float,
+                   attempt_timeout: float | None = None) -> Response:
+        return await self.attempt(request, cancel)  # Retries would only make the test of an outage slow.
 
     def pause_after(self, failures: int) -> float:
         return POLL_INTERVAL
 
-    def send(self, request: Request, endpoint: Endpoint, read: Callable[[Response], T], cancel: Cancellation,
-             deadline: float = math.inf, timeout: float | None = None) -> T:
-        fields, headers = json.loads(encode_body(request.body)), http.client.HTTPMessage()
-        with self.track_attempt(request.operation, endpoint):
-            cancel._check()
-            try:
-                if request.operation == "allow":
-                    body, remaining = self._model.allow(fields)
-                    headers["RateLimit"] = f'"rate";r={remaining}'
-                    return read(Response(429 if "reason" in body else 200, headers, body, now()))
-                request.may_have_arrived = True
-                return read(Response(200, headers, self._model.respond(request.operation, fields, cancel), now()))
-            except Unavailable as error:
-                request.may_have_arrived = False
-                return read(Response(503, headers, {"reason": error.code, "detail": str(error)}, now()))
+    async def _exchange(self, request: Request, content: bytes, token: str, endpoint: Endpoint, cancel: Cancellation,
+                        deadline: float, timeout: float | None) -> Response:
+        await Sleep(0)  # As at a server, other tasks run during a request.
+        cancel._check()
+        fields = json.loads(content)
+        try:
+            if request.operation == "allow":
+                body, remaining = self._model.allow(fields)
+                return Response(429 if "reason" in body else 200, {"ratelimit": f'"rate";r={remaining}'}, body, now())
+            request.may_have_arrived = True
+            return Response(200, {}, await self._model.respond(request.operation, fields, cancel), now())
+        except Unavailable as error:
+            request.may_have_arrived = False
+            return Response(503, {}, {"reason": error.code, "detail": str(error)}, now())
 
     def read_events(self, endpoint: Endpoint, operation: str, query: str, cancel: Cancellation,
-                    deadline: float) -> Generator[Event, None, None]:
+                    deadline: float) -> Generator[Event | Step, None, None]:
         follow = self._model.watch if operation == "locks/watch" else self._model.observe
         try:
             yield from follow(dict(urllib.parse.parse_qsl(query, keep_blank_values=True)), cancel)

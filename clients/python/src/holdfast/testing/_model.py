@@ -1,4 +1,4 @@
-"""Answers the requests of the HTTP API from the models, for any number of threads."""
+"""Answers the requests of the HTTP API from the models, for any number of threads and tasks."""
 
 from __future__ import annotations
 
@@ -10,13 +10,14 @@ from typing import Callable
 from .._cancellation import Cancellation
 from .._errors import NotFound, Unavailable, Unsupported
 from .._sse import Event
+from .._steps import Sleep, Step
 from .._time import now
 from ._buckets import Buckets
 from ._locks import Claim, Json, Locks, key_of
 from ._names import escaped_prefix
 from ._runs import Runs
 
-# A waiting call looks at the clock and at its cancellation this often.
+# A waiting call looks at the clock this often.
 POLL_INTERVAL = 0.02
 
 
@@ -30,7 +31,8 @@ class Model:
         #: By how much tests have advanced the time.
         self.skipped = 0.0
         self._start = now()
-        self._changed = threading.Condition(self.mutex)
+        #: This is cancelled and replaced at each change.
+        self._changed = Cancellation()
         runs = Runs(locks)
         self._routes: dict[str, Callable[[Json], Json | Claim]] = {
             "locks/acquire": locks.acquire, "locks/cancel": locks.cancel, "locks/renew": locks.renew,
@@ -48,20 +50,23 @@ class Model:
     def settle(self) -> None:
         """Applies the time that has passed, hands free locks over, and wakes the calls that wait."""
         self.locks.pass_time(self.time, grant=self.available)
-        self._changed.notify_all()
+        changed, self._changed = self._changed, Cancellation()
+        changed.cancel()
 
-    def respond(self, operation: str, request: Json, cancel: Cancellation) -> Json:
+    async def respond(self, operation: str, request: Json, cancel: Cancellation) -> Json:
         with self.mutex:
             self._admit()
             if operation not in self._routes:
                 raise Unsupported(f"the in-memory service does not offer {operation}")
             result = self._routes[operation](request)
             self.settle()
-            if not isinstance(result, Claim):
-                return result
-            while result.outcome is None:
-                self._wait(cancel)
-            return result.outcome
+        if not isinstance(result, Claim):
+            return result
+        claim = result
+        for step in self._wait_until(lambda: claim.outcome is not None, cancel):
+            await step
+        assert claim.outcome is not None
+        return claim.outcome
 
     def allow(self, request: Json) -> tuple[Json, int]:
         with self.mutex:
@@ -70,7 +75,7 @@ class Model:
                 raise NotFound(f"there is no pool {request['pool']!r}; create it with set_pool", field="pool")
             return self.pools[request["pool"]].allow(request, self.time)
 
-    def watch(self, query: Json, cancel: Cancellation) -> Iterator[Event]:
+    def watch(self, query: Json, cancel: Cancellation) -> Iterator[Event | Step]:
         with self.mutex:
             self._admit()
             index = int(query.get("after_index", self.locks.index))
@@ -78,26 +83,30 @@ class Model:
         name = key_of({**query, "resource": prefix})[1] if exact else escaped_prefix(prefix)
         yield Event("started", json.dumps({"started_at": index}), str(index))
         for change in self._follow(query["namespace"], index, cancel):
-            if change["resource"] == name or (not exact and change["resource"].startswith(name)):
+            if isinstance(change, Step):
+                yield change
+            elif change["resource"] == name or (not exact and change["resource"].startswith(name)):
                 yield Event("change", json.dumps({"event": change}), str(change["index"]))
 
-    def observe(self, query: Json, cancel: Cancellation) -> Iterator[Event]:
+    def observe(self, query: Json, cancel: Cancellation) -> Iterator[Event | Step]:
         with self.mutex:
             self._admit()
             leader, name = self.locks.leader(query), key_of(query)[1]
         yield Event("leader", json.dumps(leader), "")
         for change in self._follow(query["namespace"], leader["index"], cancel):
+            if isinstance(change, Step):
+                yield change
+                continue
             # A leadership that passes straight to a waiter is never vacant.
             vacant = change["kind"] == "ENDED" and not change.get("handed_over")
             if change["resource"] == name and (vacant or change["kind"] in ("GRANTED", "PROCLAIMED")):
                 yield Event("leader", json.dumps({**change, "vacant": vacant}), "")
 
-    def _follow(self, namespace: str, index: int, cancel: Cancellation) -> Iterator[Json]:
-        """Yields the changes in a namespace after a log position."""
+    def _follow(self, namespace: str, index: int, cancel: Cancellation) -> Iterator[Json | Step]:
+        """Yields the changes in a namespace after a log position, and the steps to await between them."""
         while True:
+            yield from self._wait_until(lambda: self.locks.index > index, cancel)
             with self.mutex:
-                while self.locks.index <= index:
-                    self._wait(cancel)
                 index += 1
                 change = self.locks.log[index]
             if change.get("namespace") == namespace:
@@ -108,7 +117,12 @@ class Model:
             raise Unavailable("the in-memory service has been made unavailable")
         self.locks.pass_time(self.time, grant=True)
 
-    def _wait(self, cancel: Cancellation) -> None:
-        self._changed.wait(POLL_INTERVAL)
-        cancel._check()
-        self.locks.pass_time(self.time, grant=self.available)
+    def _wait_until(self, condition: Callable[[], bool], cancel: Cancellation) -> Iterator[Step]:
+        while True:
+            with self.mutex:
+                self.locks.pass_time(self.time, grant=self.available)
+                if condition():
+                    return
+                step = Sleep(now() + POLL_INTERVAL, self._changed, cancel)
+            yield step
+            cancel._check()
