@@ -57,8 +57,8 @@ class TlsCluster(clusters.Cluster):
         return answer.json if answer.code == 0 else None
 
 
-def repeated(option, processes):
-    return [word for process in processes for word in (option, str(process.pid))]
+def pids_of(processes):
+    return ",".join(str(process.pid) for process in processes)
 
 
 def main():
@@ -78,8 +78,8 @@ def main():
             [harness.BINARY, "bench", "peers", *words,
              "--running-etcd", port_of(cluster.etcd.clients[cluster.etcd.leader()]),
              "--running-holdfast", port_of(leader.address), "--running-resp", port_of(leader.resp),
-             *repeated("--running-etcd-pids", members),
-             *repeated("--running-holdfast-pids", members + [node.process for node in nodes]),
+             "--running-etcd-pids", pids_of(members),
+             "--running-holdfast-pids", pids_of(members + [node.process for node in nodes]),
              *given], check=False).returncode
 
 

@@ -283,12 +283,7 @@ Result<LoadResult> RunEtcdLoad(const PeerLoadOptions& options, EtcdLease lease) 
   }
 
   const LoadTime begin = LoadClock::now();
-  Recorder recorder({.begin = begin,
-                     .warm_up = options.warm_up,
-                     .duration = options.duration,
-                     .server_pid = options.server_pid,
-                     .progress = options.progress,
-                     .label = options.progress_label});
+  Recorder recorder(RecorderOf(options, begin));
   grpc::CompletionQueue queue;
   std::vector<std::unique_ptr<Stubs>> stubs;
   std::vector<std::unique_ptr<Worker>> workers;
