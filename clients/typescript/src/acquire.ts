@@ -45,17 +45,21 @@ export function checkLockOptions({ session }: Origin, options: LockOptions): voi
 }
 
 /** Returns a lease that is held and being renewed. */
-export function acquire(origin: Origin, call: Omit<LockRequest, "turn">): Promise<LockLease> {
-  checkType("name", call.name, "string");
-  checkLockOptions(origin, call.options);
-  const { waitMs = 0 } = call.options;
-  if (waitMs > 0) warnOfSelfWait(origin, call.name);
-  const request = { ...call, turn: origin.session?.queue?.enter(call.name, waitMs > 0) };
+export function acquire(
+  origin: Origin,
+  { name, value, options, hasWork }: Omit<LockRequest, "turn">,
+): Promise<LockLease> {
+  checkType("name", name, "string");
+  checkLockOptions(origin, options);
+  const { waitMs = 0 } = options;
+  if (waitMs > 0) warnOfSelfWait(origin, name);
+  const turn = origin.session?.queue?.enter(name, waitMs > 0);
+  const request = { name, value, options, hasWork, turn };
   const lease =
     waitMs === Infinity
       ? acquireEventually(origin, request)
       : acquireWithin(origin, request, waitMs);
-  lease.catch(() => request.turn?.leave());
+  if (turn !== undefined) lease.catch(() => turn.leave());
   // Closing must wait for the withdrawal, which starts only when this fails.
   origin.scope.addCleanup(lease);
   return lease;
@@ -200,7 +204,8 @@ class Acquisition {
       session_id: origin.session?.id,
       wait: formatDuration(waitMs),
       metadata: metadata && { ...metadata },
-      ...identity.fields,
+      request_id: identity.fields.request_id,
+      client: identity.fields.client,
     };
   }
 

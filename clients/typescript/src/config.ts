@@ -23,8 +23,8 @@ export interface Config {
   certificates: (() => SecureContext) | undefined;
   timeoutMs: number;
   attemptTimeoutMs: number;
-  onAttempt: (event: AttemptEvent) => void;
-  onStateChange: (event: StateEvent) => void;
+  onAttempt: ((event: AttemptEvent) => void) | undefined;
+  onStateChange: ((event: StateEvent) => void) | undefined;
 }
 
 type Variables = (name: string) => string | undefined;
@@ -78,9 +78,9 @@ function resolveTls({ tls }: ClientOptions, https: boolean, variable: Variables)
 }
 
 /** Returns a function that calls the hook, and neither throws nor leaves a rejected promise. */
-function isolate<Event>(hook: ((event: Event) => unknown) | undefined): (event: Event) => void {
-  if (hook === undefined) return () => undefined;
-  return (event) => {
+function isolate<Event>(hook: ((event: Event) => unknown) | undefined) {
+  if (hook === undefined) return undefined;
+  return (event: Event): void => {
     new Promise((resolve) => resolve(hook(event))).catch(() => undefined);
   };
 }

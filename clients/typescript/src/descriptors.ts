@@ -1,6 +1,6 @@
 // Keeps a few file descriptors in reserve, so that waiters cannot starve renewals (rule C23).
 import { closeSync, openSync } from "node:fs";
-import type { ClientRequest } from "node:http";
+import type { Socket } from "node:net";
 import { devNull } from "node:os";
 
 /**
@@ -35,8 +35,8 @@ export function lacksDescriptor(error: NodeJS.ErrnoException): boolean {
 
 class Reserve {
   readonly #spares: number[] = [];
-  /** The requests for which a spare has been closed, and which have not connected yet. */
-  readonly #borrowers = new Set<ClientRequest>();
+  /** The sockets for which a spare has been closed, and which have not connected yet. */
+  readonly #borrowers = new Set<Socket>();
   #users = 0;
 
   addUser(): void {
@@ -63,13 +63,14 @@ class Reserve {
   }
 
   /** Closes a spare and starts a request in its place, if more than `toLeave` are left. */
-  lend(toLeave: number, start: () => ClientRequest): boolean {
+  lend(toLeave: number, start: () => Socket): boolean {
     const [spare] = this.#spares.splice(toLeave, 1);
     if (spare === undefined) return false;
     closeSync(spare);
-    const request = start();
-    const forget = () => this.#borrowers.delete(request);
-    this.#borrowers.add(request.once("finish", forget).once("close", forget));
+    const socket = start();
+    const forget = () => this.#borrowers.delete(socket);
+    if (socket.connecting)
+      this.#borrowers.add(socket.once("connect", forget).once("close", forget));
     return true;
   }
 }

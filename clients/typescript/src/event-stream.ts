@@ -3,11 +3,10 @@ import { clockMs } from "./clock.js";
 import { parseObject, toError } from "./convert.js";
 import { describeFailure, type Endpoint, parseEndpoints } from "./endpoints.js";
 import { HoldfastError, UnauthenticatedError, UnavailableError } from "./errors.js";
-import { readResponse } from "./http-transport.js";
 import { isTransient, retryAfterOf, type Rpc } from "./rpc.js";
 import type { Scope } from "./scope.js";
 import { EventParser, type ServerSentEvent } from "./sse.js";
-import type { Stream, StreamResponse } from "./transport.js";
+import { checkResponseSize, type Stream, type StreamResponse } from "./transport.js";
 import {
   backoffMs,
   onAbort,
@@ -92,6 +91,16 @@ function otherRegionOf(problem: Problem | undefined, turn: number): Endpoint | u
   }
 }
 
+async function readText({ body }: StreamResponse): Promise<string> {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of body as AsyncIterable<Buffer>) {
+    checkResponseSize((bytes += chunk.length));
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks).toString();
+}
+
 class StreamConnection {
   /** Whether an event has arrived, which shows that the endpoint works. */
   delivered = false;
@@ -124,7 +133,7 @@ class StreamConnection {
     } finally {
       stopListening();
       this.#stream?.close();
-      this.#rpc.config.onAttempt({
+      this.#rpc.config.onAttempt?.({
         operation: this.#request.operation,
         endpoint: address,
         result: ending?.error.code ?? "CANCELLED",
@@ -150,12 +159,12 @@ class StreamConnection {
 
   async *#read(response: StreamResponse): AsyncGenerator<ServerSentEvent, Ending> {
     this.#rpc.recordRouting(response.headers);
-    if (response.statusCode !== 200) {
-      const { text, status } = await this.#within(readResponse(response), SILENCE_MAX_MS);
-      return this.#endingOf(text, status, response);
+    if (response.status !== 200) {
+      const text = await this.#within(readText(response), SILENCE_MAX_MS);
+      return this.#endingOf(text, response.status, response);
     }
     const parser = new EventParser();
-    const chunks = response[Symbol.asyncIterator]() as AsyncIterator<Buffer>;
+    const chunks = response.body[Symbol.asyncIterator]() as AsyncIterator<Buffer>;
     for (;;) {
       const chunk = await this.#within(chunks.next(), SILENCE_MAX_MS);
       if (chunk.done === true) throw new Error("the stream has ended");

@@ -23,8 +23,8 @@ export abstract class Lease {
   hasWork = false;
   protected readonly scope: Scope;
   readonly alarm: Alarm;
-  readonly #controller = new AbortController();
-  readonly #signal = this.#controller.signal;
+  /** A signal is expensive, so this is created only when somebody reads or aborts it. */
+  #controller: AbortController | undefined;
   #loss: LostError | undefined;
   #lastFailure: Error | undefined;
   #renewing = false;
@@ -47,7 +47,7 @@ export abstract class Lease {
 
   /** Aborts with the loss, or with the reason that `interrupt` was given. */
   get signal(): AbortSignal {
-    return this.#signal;
+    return this.#getController().signal;
   }
 
   get loss(): LostError | undefined {
@@ -56,7 +56,6 @@ export abstract class Lease {
 
   /** Begins to renew the lease. */
   start(): void {
-    checkOnRead(this.#signal, () => this.isHeld());
     this.scope.add(this);
     this.#notify("held");
     this.poll();
@@ -96,7 +95,7 @@ export abstract class Lease {
 
   /** Tells the work to stop. The lease is still renewed until the work has done so. */
   interrupt(reason: unknown): void {
-    this.#controller.abort(reason);
+    this.#getController().abort(reason);
   }
 
   /** Returns whether the lease was held until now. It never fails. */
@@ -148,6 +147,14 @@ export abstract class Lease {
     this.poll();
   }
 
+  #getController(): AbortController {
+    if (this.#controller === undefined) {
+      this.#controller = new AbortController();
+      checkOnRead(this.#controller.signal, () => this.isHeld());
+    }
+    return this.#controller;
+  }
+
   #stop(): void {
     if (this.#stopped) return;
     this.#stopped = true;
@@ -158,7 +165,7 @@ export abstract class Lease {
     this.#loss = this.#createLoss(reason);
     this.#stop();
     this.#notify("lost", reason);
-    this.#controller.abort(this.#loss);
+    this.#getController().abort(this.#loss);
   }
 
   #createLoss(reason: string): LostError {
@@ -168,23 +175,40 @@ export abstract class Lease {
   }
 
   #notify(state: StateEvent["state"], reason?: string): void {
-    this.scope.rpc.config.onStateChange({ ...this.subject, state, reason });
+    this.scope.rpc.config.onStateChange?.({ ...this.subject, state, reason });
   }
 }
 
+const CHECK = Symbol("check");
+
+type CheckedSignal = AbortSignal & { [CHECK]: () => unknown };
+
+function readChecked(signal: CheckedSignal, property: "aborted" | "reason"): unknown {
+  signal[CHECK]();
+  return Reflect.get(AbortSignal.prototype, property, signal);
+}
+
+// All signals share these functions. With its own, each would get a slow representation in V8.
+const CHECKED_MEMBERS: PropertyDescriptorMap = {
+  aborted: {
+    get(this: CheckedSignal) {
+      return readChecked(this, "aborted");
+    },
+  },
+  reason: {
+    get(this: CheckedSignal) {
+      return readChecked(this, "reason");
+    },
+  },
+  throwIfAborted: {
+    value(this: CheckedSignal) {
+      if (this.aborted) throw this.reason;
+    },
+  },
+};
+
 /** Makes a signal call `check` before it answers, since its timer may be overdue (rule C3). */
 export function checkOnRead(signal: AbortSignal, check: () => unknown): void {
-  const read = (property: "aborted" | "reason"): unknown => {
-    check();
-    return Reflect.get(AbortSignal.prototype, property, signal);
-  };
-  Object.defineProperties(signal, {
-    aborted: { get: () => read("aborted") },
-    reason: { get: () => read("reason") },
-    throwIfAborted: {
-      value: () => {
-        if (signal.aborted) throw signal.reason;
-      },
-    },
-  });
+  (signal as CheckedSignal)[CHECK] = check;
+  Object.defineProperties(signal, CHECKED_MEMBERS);
 }

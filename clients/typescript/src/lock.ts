@@ -5,7 +5,7 @@ import { LostError } from "./errors.js";
 import type { LockLease } from "./grant.js";
 import { checkOnRead, type Lease } from "./lease.js";
 import type { RequestOptions } from "./options.js";
-import { onAbort } from "./waiting.js";
+import { allowExit, onAbort, preventExit } from "./waiting.js";
 import { runAsHolder, warnIfDropped } from "./warnings.js";
 
 /** Something that is held until it is lost or released. The functions read a clock, and no I/O. */
@@ -51,18 +51,20 @@ export interface Releasable extends AsyncDisposable {
   readonly release: () => Promise<boolean>;
 }
 
-export function toHeld(lease: Lease): Held {
+/** The `signal` is a getter, so that work which never reads it does not pay for it. */
+export function toLock(lease: LockLease): Lock {
+  const { name, token, fence } = lease.grant;
   return {
-    signal: lease.signal,
+    name,
+    token,
+    fence,
+    get signal() {
+      return lease.signal;
+    },
     isHeld: () => lease.isHeld(),
     check: () => lease.check(),
     remainingMs: () => lease.remainingMs(),
   };
-}
-
-export function toLock(lease: LockLease): Lock {
-  const { name, token, fence } = lease.grant;
-  return { name, token, fence, ...toHeld(lease) };
 }
 
 export function toLeadership(lease: LockLease): Leadership {
@@ -117,7 +119,7 @@ export async function runWork<Result>(
     for (const lease of leases) lease.interrupt(reason);
   });
   // The work may be waiting for nothing but its signal, which does not keep the process alive.
-  const keepAlive = setInterval(() => undefined, 2 ** 30);
+  preventExit();
   let outcome: { result: Result } | { error: unknown };
   try {
     signal?.throwIfAborted();
@@ -126,9 +128,9 @@ export async function runWork<Result>(
   } catch (error) {
     outcome = { error };
   }
-  clearInterval(keepAlive);
+  allowExit();
   stopListening();
-  await releaseAll(leases);
+  for (const released of leases.map((lease) => lease.release())) await released;
 
   const loss = leases.find((lease) => lease.loss !== undefined)?.loss;
   if (loss === undefined) {

@@ -54,7 +54,7 @@ export abstract class Locker {
   ): Promise<Result> {
     const [options, work] = splitArguments(args);
     const lease = await acquire(this.#origin, { name, options, hasWork: true });
-    return runWork([lease], options.signal, () => work(toLock(lease)));
+    return await runWork([lease], options.signal, () => work(toLock(lease)));
   }
 
   /** Is `withLock` for several locks. It acquires them in an order that prevents deadlocks. */
@@ -86,7 +86,7 @@ export abstract class Locker {
    */
   async acquire(name: string, options: LockOptions = {}): Promise<Lock & Releasable> {
     const lease = await acquire(this.#origin, { name, options, hasWork: false });
-    return { ...toLock(lease), ...toReleasable([lease]) };
+    return Object.assign(toLock(lease), toReleasable([lease]));
   }
 
   /** Acquires all of the locks or none, in an order that prevents deadlocks, within one wait. */

@@ -4,9 +4,11 @@ import { checkType } from "./config.js";
 // The service escapes other characters, a first one that is no letter or digit, and the segments
 // "", "." and "..".
 const ESCAPED_BYTE = /[^a-z0-9._:/-]|^[^a-z0-9]|(?<=\/)\/|\/$|(?<=\/)\.(?=\.?(?:\/|$))/g;
+const PRINTABLE_ASCII_WITHOUT_ESCAPES = /^[ -$&-~]*$/;
 
 /** Returns the bytes that a name stands for, each as one character. */
 export function bytesOf(name: string): string {
+  if (PRINTABLE_ASCII_WITHOUT_ESCAPES.test(name)) return name;
   return Buffer.from(name)
     .toString("latin1")
     .replace(/%([0-9a-f]{2})/gi, (_, hex: string) => String.fromCharCode(parseInt(hex, 16)));

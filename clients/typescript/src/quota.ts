@@ -39,7 +39,7 @@ export class Quota {
   async #send(request: wire.AllowRequest, signal: AbortSignal | undefined): Promise<Decision> {
     const signals = [signal, this.#scope.signal];
     const { body, headers } = await this.#scope.rpc.call("allow", request, { signals });
-    const remaining = /;\s*r=(\d+)/.exec(String(headers.ratelimit))?.[1];
+    const remaining = /;\s*r=(\d+)/.exec(headers.ratelimit ?? "")?.[1];
     return {
       allowed: body.allowed === true,
       reason: body.reason,

@@ -18,7 +18,7 @@ export class RequestIds {
 
   begin(): RequestIdentity {
     const sequence = ++this.#last;
-    const [lowest = sequence] = this.#unfinished;
+    const lowest = this.#unfinished.values().next().value ?? sequence;
     this.#unfinished.add(sequence);
     const client = {
       client_id: this.#clientId,

@@ -1,6 +1,4 @@
 // Carries out requests with retries and failover (rules C13 to C15, and C26).
-import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http";
-
 import type { Clock } from "./clock.js";
 import type { Config } from "./config.js";
 import { parseDuration, parseObject, toError } from "./convert.js";
@@ -15,7 +13,14 @@ import {
 } from "./errors.js";
 import { escapeName } from "./names.js";
 import { type Operation, OPERATIONS, type RequestOf, type ResponseOf } from "./operations.js";
-import type { Exchange, HttpRequest, HttpResponse, Transport } from "./transport.js";
+import type {
+  Exchange,
+  HttpRequest,
+  HttpResponse,
+  RequestHeaders,
+  ResponseHeaders,
+  Transport,
+} from "./transport.js";
 import {
   backoffMs,
   letEventLoopPoll,
@@ -47,7 +52,7 @@ export interface CallOptions extends WaitOptions {
 export interface Reply<Body> {
   body: Body;
   status: number;
-  headers: IncomingHttpHeaders;
+  headers: ResponseHeaders;
   /** When the attempt that got this response was sent. */
   sentAt: number;
   /** Whether an earlier attempt may have had an effect. */
@@ -61,7 +66,7 @@ interface Failure {
   written?: boolean;
 }
 
-type Outcome = Omit<Reply<object>, "repeated"> | Failure;
+type Outcome = Reply<object> | Failure;
 
 /** The fields that a response repeats from its request. */
 interface Subject {
@@ -92,7 +97,7 @@ export function isTransient(error: unknown): boolean {
 }
 
 /** Returns the delay that a response asks for. The body is more precise than the header. */
-export function retryAfterOf(problem: Problem, headers: IncomingHttpHeaders): number | undefined {
+export function retryAfterOf(problem: Problem, headers: ResponseHeaders): number | undefined {
   if (problem.retry_after !== undefined) return parseDuration(problem.retry_after);
   const seconds = headers["retry-after"] ?? "";
   return /^\d+$/.test(seconds) ? Number(seconds) * 1000 : undefined;
@@ -103,6 +108,8 @@ export class Rpc {
   readonly transport: Transport;
   readonly now: Clock;
   readonly failover: Failover;
+  /** Is equal for clients of one service and namespace, which compete for the same locks. */
+  readonly serviceKey: string;
   /** The last `Holdfast-Home` header. */
   home: string | undefined;
   readonly #lanes = {
@@ -117,6 +124,8 @@ export class Rpc {
     this.transport = transport;
     this.now = now;
     this.failover = new Failover(config.endpoints);
+    const addresses = config.endpoints.map(({ address }) => address).sort();
+    this.serviceKey = [...addresses, config.namespace].join(" ");
   }
 
   /** Sends a request until it has a response. Fails with a typed error or an abort's reason. */
@@ -134,7 +143,8 @@ export class Rpc {
       const outcome = await this.#attemptInLane(call);
       if (outcome === undefined) break;
       if ("body" in outcome) {
-        return { ...outcome, repeated: mayHaveEffect };
+        outcome.repeated = mayHaveEffect;
+        return outcome;
       }
       error = outcome.error;
       mayHaveEffect ||= error instanceof UnknownOutcomeError && effect !== "none";
@@ -154,7 +164,7 @@ export class Rpc {
   }
 
   /** Returns the header with the bearer token, if the client has one. */
-  async authorize(limitMs: number, options: WaitOptions): Promise<OutgoingHttpHeaders> {
+  async authorize(limitMs: number, options: WaitOptions): Promise<RequestHeaders> {
     let token = this.config.tokens.get();
     if (token instanceof Promise) {
       token = await waitInTurns(token, limitMs, options);
@@ -164,10 +174,10 @@ export class Rpc {
   }
 
   /** Records where the service says that its leader and the namespace's region are. */
-  recordRouting(headers: IncomingHttpHeaders): void {
+  recordRouting(headers: ResponseHeaders): void {
     const { "holdfast-leader": leader, "holdfast-home": home } = headers;
-    if (typeof leader === "string") this.failover.preferLeader(leader, this.now());
-    if (typeof home === "string") this.home = home;
+    if (leader !== undefined) this.failover.preferLeader(leader, this.now());
+    if (home !== undefined) this.home = home;
   }
 
   /** Moves on to the next endpoint, and to new connections in case this is a load balancer. */
@@ -184,7 +194,11 @@ export class Rpc {
     if (Buffer.byteLength(json) > BODY_BYTES_MAX) {
       throw new InvalidArgumentError("body", "at most 64 KiB", "the request is too long");
     }
-    const end = this.now() + (options.waitMs ?? 0) + this.config.timeoutMs;
+    let { deadline } = options;
+    if (deadline === undefined) {
+      const end = this.now() + (options.waitMs ?? 0) + this.config.timeoutMs;
+      deadline = () => end;
+    }
     const attemptTimeoutMs = options.attemptTimeoutMs ?? this.config.attemptTimeoutMs;
     return {
       operation,
@@ -192,7 +206,7 @@ export class Rpc {
       json,
       options,
       attemptTimeoutMs,
-      deadline: options.deadline ?? (() => end),
+      deadline,
     };
   }
 
@@ -215,11 +229,12 @@ export class Rpc {
     throwIfAborted(options.signals ?? []);
     // A long poll occupies its connection, and must not make other requests wait.
     const lane = this.#lanes[(options.waitMs ?? 0) > 0 ? "unlimited" : OPERATIONS[operation].lane];
-    if (!(await lane.enter(call.deadline() - this.now(), options))) return undefined;
+    const hasEntered = lane.tryEnter() || (await lane.enter(call.deadline() - this.now(), options));
+    if (!hasEntered) return undefined;
     try {
       const limitMs = Math.min(call.attemptTimeoutMs, call.deadline() - this.now());
       if (limitMs <= 0) return undefined;
-      let headers: OutgoingHttpHeaders;
+      let headers: RequestHeaders;
       try {
         headers = await this.authorize(limitMs, options);
       } catch (error) {
@@ -229,24 +244,28 @@ export class Rpc {
       // A request that is never repeated must not go to a connection that is already closed.
       if (OPERATIONS[operation].effect === "spends") await letEventLoopPoll();
       throwIfAborted(options.signals ?? []);
-      return this.now() < call.deadline() ? await this.#attempt(call, headers) : undefined;
+      const now = this.now();
+      return now < call.deadline() ? await this.#attempt(call, headers, now) : undefined;
     } finally {
       lane.leave();
     }
   }
 
-  async #attempt(call: Call, headers: OutgoingHttpHeaders): Promise<Outcome> {
+  async #attempt(call: Call, headers: RequestHeaders, sentAt: number): Promise<Outcome> {
     const { operation, options } = call;
     const endpoint = this.failover.current;
     headers["content-type"] = "application/json";
     if ("socketPath" in endpoint && OPERATIONS[operation].effect === "leases") {
       headers["holdfast-linger"] = "0";
     }
-    const sentAt = this.now();
-    const report = (result: string, error?: Error) => {
-      const durationMs = this.now() - sentAt;
-      this.config.onAttempt({ operation, endpoint: endpoint.address, result, durationMs, error });
-    };
+    const report = (result: string, error?: Error) =>
+      this.config.onAttempt?.({
+        operation,
+        endpoint: endpoint.address,
+        result,
+        durationMs: this.now() - sentAt,
+        error,
+      });
     const isLongPoll = (options.waitMs ?? 0) > 0;
     const request: HttpRequest = {
       endpoint,
@@ -273,7 +292,13 @@ export class Rpc {
       if (body !== undefined && isDecision(operation, response.status, problem)) {
         if (response.status === 503) this.recordFailure(endpoint);
         report("OK");
-        return { body, status: response.status, headers: response.headers, sentAt };
+        return {
+          body,
+          status: response.status,
+          repeated: false,
+          headers: response.headers,
+          sentAt,
+        };
       }
       const error = toError(problem, response.status, endpoint.address);
       failure = { error, retryAfterMs: retryAfterOf(problem, response.headers) };
@@ -376,15 +401,19 @@ export class Rpc {
 }
 
 /** Returns undefined after `limitMs`, or after the time of one attempt without a connection. */
-async function awaitExchange(
+function awaitExchange(
   exchange: Exchange,
   limitMs: number,
   { attemptTimeoutMs, options }: Pick<Call, "attemptTimeoutMs" | "options">,
 ): Promise<HttpResponse | undefined> {
+  if (exchange.written) return waitAtMost(exchange.response, limitMs, options);
   const firstMs = Math.min(limitMs, attemptTimeoutMs);
-  const response = await waitInTurns(exchange.response, firstMs, options, () => !exchange.written);
-  if (response !== undefined || !exchange.written || firstMs === limitMs) return response;
-  return waitAtMost(exchange.response, limitMs - firstMs, options);
+  return waitInTurns(exchange.response, firstMs, options, () => !exchange.written).then(
+    (response) => {
+      if (response !== undefined || !exchange.written || firstMs === limitMs) return response;
+      return waitAtMost(exchange.response, limitMs - firstMs, options);
+    },
+  );
 }
 
 /** An absent or empty field is no mismatch, since not every server and response has it. */

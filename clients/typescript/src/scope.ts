@@ -3,6 +3,7 @@ import type { Clock } from "./clock.js";
 import type { Lease } from "./lease.js";
 import type { RequestIds } from "./request-ids.js";
 import type { Rpc } from "./rpc.js";
+import { onAbort } from "./waiting.js";
 
 export class Scope {
   readonly rpc: Rpc;
@@ -19,6 +20,8 @@ export class Scope {
     this.rpc = rpc;
     this.requestIds = requestIds;
     this.now = rpc.now;
+    // While the signal has one listener, requests need not add and remove an event listener.
+    onAbort([this.signal], () => undefined);
   }
 
   /** The leases that have not been released, including the lost ones. */

@@ -1,4 +1,4 @@
-import { type Held, toHeld } from "./lock.js";
+import type { Held } from "./lock.js";
 import { Locker } from "./locker.js";
 import type { SessionLease } from "./session-lease.js";
 import { warnIfDropped } from "./warnings.js";
@@ -17,11 +17,10 @@ export class Session extends Locker implements Held, AsyncDisposable {
   /** @internal */
   constructor(lease: SessionLease) {
     super({ scope: lease.locks, session: lease });
-    const held = toHeld(lease);
-    this.signal = held.signal;
-    this.isHeld = held.isHeld;
-    this.check = held.check;
-    this.remainingMs = held.remainingMs;
+    this.signal = lease.signal;
+    this.isHeld = () => lease.isHeld();
+    this.check = () => lease.check();
+    this.remainingMs = () => lease.remainingMs();
     this.#lease = lease;
     warnIfDropped(this, [lease]);
   }

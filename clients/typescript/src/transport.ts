@@ -1,13 +1,28 @@
 // What a client needs of its connections. The in-memory service has a transport without sockets.
-import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http";
 import type { Readable } from "node:stream";
 
 import type { Endpoint } from "./endpoints.js";
 
+const RESPONSE_BYTES_MAX = 4 << 20;
+
+/** The headers of a response that the library reads. It ignores all others. */
+export const HEADER_NAMES = [
+  ...(["connection", "content-length", "keep-alive", "transfer-encoding"] as const),
+  ...(["holdfast-home", "holdfast-leader", "ratelimit", "retry-after"] as const),
+];
+
+export type RequestHeaders = Record<string, string>;
+export type ResponseHeaders = Partial<Record<(typeof HEADER_NAMES)[number], string>>;
+
+/** Limits a body that is read as a whole. */
+export function checkResponseSize(bytes: number): void {
+  if (bytes > RESPONSE_BYTES_MAX) throw new Error("the response exceeds 4 MiB");
+}
+
 export interface HttpRequest {
   endpoint: Endpoint;
   path: string;
-  headers: OutgoingHttpHeaders;
+  headers: RequestHeaders;
   /** A request with a body is a POST, and one without is a GET. */
   body?: string;
   /** Asks for a TCP connection of its own, which a load balancer routes again. */
@@ -20,7 +35,7 @@ export interface HttpRequest {
 
 export interface HttpResponse {
   status: number;
-  headers: IncomingHttpHeaders;
+  headers: ResponseHeaders;
   text: string;
 }
 
@@ -35,7 +50,11 @@ export interface Exchange {
   discardConnection(): void;
 }
 
-export type StreamResponse = Readable & { statusCode?: number; headers: IncomingHttpHeaders };
+export interface StreamResponse {
+  status: number;
+  headers: ResponseHeaders;
+  body: Readable;
+}
 
 /** A request whose response is read while it arrives. */
 export interface Stream {

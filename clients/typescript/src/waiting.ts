@@ -3,6 +3,7 @@ import timers from "node:timers";
 
 /** Is taken now, so that requests still finish in a test that has replaced the timers. */
 export const { setImmediate } = timers;
+const { setInterval } = timers;
 
 /** An operation ends as soon as one of its signals aborts. */
 export type Signals = readonly (AbortSignal | undefined)[];
@@ -23,18 +24,18 @@ function dispatchAbort(this: AbortSignal): void {
 
 /** Calls `listener` when one of the signals aborts later. Returns a function that removes it. */
 export function onAbort(signals: Signals, listener: AbortListener): () => void {
-  const present = signals.flatMap((signal) => signal ?? []);
-  for (const signal of present) {
+  for (const signal of signals) {
+    if (!signal) continue;
     let listeners = listenersOf.get(signal);
     if (listeners === undefined) listenersOf.set(signal, (listeners = new Set()));
     if (listeners.size === 0) signal.addEventListener("abort", dispatchAbort);
     listeners.add(listener);
   }
   return () => {
-    for (const signal of present) {
-      const listeners = listenersOf.get(signal);
+    for (const signal of signals) {
+      const listeners = signal && listenersOf.get(signal);
       if (listeners?.delete(listener) && listeners.size === 0) {
-        signal.removeEventListener("abort", dispatchAbort);
+        signal?.removeEventListener("abort", dispatchAbort);
       }
     }
   };
@@ -49,6 +50,18 @@ export function startTimer(callback: () => void, delayMs: number): NodeJS.Timeou
   return setTimeout(callback, Math.min(Math.max(Math.ceil(delayMs), 0), TIMER_MAX_MS));
 }
 
+let keepers = 0;
+let keeperTimer: NodeJS.Timeout | undefined;
+
+/** Keeps the process alive until `allowExit` has been called as often as this function. */
+export function preventExit(): void {
+  if (keepers++ === 0) (keeperTimer ??= setInterval(() => undefined, TIMER_MAX_MS)).ref();
+}
+
+export function allowExit(): void {
+  if (--keepers === 0) keeperTimer?.unref();
+}
+
 export interface WaitOptions {
   signals?: Signals | undefined;
   /** A wait in the background does not keep the process alive. */
@@ -59,25 +72,28 @@ export interface WaitOptions {
  * Returns the promise's value, or undefined after `limitMs`. An abort throws its reason. After a
  * pause, Node runs timers before it reads sockets, so the timeout lets it read first (rule C23).
  */
-export async function waitAtMost<T>(
+export function waitAtMost<T>(
   promise: Promise<T> | undefined,
   limitMs: number,
   { signals = [], background = false }: WaitOptions = {},
 ): Promise<T | undefined> {
-  let timer: NodeJS.Timeout | undefined;
-  let stopListening: (() => void) | undefined;
-  try {
-    return await new Promise<T | undefined>((resolve, reject) => {
-      promise?.then(resolve, reject);
-      throwIfAborted(signals);
-      stopListening = onAbort(signals, reject);
-      timer = startTimer(() => setImmediate(resolve, undefined), limitMs);
-      if (background) timer.unref();
-    });
-  } finally {
-    clearTimeout(timer);
-    stopListening?.();
-  }
+  return new Promise((resolve, reject) => {
+    const finish = (value: T | undefined) => {
+      clearTimeout(timer);
+      stopListening();
+      resolve(value);
+    };
+    const fail = (reason: unknown) => {
+      // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- An abort can have any reason.
+      reject(reason);
+      finish(undefined);
+    };
+    const timer = startTimer(() => setImmediate(finish, undefined), limitMs);
+    if (background) timer.unref();
+    const stopListening = onAbort(signals, fail);
+    promise?.then(finish, fail);
+    for (const signal of signals) if (signal?.aborted === true) fail(signal.reason);
+  });
 }
 
 /**
@@ -124,12 +140,16 @@ export class Semaphore {
     this.#free = size;
   }
 
+  /** Returns false if no place is free now. */
+  tryEnter(): boolean {
+    if (this.#free === 0) return false;
+    this.#free--;
+    return true;
+  }
+
   /** Returns false if no place became free within `limitMs`. */
   async enter(limitMs: number, options: WaitOptions): Promise<boolean> {
-    if (this.#free > 0) {
-      this.#free--;
-      return true;
-    }
+    if (this.tryEnter()) return true;
     let waiter!: (entered: true) => void;
     const turn = new Promise<true>((resolve) => this.#waiters.add((waiter = resolve)));
     let entered = false;
@@ -143,7 +163,7 @@ export class Semaphore {
   }
 
   leave(): void {
-    const [next] = this.#waiters;
+    const next = this.#waiters.values().next().value;
     if (next === undefined) {
       this.#free++;
     } else {

@@ -1,20 +1,30 @@
 // Warns of two mistakes that would otherwise look like a lock that is busy forever.
 import type { LockLease, Origin } from "./grant.js";
 import type { Lease } from "./lease.js";
-import { escapeName } from "./names.js";
+import { bytesOf } from "./names.js";
 
 function warn(code: string, message: string): void {
   process.emitWarning(message, { type: "HoldfastWarning", code });
 }
 
-/** The locks under which a function runs, each with the name of that function's stack frame. */
-const holders = new Map<string, { lease: LockLease; frame: string }>();
+/** An async function with a unique name, which runs one piece of work at a time. */
+type Frame = <Result>(work: () => Result | PromiseLike<Result>) => Promise<Result>;
+
+// Naming a function is slow, so frames are used again.
+const IDLE_FRAMES_MAX = 256;
+const idleFrames: Frame[] = [];
 let frames = 0;
 
-/** Two clients of one service and namespace compete for the same locks. */
+/** The locks under which a function runs, each with the stack frame of that function. */
+const holders = new Map<string, { lease: LockLease; frame: Frame }>();
+
+function createFrame(): Frame {
+  const frame: Frame = async (work) => await work();
+  return Object.defineProperty(frame, "name", { value: `holdfast_${++frames}_work` });
+}
+
 function identify({ scope }: Origin, name: string): string {
-  const { endpoints, namespace } = scope.rpc.config;
-  return [...endpoints.map(({ address }) => address).sort(), namespace, escapeName(name)].join(" ");
+  return `${scope.rpc.serviceKey} ${bytesOf(name)}`;
 }
 
 /**
@@ -26,16 +36,17 @@ export async function runAsHolder<Result>(
   leases: readonly LockLease[],
   work: () => Result | PromiseLike<Result>,
 ): Promise<Result> {
-  const frame = `holdfast_${++frames}_work`;
-  const run = Object.defineProperty(async () => await work(), "name", { value: frame });
-  const byLock = new Map(
-    leases.map((lease) => [identify(lease.grant.origin, lease.grant.requestedName), lease]),
-  );
-  for (const [lock, lease] of byLock) holders.set(lock, { lease, frame });
+  const frame = idleFrames.pop() ?? createFrame();
+  const locks = leases.map((lease) => {
+    const lock = identify(lease.grant.origin, lease.grant.requestedName);
+    holders.set(lock, { lease, frame });
+    return lock;
+  });
   try {
-    return await run();
+    return await frame(work);
   } finally {
-    for (const lock of byLock.keys()) if (holders.get(lock)?.frame === frame) holders.delete(lock);
+    for (const lock of locks) if (holders.get(lock)?.frame === frame) holders.delete(lock);
+    if (idleFrames.length < IDLE_FRAMES_MAX) idleFrames.push(frame);
   }
 }
 
@@ -56,7 +67,7 @@ export function warnOfSelfWait(origin: Origin, name: string): void {
   const { session } = origin;
   // The service refuses such a request at once.
   if (session && session === grant.origin.session && session.queue === undefined) return;
-  if (!captureWholeStack().includes(holder.frame)) return;
+  if (!captureWholeStack().includes(holder.frame.name)) return;
   const problem = `the function that holds the lock "${grant.name}" is waiting for it again`;
   warn("HOLDFAST_SELF_WAIT", `${problem}, but locks are not reentrant`);
 }

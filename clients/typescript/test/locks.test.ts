@@ -138,6 +138,15 @@ test("after a pause, each kind of check reports the loss at once, and only once"
   assert.deepEqual(states.slice(5), ["lost", "lost", "lost", "lost", "lost"]);
 });
 
+test("a signal that is first read after the loss has aborted, also in a copy of the lock", async (t) => {
+  const lock = await (await MockServer.start(t)).client().acquire("a");
+  skipSeconds(571);
+  assert.throws(lock.check, LostError);
+  const copy = { ...lock };
+  assert.equal(copy.signal, lock.signal);
+  assert.ok(copy.signal.reason instanceof LostError);
+});
+
 test("a renewal is repeated whatever the error, and a lost lock outranks the result", async (t) => {
   const server = await MockServer.start(t);
   const broken = () => ({ not_renewed: { cause: "BROKEN" } });

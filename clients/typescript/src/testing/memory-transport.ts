@@ -6,7 +6,7 @@ import type { Clock } from "../clock.js";
 import { HoldfastError, InvalidArgumentError, UnavailableError } from "../errors.js";
 import type { Operation, RequestOf, ResponseOf } from "../operations.js";
 import type { Exchange, HttpRequest, HttpResponse, Stream, Transport } from "../transport.js";
-import { setImmediate } from "../waiting.js";
+import { allowExit, preventExit, setImmediate } from "../waiting.js";
 import { readName, readPrefix } from "./inputs.js";
 import { Locks } from "./locks.js";
 import { Pools } from "./pools.js";
@@ -96,17 +96,16 @@ export class MemoryTransport implements Transport {
     const { pathname, searchParams } = new URL(path, "memory://service");
     const query = Object.fromEntries(searchParams);
     const feed = pathname.endsWith("/watch") ? this.#watch(query) : this.#observe(query);
-    const body = Object.assign(new PassThrough(), { statusCode: 200, headers: {} });
+    const body = new PassThrough();
     body.write(feed());
     this.#streams.set(body, feed);
     // Like an open socket, a stream keeps the process alive.
-    const keepAlive = setInterval(() => undefined, 2 ** 30);
+    preventExit();
     const close = () => {
-      clearInterval(keepAlive);
-      this.#streams.delete(body);
+      if (this.#streams.delete(body)) allowExit();
       body.end();
     };
-    return { response: Promise.resolve(body), close };
+    return { response: Promise.resolve({ status: 200, headers: {}, body }), close };
   }
 
   /** Processes the timeouts that are due, and tells the streams what has changed. */

@@ -1,0 +1,206 @@
+// One HTTP/1.1 connection, which carries one request at a time. A request through `node:http`
+// costs several times as much CPU time.
+import net from "node:net";
+import tls from "node:tls";
+
+import type { Endpoint } from "./endpoints.js";
+import { type ResponseHead, ResponseParser, type ResponseSink } from "./http-parser.js";
+import type { HttpRequest } from "./transport.js";
+
+/** Follows one request. Its last call is `onEnd` or `onError`. */
+export interface Receiver extends ResponseSink {
+  /** From now on, the server may have received the request. */
+  onWritten(): void;
+  onEnd(): void;
+  onError(error: NodeJS.ErrnoException): void;
+}
+
+export interface ConnectionOptions {
+  /** Is undefined without TLS. */
+  secureContext: tls.SecureContext | undefined;
+  /** Whether to wait for each address of the host without Node's own timeout. */
+  isPatient: boolean;
+  /** Whether the connection ends with its first response. */
+  isSingleUse: boolean;
+  /** Is called when the connection can carry another request. */
+  onIdle(connection: Connection): void;
+  /** Is called when the connection has ended, with the socket's error if there was one. */
+  onClose(connection: Connection, error: Error | undefined): void;
+}
+
+// The server closes a connection after 60 s, which could cross a request on its way.
+const IDLE_TIMEOUT_MS = 30_000;
+// For the same reason, a connection ends this much earlier than a `Keep-Alive` header says.
+const IDLE_MARGIN_MS = 1000;
+const TCP_KEEPALIVE_MS = 10_000;
+
+// Each read is copied into a string at once, so all connections can share the buffer.
+const readBuffer = Buffer.allocUnsafeSlow(64 << 10);
+
+function hostHeaderOf(endpoint: Endpoint, isSecure: boolean): string {
+  if ("socketPath" in endpoint) return "localhost";
+  const { address, port } = endpoint;
+  return port === (isSecure ? 443 : 80) ? address.replace(/:\d+$/, "") : address;
+}
+
+function connect(endpoint: Endpoint, options: ConnectionOptions, onread: net.OnReadOpts) {
+  if ("socketPath" in endpoint) return net.connect({ path: endpoint.socketPath, onread });
+  const { host, port } = endpoint;
+  const { secureContext, isPatient } = options;
+  const patience = isPatient && { autoSelectFamilyAttemptTimeout: 2 ** 30 };
+  const target = { host, port, onread, ...patience };
+  const servername = net.isIP(host) === 0 ? host : undefined;
+  // The server would serve gRPC to a client that offers h2.
+  const socket = secureContext
+    ? tls.connect({ ...target, secureContext, servername, ALPNProtocols: ["http/1.1"] })
+    : net.connect(target);
+  return socket.setNoDelay(true).setKeepAlive(true, TCP_KEEPALIVE_MS);
+}
+
+function idleTimeoutOf({ headers }: ResponseHead): number {
+  const hint = headers["keep-alive"];
+  const seconds = hint === undefined ? undefined : /\btimeout=(\d+)/.exec(hint)?.[1];
+  if (seconds === undefined) return IDLE_TIMEOUT_MS;
+  return Math.min(Number(seconds) * 1000 - IDLE_MARGIN_MS, IDLE_TIMEOUT_MS);
+}
+
+/** It connects at once, and does not keep the process alive. */
+export class Connection implements ResponseSink {
+  readonly endpoint: Endpoint;
+  readonly socket: net.Socket;
+  /** An agent releases the locks of a closed connection, so this one stays open (rule C17). */
+  readonly staysOpen: boolean;
+  readonly #options: ConnectionOptions;
+  readonly #commonHeaders: string;
+  #isReusable: boolean;
+  #isConnected = false;
+  #isClosed = false;
+  #idleTimeoutMs = 0;
+  /** The request that waits for the connection to be established. */
+  #unsent = "";
+  #receiver: Receiver | undefined;
+  #parser: ResponseParser | undefined;
+
+  constructor(endpoint: Endpoint, options: ConnectionOptions) {
+    const isSecure = options.secureContext !== undefined;
+    const closeHeader = options.isSingleUse ? "connection: close\r\n" : "";
+    this.endpoint = endpoint;
+    this.staysOpen = "socketPath" in endpoint && !options.isSingleUse;
+    this.#options = options;
+    this.#commonHeaders = `host: ${hostHeaderOf(endpoint, isSecure)}\r\n${closeHeader}`;
+    this.#isReusable = !options.isSingleUse;
+    this.socket = connect(endpoint, options, {
+      buffer: readBuffer,
+      callback: (length) => {
+        this.#read(readBuffer.toString("latin1", 0, length));
+        return true;
+      },
+    });
+    this.socket
+      .unref()
+      .once(isSecure ? "secureConnect" : "connect", () => this.#onConnect())
+      .on("timeout", () => this.#receiver ?? this.close())
+      .on("error", (error) => this.close(error))
+      .on("end", () => this.#onEndOfInput())
+      .on("close", () => this.close());
+  }
+
+  /** Whether the connection can carry a request now. */
+  get isIdle(): boolean {
+    return this.#isReusable && this.#receiver === undefined && this.socket.writable;
+  }
+
+  /** The caller must have checked the path and the headers, which are sent as they are. */
+  send({ path, headers, body }: HttpRequest, receiver: Receiver): void {
+    let text = `${body === undefined ? "GET" : "POST"} ${path} HTTP/1.1\r\n${this.#commonHeaders}`;
+    for (const name in headers) text += `${name}: ${headers[name] as string}\r\n`;
+    if (body === undefined) text += "\r\n";
+    else text += `content-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`;
+    this.#receiver = receiver;
+    this.#parser = new ResponseParser(this);
+    if (this.#isConnected) this.#write(text);
+    else this.#unsent = text;
+  }
+
+  /** Lets the current request finish, and carries no further one. */
+  retire(): void {
+    this.#isReusable = false;
+    if (this.#receiver === undefined && !this.staysOpen) this.close();
+  }
+
+  /** Fails the current request, and carries no further one. */
+  discard(error = new Error("the connection has carried a response to another request")): void {
+    this.#fail(error);
+    this.retire();
+  }
+
+  close(error?: Error): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.socket.destroy();
+    this.#options.onClose(this, error);
+    if (this.#receiver === undefined) return;
+    this.#fail(error ?? Object.assign(new Error("socket hang up"), { code: "ECONNRESET" }));
+  }
+
+  onHead(head: ResponseHead): void {
+    const idleTimeoutMs = idleTimeoutOf(head);
+    if (!head.keepsAlive || idleTimeoutMs <= 0) {
+      this.#isReusable = false;
+    } else if (idleTimeoutMs !== this.#idleTimeoutMs && !this.staysOpen) {
+      this.#idleTimeoutMs = idleTimeoutMs;
+      this.socket.setTimeout(idleTimeoutMs);
+    }
+    this.#receiver?.onHead(head);
+  }
+
+  onBody(bytes: string): void {
+    this.#receiver?.onBody(bytes);
+  }
+
+  #onConnect(): void {
+    this.#isConnected = true;
+    // For each further address of a host, Node creates a handle that keeps the process alive.
+    this.socket.unref();
+    this.#write(this.#unsent);
+    this.#unsent = "";
+  }
+
+  #write(text: string): void {
+    this.#receiver?.onWritten();
+    this.socket.write(text);
+  }
+
+  #read(bytes: string): void {
+    let surplus: number | undefined;
+    try {
+      surplus = this.#parser === undefined ? bytes.length : this.#parser.push(bytes);
+    } catch (error) {
+      this.discard(error as Error);
+    }
+    // Bytes that no request has asked for could be mistaken for the next response.
+    if (surplus !== undefined) this.#finish(surplus === 0);
+  }
+
+  #onEndOfInput(): void {
+    if (this.#parser?.endsWithConnection === true) this.#finish(false);
+    this.close();
+  }
+
+  #finish(isClean: boolean): void {
+    const receiver = this.#detach();
+    if (isClean && this.#isReusable) this.#options.onIdle(this);
+    else this.retire();
+    receiver?.onEnd();
+  }
+
+  #fail(error: Error): void {
+    this.#detach()?.onError(error);
+  }
+
+  #detach(): Receiver | undefined {
+    const receiver = this.#receiver;
+    this.#receiver = this.#parser = undefined;
+    return receiver;
+  }
+}
