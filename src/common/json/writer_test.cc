@@ -68,7 +68,7 @@ TEST(ReplaceInvalidUtf8Test, ReplacesBytesOrSequences) {
   }
 }
 
-TEST(JsonWriter, CopiesTextThatIsAlreadyEscaped) {
+TEST(JsonWriterTest, CopiesTextThatIsAlreadyEscaped) {
   JsonWriter out;
   out.BeginObject();
   out.EscapedName("a");

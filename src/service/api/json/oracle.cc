@@ -6,6 +6,7 @@
 #include <vector>
 
 #include <fmt/format.h>
+#include <google/protobuf/duration.pb.h>
 #include <google/protobuf/message.h>
 #include <google/protobuf/util/json_util.h>
 #include <nlohmann/json.hpp>
@@ -103,18 +104,13 @@ std::string ExceptionFor(const std::string& json, const Status& expected, const 
   }
   // In an element of a list, protobuf takes the empty name for that of the list, and stores the
   // value in whichever field of the element has the list's number.
-  if (traits.has_empty_name && (actual.field.find('[') != std::string::npos || expected.ok() ||
-                                actual.message.find("must have a name") != std::string::npos)) {
+  if (traits.has_empty_name && actual.message.ends_with("must have a name.")) {
     return "empty name";
   }
-  // For an object or a list in place of a map's string, protobuf reads on as if that were an entry
+  // For an object in place of a map's string, protobuf reads on as if that were an entry
   // of the map. It may even accept the object, and store bytes of its own encoding.
-  if (actual.field.find("].value") != std::string::npos) {
-    const bool inside = actual.message.find("].value) ") != std::string::npos;
-    if (inside &&
-        (actual.field.ends_with(".value.key") || actual.field.ends_with(".value.value"))) {
-      return "entry within a map";
-    }
+  if (actual.field.ends_with("].value.key") || actual.field.ends_with("].value.value")) {
+    return "entry within a map";
   }
   if (expected.ok()) {
     return "";
@@ -126,6 +122,29 @@ std::string ExceptionFor(const std::string& json, const Status& expected, const 
   }
   // FieldIn cuts the field out of the message, and is misled by a client's text in it.
   return traits.has_misleading_text ? "misleading text" : "";
+}
+
+// Returns whether a duration in the message has positive seconds and negative nanoseconds.
+bool HasMixedSigns(const Message& message) {
+  if (const auto* duration = dynamic_cast<const google::protobuf::Duration*>(&message)) {
+    return duration->seconds() > 0 && duration->nanos() < 0;
+  }
+  const google::protobuf::Reflection& reflection = *message.GetReflection();
+  std::vector<const google::protobuf::FieldDescriptor*> fields;
+  reflection.ListFields(message, &fields);
+  return std::ranges::any_of(fields, [&](const auto* field) {
+    if (field->message_type() == nullptr) {
+      return false;
+    }
+    if (!field->is_repeated()) {
+      return HasMixedSigns(reflection.GetMessage(message, field));
+    }
+    bool found = false;
+    for (int index = 0; index < reflection.FieldSize(message, field); ++index) {
+      found |= HasMixedSigns(reflection.GetRepeatedMessage(message, field, index));
+    }
+    return found;
+  });
 }
 
 }  // namespace
@@ -172,7 +191,7 @@ std::string ComparePrinting(const ResponsePrinter& printer, const Message& respo
   options.always_print_primitive_fields = true;
   std::string expected;
   if (!google::protobuf::util::MessageToJsonString(response, &expected, options).ok() ||
-      expected == actual) {
+      expected == actual || HasMixedSigns(response)) {
     return "";
   }
   return fmt::format("{}\n  protobuf:  {}\n  generated: {}", printer.full_name, expected, actual);

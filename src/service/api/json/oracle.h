@@ -22,7 +22,7 @@ ReadComparison CompareReading(const MessageSchema& schema, const std::string& te
 
 // Returns both outputs if they differ, and otherwise an empty string. The comparison is skipped for
 // two kinds of message that the server never builds. With a string that is not UTF-8, protobuf
-// drops some valid bytes too. With a duration or timestamp that is out of range, it fails.
+// drops some valid bytes too. With an invalid duration or timestamp, it fails or prints nonsense.
 std::string ComparePrinting(const ResponsePrinter& printer,
                             const google::protobuf::Message& response);
 

@@ -203,7 +203,16 @@ class RequestReader {
   explicit RequestReader(const MessageSchema& schema) : schema_(schema) {}
 
   Status Read(element root, Message& request) {
-    root.is_object() ? ReadObject(root, schema_, request, nullptr) : Fail("", "");
+    if (!root.is_object()) {
+      return ErrorIn("", "");
+    }
+    ReadObject(root, schema_, request, nullptr);
+    // A text can have thousands of errors at the end of a long path. The first pass therefore only
+    // counts them, and a second one describes the last.
+    if (error_count_ > 0) {
+      reported_error_ = std::exchange(error_count_, 0);
+      ReadObject(root, schema_, request, nullptr);
+    }
     return std::move(status_);
   }
 
@@ -324,8 +333,9 @@ class RequestReader {
 
   void FailMapValue(const PathStep& step, std::string_view key, element value) {
     if (value.is_object()) {
-      if (status_.ok()) {
-        Fail("", "");
+      // An empty object is reported only if there is no other error.
+      if (error_count_ == 0 && CountError()) {
+        status_ = ErrorIn("", "");
       }
       for (const simdjson::dom::key_value_pair member : simdjson::dom::object(value)) {
         FailUnknown(&step, member.key);
@@ -345,34 +355,44 @@ class RequestReader {
 
   void FailUnknown(const PathStep* path, std::string_view name) {
     if (name.empty()) {
-      return FailName(path, name, kNameMissing);
+      FailName(path, name, kNameMissing);
+    } else if (CountError()) {
+      const std::string where = PathText(path);
+      const std::string error = fmt::format("{}: Cannot find field.", name);
+      status_ = where.empty() ? ErrorIn(std::string(name), error)
+                              : ErrorIn(fmt::format("{}.{}", where, name),
+                                        fmt::format("({}) {}", where, error));
     }
-    const std::string where = PathText(path);
-    if (where.empty()) {
-      return Fail(std::string(name), fmt::format("{}: Cannot find field.", name));
-    }
-    Fail(fmt::format("{}.{}", where, name),
-         fmt::format("({}) {}: Cannot find field.", where, name));
   }
 
   void FailName(const PathStep* path, std::string_view name, std::string_view error) {
-    const std::string where = PathText(path);
-    Fail(where, fmt::format("({}) {}: {}", where, name, error));
+    if (CountError()) {
+      const std::string where = PathText(path);
+      status_ = ErrorIn(where, fmt::format("({}) {}: {}", where, name, error));
+    }
   }
 
   void FailValue(const PathStep* path, std::string_view value, std::string_view type) {
-    const std::string where = PathText(path);
-    Fail(where, fmt::format("({}): invalid value {} for type {}", where, value, type));
+    if (CountError()) {
+      const std::string where = PathText(path);
+      status_ =
+          ErrorIn(where, fmt::format("({}): invalid value {} for type {}", where, value, type));
+    }
   }
 
+  // Returns whether this error is the one to report.
+  bool CountError() { return ++error_count_ == reported_error_; }
+
   // An error without a field is reported for the body as a whole.
-  void Fail(const std::string& field, const std::string& message) {
+  Error ErrorIn(const std::string& field, const std::string& message) const {
     const std::string limit = std::string("JSON for ").append(schema_.full_name);
-    status_ = field.empty() ? InvalidArgument("body", limit, "the body is not valid " + limit)
-                            : InvalidArgument(field, limit, message);
+    return field.empty() ? InvalidArgument("body", limit, "the body is not valid " + limit)
+                         : InvalidArgument(field, limit, message);
   }
 
   const MessageSchema& schema_;
+  std::size_t error_count_ = 0;
+  std::size_t reported_error_ = 0;
   Status status_;
 };
 
