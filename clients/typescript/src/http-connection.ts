@@ -113,7 +113,7 @@ export class Connection implements ResponseSink {
   /** The caller must have checked the path and the headers, which are sent as they are. */
   send({ path, headers, body }: HttpRequest, receiver: Receiver): void {
     let text = `${body === undefined ? "GET" : "POST"} ${path} HTTP/1.1\r\n${this.#commonHeaders}`;
-    for (const name in headers) text += `${name}: ${headers[name] as string}\r\n`;
+    for (const name of Object.keys(headers)) text += `${name}: ${headers[name] as string}\r\n`;
     if (body === undefined) text += "\r\n";
     else text += `content-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`;
     this.#receiver = receiver;

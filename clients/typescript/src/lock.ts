@@ -94,7 +94,11 @@ export function toLockSet<Names extends readonly string[]>(leases: LockLease[]):
 }
 
 async function releaseAll(leases: readonly Lease[]): Promise<boolean> {
-  return (await Promise.all(leases.map((lease) => lease.release()))).every(Boolean);
+  let wereHeld = true;
+  for (const released of leases.map((lease) => lease.release())) {
+    if (!(await released)) wereHeld = false;
+  }
+  return wereHeld;
 }
 
 export function toReleasable(leases: readonly LockLease[]): Releasable {
@@ -130,7 +134,7 @@ export async function runWork<Result>(
   }
   allowExit();
   stopListening();
-  for (const released of leases.map((lease) => lease.release())) await released;
+  await releaseAll(leases);
 
   const loss = leases.find((lease) => lease.loss !== undefined)?.loss;
   if (loss === undefined) {

@@ -292,13 +292,8 @@ export class Rpc {
       if (body !== undefined && isDecision(operation, response.status, problem)) {
         if (response.status === 503) this.recordFailure(endpoint);
         report("OK");
-        return {
-          body,
-          status: response.status,
-          repeated: false,
-          headers: response.headers,
-          sentAt,
-        };
+        const { status } = response;
+        return { body, status, repeated: false, headers: response.headers, sentAt };
       }
       const error = toError(problem, response.status, endpoint.address);
       failure = { error, retryAfterMs: retryAfterOf(problem, response.headers) };
