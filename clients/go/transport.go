@@ -9,7 +9,7 @@ import (
 // C15), follows no redirect, and uses no proxy.
 //
 // A request is written and its response is read on the caller's goroutine. http.Transport would
-// pass each of them through two other goroutines, which doubles the client's CPU time.
+// pass each of them through two other goroutines, and wake another thread for each step.
 type transport struct {
 	pool   *pool
 	memory http.RoundTripper // If it is set, it takes the place of the pool.
