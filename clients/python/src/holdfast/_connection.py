@@ -53,7 +53,7 @@ def _literal_address(endpoint: Endpoint) -> Address | None:
 
 def _look_up(endpoint: Endpoint, priority: Priority) -> list[Address]:
     with reserve().make_room(priority):
-        found = socket.getaddrinfo(endpoint.host, endpoint.port, type=socket.SOCK_STREAM)
+        found = socket.getaddrinfo(endpoint.host, endpoint.port, 0, socket.SOCK_STREAM)  # eventlet has other keywords.
     return [(family, address) for family, _, _, _, address in found]
 
 
@@ -233,7 +233,8 @@ class Connection:
         """Wakes the thread that is blocked on this connection, which cannot be used afterwards."""
         if self._pid != os.getpid():  # A shutdown would also end the parent's connection.
             return
-        with self._mutex, contextlib.suppress(OSError):
+        # The socket class of eventlet lacks the method. Its reader notices the cancellation at the end of its interval.
+        with self._mutex, contextlib.suppress(OSError, AttributeError):
             if self._socket is not None:
                 # The method of SSLSocket would also discard the TLS state, which the other thread is using.
                 socket.socket.shutdown(self._socket, socket.SHUT_RDWR)

@@ -393,7 +393,7 @@ class Transport:
         if time < due:
             return due if request.parked is None else min(due, time + 1)
         if len(self.pace.queued) > MAX_CONNECT_QUEUE or not reserve().has_room():
-            return time + 0.5 + jitter()
+            return time + RESEND_INTERVAL * (0.5 + jitter())  # Looking more often would add to the overload.
         self._replace_parked(request, self.runtime.pool.park(connection))
         raise _ResendDue
 
