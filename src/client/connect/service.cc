@@ -10,22 +10,10 @@
 #include <unistd.h>
 
 #include "client/connect/reach.h"
-#include "common/base/text_file.h"
+#include "common/cmdline/token_file.h"
 
 namespace holdfast::cli {
 namespace {
-
-Result<std::string> ReadToken(const std::string& path) {
-  const Result<std::string> text = ReadTextFile(path);
-  if (!text.ok()) {
-    return InvalidArgument("token_file", "a readable file", text.error().message);
-  }
-  const std::vector<std::string> lines = TokensOf(*text);
-  if (lines.empty()) {
-    return InvalidArgument("token_file", "a file with a token", path + " contains no token");
-  }
-  return lines.front();
-}
 
 std::string Quoted(const std::string& word) {
   const bool plain = !word.empty() && std::all_of(word.begin(), word.end(), [](char c) {
@@ -112,7 +100,7 @@ Result<client::ClientOptions> OptionsOf(const Connection& connection) {
                                 .tls_key_file = connection.key,
                                 .metrics = {}};
   if (!connection.token_file.empty()) {
-    auto token = ReadToken(connection.token_file);
+    auto token = ReadTokenFile(connection.token_file);
     if (!token.ok()) {
       return token.error();
     }
@@ -130,7 +118,7 @@ std::function<std::string()> TokenSourceOf(const Connection& connection) {
     return {};
   }
   return [path = connection.token_file] {
-    const Result<std::string> token = ReadToken(path);
+    const Result<std::string> token = ReadTokenFile(path);
     return token.ok() ? *token : std::string();  // somebody is about to replace it
   };
 }

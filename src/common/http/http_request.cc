@@ -3,17 +3,19 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <map>
 
 #include <absl/strings/ascii.h>
 #include <absl/strings/match.h>
 #include <boost/asio/buffer.hpp>
 #include <boost/beast/http/basic_parser.hpp>
 #include <boost/beast/http/error.hpp>
-#include <nlohmann/json.hpp>
 
 #include "common/base/check.h"
 #include "common/base/percent_decode.h"
 #include "common/base/text.h"
+#include "common/base/utf8.h"
+#include "common/json/writer.h"
 
 namespace holdfast::http {
 namespace {
@@ -47,7 +49,7 @@ bool IsJson(std::string_view content_type) {
 }
 
 Result<std::string> QueryToJson(std::string_view target) {
-  nlohmann::json object = nlohmann::json::object();
+  std::map<std::string, std::string> parameters;
   for (CutAt(target, '?'); !target.empty();) {
     std::string_view parameter = CutAt(target, '&');
     const PercentDecoded name = DecodeQueryPart(CutAt(parameter, '='));
@@ -56,17 +58,22 @@ Result<std::string> QueryToJson(std::string_view target) {
       return InvalidArgument("query", "% and two hexadecimal digits",
                              "the query has an invalid percent-escape");
     }
-    if (object.contains(name.text)) {
+    if (!parameters.emplace(name.text, value.text).second) {
       return InvalidArgument(name.text, "once", "the parameter " + name.text + " is given twice");
     }
-    object[name.text] = value.text;
   }
-  std::string json = object.dump(-1, ' ', false, nlohmann::json::error_handler_t::ignore);
-  // The dump drops bytes that are not UTF-8, so the round trip reveals them.
-  if (nlohmann::json::parse(json) != object) {
+  json::JsonWriter out;
+  out.BeginObject();
+  for (const auto& [name, value] : parameters) {
+    out.Name(name);
+    out.String(value);
+  }
+  out.EndObject();
+  std::string text = out.Take();
+  if (!IsUtf8(text)) {
     return InvalidArgument("query", "UTF-8", "the query is not UTF-8");
   }
-  return json;
+  return text;
 }
 
 std::string_view HttpRequest::Field(std::string_view name) const {

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "common/base/text_file.h"
+#include "common/cmdline/token_file.h"
 #include "common/process/local_server.h"
 #include "common/process/program_path.h"
 #include "programs/holdfast/bench_program.h"
@@ -124,24 +124,9 @@ bench::LocksBenchOptions BenchOf(const Connection& connection, const LocksOption
   return bench;
 }
 
-// Returns the first token of the file, or "" without a file.
-Result<std::string> ReadBearerToken(const std::string& path) {
-  if (path.empty()) {
-    return std::string();
-  }
-  const Result<std::string> text = ReadTextFile(path);
-  if (!text.ok()) {
-    return InvalidArgument("token_file", "a readable file", text.error().message);
-  }
-  const std::vector<std::string> tokens = TokensOf(*text);
-  if (tokens.empty()) {
-    return InvalidArgument("token_file", "a file with a token", path + " contains no token");
-  }
-  return tokens.front();
-}
-
 int RunLocks(const Invocation& invocation, const LocksOptions& options) {
-  const Result<std::string> token = ReadBearerToken(invocation.connection.token_file);
+  const std::string& token_file = invocation.connection.token_file;
+  const Result<std::string> token = token_file.empty() ? std::string() : ReadTokenFile(token_file);
   if (!token.ok()) {
     PrintError(invocation.format, token.error());
     return ExitCodeOf(token.error());

@@ -98,7 +98,7 @@ class MinimalSystem(harness.TestCase):
         self.assertEqual(items.output("holdfast", "lock", "a", *locks, "--", "sh", "-c", "echo $HOLDFAST_FENCE"),
                          "1@a\n")
         self.assertTrue(json.loads(items.output("holdfast", "doctor", *locks, "-o", "json"))["sound"])
-        # The benchmark supports neither TLS nor tokens, so it gets a server of its own.
+        # The benchmark's gRPC modes support neither TLS nor tokens, so they get a server of their own.
         items.output("sh", "-ec", "unset HOLDFAST_TOKEN_FILE; holdfast server --data-dir /tmp/locks & "
                      "trap 'kill $!' EXIT; holdfast status; holdfast bench locks --warm-up 10ms --duration 100ms")
         for endpoint in ("10.77.0.2:7420", "unknown.test:7420"):  # The certificate has no IP address.
