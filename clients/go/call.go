@@ -67,7 +67,7 @@ func newCall[T any](c *Client, operation string, message any, result *T) *call {
 
 // send makes attempts until one of them gets a decision, the call's time is over, or ctx ends.
 func (c *Client) send(ctx context.Context, call *call) *Error {
-	last := newError(codeUnavailable, "%s: no time was left for an attempt", call.operation)
+	var last *Error
 	reauthenticated := false
 	for failures := 0; ; {
 		if err := contextError(ctx); err != nil {
@@ -78,6 +78,9 @@ func (c *Client) send(ctx context.Context, call *call) *Error {
 		}
 		now := c.now()
 		if now >= call.limit() {
+			if last == nil {
+				last = newError(codeUnavailable, "%s: no time was left for an attempt", call.operation)
+			}
 			return call.failed(last)
 		}
 		err := c.attempt(ctx, call, now)

@@ -12,6 +12,7 @@
 #include <boost/asio/post.hpp>
 #include <boost/asio/ssl/stream.hpp>
 #include <boost/asio/write.hpp>
+#include <poll.h>
 
 #include "common/base/check.h"
 #include "common/base/clock.h"
@@ -32,6 +33,13 @@ std::string PeerAddressOf(const tcp::socket& socket) {
   const tcp::endpoint peer = socket.remote_endpoint(error);
   const int family = peer.data()->sa_family;
   return !error && (family == AF_INET || family == AF_INET6) ? peer.address().to_string() : "";
+}
+
+// Returns whether the socket was reset, or has failed a keepalive probe. Asio could wait for that,
+// but then every read of the socket would need a call of epoll_ctl.
+bool IsBroken(tcp::socket& socket) {
+  pollfd state{socket.native_handle(), 0, 0};
+  return poll(&state, 1, 0) > 0;
 }
 
 // Each pending operation holds a shared_ptr to its connection, and so may the handler.
@@ -183,9 +191,6 @@ void SocketConnection::Close() {
 void SocketConnection::SetObserver(ConnectionObserver& new_observer) {
   HF_CHECK(observer_ == nullptr && phase_ != Phase::kClosed, "an open, unobserved connection");
   observer_ = &new_observer;
-  // This reports a reset or a failed keepalive probe even while no read is pending.
-  socket_.async_wait(tcp::socket::wait_error,
-                     [self = shared_from_this()](const error_code& /*error*/) { self->Close(); });
 }
 
 void SocketConnection::Enter(Phase phase) {
@@ -240,6 +245,9 @@ void SocketConnection::CheckTimeouts(BootTime now) {
     Close();
   } else if (phase_ == Phase::kStreaming && now - phase_began_ > server_.options.stream_idle_time) {
     observer_->OnStreamIdle();
+  } else if (phase_ == Phase::kServing && observer_ != nullptr && !is_reading_ &&
+             IsBroken(socket_)) {
+    Close();
   }
 }
 
@@ -264,7 +272,7 @@ void SocketConnection::OnRead(const error_code& error, std::size_t bytes) {
   }
   if (error) {
     // A client may shut down its sending side after its last request, and still read the response.
-    // Only an observed connection reads while it serves.
+    // Only a long poll reads while it is served, but it may have ended by now.
     const bool responds_soon =
         phase_ == Phase::kServing ? !observer_->IsLongPoll() : phase_ == Phase::kSending;
     input_ended_ = error == asio::error::eof;

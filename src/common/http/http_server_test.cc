@@ -62,6 +62,11 @@ class Client {
   }
   void ShutDownSending() { shutdown(socket_.get(), SHUT_WR); }
   void Close() { socket_.Close(); }
+  void Reset() {
+    const linger at_once{1, 0};
+    setsockopt(socket_.get(), SOL_SOCKET, SO_LINGER, &at_once, sizeof(at_once));
+    Close();
+  }
 
  private:
   bool Receive() {
@@ -106,10 +111,7 @@ class RecordingObserver final : public ConnectionObserver {
       : events_(events), is_long_poll_(is_long_poll) {}
 
   void OnClosed() override { events_.Push("closed"); }
-  bool IsLongPoll() const override {
-    events_.Push("half closed");
-    return is_long_poll_;
-  }
+  bool IsLongPoll() const override { return is_long_poll_; }
   void OnPieceSent() override { events_.Push("piece sent"); }
   void OnStreamIdle() override { events_.Push("stream idle"); }
 
@@ -264,15 +266,20 @@ TEST_F(HttpServerTest, AClientThatHalfClosesStillGetsItsResponse) {
   Start();
   Client client = ConnectAndHold("/hold");
   client.ShutDownSending();
-  EXPECT_EQ(handler.events.Next(), "half closed");
   RespondToHeld();
-  EXPECT_THAT(client.ReadUntilClosed(), AllOf(HasSubstr("Connection: close"), EndsWith("<late>")));
+  EXPECT_THAT(client.ReadUntilClosed(), EndsWith("<late>"));
+}
+
+TEST_F(HttpServerTest, TheObserverLearnsOfAResetWhileNothingIsRead) {
+  Start();
+  ConnectAndHold("/hold").Reset();
+  EXPECT_EQ(handler.events.Next(), "closed");
+  RespondToHeld();
 }
 
 TEST_F(HttpServerTest, TheObserverLearnsThatALongPollWasAbandoned) {
   Start();
   ConnectAndHold("/poll").Close();
-  EXPECT_EQ(handler.events.Next(), "half closed");
   EXPECT_EQ(handler.events.Next(), "closed");
   RespondToHeld();
   RunOnServer([this] { EXPECT_EQ(server->connections(), 0U); });

@@ -1,8 +1,11 @@
 #include "service/front/http/http_routes.h"
 
 #include <algorithm>
+#include <array>
+#include <cstddef>
 #include <utility>
 
+#include <google/protobuf/arena.h>
 #include <google/protobuf/message.h>
 
 #include "service/api/table.h"
@@ -13,7 +16,8 @@ namespace {
 
 class JsonVerb final : public HttpVerb {
  public:
-  explicit JsonVerb(const api::AnyVerb& verb) : verb_(verb), request_(verb.request().New()) {}
+  explicit JsonVerb(const api::AnyVerb& verb)
+      : verb_(verb), arena_(block_.data(), block_.size()), request_(verb.request().New(&arena_)) {}
 
   Result<api::EngineRequest> Read(const std::string& json, const std::string& principal) override {
     const Status parsed = verb_.from_json(json, *request_);
@@ -33,7 +37,7 @@ class JsonVerb final : public HttpVerb {
 
   Result<std::string> Write(front::Loop& loop, const api::Caller& caller,
                             engine::Reply& reply) override {
-    const std::unique_ptr<google::protobuf::Message> response(verb_.response().New());
+    google::protobuf::Message* response = verb_.response().New(&arena_);
     const Status status = verb_.write(*request_, reply, *response);
     if (!status.ok()) {
       return status.error();
@@ -46,7 +50,10 @@ class JsonVerb final : public HttpVerb {
 
  private:
   const api::AnyVerb& verb_;
-  const std::unique_ptr<google::protobuf::Message> request_;
+  // The request and the response of most calls fit into this block.
+  alignas(std::max_align_t) std::array<char, 1536> block_;
+  google::protobuf::Arena arena_;
+  google::protobuf::Message* const request_;
 };
 
 HttpRoute RouteOf(const api::Row& row) {
