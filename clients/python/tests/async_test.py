@@ -277,3 +277,17 @@ class AsyncApi(TestCase):
             with self.assertRaises(StopAsyncIteration):
                 await reader
             await asyncio.to_thread(wait_until, lambda: number in self.server.ended, "the end of the connection")
+
+    @with_client
+    async def test_a_stream_that_is_closed_while_its_reader_is_being_cancelled_frees_its_descriptor(self, client):
+        silent = events(("started", {"started_at": "5"}, 5))
+        silent.headers["Content-Length"] = "9999"
+        self.server.script("locks/watch", silent)
+        watch = await client.watch()
+        (connection,) = client._core.runtime.pool._in_use
+        reader = asyncio.create_task(watch.__anext__())
+        await asyncio.sleep(0)
+        reader.cancel()
+        await watch.close()
+        await asyncio.wait([reader])
+        self.assertFalse(connection.is_open)

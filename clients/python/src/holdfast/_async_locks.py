@@ -199,8 +199,12 @@ class AsyncStream(Generic[T]):
         async with self._reading:
             if self._read is None or inspect.getcoroutinestate(self._read) == inspect.CORO_CLOSED:
                 self._read = self._stream._fill()
-            if not await resume_in_loop(self._read):
-                raise StopAsyncIteration
+            try:
+                if not await resume_in_loop(self._read):
+                    raise StopAsyncIteration
+            finally:
+                if self._stream._closed.cancelled:  # `close` has left the read to this task, which may be cancelled.
+                    self._read.close()
             return self._stream._items.popleft()
 
     async def close(self) -> None:
