@@ -151,7 +151,17 @@ func (c *connection) endRequest() bool {
 func (c *connection) isUsable() bool {
 	hasData, hasEnded := pollIdleSocket(c.socket, c.idleSince)
 	c.ended = hasEnded
-	return !hasData && !hasEnded && !c.discarded.Load()
+	return !hasData && !hasEnded && !c.discarded.Load() && !c.hasBufferedTLSInput()
+}
+
+// hasBufferedTLSInput reports whether TLS has taken more from the socket than the last response.
+func (c *connection) hasBufferedTLSInput() bool {
+	if c.stream == c.socket {
+		return false
+	}
+	c.socket.SetReadDeadline(processStart)
+	_, err := c.stream.Read(make([]byte, 1))
+	return !errors.Is(err, os.ErrDeadlineExceeded)
 }
 
 // discard ends the current request, and keeps further ones off the connection. It leaves open a

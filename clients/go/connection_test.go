@@ -2,6 +2,7 @@ package holdfast
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -95,6 +96,32 @@ func TestConnectionIsNotUsedAgainAfterTheseResponses(t *testing.T) {
 		client := m.client(Config{})
 		must(t, allow(ctx, client))
 		equal(t, len(client.transport.pool.idleSockets()), 0)
+	}
+}
+
+func TestSurplusResponseThatTLSHasBufferedIsNotUsed(t *testing.T) {
+	m := newUnstartedMock(t)
+	m.server.TLS = &tls.Config{DynamicRecordSizingDisabled: true}
+	m.server.StartTLS()
+	// The first response fills the read buffer exactly, so the second one stays inside TLS.
+	padding := strings.Repeat("x", 4096-len(allowedResponse)-len("X: \r\n"))
+	first := strings.Replace(allowedResponse, "OK\r\n", "OK\r\nX: "+padding+"\r\n", 1)
+	m.on("allow", writing(first+allowedResponse))
+	client := m.client(Config{TLS: m.server.Client().Transport.(*http.Transport).TLSClientConfig})
+	must(t, allow(ctx, client))
+	must(t, allow(ctx, client))
+	equal(t, m.opened.Load(), 2)
+}
+
+func TestHealthCheckFailsIfItsHandshakeTimesOut(t *testing.T) {
+	m := newUnstartedMock(t)
+	m.server.StartTLS()
+	for failure, responds := range map[error]bool{context.DeadlineExceeded: false, io.EOF: true} {
+		failure := failure
+		settings := m.server.Client().Transport.(*http.Transport).TLSClientConfig.Clone()
+		settings.VerifyConnection = func(tls.ConnectionState) error { return failure }
+		client := m.client(Config{TLS: settings})
+		equal(t, client.responds(client.endpoints.current()), responds)
 	}
 }
 

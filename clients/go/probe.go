@@ -2,6 +2,8 @@ package holdfast
 
 import (
 	"context"
+	"errors"
+	"os"
 	"sync"
 	"time"
 )
@@ -46,7 +48,9 @@ func (c *Client) responds(e endpoint) bool {
 		defer cancel()
 		// Only silence counts. A server that rejects new connections may still serve the old ones.
 		_, err := c.transport.exchange(ctx, &request{endpoint: e, path: "/healthz"})
-		cache.endpoint, cache.at, cache.alive = e, time.Now(), err == nil || ctx.Err() == nil || lacksDescriptor(err)
+		// Connecting has a shorter limit than ctx, and a frozen server never completes a TLS handshake.
+		timedOut := ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
+		cache.endpoint, cache.at, cache.alive = e, time.Now(), err == nil || !timedOut || lacksDescriptor(err)
 	}
 	return cache.alive
 }
