@@ -196,8 +196,8 @@ Status RunServerRounds(const TargetsOptions& options, std::vector<Load> loads, R
         }
       }
     }
-    std::ranges::rotate(loads, loads.begin() + 1);
-    std::ranges::rotate(systems, systems.begin() + 1);
+    std::rotate(loads.begin(), loads.begin() + 1, loads.end());
+    std::rotate(systems.begin(), systems.begin() + 1, systems.end());
   }
   return {};
 }
