@@ -6,6 +6,7 @@ import tls from "node:tls";
 import type { Endpoint } from "./endpoints.js";
 import { type ResponseHead, ResponseParser, type ResponseSink } from "./http-parser.js";
 import type { HttpRequest } from "./transport.js";
+import { setImmediate } from "./waiting.js";
 
 /** Follows one request. Its last call is `onEnd` or `onError`. */
 export interface Receiver extends ResponseSink {
@@ -73,10 +74,10 @@ export class Connection implements ResponseSink {
   readonly #options: ConnectionOptions;
   readonly #commonHeaders: string;
   #isReusable: boolean;
-  #isConnected = false;
+  #mayWrite = false;
   #isClosed = false;
   #idleTimeoutMs = 0;
-  /** The request that waits for the connection to be established. */
+  /** The request that waits until `#mayWrite` is true. */
   #unsent = "";
   #receiver: Receiver | undefined;
   #parser: ResponseParser | undefined;
@@ -118,7 +119,7 @@ export class Connection implements ResponseSink {
     else text += `content-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`;
     this.#receiver = receiver;
     this.#parser = new ResponseParser(this);
-    if (this.#isConnected) this.#write(text);
+    if (this.#mayWrite) this.#write(text);
     else this.#unsent = text;
   }
 
@@ -159,10 +160,23 @@ export class Connection implements ResponseSink {
   }
 
   #onConnect(): void {
-    this.#isConnected = true;
     // For each further address of a host, Node creates a handle that keeps the process alive.
     this.socket.unref();
-    this.#write(this.#unsent);
+    this.#resumeWriting();
+  }
+
+  /**
+   * Node delivers the TLS records of one read separately, and runs promise callbacks between them.
+   * The next request therefore waits until any surplus record has been delivered.
+   */
+  #pauseWriting(): void {
+    this.#mayWrite = false;
+    setImmediate(() => this.#resumeWriting());
+  }
+
+  #resumeWriting(): void {
+    this.#mayWrite = true;
+    if (this.#unsent !== "" && !this.#isClosed) this.#write(this.#unsent);
     this.#unsent = "";
   }
 
@@ -172,6 +186,10 @@ export class Connection implements ResponseSink {
   }
 
   #read(bytes: string): void {
+    if (this.#unsent !== "") {
+      this.close(new Error("the server has sent a response without a request"));
+      return;
+    }
     let surplus: number | undefined;
     try {
       surplus = this.#parser === undefined ? bytes.length : this.#parser.push(bytes);
@@ -189,6 +207,7 @@ export class Connection implements ResponseSink {
 
   #finish(isClean: boolean): void {
     const receiver = this.#detach();
+    if (this.#options.secureContext !== undefined) this.#pauseWriting();
     if (isClean && this.#isReusable) this.#options.onIdle(this);
     else this.retire();
     receiver?.onEnd();

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { Socket } from "node:net";
 import { test } from "node:test";
 
-import { type Handler, MockServer, temporaryPath, until } from "./support.js";
+import { createCertificate, type Handler, MockServer, temporaryPath, until } from "./support.js";
 
 const ALLOWED = '{"allowed":true}';
 
@@ -38,6 +38,22 @@ test("a connection is not used again if it is about to close, or has surplus byt
     assert.ok((await client.allow("api")).allowed);
     assert.notEqual(server.requests[0]?.socket, server.requests[1]?.socket);
   }
+});
+
+test("a surplus response that TLS has buffered does not answer the next request", async (t) => {
+  const caFile = createCertificate(t);
+  const server = await MockServer.start(t, undefined, caFile);
+  // The first response fills a TLS record exactly, so Node delivers the second one separately.
+  const padding = "x".repeat((16 << 10) - response("x: \r\n").length);
+  const genuine = () => ({ resource: "a" });
+  server.on("locks/describe", raw(response(`x: ${padding}\r\n`) + response()), genuine);
+  const client = server.client({ tls: { caFile } });
+  await client.describe("a");
+  assert.equal((await client.describe("a")).name, "a");
+  await client.describe("a");
+  const [first, second, third] = server.requests.map(({ socket }) => socket);
+  assert.notEqual(first, second);
+  assert.equal(second, third);
 });
 
 test("an idle connection ends before the server's timeout, or when bytes arrive", async (t) => {

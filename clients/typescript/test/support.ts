@@ -1,10 +1,11 @@
 // A scripted server and other tools that the tests share.
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { randomInt } from "node:crypto";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import http from "node:http";
+import https from "node:https";
 import type { Socket } from "node:net";
 import os from "node:os";
 import { join } from "node:path";
@@ -78,15 +79,22 @@ export class MockServer {
   readonly sockets = new Set<Socket>();
   readonly #scripts = new Map<string, Handler[]>();
   readonly #clients: Client[] = [];
-  readonly #server = http.createServer({ keepAliveTimeout: 0 }, (request, response) => {
-    const chunks: Buffer[] = [];
-    request.on("data", (chunk: Buffer) => chunks.push(chunk));
-    request.on("end", () => this.#handle(request, response, Buffer.concat(chunks).toString()));
-  });
+  readonly #server: http.Server;
 
-  /** The server and its clients end with the test. */
-  static async start(t: TestContext, socketPath?: string): Promise<MockServer> {
-    const mock = new MockServer();
+  private constructor(pemFile: string | undefined) {
+    const pem = pemFile === undefined ? undefined : readFileSync(pemFile);
+    this.#server = pem ? https.createServer({ cert: pem, key: pem }) : http.createServer();
+    this.#server.keepAliveTimeout = 0;
+    this.#server.on("request", (request, response) => {
+      const chunks: Buffer[] = [];
+      request.on("data", (chunk: Buffer) => chunks.push(chunk));
+      request.on("end", () => this.#handle(request, response, Buffer.concat(chunks).toString()));
+    });
+  }
+
+  /** The server and its clients end with the test. With `pemFile`, the server uses TLS. */
+  static async start(t: TestContext, socketPath?: string, pemFile?: string): Promise<MockServer> {
+    const mock = new MockServer(pemFile);
     const server = mock.#server;
     server.on("connection", (socket) => {
       mock.sockets.add(socket);
@@ -205,6 +213,15 @@ export function temporaryPath(t: TestContext, name: string): string {
   const folder = mkdtempSync(join(os.tmpdir(), "holdfast-"));
   t.after(() => rmSync(folder, { recursive: true }));
   return join(folder, name);
+}
+
+/** Returns the path of a file with a self-signed certificate for 127.0.0.1 and its key. */
+export function createCertificate(t: TestContext): string {
+  const path = temporaryPath(t, "server.pem");
+  const command = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=mock";
+  const options = ["-addext", "subjectAltName=IP:127.0.0.1", "-keyout", path, "-out", path];
+  execFileSync("openssl", [...command.split(" "), ...options], { stdio: "pipe" });
+  return path;
 }
 
 /** Returns a function that draws integers below its argument, in the same order for each seed. */
