@@ -300,6 +300,7 @@ struct CapacityOptions {
   std::optional<Duration> duration;
   std::string json;
   std::string plot;
+  std::optional<std::string> protocol;
   bool no_fault = false;
   bool quiet = false;
 };
@@ -312,6 +313,7 @@ int RunCapacity(const Invocation& invocation, const CapacityOptions& options) {
   bench.holds = IntOr(options.holds, bench.holds);
   bench.warm_up = options.warm_up.value_or(bench.warm_up);
   bench.duration = options.duration.value_or(bench.duration);
+  bench.http = options.protocol == "http";
   bench.fault = !options.no_fault;
   bench.progress = options.quiet ? nullptr : stderr;
   const Result<bench::CapacityReport> report = bench::RunCapacityBench(bench);
@@ -350,6 +352,12 @@ void AddCapacityBench(CommandLine& line) {
             "report the bottleneck")
       .Flag("--shared", options->bench.shared,
             "Use one connection for all clients, so that their operations share frames")
+      .Choice("--protocol", options->protocol, {"grpc", "http"},
+              "Send the load over gRPC streams, or over HTTP/1.1 as the client libraries do (grpc)")
+      .Flag("--unbounded", options->bench.unbounded,
+            "Send every request when it is due, however many are outstanding; needs gRPC")
+      .Flag("--cold-cache", options->bench.cold_cache,
+            "Drop etcd's database files from the page cache every 3s, as a memory limit would")
       .Flag("--no-fault", options->no_fault, "Do not kill etcd's leader")
       .Path("--json", options->json, "Write the report to this file as JSON")
       .Path("--plot", options->plot, "Write latency over time to this file as SVG")

@@ -17,6 +17,7 @@
 #include "tools/bench/channel.h"
 #include "tools/bench/cluster_servers.h"
 #include "tools/bench/grpc_status.h"
+#include "tools/bench/link_driver.h"
 #include "tools/bench/requests.h"
 
 namespace holdfast::bench {
@@ -25,6 +26,7 @@ namespace {
 constexpr auto kTurn = std::chrono::milliseconds(200);
 constexpr Duration kProcessInterval = Seconds(1);
 constexpr Duration kServerInterval = Seconds(5);
+constexpr Duration kDropInterval = Seconds(3);
 constexpr Duration kPreloadPiece = Seconds(2);
 // As long as the service remembers a request id: more time does not make it remember more of them.
 constexpr Duration kPreloadMost = Seconds(600);
@@ -51,6 +53,16 @@ Status Validate(const CapacityOptions& options) {
   if (options.step < Seconds(1)) {
     return InvalidArgument("step", "at least 1 s", "the step is too short");
   }
+  if (options.http && options.unbounded) {
+    return InvalidArgument("unbounded", "only with the protocol grpc",
+                           "an HTTP/1.1 connection carries one request at a time, so an unbounded "
+                           "load would need an unbounded number of connections");
+  }
+  if (options.http && options.shared) {
+    return InvalidArgument("shared", "only with the protocol grpc",
+                           "an HTTP/1.1 connection carries one request at a time, so the clients "
+                           "cannot share one");
+  }
   if (Status on_disk = CheckOnDisk(options.work_dir); !on_disk.ok()) {
     return on_disk;
   }
@@ -65,6 +77,7 @@ class Bench {
   Bench(const CapacityOptions& options, ClusterServers* cluster)
       : options_(options), cluster_(cluster) {
     report_.options = options;
+    report_.etcd_version = cluster->etcd_version();
   }
 
   Result<CapacityReport> Run() {
@@ -162,6 +175,8 @@ class Bench {
       LocksBenchOptions load = UncontendedLoad(options_, 0);
       load.endpoints = {cluster_->NodeEndpoint(*leader)};
       load.mode = LoadMode::kShared;
+      load.plain_sockets = false;
+      load.unbounded = false;
       load.concurrency = 512;
       load.holds = 0;
       load.warm_up = Duration(0);
@@ -203,6 +218,7 @@ class Bench {
     Status status;
     LoadTime processes_at = from + kProcessInterval;
     LoadTime servers_at = from + kServerInterval;
+    LoadTime drop_at = options_.cold_cache ? from : LoadTime::max();
     std::optional<int> killed;
     bool over = !fault;
     for (LoadTime now = from; now < from + duration; now = LoadClock::now()) {
@@ -211,6 +227,9 @@ class Bench {
       } else if (!over && killed.has_value() && now >= from + duration * 2 / 3) {
         over = true;
         status = StartEtcd(*killed, meter, from);
+      } else if (now >= drop_at) {
+        drop_at = now + kDropInterval;
+        meter.DropEtcdCaches();
       } else if (now >= servers_at) {
         servers_at += kServerInterval;
         meter.SampleServers();
@@ -297,9 +316,11 @@ Result<CapacityReport> RunCapacityBench(const CapacityOptions& options) {
   if (Status valid = Validate(options); !valid.ok()) {
     return valid.error();
   }
-  const int connections = options.shared ? 2
-                                         : UncontendedLoad(options, options.rate).concurrency +
-                                               ContendedLoad(options, options.rate).concurrency;
+  int connections = 0;
+  for (const LocksBenchOptions& load :
+       {UncontendedLoad(options, options.rate), ContendedLoad(options, options.rate)}) {
+    connections += (options.shared ? 1 : load.concurrency) + CountExtraConnections(load);
+  }
   if (Status fits = net::RequireDescriptors(static_cast<std::size_t>(connections)); !fits.ok()) {
     return fits.error();
   }

@@ -33,6 +33,11 @@ struct CapacityOptions {
   // Each of the two loads goes over one connection, whose frames carry many operations: the clients
   // of an application server, not as many clients.
   bool shared = false;
+  bool http = false;  // The load uses HTTP/1.1 and JSON instead of gRPC streams.
+  // Every request is sent when it is due, however many are outstanding. It needs gRPC.
+  bool unbounded = false;
+  // etcd's database files are dropped from the page cache every few seconds of the measurement.
+  bool cold_cache = false;
   bool fault = true;  // kill etcd's leader after a third of the duration, start it after two
   // Afterwards the rate is raised by half, step by step, from `rate` on until it is not carried.
   bool until_it_breaks = false;
@@ -66,6 +71,7 @@ struct CapacityStep {
 
 struct CapacityReport {
   CapacityOptions options;
+  std::string etcd_version;  // It is empty if the program does not tell it.
   CapacityLoads loads;
   ClusterFigures figures;
   std::vector<CapacityFault> faults;

@@ -20,11 +20,20 @@ double WorkersMax(const CapacityOptions& options) {
   return options.shared ? 8192 : 1024;
 }
 
+LocksBenchOptions CommonLoad(const CapacityOptions& options) {
+  LocksBenchOptions load;
+  load.mode = options.http     ? LoadMode::kHttp
+              : options.shared ? LoadMode::kShared
+                               : LoadMode::kStream;
+  load.plain_sockets = true;
+  load.unbounded = options.unbounded;
+  return load;
+}
+
 }  // namespace
 
 LocksBenchOptions UncontendedLoad(const CapacityOptions& options, double rate) {
-  LocksBenchOptions load;
-  load.mode = options.shared ? LoadMode::kShared : LoadMode::kStream;
+  LocksBenchOptions load = CommonLoad(options);
   // Enough for a latency of 60 ms an operation.
   load.concurrency = static_cast<int>(std::clamp(rate / 8, 256.0, WorkersMax(options)));
   load.rate = rate * (1 - kContendedShare);
@@ -39,8 +48,7 @@ LocksBenchOptions UncontendedLoad(const CapacityOptions& options, double rate) {
 }
 
 LocksBenchOptions ContendedLoad(const CapacityOptions& options, double rate) {
-  LocksBenchOptions load;
-  load.mode = options.shared ? LoadMode::kShared : LoadMode::kStream;
+  LocksBenchOptions load = CommonLoad(options);
   load.rate = rate * kContendedShare;
   // Enough for a mean of 0.6 s from the request to the release, most of it in the queue.
   load.concurrency = static_cast<int>(std::clamp(load.rate * 0.64, 64.0, WorkersMax(options)));

@@ -1,13 +1,16 @@
 #include "tools/bench/capacity_meter.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <optional>
+#include <system_error>
 #include <thread>
 
 #include <fmt/core.h>
 #include <unistd.h>
 
 #include "tools/bench/etcd_probe.h"
+#include "tools/bench/page_cache.h"
 
 namespace holdfast::bench {
 namespace {
@@ -66,15 +69,26 @@ void Add(const Rows& rows, const Counters& counters, ClusterFigures& figures) {
 
 }  // namespace
 
+double ClusterFigures::Sum(std::string_view role, double ProcessFigures::*figure) const {
+  double sum = 0;
+  for (const ProcessFigures& process : processes) {
+    sum += process.role == role ? process.*figure : 0;
+  }
+  return sum;
+}
+
 CapacityMeter::CapacityMeter(const ClusterServers* cluster)
     : cluster_(cluster), begin_(LoadClock::now()), cpu_at_begin_(SampleCpu(0)) {
   for (int member = 0; member < ClusterServers::kSize; ++member) {
-    processes_.push_back({fmt::format("etcd {}", member), cluster_->EtcdPid(member), {}, {}, 0});
+    processes_.push_back({fmt::format("etcd {}", member), "etcd", cluster_->EtcdPid(member),
+                          cluster_->EtcdDatabase(member)});
   }
+  const std::optional<int> leader = cluster_->Leader();
   for (int node = 0; node < ClusterServers::kSize; ++node) {
-    processes_.push_back({fmt::format("node {}", node), cluster_->NodePid(node), {}, {}, 0});
+    processes_.push_back({fmt::format("node {}", node), node == leader ? "leader" : "standby",
+                          cluster_->NodePid(node)});
   }
-  processes_.push_back({"client", getpid(), {}, {}, 0});
+  processes_.push_back({"client", "client", getpid()});
   SampleAll();
   etcd_probe_ =
       std::jthread([this, endpoints = cluster_->EtcdEndpoints()](const std::stop_token& stop) {
@@ -95,6 +109,22 @@ void CapacityMeter::SampleProcesses() {
     }
     process.resident_most =
         std::max(process.resident_most, static_cast<double>(usage->resident_bytes));
+    std::error_code missing;
+    if (const auto size = std::filesystem::file_size(process.database, missing); !missing) {
+      process.database_most = std::max(process.database_most, static_cast<double>(size));
+    }
+  }
+}
+
+void CapacityMeter::DropEtcdCaches() {
+  for (int member = 0; member < ClusterServers::kSize; ++member) {
+    if (const pid_t pid = cluster_->EtcdPid(member); pid != 0) {
+      const std::string file = cluster_->EtcdDatabase(member);
+      figures_.cached_bytes_before += static_cast<double>(CountCachedBytes(file));
+      DropFromPageCache(file, pid);
+      figures_.cached_bytes_after += static_cast<double>(CountCachedBytes(file));
+      ++figures_.cache_drops;
+    }
   }
 }
 
@@ -128,7 +158,7 @@ ClusterFigures CapacityMeter::Finish() {
   SampleAll();
   const Duration passed = LoadClock::now() - begin_;
   const auto nanos = static_cast<double>(passed.count());
-  ClusterFigures figures;
+  ClusterFigures figures = figures_;
   figures.seconds = nanos / 1e9;
   figures.cores = static_cast<int>(std::max(1U, std::thread::hardware_concurrency()));
   const Duration machine = SampleCpu(0).machine - cpu_at_begin_.machine;
@@ -137,7 +167,8 @@ ClusterFigures CapacityMeter::Finish() {
   Add(kEtcdRows, etcd_, figures);
   for (const Process& process : processes_) {
     figures.processes.push_back({process.name, 100 * process.cpu.risen() / nanos,
-                                 process.resident_most, process.written.risen()});
+                                 process.resident_most, process.written.risen(), process.role,
+                                 process.database_most});
   }
   etcd_probe_.request_stop();
   etcd_probe_.join();

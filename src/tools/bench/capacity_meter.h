@@ -24,6 +24,9 @@ struct ProcessFigures {
   double cpu_percent = 0;          // of one core
   double resident_bytes_most = 0;  // of the samples
   double written_bytes = 0;        // to storage; 0 of the client
+  // It is "etcd", "client", "leader" or "standby". The leader is the node that led at the start.
+  std::string role = {};
+  double database_bytes_most = 0;  // The largest sampled size of an etcd member's database file.
 };
 
 // By how much each rose. Bytes and counts are of all servers together, unless it says otherwise.
@@ -47,6 +50,10 @@ struct ClusterFigures {
   double etcd_client_bytes = 0;  // received from clients
   double etcd_peer_bytes = 0;    // sent to other members
   LatencySummary etcd_write;     // A separate client measures it; see ProbeEtcd.
+  double cache_drops = 0;  // How often a member's database file was dropped from the page cache.
+  // Over all drops, the bytes of those files that were cached before and afterwards.
+  double cached_bytes_before = 0;
+  double cached_bytes_after = 0;
   double machine_cpu_percent = 0;
   int cores = 1;
   std::vector<ProcessFigures> processes;  // etcd's, the nodes', and the client, which is this one
@@ -55,6 +62,8 @@ struct ClusterFigures {
   // Means; 0 without any.
   double CommitMs() const { return MeanMs(commit_seconds, timed_commits); }
   double EtcdFsyncMs() const { return MeanMs(etcd_fsync_seconds, etcd_fsyncs); }
+  // Returns the sum of a figure over the processes that have this role.
+  double Sum(std::string_view role, double ProcessFigures::*figure) const;
 
  private:
   static double MeanMs(double sum_seconds, double count) {
@@ -75,16 +84,22 @@ class CapacityMeter {
   void BeforeKill() { SampleAll(); }
   void AfterRestart(int member);
 
+  // Drops the database file of each running etcd member from the page cache.
+  void DropEtcdCaches();
+
   // It may be called only once.
   ClusterFigures Finish();
 
  private:
   struct Process {
     std::string name;
+    std::string role;
     pid_t pid = 0;
-    RisingCounter cpu;
-    RisingCounter written;
+    std::string database = {};  // Only an etcd member has this file.
+    RisingCounter cpu = {};
+    RisingCounter written = {};
     double resident_most = 0;
+    double database_most = 0;
   };
   using Counters = std::map<std::pair<std::size_t, int>, RisingCounter>;  // by row and server
 
@@ -94,6 +109,7 @@ class CapacityMeter {
   const LoadTime begin_;
   const CpuUsage cpu_at_begin_;
   std::vector<Process> processes_;
+  ClusterFigures figures_;  // Until Finish, it has only the figures of the page cache.
   Counters node_;
   Counters etcd_;
   LatencySummary etcd_write_;  // It is set when `etcd_probe_` has ended.

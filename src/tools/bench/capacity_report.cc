@@ -38,13 +38,38 @@ double Renewals(const CapacityReport& report) {
   return load.seconds > 0 ? static_cast<double>(load.renew.count) / load.seconds : 0;
 }
 
+// Returns the p50 of an uncontended acquire as a multiple of that of a plain write to etcd.
+double MedianRatio(const CapacityLoads& loads, const ClusterFigures& figures) {
+  const double write = figures.etcd_write.p50_ms;
+  return write > 0 ? loads.uncontended.load.acquire.p50_ms / write : 0;
+}
+
+double CpuOfRole(const ClusterFigures& figures, std::string_view role) {
+  return figures.Sum(role, &ProcessFigures::cpu_percent);
+}
+
+double WrittenByStandbys(const ClusterFigures& figures) {
+  return figures.Sum("standby", &ProcessFigures::written_bytes);
+}
+
+double EvictedShare(const ClusterFigures& figures) {
+  const double before = figures.cached_bytes_before;
+  return before > 0 ? std::max(0.0, 1 - figures.cached_bytes_after / before) : 0;
+}
+
+const char* ProtocolName(const CapacityOptions& options) {
+  return options.http ? "http" : "grpc";
+}
+
 Json OfFigures(const CapacityLoads& loads, const ClusterFigures& figures) {
   Json processes = Json::array();
   for (const ProcessFigures& process : figures.processes) {
     processes.push_back({{"name", process.name},
                          {"cpu_percent", process.cpu_percent},
                          {"resident_mb", process.resident_bytes_most / kMega},
-                         {"written_mb", process.written_bytes / kMega}});
+                         {"written_mb", process.written_bytes / kMega},
+                         {"role", process.role},
+                         {"database_mb", process.database_bytes_most / kMega}});
   }
   return Json{
       {"commits_per_s", figures.CommitsPerSecond()},
@@ -54,6 +79,7 @@ Json OfFigures(const CapacityLoads& loads, const ClusterFigures& figures) {
       {"etcd_fsync_ms", figures.EtcdFsyncMs()},
       {"etcd_write_p50_ms", figures.etcd_write.p50_ms},
       {"etcd_write_p99_ms", figures.etcd_write.p99_ms},
+      {"acquire_to_etcd_write_p50", MedianRatio(loads, figures)},
       {"etcd_backend_commits_per_operation", PerOperation(loads, figures.etcd_backend_commits)},
       {"etcd_client_bytes_per_operation", PerOperation(loads, figures.etcd_client_bytes)},
       {"etcd_peer_bytes_per_operation", PerOperation(loads, figures.etcd_peer_bytes)},
@@ -65,6 +91,14 @@ Json OfFigures(const CapacityLoads& loads, const ClusterFigures& figures) {
       {"cancelled_waits", figures.cancelled_waits},
       {"timed_out_waits", figures.timed_out_waits},
       {"expired_leases", figures.expired_leases},
+      {"log_mb", figures.log_bytes / kMega},
+      {"standbys_written_mb", WrittenByStandbys(figures) / kMega},
+      {"cache_drops", figures.cache_drops},
+      {"cache_evicted_share", EvictedShare(figures)},
+      {"leader_cpu_percent", CpuOfRole(figures, "leader")},
+      {"standbys_cpu_percent", CpuOfRole(figures, "standby")},
+      {"etcd_cpu_percent", CpuOfRole(figures, "etcd")},
+      {"client_cpu_percent", CpuOfRole(figures, "client")},
       {"machine_cpu_percent", figures.machine_cpu_percent},
       {"cores", figures.cores},
       {"processes", std::move(processes)}};
@@ -130,6 +164,8 @@ std::string TextOfLoads(const CapacityReport& report) {
   text += LatencyLine("release", uncontended.release);
   text += LatencyLine("acquire, contended", contended.acquire);
   text += LatencyLine("a write to etcd", report.figures.etcd_write);
+  text += fmt::format("the p50 of an uncontended acquire is {:.2f} times that of a write to etcd\n",
+                      MedianRatio(report.loads, report.figures));
   text += "p99 of an uncontended acquire in each 10 s, ms:";
   for (const LoadWindow& window : uncontended.windows) {
     text += fmt::format(" {:.0f}", window.acquire.p99_ms);
@@ -162,14 +198,41 @@ std::string TextOfFigures(const CapacityReport& report) {
       PerOperation(loads, figures.log_bytes), PerOperation(loads, figures.etcd_fsyncs),
       figures.EtcdFsyncMs(), PerOperation(loads, figures.etcd_backend_commits),
       PerOperation(loads, figures.etcd_client_bytes), PerOperation(loads, figures.etcd_peer_bytes));
-  text += fmt::format("  {:<20}{:>9}{:>9}{:>12}\n", "process", "CPU %", "RSS MB", "written MB");
+  return text;
+}
+
+std::string TextOfProcesses(const ClusterFigures& figures) {
+  std::string text = fmt::format("  {:<20}{:>9}{:>9}{:>12}{:>13}\n", "process", "CPU %", "RSS MB",
+                                 "written MB", "database MB");
   for (const ProcessFigures& process : figures.processes) {
-    text += fmt::format("  {:<20}{:>9.0f}{:>9.0f}{:>12.0f}\n", process.name, process.cpu_percent,
-                        process.resident_bytes_most / kMega, process.written_bytes / kMega);
+    text += fmt::format("  {:<20}{:>9.0f}{:>9.0f}{:>12.0f}",
+                        process.role == "leader" ? process.name + " (leader)" : process.name,
+                        process.cpu_percent, process.resident_bytes_most / kMega,
+                        process.written_bytes / kMega);
+    text += process.role == "etcd" ? fmt::format("{:>13.0f}\n", process.database_bytes_most / kMega)
+                                   : "\n";
   }
   text += fmt::format("  {:<20}{:>9.0f}  of {} %\n", "machine", figures.machine_cpu_percent,
                       100 * figures.cores);
+  text += fmt::format(
+      "CPU %: leader {:.1f}, standbys {:.1f}, etcd {:.1f}, clients {:.1f}\n"
+      "the standbys wrote {:.0f} MB for {:.0f} MB of log\n",
+      CpuOfRole(figures, "leader"), CpuOfRole(figures, "standby"), CpuOfRole(figures, "etcd"),
+      CpuOfRole(figures, "client"), WrittenByStandbys(figures) / kMega, figures.log_bytes / kMega);
+  if (figures.cache_drops > 0) {
+    text += fmt::format(
+        "cold cache: {:.0f} drops of a database file evicted {:.0f} % of the cached pages\n",
+        figures.cache_drops, 100 * EvictedShare(figures));
+  }
   return text;
+}
+
+std::string TextOfSetup(const CapacityReport& report) {
+  const CapacityOptions& options = report.options;
+  return fmt::format("etcd {}; load over {}{}{}\n",
+                     report.etcd_version.empty() ? "of an unknown version" : report.etcd_version,
+                     ProtocolName(options), options.shared ? ", shared" : "",
+                     options.unbounded ? ", unbounded" : "");
 }
 
 std::string TextOfSteps(const CapacityReport& report) {
@@ -203,6 +266,10 @@ std::string ToJson(const CapacityReport& report) {
   const Json json{{"bench", "capacity"},
                   {"passed", missing.empty()},
                   {"shortcomings", missing},
+                  {"etcd_version", report.etcd_version},
+                  {"protocol", ProtocolName(report.options)},
+                  {"unbounded", report.options.unbounded},
+                  {"cold_cache", report.options.cold_cache},
                   {"seconds", uncontended.load.seconds},
                   {"offered_per_s", report.options.rate},
                   {"renewals_per_s", Renewals(report)},
@@ -220,7 +287,8 @@ std::string ToJson(const CapacityReport& report) {
 }
 
 std::string ToText(const CapacityReport& report) {
-  std::string text = TextOfLoads(report) + TextOfFigures(report);
+  std::string text = TextOfSetup(report) + TextOfLoads(report) + TextOfFigures(report) +
+                     TextOfProcesses(report.figures);
   for (const CapacityFault& fault : report.faults) {
     text += fmt::format("at {:.1f} s: {}\n", fault.at_s, fault.what);
   }

@@ -1,6 +1,8 @@
 #include "tools/bench/cluster_servers.h"
 
 #include <chrono>
+#include <fstream>
+#include <string_view>
 #include <thread>
 #include <utility>
 
@@ -28,6 +30,8 @@ constexpr const char* kEtcdElectionTimeout = "500";
 constexpr const char* kEtcdSnapshotCount = "10000";
 // Of what is trimmed: a member that comes back gets the whole file.
 constexpr const char* kEtcdCompaction = "1m";
+// etcd blocks all writes while it compacts one batch, which has 1,000 revisions by default.
+constexpr const char* kEtcdCompactionBatch = "25";
 
 std::string Address(int port) {
   return fmt::format("127.0.0.1:{}", port);
@@ -51,6 +55,12 @@ bool Becomes(const Condition& condition) {
 }
 
 }  // namespace
+
+const char* CompactionBatchFlag(const std::string& etcd_version) {
+  const bool experimental =
+      etcd_version.empty() || etcd_version.starts_with("3.4.") || etcd_version.starts_with("3.5.");
+  return experimental ? "--experimental-compaction-batch-limit" : "--compaction-batch-limit";
+}
 
 ClusterServers::ClusterServers(Options options, ScratchDirectory directory)
     : options_(std::move(options)), directory_(std::move(directory)) {}
@@ -89,7 +99,26 @@ Status ClusterServers::ChoosePorts() {
   return {};
 }
 
+// A program that cannot run is reported when the first member is started.
+void ClusterServers::ReadEtcdVersion() {
+  LocalServer::Options run;
+  run.name = "etcd";
+  run.command = {options_.etcd, "--version"};
+  run.log_file = directory_.path() + "/etcd-version.log";
+  if (!RunToEnd(run).ok()) {
+    return;
+  }
+  constexpr std::string_view kPrefix = "etcd Version: ";
+  std::ifstream output(run.log_file);
+  for (std::string line; std::getline(output, line);) {
+    if (line.starts_with(kPrefix)) {
+      etcd_version_ = line.substr(kPrefix.size());
+    }
+  }
+}
+
 Status ClusterServers::StartAll() {
+  ReadEtcdVersion();
   if (Status chosen = ChoosePorts(); !chosen.ok()) {
     return chosen;
   }
@@ -150,6 +179,8 @@ LocalServer::Options ClusterServers::EtcdProcess(int member) const {
                    "periodic",
                    "--auto-compaction-retention",
                    kEtcdCompaction,
+                   CompactionBatchFlag(etcd_version_),
+                   kEtcdCompactionBatch,
                    "--log-level",
                    "warn"};
   return start;
@@ -208,6 +239,10 @@ Status ClusterServers::StartNode(int node) {
 pid_t ClusterServers::EtcdPid(int member) const {
   const std::optional<LocalServer>& server = etcd_[Index(member)].server;
   return server.has_value() ? server->pid() : 0;
+}
+
+std::string ClusterServers::EtcdDatabase(int member) const {
+  return fmt::format("{}/etcd{}/member/snap/db", directory_.path(), member);
 }
 
 Result<Metrics> ClusterServers::EtcdMetrics(int member) const {

@@ -42,6 +42,10 @@ class ClusterServers {
   // HOST:PORT of its gRPC listener.
   std::string NodeEndpoint(int node) const;
   std::vector<std::string> EtcdEndpoints() const;
+  // Such as "3.5.30". It is empty if the program does not tell it.
+  const std::string& etcd_version() const { return etcd_version_; }
+  // Returns the path of the member's database file.
+  std::string EtcdDatabase(int member) const;
   int EtcdPort(int member) const { return etcd_[Index(member)].port; }
   int RespPort(int node) const { return nodes_[Index(node)].resp_port; }
   // None while nobody leads, or who leads does not answer.
@@ -67,6 +71,7 @@ class ClusterServers {
   ClusterServers(Options options, ScratchDirectory directory);
   static std::size_t Index(int number) { return static_cast<std::size_t>(number); }
   Status ChoosePorts();
+  void ReadEtcdVersion();
   Status StartAll();
   Status StartNode(int node);
   LocalServer::Options EtcdProcess(int member) const;
@@ -74,9 +79,14 @@ class ClusterServers {
 
   const Options options_;
   ScratchDirectory directory_;
+  std::string etcd_version_;
   // Below the directory, so that they end before it goes; nodes end before etcd.
   std::array<Process, kSize> etcd_;
   std::array<Process, kSize> nodes_;
 };
+
+// Returns how this version of etcd spells the flag for the size of a compaction's batches. Version
+// 3.6 deprecates the prefix "experimental", and 3.7 no longer accepts it.
+const char* CompactionBatchFlag(const std::string& etcd_version);
 
 }  // namespace holdfast::bench

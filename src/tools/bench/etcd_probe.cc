@@ -17,9 +17,6 @@ namespace {
 
 constexpr Duration kWriteInterval = Millis(50);
 constexpr Duration kWriteTimeout = Seconds(2);
-// A thread that waits inside gRPC would make the load's own events more expensive, so this one only
-// looks for results. The latencies are too long by up to this interval.
-constexpr Duration kResultInterval = Millis(2);
 
 class Probe {
  public:
@@ -44,19 +41,17 @@ class Probe {
 
   // Returns at `end`, or earlier once all writes have ended.
   void CollectResults(LoadTime end) {
-    while (!pending_.empty() && LoadClock::now() < end) {
-      std::this_thread::sleep_until(std::min(end, LoadClock::now() + kResultInterval));
-      void* tag = nullptr;
-      bool ok = false;
-      while (queue_.AsyncNext(&tag, &ok, gpr_inf_past(GPR_CLOCK_MONOTONIC)) ==
-             grpc::CompletionQueue::GOT_EVENT) {
-        const auto& pending = *static_cast<const PendingWrite*>(tag);
-        const std::size_t number = pending.number;
-        if (pending.status.ok()) {
-          writes_[number].committed = LoadClock::now();
-        }
-        pending_.erase(number);
+    const auto deadline = std::chrono::system_clock::now() + (end - LoadClock::now());
+    void* tag = nullptr;
+    bool ok = false;
+    while (!pending_.empty() &&
+           queue_.AsyncNext(&tag, &ok, deadline) == grpc::CompletionQueue::GOT_EVENT) {
+      const auto& pending = *static_cast<const PendingWrite*>(tag);
+      const std::size_t number = pending.number;
+      if (pending.status.ok()) {
+        writes_[number].committed = LoadClock::now();
       }
+      pending_.erase(number);
     }
   }
 
@@ -101,7 +96,8 @@ LatencySummary ProbeEtcd(const std::vector<std::string>& endpoints, const std::s
     probe.CollectResults(due + kWriteInterval);
     std::this_thread::sleep_until(due + kWriteInterval);
   }
-  probe.CollectResults(LoadTime::max());
+  // Every write ends at its own timeout, long before this limit.
+  probe.CollectResults(LoadClock::now() + 30 * kWriteTimeout);
   return SummarizeProbe(probe.writes());
 }
 

@@ -4,21 +4,19 @@
 #include <memory>
 #include <optional>
 #include <utility>
-
-#include <grpcpp/completion_queue.h>
+#include <vector>
 
 #include "common/net/descriptors.h"
 #include "tools/bench/grpc_link.h"
 #include "tools/bench/hold_keeper.h"
 #include "tools/bench/http_load.h"
-#include "tools/bench/pacer.h"
+#include "tools/bench/link_driver.h"
 #include "tools/bench/pair_runner.h"
 #include "tools/bench/schedule.h"
 
 namespace holdfast::bench {
 namespace {
 
-constexpr int kEventsPerTurn = 256;
 constexpr Duration kPollAtMost = Millis(50);
 constexpr Duration kDrainTimeout = Seconds(10);
 constexpr Duration kHoldTimeout = Seconds(120);
@@ -39,6 +37,18 @@ Status ValidateShares(const LocksBenchOptions& options) {
 }
 
 Status ValidateMode(const LocksBenchOptions& options) {
+  const bool streams = options.mode == LoadMode::kStream || options.mode == LoadMode::kShared;
+  if (options.unbounded && (!streams || options.rate == 0)) {
+    return InvalidArgument("unbounded", "with streams and a rate",
+                           "an unbounded load needs streams and an open loop");
+  }
+  if (options.plain_sockets) {
+    if (options.mode == LoadMode::kUnary || options.tls.has_value() || !options.token.empty()) {
+      return InvalidArgument("plain_sockets", "streams or HTTP, without TLS and tokens",
+                             "plain sockets support neither unary calls, nor TLS, nor tokens");
+    }
+    return {};
+  }
   if (options.mode != LoadMode::kHttp) {
     if (options.tls.has_value() || !options.token.empty()) {
       return InvalidArgument("tls", "a server without TLS and identities, or the mode http",
@@ -89,11 +99,11 @@ Status Validate(const LocksBenchOptions& options) {
   return shares.ok() ? ValidateMode(options) : shares;
 }
 
-// The queue, the links on it, and the loop that serves both.
+// The links, and the loop that serves them.
 class Load {
  public:
-  explicit Load(const LocksBenchOptions& options) : options_(options), keeper_(options) {}
-  ~Load() { Stop(); }
+  explicit Load(const LocksBenchOptions& options)
+      : options_(options), keeper_(options), driver_(MakeLinkDriver(options)) {}
   Load(const Load&) = delete;
   Load& operator=(const Load&) = delete;
 
@@ -103,22 +113,15 @@ class Load {
     // sent.
     const int links = options_.mode == LoadMode::kShared ? 1 : options_.concurrency;
     for (int i = 0; i < links; ++i) {
-      links_.push_back(options_.mode == LoadMode::kUnary ? MakeUnaryLink(Target(i, &relay_))
-                                                         : MakeStreamLink(Target(i, &relay_)));
+      worker_links_.push_back(driver_->AddLink(LinkUse::kPairs, relay_));
     }
     if (options_.holds > 0) {
-      links_.push_back(MakeStreamLink(Target(links, &keeper_)));
-      keeper_.Use(links_.back().get());
+      keeper_.Use(driver_->AddLink(LinkUse::kHolds, keeper_));
     }
-    for (const std::unique_ptr<Link>& link : links_) {
-      if (Status connected = link->Connect(deadline); !connected.ok()) {
-        return connected;
-      }
+    if (options_.impatient > 0) {
+      cancel_link_ = driver_->AddLink(LinkUse::kCancels, relay_);
     }
-    for (const std::unique_ptr<Link>& link : links_) {
-      link->Open();
-    }
-    return {};
+    return driver_->Open(deadline);
   }
 
   Status TakeHolds() {
@@ -135,7 +138,7 @@ class Load {
                      {}};
       }
       keeper_.Turn(now);
-      Poll(now + kPollAtMost);
+      driver_->Poll(now, now + kPollAtMost);
     }
     return {};
   }
@@ -150,22 +153,17 @@ class Load {
     PairRunner runner(options_, &recorder, &schedule);
     relay_.runner = &runner;
     keeper_.Record(&recorder);
-    const std::size_t worker_links = links_.size() - (options_.holds > 0 ? 1 : 0);
-    for (std::size_t i = 0; i < worker_links; ++i) {
-      runner.AddWorkers(links_[i].get(),
-                        options_.mode == LoadMode::kShared ? options_.concurrency : 1);
+    for (Link* link : worker_links_) {
+      runner.AddWorkers(link, options_.mode == LoadMode::kShared ? options_.concurrency : 1);
     }
-    std::optional<Pacer> pacer;
+    runner.SendCancelsOn(cancel_link_);
     if (schedule.open_loop()) {
-      pacer.emplace(&queue_, begin, Duration(static_cast<std::int64_t>(1e9 / options_.rate)));
+      driver_->Pace(schedule);
     }
     const Status ran = Loop(runner, recorder);
     const std::uint64_t backlog = schedule.Backlog(recorder.end());
     const std::uint64_t unanswered = runner.Unanswered();
-    if (pacer) {
-      pacer->Stop();
-    }
-    Stop();
+    driver_->Stop();
     relay_.runner = nullptr;
     if (!ran.ok()) {
       return ran.error();
@@ -199,14 +197,6 @@ class Load {
     }
   };
 
-  LinkTarget Target(int number, LinkOwner* owner) {
-    const auto& endpoints = options_.endpoints;
-    return LinkTarget{.endpoint = endpoints[static_cast<std::size_t>(number) % endpoints.size()],
-                      .number = number,
-                      .queue = &queue_,
-                      .owner = owner};
-  }
-
   Status Loop(PairRunner& runner, Recorder& recorder) {
     for (;;) {
       const LoadTime now = LoadClock::now();
@@ -228,50 +218,16 @@ class Load {
         keeper_.Turn(now);
       }
       const std::optional<LoadTime> next = runner.NextTurn();
-      Poll(std::min(now + kPollAtMost, next.value_or(LoadTime::max())));
-    }
-  }
-
-  // Waits for one event until the deadline, then takes what else is there, within limits: time must
-  // be looked at.
-  void Poll(LoadTime deadline) {
-    const auto left = std::max<Duration>(deadline - LoadClock::now(), Duration(0));
-    auto wall = std::chrono::system_clock::now() + left;
-    void* tag = nullptr;
-    bool ok = false;
-    for (int events = 0; events < kEventsPerTurn; ++events) {
-      if (queue_.AsyncNext(&tag, &ok, wall) != grpc::CompletionQueue::GOT_EVENT) {
-        return;
-      }
-      (*static_cast<QueueEvent*>(tag))(ok);
-      wall = {};
-    }
-  }
-
-  void Stop() {
-    if (std::exchange(stopped_, true)) {
-      return;
-    }
-    for (const std::unique_ptr<Link>& link : links_) {
-      link->Close();
-    }
-    while (!std::all_of(links_.begin(), links_.end(), [](const auto& l) { return l->Closed(); })) {
-      Poll(LoadClock::now() + kPollAtMost);
-    }
-    queue_.Shutdown();
-    void* tag = nullptr;
-    bool ok = false;
-    while (queue_.Next(&tag, &ok)) {
-      (*static_cast<QueueEvent*>(tag))(ok);
+      driver_->Poll(now, std::min(now + kPollAtMost, next.value_or(LoadTime::max())));
     }
   }
 
   const LocksBenchOptions& options_;
-  grpc::CompletionQueue queue_;
   Relay relay_;
   HoldKeeper keeper_;
-  std::vector<std::unique_ptr<Link>> links_;
-  bool stopped_ = false;
+  const std::unique_ptr<LinkDriver> driver_;
+  std::vector<Link*> worker_links_;
+  Link* cancel_link_ = nullptr;
 };
 
 }  // namespace
@@ -298,7 +254,7 @@ Result<BenchReport> RunLocksBench(const LocksBenchOptions& options) {
   if (Status fits = net::RequireDescriptors(static_cast<std::size_t>(connections)); !fits.ok()) {
     return fits.error();
   }
-  if (options.mode == LoadMode::kHttp) {
+  if (options.mode == LoadMode::kHttp && !options.plain_sockets) {
     return RunHttpLoad(options);
   }
   Load load(options);

@@ -22,8 +22,8 @@ enum class LoadMode {
   kStream,  // `concurrency` connections, each a bidirectional stream with one operation outstanding
   kUnary,   // `concurrency` connections, each with one unary call outstanding
   kShared,  // one stream, `concurrency` operations outstanding, packed into frames
-  // `concurrency` HTTP/1.1 connections, each with one request outstanding. It is a closed loop of
-  // uncontended pairs, and refuses the options for anything else.
+  // `concurrency` HTTP/1.1 connections, each with one request outstanding. Without
+  // `plain_sockets` it is a closed loop of uncontended pairs, and refuses any other options.
   kHttp,
 };
 
@@ -42,6 +42,9 @@ enum class RequestIds {
 struct LocksBenchOptions {
   std::vector<std::string> endpoints;  // HOST:PORT; connections take them in turn
   LoadMode mode = LoadMode::kStream;
+  // Speaks the protocol by hand on a SocketLoop, which is much cheaper than the gRPC library. It
+  // supports neither unary calls, nor TLS, nor a token.
+  bool plain_sockets = false;
   // Only LoadMode::kHttp supports TLS and a bearer token.
   std::optional<tls::TlsFiles> tls = {};
   std::string token = {};
@@ -52,6 +55,9 @@ struct LocksBenchOptions {
   // as one of the `concurrency` workers is free, and latency counts from the scheduled time. 0:
   // closed loop.
   double rate = 0;
+  // In an open loop over streams, a pair that finds no free worker gets a new one, which shares the
+  // stream of another.
+  bool unbounded = false;
   std::uint64_t resources = 0;  // 0: one for each worker
   ResourceChoice choice = ResourceChoice::kOwn;
   std::string prefix = "bench";  // resources are named PREFIX/NUMBER
@@ -102,8 +108,8 @@ struct BenchReport {
 // Blocks for warm-up + duration and a little more. kInvalidArgument names the option; kUnavailable:
 // no connection; other errors: the service refused for good (such as an unknown namespace).
 // Transient errors and refusals are counted, and the operation is sent again under the same request
-// id. Leaves no lease behind unless the server is gone. Over HTTP, a broken connection ends the
-// run.
+// id. Leaves no lease behind unless the server is gone. Over HTTP without `plain_sockets`, a broken
+// connection ends the run.
 Result<BenchReport> RunLocksBench(const LocksBenchOptions& options);
 
 // One JSON object, with a newline at the end. docs/reference/benchmarks.md lists the fields.

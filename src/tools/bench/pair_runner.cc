@@ -30,30 +30,33 @@ PairRunner::PairRunner(const LocksBenchOptions& options, Recorder* recorder, Sch
 void PairRunner::AddWorkers(Link* link, int count) {
   const auto ids = std::make_shared<ClientIds>();
   for (int i = 0; i < count; ++i) {
-    const std::uint64_t number = workers_.size();
-    Worker& worker = workers_.emplace_back();
-    worker.number = number;
-    worker.link = link;
-    worker.ids = ids;
-    idle_.push_back(number);
+    AddWorker(link, ids);
   }
 }
 
+void PairRunner::AddWorker(Link* link, std::shared_ptr<ClientIds> ids) {
+  const std::uint64_t number = workers_.size();
+  Worker& worker = workers_.emplace_back();
+  worker.number = number;
+  worker.link = link;
+  worker.ids = std::move(ids);
+  idle_.push_back(number);
+}
+
 void PairRunner::Turn(LoadTime now) {
-  for (std::size_t i = 0; i < pausing_.size();) {
-    Worker& worker = workers_[pausing_[i]];
-    if (worker.resume_at > now) {
-      ++i;
-      continue;
-    }
-    pausing_[i] = pausing_.back();
-    pausing_.pop_back();
+  while (!pausing_.empty() && pausing_.top().first <= now) {
+    Worker& worker = workers_[pausing_.top().second];
+    pausing_.pop();
     worker.state = State::kInFlight;
     worker.link->Send(worker.number);
     worker.link->Flush();
   }
   CancelImpatient(now);
-  while (!idle_.empty() && !recorder_->Over(now) && schedule_->Due(now)) {
+  while ((options_.unbounded || !idle_.empty()) && !recorder_->Over(now) && schedule_->Due(now)) {
+    if (idle_.empty()) {
+      const Worker& other = workers_[next_shared_++];
+      AddWorker(other.link, other.ids);
+    }
     Worker& worker = workers_[idle_.back()];
     idle_.pop_back();
     Begin(worker, now);
@@ -66,8 +69,8 @@ std::optional<LoadTime> PairRunner::NextTurn() const {
   if (!patience_.empty()) {
     next = patience_.front().until;
   }
-  for (const std::uint64_t number : pausing_) {
-    const LoadTime at = workers_[number].resume_at;
+  if (!pausing_.empty()) {
+    const LoadTime at = pausing_.top().first;
     next = next ? std::min(*next, at) : at;
   }
   return next;
@@ -88,12 +91,30 @@ void PairRunner::CancelImpatient(LoadTime now) {
     }
     worker.cancelled_resource = worker.resource;
     worker.cancelled_sequence = worker.sequence;
-    worker.link->Send(over.worker + kCancelTag);
-    worker.link->Flush();
+    Link* link = cancel_link_ != nullptr ? cancel_link_ : worker.link;
+    link->Send(over.worker + kCancelTag);
+    link->Flush();
   }
 }
 
+bool PairRunner::UsesFreeList() const {
+  return options_.unbounded && options_.choice == ResourceChoice::kOwn;
+}
+
+// If all resources are in use, it adds one, so that two pairs never meet.
+std::uint64_t PairRunner::TakeFreeResource() {
+  if (used_resources_ < resources_ || free_resources_.empty()) {
+    return used_resources_++;
+  }
+  const std::uint64_t number = free_resources_.front();
+  free_resources_.pop_front();
+  return number;
+}
+
 std::uint64_t PairRunner::ChooseResource(Worker& worker) {
+  if (UsesFreeList()) {
+    return TakeFreeResource();
+  }
   const std::uint64_t turn = worker.turns++;
   switch (options_.choice) {
     case ResourceChoice::kOwn: {
@@ -116,7 +137,8 @@ void PairRunner::Begin(Worker& worker, LoadTime now) {
   worker.from = worker.pair_from;
   worker.verb = Verb::kAcquire;
   worker.state = State::kInFlight;
-  worker.resource = options_.prefix + "/" + std::to_string(ChooseResource(worker));
+  worker.resource_number = ChooseResource(worker);
+  worker.resource = options_.prefix + "/" + std::to_string(worker.resource_number);
   worker.lease_id.clear();
   worker.sequence = worker.ids->Begin();
   worker.renewals_left = options_.renewals;
@@ -135,6 +157,9 @@ void PairRunner::Next(Worker& worker, Verb verb, LoadTime now) {
 // Closed loop: begins again at once, so that operations that came back in one frame leave in one
 // frame.
 void PairRunner::GoIdle(Worker& worker, LoadTime now) {
+  if (UsesFreeList()) {
+    free_resources_.push_back(worker.resource_number);
+  }
   if (!recorder_->Over(now) && schedule_->Due(now)) {
     Begin(worker, now);
     return;
@@ -267,8 +292,8 @@ void PairRunner::OnProblem(Worker& worker, const v1::Problem& problem, LoadTime 
     return;
   }
   worker.state = State::kPausing;
-  worker.resume_at = now + std::max(kPauseAfterError, FromProto(problem.retry_after()));
-  pausing_.push_back(worker.number);
+  pausing_.emplace(now + std::max(kPauseAfterError, FromProto(problem.retry_after())),
+                   worker.number);
 }
 
 void PairRunner::OnLost(const Error& error, LoadTime now) {

@@ -5,10 +5,13 @@
 
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <optional>
+#include <queue>
 #include <random>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "holdfast/result.h"
@@ -33,6 +36,8 @@ class PairRunner final : public LinkOwner {
   // One link per worker, or one for all. `options`, `recorder` and `schedule` outlive the runner.
   PairRunner(const LocksBenchOptions& options, Recorder* recorder, Schedule* schedule);
   void AddWorkers(Link* link, int count);
+  // Cancels use this link instead of that of their acquire, unless it is null.
+  void SendCancelsOn(Link* link) { cancel_link_ = link; }
 
   // Begins what is due: new pairs, and operations whose pause after an error is over. Call after
   // every event, and at NextTurn() at the latest.
@@ -61,8 +66,8 @@ class PairRunner final : public LinkOwner {
     Verb verb = Verb::kAcquire;
     LoadTime pair_from;
     LoadTime from;  // of the operation
-    LoadTime resume_at;
     std::uint64_t turns = 0;
+    std::uint64_t resource_number = 0;
     std::string resource;
     std::string lease_id;
     std::uint64_t sequence = 0;
@@ -77,6 +82,11 @@ class PairRunner final : public LinkOwner {
     std::uint64_t sequence = 0;  // of the acquire
   };
 
+  using Pause = std::pair<LoadTime, std::uint64_t>;  // Its end, and the worker.
+
+  void AddWorker(Link* link, std::shared_ptr<ClientIds> ids);
+  bool UsesFreeList() const;
+  std::uint64_t TakeFreeResource();
   void Begin(Worker& worker, LoadTime now);
   void Next(Worker& worker, Verb verb, LoadTime now);
   void GoIdle(Worker& worker, LoadTime now);
@@ -97,7 +107,14 @@ class PairRunner final : public LinkOwner {
   std::mt19937_64 random_;
   std::vector<Worker> workers_;
   std::vector<std::uint64_t> idle_;
-  std::vector<std::uint64_t> pausing_;
+  std::priority_queue<Pause, std::vector<Pause>, std::greater<>> pausing_;
+  Link* cancel_link_ = nullptr;
+  // In an unbounded load, the next new worker shares the link of this one.
+  std::size_t next_shared_ = 0;
+  // Such a load has no fixed shares of the resources. It uses each once, and then the one that has
+  // been free for the longest time.
+  std::uint64_t used_resources_ = 0;
+  std::deque<std::uint64_t> free_resources_;
   std::deque<Patience> patience_;  // by time
   std::optional<Error> fatal_;
 };

@@ -23,6 +23,14 @@ std::uint64_t Schedule::Backlog(LoadTime now) const {
   return due > taken_ ? due - taken_ : 0;
 }
 
+LoadTime Schedule::NextAfter(LoadTime now) const {
+  std::uint64_t number = taken_ + Backlog(now);
+  while (Arrival(number) <= now) {
+    ++number;
+  }
+  return Arrival(number);
+}
+
 LoadTime Schedule::Arrival(std::uint64_t number) const {
   const std::chrono::duration<double> offset(static_cast<double>(number) / rate_);
   return begin_ + std::chrono::duration_cast<LoadClock::duration>(offset);
