@@ -9,8 +9,8 @@ holdfast_module(bench
           zookeeper_wire.cc
   DEPS base bench_stubs etcd_lock_stubs etcd_stubs json load net plot process proto
   LIBS fmt::fmt nlohmann_json::nlohmann_json OpenSSL::SSL PkgConfig::libpq
-  TESTS capacity_report_test.cc client_ids_test.cc etcd_probe_test.cc fake_service.cc locks_bench_test.cc
-        metrics_text_test.cc zookeeper_wire_test.cc
+  TESTS capacity_report_test.cc client_ids_test.cc etcd_probe_test.cc fake_service.cc grpc_wire_test.cc
+        http_operations_test.cc locks_bench_test.cc metrics_text_test.cc socket_links_test.cc zookeeper_wire_test.cc
   TEST_LABELS unit threaded)
 
 # Against real servers, which this starts and ends by itself.

@@ -25,6 +25,8 @@ CapacityOptions Small() {
 // The machine of a test may be slow, so nothing is said about latency.
 TEST(CapacityBench, CarriesASmallLoadOverTheDeathOfEtcdsLeader) {
   CapacityOptions options = Small();
+  options.unbounded = true;
+  options.cold_cache = true;
   const Result<CapacityReport> report = RunCapacityBench(options);
   ASSERT_TRUE(report.ok()) << report.error().message;
   const std::string text = ToText(*report);
@@ -42,14 +44,42 @@ TEST(CapacityBench, CarriesASmallLoadOverTheDeathOfEtcdsLeader) {
        {figures.commits, figures.commit_seconds, figures.log_bytes, figures.etcd_fsyncs,
         figures.etcd_backend_commits, figures.etcd_client_bytes, figures.etcd_peer_bytes,
         figures.etcd_write.p99_ms, figures.waits, figures.cancelled_waits, figures.expired_leases,
-        figures.machine_cpu_percent}) {
+        figures.machine_cpu_percent, figures.cache_drops, figures.cached_bytes_before,
+        figures.Sum("leader", &ProcessFigures::cpu_percent),
+        figures.Sum("standby", &ProcessFigures::cpu_percent),
+        figures.Sum("etcd", &ProcessFigures::database_bytes_most)}) {
     EXPECT_GT(figure, 0) << text;
   }
+  EXPECT_TRUE(report->etcd_version.starts_with("3.")) << text;
   ASSERT_EQ(figures.processes.size(), 7U);
   for (const ProcessFigures& process : figures.processes) {
     EXPECT_GT(process.resident_bytes_most, 1e6) << process.name;
     EXPECT_GT(process.cpu_percent, 0) << process.name;
   }
+}
+
+TEST(CapacityBench, CarriesASmallLoadOverHttp) {
+  CapacityOptions options = Small();
+  options.http = true;
+  options.fault = false;
+  options.warm_up = Duration(0);
+  options.duration = Seconds(3);
+  options.remembered = Duration(0);
+  const Result<CapacityReport> report = RunCapacityBench(options);
+  ASSERT_TRUE(report.ok()) << report.error().message;
+  const std::string text = ToText(*report);
+  const auto& [uncontended, contended] = report->loads;
+  EXPECT_GT(uncontended.load.pairs, 0U) << text;
+  EXPECT_GT(uncontended.load.renew.count, 0U) << text;
+  EXPECT_GT(contended.load.pairs, 0U) << text;
+  EXPECT_EQ(Total(uncontended.load.refusals), 0U) << text;
+  EXPECT_EQ(uncontended.unanswered + contended.unanswered, 0U) << text;
+}
+
+TEST(CapacityBench, SpellsTheCompactionFlagForEachVersionOfEtcd) {
+  EXPECT_STREQ(CompactionBatchFlag("3.4.23"), "--experimental-compaction-batch-limit");
+  EXPECT_STREQ(CompactionBatchFlag("3.5.30"), "--experimental-compaction-batch-limit");
+  EXPECT_STREQ(CompactionBatchFlag("3.6.0"), "--compaction-batch-limit");
 }
 
 TEST(CapacityBench, SaysAtWhichRateItBreaks) {
@@ -100,6 +130,12 @@ TEST(CapacityBench, NamesTheOptionThatIsWrong) {
   options = Small();
   options.holds = -1;
   EXPECT_EQ(RunCapacityBench(options).error().field, "holds");
+  options = Small();
+  options.http = true;
+  options.shared = true;
+  EXPECT_EQ(RunCapacityBench(options).error().field, "shared");
+  options.unbounded = true;
+  EXPECT_EQ(RunCapacityBench(options).error().field, "unbounded");
   options = Small();
   options.work_dir = "/nonexistent";
   EXPECT_EQ(RunCapacityBench(options).error().field, "work_dir");

@@ -131,6 +131,20 @@ TEST(CapacityVerdict, SaysWhatIsUsedUp) {
       << BoundOf(step);
 }
 
+TEST(CapacityReport, SumsTheProcessesOfEachRole) {
+  CapacityReport report = Passed();
+  report.figures.etcd_write.p50_ms = 2;
+  report.figures.log_bytes = 3e6;
+  report.figures.processes = {{"node 0", 5, 0, 4e6, "standby"},
+                              {"node 1", 30, 0, 1e6, "leader"},
+                              {"node 2", 6, 0, 5e6, "standby"}};
+  const nlohmann::json cluster = nlohmann::json::parse(ToJson(report)).at("cluster");
+  EXPECT_EQ(cluster.at("acquire_to_etcd_write_p50"), 2.5);
+  EXPECT_EQ(cluster.at("leader_cpu_percent"), 30);
+  EXPECT_EQ(cluster.at("standbys_cpu_percent"), 11);
+  EXPECT_EQ(Count(ToText(report), "the standbys wrote 9 MB for 3 MB of log"), 1U);
+}
+
 TEST(CapacityReport, JsonAndTextHaveTheFigures) {
   CapacityReport report = Passed();
   report.loads.uncontended.load.errors = {{"UNKNOWN_OUTCOME", 4}};
