@@ -326,6 +326,7 @@ class Generator:
             "SNAPSHOT_COUNT": 10000,
             "AUTO_COMPACTION_MODE": "periodic",
             "AUTO_COMPACTION_RETENTION": "5m",
+            "EXPERIMENTAL_COMPACTION_BATCH_LIMIT": 50,
             "QUOTA_BACKEND_BYTES": ETCD_QUOTA_GIB << 30,
         }
         lines = (f"ETCD_{name}={shlex.quote(str(value))}\n" for name, value in settings.items())

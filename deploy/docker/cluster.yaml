@@ -29,15 +29,15 @@ x-node: &node
 services:
   etcd0:
     <<: *etcd
-    command: [--name=etcd0, --data-dir=/var/lib/etcd/data, "--listen-client-urls=http://0.0.0.0:2379", "--advertise-client-urls=http://etcd0:2379", "--listen-peer-urls=http://0.0.0.0:2380", "--initial-advertise-peer-urls=http://etcd0:2380", "--initial-cluster=etcd0=http://etcd0:2380,etcd1=http://etcd1:2380,etcd2=http://etcd2:2380", --snapshot-count=10000, --heartbeat-interval=50, --election-timeout=500, --auto-compaction-mode=periodic, --auto-compaction-retention=5m, --quota-backend-bytes=8589934592]
+    command: [--name=etcd0, --data-dir=/var/lib/etcd/data, "--listen-client-urls=http://0.0.0.0:2379", "--advertise-client-urls=http://etcd0:2379", "--listen-peer-urls=http://0.0.0.0:2380", "--initial-advertise-peer-urls=http://etcd0:2380", "--initial-cluster=etcd0=http://etcd0:2380,etcd1=http://etcd1:2380,etcd2=http://etcd2:2380", --snapshot-count=10000, --heartbeat-interval=50, --election-timeout=500, --auto-compaction-mode=periodic, --auto-compaction-retention=5m, --experimental-compaction-batch-limit=50, --quota-backend-bytes=8589934592]
     volumes: ["etcd0:/var/lib/etcd"]
   etcd1:
     <<: *etcd
-    command: [--name=etcd1, --data-dir=/var/lib/etcd/data, "--listen-client-urls=http://0.0.0.0:2379", "--advertise-client-urls=http://etcd1:2379", "--listen-peer-urls=http://0.0.0.0:2380", "--initial-advertise-peer-urls=http://etcd1:2380", "--initial-cluster=etcd0=http://etcd0:2380,etcd1=http://etcd1:2380,etcd2=http://etcd2:2380", --snapshot-count=10000, --heartbeat-interval=50, --election-timeout=500, --auto-compaction-mode=periodic, --auto-compaction-retention=5m, --quota-backend-bytes=8589934592]
+    command: [--name=etcd1, --data-dir=/var/lib/etcd/data, "--listen-client-urls=http://0.0.0.0:2379", "--advertise-client-urls=http://etcd1:2379", "--listen-peer-urls=http://0.0.0.0:2380", "--initial-advertise-peer-urls=http://etcd1:2380", "--initial-cluster=etcd0=http://etcd0:2380,etcd1=http://etcd1:2380,etcd2=http://etcd2:2380", --snapshot-count=10000, --heartbeat-interval=50, --election-timeout=500, --auto-compaction-mode=periodic, --auto-compaction-retention=5m, --experimental-compaction-batch-limit=50, --quota-backend-bytes=8589934592]
     volumes: ["etcd1:/var/lib/etcd"]
   etcd2:
     <<: *etcd
-    command: [--name=etcd2, --data-dir=/var/lib/etcd/data, "--listen-client-urls=http://0.0.0.0:2379", "--advertise-client-urls=http://etcd2:2379", "--listen-peer-urls=http://0.0.0.0:2380", "--initial-advertise-peer-urls=http://etcd2:2380", "--initial-cluster=etcd0=http://etcd0:2380,etcd1=http://etcd1:2380,etcd2=http://etcd2:2380", --snapshot-count=10000, --heartbeat-interval=50, --election-timeout=500, --auto-compaction-mode=periodic, --auto-compaction-retention=5m, --quota-backend-bytes=8589934592]
+    command: [--name=etcd2, --data-dir=/var/lib/etcd/data, "--listen-client-urls=http://0.0.0.0:2379", "--advertise-client-urls=http://etcd2:2379", "--listen-peer-urls=http://0.0.0.0:2380", "--initial-advertise-peer-urls=http://etcd2:2380", "--initial-cluster=etcd0=http://etcd0:2380,etcd1=http://etcd1:2380,etcd2=http://etcd2:2380", --snapshot-count=10000, --heartbeat-interval=50, --election-timeout=500, --auto-compaction-mode=periodic, --auto-compaction-retention=5m, --experimental-compaction-batch-limit=50, --quota-backend-bytes=8589934592]
     volumes: ["etcd2:/var/lib/etcd"]
   node0:
     <<: *node

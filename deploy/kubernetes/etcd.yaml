@@ -61,6 +61,7 @@ spec:
             - --election-timeout=500
             - --auto-compaction-mode=periodic
             - --auto-compaction-retention=5m
+            - --experimental-compaction-batch-limit=50
             - --quota-backend-bytes=8589934592
           ports:
             - {name: client, containerPort: 2379}

@@ -31,7 +31,7 @@ constexpr const char* kEtcdSnapshotCount = "10000";
 // Of what is trimmed: a member that comes back gets the whole file.
 constexpr const char* kEtcdCompaction = "1m";
 // etcd blocks all writes while it compacts one batch, which has 1,000 revisions by default.
-constexpr const char* kEtcdCompactionBatch = "25";
+constexpr const char* kEtcdCompactionBatch = "50";
 
 std::string Address(int port) {
   return fmt::format("127.0.0.1:{}", port);
@@ -206,7 +206,10 @@ Status ClusterServers::StartNode(int node) {
   LocalServer::Options start;
   start.name = fmt::format("node {}", node);
   start.log_file = process.log;
-  start.command = {options_.holdfast,
+  // The level is in the environment, because an older program would refuse the setting.
+  start.command = {"env",
+                   "HOLDFAST_INITIAL_FEATURE_LEVEL=latest",
+                   options_.holdfast,
                    "server",
                    "--data-dir",
                    fmt::format("{}/node{}", directory_.path(), node),

@@ -52,6 +52,9 @@ constexpr std::array kFaults = {
           "reads can be stale after a process pause (etcd issue 20418)"},
     Fault{6, 0, 9, false, When::kAlways,
           "reads can be stale after a process pause (etcd issue 20418)"},
+    Fault{5, 16, 19, false, When::kAlways,
+          "a compaction does not pause between its batches, and so stalls writes (etcd issue "
+          "19406)"},
     Fault{4, 42, 46, false, When::kWithAuthentication,
           "only a user with the root role can read a member's status"},
     Fault{5, 28, 32, false, When::kWithAuthentication,

@@ -30,6 +30,10 @@ TEST(EtcdVersions, OtherFaultsAreNamed) {
   EXPECT_NE(AdviceOn("3.4.19", kAlone).find("14370"), std::string::npos);
   EXPECT_NE(AdviceOn("3.5.30", kWithLogin).find("root role"), std::string::npos);
   EXPECT_EQ(AdviceOn("3.5.30", kPlain), "");
+  for (int patch = 15; patch <= 19; ++patch) {
+    const std::string advice = AdviceOn("3.5." + std::to_string(patch), kPlain);
+    EXPECT_EQ(advice.find("19406") != std::string::npos, patch >= 16 && patch <= 18) << advice;
+  }
   for (const char* good : {"3.4.46", "3.5.32", "3.6.12", "3.7.0", "4.0.0", "of my own"}) {
     EXPECT_EQ(WhyRefused(good, kWithLogin), "") << good;
     EXPECT_EQ(AdviceOn(good, kWithLogin), "") << good;
