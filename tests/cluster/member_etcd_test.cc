@@ -217,6 +217,42 @@ TEST(Member, AnAppendWithoutAnAnswerIsResolvedToOneEffect) {
   EXPECT_EQ(cluster.violation(), "");
 }
 
+// etcd 3.5 stops all writes like this while it compacts.
+TEST(Member, AStalledEtcdGetsAnAppendOnceAndDelaysItNoLongerThanItStalls) {
+  for (Duration stall = Millis(300); stall < Seconds(2); stall += Millis(110)) {
+    sim::Cluster cluster(8, 1);
+    StartAll(cluster, 1);
+    cluster.RunFor(Seconds(1));
+    cluster.SetNastiness({.delay_max = {}});
+    const std::uint64_t repeats = cluster.member(0).Look().unknown_appends;
+    cluster.StopEtcd(stall);
+    ASSERT_TRUE(cluster.Propose(1, AcquireOf("a", "r1")));
+    cluster.RunFor(stall + Millis(20));
+    const std::optional<Reply> reply = cluster.TakeReply(1);
+    ASSERT_TRUE(reply.has_value()) << ToMillis(stall);
+    EXPECT_TRUE(std::holds_alternative<core::Outcome>(reply->answer));
+    EXPECT_EQ(cluster.member(0).Look().unknown_appends, repeats);
+  }
+}
+
+TEST(Member, BatchesAreCompressedOnlyOnceTheFeatureLevelAllowsIt) {
+  sim::Cluster cluster(8, 2);
+  StartAll(cluster, 2);
+  std::uint64_t tag = 0;
+  for (const std::uint32_t level : {core::kCompactStorageLevel - 1, core::kCompactStorageLevel}) {
+    ASSERT_TRUE(cluster.Propose(++tag, {"admin", "", core::SetFeatureLevel{level}}));
+    cluster.RunFor(Seconds(1));
+    const std::uint64_t before = cluster.member(cluster.Leader()).Look().appended_bytes;
+    core::Command command = AcquireOf(std::to_string(level), std::to_string(level));
+    std::get<core::Acquire>(command.body).metadata = {{"k", std::string(1000, 'v')}};
+    ASSERT_TRUE(cluster.Propose(++tag, command));
+    cluster.RunFor(Seconds(1));
+    const std::uint64_t bytes = cluster.member(cluster.Leader()).Look().appended_bytes - before;
+    EXPECT_EQ(bytes < 1000, level == core::kCompactStorageLevel) << bytes;
+  }
+  EXPECT_EQ(cluster.violation(), "");
+}
+
 TEST(Member, AStandbyBehindACompactionListsTheLogAgain) {
   sim::Cluster cluster(9, 2);
   StartAll(cluster, 2);

@@ -44,7 +44,7 @@ get_target_property(sources holdfast_core SOURCES)
 list(TRANSFORM sources PREPEND "${core}/")
 holdfast_test(holdfast_trial_part_test
   SOURCES tallies.cc trial_part_test.cc ${sources} "${PROJECT_SOURCE_DIR}/src/service/codec/batch_codec.cc"
-  DEPS base
+  DEPS base compression
   LIBS absl::btree absl::flat_hash_map absl::flat_hash_set)
 target_include_directories(holdfast_trial_part_test BEFORE PRIVATE "${CMAKE_CURRENT_BINARY_DIR}")
 target_include_directories(holdfast_trial_part_test PRIVATE "${PROJECT_SOURCE_DIR}")

@@ -159,6 +159,8 @@ class ArchiveReader {
   }
   bool ok() const { return in_.ok(); }
   void Fail() { in_.Fail(); }
+  // Reads a string without copying it. The result is valid until the next read.
+  std::string_view StringView() { return in_.String(); }
 
  private:
   template <typename T>

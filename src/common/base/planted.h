@@ -126,6 +126,9 @@ enum class Bug {
   kFormerHolderRecordsRun,  // a run is recorded with a lease that has ended
   kRunForgottenEarly,       // the record of a run lasts for half of its time
   kPeriodChangesOnTheHour,  // a period begins at the moment when schedulers start their jobs
+  kExtentsNotSynced,        // a snapshot can become durable before the names of its extents
+  kDamagedExtentReused,     // a new snapshot refers to an existing extent without checking it
+  kExtentRemovedInUse,      // only the newest snapshot keeps its extents from being removed
 };
 
 #ifdef HOLDFAST_PLANTED_BUGS

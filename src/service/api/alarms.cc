@@ -136,6 +136,14 @@ void AddEtcdAlarms(const engine::MemberStatus& member, v1::GetStatusResponse& st
              "restart its members one at a time with --auto-compaction-mode=periodic "
              "--auto-compaction-retention=5m");
   }
+  if (member.compaction.stall > Duration::zero()) {
+    AddAlarm(status, "ETCD_COMPACTION_STALLS", {},
+             fmt::format("etcd stopped all writes during its last two compactions, most recently "
+                         "for {} ms",
+                         ToMillis(member.compaction.stall)),
+             "restart its members one at a time with --experimental-compaction-batch-limit=50 "
+             "(from etcd 3.6, --compaction-batch-limit=50)");
+  }
 }
 
 }  // namespace

@@ -56,14 +56,15 @@ TEST(Alarms, EachProblemOfAStatusRaisesOne) {
   AddHealthyEndpoint(member).advice = "this version has known bugs";
   member.store_full = true;
   member.compaction.overdue = true;
+  member.compaction.stall = Seconds(1);
   status.mutable_grants_blocked_for()->set_nanos(1);
   status.mutable_expiry_lag()->set_seconds(1);
   EXPECT_EQ(AlarmsOf(member, status),
-            (std::vector<std::string>{"NOT_SERVING n0", "NODE_DOWN n1", "NODE_NAME_IN_USE n0",
-                                      "RESTORE_UNCHECKED n0", "ETCD_MEMBER_UNHEALTHY e0",
-                                      "ETCD_MEMBER_DOWN e1", "ETCD_ENDPOINT_SKIPPED e2",
-                                      "ETCD_ACCESS_DENIED e3", "ETCD_ADVISORY e4", "ETCD_FULL ",
-                                      "ETCD_NOT_COMPACTED ", "GRANTS_BLOCKED ", "EXPIRY_LAG "}));
+            (std::vector<std::string>{
+                "NOT_SERVING n0", "NODE_DOWN n1", "NODE_NAME_IN_USE n0", "RESTORE_UNCHECKED n0",
+                "ETCD_MEMBER_UNHEALTHY e0", "ETCD_MEMBER_DOWN e1", "ETCD_ENDPOINT_SKIPPED e2",
+                "ETCD_ACCESS_DENIED e3", "ETCD_ADVISORY e4", "ETCD_FULL ", "ETCD_NOT_COMPACTED ",
+                "ETCD_COMPACTION_STALLS ", "GRANTS_BLOCKED ", "EXPIRY_LAG "}));
 }
 
 TEST(Alarms, OnlyRecentUnplannedFailoversCount) {

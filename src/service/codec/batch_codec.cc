@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "common/base/archive.h"
+#include "common/base/check.h"
+#include "common/compression/compression.h"
 #include "service/codec/variant_archive.h"
 #include "service/core/fields.h"
 #include "service/core/limits.h"
@@ -18,6 +20,10 @@ constexpr std::uint8_t kNewNamespace = 2;
 constexpr std::uint8_t kDomainEpoch = 4;  // from feature level 4
 // The count of commands in a damaged batch must not take much memory.
 constexpr std::uint64_t kReservedMax = 4096;
+// Smaller batches, such as ticks and single commands, would not shrink.
+constexpr std::size_t kCompressedBytesMin = 256;
+// It is well above the largest setting of batch_bytes_max, and bounds what a damaged frame takes.
+constexpr std::size_t kCompressedBytesMax = std::size_t{4} << 20U;
 
 Error Corrupt(const char* what) {
   return Error{ErrorCode::kCorrupt, std::string("cannot decode a batch: ") + what, {}, {}};
@@ -67,6 +73,23 @@ void EncodeBatch(const core::Batch& batch, std::uint32_t feature_level, ByteWrit
   }
 }
 
+std::string CompressBatch(std::string encoded) {
+  if (encoded.size() < kCompressedBytesMin || encoded.size() > kCompressedBytesMax) {
+    return encoded;
+  }
+  ByteReader in(encoded);
+  const std::uint64_t format = in.Varint();
+  const std::uint64_t feature_level = in.Varint();
+  HF_CHECK(format == kBatchFormat && feature_level >= core::kCompactStorageLevel,
+           "every node can read a compressed batch");
+  ByteWriter out;
+  out.PutVarint(kCompressedBatchFormat);
+  out.PutVarint(feature_level);
+  const std::string frame = Compress(in.rest());
+  out.PutRaw(frame.data(), frame.size());
+  return out.size() < encoded.size() ? out.Take() : std::move(encoded);
+}
+
 std::size_t EncodedSizeBound(const core::Command& command) {
   ArchiveCounter counter;
   counter(std::uint8_t{}, command.principal, command.name_space);
@@ -78,21 +101,31 @@ std::size_t EncodedSizeBound(const core::Command& command) {
 }
 
 Result<DecodedBatch> DecodeBatch(std::string_view bytes) {
-  ByteReader in(bytes);
-  ArchiveReader reader(in);
+  ByteReader head(bytes);
   DecodedBatch decoded;
   core::Batch& batch = decoded.batch;
   std::uint32_t format = 0;
-  reader(format, decoded.feature_level);
-  if (in.ok() && (format != kBatchFormat || decoded.feature_level > core::kFeatureLevelMax)) {
+  ArchiveReader{head}(format, decoded.feature_level);
+  if (head.ok() && (format < kBatchFormat || format > kCompressedBatchFormat ||
+                    decoded.feature_level > core::kFeatureLevelMax)) {
     return Error{ErrorCode::kUnsupported,
                  "a batch has format " + std::to_string(format) + " and feature level " +
                      std::to_string(decoded.feature_level) +
-                     ", but this build supports only up to " + std::to_string(kBatchFormat) +
-                     " and " + std::to_string(core::kFeatureLevelMax),
+                     ", but this build supports only up to " +
+                     std::to_string(kCompressedBatchFormat) + " and " +
+                     std::to_string(core::kFeatureLevelMax),
                  {},
                  {}};
   }
+  std::optional<std::string> decompressed;
+  if (format == kCompressedBatchFormat) {
+    decompressed = Decompress(head.rest(), kCompressedBytesMax);
+    if (!decompressed.has_value()) {
+      return Corrupt("it cannot be decompressed");
+    }
+  }
+  ByteReader in(decompressed.has_value() ? *decompressed : head.rest());
+  ArchiveReader reader(in);
   reader(batch.epoch, batch.time, batch.wall);
   const std::uint64_t count = in.Varint();
   batch.commands.reserve(std::min(count, kReservedMax));

@@ -72,6 +72,28 @@ TEST(BatchCodec, EveryCommandSurvivesTheRoundTripByteForByte) {
   EXPECT_EQ(decoded->batch.commands[5].principal, "");
 }
 
+TEST(BatchCodec, ACompressedBatchDecodesToTheSameCommands) {
+  core::Batch batch = BatchOfEveryCommand();
+  batch.commands.resize(100, batch.commands[1]);
+  ByteWriter plain;
+  EncodeBatch(batch, core::kCompactStorageLevel, plain);
+  const std::string compressed = CompressBatch(plain.bytes());
+  EXPECT_EQ(compressed[0], kCompressedBatchFormat);
+  EXPECT_LT(compressed.size(), plain.size() / 4);
+  const DecodedBatch decoded = DecodeBatch(compressed).value();
+  EXPECT_EQ(decoded.feature_level, core::kCompactStorageLevel);
+  EXPECT_EQ(Encoded(decoded.batch), Encoded(batch));
+  for (std::size_t size = 0; size < compressed.size(); ++size) {
+    EXPECT_EQ(DecodeBatch(compressed.substr(0, size)).error().code, ErrorCode::kCorrupt) << size;
+  }
+}
+
+TEST(BatchCodec, ABatchThatWouldNotShrinkStaysUncompressed) {
+  ByteWriter tick;
+  EncodeBatch({}, core::kCompactStorageLevel, tick);
+  EXPECT_EQ(CompressBatch(tick.bytes()), tick.bytes());
+}
+
 // Logs, and the nodes and agents of other releases, depend on these numbers.
 TEST(BatchCodec, ReleasedMessagesKeepTheirTags) {
   using Messages = core::Messages;

@@ -9,6 +9,7 @@ holdfast_module(core
           locks/changes.cc locks/indexes.cc locks/locks.cc locks/messages.cc locks/process.cc locks/reads.cc
           kubernetes/lease_changes.cc kubernetes/lease_objects.cc kubernetes/messages.cc kubernetes/recent_holders.cc
           locks/domain_support.cc locks/for_kubernetes.cc locks/name_order.cc locks/prefetch.cc locks/snapshot.cc
+          locks/locks_image.cc requests/record_runs.cc
           log/messages.cc namespaces/messages.cc namespaces/namespaces.cc namespaces/policy.cc quota/agents.cc
           quota/acknowledge_offer.cc
           quota/messages.cc quota/quota.cc quota/snapshot.cc recovery/messages.cc recovery/promises.cc

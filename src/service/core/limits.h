@@ -64,6 +64,9 @@ inline constexpr std::size_t kEpochStartsKept = 64;
 // id of a quota agent belongs to one principal. Below it only admission checks these rules.
 inline constexpr std::uint32_t kStrictRulesLevel = 5;
 
+// From this feature level on, batches may be compressed, and snapshots are incremental.
+inline constexpr std::uint32_t kCompactStorageLevel = 6;
+
 // What this build can apply. A log that asks for more is not opened.
 inline constexpr std::uint32_t kFeatureLevelMax = 6;
 

@@ -58,6 +58,7 @@ Machine::Machine(std::uint32_t feature_level, BlockSharer sharer)
       timers_(std::make_unique<Timers>()),
       parts_(std::make_unique<Parts>()) {
   parts().requests.ShareBlocksThrough(std::move(sharer));
+  parts().requests.FollowFeatureLevel(&feature_level_);
 }
 
 Machine::~Machine() = default;

@@ -78,9 +78,11 @@ class Machine {
 
   // The snapshot, in pieces; equal states give equal bytes.
   void Save(const Saver::Sink& sink) const;
-  // Returns a function that produces what Save would produce now. It is much quicker than Save, and
-  // the function may be called on any thread while this machine goes on.
-  Saver::Producer Capture() const;
+  // Returns an image that reads this machine, which must not change while the image is in use.
+  StateImage Image() const;
+  // Returns an image of the present state that any thread may write while this machine goes on.
+  // Capturing is much quicker than writing.
+  StateImage Capture() const;
   // kCorrupt if the bytes are not a snapshot, kUnsupported if it needs a newer build.
   static Result<std::unique_ptr<Machine>> Load(std::string_view bytes);
   static Result<std::unique_ptr<Machine>> Load(ByteReader& in, BlockSharer sharer);

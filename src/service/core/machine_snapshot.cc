@@ -19,18 +19,23 @@ void Machine::Save(const Saver::Sink& sink) const {
   Write(saver);
 }
 
-Saver::Producer Machine::Capture() const {
-  auto sections = std::make_shared<std::vector<Saver::Producer>>();
+StateImage Machine::Image() const {
+  return {feature_level_, [this](Saver& saver) { Write(saver); }};
+}
+
+StateImage Machine::Capture() const {
+  auto sections = std::make_shared<std::vector<Saver::Section>>();
   const Saver::Sink keep = [&sections](std::string_view piece) {
-    sections->emplace_back([bytes = std::string(piece)](const Saver::Sink& sink) { sink(bytes); });
+    sections->emplace_back([bytes = std::string(piece)](Saver& out) { out.AddEncoded(bytes); });
   };
   Saver saver(keep, sections.get());
   Write(saver);
-  return [sections](const Saver::Sink& sink) {
-    for (const Saver::Producer& section : *sections) {
-      section(sink);
-    }
-  };
+  return {feature_level_, [sections](Saver& out) {
+            for (const Saver::Section& section : *sections) {
+              section(out);
+            }
+            out.Flush();
+          }};
 }
 
 void Machine::Write(Saver& saver) const {

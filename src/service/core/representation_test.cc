@@ -1,5 +1,6 @@
 // How the state is laid out in memory must not show: not in results, not in the bytes of a
 // snapshot, and not to a node of an earlier release that applies the same log.
+#include <map>
 #include <memory>
 #include <random>
 #include <string>
@@ -119,7 +120,7 @@ class RepresentationTest : public testing::Test {
 // The burst expires in more than one batch, so the order of forgetting shows in it too.
 TEST_F(RepresentationTest, EveryStateIsTheOneThatEarlierBuildsHave) {
   Id128 digest{};
-  const auto note = [&] { digest = Hash128(ToHex(digest) + ToHex(machine_.Digest())); };
+  const auto note = [&] { digest = Hash128(ToHex(digest) + BytesOf(machine_)); };
   Run(150);
   note();
   Apply(workload_.Next(3 * kDuePerBatchMax, Millis(1)));
@@ -132,7 +133,7 @@ TEST_F(RepresentationTest, EveryStateIsTheOneThatEarlierBuildsHave) {
     }
   }
   EXPECT_TRUE(had_backlog);
-  EXPECT_EQ(ToHex(digest), "4f155a2b7684daebb05fd2a36145fbb1");
+  EXPECT_EQ(ToHex(digest), "62004be7966549b3761557efdd9d78fd");
 }
 
 TEST_F(RepresentationTest, ALoadedCopyGoesOnAlikeAlthoughOnlyOneOfThemIsQueried) {
@@ -169,10 +170,12 @@ TEST_F(RepresentationTest, ASnapshotLoadsFromPiecesOfAnySize) {
 TEST_F(RepresentationTest, ACaptureKeepsTheStateOfItsMoment) {
   Run(150);
   const std::string expected = BytesOf(machine_);
-  const Saver::Producer capture = machine_.Capture();
+  const StateImage capture = machine_.Capture();
   Run(150);  // Every record of the capture has expired by now.
   std::string bytes;
-  capture([&](std::string_view piece) { bytes += piece; });
+  const Saver::Sink sink = [&](std::string_view piece) { bytes += piece; };
+  Saver saver(sink);
+  capture.write(saver);
   EXPECT_TRUE(bytes == expected);
 }
 
@@ -207,6 +210,87 @@ TEST_F(RepresentationTest, AListShowsEveryHeldLockInOrder) {
   }
   EXPECT_GT(held, 1024U);
   EXPECT_EQ(held, std::get<CountsView>(machine_.Answer(GetCounts{}, machine_.now())).holds);
+}
+
+// The same workload at the feature level that stores final records in runs.
+class RecordRunsTest : public RepresentationTest {
+ protected:
+  struct Saved {
+    std::string bytes;
+    std::map<Id128, std::string> extents;
+  };
+
+  RecordRunsTest() {
+    Batch batch = workload_.Tick({});
+    batch.commands.push_back({"admin", "", SetFeatureLevel{kCompactStorageLevel}});
+    Apply(batch);
+  }
+
+  static Saved SaveInShortRuns(const Machine& machine) {
+    Saved saved;
+    const Saver::Sink sink = [&](std::string_view piece) { saved.bytes += piece; };
+    const auto keep = [&](const Id128& name, const Saver::Encoder& encode) {
+      saved.bytes += saved.extents[name] = encode();
+    };
+    Saver saver(sink, Saver::Extents{keep, 16});
+    machine.Capture().write(saver);
+    return saved;
+  }
+};
+
+TEST_F(RecordRunsTest, ALoadedCopyGoesOnAlikeAndCutsTheSameExtents) {
+  Run(150);
+  const std::unique_ptr<Machine> copy = Machine::Load(SaveInShortRuns(machine_).bytes).value();
+  for (int i = 0; i < 200; ++i) {
+    Batch batch = workload_.Next(20, Millis(500));
+    // Such a record becomes final when its client is forgotten, and only a load then packs it.
+    Acquire late;
+    late.resource = late.request_id = late.client.client_id = "late-" + std::to_string(i);
+    batch.commands.push_back({"alice", "default", late});
+    Apply(batch);
+    copy->Apply(batch, applied_);
+    if (i % 20 == 0) {
+      ASSERT_EQ(copy->FindInconsistency(), "");
+      ASSERT_TRUE(SaveInShortRuns(*copy).extents == SaveInShortRuns(machine_).extents);
+      ASSERT_EQ(Machine::Load(BytesOf(*copy)).value()->Digest(), machine_.Digest());
+    }
+  }
+}
+
+TEST_F(RecordRunsTest, ALaterSnapshotHasMostExtentsOfAnEarlierOne) {
+  Run(150);
+  const Saved earlier = SaveInShortRuns(machine_);
+  Run(12);  // A tenth of the records expire, and as many are new.
+  const Saved later = SaveInShortRuns(machine_);
+  std::size_t shared = 0;
+  for (const auto& [name, bytes] : later.extents) {
+    if (const auto found = earlier.extents.find(name); found != earlier.extents.end()) {
+      EXPECT_TRUE(found->second == bytes);
+      ++shared;
+    }
+  }
+  EXPECT_GT(later.extents.size(), 30U);
+  EXPECT_GT(shared, later.extents.size() * 3 / 4);
+  EXPECT_LT(shared, later.extents.size());
+}
+
+// A snapshot transfer may resume from a node of another build, so the bytes must not change.
+TEST_F(RecordRunsTest, TheFormatStaysAsItIs) {
+  Run(150);
+  EXPECT_EQ(ToHex(Hash128(SaveInShortRuns(machine_).bytes)), "9cefcba3ae2ca5351dd572ce477bdb85");
+}
+
+TEST_F(RecordRunsTest, DamagedBytesAreRefusedOrLoad) {
+  Run(3);
+  const std::string bytes = SaveInShortRuns(machine_).bytes;
+  std::size_t refused = 0;
+  for (std::size_t at = 0; at < bytes.size(); ++at) {
+    EXPECT_FALSE(Machine::Load(std::string_view(bytes).substr(0, at)).ok()) << at;
+    std::string damaged = bytes;
+    damaged[at] = static_cast<char>(damaged[at] ^ (1 << (at % 8)));
+    refused += Machine::Load(damaged).ok() ? 0U : 1U;
+  }
+  EXPECT_GT(refused, 0U);
 }
 
 // A flush examines a limited number of resources, including idle ones, and its result is part of

@@ -72,8 +72,9 @@ void SlotIndex::Erase(std::uint64_t hash, Location location) {
 }
 
 SlotIndex::Filler::Filler(SlotIndex& index, std::size_t expected) : index_(index) {
-  // The entries do not spread quite evenly over the tables.
-  const std::size_t each = expected / kShards + expected / kShards / 32;
+  // The entries do not spread quite evenly over the tables, and the log that is replayed next
+  // should not make them all grow again.
+  const std::size_t each = expected / kShards + expected / kShards / 8;
   for (Table& table : index_.tables_) {
     table.MakeRoomFor(table.used + each);
   }
@@ -96,10 +97,19 @@ void SlotIndex::Filler::Insert(std::uint64_t hash, Location location) {
 }
 
 void SlotIndex::Filler::Flush(std::size_t shard) {
-  for (const Entry entry : collected_[shard]) {
-    index_.InsertEntry(shard, entry);
+  constexpr std::size_t kPrefetchAhead = 16;
+  std::vector<Entry>& collected = collected_[shard];
+  Table& table = index_.tables_[shard];
+  table.used += collected.size();
+  index_.size_ += collected.size();
+  table.MakeRoomFor(table.used);
+  for (std::size_t i = 0; i < collected.size(); ++i) {
+    if (i + kPrefetchAhead < collected.size()) {
+      __builtin_prefetch(&table.entries[table.HomeOf(collected[i + kPrefetchAhead])]);
+    }
+    table.Place(collected[i]);
   }
-  collected_[shard].clear();
+  collected.clear();
 }
 
 }  // namespace holdfast::core

@@ -1,6 +1,6 @@
 holdfast_module(engine
   SOURCES admission.cc block_pool.cc embedded_runner.cc engine.cc level_rules.cc recovery.cc shadow.cc
-          state_timer.cc status.cc waiting.cc watch_hub.cc
+          snapshots.cc state_timer.cc status.cc waiting.cc watch_hub.cc
   DEPS base codec core journal storage
   LIBS absl::flat_hash_map absl::hash
   TESTS block_pool_test.cc take_lane_test.cc engine_test.cc watch_hub_test.cc

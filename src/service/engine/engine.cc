@@ -237,6 +237,9 @@ void Engine::Encode() {
   ByteWriter payload;
   codec::EncodeBatch(batch_, LevelAfter(batch_, machine_->feature_level()), payload);
   std::string bytes = payload.Take();
+  if (options_.compresses && machine_->feature_level() >= core::kCompactStorageLevel) {
+    bytes = codec::CompressBatch(std::move(bytes));
+  }
   const std::size_t fragments = (bytes.size() + entry_bytes_max_ - 1) / entry_bytes_max_;
   entries_.clear();
   Id128 previous = last_.hash;

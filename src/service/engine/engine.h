@@ -46,6 +46,9 @@ struct EngineOptions {
   // Whether a command that needs a higher feature level raises it. That is safe only if no other
   // node, which might be older, follows the log.
   bool raises_level = false;
+  // Whether batches are compressed once the feature level allows it. That pays where the log is
+  // replicated and compacted, but not for a local journal, whose cost is its syncs.
+  bool compresses = false;
 };
 
 // What a front wants of the engine.

@@ -1,6 +1,7 @@
 #include "service/engine/recovery.h"
 
 #include <algorithm>
+#include <deque>
 #include <functional>
 #include <utility>
 #include <vector>
@@ -15,19 +16,21 @@ namespace {
 
 constexpr std::size_t kReadBytes = std::size_t{1} << 20U;
 
-// Returns about the next megabyte of the payload, and an empty string at its end.
-Result<std::string> ReadPayload(journal::SnapshotReader& file, bool& at_end) {
-  std::string bytes;
-  bytes.reserve(2 * kReadBytes);
-  while (!at_end && bytes.size() < kReadBytes) {
-    const Result<std::string_view> piece = file.Next();
+// Returns about the next megabyte of the payload in pieces, and none at its end.
+Result<std::deque<std::string>> ReadPayload(journal::SnapshotReader& file, bool& at_end) {
+  std::deque<std::string> pieces;
+  for (std::size_t bytes = 0; !at_end && bytes < kReadBytes;) {
+    Result<std::string> piece = file.TakeNext();
     if (!piece.ok()) {
       return piece.error();
     }
     at_end = piece->empty();
-    bytes += *piece;
+    bytes += piece->size();
+    if (!at_end) {
+      pieces.push_back(std::move(*piece));
+    }
   }
-  return bytes;
+  return pieces;
 }
 
 // Calls `on_supported` once the machine has accepted the snapshot's format and feature level. It
@@ -38,25 +41,30 @@ Result<LoadedState> Decode(journal::SnapshotReader& file, const LoadOptions& loa
   const auto read_ahead = [&] {
     return std::async(load.launch, ReadPayload, std::ref(file), std::ref(at_end));
   };
-  std::future<Result<std::string>> next = read_ahead();
-  Result<std::string> piece = std::string();
+  auto next = read_ahead();
+  Result<std::deque<std::string>> pieces = std::deque<std::string>();
+  std::string piece;
   const ByteReader::Source source = [&] {
     // The format is at the beginning of the first piece, so the machine has read past it.
-    if (on_supported && !piece->empty()) {
+    if (on_supported && !piece.empty()) {
       std::exchange(on_supported, {})();
     }
-    piece = next.get();
-    if (!piece.ok() || piece->empty()) {
-      return std::string_view();
+    if (pieces->empty()) {
+      pieces = next.get();
+      if (!pieces.ok() || pieces->empty()) {
+        return std::string_view();
+      }
+      next = read_ahead();
     }
-    next = read_ahead();
-    return std::string_view(*piece);
+    piece = std::move(pieces->front());
+    pieces->pop_front();
+    return std::string_view(piece);
   };
   // A machine is returned only if it has seen the end of the source, and so a complete file.
   ByteReader in(&source);
   Result<std::unique_ptr<core::Machine>> machine = core::Machine::Load(in, load.sharer);
-  if (!piece.ok() || !machine.ok()) {
-    return !piece.ok() ? piece.error() : machine.error();
+  if (!pieces.ok() || !machine.ok()) {
+    return !pieces.ok() ? pieces.error() : machine.error();
   }
   return LoadedState{std::move(*machine), file.header()};
 }

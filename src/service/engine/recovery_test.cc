@@ -7,7 +7,8 @@
 
 #include "common/storage/testing/simulated_file_system.h"
 #include "service/codec/batch_codec.h"
-#include "service/engine/shadow.h"
+#include "service/core/limits.h"
+#include "service/engine/snapshots.h"
 #include "service/journal/layout.h"
 
 namespace holdfast::engine {
@@ -124,13 +125,38 @@ INSTANTIATE_TEST_SUITE_P(Launch, LoadStateTest,
                            return tested.param == std::launch::async ? "Threads" : "Inline";
                          });
 
+TEST(WriteSnapshot, LeavesNothingOnAFullDisk) {
+  storage::SimulatedFileSystem files;
+  ASSERT_TRUE(files.CreateDirectory("data").ok());
+  files.SetBytesLeft(5000);
+  journal::SnapshotStore store(files, "data");
+  const auto write = [](core::Saver& saver) {
+    for (std::uint8_t name = 0; name < 10; ++name) {
+      saver.AddExtent({name}, [] { return std::string(1000, 'x'); });
+    }
+  };
+  EXPECT_EQ(WriteSnapshot(store, {.index = 1}, {core::kCompactStorageLevel, write}).error().code,
+            ErrorCode::kDiskFull);
+  EXPECT_EQ(files.List("data").value(), std::vector<std::string>());
+}
+
 TEST(SnapshotInterval, GrowsWithTheStateUpToTheSetting) {
   constexpr std::uint64_t kMiB = std::uint64_t{1} << 20U;
-  EXPECT_EQ(SnapshotInterval(256 * kMiB, 0), 32 * kMiB);
-  EXPECT_EQ(SnapshotInterval(256 * kMiB, 400 * kMiB), 100 * kMiB);
-  EXPECT_EQ(SnapshotInterval(256 * kMiB, 4000 * kMiB), 256 * kMiB);
-  EXPECT_EQ(SnapshotInterval(kMiB, 400 * kMiB), kMiB);
-  EXPECT_EQ(SnapshotInterval(8192 * kMiB, 0), 1024 * kMiB);
+  EXPECT_EQ(FullSnapshotInterval(256 * kMiB, {.payload_bytes = 0}), 32 * kMiB);
+  EXPECT_EQ(FullSnapshotInterval(256 * kMiB, {.payload_bytes = 400 * kMiB}), 100 * kMiB);
+  EXPECT_EQ(FullSnapshotInterval(256 * kMiB, {.payload_bytes = 4000 * kMiB}), 256 * kMiB);
+  EXPECT_EQ(FullSnapshotInterval(kMiB, {.payload_bytes = 400 * kMiB}), kMiB);
+  EXPECT_EQ(FullSnapshotInterval(8192 * kMiB, {.payload_bytes = 0}), 1024 * kMiB);
+  const auto incremental = [](std::uint64_t limit, std::uint64_t payload, std::uint64_t extents) {
+    return IncrementalSnapshotInterval(
+               limit * kMiB, {.payload_bytes = payload * kMiB, .extent_bytes = extents * kMiB}) /
+           kMiB;
+  };
+  EXPECT_EQ(incremental(256, 0, 0), 8U);
+  EXPECT_EQ(incremental(256, 148, 128), 12U);
+  EXPECT_EQ(incremental(256, 4000, 0), 256U);
+  EXPECT_EQ(incremental(1, 148, 128), 1U);
+  EXPECT_EQ(incremental(8192, 0, 0), 256U);
 }
 
 }  // namespace

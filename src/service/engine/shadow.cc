@@ -8,6 +8,8 @@
 
 #include "common/base/check.h"
 #include "common/base/log.h"
+#include "service/core/limits.h"
+#include "service/engine/snapshots.h"
 
 namespace holdfast::engine {
 namespace {
@@ -21,11 +23,6 @@ constexpr std::uint64_t kYieldingLagMax = 256;  // entries
 constexpr Duration kChoresAgain = Seconds(30);  // after a failure, such as for want of space
 
 }  // namespace
-
-std::uint64_t SnapshotInterval(std::uint64_t limit, std::uint64_t last_snapshot_bytes) {
-  constexpr std::uint64_t kLeast = std::uint64_t{32} << 20U;
-  return std::min(limit, std::max({kLeast, limit / 8, last_snapshot_bytes / 4}));
-}
 
 Shadow::Shadow(storage::FileSystem& files, journal::FileJournal& journal, Clock& clock,
                const ShadowOptions& options, const journal::SnapshotHeader& start)
@@ -64,17 +61,20 @@ ShadowStats Shadow::Stats() const {
 
 void Shadow::Run() {
   // Its own copy from the disk: starting it does not stop the engine.
-  journal::SnapshotStore store(files_, options_.directory);
-  Result<LoadedState> state = LoadState(store, start_.index, {options_.sharer});
+  Result<LoadedState> state = LoadState(store_, start_.index, {options_.sharer});
   HF_CHECK(state.ok(), "the snapshot that recovery loaded does not load again");
   machine_ = std::move(state->machine);
   replayer_ = std::make_unique<Replayer>(*machine_);
+  // A process that died during a snapshot may have left extents that fill the disk.
+  if (const Status removed = store_.RemoveUnusedExtents(); !removed.ok()) {
+    log::Warning("cannot remove unused extents error=\"{}\"", removed.error().message);
+  }
   while (WaitForWork()) {
     if (Status done = Follow(); !done.ok()) {
       HF_CHECK(stopping_, "the shadow cannot read what the engine wrote");
       return;
     }
-    if (bytes_since_snapshot_ >= SnapshotInterval(options_.snapshot_bytes, last_snapshot_bytes_)) {
+    if (IsSnapshotDue()) {
       if (Status done = Snapshot(); !done.ok() && !stopping_) {
         log::Error("snapshot failed error=\"{}\"", done.error().message);
         bytes_since_snapshot_ /= 2;  // try again after some more log
@@ -141,49 +141,44 @@ void Shadow::Compare() {
   }
 }
 
+bool Shadow::IsSnapshotDue() const {
+  const auto interval = machine_->feature_level() >= core::kCompactStorageLevel
+                            ? IncrementalSnapshotInterval
+                            : FullSnapshotInterval;
+  return bytes_since_snapshot_ >= interval(options_.snapshot_bytes, last_snapshot_);
+}
+
 Status Shadow::Snapshot() {
   if (machine_->index() != last_entry_.index) {
     return {};  // in the middle of a batch of several fragments: a moment later
   }
   const BootTime begun = clock_.Now();
-  journal::SnapshotStore store(files_, options_.directory);
   journal::SnapshotHeader header;
   header.index = last_entry_.index;
   header.epoch = last_entry_.epoch;
   header.entry_hash = journal::EntryHash(last_entry_);
   header.time = machine_->now();
-  Result<std::unique_ptr<journal::SnapshotWriter>> writer = store.Begin(header);
-  if (!writer.ok()) {
-    return writer.error();
-  }
-  Status written;
-  std::uint64_t bytes = 0;
-  machine_->Save([&](std::string_view piece) {
-    bytes += piece.size();
-    if (written.ok() && !stopping_) {
-      written = (*writer)->Write(piece);
-    }
-  });
-  if (!written.ok() || stopping_) {
-    return written;
-  }
-  if (Status finished = (*writer)->Finish(); !finished.ok()) {
-    return finished;
+  const Result<journal::SnapshotHeader> written =
+      WriteSnapshot(store_, header, machine_->Image(),
+                    {.extent_copies = journal::ExtentStore::kCopiesMax,
+                     .should_continue = [this] { return !stopping_; }});
+  if (!written.ok()) {
+    return written.error();
   }
   bytes_since_snapshot_ = 0;
-  last_snapshot_bytes_ = bytes;
+  last_snapshot_ = *written;
   {
     const std::lock_guard lock(mutex_);
     stats_.snapshot_index = header.index;
     stats_.snapshot_at = clock_.Wall();
     ++stats_.snapshots;
   }
-  log::Info("snapshot written index={} bytes={} took_ms={}", header.index, bytes,
+  log::Info("snapshot written index={} bytes={} took_ms={}", header.index, written->payload_bytes,
             ToMillis(clock_.Now() - begun));
-  if (Status retained = store.Retain(options_.snapshots_kept); !retained.ok()) {
+  if (Status retained = store_.Retain(options_.snapshots_kept); !retained.ok()) {
     return retained;
   }
-  Result<std::vector<std::uint64_t>> kept = store.List();
+  Result<std::vector<std::uint64_t>> kept = store_.List();
   if (!kept.ok()) {
     return kept.error();
   }

@@ -34,11 +34,6 @@ struct ShadowOptions {
   core::BlockSharer sharer;  // This is the one that the engine's state uses.
 };
 
-// Returns after how many bytes of log the next snapshot is due: a quarter of the last snapshot, but
-// at least 32 MiB and an eighth of `limit`, and at most `limit`. A restart replays those bytes,
-// which then takes no longer than to load the snapshot.
-std::uint64_t SnapshotInterval(std::uint64_t limit, std::uint64_t last_snapshot_bytes);
-
 struct ShadowStats {
   std::uint64_t index = 0;
   std::uint64_t snapshot_index = 0;
@@ -65,6 +60,7 @@ class Shadow {
   bool WaitForWork();
   Status Follow();
   void Compare();
+  bool IsSnapshotDue() const;
   Status Snapshot();
   Status Chores();
 
@@ -81,7 +77,8 @@ class Shadow {
   journal::Entry last_entry_;
   std::uint64_t next_index_ = 1;
   std::uint64_t bytes_since_snapshot_ = 0;
-  std::uint64_t last_snapshot_bytes_ = start_.payload_bytes;
+  journal::SnapshotHeader last_snapshot_ = start_;
+  journal::SnapshotStore store_{files_, options_.directory};
 
   // Under mutex_.
   mutable std::mutex mutex_;

@@ -98,6 +98,8 @@ struct CompactionStatus {
   Duration none_for{};  // How long this node has seen no compaction.
   bool overdue = false;
   std::optional<Duration> time_left = {};  // Until new grants stop, at the current rate of growth.
+  // The longest commit during the last compaction, if it and the one before both stalled writes.
+  Duration stall{};
 };
 
 struct MemberStatus {

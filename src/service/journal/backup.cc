@@ -193,6 +193,9 @@ class BackupReader {
         return payload_bytes_ == summary_.snapshot.payload_bytes
                    ? Status()
                    : Corrupt(chunk.offset, "the snapshot in the backup is incomplete");
+      case ChunkKind::kCompressed:
+      case ChunkKind::kExtent:
+        break;
     }
     return Corrupt(chunk.offset, "a chunk has an unknown type");
   }

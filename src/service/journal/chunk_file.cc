@@ -14,7 +14,6 @@
 namespace holdfast::journal {
 namespace {
 
-constexpr std::uint32_t kVersion = 1;
 constexpr std::size_t kPreambleBytes = 16;     // magic, version, CRC of both
 constexpr std::size_t kChunkHeaderBytes = 12;  // size, CRC, kind, three zeros
 constexpr std::size_t kFooterBytes = 4 + 16;   // count and hash of the chunks before it
@@ -51,8 +50,9 @@ std::array<char, kPreambleBytes> Preamble(std::string_view magic, std::uint32_t 
 
 }  // namespace
 
-ChunkWriter::ChunkWriter(storage::File& file, std::string_view magic) : file_(file) {
-  const auto preamble = Preamble(magic, kVersion);
+ChunkWriter::ChunkWriter(storage::File& file, std::string_view magic, std::uint32_t version)
+    : file_(file) {
+  const auto preamble = Preamble(magic, version);
   buffer_.assign(preamble.data(), preamble.size());
 }
 
@@ -129,13 +129,15 @@ Status ChunkReader::ReadPreamble() {
   if (*bytes != std::string_view(expected.data(), expected.size())) {
     return Corrupt(0, "the start of the file is damaged");
   }
-  if (version != kVersion) {
+  const std::uint32_t version_max = magic_ == kSnapshotMagic ? kIncrementalSnapshotVersion : 1;
+  if (version < 1 || version > version_max) {
     return Error{ErrorCode::kUnsupported,
                  fmt::format("{} has format version {}, but this program supports only up to {}",
-                             path_, version, kVersion),
+                             path_, version, version_max),
                  {},
                  {}};
   }
+  version_ = version;
   return {};
 }
 

@@ -16,12 +16,16 @@ namespace holdfast::journal {
 // 8 bytes at the start of the file.
 inline constexpr std::string_view kSnapshotMagic = "HFSNAPSH";
 inline constexpr std::string_view kBackupMagic = "HFBACKUP";
+// The version of a snapshot file that may have compressed chunks and refer to extents.
+inline constexpr std::uint32_t kIncrementalSnapshotVersion = 2;
 inline constexpr std::size_t kChunkBytesMax = std::size_t{2} << 20U;
 
 enum class ChunkKind : std::uint8_t {
   kHeader = 'h',
-  kPayload = 'p',  // a piece of a snapshot's payload
-  kEntry = 'e',    // one entry of a backup
+  kPayload = 'p',     // a piece of a snapshot's payload
+  kEntry = 'e',       // one entry of a backup
+  kCompressed = 'z',  // a piece of a snapshot's payload, as a Zstandard frame
+  kExtent = 'x',      // the name of an extent, whose bytes are the next piece of the payload
   kFooter = 'f',
 };
 
@@ -34,7 +38,7 @@ struct Chunk {
 class ChunkWriter {
  public:
   // `file` is empty and must outlive the writer.
-  ChunkWriter(storage::File& file, std::string_view magic);
+  ChunkWriter(storage::File& file, std::string_view magic, std::uint32_t version = 1);
 
   // `bytes` has at most kChunkBytesMax. Syncs now and then, so that the last sync has little to do.
   Status Put(ChunkKind kind, std::string_view bytes);
@@ -60,6 +64,8 @@ class ChunkReader {
   // The next chunk. The footer is checked here, and with it that nothing is missing and nothing
   // follows; it is the last chunk. kCorrupt names the offset, kUnsupported a newer version.
   Result<Chunk> Next();
+  // It is known once a chunk has been read.
+  std::uint32_t version() const { return version_; }
 
  private:
   Status ReadPreamble();
@@ -69,6 +75,7 @@ class ChunkReader {
   const storage::File& file_;
   std::string path_;
   std::string_view magic_;
+  std::uint32_t version_ = 0;
   std::uint64_t offset_ = 0;
   std::string window_;  // bytes of the file from window_offset_ on
   std::uint64_t window_offset_ = 0;

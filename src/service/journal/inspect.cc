@@ -43,6 +43,9 @@ Status InspectSnapshots(storage::FileSystem& files, const std::string& directory
     if (snapshot.ok()) {
       found.payload_bytes = snapshot->header.payload_bytes;
       newest = snapshot->header;
+      if (const Status copies = store.CheckExtentCopies(index); !copies.ok()) {
+        found.error = copies.error();
+      }
     } else if (snapshot.error().code == ErrorCode::kNotFound) {
       continue;  // a running server has removed it meanwhile
     } else {

@@ -4,6 +4,7 @@
 //   identity                             which log this is, and which directory (identity.h)
 //   segment-<first index>.hfj            entries (docs/internals/formats/journal.md)
 //   snapshot-<index>.hfs                 state up to an entry (docs/internals/formats/snapshot.md)
+//   extent-<name>-<copy>.hfx             a span that several snapshots share (extent_store.h)
 //   *.tmp                                unfinished; removed by the next start
 //   *.damaged, *.damaged-2, ...          put aside by `holdfast recover`, ignored
 #pragma once

@@ -1,109 +1,42 @@
 #include "service/journal/snapshot_store.h"
 
 #include <algorithm>
+#include <cstring>
+#include <optional>
 #include <utility>
 
 #include <fmt/core.h>
 
 #include "common/base/archive.h"
 #include "common/base/log.h"
+#include "common/base/planted.h"
+#include "common/compression/compression.h"
 #include "service/journal/chunk_file.h"
 #include "service/journal/layout.h"
 
 namespace holdfast::journal {
 namespace {
 
-constexpr std::size_t kPieceBytes = std::size_t{256} << 10U;
 constexpr const char* kMisplacedHeader = "the header is missing or misplaced";
-
-class FileSnapshotWriter final : public SnapshotWriter {
- public:
-  FileSnapshotWriter(storage::FileSystem& files, std::string directory, SnapshotHeader header,
-                     std::unique_ptr<storage::File> file)
-      : files_(files),
-        directory_(std::move(directory)),
-        header_(header),
-        file_(std::move(file)),
-        chunks_(*file_, kSnapshotMagic) {}
-  ~FileSnapshotWriter() override {
-    if (!finished_) {
-      // If this fails, the next start removes the file.
-      [[maybe_unused]] const Status removed =
-          files_.Remove(TemporaryPath(directory_, header_.index));
-    }
-  }
-  FileSnapshotWriter(const FileSnapshotWriter&) = delete;
-  FileSnapshotWriter& operator=(const FileSnapshotWriter&) = delete;
-
-  static std::string TemporaryPath(const std::string& directory, std::uint64_t index) {
-    return PathIn(directory, SnapshotName(index) + std::string(kTemporarySuffix));
-  }
-
-  Status WriteHeader() {
-    ByteWriter bytes;
-    ArchiveWriter archive(bytes);
-    archive(header_);
-    return chunks_.Put(ChunkKind::kHeader, bytes.bytes());
-  }
-
-  Status Write(std::string_view piece) override {
-    while (!piece.empty()) {
-      const std::size_t size = std::min(piece.size(), kPieceBytes - buffer_.size());
-      buffer_.append(piece.substr(0, size));
-      piece.remove_prefix(size);
-      if (buffer_.size() == kPieceBytes) {
-        if (Status put = PutBuffer(); !put.ok()) {
-          return put;
-        }
-      }
-    }
-    return {};
-  }
-
-  Status Finish() override {
-    Status done = buffer_.empty() ? Status() : PutBuffer();
-    if (done.ok()) {
-      done = chunks_.Finish();
-    }
-    if (done.ok()) {
-      done = files_.Rename(TemporaryPath(directory_, header_.index),
-                           PathIn(directory_, SnapshotName(header_.index)));
-    }
-    if (done.ok()) {
-      finished_ = true;
-      done = files_.SyncDirectory(directory_);
-    }
-    return done;
-  }
-
- private:
-  Status PutBuffer() {
-    Status put = chunks_.Put(ChunkKind::kPayload, buffer_);
-    buffer_.clear();
-    return put;
-  }
-
-  storage::FileSystem& files_;
-  std::string directory_;
-  SnapshotHeader header_;
-  std::unique_ptr<storage::File> file_;
-  ChunkWriter chunks_;
-  std::string buffer_;
-  bool finished_ = false;
-};
 
 }  // namespace
 
-SnapshotReader::SnapshotReader(std::unique_ptr<storage::File> file, std::string path)
-    : file_(std::move(file)), path_(std::move(path)), chunks_(*file_, path_, kSnapshotMagic) {}
+SnapshotReader::SnapshotReader(storage::FileSystem& files, const std::string& directory,
+                               std::unique_ptr<storage::File> file, std::string path)
+    : files_(files),
+      extents_(files, directory),
+      file_(std::move(file)),
+      path_(std::move(path)),
+      chunks_(*file_, path_, kSnapshotMagic) {}
 
-Result<SnapshotReader> SnapshotReader::Open(storage::FileSystem& files, std::string path,
-                                            std::uint64_t index) {
+Result<SnapshotReader> SnapshotReader::Open(storage::FileSystem& files,
+                                            const std::string& directory, std::uint64_t index) {
+  std::string path = PathIn(directory, SnapshotName(index));
   auto file = files.Open(path, true);
   if (!file.ok()) {
     return file.error();
   }
-  SnapshotReader reader(std::move(*file), std::move(path));
+  SnapshotReader reader(files, directory, std::move(*file), std::move(path));
   const Result<Chunk> chunk = reader.chunks_.Next();
   if (!chunk.ok()) {
     return chunk.error();
@@ -126,20 +59,83 @@ Result<std::string_view> SnapshotReader::Next() {
     if (!chunk.ok()) {
       return chunk.error();
     }
-    switch (chunk->kind) {
-      case ChunkKind::kHeader:
-        return Corrupt(*chunk, kMisplacedHeader);
-      case ChunkKind::kEntry:
-        return Corrupt(*chunk, "a snapshot must not contain log entries");
-      case ChunkKind::kFooter:
-        return std::string_view();
-      case ChunkKind::kPayload:
-        header_.payload_bytes += chunk->bytes.size();
-        if (!chunk->bytes.empty()) {
-          return chunk->bytes;
-        }
+    if (chunk->kind == ChunkKind::kFooter) {
+      return std::string_view();
+    }
+    Result<std::string_view> piece = PieceOf(*chunk);
+    if (!piece.ok()) {
+      return piece;
+    }
+    header_.payload_bytes += piece->size();
+    if (!piece->empty()) {
+      return piece;
     }
   }
+}
+
+Result<std::string> SnapshotReader::TakeNext() {
+  const Result<std::string_view> piece = Next();
+  if (!piece.ok()) {
+    return piece.error();
+  }
+  return piece->data() == piece_.data() ? std::exchange(piece_, {}) : std::string(*piece);
+}
+
+Result<std::string_view> SnapshotReader::PieceOf(const Chunk& chunk) {
+  if (chunk.kind == ChunkKind::kPayload) {
+    return chunk.bytes;
+  }
+  if (chunk.kind == ChunkKind::kCompressed) {
+    std::optional<std::string> bytes = Decompress(chunk.bytes, kChunkBytesMax);
+    if (!bytes.has_value()) {
+      return Corrupt(chunk, "a chunk cannot be decompressed");
+    }
+    piece_ = std::move(*bytes);
+    return std::string_view(piece_);
+  }
+  if (chunk.kind != ChunkKind::kExtent) {
+    return Corrupt(chunk, chunk.kind == ChunkKind::kHeader
+                              ? kMisplacedHeader
+                              : "a snapshot must not contain log entries");
+  }
+  const Result<Id128> name = ExtentNameOf(chunk);
+  Result<std::string> bytes = name.ok() ? extents_.Read(*name) : name.error();
+  if (!bytes.ok()) {
+    // A running server removes a snapshot before its extents, and then nothing is damaged.
+    return bytes.error().code == ErrorCode::kNotFound && files_.Exists(path_)
+               ? Corrupt(chunk, (ExtentStore::FileName(*name, 1) + " is missing").c_str())
+               : bytes.error();
+  }
+  piece_ = std::move(*bytes);
+  header_.extent_bytes += piece_.size();
+  return std::string_view(piece_);
+}
+
+Result<Id128> SnapshotReader::ExtentNameOf(const Chunk& chunk) const {
+  Id128 name{};
+  if (chunk.bytes.size() != name.size()) {
+    return Corrupt(chunk, "the name of an extent has the wrong length");
+  }
+  std::memcpy(name.data(), chunk.bytes.data(), name.size());
+  return name;
+}
+
+Status SnapshotReader::ReadExtentNames(std::set<Id128>& names) {
+  // A file of version 1 has no extents, and may be large.
+  while (chunks_.version() >= kIncrementalSnapshotVersion) {
+    const Result<Chunk> chunk = chunks_.Next();
+    if (!chunk.ok() || chunk->kind == ChunkKind::kFooter) {
+      return chunk.ok() ? Status() : chunk.error();
+    }
+    if (chunk->kind == ChunkKind::kExtent) {
+      const Result<Id128> name = ExtentNameOf(*chunk);
+      if (!name.ok()) {
+        return name.error();
+      }
+      names.insert(*name);
+    }
+  }
+  return {};
 }
 
 Error SnapshotReader::Corrupt(const Chunk& chunk, const char* reason) const {
@@ -148,19 +144,7 @@ Error SnapshotReader::Corrupt(const Chunk& chunk, const char* reason) const {
 }
 
 SnapshotStore::SnapshotStore(storage::FileSystem& files, std::string directory)
-    : files_(files), directory_(std::move(directory)) {}
-
-Result<std::unique_ptr<SnapshotWriter>> SnapshotStore::Begin(const SnapshotHeader& header) {
-  auto file = files_.Create(FileSnapshotWriter::TemporaryPath(directory_, header.index));
-  if (!file.ok()) {
-    return file.error();
-  }
-  auto writer = std::make_unique<FileSnapshotWriter>(files_, directory_, header, std::move(*file));
-  if (Status written = writer->WriteHeader(); !written.ok()) {
-    return written.error();
-  }
-  return std::unique_ptr<SnapshotWriter>(std::move(writer));
-}
+    : files_(files), directory_(std::move(directory)), extents_(files, directory_) {}
 
 Result<std::vector<std::uint64_t>> SnapshotStore::List() {
   auto content = ReadDirectory(files_, directory_);
@@ -174,7 +158,7 @@ Result<std::vector<std::uint64_t>> SnapshotStore::List() {
 }
 
 Result<SnapshotReader> SnapshotStore::Open(std::uint64_t index) {
-  return SnapshotReader::Open(files_, PathIn(directory_, SnapshotName(index)), index);
+  return SnapshotReader::Open(files_, directory_, index);
 }
 
 Result<Snapshot> SnapshotStore::Load(std::uint64_t index) {
@@ -223,7 +207,39 @@ Status SnapshotStore::Retain(std::size_t keep) {
       return removed;
     }
   }
-  return {};
+  return RemoveUnusedExtents();
+}
+
+Status SnapshotStore::CheckExtentCopies(std::uint64_t index) {
+  std::set<Id128> names;
+  Result<SnapshotReader> reader = Open(index);
+  Status done = reader.ok() ? reader->ReadExtentNames(names) : reader.error();
+  for (auto name = names.begin(); done.ok() && name != names.end(); ++name) {
+    done = extents_.CheckCopies(*name);
+  }
+  // A running server may have removed the snapshot and its extents meanwhile.
+  return done.ok() || !files_.Exists(PathIn(directory_, SnapshotName(index)))
+             ? Status()
+             : Error{ErrorCode::kCorrupt, done.error().message, {}, {}};
+}
+
+Status SnapshotStore::RemoveUnusedExtents() {
+  const auto indexes = List();
+  if (!indexes.ok()) {
+    return indexes.error();
+  }
+  const std::size_t first =
+      Planted(Bug::kExtentRemovedInUse) && !indexes->empty() ? indexes->size() - 1 : 0;
+  std::set<Id128> in_use;
+  for (std::size_t i = first; i < indexes->size(); ++i) {
+    Result<SnapshotReader> reader = Open((*indexes)[i]);
+    Status read = reader.ok() ? reader->ReadExtentNames(in_use) : reader.error();
+    // A damaged snapshot needs no extents, because it will never load.
+    if (!read.ok() && read.error().code != ErrorCode::kCorrupt) {
+      return read;
+    }
+  }
+  return extents_.RemoveAllExcept(in_use);
 }
 
 }  // namespace holdfast::journal

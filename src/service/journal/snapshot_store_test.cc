@@ -132,12 +132,9 @@ TEST_F(SnapshotStoreTest, TheNewestThatLoadsIsFound) {
 TEST_F(SnapshotStoreTest, AFormatOfTheFutureIsUnsupported) {
   {
     auto file = files_.Create(PathIn("data", SnapshotName(5))).value();
-    ChunkWriter writer(*file, kSnapshotMagic);
+    ChunkWriter writer(*file, kSnapshotMagic, kIncrementalSnapshotVersion + 1);
     ASSERT_TRUE(writer.Finish().ok());
   }
-  const std::string path = PathIn("data", SnapshotName(5));
-  // Magic, version 2, and the CRC-32C of both.
-  files_.Overwrite(path, 8, std::string("\x02\0\0\0\x00\xc9\x6d\x7f", 8));
   const auto loaded = store_.Load(5);
   EXPECT_EQ(loaded.error().code, ErrorCode::kUnsupported) << loaded.error().message;
 }

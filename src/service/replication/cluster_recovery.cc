@@ -352,8 +352,8 @@ class Recovery {
       header.epoch = end_.last.epoch;
       header.entry_hash = end_.last.hash;
       header.time = machine_->now();
-      if (Status saved = directory_->Save(header, machine_->Capture()); !saved.ok()) {
-        return saved;
+      if (const auto saved = directory_->Save(header, machine_->Image()); !saved.ok()) {
+        return saved.error();
       }
     }
     return directory_->SetLogId(Id128{});  // it belongs to the log that begins now

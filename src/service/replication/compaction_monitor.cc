@@ -1,6 +1,7 @@
 #include "service/replication/compaction_monitor.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace holdfast::engine {
 namespace {
@@ -18,7 +19,13 @@ journal::etcd::Revision CompactionMonitor::NextRevision() const {
 void CompactionMonitor::OnRead(bool compacted, journal::etcd::Revision newest, BootTime now) {
   const journal::etcd::Revision read = NextRevision();
   if (!compacted) {
-    checked_at_ = read == available_ ? now : checked_at_;
+    if (read == available_) {
+      checked_at_ = now;
+      longest_since_check_ = {};
+    }
+    if (last_compaction_ends_.has_value() && now > *last_compaction_ends_) {
+      EndCompaction();
+    }
     available_ = read;
     return;
   }
@@ -29,6 +36,22 @@ void CompactionMonitor::OnRead(bool compacted, journal::etcd::Revision newest, B
     checked_at_ = now;
     first_size_.reset();
     time_left_.reset();
+    EndCompaction();
+    longest_in_previous_ = std::exchange(longest_in_last_, std::exchange(longest_since_check_, {}));
+    last_compaction_ends_ = now + kCompactionTime;
+  }
+}
+
+void CompactionMonitor::EndCompaction() {
+  last_compaction_ends_.reset();
+  const bool repeats = std::min(longest_in_last_, longest_in_previous_) >= kStall;
+  stall_ = repeats ? longest_in_last_ : Duration::zero();
+}
+
+void CompactionMonitor::OnCommit(Duration took, BootTime now) {
+  longest_since_check_ = std::max(longest_since_check_, took);
+  if (last_compaction_ends_.has_value() && now <= *last_compaction_ends_) {
+    longest_in_last_ = std::max(longest_in_last_, took);
   }
 }
 
@@ -55,7 +78,8 @@ CompactionStatus CompactionMonitor::Status() const {
   return {.never = compacted_ == 0 && none_for > Duration::zero(),
           .none_for = none_for,
           .overdue = none_for >= (is_urgent ? kUrgentAfter : kOverdueAfter),
-          .time_left = time_left_};
+          .time_left = time_left_,
+          .stall = stall_};
 }
 
 }  // namespace holdfast::engine

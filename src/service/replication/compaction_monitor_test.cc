@@ -17,8 +17,11 @@ struct MonitoredEtcd {
         compacted_at = now;
         oldest = revision - 100;
       }
+      monitor.OnCommit(now - compacted_at == stall_after ? Seconds(1) : Millis(5), now);
       monitor.OnSize(bytes, bytes_max, now);
-      monitor.OnRead(monitor.NextRevision() < oldest, revision, now);
+      do {
+        monitor.OnRead(monitor.NextRevision() < oldest, revision, now);
+      } while (monitor.IsSearching());
       was_overdue = was_overdue || monitor.Status().overdue;
     }
   }
@@ -30,6 +33,7 @@ struct MonitoredEtcd {
   std::uint64_t bytes = 1'000'000;
   std::uint64_t bytes_max = 1'900'000'000;
   bool was_overdue = false;
+  Duration stall_after = Seconds(-1);  // A commit is slow this long after each compaction.
   CompactionMonitor monitor{now};
 };
 
@@ -63,6 +67,28 @@ TEST(CompactionMonitor, WaitsLessForAnEtcdThatWillSoonBeFull) {
   EXPECT_FALSE(etcd.was_overdue);
   etcd.Run(CompactionMonitor::kUrgentAfter + Seconds(10), {});
   EXPECT_TRUE(etcd.monitor.Status().overdue);
+}
+
+TEST(CompactionMonitor, ReportsStallsThatComeWithCompactionsUntilTheyEnd) {
+  for (const Duration after : {Seconds(0), Seconds(10)}) {
+    MonitoredEtcd etcd;
+    etcd.Run(Seconds(330), Seconds(60));
+    etcd.stall_after = after;
+    etcd.Run(Seconds(60), Seconds(60));
+    EXPECT_EQ(etcd.monitor.Status().stall, Duration::zero()) << "once may be chance";
+    etcd.Run(Seconds(60), Seconds(60));
+    EXPECT_EQ(etcd.monitor.Status().stall, Seconds(1));
+    etcd.stall_after = Seconds(-1);
+    etcd.Run(Seconds(60), Seconds(60));
+    EXPECT_EQ(etcd.monitor.Status().stall, Duration::zero());
+  }
+}
+
+TEST(CompactionMonitor, DoesNotBlameCompactionsForOtherStalls) {
+  MonitoredEtcd etcd;
+  etcd.stall_after = Seconds(40);
+  etcd.Run(Seconds(630), Seconds(60));
+  EXPECT_EQ(etcd.monitor.Status().stall, Duration::zero());
 }
 
 }  // namespace

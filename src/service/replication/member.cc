@@ -17,8 +17,8 @@ constexpr Duration kBackoffMin = Millis(20);
 constexpr Duration kBackoffMax = Millis(500);
 // Of an append: when etcd commits again, the standbys must hear the leader before they suspect it.
 constexpr Duration kAppendBackoffMax = Millis(100);
-constexpr Duration kHedgeInterval = Millis(50);
-constexpr std::size_t kHedgedBytesMax = std::size_t{64} << 10U;
+constexpr Duration kPingInterval = Millis(50);
+constexpr std::int64_t kSlowBytesPerMillisecond = 2000;
 constexpr Duration kStandbyLooks = Millis(25);
 // A standby that was not run for this long knows nothing about the leader's silence.
 constexpr Duration kOwnPause = Millis(250);
@@ -40,7 +40,7 @@ Member::Member(MemberHost& host, Clock& clock, const MemberOptions& options,
       machine_(std::move(start.machine)),
       follower_(layout_, {{start.header.index, start.header.epoch, start.header.entry_hash},
                           start.header.time}),
-      snapshots_{.index = start.header.index, .hash = start.header.entry_hash},
+      snapshots_{.last = start.header},
       memory_(memory),
       entry_bytes_max_(options.engine.entry_bytes_max),
       compaction_(now_),
@@ -162,9 +162,11 @@ void Member::OnAnswer(CallId id, const etcd::Answer& answer) {
   if (role_ == Role::kFailed || !CheckCluster(answer)) {
     return;
   }
-  const bool is_hedge_result = std::holds_alternative<etcd::TxnResult>(answer) &&
-                               std::ranges::find(main_.hedges, id) != main_.hedges.end();
-  if (id == main_.call || is_hedge_result) {
+  const bool is_earlier_result = std::holds_alternative<etcd::TxnResult>(answer) &&
+                                 std::ranges::count(main_.earlier_sends, id) > 0;
+  if (std::ranges::count(main_.pings, id) > 0) {
+    OnPing(answer);
+  } else if (id == main_.call || is_earlier_result) {
     main_.call = 0;
     OnStep(answer);
   } else if (id == side_.call) {
@@ -237,8 +239,8 @@ void Member::Advance() {
       break;
     case Role::kLeading:
       RefuseIfSilent();
-      HedgeAppend();
       DriveLeader();
+      PingIfSlow();
       break;
     case Role::kTakingOver:
       RefuseIfSilent();
@@ -284,6 +286,13 @@ void Member::Begin(Step step) {
 
 void Member::SendStep() {
   main_.call = next_call_++;
+  if (main_.step == Step::kAppend) {
+    main_.pings.clear();
+    main_.ping_at = now_ + TimeToFirstPing();
+    ++main_.tries;
+    host_.Send(main_.call, TxnOf(main_.step), options_.append_timeout_max);
+    return;
+  }
   list_limit_.sent = list_limit_.next;
   // Every fourth try gets twice the time of the one four before it, for an etcd that is slow; the
   // others are quick, for a message that was lost, and because a member that has no leader sits on
@@ -292,15 +301,9 @@ void Member::SendStep() {
   const int doublings = main_.step == Step::kProbe ? (tries + 1) / 2
                         : tries % 2 == 0           ? 0
                                                    : (tries + 3) / 4;
-  host_.Send(
-      main_.call, TxnOf(main_.step),
-      std::min(FirstTimeout() * (1 << std::min(doublings, 10)), options_.append_timeout_max));
-}
-
-// An etcd that has been slow of late gets more time at once.
-Duration Member::FirstTimeout() const {
-  return std::clamp(main_.step == Step::kAppend ? 4 * rhythm_.commit_time : Duration::zero(),
-                    options_.append_timeout, options_.call_timeout);
+  host_.Send(main_.call, TxnOf(main_.step),
+             std::min(options_.append_timeout * (1 << std::min(doublings, 10)),
+                      options_.append_timeout_max));
 }
 
 // The limit counts entries, what matters are bytes: of small ones more are asked for, so that a
@@ -322,26 +325,47 @@ void Member::Again() {
   main_.backoff = std::clamp(main_.backoff * 2, kBackoffMin,
                              main_.step == Step::kAppend ? kAppendBackoffMax : kBackoffMax);
   main_.retry_at = now_ + main_.backoff;
-  if (main_.step == Step::kAppend && !main_.hedge_at.has_value()) {
-    main_.hedge_at = main_.retry_at + kHedgeInterval;
-  }
 }
 
-// Until an etcd member notices that its leader is dead, it forwards appends to that leader, and
-// they are lost without a response. Only a send after that moment can succeed, so the append is
-// sent often. The regular tries keep their timeouts, because etcd may only be slow. For the same
-// reason, hedges are limited to small entries and to about the duration of an election.
-void Member::HedgeAppend() {
-  if (!main_.hedge_at.has_value() || refusing_ ||
-      leading_->batch->entry().payload.size() > kHedgedBytesMax) {
+// An append without a response may be slow, or lost: until an etcd member notices that its leader
+// is dead, it forwards appends to that leader. To send a slow one again would only add to the load
+// of etcd, so it keeps waiting. Small transactions through etcd's log tell the two cases apart.
+//
+// Every other ping has a short timeout, whose end moves the calls away from a silent endpoint. The
+// others get as long as the append has waited, because etcd may be slow and have lost it too.
+void Member::PingIfSlow() {
+  if (main_.step != Step::kAppend || main_.call == 0) {
     return;
   }
-  if (now_ >= *main_.hedge_at) {
-    main_.hedge_at = now_ + std::max(kHedgeInterval, rhythm_.commit_time);
-    main_.hedges.push_back(next_call_++);
-    host_.Send(main_.hedges.back(), TxnOf(Step::kAppend), FirstTimeout());
+  if (now_ >= main_.ping_at) {
+    main_.ping_at = now_ + (refusing_ ? kAppendBackoffMax : kPingInterval);
+    const Duration timeout = main_.pings.size() % 2 == 0 ? Duration::zero() : now_ - main_.began_at;
+    main_.pings.push_back(next_call_++);
+    host_.Send(main_.pings.back(), ThroughLog({}),
+               std::clamp(timeout, options_.append_timeout, options_.append_timeout_max));
   }
-  WakeAt(*main_.hedge_at);
+  WakeAt(main_.ping_at);
+}
+
+// A ping can overtake a large entry on a slow network, and would then cause a needless copy of it.
+// So a larger entry gets more time, and each copy twice as much as the one before.
+Duration Member::TimeToFirstPing() const {
+  const auto bytes = static_cast<std::int64_t>(leading_->batch->entry().payload.size());
+  const Duration usual =
+      std::max({kPingInterval, 4 * rhythm_.commit_time, Millis(bytes / kSlowBytesPerMillisecond)});
+  return std::min(usual * (1 << std::min<std::size_t>(main_.earlier_sends.size(), 10)),
+                  options_.call_timeout);
+}
+
+// etcd applies its log in order, so the append is probably lost if a later ping has a response.
+void Member::OnPing(const etcd::Answer& answer) {
+  if (const auto* failure = std::get_if<etcd::Failure>(&answer); failure != nullptr) {
+    NoteFailure(failure->error);
+  } else if (main_.call != 0) {
+    ++counters_.unknown_appends;
+    main_.earlier_sends.push_back(main_.call);
+    SendStep();
+  }
 }
 
 void Member::OnStep(const etcd::Answer& answer) {

@@ -53,8 +53,9 @@ struct MemberOptions {
   Duration tick = Millis(200);
   Duration hold_max = Millis(2);         // a batch waits for requests that are about to come
   Duration crowd_hold_max = Millis(10);  // the same, if many clients work in step
-  // Of the first try of any call; then it goes to the next endpoint, with more time now and then.
-  // Short, because a member of etcd may sit on a request for as long as an election takes.
+  // Of the first try of any call but an append; then it goes to the next endpoint, with more time
+  // now and then. Short, because a member of etcd may sit on a request for as long as an election
+  // takes. An append gets the maximum, and pings find out whether it was lost.
   Duration append_timeout = Millis(200);
   Duration append_timeout_max = Seconds(8);  // etcd itself gives a request up after 7 s
   Duration call_timeout = Seconds(2);
@@ -253,7 +254,7 @@ class Member {
   void DeleteTrimmed();
   void OnDeleteTrimmed();
   void ConsiderSnapshot();
-  std::uint64_t SnapshotDelay() const;
+  std::uint64_t SnapshotInterval() const;
   void ConsiderStore();
   void JudgeSpace();
   void CheckCompaction();
@@ -270,8 +271,9 @@ class Member {
   void OnChore(const etcd::Answer& answer);
   void PlanNextList(const std::vector<etcd::KeyValue>& slots);
   void Again();
-  void HedgeAppend();
-  Duration FirstTimeout() const;
+  void PingIfSlow();
+  Duration TimeToFirstPing() const;
+  void OnPing(const etcd::Answer& answer);
   void NoteFailure(const Error& error);
   void BecomeRole(Role role);
   void EndWatch();

@@ -180,8 +180,7 @@ void Member::OnSnapshotInstalled(const journal::SnapshotHeader& header,
   follower_ =
       etcd::Follower(layout_, {{header.index, header.epoch, header.entry_hash}, header.time});
   last_checked_ = false;
-  snapshots_.index = header.index;
-  snapshots_.hash = header.entry_hash;
+  snapshots_.last = header;
   snapshots_.bytes_since = 0;
   CheckFeatureLevel();
 }

@@ -20,6 +20,8 @@ constexpr std::size_t kEntryBytesLeast = 4096;
 constexpr std::size_t kCrowd = 8;          // clients that are worth a longer wait
 constexpr std::size_t kLargeBatch = 1024;  // requests that are worth no wait for more
 constexpr std::uint64_t kUniteEvery = 32;  // batches
+// An outage says nothing about the usual time of a commit, so it counts only as this much.
+constexpr Duration kCommitTimeMax = Millis(500);
 
 }  // namespace
 
@@ -28,6 +30,7 @@ void Member::Lead() {
   options.epoch = known_.epoch.epoch;
   options.entry_bytes_max = entry_bytes_max_;
   options.log_time = follower_.time();
+  options.compresses = true;
   // A new log must not begin above the level of a node that has registered, even if it is down.
   for (const auto& [name, peer] : peers_) {
     if (machine_->index() == 0 && peer.record.feature_level_max < options.initial_level) {
@@ -141,7 +144,7 @@ void Member::SplitFiner(const Error& refusal) {
       "etcd rejects entries of this size, so larger batches will be split bytes={} error=\"{}\"",
       size, refusal.message);
   // A part of the batch is in the log, or an earlier send may be: members can have other limits.
-  if (leading_->batch->next > 0 || main_.tries > 1 || !main_.hedges.empty()) {
+  if (leading_->batch->next > 0 || main_.tries > 1) {
     Resign("etcd rejected an entry as too large");
     return;
   }
@@ -181,6 +184,7 @@ void Member::OnAppend(const etcd::Answer& answer) {
     case etcd::Appender::Verdict::kCommitted:
       break;
   }
+  compaction_.OnCommit(now_ - main_.began_at, now_);
   main_ = {};
   const journal::Entry& entry = leading_->batch->entry();
   follower_.Appended(entry);
@@ -193,7 +197,8 @@ void Member::OnAppend(const etcd::Answer& answer) {
     return;
   }
   leading_->batch.reset();
-  rhythm_.commit_time += (now_ - leading_->last_batch_at - rhythm_.commit_time) / 8;
+  rhythm_.commit_time +=
+      (std::min(now_ - leading_->last_batch_at, kCommitTimeMax) - rhythm_.commit_time) / 8;
   leading_->engine.Committed();
   traces_.Note({machine().index(), machine().trace()});
   host_.OnApplied(leading_->engine.last_batch(), leading_->engine.last_applied(),

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "service/engine/engine.h"
+#include "service/journal/snapshot_store.h"
 #include "service/replication/etcd_append.h"
 #include "service/replication/etcd_layout.h"
 #include "service/replication/etcd_wire.h"
@@ -48,9 +49,10 @@ struct MainLane {
   BootTime retry_at{};
   int tries = 0;
   Duration backoff{};
-  // Further calls that carry the same append. A response to any of them ends the step.
-  std::vector<CallId> hedges = {};
-  std::optional<BootTime> hedge_at = {};  // It is set once a try of an append has failed.
+  // The rest is only for an append. A result of one of its earlier sends also ends the step.
+  std::vector<CallId> earlier_sends = {};
+  std::vector<CallId> pings = {};  // These were sent since the last send of the append.
+  BootTime ping_at{};
 };
 
 // The steps of the background lane. Every node runs the first two, and only a leader the others.
@@ -192,8 +194,7 @@ struct Beats {
 
 // Both standbys and leaders make snapshots, and these stay on the disk across roles.
 struct Snapshots {
-  std::uint64_t index = 0;  // The index of the last snapshot.
-  Id128 hash{};
+  journal::SnapshotHeader last;
   std::uint64_t bytes_since = 0;  // The bytes of log since then.
   // Enough other nodes have snapshots of the log below this index.
   std::uint64_t covered_by_others = 0;

@@ -71,7 +71,7 @@ MemberStatus Member::Look() const {
   status.index = follower_.last().index;
   status.phi = role_ == Role::kStandby ? detector_.Phi(now_) : 0;
   status.first_index = known_.trim.first_index;
-  status.snapshot_index = snapshots_.index;
+  status.snapshot_index = snapshots_.last.index;
   status.takeovers = counters_.takeovers;
   status.takeovers_held_back = counters_.takeovers_held_back;
   status.appends = counters_.appends;

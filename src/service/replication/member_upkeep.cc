@@ -9,6 +9,7 @@
 
 #include "common/base/log.h"
 #include "service/core/limits.h"
+#include "service/engine/snapshots.h"
 #include "service/replication/member.h"
 
 namespace holdfast::engine {
@@ -28,8 +29,8 @@ etcd::NodeRecord Member::MyRecord() const {
   record.zone = options_.zone;
   record.applied =
       role_ == Role::kLeading ? leading_->engine.machine().index() : follower_.last().index;
-  record.snapshot_index = snapshots_.index;
-  record.snapshot_hash = snapshots_.hash;
+  record.snapshot_index = snapshots_.last.index;
+  record.snapshot_hash = snapshots_.last.entry_hash;
   record.beat = beats_.count;
   record.incarnation = options_.incarnation;
   record.feature_level_max = options_.feature_level_max;
@@ -351,7 +352,7 @@ void Member::OnDeleteTrimmed() {
 // Standbys make the snapshots: saving holds up whoever does it. A leader that has no standby, or
 // only dead ones, makes them itself, but later.
 void Member::ConsiderSnapshot() {
-  if (snapshots_.saving || snapshots_.bytes_since < options_.snapshot_bytes + SnapshotDelay()) {
+  if (snapshots_.saving || snapshots_.bytes_since < SnapshotInterval()) {
     return;
   }
   if (role_ == Role::kLeading) {
@@ -377,14 +378,21 @@ void Member::ConsiderSnapshot() {
   host_.SaveSnapshot(header, machine());
 }
 
+// Incremental snapshots cost a standby little, so it takes them often, which keeps the log in etcd
+// short. A leader has to rebuild its whole state for each one.
+//
 // The first snapshot of each node comes at another moment, and so do all that follow: a standby
 // that makes one cannot take over meanwhile, and takes CPU from whoever shares its machine.
-std::uint64_t Member::SnapshotDelay() const {
+std::uint64_t Member::SnapshotInterval() const {
+  const std::uint64_t interval =
+      role_ == Role::kStandby && machine().feature_level() >= core::kCompactStorageLevel
+          ? IncrementalSnapshotInterval(options_.snapshot_bytes, snapshots_.last)
+          : options_.snapshot_bytes;
   if (snapshots_.made_one || peers_.empty()) {
-    return 0;
+    return interval;
   }
   const auto rank = std::distance(peers_.begin(), peers_.find(options_.name));
-  return options_.snapshot_bytes * static_cast<std::uint64_t>(rank) / peers_.size();
+  return interval + interval * static_cast<std::uint64_t>(rank) / peers_.size();
 }
 
 void Member::ConsiderStore() {
@@ -474,6 +482,7 @@ void Member::OnCompactionChecked(const etcd::Answer& answer) {
     return;
   }
   compaction_.OnRead(failure != nullptr, std::max(seen_revision_, follower_.last_revision()), now_);
+  store_.compaction_check_due = compaction_.IsSearching();
   if (compaction_.Status().never && !std::exchange(store_.compaction_logged, true)) {
     log::Info(
         "etcd has not compacted its history yet, and fills up unless its members run with "
@@ -489,8 +498,7 @@ void Member::OnSnapshotSaved(const journal::SnapshotHeader& header, bool saved) 
   }
   snapshots_.bytes_since = 0;
   snapshots_.made_one = true;
-  snapshots_.index = header.index;
-  snapshots_.hash = header.entry_hash;
+  snapshots_.last = header;
   beats_.next_at = BootTime{};  // the leader waits for it
 }
 

@@ -81,53 +81,30 @@ Status NodeDirectory::SetLogId(const Id128& log_id) {
 }
 
 Result<NodeDirectory::State> NodeDirectory::Load() {
-  journal::SnapshotStore store(files_, directory_);
-  const Result<std::vector<std::uint64_t>> indexes = store.List();
+  const Result<std::vector<std::uint64_t>> indexes = store_.List();
   if (!indexes.ok()) {
     return indexes.error();
   }
   for (auto index = indexes->rbegin(); index != indexes->rend(); ++index) {
-    Result<State> state = LoadState(store, *index);
+    Result<State> state = LoadState(store_, *index);
     // The log makes up for a file that is damaged or gone. An intact file that cannot be decoded
     // means a bug, which an older state would only hide.
     if (state.ok() || (state.error().code != ErrorCode::kNotFound &&
-                       (state.error().code != ErrorCode::kCorrupt || store.Load(*index).ok()))) {
+                       (state.error().code != ErrorCode::kCorrupt || store_.Load(*index).ok()))) {
       return state;
     }
+    store_.ForgetChecks();
     log::Warning("a snapshot cannot be loaded error=\"{}\"", state.error().message);
   }
-  return LoadState(store, 0);
+  return LoadState(store_, 0);
 }
 
-Status NodeDirectory::Save(const journal::SnapshotHeader& header,
-                           const core::Saver::Producer& payload,
-                           const std::function<void()>& pause) {
-  constexpr std::size_t kPiece = std::size_t{1} << 20U;
-  journal::SnapshotStore store(files_, directory_);
-  Result<std::unique_ptr<journal::SnapshotWriter>> writer = store.Begin(header);
-  if (!writer.ok()) {
-    return writer.error();
-  }
-  Status written;
-  std::size_t since_pause = 0;
-  payload([&](std::string_view piece) {
-    for (std::size_t at = 0; at < piece.size() && written.ok(); at += kPiece) {
-      const std::string_view part = piece.substr(at, kPiece);
-      written = (*writer)->Write(part);
-      since_pause += part.size();
-      if (pause && since_pause >= kPiece) {
-        since_pause -= kPiece;
-        pause();
-      }
-    }
-  });
-  if (!written.ok()) {
-    return written;
-  }
-  if (Status finished = (*writer)->Finish(); !finished.ok()) {
-    return finished;
-  }
-  return store.Retain(kSnapshotsKept);
+Result<journal::SnapshotHeader> NodeDirectory::Save(const journal::SnapshotHeader& header,
+                                                    const core::StateImage& state,
+                                                    const SnapshotOptions& options) {
+  Result<journal::SnapshotHeader> written = WriteSnapshot(store_, header, state, options);
+  const Status retained = written.ok() ? store_.Retain(kSnapshotsKept) : Status();
+  return retained.ok() ? written : retained.error();
 }
 
 }  // namespace holdfast::engine

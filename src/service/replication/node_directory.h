@@ -2,7 +2,6 @@
 // the log that they are of. The log itself is in etcd.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <string>
 
@@ -11,6 +10,7 @@
 #include "holdfast/result.h"
 #include "service/core/machine.h"
 #include "service/engine/recovery.h"
+#include "service/engine/snapshots.h"
 #include "service/journal/snapshot_store.h"
 
 namespace holdfast::engine {
@@ -29,16 +29,18 @@ class NodeDirectory {
   using State = LoadedState;
   // The newest snapshot that loads; the empty state without any.
   Result<State> Load();
-  // Durable when it returns. The two newest are kept. `pause`, if there is one, runs after every
-  // megabyte, which is synced by itself: whoever shares the disk gets his turn.
-  Status Save(const journal::SnapshotHeader& header, const core::Saver::Producer& payload,
-              const std::function<void()>& pause = {});
+  // Durable when it returns. The two newest are kept. The result is that of WriteSnapshot.
+  Result<journal::SnapshotHeader> Save(const journal::SnapshotHeader& header,
+                                       const core::StateImage& state,
+                                       const SnapshotOptions& options = {});
+  void ForgetChecks() { store_.ForgetChecks(); }
 
  private:
   NodeDirectory(storage::FileSystem& files, std::string directory);
 
   storage::FileSystem& files_;
   const std::string directory_;
+  journal::SnapshotStore store_{files_, directory_};
   std::unique_ptr<storage::DirectoryLock> lock_;
   Id128 log_id_{};
 };

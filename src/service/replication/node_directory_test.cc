@@ -26,7 +26,13 @@ TEST_F(NodeDirectoryTest, ADamagedSnapshotIsSkipped) {
 }
 
 TEST_F(NodeDirectoryTest, AnIntactSnapshotThatCannotBeDecodedIsAnError) {
-  ASSERT_TRUE(directory_->Save({.index = 2}, [](const auto& write) { write("\x01"); }).ok());
+  ASSERT_TRUE(directory_
+                  ->Save({.index = 2}, {1,
+                                        [](core::Saver& saver) {
+                                          saver(1U);
+                                          saver.Flush();
+                                        }})
+                  .ok());
   EXPECT_EQ(directory_->Load().error().message, "cannot decode the snapshot");
 }
 

@@ -361,23 +361,22 @@ void ReplicatedRunner::SaveSnapshot(const journal::SnapshotHeader& header,
                                     const core::Machine& machine) {
   if (member_->role() == Role::kLeading && rebuilds_) {
     Chore([this, header, trace = machine.trace()] {
-      const Status saved = SaveFromLog(header, trace);
+      const Saved saved = SaveFromLog(header, trace);
       Post([this, ok = saved.ok()] { rebuilds_ = ok; });
       OnSaved(header, saved);
     });
     return;
   }
   const BootTime begun = clock_.Now();
-  core::Saver::Producer payload = machine.Capture();
+  core::StateImage state = machine.Capture();
   log::Info("state serialised index={} held_up_ms={}", header.index,
             ToMillis(clock_.Now() - begun));
   rebuilds_ = true;
-  Chore([this, header, payload = std::move(payload)] {
-    OnSaved(header, SaveSlowly(header, payload));
-  });
+  Chore([this, header, state = std::move(state)] { OnSaved(header, SaveSlowly(header, state)); });
 }
 
-Status ReplicatedRunner::SaveFromLog(const journal::SnapshotHeader& header, std::uint64_t trace) {
+ReplicatedRunner::Saved ReplicatedRunner::SaveFromLog(const journal::SnapshotHeader& header,
+                                                      std::uint64_t trace) {
   Result<NodeDirectory::State> state = directory_->Load();
   if (!state.ok()) {
     return state.error();
@@ -396,9 +395,10 @@ Status ReplicatedRunner::SaveFromLog(const journal::SnapshotHeader& header, std:
   }
   HF_CHECK(state->machine->trace() == trace,
            "the log gives another state than the leader has (I10)");
-  const core::Saver::Producer payload = state->machine->Capture();
+  const core::StateImage image = state->machine->Capture();
   state->machine.reset();
-  return SaveSlowly(header, payload);
+  // A leader takes snapshots only if too few others do, so it may have no peer to get one from.
+  return SaveSlowly(header, image, journal::ExtentStore::kCopiesMax);
 }
 
 etcd::Answer ReplicatedRunner::ListForChore(const etcd::Txn& txn) {
@@ -409,7 +409,7 @@ etcd::Answer ReplicatedRunner::ListForChore(const etcd::Txn& txn) {
   return ports_.etcd->Call(txn, kListTimeout);
 }
 
-void ReplicatedRunner::OnSaved(const journal::SnapshotHeader& header, const Status& saved) {
+void ReplicatedRunner::OnSaved(const journal::SnapshotHeader& header, const Saved& saved) {
   if (saved.ok()) {
     log::Info("snapshot written index={}", header.index);
     const std::lock_guard lock(stats_mutex_);
@@ -419,7 +419,9 @@ void ReplicatedRunner::OnSaved(const journal::SnapshotHeader& header, const Stat
   } else {
     log::Error("snapshot failed error=\"{}\"", saved.error().message);
   }
-  Post([this, header, ok = saved.ok()] { member_->OnSnapshotSaved(header, ok); });
+  Post([this, header = saved.ok() ? *saved : header, ok = saved.ok()] {
+    member_->OnSnapshotSaved(header, ok);
+  });
 }
 
 void ReplicatedRunner::CheckStore() {
@@ -461,9 +463,8 @@ void ReplicatedRunner::Fetch(std::uint64_t index, const std::vector<std::string>
       TellNowAndThen("cannot load a peer's snapshot", address, machine.error());
       continue;
     }
-    if (const Status saved =
-            SaveSlowly(snapshot->header, core::Saver::ProducerOf(snapshot->payload));
-        !saved.ok()) {
+    const Saved saved = SaveSlowly(snapshot->header, (*machine)->Image());
+    if (!saved.ok()) {
       TellNowAndThen("cannot save a peer's snapshot", address, saved.error());
       continue;
     }
@@ -471,7 +472,7 @@ void ReplicatedRunner::Fetch(std::uint64_t index, const std::vector<std::string>
     log::Info("snapshot received peer={} index={} bytes={}", address, snapshot->header.index,
               snapshot->payload.size());
     auto state = std::make_shared<std::unique_ptr<core::Machine>>(std::move(*machine));
-    Post([this, header = snapshot->header, state] {
+    Post([this, header = *saved, state] {
       watches_.Skip(header.index);
       member_->OnSnapshotInstalled(header, std::move(*state));
     });
@@ -480,23 +481,29 @@ void ReplicatedRunner::Fetch(std::uint64_t index, const std::vector<std::string>
   Post([this] { member_->OnSnapshotFailed(); });
 }
 
-// Beside the chores thread: a snapshot that is removed meanwhile stays readable while it is open.
+// This runs beside the chores thread. If that removes the snapshot meanwhile, the peer asks again.
 Result<SnapshotSender> ReplicatedRunner::SendSnapshot(const SnapshotRequest& request) {
+  // The peer keeps asking if an extent is damaged, so the next snapshot must repair it.
+  Chore([this] { directory_->ForgetChecks(); });
   return SnapshotSender::Open(journal::SnapshotStore(files_, options_.data_directory), request);
 }
 
 // A snapshot of hundreds of megabytes, written as fast as the disk takes it, would hold up every
 // append of an etcd member on the same disk for seconds. It gets a quarter of the disk's time.
-Status ReplicatedRunner::SaveSlowly(const journal::SnapshotHeader& header,
-                                    const core::Saver::Producer& payload) {
+ReplicatedRunner::Saved ReplicatedRunner::SaveSlowly(const journal::SnapshotHeader& header,
+                                                     const core::StateImage& state,
+                                                     int extent_copies) {
   BootTime begun = clock_.Now();
-  return directory_->Save(header, payload, [this, &begun] {
-    const Duration pause =
+  const auto pause = [this, &begun] {
+    const Duration time =
         std::clamp<Duration>(3 * (clock_.Now() - begun), kSavePauseMin, kSavePauseMax);
     std::unique_lock lock(chores_mutex_);
-    chores_changed_.wait_for(lock, pause, [this] { return chores_stop_; });
+    chores_changed_.wait_for(lock, time, [this] { return chores_stop_; });
     begun = clock_.Now();
-  });
+    return true;
+  };
+  return directory_->Save(header, state,
+                          {.extent_copies = extent_copies, .should_continue = pause});
 }
 
 void ReplicatedRunner::Chore(std::function<void()> work) {

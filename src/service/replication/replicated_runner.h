@@ -116,12 +116,14 @@ class ReplicatedRunner : public Runner, private MemberHost, private PortSink {
   void Chores();
   bool ChoresStop();
   void Chore(std::function<void()> work);
-  Status SaveSlowly(const journal::SnapshotHeader& header, const core::Saver::Producer& payload);
+  using Saved = Result<journal::SnapshotHeader>;
+  Saved SaveSlowly(const journal::SnapshotHeader& header, const core::StateImage& state,
+                   int extent_copies = 1);
   void Fetch(std::uint64_t index, const std::vector<std::string>& addresses);
   void TellNowAndThen(const std::string& what, const std::string& address, const Error& error);
-  Status SaveFromLog(const journal::SnapshotHeader& header, std::uint64_t trace);
+  Saved SaveFromLog(const journal::SnapshotHeader& header, std::uint64_t trace);
   etcd::Answer ListForChore(const etcd::Txn& txn);
-  void OnSaved(const journal::SnapshotHeader& header, const Status& saved);
+  void OnSaved(const journal::SnapshotHeader& header, const Saved& saved);
 
   Clock& clock_;
   const ReplicatedOptions options_;

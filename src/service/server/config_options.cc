@@ -70,8 +70,8 @@ void AddCapacitySettings(SettingsTable& table, Config& config) {
   table.Bytes("segment_bytes", config.segment_bytes, 64 * kKiB, kGiB,
               "The size of one journal file.");
   table.Bytes("snapshot_bytes", config.snapshot_bytes, 1024 * kKiB, 1024 * kGiB,
-              "The server writes a snapshot each time the log has grown by this much. It limits "
-              "disk use and restart time. A single server with a small state writes one earlier.");
+              "The server writes a snapshot at the latest when the log has grown by this much. It "
+              "limits disk use and restart time. With a small state, it writes one earlier.");
   table.Bytes("batch_bytes", config.batch_bytes, 64 * kKiB, 1024 * kKiB,
               "The size limit of one append to the journal. Operations that do not fit go into the "
               "next append.");

@@ -9,6 +9,7 @@
 #include "service/journal/layout.h"
 #include "service/journal/snapshot_store.h"
 #include "tools/sim/node.h"
+#include "tools/sim/snapshot_checker.h"
 
 namespace holdfast::sim {
 namespace {
@@ -146,8 +147,17 @@ bool Cluster::DamageSnapshot(int node) {
   if (!kept.ok() || kept->empty()) {
     return false;
   }
-  const std::string path =
+  std::string path =
       journal::PathIn(kDataDirectory, journal::SnapshotName(kept->at(dice_.Below(kept->size()))));
+  if (const std::vector<std::string> extents = ExtentPaths(files, kDataDirectory);
+      !extents.empty() && !dice_.OneIn(3)) {
+    path = extents[dice_.Below(extents.size())];
+    if (dice_.OneIn(2)) {
+      Count("extent missing");
+      return files.Remove(path).ok();
+    }
+    Count("extent damaged");
+  }
   const auto file = files.Open(path, true);
   files.FlipBit(path, dice_.Below(*(*file)->Size()), static_cast<unsigned>(dice_.Below(8)));
   return true;

@@ -5,6 +5,7 @@
 #include "common/base/check.h"
 #include "common/base/planted.h"
 #include "service/journal/snapshot_store.h"
+#include "tools/sim/snapshot_checker.h"
 
 namespace holdfast::sim {
 namespace {
@@ -199,15 +200,17 @@ void Node::Remember(const engine::LogMemory& seen) {
 }
 
 void Node::SaveSnapshot(const journal::SnapshotHeader& header, const core::Machine& machine) {
-  cluster.scheduler_.In(kDisk, [this, header, payload = machine.Capture(), life_then = life] {
+  cluster.scheduler_.In(kDisk, [this, header, state = machine.Capture(), life_then = life] {
     if (life != life_then) {
       return;
     }
+    CheckSnapshotCrashes(cluster, *files, kDataDirectory, header, state, 1);
     if (cluster.dice_.PerThousand(cluster.nastiness_.failed_syncs)) {
       files->FailNextSync();
       cluster.Count("snapshot sync failed");
     }
-    const bool saved = directory->Save(header, payload).ok();
+    const bool saved =
+        directory->Save(header, state, {.records_per_extent = kRecordsPerExtent}).ok();
     cluster.Deliver(*this,
                     [header, saved](Node& node) { node.member->OnSnapshotSaved(header, saved); });
   });
@@ -300,9 +303,15 @@ void Node::InstallSnapshot(journal::Snapshot&& snapshot) {
     cluster.Violated("I10: a snapshot does not load: " + machine.error().message);
     return;
   }
-  if (!directory->Save(snapshot.header, core::Saver::ProducerOf(snapshot.payload)).ok()) {
+  CheckSnapshotCrashes(cluster, *files, kDataDirectory, snapshot.header, (*machine)->Image(), 1);
+  const Result<journal::SnapshotHeader> saved = directory->Save(
+      snapshot.header, (*machine)->Image(), {.records_per_extent = kRecordsPerExtent});
+  if (!saved.ok()) {
     AskNextSource();
     return;
+  }
+  if (saved->extent_bytes > 0) {
+    cluster.Count("snapshot with extents installed");
   }
   cluster.Count("snapshot installed");
   member->OnSnapshotInstalled(snapshot.header, std::move(*machine));

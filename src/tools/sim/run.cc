@@ -92,6 +92,11 @@ class Life {
   bool Sound() const { return site_->violation().empty(); }
   Duration Passed(BootTime since) const { return site_->now() - since; }
 
+  // The other runs begin at level 1, and some of their loads raise it.
+  std::uint32_t InitialLevel() const {
+    return dice_.Split(4).OneIn(3) ? core::kFeatureLevelMax : 0;
+  }
+
   void MakeCluster() {
     auto cluster = std::make_unique<Cluster>(options_.seed, kNodes);
     cluster_ = cluster.get();
@@ -99,6 +104,7 @@ class Life {
                                       : dice_.OneIn(2) ? kManySnapshots
                                                        : 1 << 20;
     cluster->options.alive_for = Seconds(4);
+    cluster->options.engine.initial_level = InitialLevel();
     // Batches of several fragments, of which a deposed leader may have written some.
     cluster->options.engine.entry_bytes_max = dice_.OneIn(2) ? 200 : 1 << 20;
     site_ = std::move(cluster);
@@ -108,6 +114,7 @@ class Life {
     auto server = std::make_unique<Server>(options_.seed);
     server_ = server.get();
     server->snapshot_bytes = dice_.OneIn(2) ? 20'000 : 1 << 20;
+    server->options.initial_level = InitialLevel();
     server->options.entry_bytes_max = dice_.OneIn(2) ? 200 : 1 << 20;
     site_ = std::move(server);
   }
@@ -261,6 +268,11 @@ const std::vector<std::string>& RareEvents() {
                                                   "watch behind a compaction",
                                                   "standby behind the trim",
                                                   "snapshot installed",
+                                                  "snapshot with extents installed",
+                                                  "crash at each step of a snapshot with extents",
+                                                  "extent missing",
+                                                  "extent damaged",
+                                                  "second copy of an extent left",
                                                   "snapshot source unavailable",
                                                   "snapshot resumed from another source",
                                                   "session in jeopardy",

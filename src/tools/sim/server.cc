@@ -6,8 +6,10 @@
 #include <fmt/core.h>
 
 #include "common/base/id.h"
+#include "service/engine/snapshots.h"
 #include "service/journal/layout.h"
 #include "service/journal/snapshot_store.h"
+#include "tools/sim/snapshot_checker.h"
 
 namespace holdfast::sim {
 namespace {
@@ -17,7 +19,6 @@ constexpr Duration kTick = Millis(200);
 constexpr Duration kSync = Millis(2);
 constexpr std::size_t kReadBytes = std::size_t{4} << 20U;
 constexpr engine::FrontId kFront = 1;
-constexpr std::size_t kSnapshotsKept = 2;
 
 }  // namespace
 
@@ -84,6 +85,7 @@ void Server::TryDamagedCrash() {
 void Server::TryFlippedBit() {
   storage::SimulatedFileSystem damaged(files_);
   damaged.CrashProcess();
+  TryLostExtent();
   const auto names = damaged.List(kDirectory);
   if (!names.ok() || names->empty()) {
     return;
@@ -93,6 +95,28 @@ void Server::TryFlippedBit() {
   if (const std::uint64_t size = *(*file)->Size(); size > 0) {
     damaged.FlipBit(path, dice_.Below(size), static_cast<unsigned>(dice_.Below(8)));
     TryToOpen(damaged);
+  }
+}
+
+void Server::TryLostExtent() {
+  storage::SimulatedFileSystem damaged(files_);
+  damaged.CrashProcess();
+  damaged.SetBytesLeft(std::nullopt);
+  const std::vector<std::string> extents = ExtentPaths(damaged, kDirectory);
+  if (extents.empty()) {
+    return;
+  }
+  const std::string& path = extents[dice_.Below(extents.size())];
+  if (dice_.OneIn(2)) {
+    damaged.FlipBit(path, dice_.Below(*(*damaged.Open(path, true))->Size()), 0);
+  } else if (!damaged.Remove(path).ok()) {
+    return;
+  }
+  const Result<engine::Recovered> opened = engine::Recover(damaged, kDirectory, JournalOptions());
+  if (opened.ok()) {
+    Count("second copy of an extent left");
+  } else if (opened.error().code == ErrorCode::kCorrupt) {
+    Violated("I5: one lost extent stops a single server: " + opened.error().message);
   }
 }
 
@@ -335,23 +359,14 @@ void Server::Snapshot() {
   header.epoch = last.epoch;
   header.entry_hash = last.hash;
   header.time = engine_->machine().now();
+  const core::StateImage state = engine_->machine().Image();
+  constexpr int kCopies = journal::ExtentStore::kCopiesMax;
+  CheckSnapshotCrashes(*this, files_, kDirectory, header, state, kCopies);
   journal::SnapshotStore store(files_, kDirectory);
-  auto writer = store.Begin(header);
-  if (!writer.ok()) {
+  if (!engine::WriteSnapshot(store, header, state, {kCopies, kRecordsPerExtent}).ok()) {
     Count("snapshot refused by the disk");
     return;
   }
-  Status written;
-  engine_->machine().Save([&](std::string_view piece) {
-    if (written.ok()) {
-      written = (*writer)->Write(piece);
-    }
-  });
-  if (!written.ok() || !(*writer)->Finish().ok()) {
-    Count("snapshot refused by the disk");
-    return;
-  }
-  writer->reset();
   if (!store.Retain(kSnapshotsKept).ok()) {
     return;
   }

@@ -71,6 +71,8 @@ class Server : public Site, private Clock {
   void End();
   void Restart(Duration after);
   journal::FileJournalOptions JournalOptions();
+  // A single server must start although any one extent file is damaged or missing.
+  void TryLostExtent();
   void TryToOpen(storage::SimulatedFileSystem& damaged);
 
   storage::SimulatedFileSystem files_;

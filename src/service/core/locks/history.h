@@ -56,8 +56,8 @@ class History {
     }
     const std::uint64_t position = first_ + size_++;
     auto& chunk = chunks_[ChunkOf(position)];
-    if (chunk == nullptr) {
-      chunk = std::make_unique<Chunk>();
+    if (chunk == nullptr || position % kChunk == 0) {
+      chunk = std::make_shared<Chunk>();
     }
     (*chunk)[position % kChunk] = transition;
   }
@@ -85,10 +85,18 @@ class History {
     return oldest.resource;
   }
   void Restore(std::uint64_t first) { first_ = first; }
+  // Returns a copy that any thread may read. It shares the chunks that are full.
+  History Copy() const {
+    History copy(*this);
+    if (size_ > 0) {
+      copy.chunks_[ChunkOf(last())] = std::make_shared<Chunk>(*chunks_[ChunkOf(last())]);
+    }
+    return copy;
+  }
 
  private:
   static constexpr std::uint64_t kChunk = 1024;
-  static constexpr std::uint64_t kChunks = kTransitionsMax / kChunk;
+  static constexpr std::uint64_t kChunks = kTransitionsMax / kChunk + 1;
   static_assert(kTransitionsMax % kChunk == 0);
   using Chunk = std::array<Transition, kChunk>;
   static std::uint64_t ChunkOf(std::uint64_t position) { return position / kChunk % kChunks; }
@@ -97,8 +105,9 @@ class History {
     return {begin, begin + bytes};
   }
 
-  // A ring in chunks, so that growing moves nothing; what is dropped is written over.
-  std::array<std::unique_ptr<Chunk>, kChunks> chunks_;
+  // A ring in chunks, so that growing moves nothing. A full chunk never changes: the ring has a
+  // spare place, so a chunk is replaced only after all of its transitions were dropped.
+  std::array<std::shared_ptr<Chunk>, kChunks> chunks_;
   std::uint64_t first_ = 1;
   std::size_t size_ = 0;
   // The texts of all transitions, oldest first. Their offsets wrap around at 32 bits.

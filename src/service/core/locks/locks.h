@@ -267,11 +267,8 @@ class Locks final : public Part {
                          Timestamp as_of) const;
 
   // snapshot.cc
-  using Ordinals = std::vector<std::uint32_t>;  // by slot: the place in the order of names
-  void SaveResource(Saver& saver, const Resource& resource) const;
-  void SaveWaiters(Saver& saver, const Resource& resource) const;
-  void SaveHistory(Saver& saver, const Ordinals& ordinals) const;
-  void SaveSessionLists(Saver& saver, const Ordinals& ordinals) const;
+  void SaveResource(ArchiveWriter saver, const Resource& resource) const;
+  void SaveWaiters(ArchiveWriter saver, const Resource& resource) const;
   Slot LoadResource(ArchiveReader& reader, Timers& timers);
   void LoadLease(ArchiveReader& reader, Timers& timers, Slot slot);
   void LoadWaiters(ArchiveReader& reader, Timers& timers, Slot slot);

@@ -7,6 +7,7 @@
 #include "absl/container/btree_set.h"
 #include "service/core/limits.h"
 #include "service/core/locks/locks.h"
+#include "service/core/locks/locks_image.h"
 
 namespace holdfast::core {
 namespace {
@@ -19,20 +20,32 @@ bool IsLinked(const SlotList& list, const SlotLink& link, Slot slot) {
 }  // namespace
 
 void Locks::Save(Saver& saver) const {
-  saver(last_token_, last_waiter_, blocked_until_, static_cast<std::uint64_t>(resources_.size()));
-  Ordinals ordinals(resources_.slot_limit());
-  std::uint32_t count = 0;
-  for (const Slot slot : names_.ListAll()) {
-    ordinals[slot] = count++;
-    SaveResource(saver, resources_[slot]);
+  saver(last_token_, last_waiter_, blocked_until_);
+  auto image = std::make_shared<LocksImage>(history_, resources_.size(), resources_.slot_limit());
+  for (Slot slot = 1; slot < resources_.slot_limit(); ++slot) {
+    // A free slot has no namespace.
+    if (const Resource& resource = resources_[slot]; resource.name_space != 0) {
+      SaveResource(image->AddResource(slot, resource.name_space, resource.name), resource);
+    }
   }
-  SaveHistory(saver, ordinals);
-  SaveSessionLists(saver, ordinals);
+  for (const auto& [number, session_slot] : sessions_.by_number()) {
+    const Session& session = sessions_.At(session_slot);
+    LocksImage::SessionLists lists;
+    for (Slot slot = session.holds.first; slot != kNoSlot;
+         slot = resources_[slot].on_session.next) {
+      lists.holds.push_back(slot);
+    }
+    for (Slot slot = session.waits.first; slot != kNoSlot; slot = waiters_[slot].on_session.next) {
+      lists.waits.push_back(waiters_[slot].id);
+    }
+    image->AddSession(std::move(lists));
+  }
+  saver.AddDeferrable([image](Saver& out) { image->Write(out); });
 }
 
-void Locks::SaveResource(Saver& saver, const Resource& resource) const {
-  saver(resource.name_space, resource.name, resource.held, resource.delayed, resource.delay_until,
-        resource.last_token, resource.last_transition, resource.transitions);
+void Locks::SaveResource(ArchiveWriter saver, const Resource& resource) const {
+  saver(resource.held, resource.delayed, resource.delay_until, resource.last_token,
+        resource.last_transition, resource.transitions);
   if (resource.held) {
     const Lease& lease = *resource.lease;
     const std::uint64_t session = lease.session == kNoSlot ? 0 : sessions_.At(lease.session).number;
@@ -44,7 +57,7 @@ void Locks::SaveResource(Saver& saver, const Resource& resource) const {
   SaveWaiters(saver, resource);
 }
 
-void Locks::SaveWaiters(Saver& saver, const Resource& resource) const {
+void Locks::SaveWaiters(ArchiveWriter saver, const Resource& resource) const {
   saver(static_cast<std::uint64_t>(resource.queue == nullptr ? 0 : resource.queue->all.size));
   if (resource.queue == nullptr) {
     return;
@@ -58,31 +71,6 @@ void Locks::SaveWaiters(Saver& saver, const Resource& resource) const {
           requests_.At(waiter.record).request_id, waiter.owner, waiter.metadata, waiter.value,
           waiter.ttl, waiter.lease_id, waiter.queued_at, waiter.deadline, waiter.attachment,
           waiter.attached, waiter.detach_at);
-  }
-}
-
-void Locks::SaveHistory(Saver& saver, const Ordinals& ordinals) const {
-  saver(history_.first(), static_cast<std::uint64_t>(history_.size()));
-  for (std::uint64_t position = history_.first(); history_.Has(position); ++position) {
-    const Transition& transition = history_.At(position);
-    saver(transition.index, transition.at, transition.cause, transition.token, transition.lease_id,
-          history_.OwnerOf(transition), history_.ReasonOf(transition),
-          ordinals[transition.resource], transition.previous);
-  }
-}
-
-void Locks::SaveSessionLists(Saver& saver, const Ordinals& ordinals) const {
-  for (const auto& [number, session_slot] : sessions_.by_number()) {
-    const Session& session = sessions_.At(session_slot);
-    saver(static_cast<std::uint64_t>(session.holds.size),
-          static_cast<std::uint64_t>(session.waits.size));
-    for (Slot slot = session.holds.first; slot != kNoSlot;
-         slot = resources_[slot].on_session.next) {
-      saver(ordinals[slot]);
-    }
-    for (Slot slot = session.waits.first; slot != kNoSlot; slot = waiters_[slot].on_session.next) {
-      saver(waiters_[slot].id);
-    }
   }
 }
 

@@ -90,7 +90,7 @@ class Namespaces final : public Part {
   void LoadTenures(ArchiveReader& reader);
 
   // Leftovers of a deleted namespace keep its entry alive.
-  void Keep(NamespaceId id) { ++At(id).leftovers; }
+  void Keep(NamespaceId id, std::uint32_t count = 1) { At(id).leftovers += count; }
   void Drop(NamespaceId id);
 
   const absl::btree_map<std::string, NamespaceId, std::less<>>& by_name() const { return by_name_; }
@@ -109,7 +109,7 @@ class Namespaces final : public Part {
   using Principals = absl::flat_hash_map<Slot, std::string>;
   Principals principals() const;
   // Everything that names a tenant holds one reference; a tenant without any is forgotten.
-  void Reference(Slot tenant) { ++tenants_[tenant].references; }
+  void Reference(Slot tenant, std::uint32_t count = 1) { tenants_[tenant].references += count; }
   void Unreference(Slot tenant);
   void ForgetIfIdle(Slot tenant);
 

@@ -2,8 +2,9 @@
 //
 // A busy service remembers millions of requests, and most of them are only waiting to expire. They
 // expire in the order in which they were packed, so they need no links. A full block never changes,
-// which lets a snapshot and another copy of the state refer to it instead of copying it. The packed
-// form is never stored, so it may change in any release.
+// which lets a snapshot and another copy of the state refer to it instead of copying it. A packed
+// record is the slot of its tenant, followed by a body. Snapshots store that body as it is
+// (docs/internals/formats/state.md), so its layout must not change.
 #pragma once
 
 #include <cstdint>
@@ -23,6 +24,19 @@
 
 namespace holdfast::core {
 
+struct PackedRecord {
+  Slot tenant = kNoSlot;
+  std::string_view body;
+};
+
+// The record must be final.
+void PackBody(const Record& record, ByteWriter& out);
+// Sets the fields of `record` that a body has.
+void UnpackBody(std::string_view body, Record& record);
+// Returns a number that differs between nearly all bodies, and that no client can choose. It reads
+// only the beginning of the body.
+std::uint64_t StampOfBody(std::string_view body);
+
 class PackedRecords {
  public:
   // The packed records of one namespace, oldest first.
@@ -39,8 +53,8 @@ class PackedRecords {
   // The records that a queue had at one moment. Any thread may read them.
   class Copy {
    public:
-    // Calls `visit` with each record, oldest first. The record is valid only during the call.
-    void ForEach(const std::function<void(const Record&)>& visit) const;
+    // Calls `visit` with each record, oldest first. The bodies live as long as the copy.
+    void ForEach(const std::function<void(const PackedRecord&)>& visit) const;
 
    private:
     friend class PackedRecords;
@@ -55,6 +69,9 @@ class PackedRecords {
   void EndLoad() { filler_.reset(); }
   // The record must be final, and have its hash.
   void Push(Queue& queue, const Record& record);
+  // Pushes the stored body at the beginning of `bytes`, and removes it from them. Returns the
+  // length of its request ID, or nothing if it is not a valid body.
+  std::optional<std::size_t> PushStored(Queue& queue, Slot tenant, std::string_view& bytes);
   // Removes the oldest record, and unpacks it into `out`. The queue must not be empty.
   void Pop(Queue& queue, Record& out);
   // The queue must not be empty.
@@ -74,6 +91,7 @@ class PackedRecords {
     std::string_view bytes() const { return full != nullptr ? *full : growing; }
   };
 
+  void Append(Queue& queue, std::uint64_t hash, const PackedRecord& record);
   void Seal(Block& block) const;
   std::string_view FrontOf(const Queue& queue) const;
 

@@ -8,10 +8,15 @@
 #include "common/base/id.h"
 #include "common/base/time.h"
 #include "service/core/hash.h"
+#include "service/core/limits.h"
 #include "service/core/outcome.h"
 #include "service/core/slab.h"
 
 namespace holdfast::core {
+
+// The longest are the IDs that Keys makes of a client ID, a space and a sequence number.
+inline constexpr std::size_t kStoredRequestIdBytesMax = kClientIdBytesMax + 1 + 20;
+static_assert(kStoredRequestIdBytesMax >= kRequestIdBytesMax);
 
 enum class RecordKind : std::uint8_t {
   kWaiting = 1,    // `waiter` has the request
@@ -49,14 +54,16 @@ inline std::uint64_t HashOfRequest(Slot tenant, std::string_view request_id) {
   return Hash64(request_id, tenant);
 }
 
+inline bool IsDecided(RecordKind kind, RefusalCode code) {
+  return kind == RecordKind::kGranted || kind == RecordKind::kCancelled ||
+         (kind == RecordKind::kRefused && code != RefusalCode::kNone);
+}
+
 // Returns whether the record has its result and will stay as it is until it expires. A record that
 // came with a client context has a sequence number, and a watermark may free it at any time. A
 // session's record is not final either: an acquire with its ID and fingerprint decides it again.
 inline bool IsFinal(const Record& record) {
-  const bool is_decided =
-      record.kind == RecordKind::kGranted || record.kind == RecordKind::kCancelled ||
-      (record.kind == RecordKind::kRefused && record.code != RefusalCode::kNone);
-  return is_decided && record.sequence == 0 && record.client == kNoSlot;
+  return IsDecided(record.kind, record.code) && record.sequence == 0 && record.client == kNoSlot;
 }
 
 }  // namespace holdfast::core

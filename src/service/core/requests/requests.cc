@@ -104,10 +104,10 @@ Timestamp Requests::FirstExpiry(const Ages& ages) const {
                               : records_[ages.records.first].expires_at;
 }
 
-void Requests::Charge(const Record& record) {
-  namespaces_.TenantAt(record.tenant).request_bytes += CostOf(record);
-  namespaces_.Reference(record.tenant);
-  namespaces_.Keep(NamespaceOf(record.tenant));
+void Requests::Charge(Slot tenant, std::uint32_t records, std::uint64_t request_id_bytes) {
+  namespaces_.TenantAt(tenant).request_bytes += records * kRecordBytes + request_id_bytes;
+  namespaces_.Reference(tenant, records);
+  namespaces_.Keep(NamespaceOf(tenant), records);
 }
 
 void Requests::Refund(const Record& record) {

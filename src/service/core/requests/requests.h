@@ -39,6 +39,8 @@ class Requests final : public Part {
   explicit Requests(Namespaces& namespaces) : namespaces_(namespaces) {}
 
   void ShareBlocksThrough(BlockSharer sharer) { packed_.ShareBlocksThrough(std::move(sharer)); }
+  // The level decides how records are stored. It must be set before Save or Load is called.
+  void FollowFeatureLevel(const std::uint32_t* level) { feature_level_ = level; }
 
   // Returns kNoSlot if the request is not remembered. The slot of a waiting request is valid until
   // the end of the batch that decides it. For a final record, the slot may be that of a copy, which
@@ -112,10 +114,15 @@ class Requests final : public Part {
   struct RecordsByAge {
     PackedRecords::Copy packed;
     std::uint64_t first_packed = 0;  // This many packed records were forgotten before.
+    std::uint64_t packed_count = 0;
     std::vector<Record> others;
 
     // Calls `visit` with each record of either kind, oldest first.
     void ForEach(const std::function<void(const Record&)>& visit) const;
+    void ForEach(const std::function<void(const PackedRecord&)>& visit_packed,
+                 const std::function<void(const Record&)>& visit_other) const;
+    void SaveAsList(Saver& saver, const Namespaces::Principals& principals) const;
+    void SaveAsRuns(Saver& saver, const Namespaces::Principals& principals) const;
   };
   using SharedPrincipals = std::shared_ptr<const Namespaces::Principals>;
   // Maps the position of a record in its namespace's part of a snapshot to its slot.
@@ -133,7 +140,8 @@ class Requests final : public Part {
   void ArmClients(Context& context, NamespaceId id);
   void DropIfUnused(NamespaceId id);
   void Remove(Slot slot);
-  void Charge(const Record& record);
+  void Charge(const Record& record) { Charge(record.tenant, 1, record.request_id.size()); }
+  void Charge(Slot tenant, std::uint32_t records, std::uint64_t request_id_bytes);
   void Refund(const Record& record);
   void PackNewRecords(Ages& ages);
   bool IsOldestPacked(const Ages& ages) const;
@@ -142,7 +150,13 @@ class Requests final : public Part {
   void SaveRecords(Saver& saver, const Ages& ages, const SharedPrincipals& principals) const;
   RecordsByAge CopyRecords(const Ages& ages) const;
   void SaveClients(Saver& saver, const Ages& ages) const;
+  bool StoresRuns() const { return *feature_level_ >= kCompactStorageLevel; }
   SlotsByPosition LoadRecords(ArchiveReader& reader, NamespaceId id, std::uint64_t count);
+  SlotsByPosition LoadRuns(ArchiveReader& reader, NamespaceId id, std::uint64_t count);
+  bool LoadRun(NamespaceId id, const std::vector<std::string>& principals,
+               std::string_view records);
+  bool ReadRecord(ArchiveReader& reader, NamespaceId id, std::string& principal, Record& record);
+  Slot AddLoaded(Ages& ages, const Record& record, std::uint64_t packed_before);
   void LoadClient(ArchiveReader& reader, NamespaceId id, const SlotsByPosition& slots);
   static std::uint64_t CostOf(const Record& record) {
     return kRecordBytes + record.request_id.size();
@@ -161,6 +175,7 @@ class Requests final : public Part {
   };
 
   Namespaces& namespaces_;
+  const std::uint32_t* feature_level_ = nullptr;
   Slab<Record> records_;
   SlotIndex index_;
   PackedRecords packed_;

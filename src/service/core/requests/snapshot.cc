@@ -1,25 +1,24 @@
 // The snapshot section of Requests, and its self-check.
 #include <algorithm>
+#include <deque>
 
 #include "absl/container/btree_map.h"
 #include "absl/container/flat_hash_map.h"
 #include "common/base/planted.h"
 #include "service/core/limits.h"
+#include "service/core/requests/record_runs.h"
 #include "service/core/requests/requests.h"
 
 namespace holdfast::core {
 namespace {
 
-// The longest are the IDs that Keys makes of a client ID, a space and a sequence number.
-constexpr std::size_t kStoredIdBytesMax = kClientIdBytesMax + 1 + 20;
-static_assert(kStoredIdBytesMax >= kRequestIdBytesMax);
 // The count of records in a damaged snapshot must not take much memory.
 constexpr std::uint64_t kReservedMax = 4'000'000;
 
-// A restart calls this millions of times, but g++ stops inlining in a large translation unit.
-[[gnu::flatten]] void ReadRecord(ArchiveReader& reader, std::string& principal, Record& record) {
-  reader(principal, record.request_id, record.fingerprint, record.kind, record.code, record.token,
-         record.capability, record.waiter, record.sequence, record.canceller, record.expires_at);
+void WriteRecord(Saver& saver, const Namespaces::Principals& principals, const Record& record) {
+  saver(principals.at(record.tenant), record.request_id, record.fingerprint, record.kind,
+        record.code, record.token, record.capability, record.waiter, record.sequence,
+        record.canceller, record.expires_at);
 }
 
 }  // namespace
@@ -46,13 +45,45 @@ void Requests::Save(Saver& saver) const {
 // The packed records are nearly all of a large snapshot, so their encoding can be deferred.
 void Requests::SaveRecords(Saver& saver, const Ages& ages,
                            const SharedPrincipals& principals) const {
-  saver.AddDeferrable([records = CopyRecords(ages), principals](Saver& out) {
-    records.ForEach([&](const Record& record) {
-      out(principals->at(record.tenant), record.request_id, record.fingerprint, record.kind,
-          record.code, record.token, record.capability, record.waiter, record.sequence,
-          record.canceller, record.expires_at);
-    });
-  });
+  saver.AddDeferrable(
+      [records = CopyRecords(ages), principals, as_runs = StoresRuns()](Saver& out) {
+        if (as_runs) {
+          records.SaveAsRuns(out, *principals);
+        } else {
+          records.SaveAsList(out, *principals);
+        }
+      });
+}
+
+void Requests::RecordsByAge::SaveAsList(Saver& saver,
+                                        const Namespaces::Principals& principals) const {
+  ForEach([&](const Record& record) { WriteRecord(saver, principals, record); });
+}
+
+// Whether a final record is packed differs between nodes, so the snapshot must not show it.
+void Requests::RecordsByAge::SaveAsRuns(Saver& saver,
+                                        const Namespaces::Principals& principals) const {
+  saver(static_cast<std::uint64_t>(others.size()) -
+        static_cast<std::uint64_t>(std::ranges::count_if(others, IsFinal)));
+  std::uint64_t unpacked_final = 0;
+  for (const Record& record : others) {
+    if (IsFinal(record)) {
+      ++unpacked_final;
+      continue;
+    }
+    saver(std::min(record.packed_before - first_packed, packed_count) + unpacked_final);
+    WriteRecord(saver, principals, record);
+  }
+  RunWriter runs(saver, principals);
+  std::deque<ByteWriter> bodies;
+  ForEach([&](const PackedRecord& record) { runs.Add(record); },
+          [&](const Record& record) {
+            if (IsFinal(record)) {
+              PackBody(record, bodies.emplace_back());
+              runs.Add({record.tenant, bodies.back().bytes()});
+            }
+          });
+  runs.Finish();
 }
 
 void Requests::SaveClients(Saver& saver, const Ages& ages) const {
@@ -79,7 +110,7 @@ void Requests::SaveClients(Saver& saver, const Ages& ages) const {
 }
 
 Requests::RecordsByAge Requests::CopyRecords(const Ages& ages) const {
-  RecordsByAge copy{packed_.CopyOf(ages.packed), ages.packed.popped, {}};
+  RecordsByAge copy{packed_.CopyOf(ages.packed), ages.packed.popped, ages.packed.size(), {}};
   copy.others.reserve(ages.records.size);
   for (Slot slot = ages.records.first; slot != kNoSlot; slot = records_[slot].by_age.next) {
     copy.others.push_back(records_[slot]);
@@ -88,16 +119,27 @@ Requests::RecordsByAge Requests::CopyRecords(const Ages& ages) const {
 }
 
 void Requests::RecordsByAge::ForEach(const std::function<void(const Record&)>& visit) const {
+  Record record;
+  const auto unpack = [&](const PackedRecord& packed_record) {
+    record.tenant = packed_record.tenant;
+    UnpackBody(packed_record.body, record);
+    visit(record);
+  };
+  ForEach(unpack, visit);
+}
+
+void Requests::RecordsByAge::ForEach(const std::function<void(const PackedRecord&)>& visit_packed,
+                                     const std::function<void(const Record&)>& visit_other) const {
   auto other = others.begin();
   std::uint64_t number = first_packed;
-  packed.ForEach([&](const Record& record) {
+  packed.ForEach([&](const PackedRecord& record) {
     for (; other != others.end() && other->packed_before <= number; ++other) {
-      visit(*other);
+      visit_other(*other);
     }
-    visit(record);
+    visit_packed(record);
     ++number;
   });
-  std::for_each(other, others.end(), visit);
+  std::for_each(other, others.end(), visit_other);
 }
 
 void Requests::Load(ArchiveReader& reader, Timers& timers) {
@@ -120,7 +162,10 @@ void Requests::Load(ArchiveReader& reader, Timers& timers) {
     if (loaded.client_timer) {
       timers.Set(Timer{loaded.client_timer_at, TimerKind::kForgetClients, id, kNoSlot});
     }
-    const SlotsByPosition slots = LoadRecords(reader, id, record_count);
+    packed_.BeginLoad(std::min(record_count, kReservedMax));
+    const SlotsByPosition slots =
+        StoresRuns() ? LoadRuns(reader, id, record_count) : LoadRecords(reader, id, record_count);
+    packed_.EndLoad();
     std::uint64_t client_count = 0;
     reader(client_count);
     for (std::uint64_t i = 0; i < client_count && reader.ok(); ++i) {
@@ -130,35 +175,114 @@ void Requests::Load(ArchiveReader& reader, Timers& timers) {
   }
 }
 
+// Also charges the record to its tenant. `principal` is only a buffer. A restart calls this
+// millions of times, but g++ stops inlining in a large translation unit.
+[[gnu::flatten]] bool Requests::ReadRecord(ArchiveReader& reader, NamespaceId id,
+                                           std::string& principal, Record& record) {
+  reader(principal, record.request_id, record.fingerprint, record.kind, record.code, record.token,
+         record.capability, record.waiter, record.sequence, record.canceller, record.expires_at);
+  record.tenant = reader.ok() ? namespaces_.TenantOf(id, principal) : kNoSlot;
+  if (record.tenant == kNoSlot || record.request_id.size() > kStoredRequestIdBytesMax) {
+    reader.Fail();
+    return false;
+  }
+  record.hash = HashOfRequest(record.tenant, record.request_id);
+  Charge(record);
+  return true;
+}
+
+Slot Requests::AddLoaded(Ages& ages, const Record& record, std::uint64_t packed_before) {
+  const Slot slot = records_.Add();
+  records_[slot] = record;
+  records_[slot].packed_before = packed_before;
+  index_.Insert(record.hash, slot);
+  PushBack<Record, &Record::by_age>(records_, ages.records, slot);
+  return slot;
+}
+
 Requests::SlotsByPosition Requests::LoadRecords(ArchiveReader& reader, NamespaceId id,
                                                 std::uint64_t count) {
   Ages& ages = AgesOf(id);
   SlotsByPosition slots;
   std::string principal;
   Record record;
-  packed_.BeginLoad(std::min(count, kReservedMax));
-  for (std::uint64_t position = 0; position < count; ++position) {
-    ReadRecord(reader, principal, record);
-    record.tenant = reader.ok() ? namespaces_.TenantOf(id, principal) : kNoSlot;
-    if (record.tenant == kNoSlot || record.request_id.size() > kStoredIdBytesMax) {
-      reader.Fail();
-      break;
-    }
-    record.hash = HashOfRequest(record.tenant, record.request_id);
-    Charge(record);
+  for (std::uint64_t position = 0; position < count && ReadRecord(reader, id, principal, record);
+       ++position) {
     if (IsFinal(record)) {
       packed_.Push(ages.packed, record);
-      continue;
+    } else {
+      slots.emplace(position, AddLoaded(ages, record, ages.packed.pushed));
     }
-    const Slot slot = records_.Add();
-    records_[slot] = record;
-    records_[slot].packed_before = ages.packed.pushed;
-    index_.Insert(record.hash, slot);
-    PushBack<Record, &Record::by_age>(records_, ages.records, slot);
-    slots.emplace(position, slot);
   }
-  packed_.EndLoad();
   return slots;
+}
+
+Requests::SlotsByPosition Requests::LoadRuns(ArchiveReader& reader, NamespaceId id,
+                                             std::uint64_t count) {
+  Ages& ages = AgesOf(id);
+  SlotsByPosition slots;
+  std::uint64_t open_count = 0;
+  reader(open_count);
+  if (open_count > count) {
+    reader.Fail();
+    return slots;
+  }
+  const std::uint64_t final_count = count - open_count;
+  std::string principal;
+  Record record;
+  std::uint64_t final_before = 0;
+  for (std::uint64_t i = 0; i < open_count && reader.ok(); ++i) {
+    const std::uint64_t previous = final_before;
+    reader(final_before);
+    if (final_before < previous || final_before > final_count) {
+      reader.Fail();
+    } else if (ReadRecord(reader, id, principal, record)) {
+      slots.emplace(final_before + i, AddLoaded(ages, record, final_before));
+    }
+  }
+  std::vector<std::string> principals;
+  while (ages.packed.pushed < final_count && reader.ok()) {
+    reader(principals);
+    if (!LoadRun(id, principals, reader.StringView()) || ages.packed.pushed > final_count) {
+      reader.Fail();
+    }
+  }
+  return slots;
+}
+
+bool Requests::LoadRun(NamespaceId id, const std::vector<std::string>& principals,
+                       std::string_view records) {
+  struct Usage {
+    Slot tenant = kNoSlot;
+    std::uint32_t records = 0;
+    std::uint64_t request_id_bytes = 0;
+  };
+  Ages& ages = AgesOf(id);
+  std::vector<Usage> usages;
+  while (!records.empty()) {
+    ByteReader in(records);
+    const std::uint64_t position = in.Varint();
+    records = in.rest();
+    // The principals are listed in the order of their first records.
+    if (position == usages.size() && position < principals.size()) {
+      usages.push_back({namespaces_.TenantOf(id, principals[position])});
+    }
+    if (position >= usages.size() || usages[position].tenant == kNoSlot) {
+      return false;
+    }
+    Usage& usage = usages[position];
+    const std::optional<std::size_t> id_bytes =
+        packed_.PushStored(ages.packed, usage.tenant, records);
+    if (!id_bytes.has_value()) {
+      return false;
+    }
+    ++usage.records;
+    usage.request_id_bytes += *id_bytes;
+  }
+  for (const Usage& usage : usages) {
+    Charge(usage.tenant, usage.records, usage.request_id_bytes);
+  }
+  return !usages.empty() && usages.size() == principals.size();
 }
 
 void Requests::LoadClient(ArchiveReader& reader, NamespaceId id, const SlotsByPosition& slots) {

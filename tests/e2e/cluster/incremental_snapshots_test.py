@@ -1,0 +1,83 @@
+"""Incremental snapshots with real processes: restarts, damaged files, backups and a node that is behind."""
+
+import pathlib
+
+from lib import harness
+from lib.cluster import Cluster
+
+OFTEN = ("--set", "snapshot_bytes=1MiB")
+LATEST = ("--set", "initial_feature_level=latest")
+KEPT = ("acquire", "kept", "--ttl", "10m", "--request-id", "kept")
+
+
+def extents_of(server):
+    return sorted(pathlib.Path(server.data_dir).glob("extent-*.hfx"))
+
+
+def load_until(server, condition, what):
+    def loaded():
+        server.load("--mode", "shared", "--concurrency", "256", "--request-ids", "remembered")
+        return condition()
+    harness.wait_until(loaded, what, 120)
+
+
+class IncrementalSnapshots(harness.TestCase):
+    def assert_backup_restores(self, *source):
+        """A backup is one file, from which a directory without any extents can be restored."""
+        backup, restored = self.path("backup"), self.path("restored")
+        made = harness.run("backup", *source, backup)
+        self.assertEqual(0, made.code, made)
+        done = harness.run("restore", backup, restored, "--token-floor", "100000000000")
+        self.assertEqual(0, done.code, done)
+        self.assertEqual([], list(pathlib.Path(restored).glob("extent-*")))
+        verified = harness.run("journal", "verify", restored)
+        self.assertEqual(0, verified.code, verified)
+
+    def test_a_single_server_has_extents_only_from_level_6_and_survives_the_loss_of_one(self):
+        server = self.server(*OFTEN, "--set", "segment_bytes=64KiB")
+        grant = server.json(*KEPT)
+        load_until(server, lambda: server.json("status")["request_ids"] > 50_000, "many request IDs")
+        self.assertGreater(server.json("status")["snapshot_index"], 0)
+        self.assertEqual([], extents_of(server))
+
+        server.json("feature-level", "6")
+        load_until(server, lambda: len(extents_of(server)) >= 8, "several extents")
+        remembered = server.json("status")["request_ids"]
+        self.assert_backup_restores(server.data_dir)
+        server.kill()
+        first_copies = [path for path in extents_of(server) if path.name.endswith("-1.hfx")]
+        first_copies[0].unlink()
+        first_copies[1].write_bytes(b"damaged")
+        server.start()
+        self.assertEqual(remembered, server.json("status")["request_ids"])
+        self.assertEqual(grant["lease_id"], server.json(*KEPT)["lease_id"])
+
+    def test_a_node_that_lost_its_extents_gets_a_snapshot_and_can_lead(self):
+        cluster = Cluster(*OFTEN, *LATEST)
+        self.addCleanup(cluster.close)
+        grant = cluster.json(*KEPT)
+        leader = cluster.nodes[cluster.wait_leader()]
+        late, other = (node for node in cluster.nodes if node is not leader)
+        load_until(leader, lambda: min(len(extents_of(late)), len(extents_of(other))) >= 4
+                   and int(cluster.leader_status()["journal_first_index"]) > 1, "extents and a trimmed log")
+        self.assert_backup_restores("--etcd", ",".join(cluster.etcd.clients), other.data_dir)
+        remembered = cluster.leader_status()["request_ids"]
+        late.kill()
+        for path in extents_of(late):
+            path.write_bytes(b"damaged")
+        late.start()
+        number = cluster.nodes.index(late)
+        harness.wait_until(lambda: (cluster.status(number) or {}).get("role") == "standby", late.logged)
+        self.assertIn("snapshot received", late.logged())
+
+        # The received snapshot must be on the disk, with intact extents.
+        for node in cluster.nodes:
+            node.kill()
+        late.start()
+        cluster.wait_leader()
+        self.assertEqual(remembered, late.json("status")["request_ids"])
+        self.assertEqual(grant["lease_id"], late.json(*KEPT)["lease_id"])
+
+
+if __name__ == "__main__":
+    harness.main()
