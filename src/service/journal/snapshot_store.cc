@@ -1,7 +1,6 @@
 #include "service/journal/snapshot_store.h"
 
 #include <algorithm>
-#include <cstring>
 #include <optional>
 #include <utility>
 
@@ -13,6 +12,7 @@
 #include "common/compression/compression.h"
 #include "service/journal/chunk_file.h"
 #include "service/journal/layout.h"
+#include "service/journal/little_endian.h"
 
 namespace holdfast::journal {
 namespace {
@@ -112,12 +112,10 @@ Result<std::string_view> SnapshotReader::PieceOf(const Chunk& chunk) {
 }
 
 Result<Id128> SnapshotReader::ExtentNameOf(const Chunk& chunk) const {
-  Id128 name{};
-  if (chunk.bytes.size() != name.size()) {
+  if (chunk.bytes.size() != sizeof(Id128)) {
     return Corrupt(chunk, "the name of an extent has the wrong length");
   }
-  std::memcpy(name.data(), chunk.bytes.data(), name.size());
-  return name;
+  return FixedReader(chunk.bytes.data()).Id();
 }
 
 Status SnapshotReader::ReadExtentNames(std::set<Id128>& names) {

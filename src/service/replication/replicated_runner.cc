@@ -481,9 +481,9 @@ void ReplicatedRunner::Fetch(std::uint64_t index, const std::vector<std::string>
   Post([this] { member_->OnSnapshotFailed(); });
 }
 
-// This runs beside the chores thread. If that removes the snapshot meanwhile, the peer asks again.
+// This runs beside the chores thread. If that removes the snapshot meanwhile, the peer retries.
 Result<SnapshotSender> ReplicatedRunner::SendSnapshot(const SnapshotRequest& request) {
-  // The peer keeps asking if an extent is damaged, so the next snapshot must repair it.
+  // The peer keeps retrying if an extent is damaged, so the next snapshot must repair it.
   Chore([this] { directory_->ForgetChecks(); });
   return SnapshotSender::Open(journal::SnapshotStore(files_, options_.data_directory), request);
 }
