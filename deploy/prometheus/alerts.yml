@@ -326,6 +326,16 @@ groups:
             Start its members with --auto-compaction-retention.
             See docs/operating/alerts.md#holdfastetcdnotcompacted
 
+      - alert: HoldfastEtcdCompactionStalls
+        expr: holdfast_alarms{code="ETCD_COMPACTION_STALLS"} > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "etcd stops all writes while it compacts."
+          description: >-
+            Lower its compaction batch limit.
+            See docs/operating/alerts.md#holdfastetcdcompactionstalls
+
       - alert: HoldfastEtcdAdvisory
         expr: holdfast_alarms{code="ETCD_ADVISORY"} > 0
         for: 1h

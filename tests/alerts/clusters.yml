@@ -172,6 +172,7 @@ tests:
     input_series:
       - {series: 'holdfast_alarms{job="holdfast",instance="a0",code="ETCD_ENDPOINT_SKIPPED"}', values: '0x5 1x70 0x30'}
       - {series: 'holdfast_alarms{job="holdfast",instance="a0",code="ETCD_NOT_COMPACTED"}', values: '0x5 1x70 0x30'}
+      - {series: 'holdfast_alarms{job="holdfast",instance="a0",code="ETCD_COMPACTION_STALLS"}', values: '0x5 1x70 0x30'}
       - {series: 'holdfast_alarms{job="holdfast",instance="a0",code="ETCD_ADVISORY"}', values: '0x5 1x70 0x30'}
       - {series: 'holdfast_alarms{job="holdfast",instance="a0",code="RESTORE_UNCHECKED"}', values: '0x5 1x70 0x30'}
       - {series: 'holdfast_alarms{job="holdfast",instance="a0",code="NODE_NAME_IN_USE"}', values: '0x5 1x70 0x30'}
@@ -186,6 +187,11 @@ tests:
         alertname: HoldfastEtcdNotCompacted
         exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0, code: ETCD_NOT_COMPACTED}, exp_annotations: {summary: "etcd does not compact its history, and will fill up.", description: "Start its members with --auto-compaction-retention. See docs/operating/alerts.md#holdfastetcdnotcompacted"}}]
       - {eval_time: 100m, alertname: HoldfastEtcdNotCompacted, exp_alerts: []}
+      - {eval_time: 15m, alertname: HoldfastEtcdCompactionStalls, exp_alerts: []}
+      - eval_time: 70m
+        alertname: HoldfastEtcdCompactionStalls
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0, code: ETCD_COMPACTION_STALLS}, exp_annotations: {summary: "etcd stops all writes while it compacts.", description: "Lower its compaction batch limit. See docs/operating/alerts.md#holdfastetcdcompactionstalls"}}]
+      - {eval_time: 100m, alertname: HoldfastEtcdCompactionStalls, exp_alerts: []}
       - {eval_time: 4m, alertname: HoldfastEtcdAdvisory, exp_alerts: []}
       - eval_time: 70m
         alertname: HoldfastEtcdAdvisory

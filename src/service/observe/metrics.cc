@@ -153,10 +153,10 @@ void AddCluster(Families& families, const engine::RunnerStats& stats) {
 
 void AddAlarmCounts(Families& families, const v1::GetStatusResponse& status) {
   // Alert rules use these codes, so their series exist from the start.
-  std::map<std::string, int> counts{{"ETCD_ACCESS_DENIED", 0},    {"ETCD_ADVISORY", 0},
-                                    {"ETCD_ENDPOINT_SKIPPED", 0}, {"ETCD_MEMBER_DOWN", 0},
-                                    {"ETCD_MEMBER_UNHEALTHY", 0}, {"ETCD_NOT_COMPACTED", 0},
-                                    {"NODE_NAME_IN_USE", 0},      {"RESTORE_UNCHECKED", 0}};
+  std::map<std::string, int> counts{
+      {"ETCD_ACCESS_DENIED", 0},    {"ETCD_ADVISORY", 0},    {"ETCD_COMPACTION_STALLS", 0},
+      {"ETCD_ENDPOINT_SKIPPED", 0}, {"ETCD_MEMBER_DOWN", 0}, {"ETCD_MEMBER_UNHEALTHY", 0},
+      {"ETCD_NOT_COMPACTED", 0},    {"NODE_NAME_IN_USE", 0}, {"RESTORE_UNCHECKED", 0}};
   for (const v1::Alarm& alarm : status.alarms()) {
     ++counts[alarm.code()];
   }
