@@ -359,9 +359,12 @@ void ReplicatedRunner::Remember(const LogMemory& memory) {
 // log does not reach back so far or the snapshot is damaged, the next one is captured at once.
 void ReplicatedRunner::SaveSnapshot(const journal::SnapshotHeader& header,
                                     const core::Machine& machine) {
-  if (member_->role() == Role::kLeading && rebuilds_) {
-    Chore([this, header, trace = machine.trace()] {
-      const Saved saved = SaveFromLog(header, trace);
+  const bool leads = member_->role() == Role::kLeading;
+  // A leader takes snapshots only if too few others do, so it may have no peer to get one from.
+  const int copies = leads ? journal::ExtentStore::kCopiesMax : 1;
+  if (leads && rebuilds_) {
+    Chore([this, header, copies, trace = machine.trace()] {
+      const Saved saved = SaveFromLog(header, trace, copies);
       Post([this, ok = saved.ok()] { rebuilds_ = ok; });
       OnSaved(header, saved);
     });
@@ -372,11 +375,13 @@ void ReplicatedRunner::SaveSnapshot(const journal::SnapshotHeader& header,
   log::Info("state serialised index={} held_up_ms={}", header.index,
             ToMillis(clock_.Now() - begun));
   rebuilds_ = true;
-  Chore([this, header, state = std::move(state)] { OnSaved(header, SaveSlowly(header, state)); });
+  Chore([this, header, copies, state = std::move(state)] {
+    OnSaved(header, SaveSlowly(header, state, copies));
+  });
 }
 
 ReplicatedRunner::Saved ReplicatedRunner::SaveFromLog(const journal::SnapshotHeader& header,
-                                                      std::uint64_t trace) {
+                                                      std::uint64_t trace, int extent_copies) {
   Result<NodeDirectory::State> state = directory_->Load();
   if (!state.ok()) {
     return state.error();
@@ -397,8 +402,7 @@ ReplicatedRunner::Saved ReplicatedRunner::SaveFromLog(const journal::SnapshotHea
            "the log gives another state than the leader has (I10)");
   const core::StateImage image = state->machine->Capture();
   state->machine.reset();
-  // A leader takes snapshots only if too few others do, so it may have no peer to get one from.
-  return SaveSlowly(header, image, journal::ExtentStore::kCopiesMax);
+  return SaveSlowly(header, image, extent_copies);
 }
 
 etcd::Answer ReplicatedRunner::ListForChore(const etcd::Txn& txn) {

@@ -121,7 +121,7 @@ class ReplicatedRunner : public Runner, private MemberHost, private PortSink {
                    int extent_copies = 1);
   void Fetch(std::uint64_t index, const std::vector<std::string>& addresses);
   void TellNowAndThen(const std::string& what, const std::string& address, const Error& error);
-  Saved SaveFromLog(const journal::SnapshotHeader& header, std::uint64_t trace);
+  Saved SaveFromLog(const journal::SnapshotHeader& header, std::uint64_t trace, int extent_copies);
   etcd::Answer ListForChore(const etcd::Txn& txn);
   void OnSaved(const journal::SnapshotHeader& header, const Saved& saved);
 

@@ -1,9 +1,11 @@
 """Incremental snapshots with real processes: restarts, damaged files, backups and a node that is behind."""
 
+import collections
 import pathlib
 
 from lib import harness
 from lib.cluster import Cluster
+from lib.regions import World
 
 OFTEN = ("--set", "snapshot_bytes=1MiB")
 LATEST = ("--set", "initial_feature_level=latest")
@@ -21,6 +23,13 @@ def load_until(server, condition, what):
     harness.wait_until(loaded, what, 120)
 
 
+def load_until_a_snapshot_has_many_request_ids(server):
+    """From level 6, they would fill several extents."""
+    load_until(server, lambda: server.json("status")["request_ids"] > 50_000, "many request IDs")
+    index = server.json("status")["index"]
+    load_until(server, lambda: server.json("status")["snapshot_index"] >= index, "a snapshot that has them")
+
+
 class IncrementalSnapshots(harness.TestCase):
     def assert_backup_restores(self, *source):
         """A backup is one file, from which a directory without any extents can be restored."""
@@ -32,12 +41,12 @@ class IncrementalSnapshots(harness.TestCase):
         self.assertEqual([], list(pathlib.Path(restored).glob("extent-*")))
         verified = harness.run("journal", "verify", restored)
         self.assertEqual(0, verified.code, verified)
+        self.assertEqual(6, self.server(name="restored").json("status")["feature_level"])
 
     def test_a_single_server_has_extents_only_from_level_6_and_survives_the_loss_of_one(self):
         server = self.server(*OFTEN, "--set", "segment_bytes=64KiB")
         grant = server.json(*KEPT)
-        load_until(server, lambda: server.json("status")["request_ids"] > 50_000, "many request IDs")
-        self.assertGreater(server.json("status")["snapshot_index"], 0)
+        load_until_a_snapshot_has_many_request_ids(server)
         self.assertEqual([], extents_of(server))
 
         server.json("feature-level", "6")
@@ -77,6 +86,43 @@ class IncrementalSnapshots(harness.TestCase):
         cluster.wait_leader()
         self.assertEqual(remembered, late.json("status")["request_ids"])
         self.assertEqual(grant["lease_id"], late.json(*KEPT)["lease_id"])
+
+    def test_a_leader_without_peers_writes_two_copies_of_the_extents_that_it_lost(self):
+        cluster = Cluster(*OFTEN, *LATEST, size=1)
+        self.addCleanup(cluster.close)
+        node = cluster.nodes[0]
+        grant = cluster.json(*KEPT)
+        load_until(node, lambda: extents_of(node), "extents")
+
+        def has_fallen_back_to_its_own_state():
+            if "state serialised" in node.logged():
+                return True
+            for path in extents_of(node):
+                path.unlink(missing_ok=True)
+            return False
+        load_until(node, has_fallen_back_to_its_own_state, "a snapshot that is not made from the log")
+
+        def copies():
+            return collections.Counter(path.name.split("-")[1] for path in extents_of(node))
+        harness.wait_until(lambda: "snapshot written" in node.logged().rpartition("state serialised")[2], node.logged)
+        harness.wait_until(lambda: set(copies().values()) == {2}, copies)
+        node.restart()
+        self.assertEqual(grant["lease_id"], cluster.json(*KEPT)["lease_id"])
+
+    def test_each_region_follows_its_own_feature_level(self):
+        world = World(*OFTEN, "--set", "global.validity=20s", nodes=1)
+        self.addCleanup(world.close)
+        raised, unchanged = world["a"].nodes[0], world["b"].nodes[0]
+        world.create("a", "eu.shop")
+        grant = raised.json(*KEPT, "--namespace", "eu.shop")
+        raised.json("feature-level", "6")
+        load_until(raised, lambda: extents_of(raised), "extents")
+        load_until_a_snapshot_has_many_request_ids(unchanged)
+        self.assertEqual([], extents_of(unchanged))
+
+        raised.restart()
+        world["a"].wait_state("eu", "SERVED")
+        self.assertEqual(grant["lease_id"], world["a"].json(*KEPT, "--namespace", "eu.shop")["lease_id"])
 
 
 if __name__ == "__main__":

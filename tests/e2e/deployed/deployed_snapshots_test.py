@@ -1,0 +1,59 @@
+"""Incremental snapshots in the cluster as it is deployed, while clients keep using a standby through the balancer."""
+
+from cluster import incremental_snapshots_test as snapshots
+from deployed import callers
+from deployed import fixture
+from lib import agents
+from lib import harness
+
+
+class Site(fixture.Fixture):
+    settings = 'snapshot_bytes = "1MiB"\n'
+
+
+class DeployedSnapshots(agents.TestCase):
+    def as_application(self, *words):
+        answer = harness.run(*words, "-o", "json", env=self.site.env)
+        self.assertEqual(0, answer.code, answer)
+        return answer.json
+
+    def load_until(self, condition, what):
+        def loaded():
+            self.as_application("bench", "locks", "--mode", "http", "--concurrency", "128", "--warm-up", "10ms",
+                                "--duration", "2s", "--request-ids", "remembered", "--quiet")
+            return condition()
+        harness.wait_until(loaded, what, 240)
+
+    def test_holders_and_request_ids_survive_snapshots_a_restart_of_all_nodes_and_a_restore(self):
+        site = self.site = Site(self, "proxy")
+        cluster = site.cluster
+        leader = cluster.nodes[cluster.wait_leader()]
+        standbys = [node for node in cluster.nodes if node is not leader]
+        site.balancer.send_only_to(standbys[0].name)
+        grant = self.as_application(*snapshots.KEPT)
+        site.cli("quota", "create", callers.POOL, "--rate", "100/s", "--burst", "1200", "--regions", "eu")
+        agent = callers.Agent(site, "agent", "eu")
+        agent.hold()
+
+        self.load_until(lambda: all(map(snapshots.extents_of, standbys))
+                        and int(cluster.leader_status()["journal_first_index"]) > 1, "extents and a trimmed log")
+        agent.check_holds()
+        for node in cluster.nodes:
+            node.kill()
+        for node in cluster.nodes:
+            node.start()
+        cluster.wait_leader()
+        site.balancer.send_only_to(*site.balancer.names)
+        self.assertEqual(grant["lease_id"], self.as_application(*snapshots.KEPT)["lease_id"])
+        for name, token in agent.tokens.items():
+            self.assertEqual(token, site.describe(name)["token"])
+
+        made = harness.run("backup", standbys[0].data_dir, self.path("backup"), "--config", standbys[0].config)
+        self.assertEqual(0, made.code, made)
+        site.fault_restore(token_floor=10**12)
+        cluster.wait_leader()
+        self.assertEqual(int(grant["fencing_token"]), site.describe("kept")["token"])
+
+
+if __name__ == "__main__":
+    harness.main()
