@@ -345,6 +345,7 @@ void Reference::Leave(core::WaiterId id, RefusalCode code, Cause cause) {
   Request& request = *RequestOf(waiter.tenant, waiter.request_id);
   const bool is_dropped = level_ >= 6 && cause == Cause::kDetachedTooLong;
   request.fate = code == RefusalCode::kCancelled && !is_dropped ? Fate::kCancelled : Fate::kRefused;
+  request.cancelled_at_level = level_;
   request.code = code;
   request.expires_at = now_ + PolicyOf(waiter.at).request_memory;
   EmitWaiter(EventKind::kWaiterLeft, cause, waiter);

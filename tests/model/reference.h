@@ -98,6 +98,7 @@ class Reference {
     Key tenant;
     std::string id;
     std::string parameters;  // empty: cancelled before it arrived
+    std::uint32_t cancelled_at_level = 0;
     std::string canceller;
     Fate fate = Fate::kUndecided;
     core::RefusalCode code = core::RefusalCode::kNone;

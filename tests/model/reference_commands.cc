@@ -206,7 +206,8 @@ core::Outcome Reference::Repeat(const Request& request, const core::Acquire& c) 
       }
       return Plain(RefusalCode::kEnded, HowItEnded(at, request.capability));
     case Fate::kCancelled:
-      return Plain(RefusalCode::kCancelled, level_ >= 6 ? Cause::kCancelled : Cause::kNone);
+      return Plain(RefusalCode::kCancelled,
+                   request.cancelled_at_level >= 6 ? Cause::kCancelled : Cause::kNone);
     case Fate::kRefused:
     case Fate::kSession:
     case Fate::kUndecided:
@@ -274,6 +275,7 @@ core::Outcome Reference::Cancel(const Key& tenant, const core::Cancel& c) {
     }
     Request& request = Add(tenant, c.request_id, c.client);
     request.fate = Fate::kCancelled;
+    request.cancelled_at_level = level_;
     request.canceller = c.resource + "|" + c.owner;
     return core::Cancelled{CancelResult::kBeforeArrival};
   }

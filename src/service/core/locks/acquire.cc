@@ -14,6 +14,11 @@ namespace {
 // retry then learns the cause, by which a client decides whether to queue again.
 constexpr std::uint32_t kCancelCausesLevel = 6;
 
+RecordKind KindOfCancelled(const Context& context) {
+  return context.feature_level >= kCancelCausesLevel ? RecordKind::kCancelledOnRequest
+                                                     : RecordKind::kCancelled;
+}
+
 // Whoever wants to cancel a request names its resource and owner.
 std::uint64_t CancellerOf(const std::string& resource, const std::string& owner) {
   return Hash64(owner, Hash64(resource));
@@ -285,10 +290,10 @@ Outcome Locks::Repeat(Context& context, NamespaceId id, const Acquire& command, 
                                   : HowItEnded(resources_[slot], requests_.At(record).capability);
     return ended;
   }
-  if (kind == RecordKind::kCancelled) {
+  if (kind == RecordKind::kCancelled || kind == RecordKind::kCancelledOnRequest) {
     Refused cancelled;
     cancelled.code = RefusalCode::kCancelled;
-    if (context.feature_level >= kCancelCausesLevel) {
+    if (kind == RecordKind::kCancelledOnRequest) {
       cancelled.cause = Cause::kCancelled;
     }
     return cancelled;
@@ -380,7 +385,7 @@ void Locks::RemoveWaiter(Context& context, Slot waiter_slot, RefusalCode refusal
   --refused.queue_length;  // it has left
   if (refusal == RefusalCode::kCancelled &&
       (cause == Cause::kCancelled || context.feature_level < kCancelCausesLevel)) {
-    record.kind = RecordKind::kCancelled;
+    record.kind = KindOfCancelled(context);
   }
   requests_.Touch(context, waiter.record);
   Emit(context, resources_[slot], EventKind::kWaiterLeft, cause, waiter.tenant, waiter.owner);
@@ -428,7 +433,7 @@ Cancelled Locks::Run(Context& context, const Origin& from, const Cancel& command
     }
     Record& record =
         requests_.At(requests_.Add(context, tenant, command.request_id, command.client));
-    record.kind = RecordKind::kCancelled;
+    record.kind = KindOfCancelled(context);
     record.code = RefusalCode::kCancelled;
     record.canceller = CancellerOf(command.resource, command.owner);
     return Cancelled{CancelResult::kBeforeArrival};

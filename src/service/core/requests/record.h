@@ -24,9 +24,12 @@ enum class RecordKind : std::uint8_t {
   kRefused = 3,    // `code`
   kCancelled = 4,  // withdrawn, perhaps before it arrived
   kSession = 5,    // `capability` is the session id
+  // From feature level 6, a cancel leaves this instead of kCancelled. That kind does not tell the
+  // cause, because below that level it also stands for a waiter that was detached for too long.
+  kCancelledOnRequest = 6,
 };
 constexpr bool EnumInRange(RecordKind kind) {
-  return kind >= RecordKind::kWaiting && kind <= RecordKind::kSession;
+  return kind >= RecordKind::kWaiting && kind <= RecordKind::kCancelledOnRequest;
 }
 
 struct Record {
@@ -56,6 +59,7 @@ inline std::uint64_t HashOfRequest(Slot tenant, std::string_view request_id) {
 
 inline bool IsDecided(RecordKind kind, RefusalCode code) {
   return kind == RecordKind::kGranted || kind == RecordKind::kCancelled ||
+         kind == RecordKind::kCancelledOnRequest ||
          (kind == RecordKind::kRefused && code != RefusalCode::kNone);
 }
 
