@@ -48,8 +48,7 @@ class DeployedSnapshots(agents.TestCase):
         for name, token in agent.tokens.items():
             self.assertEqual(token, site.describe(name)["token"])
 
-        made = harness.run("backup", standbys[0].data_dir, self.path("backup"), "--config", standbys[0].config)
-        self.assertEqual(0, made.code, made)
+        site.fault_backup(standbys[0])
         site.fault_restore(token_floor=10**12)
         cluster.wait_leader()
         self.assertEqual(int(grant["fencing_token"]), site.describe("kept")["token"])

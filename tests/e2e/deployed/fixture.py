@@ -78,8 +78,8 @@ class BehindBalancer(deployments.Deployment):
         return http.client.HTTPSConnection(address, timeout=2 * harness.DEADLINE,
                                            context=secure.trusting(self.cluster.ca))
 
-    def fault_backup(self):
-        node = self.live_servers()[0]
+    def fault_backup(self, node=None):
+        node = node or self.live_servers()[0]
         answer = harness.run("backup", node.data_dir, self.case.path("backup"), "--config", node.config)
         assert answer.code == 0, answer
 
