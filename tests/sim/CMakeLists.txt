@@ -16,6 +16,8 @@ endforeach()
 simulation_test(regions holdfast-sim --regions --seeds 250)
 simulation_test(agents holdfast-sim --agents --seeds 100)
 simulation_test(mixed holdfast-sim --mixed --seeds 100)
+# A transfer of the snapshot that a recovery wrote resumes from another node.
+simulation_test(mixed_resumed_transfer holdfast-sim --mixed --seed 506442639008)
 simulation_test(mixed_101 holdfast-sim --mixed --first 101 --seeds 400)
 simulation_test(orders holdfast-orders-sim --seeds 300)
 # A delayed write moves the time back before which events have been removed, unless it has a condition.

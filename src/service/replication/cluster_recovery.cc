@@ -352,7 +352,8 @@ class Recovery {
       header.epoch = end_.last.epoch;
       header.entry_hash = end_.last.hash;
       header.time = machine_->now();
-      if (const auto saved = directory_->Save(header, machine_->Image()); !saved.ok()) {
+      if (const auto saved = directory_->Save(header, machine_->Image(), options_.snapshot);
+          !saved.ok()) {
         return saved.error();
       }
     }

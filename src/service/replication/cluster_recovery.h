@@ -16,6 +16,7 @@
 #include "common/storage/file_system.h"
 #include "holdfast/result.h"
 #include "service/core/recovery/promises.h"
+#include "service/engine/snapshots.h"
 #include "service/replication/etcd_wire.h"
 #include "service/replication/log_replay.h"
 #include "service/replication/saved_state.h"
@@ -44,6 +45,8 @@ struct ClusterRecoveryOptions {
   // that of the state that is left.
   Duration block{};
   bool block_for_policy = false;  // See core::RecoverySettings.
+  // Must cut runs of records as the nodes do, because a transfer may resume from any of them.
+  SnapshotOptions snapshot;
 };
 
 struct ClusterRecoveryReport {

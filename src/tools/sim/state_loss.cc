@@ -7,6 +7,7 @@
 
 #include "common/base/check.h"
 #include "tools/sim/node.h"
+#include "tools/sim/snapshot_checker.h"
 
 namespace holdfast::sim {
 namespace {
@@ -80,6 +81,7 @@ Result<engine::ClusterRecoveryReport> StateLoss::RunCommand(Kind kind, const Arg
   options.token_floor = arguments.token_floor;
   options.block = arguments.block;
   options.accept_damage = true;
+  options.snapshot.records_per_extent = kRecordsPerExtent;
   options.spare_entries = cluster_.store().spare_entries();
   engine::SavedState backup;
   if (kind == Kind::kRestore) {
