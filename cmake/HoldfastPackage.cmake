@@ -74,4 +74,6 @@ function(_holdfast_install_manual destination component)
 endfunction()
 _holdfast_install_manual(${CMAKE_INSTALL_DOCDIR} manual)
 
+# scripts/release/etcd_package.py builds this package. A single server does not need it.
+set(CPACK_DEBIAN_HOLDFAST_PACKAGE_RECOMMENDS holdfast-etcd)
 include(HoldfastDebian)

@@ -4,6 +4,9 @@
 # A script that sources this file defines two functions, which run in an empty folder:
 #   list_packages  prints the names of the packages. It can ask `suite_apt`.
 #   is_usable      checks the files that were unpacked into the folder `files`.
+# It may also replace order_suites.
+
+all_suites=(sid forky trixie)
 
 # suite_apt PROGRAM WORD...: runs apt-get or apt-cache with the sources list and the state in the current folder.
 suite_apt() {
@@ -13,12 +16,24 @@ suite_apt() {
     "${@:2}"
 }
 
-# unpack_suite SUITE: downloads the packages into the current folder, and unpacks them into `files`.
-unpack_suite() {
-  local mirror=${HOLDFAST_DEBIAN_MIRROR:-http://deb.debian.org/debian} packages package
+# read_suite SUITE: downloads the suite's list of packages into the current folder, and verifies its signature.
+read_suite() {
+  local mirror=${HOLDFAST_DEBIAN_MIRROR:-http://deb.debian.org/debian}
+  [[ ! -f verified ]] || return 0
   mkdir -p lists/partial cache
   echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] ${mirror} $1 main" >sources.list
-  suite_apt apt-get update --error-on=any || return
+  suite_apt apt-get update --error-on=any && touch verified
+}
+
+# order_suites SUITE...: prints the suites in the order in which to try them. Each has a folder below the current one.
+order_suites() {
+  printf '%s\n' "$@"
+}
+
+# unpack_suite SUITE: downloads the packages into the current folder, and unpacks them into `files`.
+unpack_suite() {
+  local packages package
+  read_suite "$1" || return
   mapfile -t packages < <(list_packages)
   suite_apt apt-get download "${packages[@]}" || return
   for package in ./*.deb; do
@@ -29,9 +44,8 @@ unpack_suite() {
 # install_from_suites WHAT PART FOLDER [SUITE...]
 #
 # Makes the folder PART of the unpacked files the new FOLDER, and writes the name of the suite into FOLDER/suite. If
-# FOLDER is there already, that happens only if suites are named. The suites are tried in order. sid and forky keep
-# changing, so a suite is passed over if it cannot be reached or verified, or if its files are not usable. If none is
-# left, the exit code is 69.
+# FOLDER is there already, that happens only if suites are named. sid and forky keep changing, so a suite is
+# passed over if it cannot be reached or verified, or if its files are not usable. If none is left, the exit code is 69.
 install_from_suites() (
   local what=$1 part=$2 target=$3 suites=("${@:4}") suite
   mkdir -p "$(dirname "${target}")"
@@ -39,12 +53,12 @@ install_from_suites() (
   flock 9  # Several commands may start at once.
   if [[ ${#suites[@]} -eq 0 ]]; then
     [[ ! -f ${target}/suite ]] || return 0
-    suites=(sid forky trixie)
+    suites=("${all_suites[@]}")
   fi
   scratch=$(mktemp -d "${target}.download.XXXXXX")
   trap 'rm -rf "${scratch}"' EXIT
-  for suite in "${suites[@]}"; do
-    mkdir -p "${scratch}/${suite}"
+  (cd "${scratch}" && mkdir -p "${suites[@]}")
+  for suite in $(cd "${scratch}" && order_suites "${suites[@]}"); do
     if (cd "${scratch}/${suite}" && unpack_suite "${suite}" && is_usable); then
       echo "${suite}" >"${scratch}/${suite}/files/${part}/suite"
       rm -rf "${target}"

@@ -1,22 +1,62 @@
 #!/usr/bin/env bash
-# usage: install_etcd.sh [SUITE...]
+# usage: install_etcd.sh [--recorded | --newest | SUITE...]
 #
-# Puts the newest etcd 3.5 of Debian's suites into build/etcd/3.5, for the tests and the benchmarks, and prints its
-# version. build/etcd/3.4 gets links to Debian 12's own etcd. Naming suites replaces what is installed.
+# Puts an etcd 3.5 of Debian's suites into build/etcd/3.5, for the tests, the benchmarks and the release, and prints its
+# version. It is the build of scripts/release/etcd.toml if a suite still has that, and otherwise the newest one.
+# build/etcd/3.4 gets links to Debian 12's own etcd.
+#
+# What is installed stays until the record changes. With --recorded, it stays only if it is the recorded build.
+# --newest replaces it with the newest one, and naming suites with the newest one of those.
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 folder=${root}/build/etcd
 # shellcheck source=scripts/debian_suites.sh
 source "${root}/scripts/debian_suites.sh"
+record=${root}/scripts/release/etcd.toml
+preferred=$(sed -n 's/^ *version *= *"\(.*\)".*/\1/p' "${record}")
 
 list_packages() {
   printf '%s\n' etcd-server etcd-client
 }
 
+# Prints the suite that has the preferred version, or else the one with the newest version, and then the others.
+order_suites() {
+  local suite version versions=() suites=() place
+  for suite in "$@"; do
+    version=$(cd "${suite}" && read_suite "${suite}" >&2 &&
+      suite_apt apt-cache show --no-all-versions etcd-server | sed -n 's/^Version: //p') || continue
+    if [[ -n ${preferred} && ${version} == "${preferred}" ]]; then
+      printf '%s\n' "${suite}" "$@" | awk '!seen[$0]++'
+      return
+    fi
+    place=0
+    while ((place < ${#versions[@]})) && dpkg --compare-versions "${versions[place]}" ge "${version}"; do
+      place=$((place + 1))
+    done
+    versions=("${versions[@]:0:place}" "${version}" "${versions[@]:place}")
+    suites=("${suites[@]:0:place}" "${suite}" "${suites[@]:place}")
+  done
+  printf '%s\n' "${suites[@]}"
+}
+
+# The package stays beside the programs, because a release takes etcd's licence and its list of modules from it.
 is_usable() {
   [[ $(files/usr/bin/etcd --version) == "etcd Version: 3.5."* &&
-    $(files/usr/bin/etcdctl version) == "etcdctl version: 3.5."* ]]
+    $(files/usr/bin/etcdctl version) == "etcdctl version: 3.5."* ]] &&
+    mv etcd-server_*.deb files/usr/bin/etcd-server.deb && cp "${record}" files/usr/bin/record
 }
+
+if [[ $* == --newest ]]; then
+  preferred=""
+  set -- "${all_suites[@]}"
+elif [[ $# -gt 0 && $* != --recorded ]]; then
+  preferred=""
+elif ! cmp -s "${record}" "${folder}/3.5/record" ||
+  [[ $# -gt 0 && $(dpkg-deb --field "${folder}/3.5/etcd-server.deb" Version) != "${preferred}" ]]; then
+  set -- "${all_suites[@]}"
+else
+  set --
+fi
 
 mkdir -p "${folder}/3.4"
 flock "${folder}/3.4" ln -sf /usr/bin/etcd /usr/bin/etcdctl "${folder}/3.4"

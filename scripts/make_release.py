@@ -7,10 +7,11 @@ import shutil
 import sys
 import tempfile
 
-from release import image, tarball, versions
+from release import etcd_package, image, tarball, versions
 from release.build import CHECKOUT, Build, ReleaseError, compress, run, sha256_of
+from release.etcd import choose as choose_etcd
 
-PARTS = ("tarball", "image", "debian", "chart", "clients")
+PARTS = ("tarball", "image", "debian", "etcd", "chart", "clients")
 # Debian's Python has the packages that build the wheel.
 DEBIAN_PYTHON = "/usr/bin/python3"
 
@@ -42,24 +43,31 @@ def write_clients(build: Build, scratch: pathlib.Path, output: pathlib.Path) -> 
     (output / f"{name}.tar.gz").write_bytes(compress(build.make_tar(scratch / "go", name)))
 
 
-def make_release(build: Build, parts: list[str], scratch: pathlib.Path, output: pathlib.Path) -> None:
+def make_release(build: Build, parts: list[str], etcd_choice: str | None, scratch: pathlib.Path,
+                 output: pathlib.Path) -> list[str]:
+    """Writes the files into `output`, and returns the notices about their etcd."""
     if problems := versions.find_mismatches(CHECKOUT, build.version):
         raise ReleaseError("the versions differ:\n" + "\n".join(problems))
+    needs_etcd = {"tarball", "image", "etcd"} & set(parts)
+    etcd, notices = choose_etcd(etcd_choice, scratch / "etcd") if needs_etcd else (None, [])
     if "tarball" in parts or "image" in parts:
         unpacked = scratch / "tarball"
-        packages = tarball.assemble(build, unpacked)
+        packages = tarball.assemble(build, etcd, unpacked)
         if "tarball" in parts:
-            tarball.write(build, unpacked, packages, output)
+            tarball.write(build, etcd, unpacked, packages, output)
         if "image" in parts:
-            image.write(build, unpacked, packages, scratch / "image", output)
+            image.write(build, etcd, unpacked, packages, scratch / "image", output)
     if "debian" in parts:
         write_debian_packages(build, scratch / "debian", output)
+    if "etcd" in parts and etcd:
+        etcd_package.write(build, etcd, scratch / "etcd-package", output)
     if "chart" in parts:
         write_chart(build, output)
     if "clients" in parts:
         write_clients(build, scratch / "clients", output)
     lines = [f"{sha256_of(path)}  {path.name}\n" for path in sorted(output.iterdir())]
     (output / "SHA256SUMS").write_text("".join(lines), "utf-8")
+    return notices
 
 
 def main() -> int:
@@ -67,6 +75,9 @@ def main() -> int:
     parser.add_argument("build", type=pathlib.Path, help="the folder with the built programs")
     parser.add_argument("output", type=pathlib.Path, help="the folder for the release, which must not exist yet")
     parser.add_argument("--only", nargs="+", choices=PARTS, default=PARTS, help="make only these parts")
+    parser.add_argument("--etcd", metavar="recorded|newest|FILE", help=(
+        "insist on the etcd of scripts/release/etcd.toml, or accept the newest one in Debian's suites, or that of a "
+        "package or program (default: the recorded one while the suites have it, and then the newest)"))
     arguments = parser.parse_args()
     try:
         if arguments.output.exists():
@@ -76,7 +87,7 @@ def main() -> int:
         with tempfile.TemporaryDirectory(prefix="release-", dir=arguments.output.resolve().parent) as folder:
             staged = pathlib.Path(folder, "output")
             staged.mkdir()
-            make_release(build, arguments.only, pathlib.Path(folder), staged)
+            notices = make_release(build, arguments.only, arguments.etcd, pathlib.Path(folder), staged)
             staged.rename(arguments.output)
     except (ReleaseError, OSError) as error:
         print(f"make_release.py: {error}", file=sys.stderr)
@@ -84,6 +95,8 @@ def main() -> int:
     print(f"Holdfast {build.version} (commit {build.commit}) is in {arguments.output}:")
     for path in sorted(arguments.output.iterdir()):
         print(f"{path.stat().st_size / 1e6:8.2f} MB  {path.name}")
+    for notice in notices:
+        print(notice)
     if build.commit.endswith(("-dirty", "unknown")):
         print("Do not publish these files, because they were not built from a clean commit.")
     return 0

@@ -10,7 +10,8 @@ import pathlib
 import shutil
 
 from release import tarball, third_party
-from release.build import CHECKOUT, PROGRAMS, Build, compress, run
+from release.build import CHECKOUT, Build, compress, run
+from release.etcd import Etcd
 
 USER = 7420
 SECOND = 10**9
@@ -37,9 +38,10 @@ def assemble(unpacked: pathlib.Path, root: pathlib.Path) -> set[third_party.Pack
     omitted = shutil.ignore_patterns("docs", "examples", "clients", "man", "systemd", "bash-completion", "zsh", "fish")
     shutil.copytree(unpacked, root / "usr", symlinks=True, ignore=omitted)
     # The launchers are identical, and an archive stores a hard link only once.
-    for name in PROGRAMS[1:]:
-        (root / "usr/bin" / name).unlink()
-        (root / "usr/bin" / name).hardlink_to(root / "usr/bin" / PROGRAMS[0])
+    first, *others = tarball.find_programs(root / "usr")
+    for path in others:
+        path.unlink()
+        path.hardlink_to(first)
     for folder in ("bin", "dev", "etc/holdfast", "etc/ssl/certs", "proc", "sys", "tmp", *STATE_FOLDERS):
         (root / folder).mkdir(parents=True)
     (root / "tmp").chmod(0o1777)
@@ -103,10 +105,11 @@ def write_layout(build: Build, root: pathlib.Path, layout: pathlib.Path) -> None
         (layout / name).write_text(json.dumps(document), "utf-8")
 
 
-def write(build: Build, unpacked: pathlib.Path, packages: set[third_party.Package], scratch: pathlib.Path,
-          output: pathlib.Path) -> None:
+def write(build: Build, etcd: Etcd | None, unpacked: pathlib.Path, packages: set[third_party.Package],
+          scratch: pathlib.Path, output: pathlib.Path) -> None:
     """Writes the image and its SBOM. `unpacked` has the contents of the tarball, with these `packages`."""
     packages = packages | assemble(unpacked, scratch / "root")
     write_layout(build, scratch / "root", scratch / "layout")
     (output / f"{build.name}.oci.tar").write_bytes(build.make_tar(scratch / "layout", ""))
-    (output / f"{build.name}.oci.cdx.json").write_text(third_party.make_sbom(build, "container", packages), "utf-8")
+    sbom = third_party.make_sbom(build, "container", packages, etcd)
+    (output / f"{build.name}.oci.cdx.json").write_text(sbom, "utf-8")

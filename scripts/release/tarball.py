@@ -6,6 +6,7 @@ import shutil
 
 from release import third_party
 from release.build import CHECKOUT, PROGRAMS, Build, ReleaseError, compress, run
+from release.etcd import NAME as ETCD_NAME, Etcd
 
 COMPONENTS = ("server", "dynamodb", "orders", "proto", "manual")
 SERVICE_FILES = ("holdfast.service", "holdfast.toml", "agent/holdfast-agent.service", "agent/holdfast-agent.socket",
@@ -15,23 +16,29 @@ LICENCES = "share/doc/holdfast/licenses"
 
 def find_libraries(programs: list[pathlib.Path]) -> set[pathlib.Path]:
     """Returns every shared library that the programs load, including the C library and the dynamic loader."""
-    listing = run("env", "-u", "LD_LIBRARY_PATH", "-u", "LD_PRELOAD", "ldd", *programs)
+    # ldd fails for a static program, such as the etcd that its authors publish.
+    dynamic = [path for path in programs if "dynamically linked" in run("file", "--brief", path)]
+    listing = run("env", "-u", "LD_LIBRARY_PATH", "-u", "LD_PRELOAD", "ldd", *dynamic) if dynamic else ""
     if "not found" in listing:
         raise ReleaseError(f"a library is missing:\n{listing}")
     return {pathlib.Path(path) for path in re.findall(r"\s(/\S+) \(0x", listing)}
 
 
+def find_programs(root: pathlib.Path) -> list[pathlib.Path]:
+    return [*(root / "bin" / name for name in PROGRAMS), *root.glob("libexec/*")]
+
+
 def bundle_programs(build: Build, root: pathlib.Path) -> set[pathlib.Path]:
-    """Replaces the programs in bin/ with launchers, and bundles their libraries. Returns the files that it copied."""
+    """Replaces the programs with launchers, and bundles their libraries. Returns the files that it copied."""
     bundle = root / "lib/holdfast"
-    libraries = find_libraries([root / "bin" / name for name in PROGRAMS])
+    libraries = find_libraries(find_programs(root))
     loader, = (path for path in libraries if path.name.startswith("ld-linux"))
     for folder in ("programs", "loaders"):
         (bundle / folder).mkdir(parents=True)
-    for name in PROGRAMS:
-        (root / "bin" / name).rename(bundle / "programs" / name)
-        (bundle / "loaders" / name).symlink_to(f"../{loader.name}")
-        run("strip", "-o", root / "bin" / name, build.folder / "holdfast-launcher")
+    for path in find_programs(root):
+        path.rename(bundle / "programs" / path.name)
+        (bundle / "loaders" / path.name).symlink_to(f"../{loader.name}")
+        run("strip", "-o", path, build.folder / "holdfast-launcher")
     for path in libraries:
         shutil.copy(path, bundle / path.name)
     # iconv loads these modules for the encodings of `holdfast-orders import`. Their cache has absolute paths.
@@ -49,22 +56,30 @@ def add_service_files(folder: pathlib.Path) -> None:
             (folder / path.name).write_text(text, "utf-8")
 
 
-def assemble(build: Build, root: pathlib.Path) -> set[third_party.Package]:
-    """Creates the contents of the tarball in `root`, and returns the third-party packages in it."""
+def assemble(build: Build, etcd: Etcd | None, root: pathlib.Path) -> set[third_party.Package]:
+    """Creates the contents of the tarball in `root`, and returns its third-party packages other than etcd."""
     for component in COMPONENTS:
         run("cmake", "--install", build.folder, "--prefix", root, "--strip", "--component", component)
     add_service_files(root / "share/holdfast/systemd")
+    if etcd:
+        (root / "libexec").mkdir()
+        shutil.copy(etcd.program, root / "libexec" / ETCD_NAME)
     packages = third_party.owners_of(bundle_programs(build, root))
     packages |= third_party.compiled_in(build, packages)
     third_party.add_licences(root / LICENCES, packages)
+    if etcd:
+        run(root / "libexec" / ETCD_NAME, "--version")  # It must also run with the bundled loader.
+        third_party.add_etcd_licence(root / LICENCES, etcd)
     shutil.copy(CHECKOUT / "deploy/debian/copyright", root / "share/doc/holdfast")
     return packages
 
 
-def write(build: Build, root: pathlib.Path, packages: set[third_party.Package], output: pathlib.Path) -> None:
+def write(build: Build, etcd: Etcd | None, root: pathlib.Path, packages: set[third_party.Package],
+          output: pathlib.Path) -> None:
     """Writes the tarball of an assembled `root`, its SBOM and the install script."""
     (output / f"{build.name}.tar.gz").write_bytes(compress(build.make_tar(root, build.name)))
-    (output / f"{build.name}.cdx.json").write_text(third_party.make_sbom(build, "application", packages), "utf-8")
+    sbom = third_party.make_sbom(build, "application", packages, etcd)
+    (output / f"{build.name}.cdx.json").write_text(sbom, "utf-8")
     script = (CHECKOUT / "deploy/install.sh").read_text("utf-8")
     (output / "install.sh").write_text(script.replace("@VERSION@", build.version), "utf-8")
     (output / "install.sh").chmod(0o755)

@@ -10,15 +10,26 @@ import uuid
 from collections.abc import Iterable
 
 from release.build import CHECKOUT, Build, ReleaseError, run
+from release.etcd import NAME, Etcd, architecture
 
 # esbuild is a dependency of the console too, but none of its code is in the bundle.
 CONSOLE_LIBRARIES = ("preact", "uplot")
 NOTICE = """This folder has the copyright notices and licences of the third-party code in this release of Holdfast.
 The notices of Debian's packages refer to /usr/share/common-licenses, of which common-licenses/ is a copy.
 
-The libraries in lib/holdfast/ are Debian 12's, unchanged, and can be replaced. The launchers in bin/ are linked
-statically with glibc and libstdc++. `apt-get source NAME=VERSION` or https://snapshot.debian.org provides the sources
-of Debian's packages, and the npm registry provides those of the others.
+The libraries in lib/holdfast/ are Debian 12's, unchanged, and can be replaced. The launchers in bin/ and libexec/ are
+linked statically with glibc and libstdc++. `apt-get source NAME=VERSION` or https://snapshot.debian.org provides the
+sources of Debian's packages, and the npm registry provides those of the others.
+
+"""
+ETCD_NOTICE = """Copyright The etcd Authors
+
+etcd is licensed under the Apache License, Version 2.0, which is in
+/usr/share/common-licenses/Apache-2.0.
+"""
+MODULES_NOTICE = """libexec/{name} starts the unmodified etcd {version}, whose licence is in etcd.txt.
+It was built from the following {kind}. Their own notices are not
+included here, and are part of their sources.
 
 """
 
@@ -76,10 +87,51 @@ def add_licences(folder: pathlib.Path, packages: set[Package]) -> None:
             notice.write(source + "\n")
 
 
-def make_sbom(build: Build, kind: str, packages: set[Package]) -> str:
+def etcd_licence(etcd: Etcd) -> str:
+    return etcd.licence.read_text("utf-8") if etcd.licence else ETCD_NOTICE
+
+
+def add_etcd_licence(folder: pathlib.Path, etcd: Etcd) -> None:
+    """Adds etcd to a folder of add_licences(). Debian's package names etcd's Go modules, but lacks their licences."""
+    (folder / "etcd.txt").write_text(etcd_licence(etcd), "utf-8")
+    kind = "source packages of Debian" if etcd.package_version else "Go modules"
+    lines = [MODULES_NOTICE.format(name=NAME, version=etcd.full_version, kind=kind),
+             *(f"{name}={version}\n" for name, version in etcd.modules)]
+    (folder / "etcd-modules.txt").write_text("".join(lines), "utf-8")
+    with (folder / "README").open("a", encoding="utf-8") as notice:
+        notice.write(etcd.source + "\n")
+
+
+def make_component(name: str, version: str, purl: str) -> dict[str, object]:
+    return {"type": "library", "bom-ref": purl, "name": name, "version": version, "purl": purl}
+
+
+def etcd_components(etcd: Etcd) -> list[dict[str, object]]:
+    """Returns the SBOM's entry for etcd, followed by those for what was compiled into it."""
+    quote = urllib.parse.quote
+    if etcd.package_version:
+        purl = (f"pkg:deb/debian/etcd-server@{quote(etcd.package_version)}?arch={architecture()}"
+                f"&upstream={quote(etcd.source.replace('=', '@'))}")
+        module_purl = "pkg:deb/debian/{}@{}?arch=source"
+    else:
+        purl, module_purl = f"pkg:golang/go.etcd.io/etcd/server/v3@v{etcd.version}", "pkg:golang/{}@{}"
+    program = make_component("etcd", etcd.full_version, purl) | {
+        "type": "application", "cpe": f"cpe:2.3:a:etcd:etcd:{etcd.version}:*:*:*:*:*:*:*",
+        "hashes": [{"alg": "SHA-256", "content": etcd.sha256}], "licenses": [{"license": {"id": "Apache-2.0"}}],
+        "properties": [{"name": "holdfast:source", "value": etcd.source}]}
+    return [program, *(make_component(name, version, module_purl.format(quote(name), quote(version)))
+                       for name, version in etcd.modules)]
+
+
+def make_sbom(build: Build, kind: str, packages: set[Package], etcd: Etcd | None) -> str:
     """Returns a CycloneDX 1.5 document. `kind` is "application" or "container"."""
-    components = [{"type": "library", "bom-ref": package.purl, "name": package.name, "version": package.version,
-                   "purl": package.purl} for package in sorted(packages)]
+    components = [make_component(package.name, package.version, package.purl) for package in sorted(packages)]
+    depends_on: dict[object, list[object]] = {"holdfast": [one["purl"] for one in components]}
+    if etcd:
+        program, *modules = etcd_components(etcd)
+        components += [program, *modules]
+        depends_on["holdfast"].append(program["purl"])
+        depends_on[program["purl"]] = [one["purl"] for one in modules]
     identity = json.dumps([build.name, build.commit, kind, components])
     return json.dumps({
         "bomFormat": "CycloneDX",
@@ -90,5 +142,5 @@ def make_sbom(build: Build, kind: str, packages: set[Package]) -> str:
             "type": kind, "bom-ref": "holdfast", "name": "holdfast", "version": build.version,
             "properties": [{"name": "holdfast:commit", "value": build.commit}]}},
         "components": [{"type": "operating-system", "name": "debian", "version": "12"}, *components],
-        "dependencies": [{"ref": "holdfast", "dependsOn": [package.purl for package in sorted(packages)]}],
+        "dependencies": [{"ref": user, "dependsOn": used} for user, used in depends_on.items()],
     }, indent=2) + "\n"

@@ -1,5 +1,6 @@
 """Provides the files of a release to the tests of packaging."""
 
+import hashlib
 import json
 import os
 import pathlib
@@ -8,6 +9,7 @@ import shlex
 import subprocess
 import sys
 import tempfile
+import tomllib
 import unittest
 
 from lib import harness
@@ -15,6 +17,8 @@ from lib import harness
 CHECKOUT = pathlib.Path(harness.REPOSITORY)
 VERSION = re.search(r"project\(holdfast VERSION (\S+)", (CHECKOUT / "CMakeLists.txt").read_text("utf-8"))[1]
 PROGRAMS = ("holdfast", "holdfast-bench", "holdfast-dynamodb", "holdfast-orders")
+ETCD = "holdfast-etcd-3.5"
+ETCD_RECORD = tomllib.loads((CHECKOUT / "scripts/release/etcd.toml").read_text("utf-8"))
 
 
 def output_of(*words, **options):
@@ -52,6 +56,43 @@ def files(*parts):
 def only(folder, pattern):
     path, = folder.glob(pattern)
     return path
+
+
+def sha256_of(path):
+    return hashlib.sha256(pathlib.Path(path).read_bytes()).hexdigest()
+
+
+def check_etcd(case, program, printed, version):
+    """Checks the unmodified etcd of an artifact, given the output of its --version and the version that it should have.
+
+    That is the recorded one, unless Debian has removed it from its suites or the release was made with --etcd.
+    """
+    case.assertRegex(printed, r"^etcd Version: 3\.5\.([2-9]\d|\d{3})\n")
+    case.assertIn(printed.split()[2], version)
+    if version == ETCD_RECORD["version"]:
+        case.assertEqual(sha256_of(program), ETCD_RECORD["sha256"])
+    else:
+        print(f"This release has etcd {version}, and not the recorded {ETCD_RECORD['version']}.")
+    if "HOLDFAST_RELEASE" not in os.environ:
+        case.assertEqual(sha256_of(program), sha256_of(harness.etcd_folder("3.5") + "/etcd"))
+
+
+def check_bundled_etcd(case, prefix, printed, sbom):
+    """Checks the etcd below the prefix of a tarball or an image, with its licence and its entries in the SBOM."""
+    document = json.loads(sbom.read_text("utf-8"))
+    components = {one.get("bom-ref"): one for one in document["components"]}
+    etcd, = (one for one in components.values() if one["name"] == "etcd")
+    program = prefix / "lib/holdfast/programs" / ETCD
+    check_etcd(case, program, printed, etcd["version"])
+    case.assertEqual(etcd["hashes"], [{"alg": "SHA-256", "content": sha256_of(program)}])
+    uses = {one["ref"]: one["dependsOn"] for one in document["dependencies"]}
+    case.assertIn(etcd["bom-ref"], uses["holdfast"])
+    modules = [f"{components[ref]['name']}={components[ref]['version']}" for ref in uses[etcd["bom-ref"]]]
+    case.assertIn("bbolt", " ".join(modules))
+    licences = prefix / "share/doc/holdfast/licenses"
+    case.assertEqual((licences / "etcd-modules.txt").read_text("utf-8").partition("\n\n")[2].split(), modules)
+    case.assertIn("The etcd Authors", (licences / "etcd.txt").read_text("utf-8"))
+    case.assertIn(etcd["properties"][0]["value"], (licences / "README").read_text("utf-8").splitlines())
 
 
 def yaml_documents(text):

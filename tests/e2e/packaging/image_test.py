@@ -8,7 +8,7 @@ import shlex
 import shutil
 
 from lib import containers, harness, release
-from lib.release import CHECKOUT, PROGRAMS, VERSION, only, output_of
+from lib.release import CHECKOUT, ETCD, PROGRAMS, VERSION, only, output_of
 
 RELEASE = IMAGE = None
 
@@ -68,6 +68,11 @@ class Running(harness.TestCase):
         self.assertIn("TAKEN", server.output("holdfast", "describe", "a"))
         self.assertEqual(server.stop(), 0)
         self.assertEqual(self.container(check[1:]).finish(), 69)
+
+    def test_etcd_runs_and_is_the_recorded_one(self):
+        container = self.container([f"/usr/libexec/{ETCD}", "--version"])
+        self.assertEqual(container.finish(), 0, container.logged())
+        release.check_bundled_etcd(self, IMAGE.root / "usr", container.logged(), only(RELEASE, "*.oci.cdx.json"))
 
     def test_the_compose_file(self):
         document, = release.yaml_documents((CHECKOUT / "deploy/docker/compose.yaml").read_text("utf-8"))

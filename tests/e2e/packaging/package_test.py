@@ -4,6 +4,7 @@ import glob
 import fcntl
 import gzip
 import os
+import pathlib
 import pwd
 import re
 import shlex
@@ -15,7 +16,7 @@ import tempfile
 import unittest
 
 from lib import harness, kubernetes, release
-from lib.release import output_of
+from lib.release import ETCD, output_of
 
 REPOSITORY = harness.REPOSITORY
 UNIT = "lib/systemd/system/holdfast.service"
@@ -36,7 +37,7 @@ STORES = ("holdfast-dynamodb", "holdfast-orders")
 
 def setUpModule():
     global PACKAGE
-    PACKAGE = str(release.only(release.files("debian"), "holdfast_*.deb"))
+    PACKAGE = str(release.only(release.files("debian", "etcd"), "holdfast_*.deb"))
 
 
 def package_of(name):
@@ -109,7 +110,20 @@ class Contents(harness.TestCase):
             self.assertEqual([page for page in pages if f" ./usr/share/doc/{name}/{page}\n" not in listing], [])
 
     def test_lintian_finds_no_error_and_no_warning(self):
-        output_of("lintian", "--fail-on", "error,warning", PACKAGE, *map(package_of, STORES))
+        output_of("lintian", "--fail-on", "error,warning", PACKAGE, *map(package_of, (*STORES, "holdfast-etcd")))
+
+    def test_etcd_is_a_package_of_its_own_that_restarts_nothing(self):
+        self.assertEqual(output_of("dpkg-deb", "--field", PACKAGE, "Recommends"), "holdfast-etcd\n")
+        self.assertNotIn("etcd", output_of("dpkg-deb", "--field", PACKAGE, "Depends"))
+        tree = pathlib.Path(self.path("etcd"))
+        output_of("dpkg-deb", "-R", package_of("holdfast-etcd"), tree)
+        files = {str(path.relative_to(tree)) for path in tree.rglob("*") if path.is_file()}
+        self.assertEqual({name for name in files if not name.startswith("usr/share/")},
+                         {"DEBIAN/control", "DEBIAN/md5sums", "usr/libexec/" + ETCD})
+        self.assertIn("The etcd Authors", (tree / "usr/share/doc/holdfast-etcd/copyright").read_text("utf-8"))
+        version = re.search(r"This is etcd (\S+)", output_of("zcat", tree / "usr/share/doc/holdfast-etcd/changelog.gz"))
+        program = tree / "usr/libexec" / ETCD
+        release.check_etcd(self, program, output_of(program, "--version"), version[1])
 
     def test_control_file(self):
         control = self.control("control")
@@ -206,7 +220,7 @@ def traces():
     paths = ["/usr/bin/holdfast", "/usr/bin/holdfast-bench", "/etc/holdfast", "/etc/logrotate.d/holdfast", STATE,
              "/var/log/holdfast", "/usr/share/holdfast", "/usr/share/doc/holdfast", "/" + UNIT,
              "/etc/systemd/system/multi-user.target.wants/holdfast.service",
-             "/etc/systemd/system/holdfast.service", "/etc/default/holdfast-agent"]
+             "/etc/systemd/system/holdfast.service", "/etc/default/holdfast-agent", "/usr/libexec/" + ETCD]
     paths += [f"{folder}/{name}" for name in STORES for folder in ("/etc", "/etc/default", "/usr/bin", "/var/lib")]
     found = [path for path in paths if os.path.lexists(path)]
     found += [entry.pw_name for entry in pwd.getpwall() if entry.pw_name in ("holdfast", *STORES)]
@@ -239,7 +253,7 @@ class OnThisMachine(harness.TestCase):
         self.address = f"127.0.0.1:{harness.free_port()}"
 
     def purge(self):
-        for name in ("holdfast", *STORES):
+        for name in ("holdfast", "holdfast-etcd", *STORES):
             if installed(name):
                 dpkg("--purge", name)
         for name in STORES:

@@ -3,12 +3,13 @@
 import json
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
 
 from lib import harness, release
-from lib.release import CHECKOUT, VERSION, only, output_of
+from lib.release import CHECKOUT, ETCD, VERSION, only, output_of, sha256_of
 
 RELEASE = pathlib.Path()
 
@@ -81,6 +82,119 @@ class Versions(harness.TestCase):
         self.assertEqual(commit_of(clone), commit + "-dirty")
         output_of("tar", "-xf", "sources.tar", cwd=clone)
         self.assertEqual(commit_of(clone / "unpacked"), commit)
+
+
+# These stand in for apt. Each suite is a folder below the mirror, with the packages that it has.
+FAKE_APT = """#!/bin/sh
+suite=$(cut -d ' ' -f 3,4 sources.list | tr ' ' /)
+case "$*" in
+  *" update "*) test -d "$suite" ;;
+  *" show "*) dpkg-deb --info "$suite"/etcd-server_*.deb control ;;
+  *" download "*) cp "$suite"/*.deb . ;;
+esac
+"""
+
+
+class ChoiceOfEtcd(harness.TestCase):
+    """Makes the package holdfast-etcd in a copy of the checkout, whose record names the version 3.5.30-2."""
+
+    def setUp(self):
+        super().setUp()
+        self.copy, self.mirror, tools = (pathlib.Path(self.path(name)) for name in ("copy", "mirror", "tools"))
+        for name in ("clients", "deploy", "scripts", "src/service/replication/etcd"):
+            shutil.copytree(CHECKOUT / name, self.copy / name, ignore=shutil.ignore_patterns("node_modules"))
+        for name in ("CMakeLists.txt", "CHANGELOG.md"):
+            shutil.copy(CHECKOUT / name, self.copy)
+        for name in ("apt-get", "apt-cache"):
+            self.write_program(tools / name, FAKE_APT)
+        self.env = os.environ | {"PATH": f"{tools}:{os.environ['PATH']}", "HOLDFAST_DEBIAN_MIRROR": str(self.mirror)}
+        self.architecture = output_of("dpkg", "--print-architecture").strip()
+        self.record = self.copy / "scripts/release/etcd.toml"
+        self.record.write_text(f'version = "3.5.30-2"\narchitecture = "{self.architecture}"\n'
+                               f'sha256 = "{sha256_of(self.make_etcd("3.5.30-2"))}"\n')
+
+    def write_program(self, path, text):
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text)
+        path.chmod(0o755)
+        return path
+
+    def make_etcd(self, version, comment=""):
+        return self.write_program(pathlib.Path(self.path(version), "usr/bin/etcd"),
+                                  f"#!/bin/sh\n# {version}{comment}\necho etcd Version: {version.partition('-')[0]}\n")
+
+    def publish(self, comment="", **versions):
+        """Replaces the suites of the mirror."""
+        shutil.rmtree(self.mirror, ignore_errors=True)
+        for suite, version in versions.items():
+            tree = self.make_etcd(version, comment).parents[2]
+            self.write_program(tree / "usr/bin/etcdctl", f"#!/bin/sh\necho etcdctl version: {version}\n")
+            self.write_program(tree / "usr/share/doc/etcd-server/copyright", "The etcd Authors\n")
+            self.write_program(tree / "DEBIAN/control", f"Package: etcd-server\nSource: etcd\nVersion: {version}\n"
+                               f"Architecture: {self.architecture}\nMaintainer: Test\nDescription: Test\n")
+            (tree / "DEBIAN").chmod(0o755)
+            (self.mirror / suite).mkdir(parents=True)
+            output_of("dpkg-deb", "-Znone", "--build", tree, self.mirror / suite)
+
+    def make(self, *words):
+        """Returns the exit code, the output, and the version of the etcd in the package if there is one."""
+        output = self.copy / "release"
+        shutil.rmtree(output, ignore_errors=True)
+        done = subprocess.run([sys.executable, self.copy / "scripts/make_release.py", os.path.dirname(harness.BINARY),
+                               output, "--only", "etcd", *words], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              text=True, check=False, env=self.env)
+        version = None
+        for package in output.glob("*.deb"):
+            output_of("dpkg-deb", "--extract", package, output)
+            version = (output / "usr/libexec" / ETCD).read_text().split()[2]
+        return done.returncode, done.stdout, version
+
+    def expect(self, words, code, version, text):
+        answer = self.make(*words)
+        self.assertEqual((answer[0], answer[2]), (code, version), answer[1])
+        self.assertIn(text, answer[1])
+        return answer[1]
+
+    def test_the_recorded_build_is_used_while_a_suite_has_it(self):
+        self.publish(sid="3.5.33-1", forky="3.5.30-2", trixie="3.5.16-4")
+        self.assertIn("member's status. This cannot affect", self.expect([], 0, "3.5.30-2", "the recorded etcd"))
+        self.assertNotIn("known bug", self.expect(["--etcd", "newest"], 0, "3.5.33-1", "As you asked"))
+        self.expect(["--etcd", "recorded"], 0, "3.5.30-2", "the recorded etcd")
+
+    def test_the_newest_build_is_used_after_that_and_can_be_recorded(self):
+        self.publish(sid="3.6.12-1", forky="3.5.31-9", trixie="3.5.31-10")
+        printed = self.expect([], 0, "3.5.31-10", "Do not publish these files, because they contain etcd 3.5.31-10")
+        self.expect(["--etcd", "recorded"], 1, None, "accept the other one with --etcd newest")
+        self.record.write_text("\n".join(re.findall(r"^  \w+ = .*", printed, re.M)))
+        self.expect(["--etcd", "recorded"], 0, "3.5.31-10", "the recorded etcd 3.5.31-10")
+
+    def test_without_a_supported_build_the_files_have_no_etcd(self):
+        self.publish(sid="3.6.12-1", trixie="3.5.16-4")
+        self.expect([], 0, None, "Do not publish these files, because they contain no etcd")
+        self.expect(["--etcd", "newest"], 1, None, "is etcd 3.5.16, but a release needs 3.5.20")
+        self.publish(elsewhere="3.5.30-2")
+        self.expect(["--etcd", only(self.mirror, "*/*.deb")], 0, "3.5.30-2", "the recorded etcd")
+
+    def test_other_contents_under_the_recorded_version_are_refused(self):
+        self.publish(" with a change", sid="3.5.30-2")
+        self.expect([], 1, None, "one of them is damaged")
+
+    def test_a_mirror_without_signatures_is_refused(self):
+        self.publish(sid="3.5.30-2")
+        index = self.mirror / f"dists/sid/main/binary-{self.architecture}/Packages"
+        index.parent.mkdir(parents=True)
+        index.write_text(output_of("dpkg-scanpackages", "sid", cwd=self.mirror).split("dpkg-scanpackages:")[0])
+        (self.mirror / "dists/sid/Release").write_text("Suite: sid\n")
+        self.env = os.environ | {"HOLDFAST_DEBIAN_MIRROR": f"file:{self.mirror}", "LC_ALL": "C"}
+        self.expect([], 1, None, "is not signed")
+
+    def test_a_given_program_must_be_a_supported_etcd(self):
+        self.expect(["--etcd", self.make_etcd("3.5.20")], 0, "3.5.20", "(etcd issue 20418). This can affect every")
+        for version in ("3.5.19", "3.4.46", "3.6.20"):
+            self.expect(["--etcd", self.make_etcd(version)], 1, None, f"is etcd {version}, but a release needs")
+        self.expect(["--etcd", "/bin/true"], 1, None, "is not etcd")
+        self.expect(["--etcd", self.record], 1, None, "is not an etcd that runs on this machine")
+        self.expect(["--etcd", self.path("missing")], 1, None, "No such file")
 
 
 if __name__ == "__main__":

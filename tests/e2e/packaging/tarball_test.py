@@ -12,7 +12,7 @@ import threading
 import time
 
 from lib import containers, harness, release
-from lib.release import CHECKOUT, PROGRAMS, VERSION, only, output_of
+from lib.release import CHECKOUT, ETCD, PROGRAMS, VERSION, only, output_of
 from manual import run_page
 
 RELEASE = INSTALLED = ROOT = pathlib.Path()
@@ -65,6 +65,13 @@ class MinimalSystem(harness.TestCase):
     def test_the_install_page_and_the_first_tutorial(self):
         install = (CHECKOUT / "docs/start/install.md").read_text("utf-8").partition("\n## Other ways")[0]
         self.follow(install + (CHECKOUT / "docs/start/first-lock.md").read_text("utf-8"))
+
+    def test_etcd_runs_and_is_the_recorded_one(self):
+        home = INSTALLED / f"lib/holdfast-{VERSION}"
+        container = containers.Container(self, ROOT, [f"/opt/holdfast/libexec/{ETCD}", "--version"], env=[],
+                                         mounts={"/opt/holdfast": (home, "ro")})
+        self.assertEqual(container.finish(), 0, container.logged())
+        release.check_bundled_etcd(self, home, container.logged(), only(RELEASE, f"*-{os.uname().machine}.cdx.json"))
 
     def test_all_programs_with_tls_and_dns(self):
         """The root certificate is where Red Hat's systems have theirs, which Debian's libraries do not know."""
@@ -185,7 +192,7 @@ class Contents(harness.TestCase):
         packages = {one["name"]: one for one in sbom["components"] if one["type"] == "library"}
         self.assertLessEqual({"libboost1.81-dev", "libcli11-dev", "nlohmann-json3-dev", "preact", "uplot"},
                              set(packages))
-        debian = [name for name, one in packages.items() if one["purl"].startswith("pkg:deb/")]
+        debian = [name for name, one in packages.items() if "distro=debian-12" in one["purl"]]
         shipped = {os.path.basename(path) for path in output_of("dpkg-query", "--listfiles", *debian).splitlines()}
         bundled = {path.name for path in (INSTALLED / f"lib/holdfast-{VERSION}/lib/holdfast").glob("**/*.so*")}
         self.assertIn("libc.so.6", bundled)
