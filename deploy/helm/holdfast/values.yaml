@@ -2,7 +2,7 @@
 
 # What the release runs. It cannot be changed between single and cluster later.
 #   single   One server with a volume.
-#   cluster  Several nodes that store their log in an existing etcd.
+#   cluster  Several nodes that each run a member of etcd, unless etcd.endpoints names an external one.
 #   agent    An agent on each Kubernetes node, for the servers in agent.endpoints.
 #   sidecar  Nothing. A chart that depends on this one includes the agent in its own pods.
 mode: single
@@ -25,20 +25,24 @@ image:
 # Lets servers run without TLS or without identities. Use it only for a trial.
 insecure: false
 
-# The certificate of the servers. Nodes also present it to each other.
+# The certificate of the API. A cluster with the built-in etcd generates one by default. Over an external etcd, nodes
+# also present it to each other.
 tls:
+  # Names that a generated or requested certificate needs besides those within the cluster.
+  extraDnsNames: []
   # An existing secret with tls.crt, tls.key and ca.crt.
   secretName: ""
   # Or an issuer with which cert-manager creates that secret, such as {name: internal-ca, kind: ClusterIssuer}.
   # It must fill in ca.crt, as the CA issuer does and ACME issuers do not.
   certManager:
     issuerRef: {}
-    # Names that the certificate needs besides those within the cluster.
+    # The same as tls.extraDnsNames.
     extraDnsNames: []
     clusterDomain: cluster.local
 
 auth:
-  # An existing secret that has a key for each identity, with its tokens.
+  # An existing secret that has a key for each identity, with its tokens. Without it, a cluster with the built-in etcd
+  # generates a token for each identity, for `admin`, and for that of the ServiceMonitor.
   secretName: ""
   # Each entry is an [[identity]] table of the server's configuration, without its token_file:
   #   - {name: admin, role: admin}
@@ -60,20 +64,26 @@ server:
     limits: {memory: 4Gi}
 
 cluster:
+  # With the built-in etcd, one upgrade can remove fewer than half of the nodes.
   replicas: 3
-  # No two nodes run where this label has the same value. In a Kubernetes cluster with fewer zones than nodes, use
-  # kubernetes.io/hostname.
-  topologyKey: topology.kubernetes.io/zone
+  # No two nodes run where this label has the same value. Over an external etcd, the default is
+  # topology.kubernetes.io/zone. With the built-in one, nodes by default spread over the machines and zones that exist.
+  topologyKey: ""
+  # An existing secret with the tls.crt, tls.key and ca.crt that protect the built-in etcd. By default it is generated.
+  # Its CA must sign nothing else. The certificate must be valid for both servers and clients, and have the DNS names
+  # holdfast-node and *.NAME-pods.NAMESPACE.svc.
+  tlsSecretName: ""
   # The feature level of a new cluster: a number, or latest for the highest one that the image supports. It never
   # changes an existing cluster. Images up to release 0.2.0 ignore it.
   initialFeatureLevel: latest
 
+# Except for quotaBytes, these values are for an external etcd.
 etcd:
-  # The members, each as HOST:PORT. A cluster needs at least one.
+  # Its members, each as HOST:PORT. A release cannot change between an external and the built-in etcd.
   endpoints: []
   # The prefix of the cluster's keys. By default it is /holdfast.NAMESPACE.NAME, so that releases can share an etcd.
   prefix: ""
-  # This must equal --quota-backend-bytes of the members.
+  # The space quota of each member. For an external etcd, this must equal its --quota-backend-bytes.
   quotaBytes: 2GiB
   # A secret with the ca.crt of etcd. Without it, connections to etcd do not use TLS.
   tlsSecretName: ""
@@ -101,6 +111,27 @@ agent:
   resources:
     requests: {cpu: 100m, memory: 128Mi}
 
+# The service for clients. Those outside of Kubernetes must also be in networkPolicy.clients.
+service:
+  type: ClusterIP
+  annotations: {}
+  # Fixed ports for the types NodePort and LoadBalancer, such as {grpc: 30420, resp: 30421, http: 30422}.
+  nodePorts: {}
+  loadBalancerClass: ""
+  loadBalancerSourceRanges: []
+  externalTrafficPolicy: ""
+
+# An Ingress for the HTTP API, the Lease API and the console. If the servers use TLS, tell the controller so, as with
+# the annotation nginx.ingress.kubernetes.io/backend-protocol: HTTPS. Add its pods to networkPolicy.clients.
+ingress:
+  enabled: false
+  className: ""
+  annotations: {}
+  # By default, the Ingress serves every host.
+  hosts: []
+  # A secret with the certificate that the controller presents.
+  tlsSecretName: ""
+
 # Limits who can connect to the pods. Each entry is a peer of a NetworkPolicy, and an empty list allows nobody.
 networkPolicy:
   enabled: true
@@ -119,8 +150,34 @@ serviceMonitor:
   # The entry of auth.identities as which Prometheus reads the metrics of the servers.
   identity: prometheus
 
+# The pods never call the Kubernetes API, so they need an account only for a mesh or a platform's policy.
+serviceAccount:
+  create: false
+  # By default, the name of the other objects if the account is created, and otherwise the namespace's default account.
+  name: ""
+  annotations: {}
+
+global:
+  openshift:
+    # Leaves the user and the group of every pod to the platform. Otherwise both are 7420.
+    enabled: false
+
+# These fields replace those of the chart, as in {fsGroup: 1000} and {runAsUser: 1000, runAsGroup: 1000}.
+podSecurityContext: {}
+securityContext: {}
+
+# Labels for every object and pod.
+commonLabels: {}
 podAnnotations: {}
 podLabels: {}
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
+# A required podAntiAffinity here replaces that of cluster.topologyKey.
+affinity: {}
+# These replace the constraints with which the chart spreads the nodes of a cluster.
+topologySpreadConstraints: []
+# Further entries for the container of each server or agent, and for its pod.
+extraEnv: []
+extraVolumeMounts: []
+extraVolumes: []

@@ -24,7 +24,17 @@ VARIANTS = {
                 "etcd": {"endpoints": ["etcd.locks.svc:2379"], "tlsSecretName": "etcd-tls", "clientCertificate": True,
                          "user": "holdfast", "passwordSecretName": "etcd-password"},
                 "networkPolicy": {"monitoring": [{"namespaceSelector": {"matchLabels": {"name": "monitoring"}}}]}},
+    "built-in": {"mode": "cluster"},
     "agent": {"mode": "agent", "agent": AGENT},
+}
+# Values that fit the chart to a platform. They apply to every variant.
+PLATFORM = {
+    "global": {"openshift": {"enabled": True}}, "commonLabels": {"team": "1"},
+    "serviceAccount": {"create": True, "annotations": {"role": "locks"}},
+    "affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [
+        {"matchExpressions": [{"key": "locks", "operator": "Exists"}]}]}}},
+    "extraEnv": [{"name": "TZ", "value": "UTC"}], "extraVolumes": [{"name": "audit", "emptyDir": {}}],
+    "extraVolumeMounts": [{"name": "audit", "mountPath": "/var/log/holdfast"}],
 }
 SIDECAR = {"mode": "sidecar",
            "agent": {**AGENT, "tokenSecretName": "holdfast-tokens", "tokenKey": "admin", "rulesConfigMap": "rules"}}
@@ -37,8 +47,8 @@ def run(*words, values=None, env=None):
     return harness.Answer(done.returncode, done.stdout, done.stderr)
 
 
-def render(chart, values, name="holdfast"):
-    answer = run("template", name, chart, "--namespace", "locks", values=values)
+def render(chart, values, name="holdfast", namespace="locks"):
+    answer = run("template", name, chart, "--namespace", namespace, values=values)
     if answer.code != 0:
         raise AssertionError(answer)
     return release.yaml_documents(answer.out)

@@ -1,5 +1,6 @@
 """The Helm chart and the plain manifests against a real API server, which has no machines to run pods on."""
 
+import base64
 import contextlib
 import json
 import os
@@ -9,11 +10,12 @@ import subprocess
 import unittest
 
 from lib import harness, helm, kubernetes, pods, release
-from lib.helm import SECURE, SIDECAR, VARIANTS, of_kind
+from lib.helm import PLATFORM, SECURE, SIDECAR, VARIANTS, of_kind
 from lib.release import CHECKOUT, VERSION, output_of
 
 CHART = KUBECONFIG = None
-WORKLOADS = ("StatefulSet", "DaemonSet", "Deployment")
+WORKLOADS = ("StatefulSet", "DaemonSet", "Deployment", "Job")
+BUILT_IN = VARIANTS["built-in"]
 
 
 def setUpModule():
@@ -67,12 +69,138 @@ class ApiServer(harness.TestCase):
         self.succeeds(self.create_pods(namespace, workloads))
         return workloads
 
+    def get(self, namespace, kind):
+        items = json.loads(self.succeeds(self.kubectl("get", kind, "-n", namespace, "-o", "json")))["items"]
+        return {one["metadata"]["name"]: one for one in items}
+
+    def set_status(self, namespace, name, **status):
+        """Stands in for a controller."""
+        self.succeeds(self.kubectl("patch", name, "-n", namespace, "--subresource=status", "--type=merge", "-p",
+                                   json.dumps({"status": status})))
+
+    def change(self, verb, namespace, *settings):
+        """Installs or upgrades a cluster with the built-in etcd."""
+        return self.helm(verb, "holdfast", CHART, "-n", namespace, "--set=mode=cluster",
+                         *(f"--set={setting}" for setting in settings))
+
+    def founders(self, namespace):
+        """Returns the Jobs that would found a cluster if they ran now."""
+        def is_disarmed(job):
+            variable, = pods.pod_spec(job)["containers"][0]["env"]
+            source = variable["valueFrom"]["configMapKeyRef"]
+            return self.get(namespace, "configmap").get(source["name"], {}).get("data", {}).get(source["key"])
+        return [name for name, job in self.get(namespace, "job").items() if not is_disarmed(job)]
+
+    def test_only_a_new_release_founds_a_cluster(self):
+        self.make_namespace("founded")
+        self.succeeds(self.change("install", "founded", "image.tag=mistyped"))
+        self.assertEqual(self.founders("founded"), ["holdfast-found-1"])
+        self.assertIn("delete pod", self.succeeds(self.change("upgrade", "founded")))
+        self.assertEqual(self.founders("founded"), ["holdfast-found-2"])
+        self.set_status("founded", "job/holdfast-found-2", succeeded=1)
+        self.succeeds(self.change("upgrade", "founded"))
+        self.assertEqual(self.get("founded", "job"), {})
+
+        # Helm creates the first Job again, and it must do nothing.
+        self.succeeds(self.kubectl("delete", "configmap/holdfast-founded", "-n", "founded"))
+        self.succeeds(self.helm("rollback", "holdfast", "1", "-n", "founded"))
+        self.assertEqual((list(self.get("founded", "job")), self.founders("founded")), (["holdfast-found-1"], []))
+        self.succeeds(self.change("upgrade", "founded"))
+        self.assertEqual(self.get("founded", "job"), {})
+
+        self.succeeds(self.helm("uninstall", "holdfast", "-n", "founded"))
+        self.succeeds(self.kubectl("delete", "secret", "--all", "-n", "founded"))
+        self.assertIn("FOUNDS NO CLUSTER", self.succeeds(self.change("install", "founded")))
+        self.assertEqual(self.get("founded", "job"), {})
+        self.succeeds(self.helm("uninstall", "holdfast", "-n", "founded"))
+        self.succeeds(self.kubectl("delete", "pvc,secret,configmap", "-n", "founded", "-l",
+                                   "app.kubernetes.io/instance=holdfast"))
+        self.succeeds(self.change("install", "founded"))
+        self.assertEqual(self.founders("founded"), ["holdfast-found-1"])
+
+    def test_the_volumes_of_an_earlier_release_prevent_founding(self):
+        self.make_namespace("reused")
+        claim, = of_kind(helm.render(CHART, VARIANTS["cluster"]), "StatefulSet")[0]["spec"]["volumeClaimTemplates"]
+        self.succeeds(self.kubectl("create", "-n", "reused", "-f", "-", objects=[
+            {**claim, "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data-holdfast-0"}}]))
+        self.succeeds(self.change("install", "reused"))
+        self.assertEqual(self.get("reused", "job"), {})
+
+    def test_generated_secrets_are_kept(self):
+        def secrets():
+            return {(name, key): base64.b64decode(value).decode() for name, one in self.get("kept", "secret").items()
+                    if name.startswith("holdfast-") for key, value in one["data"].items()}
+
+        self.make_namespace("kept")
+        self.succeeds(self.change("install", "kept"))
+        first = secrets()
+        self.assertNotEqual(first["holdfast-api-tls", "ca.crt"], first["holdfast-node-tls", "ca.crt"])
+        self.succeeds(self.helm("uninstall", "holdfast", "-n", "kept"))
+        self.succeeds(self.change("install", "kept"))
+        self.assertEqual(secrets(), first)
+
+        self.succeeds(self.change("upgrade", "kept", "auth.identities[0].name=workers",
+                                  "tls.extraDnsNames={locks.example}"))
+        second = secrets()
+        self.assertEqual({key for key in second if second[key] != first.get(key)}, {
+            ("holdfast-api-tokens", "workers"), ("holdfast-api-tls", "tls.crt"), ("holdfast-api-tls", "tls.key")})
+        with open(self.path("ca.crt"), "w", encoding="ascii") as file:
+            file.write(first["holdfast-api-tls", "ca.crt"])
+        output_of("openssl", "verify", "-x509_strict", "-verify_hostname", "locks.example", "-CAfile", file.name,
+                  input=second["holdfast-api-tls", "tls.crt"])
+
+    def test_a_second_rendering_replaces_neither_the_secrets_nor_the_kind_of_etcd(self):
+        """`helm template` cannot see what exists, so the API server must refuse."""
+        def apply(values):
+            return self.kubectl("apply", "-f", "-", objects=helm.render(CHART, values, namespace="rendered"))
+
+        self.make_namespace("rendered")
+        self.succeeds(apply(BUILT_IN))
+        self.assertEqual(apply(BUILT_IN).err.count("field is immutable"), 3)
+        self.assertRegex(apply(VARIANTS["cluster"]).err, 'StatefulSet.* "holdfast" is invalid')
+
+    def test_a_reduction_keeps_the_quorum_and_the_pods(self):
+        self.make_namespace("resized")
+        self.succeeds(self.change("install", "resized", "cluster.replicas=5"))
+        self.set_status("resized", "job/holdfast-found-1", succeeded=1)
+        template = self.get("resized", "sts")["holdfast"]["spec"]["template"]
+        self.set_status("resized", "sts/holdfast", replicas=5, readyReplicas=4)
+        self.assertIn("cannot fall from 5 to 3", self.change("upgrade", "resized").err)
+        self.set_status("resized", "sts/holdfast", replicas=5, readyReplicas=5)
+        self.succeeds(self.change("upgrade", "resized"))
+        self.assertEqual(self.get("resized", "sts")["holdfast"]["spec"]["template"], template)
+        self.set_status("resized", "sts/holdfast", replicas=3, readyReplicas=3)
+        self.assertIn("cannot fall from 3 to 1", self.change("upgrade", "resized", "cluster.replicas=1").err)
+
+    def test_the_values_for_a_platform(self):
+        self.make_namespace("platform", "privileged")
+        self.succeeds(self.kubectl("create", "serviceaccount", "holdfast", "-n", "platform"))
+        exposed = {"service": {"type": "LoadBalancer", "annotations": {"a": "b"}, "nodePorts": {"grpc": 30420},
+                               "loadBalancerSourceRanges": ["192.0.2.0/24"], "externalTrafficPolicy": "Local"},
+                   "ingress": {"enabled": True, "className": "nginx", "hosts": ["a.example"], "tlsSecretName": "a"}}
+        for values in (VARIANTS["agent"], {**VARIANTS["cluster"], "ingress": {"enabled": True}},
+                       {**BUILT_IN, **exposed}):
+            objects = helm.render(CHART, {**values, **PLATFORM}, namespace="platform")
+            self.succeeds(self.kubectl("create", "--dry-run=server", "--validate=strict", "-f", "-", objects=[
+                one for one in objects if one["kind"] != "ServiceAccount"]))
+            self.assertEqual({(one["metadata"]["namespace"], one["metadata"]["labels"]["team"]) for one in objects},
+                             {("platform", "1")})
+            self.assertNotRegex(json.dumps(objects), r'"(runAsUser|runAsGroup|fsGroup)": [1-9]')
+            workloads = [one for one in objects if one["kind"] in WORKLOADS]
+            self.succeeds(self.create_pods("platform", workloads))
+            for spec in map(pods.pod_spec, workloads):
+                self.assertEqual((spec["serviceAccountName"], spec["affinity"]["nodeAffinity"]),
+                                 ("holdfast", PLATFORM["affinity"]["nodeAffinity"]))
+        service = of_kind(objects, "Service")[0]["spec"]
+        self.assertEqual((service["type"], service["ports"][0]["nodePort"]), ("LoadBalancer", 30420))
+        self.assertEqual(of_kind(objects, "Ingress")[0]["spec"]["rules"][0]["host"], "a.example")
+
     def test_each_variant_installs_and_upgrades(self):
         for variant, values in VARIANTS.items():
             with self.subTest(variant):
                 self.make_namespace(variant, "privileged" if variant == "agent" else "restricted")
                 self.succeeds(self.helm("lint", "--strict", CHART, values=values))
-                self.apply(variant, helm.render(CHART, values))
+                self.apply(variant, helm.render(CHART, values, namespace=variant))
                 self.succeeds(self.helm("install", "holdfast", CHART, "-n", variant, values=values))
                 self.succeeds(self.helm("upgrade", "holdfast", CHART, "-n", variant, "--reuse-values", "--set",
                                         "image.tag=next"))
@@ -81,13 +209,14 @@ class ApiServer(harness.TestCase):
 
     def test_the_sidecar_is_restricted_and_the_daemon_set_is_not(self):
         self.make_namespace("workers")
-        self.apply("workers", helm.render(helm.make_parent_chart(self.folder, CHART), {"holdfast": SIDECAR}))
+        self.apply("workers", helm.render(helm.make_parent_chart(self.folder, CHART), {"holdfast": SIDECAR},
+                                          namespace="workers"))
         refused = self.create_pods("workers", of_kind(helm.render(CHART, VARIANTS["agent"]), "DaemonSet"))
         self.assertIn('violates PodSecurity "restricted', refused.err)
 
     def test_the_longest_name_of_a_release(self):
         self.make_namespace("long")
-        workload, = self.apply("long", helm.render(CHART, VARIANTS["cluster"], "a.b" + "c" * 50))
+        workload, _ = self.apply("long", helm.render(CHART, BUILT_IN, "a.b" + "c" * 50, "long"))
         # The controller labels each pod with this name, a dash and a hash of 10 characters.
         self.assertLessEqual(len(workload["metadata"]["name"]), 63 - 11)
 
@@ -99,6 +228,10 @@ class ApiServer(harness.TestCase):
         refused = self.helm("upgrade", "holdfast", CHART, "-n", "changed", "--reuse-values", "--set=fullnameOverride=b")
         self.assertIn("the name cannot change from holdfast to b", refused.err)
         self.succeeds(self.helm("install", "another", CHART, "-n", "changed", values=VARIANTS["cluster"]))
+        self.succeeds(self.helm("install", "third", CHART, "-n", "changed", values=BUILT_IN))
+        for name, values in (("another", BUILT_IN), ("third", VARIANTS["cluster"])):
+            refused = self.helm("upgrade", name, CHART, "-n", "changed", values=values)
+            self.assertIn("cannot change between an external and the built-in etcd", refused.err)
         config = self.succeeds(self.kubectl("get", "configmap/holdfast", "-n", "changed", "-o", "yaml"))
         self.assertNotIn("etcd", config)
 
@@ -136,7 +269,12 @@ class Rendering(unittest.TestCase):
                 ({"insecure": True, "replicas": 3}, "replicas"),
                 ({"mode": "clustered"}, "mode"),
                 ({"mode": "agent"}, "needs agent.endpoints"),
-                ({**SECURE, "mode": "cluster"}, "needs etcd.endpoints"),
+                ({**BUILT_IN, "etcd": {"prefix": "/a"}}, "needs etcd.endpoints"),
+                ({**BUILT_IN, "server": {"settings": {"etcd": {"prefix": "/a"}}}}, "cannot set etcd.prefix"),
+                ({**BUILT_IN, "auth": {"secretName": "tokens"}}, "needs auth.identities"),
+                ({**BUILT_IN, **SECURE, "cluster": {"tlsSecretName": "holdfast-tls"}}, "a CA of its own"),
+                ({**cluster, "cluster": {"tlsSecretName": "nodes"}}, "without etcd.endpoints"),
+                ({**VARIANTS["agent"], "ingress": {"enabled": True}}, "ingress.enabled is used only"),
                 ({**cluster, "mode": "single"}, "only with mode=cluster"),
                 ({**cluster, "etcd": {"endpoints": ["etcd"]}}, "endpoints"),
                 ({**cluster, "etcd": {"endpoints": ["etcd:2379"], "user": "me"}}, "set both etcd.user"),
@@ -155,6 +293,53 @@ class Rendering(unittest.TestCase):
         self.assertEqual([rule["from"] for rule in policy["spec"]["ingress"] if {"port": 7430} in rule["ports"]],
                          [[{"podSelector": nodes}]])
         self.assertEqual(of_kind(objects, "PodDisruptionBudget")[0]["spec"], {"maxUnavailable": 1, "selector": nodes})
+
+    def test_only_nodes_reach_the_built_in_etcd(self):
+        objects = helm.render(CHART, BUILT_IN)
+        rules = of_kind(objects, "NetworkPolicy")[0]["spec"]["ingress"]
+
+        def ports_for(labels):
+            return {port["port"] for rule in rules for peer in rule["from"] for port in rule["ports"]
+                    if peer["podSelector"].get("matchLabels", {}).items() <= labels.items()} - {7420, 7421, 7422}
+
+        node, job = (one["spec"]["template"]["metadata"]["labels"] for one in objects if one["kind"] in WORKLOADS)
+        self.assertEqual([ports_for(node), ports_for(job), ports_for({})], [{7430, 7431, 7432, 7433}, {7431}, set()])
+        for service in of_kind(objects, "Service"):
+            self.assertFalse(service["spec"]["selector"].items() <= job.items())
+
+    def test_a_rendering_that_can_be_repeated_has_no_secret_and_founds_nothing(self):
+        objects = helm.render(CHART, {**BUILT_IN, **SECURE, "cluster": {"tlsSecretName": "nodes"}})
+        self.assertEqual(of_kind(objects, "Secret") + of_kind(objects, "Job"), [])
+
+    def test_prometheus_gets_a_generated_token(self):
+        objects = helm.render(CHART, {**BUILT_IN, "serviceMonitor": {"enabled": True}})
+        token = of_kind(objects, "ServiceMonitor")[0]["spec"]["endpoints"][0]["authorization"]["credentials"]
+        secret, = (one for one in of_kind(objects, "Secret") if one["metadata"]["name"] == token["name"])
+        self.assertEqual(set(secret["data"]), {"admin", token["key"]})
+        config = of_kind(objects, "ConfigMap")[0]["data"]["holdfast.toml"]
+        self.assertIn('name = "prometheus"\nrole = "reader"', config)
+
+    def test_only_a_cluster_over_an_external_etcd_needs_zones_by_default(self):
+        for values, keys in ((VARIANTS["cluster"], ["topology.kubernetes.io/zone"]), (BUILT_IN, []),
+                             ({**BUILT_IN, "cluster": {"topologyKey": "rack"}}, ["rack"])):
+            spec = pods.pod_spec(of_kind(helm.render(CHART, values), "StatefulSet")[0])
+            rules = spec.get("affinity", {}).get("podAntiAffinity", {})
+            self.assertEqual(keys, [rule["topologyKey"] for kind in rules.values() for rule in kind])
+            self.assertEqual("topologySpreadConstraints" in spec, not keys)
+
+    def test_each_port_of_a_service_declares_what_it_carries(self):
+        for variant, protocols in (("trial", ["tcp", "http", "http"]), ("single", ["tls", "tls", "https", "https"]),
+                                   ("agent", ["http"])):
+            services = of_kind(helm.render(CHART, VARIANTS[variant]), "Service")
+            self.assertEqual([port["appProtocol"] for one in services for port in one["spec"]["ports"]], protocols)
+
+    def test_the_values_that_came_after_0_2_0_may_be_missing(self):
+        """`helm upgrade --reuse-values` leaves them out."""
+        missing = dict.fromkeys([*PLATFORM, "service", "ingress", "securityContext", "podSecurityContext"])
+        for variant in ("cluster", "agent"):
+            old, new = ([one for one in helm.render(CHART, values) if one["kind"] != "Service"]
+                        for values in ({**VARIANTS[variant], **missing}, VARIANTS[variant]))
+            self.assertEqual(old, new)
 
     def test_an_empty_list_of_clients_allows_no_other_pod(self):
         policy, = of_kind(helm.render(CHART, VARIANTS["single"]), "NetworkPolicy")

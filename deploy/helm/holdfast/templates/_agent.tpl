@@ -25,6 +25,9 @@ args:
   {{- range $agent.extraArgs }}
   - {{ quote . }}
   {{- end }}
+{{- with .Values.extraEnv }}
+env: {{ toJson . }}
+{{- end }}
 ports:
   - {name: agent-metrics, containerPort: 7440}
 # As a sidecar, the agent must pass this before the pod's other containers start.
@@ -50,6 +53,9 @@ volumeMounts:
   {{- if $agent.rulesConfigMap }}
   - {name: holdfast-rules, mountPath: /etc/holdfast/rules, readOnly: true}
   {{- end }}
+  {{- range .Values.extraVolumeMounts }}
+  - {{ toJson . }}
+  {{- end }}
 {{- end -}}
 
 {{- define "holdfast.agentInputVolumes" -}}
@@ -65,6 +71,9 @@ volumeMounts:
 {{- with $agent.rulesConfigMap }}
 - name: holdfast-rules
   configMap: {name: {{ quote . }}}
+{{- end }}
+{{- range .Values.extraVolumes }}
+- {{ toJson . }}
 {{- end }}
 {{- end -}}
 

@@ -28,7 +28,18 @@ resp_tls = {{ not (empty $tls) }}
 cert = "/etc/holdfast/tls/tls.crt"
 key = "/etc/holdfast/tls/tls.key"
 {{- end }}
-{{- if eq .Values.mode "cluster" }}
+{{- if include "holdfast.hasOwnEtcd" . }}
+
+[etcd]
+quota_bytes = {{ toJson .Values.etcd.quotaBytes }}
+
+[node]
+listen = "0.0.0.0:7430"
+ca = "/etc/holdfast/node-tls/ca.crt"
+cert = "/etc/holdfast/node-tls/tls.crt"
+key = "/etc/holdfast/node-tls/tls.key"
+peers = "holdfast-node"
+{{- else if eq .Values.mode "cluster" }}
 {{- $etcd := .Values.etcd }}
 
 [etcd]
@@ -56,11 +67,13 @@ key = "/etc/holdfast/tls/tls.key"
 # The CA may also sign the certificates of other workloads, which must not be able to act as nodes.
 peers = {{ include "holdfast.host" . | toJson }}
 {{- end }}
+{{- end }}
+{{- if eq .Values.mode "cluster" }}
 
 [ttl]
 failover = "2s"
 {{- end }}
-{{- range .Values.auth.identities }}
+{{- range include "holdfast.identities" . | fromJsonArray }}
 
 [[identity]]
 token_file = {{ printf "/etc/holdfast/tokens/%s" .name | toJson }}
@@ -75,4 +88,16 @@ allow = [
 ]
 {{- end }}
 {{- end }}
+{{- end -}}
+
+{{/* The rest of that file. Running pods follow this list, so it is no part of the checksum that replaces them. */}}
+{{- define "holdfast.nodeList" -}}
+{{- $nodes := list -}}
+{{- range until (int .Values.cluster.replicas) -}}
+  {{- $pod := printf "%s-%d" (include "holdfast.name" $) . -}}
+  {{- $nodes = append $nodes (printf "%s=%s.%s" $pod $pod (include "holdfast.podDomain" $)) -}}
+{{- end }}
+[cluster]
+nodes = {{ join "," $nodes | toJson }}
+follow_nodes = true
 {{- end -}}

@@ -3,6 +3,7 @@ apiVersion: apps/v1
 kind: DaemonSet
 metadata:
   name: {{ include "holdfast.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "holdfast.labels" . | nindent 4 }}
 spec:
   selector:
@@ -16,12 +17,18 @@ spec:
       annotations: {{ toJson .Values.podAnnotations }}
     spec:
       {{- include "holdfast.podSettings" . | nindent 6 }}
+      {{- with .Values.affinity }}
+      affinity: {{ toJson . }}
+      {{- end }}
+      {{- with .Values.podSecurityContext }}
+      securityContext: {{ toJson . }}
+      {{- end }}
       terminationGracePeriodSeconds: 5
       initContainers:
         # The kubelet creates both folders for root.
         - name: folders
           {{- include "holdfast.image" . | nindent 10 }}
-          command: [chown, "7420", /run/holdfast, /var/lib/holdfast]
+          command: [chown, {{ include "holdfast.text" ((.Values.securityContext).runAsUser | default 7420) | quote }}, /run/holdfast, /var/lib/holdfast]
           securityContext:
             runAsUser: 0
             allowPrivilegeEscalation: false

@@ -5,6 +5,7 @@ apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
   name: {{ $name }}
+  namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "holdfast.labels" . | nindent 4 }}
 spec:
   secretName: {{ include "holdfast.tlsSecret" . | quote }}
@@ -12,14 +13,5 @@ spec:
   privateKey: {algorithm: ECDSA}
   # Nodes present the certificate to each other as clients too.
   usages: [digital signature, server auth, client auth]
-  dnsNames:
-    - {{ $name }}
-    - {{ $name }}.{{ .Release.Namespace }}
-    - {{ include "holdfast.host" . }}
-    - {{ include "holdfast.host" . }}.{{ $settings.clusterDomain }}
-    - "*.{{ include "holdfast.podDomain" . }}"
-    - "*.{{ include "holdfast.podDomain" . }}.{{ $settings.clusterDomain }}"
-    {{- range $settings.extraDnsNames }}
-    - {{ quote . }}
-    {{- end }}
+  dnsNames: {{ include "holdfast.dnsNames" . }}
 {{- end }}

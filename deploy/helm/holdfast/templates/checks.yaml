@@ -1,20 +1,22 @@
 {{- /* Refuses combinations of values that values.schema.json cannot explain well. It renders nothing. */ -}}
 {{- $values := .Values }}
+{{- $ownEtcd := include "holdfast.hasOwnEtcd" . }}
+{{- $identities := include "holdfast.identities" . | fromJsonArray }}
 {{- if include "holdfast.isServer" . }}
   {{- if not (or $values.insecure (include "holdfast.tlsSecret" .)) }}
     {{- fail "a server needs tls.secretName or tls.certManager.issuerRef; for a trial, set insecure=true" }}
   {{- end }}
-  {{- if not (or $values.insecure $values.auth.identities) }}
+  {{- if not (or $values.insecure $identities) }}
     {{- fail "a server needs auth.identities; for a trial, set insecure=true" }}
   {{- end }}
-  {{- if ne (empty $values.auth.identities) (empty $values.auth.secretName) }}
+  {{- if ne (empty $identities) (empty (include "holdfast.tokenSecret" .)) }}
     {{- fail "set both auth.identities and auth.secretName, which is the secret with their tokens" }}
   {{- end }}
   {{- if and $values.tls.certManager.issuerRef (not $values.tls.certManager.issuerRef.name) }}
     {{- fail "tls.certManager.issuerRef needs a name" }}
   {{- end }}
   {{- $names := list }}
-  {{- range $values.auth.identities }}
+  {{- range $identities }}
     {{- $names = append $names .name }}
   {{- end }}
   {{- if and $values.serviceMonitor.enabled $names (not (has $values.serviceMonitor.identity $names)) }}
@@ -26,10 +28,27 @@
 {{- else if not $values.agent.endpoints }}
   {{- fail "an agent needs agent.endpoints" }}
 {{- end }}
-{{- if eq $values.mode "cluster" }}
-  {{- if not $values.etcd.endpoints }}
-    {{- fail "a cluster needs etcd.endpoints" }}
+{{- if and ($values.ingress).enabled (not (include "holdfast.isServer" .)) }}
+  {{- fail "ingress.enabled is used only with mode=single or mode=cluster" }}
+{{- end }}
+{{- if and $values.cluster.tlsSecretName (not $ownEtcd) }}
+  {{- fail "cluster.tlsSecretName is used only with mode=cluster, and without etcd.endpoints" }}
+{{- end }}
+{{- if $ownEtcd }}
+  {{- range $key, $value := omit $values.etcd "quotaBytes" }}
+    {{- if $value }}
+      {{- fail (printf "etcd.%s is for an external etcd, and needs etcd.endpoints" $key) }}
+    {{- end }}
   {{- end }}
+  {{- range $key, $_ := include "holdfast.settings" . | fromJson }}
+    {{- if has $key (list "data_dir" "etcd.endpoints" "etcd.prefix" "cluster.nodes") }}
+      {{- fail (printf "server.settings cannot set %s, because fencing tokens could start again at 1" $key) }}
+    {{- end }}
+  {{- end }}
+  {{- if eq (include "holdfast.nodeSecret" .) (include "holdfast.tlsSecret" .) }}
+    {{- fail "cluster.tlsSecretName needs a CA of its own, because its certificates give full access to etcd" }}
+  {{- end }}
+{{- else if eq $values.mode "cluster" }}
   {{- if and $values.etcd.clientCertificate (not $values.etcd.tlsSecretName) }}
     {{- fail "etcd.clientCertificate needs etcd.tlsSecretName" }}
   {{- end }}
@@ -53,6 +72,16 @@
         {{- fail (printf "the mode cannot change from %s to %s, because fencing tokens would start again at 1" $mode $values.mode) }}
       {{- else if ne .metadata.name $name }}
         {{- fail (printf "the name cannot change from %s to %s, because fencing tokens would start again at 1" .metadata.name $name) }}
+      {{- else if ne (hasKey $labels "holdfast/etcd") (not (empty $ownEtcd)) }}
+        {{- fail "a release cannot change between an external and the built-in etcd, because fencing tokens would start again at 1; keep etcd.endpoints as it was" }}
+      {{- else if and $ownEtcd (not (include "holdfast.foundingJob" $)) }}
+        {{- /* Kubernetes stops the pods before the others remove their members, which takes a majority of the old size. */}}
+        {{- $removed := sub .spec.replicas $values.cluster.replicas }}
+        {{- $majority := add1 (div .spec.replicas 2) }}
+        {{- $ready := (.status).readyReplicas | default 0 }}
+        {{- if and (gt $removed 0) (lt (sub $ready $removed) $majority) }}
+          {{- fail (printf "cluster.replicas cannot fall from %v to %v, because the quorum needs %v pods, and only %v ready ones are sure to remain" .spec.replicas $values.cluster.replicas $majority (max 0 (sub $ready $removed))) }}
+        {{- end }}
       {{- end }}
     {{- end }}
   {{- end }}

@@ -4,6 +4,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: {{ include "holdfast.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "holdfast.labels" . | nindent 4 }}
 spec:
   podSelector:
@@ -24,6 +25,14 @@ spec:
     - from:
         - podSelector:
             matchLabels: {{- include "holdfast.selector" . | nindent 14 }}
+      {{- if include "holdfast.hasOwnEtcd" . }}
+      ports: [{port: 7420}, {port: 7430}, {port: 7431}, {port: 7432}, {port: 7433}]
+    - from:
+        - podSelector:
+            matchLabels: {{- merge (dict "app.kubernetes.io/component" "founding") (include "holdfast.selector" . | fromYaml) | toYaml | nindent 14 }}
+      ports: [{port: 7431}]
+      {{- else }}
       ports: [{port: 7420}, {port: 7430}]
+      {{- end }}
     {{- end }}
 {{- end }}

@@ -3,23 +3,34 @@
 {{- $tls := include "holdfast.tlsSecret" . }}
 {{- $scheme := empty $tls | ternary "HTTP" "HTTPS" }}
 {{- $cluster := eq .Values.mode "cluster" }}
-{{- $secrets := dict "tls" $tls "tokens" .Values.auth.secretName }}
-{{- if $cluster }}
+{{- $ownEtcd := include "holdfast.hasOwnEtcd" . }}
+{{- $secrets := dict "tls" $tls "tokens" (include "holdfast.tokenSecret" .) }}
+{{- $alive := printf "httpGet: {path: /healthz, port: http, scheme: %s}" $scheme }}
+{{- if $ownEtcd }}
+{{- $_ := set $secrets "node-tls" (include "holdfast.nodeSecret" .) }}
+{{- /* Only the supervisor runs while a pod waits for a cluster. It restarts a node that hangs itself. */}}
+{{- $alive = "tcpSocket: {port: supervisor}" }}
+{{- else if $cluster }}
 {{- $secrets = merge $secrets (dict "etcd-tls" .Values.etcd.tlsSecretName "etcd-password" .Values.etcd.passwordSecretName) }}
 {{- end }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}
+  namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "holdfast.labels" . | nindent 4 }}
 data:
   holdfast.toml: |
     {{- include "holdfast.config" . | nindent 4 }}
+    {{- if $ownEtcd }}
+    {{- include "holdfast.nodeList" . | nindent 4 }}
+    {{- end }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
+  namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "holdfast.labels" . | nindent 4 }}
 spec:
   serviceName: {{ $name }}-pods
@@ -37,16 +48,31 @@ spec:
       {{- include "holdfast.podSettings" . | nindent 6 }}
       # On SIGTERM a leader hands over, and then waits for open calls for stop_timeout.
       terminationGracePeriodSeconds: 30
-      securityContext:
-        fsGroup: 7420
-        fsGroupChangePolicy: OnRootMismatch
-      {{- if $cluster }}
-      affinity:
-        podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: {{ quote .Values.cluster.topologyKey }}
-              labelSelector:
-                matchLabels: {{- include "holdfast.selector" . | nindent 18 }}
+      {{- include "holdfast.podSecurity" . | nindent 6 }}
+      {{- $pods := dict "matchLabels" (include "holdfast.selector" . | fromYaml) }}
+      {{- $affinity := .Values.affinity | default dict | deepCopy }}
+      {{- $apart := .Values.cluster.topologyKey | default (empty $ownEtcd | ternary "topology.kubernetes.io/zone" "") }}
+      {{- if and $cluster $apart }}
+      {{- $rule := dict "topologyKey" $apart "labelSelector" $pods }}
+      {{- $affinity = merge $affinity (dict "podAntiAffinity" (dict "requiredDuringSchedulingIgnoredDuringExecution" (list $rule))) }}
+      {{- end }}
+      {{- with $affinity }}
+      affinity: {{ toJson . }}
+      {{- end }}
+      {{- if .Values.topologySpreadConstraints }}
+      topologySpreadConstraints: {{ toJson .Values.topologySpreadConstraints }}
+      {{- else if and $cluster (not $apart) }}
+      # Pods share a machine only if there are fewer machines than pods, and prefer different zones.
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor
+          labelSelector: {{ toJson $pods }}
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: {{ toJson $pods }}
       {{- end }}
       containers:
         - name: holdfast
@@ -59,10 +85,23 @@ spec:
             - name: HOLDFAST_INITIAL_FEATURE_LEVEL
               value: {{ include "holdfast.text" .Values.cluster.initialFeatureLevel | quote }}
             {{- end }}
+            {{- if $ownEtcd }}
+            # With these, `kubectl exec` runs the command line without flags.
+            - {name: HOLDFAST_ENDPOINTS, value: "{{ include "holdfast.host" . }}:7420"}
+            {{- if $tls }}
+            - {name: HOLDFAST_CA, value: /etc/holdfast/tls/ca.crt}
+            {{- end }}
+            {{- with include "holdfast.operator" . }}
+            - {name: HOLDFAST_TOKEN_FILE, value: /etc/holdfast/tokens/{{ . }}}
+            {{- end }}
+            {{- end }}
+            {{- range .Values.extraEnv }}
+            - {{ toJson . }}
+            {{- end }}
           command: [holdfast, server]
           args:
             - --config=/etc/holdfast/config/holdfast.toml
-            {{- if $cluster }}
+            {{- if and $cluster (not $ownEtcd) }}
             - --node=$(POD_NAME)
             # Each node is in a zone of its own, because of the anti-affinity.
             - --zone=$(POD_NAME)
@@ -81,9 +120,14 @@ spec:
             {{- if $cluster }}
             - {name: peer, containerPort: 7430}
             {{- end }}
+            {{- if $ownEtcd }}
+            - {name: supervisor, containerPort: 7431}
+            - {name: etcd-client, containerPort: 7432}
+            - {name: etcd-peer, containerPort: 7433}
+            {{- end }}
           # A server may need a while to load a large state.
           startupProbe:
-            httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}}
+            {{ $alive }}
             periodSeconds: 1
             failureThreshold: 300
           readinessProbe:
@@ -95,7 +139,7 @@ spec:
             initialDelaySeconds: 15
             {{- end }}
           livenessProbe:
-            httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}}
+            {{ $alive }}
             periodSeconds: 10
             failureThreshold: 6
           resources: {{ toJson .Values.server.resources }}
@@ -108,14 +152,24 @@ spec:
             - {name: {{ $volume }}, mountPath: /etc/holdfast/{{ $volume }}, readOnly: true}
             {{- end }}
             {{- end }}
+            {{- range .Values.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
       volumes:
         - name: config
           configMap: {name: {{ $name }}}
         {{- range $volume, $secret := $secrets }}
         {{- if $secret }}
         - name: {{ $volume }}
+          {{- if and $ownEtcd (ne $volume "tokens") }}
+          {{- include "holdfast.certificateVolume" $secret | nindent 10 }}
+          {{- else }}
           secret: {secretName: {{ quote $secret }}, defaultMode: 288}  # 0440
+          {{- end }}
         {{- end }}
+        {{- end }}
+        {{- range .Values.extraVolumes }}
+        - {{ toJson . }}
         {{- end }}
   volumeClaimTemplates:
     - metadata:
@@ -134,6 +188,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ $name }}
+  namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "holdfast.labels" . | nindent 4 }}
 spec:
   maxUnavailable: 1

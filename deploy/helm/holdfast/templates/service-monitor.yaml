@@ -4,6 +4,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
   name: {{ include "holdfast.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
   labels: {{- merge (include "holdfast.labels" . | fromYaml) (.Values.serviceMonitor.labels | default dict) | toYaml | nindent 4 }}
 spec:
   selector:
@@ -19,9 +20,9 @@ spec:
         ca:
           secret: {name: {{ include "holdfast.tlsSecret" . | quote }}, key: ca.crt}
       {{- end }}
-      {{- if and $server .Values.auth.identities }}
+      {{- if and $server (include "holdfast.tokenSecret" .) }}
       authorization:
-        credentials: {name: {{ quote .Values.auth.secretName }}, key: {{ quote .Values.serviceMonitor.identity }}}
+        credentials: {name: {{ include "holdfast.tokenSecret" . | quote }}, key: {{ quote .Values.serviceMonitor.identity }}}
       {{- end }}
       # The alert rules expect the job `holdfast` for servers, and tell clusters apart by `namespace` and `cluster`.
       relabelings:
