@@ -22,7 +22,7 @@ linked statically with glibc and libstdc++. `apt-get source NAME=VERSION` or htt
 sources of Debian's packages, and the npm registry provides those of the others.
 
 """
-ETCD_NOTICE = """Copyright The etcd Authors
+ETCD_NOTICE = """Copyright 2013-2026 The etcd Authors
 
 etcd is licensed under the Apache License, Version 2.0, which is in
 /usr/share/common-licenses/Apache-2.0.

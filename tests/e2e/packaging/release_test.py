@@ -102,7 +102,7 @@ class ChoiceOfEtcd(harness.TestCase):
         super().setUp()
         self.copy, self.mirror, tools = (pathlib.Path(self.path(name)) for name in ("copy", "mirror", "tools"))
         for name in ("clients", "deploy", "scripts", "src/service/replication/etcd"):
-            shutil.copytree(CHECKOUT / name, self.copy / name, ignore=shutil.ignore_patterns("node_modules"))
+            shutil.copytree(CHECKOUT / name, self.copy / name, ignore=shutil.ignore_patterns("node_modules", ".*"))
         for name in ("CMakeLists.txt", "CHANGELOG.md"):
             shutil.copy(CHECKOUT / name, self.copy)
         for name in ("apt-get", "apt-cache"):
@@ -180,10 +180,7 @@ class ChoiceOfEtcd(harness.TestCase):
         self.expect([], 1, None, "one of them is damaged")
 
     def test_a_mirror_without_signatures_is_refused(self):
-        self.publish(sid="3.5.30-2")
-        index = self.mirror / f"dists/sid/main/binary-{self.architecture}/Packages"
-        index.parent.mkdir(parents=True)
-        index.write_text(output_of("dpkg-scanpackages", "sid", cwd=self.mirror).split("dpkg-scanpackages:")[0])
+        (self.mirror / "dists/sid").mkdir(parents=True)
         (self.mirror / "dists/sid/Release").write_text("Suite: sid\n")
         self.env = os.environ | {"HOLDFAST_DEBIAN_MIRROR": f"file:{self.mirror}", "LC_ALL": "C"}
         self.expect([], 1, None, "is not signed")
