@@ -107,7 +107,8 @@ class Container(harness.Daemon):
     Network.add_host(). Without it, the container has only its own loopback.
     """
 
-    def __init__(self, case, root, words, *, env, user="7420:7420", mounts=None, host=None, capabilities=()):
+    def __init__(self, case, root, words, *, env, user="7420:7420", mounts=None, host=None, capabilities=(),
+                 hostname="container"):
         require_root()
         self.name = "holdfast-test-" + uuid.uuid4().hex
         self.bundle = pathlib.Path(case.path(self.name))
@@ -118,6 +119,7 @@ class Container(harness.Daemon):
         spec = json.loads((self.bundle / "config.json").read_text())
         uid, gid = map(int, user.split(":"))
         spec["root"] = {"path": str(root), "readonly": True}
+        spec["hostname"] = hostname
         spec["process"].update(
             terminal=False, args=list(words), env=list(env), user={"uid": uid, "gid": gid}, rlimits=[],
             capabilities=dict.fromkeys(("bounding", "effective", "permitted"), list(capabilities)))
