@@ -34,8 +34,8 @@ ARROWS: dict[str, str] = {
     "tools/demo/orders": "common orders tools/demo tools/load",
 
     "programs/holdfast": "common client guard service/core service/codec service/journal service/engine "
-                         "service/replication service/server service/limits service/console agent/daemon tools/demo "
-                         "tools/verify tools/quota_sim",
+                         "service/replication service/server service/cluster service/limits service/console "
+                         "agent/daemon tools/demo tools/verify tools/quota_sim",
     "programs/bench": "common tools/bench tools/load programs/holdfast",
     "programs/dynamodb": "common dynamodb",
     "programs/launcher": "",
@@ -60,6 +60,10 @@ NARROW_ARROWS: dict[str, str] = {
     "service/replication": "common/storage service/core service/codec service/journal service/engine",
     "service/replication/etcd": "common service/replication",
     "service/replication/peers": "common proto service/core service/codec service/engine service/replication",
+    "service/cluster": "",
+    "service/cluster/supervisor": "common service/cluster service/core service/journal service/replication "
+                                  "service/server",
+    "service/cluster/setup": "common service/cluster service/server",
     "service/rights": "common/auth service/core",
     "service/region": "service/core service/codec service/journal service/engine service/replication",
     "service/quota": "common/metrics service/core service/engine",

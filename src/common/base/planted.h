@@ -129,6 +129,13 @@ enum class Bug {
   kExtentsNotSynced,        // a snapshot can become durable before the names of its extents
   kDamagedExtentReused,     // a new snapshot refers to an existing extent without checking it
   kExtentRemovedInUse,      // only the newest snapshot keeps its extents from being removed
+  kKeepsPermit,             // founding a cluster does not use up the permit
+  kSilenceIsEmpty,          // a machine that does not respond counts as empty for founding
+  kReusesMemberId,          // a wiped machine starts as the etcd member that it was before
+  kJoinsFromAnyAddress,     // an empty machine joins without checking that its address is its own
+  kIgnoresRecovery,         // a machine keeps serving a cluster that a recovery has replaced
+  kRemovalIgnoresQuorum,    // a healthy member is removed although the others lack a quorum
+  kDefragmentsBesideFault,  // a member is defragmented while another one is down
 };
 
 #ifdef HOLDFAST_PLANTED_BUGS

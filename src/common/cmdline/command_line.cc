@@ -13,6 +13,7 @@
 #include "common/base/endpoints.h"
 #include "common/base/log.h"
 #include "common/base/openssl_check.h"
+#include "common/base/text_file.h"
 #include "common/base/value_text.h"
 #include "common/cmdline/quota_text.h"
 #include "common/cmdline/words.h"
@@ -178,6 +179,11 @@ void AddConnection(CLI::App& app, Connection& connection) {
           ->envname("HOLDFAST_NAMESPACE")
           ->multi_option_policy(kLastCounts)
           ->type_name("NS"));
+  add(app.add_option("--profile", connection.profile,
+                     "Folder from `holdfast cluster init` with the endpoints, CA and token to use")
+          ->envname(kProfileVariable)
+          ->multi_option_policy(kLastCounts)
+          ->type_name("DIR"));
   add(app.add_option("--token-file", connection.token_file, "File that contains the bearer token")
           ->envname("HOLDFAST_TOKEN_FILE")
           ->multi_option_policy(kLastCounts)
@@ -201,6 +207,35 @@ void AddConnection(CLI::App& app, Connection& connection) {
              "a lock (10s)")
           ->type_name("TIME")
           ->multi_option_policy(kLastCounts));
+}
+
+// A profile supplies what no flag gives. As a flag itself, it also overrides variables.
+void ApplyProfile(const CLI::App& app, Connection& connection) {
+  if (connection.profile.empty()) {
+    return;
+  }
+  const auto is_from_variable = [&app](const char* name) {
+    const CLI::Option& option = *app.get_option(name);
+    const char* value = std::getenv(option.get_envname().c_str());  // NOLINT(concurrency-mt-unsafe)
+    return value != nullptr && fmt::format("{}", fmt::join(option.results(), ",")) == value;
+  };
+  const auto applies_to = [&](const char* name) {
+    return app.count(name) == 0 || (is_from_variable(name) && !is_from_variable("--profile"));
+  };
+  const Result<std::string> endpoints = ReadTextFile(connection.profile + "/endpoints", 1U << 16U);
+  if (!endpoints.ok()) {
+    throw BadValue{InvalidArgument("--profile", "a client's folder from `holdfast cluster init`",
+                                   endpoints.error().message)};
+  }
+  if (applies_to("--endpoints")) {
+    connection.endpoints = LinesOf(*endpoints);
+  }
+  if (applies_to("--ca")) {
+    connection.ca = connection.profile + "/ca.pem";
+  }
+  if (applies_to("--token-file")) {
+    connection.token_file = connection.profile + "/token";
+  }
 }
 
 // What the environment or a file holds may have blanks, a line's end or http:// in it.
@@ -424,9 +459,10 @@ Verb& Verb::Note(const std::string& text) {
 
 void Verb::Run(Action action) {
   CommandLine& line = *line_;
-  app_->callback([&line, connection = connection_, action = std::move(action)] {
+  app_->callback([&line, app = app_, connection = connection_, action = std::move(action)] {
     line.chosen_ = action;
     if (connection != nullptr) {
+      ApplyProfile(*app, *connection);
       CleanEndpoints(*connection);
       line.invocation_.connection = *connection;
     }
@@ -483,7 +519,7 @@ Verb CommandLine::OnService(const char* path, const char* chapter, const char* p
   verb.connection_ = std::make_shared<Connection>();
   AddConnection(*verb.app_, *verb.connection_);
   // An endpoint may be unix:PATH.
-  for (const char* name : {"--endpoints", "--token-file", "--ca", "--cert", "--key"}) {
+  for (const char* name : {"--endpoints", "--profile", "--token-file", "--ca", "--cert", "--key"}) {
     paths_.insert(verb.app_->get_option(name));
   }
   return verb;

@@ -31,10 +31,14 @@ class Option;
 
 namespace holdfast::cli {
 
+// Names a client's folder from `holdfast cluster init`, as the option --profile does.
+inline constexpr const char* kProfileVariable = "HOLDFAST_PROFILE";
+
 // Where the service is, and who asks.
 struct Connection {
   std::vector<std::string> endpoints = {"127.0.0.1:7420"};
   std::string name_space;
+  std::string profile;
   std::string token_file;
   bool tls = false;
   std::string ca;

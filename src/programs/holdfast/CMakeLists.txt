@@ -6,9 +6,10 @@ holdfast_module(cli
           quota_explain.cc quota_inspect_commands.cc quota_simulate.cc quota_commands.cc redlock_command.cc refresh.cc
           region_output.cc region_demo_command.cc region_commands.cc server_verb.cc session_verbs.cc top_verb.cc
           ttl_warning.cc verify_verb.cc central_output.cc limit_replay.cc pool_lookup.cc pool_plan.cc
-          quota_take_commands.cc inspection_commands.cc inspection_output.cc kubeconfig_command.cc
-  DEPS agent_daemon base client cmdline codec connect console core demo demo_console demo_locks demo_quota demo_regions engine
-       exec guard journal process quota_sim replication server storage verify
+          quota_take_commands.cc inspection_commands.cc inspection_output.cc kubeconfig_command.cc cluster_access.cc
+          cluster_commands.cc cluster_setup_commands.cc
+  DEPS agent_daemon base client cluster cluster_setup cmdline codec connect console core demo demo_console demo_locks
+       demo_quota demo_regions engine exec guard journal process quota_sim replication server storage supervisor verify
   LIBS absl::strings CLI11::CLI11 fmt::fmt nlohmann_json::nlohmann_json
   TESTS limit_replay_test.cc pool_plan_test.cc quota_explain_test.cc)
 

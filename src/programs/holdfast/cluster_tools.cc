@@ -10,6 +10,7 @@
 #include "common/storage/posix_file_system.h"
 #include "programs/holdfast/journal_rows.h"
 #include "programs/holdfast/verbs.h"
+#include "service/cluster/supervisor/recovery.h"
 #include "service/server/node.h"
 
 namespace holdfast::cli {
@@ -22,38 +23,49 @@ int RefuseWith(const Invocation& invocation, const Error& error) {
 
 // The configuration file of any node will do, and it may be absent.
 Result<server::Config> ConfigOf(const ClusterOptions& options) {
-  std::vector<std::string> settings = {"node.name=recover", "node.listen=127.0.0.1:1"};
+  std::vector<std::string> settings;
   if (!options.etcd.empty()) {
     settings.push_back("etcd.endpoints=" + options.etcd);
   }
   log::SetLevel(log::Level::kWarning);
-  return server::LoadConfig(options.config, settings);
+  Result<server::Config> config = server::ReadConfig(options.config, settings);
+  if (config.ok() && config->cluster_nodes.empty()) {
+    config->node_name = "recover";
+    config->node_listen = "127.0.0.1:1";
+  }
+  const Status valid = config.ok() ? server::CheckConfig(*config) : Status();
+  return valid.ok() ? config : valid.error();
 }
 
-int Begin(const Invocation& invocation, const ClusterOptions& cluster,
+int Begin(const Invocation& invocation, const ClusterOptions& target,
           engine::ClusterRecoveryOptions options) {
-  const auto config = ConfigOf(cluster);
+  const auto config = ConfigOf(target);
   if (!config.ok()) {
     return RefuseWith(invocation, config.error());
   }
   storage::PosixFileSystem files;
   SystemClock clock;
   options.prefix = config->etcd_prefix;
-  const auto report = server::RecoverLog(files, clock, *config, options);
+  const bool has_own_etcd = !config->cluster_nodes.empty();
+  const auto report = has_own_etcd ? cluster::RecoverMachine(*config, options)
+                                   : server::RecoverLog(files, clock, *config, options);
   if (!report.ok()) {
     return RefuseWith(invocation, report.error());
   }
-  Object answer = {{"recovered", config->etcd_prefix},
-                   {"log_id", ToHex(report->log_id)},
-                   {"epoch", report->epoch},
-                   {"token_floor", Token(report->token_floor)},
-                   {"state_index", report->state_index},
-                   {"entries_dropped", report->entries_dropped},
-                   {"blocked_ms", ToMillis(report->block)},
-                   {"next", options.directory.empty()
-                                ? "start the nodes with empty data directories"
-                                : "start the node of " + options.directory +
-                                      ", and the other nodes with empty data directories"}};
+  Object answer = {
+      {"recovered", config->etcd_prefix},
+      {"log_id", ToHex(report->log_id)},
+      {"epoch", report->epoch},
+      {"token_floor", Token(report->token_floor)},
+      {"state_index", report->state_index},
+      {"entries_dropped", report->entries_dropped},
+      {"blocked_ms", ToMillis(report->block)},
+      {"next", has_own_etcd ? "start this machine unless it runs, and then the others, "
+                              "which set their old data aside and join it"
+               : options.directory.empty()
+                   ? "start the nodes with empty data directories"
+                   : "start the node of " + options.directory +
+                         ", and the other nodes with empty data directories"}};
   AddShortBlocks(report->short_blocks, answer);
   Print(invocation.format, answer);
   return kDone;
@@ -109,7 +121,8 @@ Result<journal::BackupSummary> BackupOfCluster(storage::FileSystem& files,
                                                const std::string& directory,
                                                const std::string& output) {
   const auto config = ConfigOf(options);
-  return config.ok() ? server::BackupLog(files, *config, directory, output)
+  return config.ok() ? server::BackupLog(files, cluster::WithCurrentEndpoints(*config, directory),
+                                         directory, output)
                      : Result<journal::BackupSummary>(config.error());
 }
 

@@ -36,6 +36,8 @@ int main(int argc, char** argv) {
   AddRegionDemoCommand(line);
   AddFeatureLevelCommand(line);
   AddServerVerb(line);
+  AddClusterSetupCommands(line);
+  AddClusterMaintenanceCommands(line);
   AddAgentCommand(line);
   AddMembersCommand(line);
   AddDemoVerb(line);

@@ -5,9 +5,13 @@
 #include "common/base/utf8.h"
 #include "common/cmdline/setting_flags.h"
 #include "common/cmdline/words.h"
+#include "common/process/program_path.h"
 #include "programs/holdfast/verbs.h"
+#include "service/cluster/supervisor/preflight.h"
+#include "service/cluster/supervisor/supervisor.h"
 #include "service/server/check_start.h"
 #include "service/server/config.h"
+#include "service/server/heartbeat.h"
 #include "service/server/server.h"
 
 namespace holdfast::cli {
@@ -33,6 +37,19 @@ std::vector<std::string> OverridesOf(const ServerOptions& options) {
   return overrides;
 }
 
+// The node is this program with the same arguments.
+Status Supervise(const Invocation& invocation, const server::Config& config,
+                 server::ConfigSource source) {
+  if (!source) {
+    return InvalidArgument("--config", "a regular file",
+                           "cluster.nodes must be set in a configuration file, which is read again "
+                           "for each start of the node");
+  }
+  cluster::Launch launch{invocation.words, std::move(source)};
+  launch.node_command.insert(launch.node_command.begin(), ProgramPath());
+  return cluster::RunSupervisor(config, launch);
+}
+
 int Serve(const Invocation& invocation, const ServerOptions& options) {
   const auto refuse = [&](const Error& error) {
     PrintError(invocation.format, error);
@@ -52,7 +69,13 @@ int Serve(const Invocation& invocation, const ServerOptions& options) {
     PrintRaw(server::PrintConfig(*config));
     return kDone;
   }
+  const bool supervises = !config->cluster_nodes.empty() && !server::IsSupervised();
   if (options.check_config) {
+    if (supervises) {
+      if (const auto setup = cluster::PrepareMachine(*config); !setup.ok()) {
+        return refuse(setup.error());
+      }
+    }
     const auto notes = server::CheckStart(*config);
     if (!notes.ok()) {
       return refuse(notes.error());
@@ -64,8 +87,9 @@ int Serve(const Invocation& invocation, const ServerOptions& options) {
     Print(invocation.format, {{"sound", true}, {"notes", std::move(rows)}});
     return kDone;
   }
-  const Status status =
-      server::RunServer(*config, server::CreateConfigSource(options.config, OverridesOf(options)));
+  server::ConfigSource source = server::CreateConfigSource(options.config, OverridesOf(options));
+  const Status status = supervises ? Supervise(invocation, *config, std::move(source))
+                                   : server::RunServer(*config, std::move(source));
   return status.ok() ? static_cast<int>(kDone) : refuse(status.error());
 }
 
@@ -78,7 +102,9 @@ void AddServerVerb(CommandLine& line) {
                  "Run a single server or a node of a cluster. Every change is durable before it is "
                  "acknowledged. After a crash or kill -9, restart the server on the same data "
                  "directory. SIGTERM and SIGINT stop it gracefully. SIGHUP reopens the audit log "
-                 "and reloads tokens, certificates and node.peers. Logs go to standard error.");
+                 "and reloads tokens, certificates and node.peers. With cluster.nodes, it "
+                 "supervises an etcd member and a node, and SIGUSR1 restarts the node alone. Logs "
+                 "go to standard error.");
   server::Config defaults;
   const settings::SettingsTable table = server::SettingsOf(defaults);
   const auto add = [&](const char* flag, const char* key, const char* help) {

@@ -9,6 +9,8 @@ namespace holdfast::cli {
 void AddAgentCommand(CommandLine& line);
 void AddAuditCommand(CommandLine& line);
 void AddClusterCommands(CommandLine& line);
+void AddClusterMaintenanceCommands(CommandLine& line);
+void AddClusterSetupCommands(CommandLine& line);
 void AddCompletionCommand(CommandLine& line);
 void AddDoctorCommand(CommandLine& line);
 void AddBlockCommands(CommandLine& line);

@@ -11,7 +11,6 @@
 namespace holdfast::engine {
 namespace {
 
-constexpr std::string_view kFileName = "log-seen";
 // Each copy has a page of its own.
 constexpr std::uint64_t kCopyBytes = 4096;
 constexpr std::uint64_t kCopies = 3;
@@ -34,7 +33,7 @@ std::string EncodeCopy(const Copy& copy) {
 
 std::optional<Copy> Decode(std::string_view bytes) {
   ByteReader in(bytes);
-  const journal::etcd::KeyValue sealed{std::string(kFileName), std::string(in.String()), 0, 0};
+  const journal::etcd::KeyValue sealed{std::string(kLogMemoryName), std::string(in.String()), 0, 0};
   const Result<Copy> copy = journal::etcd::DecodeRecord<Copy>(sealed);
   return in.ok() && copy.ok() ? std::optional(*copy) : std::nullopt;
 }
@@ -44,7 +43,7 @@ std::optional<Copy> Decode(std::string_view bytes) {
 Result<std::unique_ptr<LogMemoryFile>> LogMemoryFile::Open(storage::FileSystem& files,
                                                            const std::string& directory) {
   auto opened = std::make_unique<LogMemoryFile>();
-  const std::string path = journal::PathIn(directory, kFileName);
+  const std::string path = journal::PathIn(directory, kLogMemoryName);
   const bool there = files.Exists(path);
   Result<std::unique_ptr<storage::File>> file =
       there ? files.Open(path, false) : files.Create(path);

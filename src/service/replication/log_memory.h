@@ -12,6 +12,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <string_view>
 
 #include "common/base/archive.h"
 #include "common/base/id.h"
@@ -21,6 +22,8 @@
 #include "service/replication/etcd_wire.h"
 
 namespace holdfast::engine {
+
+inline constexpr std::string_view kLogMemoryName = "log-seen";
 
 struct LogMemory {
   Id128 log_id{};                        // It is zero if nothing is recorded.

@@ -14,8 +14,10 @@
 #include "common/auth/settings_file.h"
 #include "common/base/value_text.h"
 #include "common/net/listen.h"
+#include "service/cluster/machines.h"
 #include "service/core/checks.h"
 #include "service/core/limits.h"
+#include "service/server/member_config.h"
 
 namespace holdfast::server {
 namespace {
@@ -77,14 +79,11 @@ Status CheckAnonymousRights(const Config& config) {
         "anonymous_any_address has no effect, because all clients must authenticate: set "
         "any_address = true in an [[identity]] table instead");
   }
+  if (config.anonymous_admin && !(config.identities.empty() && config.tls_client_ca.empty())) {
+    return InvalidArgument("anonymous_admin", "only without identities and tls.client_ca",
+                           "anonymous_admin has no effect, because all clients must authenticate");
+  }
   return {};
-}
-
-// Node names become keys of etcd and stand in logs.
-bool IsNodeName(std::string_view name) {
-  return !name.empty() && name.size() <= 63 && std::all_of(name.begin(), name.end(), [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-' || c == '.';
-  });
 }
 
 Status CheckPrefix(const std::string& key, const std::string& prefix) {
@@ -133,7 +132,7 @@ Status CheckNode(const Config& config) {
                : InvalidArgument("etcd.endpoints", "HOST:PORT,...",
                                  "node.name and node.listen require etcd.endpoints");
   }
-  if (!IsNodeName(config.node_name)) {
+  if (!cluster::IsNodeName(config.node_name)) {
     return InvalidArgument(
         "node.name", "1 .. 63 characters [a-z0-9.-]",
         "node.name is \"" + config.node_name +
@@ -205,7 +204,7 @@ constexpr std::string_view kIdentityHelp = R"(
 
 }  // namespace
 
-Result<Config> LoadConfig(const std::string& path, const std::vector<std::string>& overrides) {
+Result<Config> ReadConfig(const std::string& path, const std::vector<std::string>& overrides) {
   Config config;
   // NOLINTNEXTLINE(concurrency-mt-unsafe): the server never changes its environment
   if (const char* level = std::getenv(kInitialLevelVariable); level != nullptr && *level != '\0') {
@@ -222,6 +221,7 @@ Result<Config> LoadConfig(const std::string& path, const std::vector<std::string
     if (!status.ok()) {
       return status.error();
     }
+    ResolveMemberPaths(path, config);
   }
   for (const std::string& text : overrides) {
     const std::size_t equals = text.find('=');
@@ -233,11 +233,17 @@ Result<Config> LoadConfig(const std::string& path, const std::vector<std::string
       return status.error();
     }
   }
-  const Status status = CheckConfig(config);
+  const Status status = DeriveMemberSettings(config);
   if (!status.ok()) {
     return status.error();
   }
   return config;
+}
+
+Result<Config> LoadConfig(const std::string& path, const std::vector<std::string>& overrides) {
+  Result<Config> config = ReadConfig(path, overrides);
+  const Status status = config.ok() ? CheckConfig(*config) : Status();
+  return status.ok() ? config : status.error();
 }
 
 // Port 0 is another one each time.
@@ -302,7 +308,8 @@ Status CheckConfig(const Config& config) {
                            "both gossip.listen and gossip.key_file, or nothing of gossip",
                            "gossip requires both gossip.listen and gossip.key_file");
   }
-  return core::First({CheckNode(config), CheckRegion(config), CheckAnonymousRights(config),
+  return core::First({CheckMemberSettings(config), CheckNode(config), CheckRegion(config),
+                      CheckAnonymousRights(config),
                       CheckInitialLevel(config, "initial_feature_level")});
 }
 
@@ -310,6 +317,7 @@ std::string PrintConfig(const Config& config) {
   std::string text =
       "# Every setting of the Holdfast server, with its meaning and its current value.\n\n";
   Config copy = config;  // A table refers to variables that it could change.
+  ClearDerivedEtcdSettings(copy);
   text += SettingsOf(copy).ToToml();
   text += kIdentityHelp;
   for (const api::Identity& identity : config.identities) {

@@ -25,6 +25,7 @@ struct Config {
   std::string http_listen;
   bool insecure = false;
   bool anonymous_any_address = false;
+  bool anonymous_admin = false;
   std::string initial_feature_level = "1";  // A number, or "latest".
   std::string log_level = "info";
   std::string audit_log;
@@ -61,7 +62,14 @@ struct Config {
   std::string node_ca;
   std::string node_cert;
   std::string node_key;
-  std::string node_peers;   // empty: any certificate of node_ca
+  std::string node_peers;     // empty: any certificate of node_ca
+  std::string cluster_nodes;  // If it is set, the machine runs its own etcd member.
+  std::string cluster_permit_file;
+  bool cluster_follow_nodes = false;
+  std::string cluster_etcd_program;
+  std::string cluster_etcd_metrics_listen;
+  Duration cluster_election_timeout = Millis(500);
+  Duration cluster_defragment_after = Seconds(600);
   std::string global_etcd;  // empty: no regions
   std::string global_region;
   std::string global_prefix = "/holdfast-global";
@@ -102,6 +110,9 @@ settings::SettingsTable SettingsOf(Config& config);
 // `path` may be empty: defaults and overrides only. kInvalidArgument names the option and its limit
 // (for an unknown one, the nearest that exists), kIo the file.
 Result<Config> LoadConfig(const std::string& path, const std::vector<std::string>& overrides);
+
+// Is LoadConfig without CheckConfig, for tools that need only some of a node's settings.
+Result<Config> ReadConfig(const std::string& path, const std::vector<std::string>& overrides);
 
 // Rules between options: TLS files come together, a listener that others reach needs TLS and
 // callers with names.

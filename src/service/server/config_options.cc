@@ -37,6 +37,9 @@ void AddGeneralSettings(SettingsTable& table, Config& config) {
       "On a server without identities, lets a client release a Redis lock with a bare DEL "
       "or SET XX from an address other than the one that took the lock. With identities, "
       "set any_address for each identity instead.");
+  table.Boolean("anonymous_admin", config.anonymous_admin,
+                "On a server without identities, makes every client an administrator, also on a "
+                "listener that other machines can reach. Use it only for a trial.");
   table.Text("initial_feature_level", config.initial_feature_level,
              "The feature level at which a new log starts: a number, or latest for the highest one "
              "that this release supports. It never changes an existing log. The environment "
@@ -106,8 +109,8 @@ void AddClusterSettings(SettingsTable& table, Config& config) {
   table.Text("etcd.prefix", config.etcd_prefix,
              "The prefix of all keys that this cluster stores in etcd.");
   table.Bytes("etcd.quota_bytes", config.etcd_quota_bytes, 16 * kKiB * kKiB, 1024 * kGiB,
-              "The space quota of the etcd members (their --quota-backend-bytes). Holdfast stops "
-              "new grants when 90% of it is used.");
+              "The space quota of the etcd members. With an external etcd, it must equal their "
+              "--quota-backend-bytes. Holdfast stops new grants when 90% of it is used.");
   table.Count(
       "etcd.confirm_entry", config.etcd_confirm_entry, 0, std::uint64_t{1} << 53U,
       "Confirms that etcd was not restored from a backup, for a node that cannot check it. "
@@ -146,6 +149,33 @@ void AddClusterSettings(SettingsTable& table, Config& config) {
   table.Text("node.peers", config.node_peers,
              "The common or alternative certificate names that are accepted as nodes, separated by "
              "commas. If it is empty, any certificate signed by node.ca is accepted.");
+}
+
+void AddMemberSettings(SettingsTable& table, Config& config) {
+  table.Text("cluster.nodes", config.cluster_nodes,
+             "The machines ([NAME=]HOST[:PORT],...) of a cluster that runs its own etcd. If it is "
+             "set, the server supervises an etcd member and a node, and relative paths in the "
+             "configuration file count from its folder. Once the cluster exists, it keeps its own "
+             "list.");
+  table.Text("cluster.permit_file", config.cluster_permit_file,
+             "The file that allows the first machine to found the cluster once. The server deletes "
+             "it.");
+  table.Boolean("cluster.follow_nodes", config.cluster_follow_nodes,
+                "Reloads cluster.nodes, and resizes the cluster when the files of all running "
+                "machines agree on a new list. It is meant for Kubernetes.");
+  table.Text("cluster.etcd_program", config.cluster_etcd_program,
+             "The etcd program. If it is empty, the one that came with Holdfast is used, or else "
+             "the one on the PATH.");
+  table.Text("cluster.etcd_metrics_listen", config.cluster_etcd_metrics_listen,
+             "The IP:PORT on which etcd serves its own /metrics and /health, without TLS or "
+             "authentication. If it is empty, that listener is off.");
+  table.Time("cluster.election_timeout", config.cluster_election_timeout, Millis(100), Seconds(50),
+             "How long etcd waits for its leader before an election. Use the same value on all "
+             "machines, and at least ten round trips between them.");
+  table.Time("cluster.defragment_after", config.cluster_defragment_after, Seconds(1),
+             Seconds(365 * 86'400),
+             "A member is defragmented when most of its file has been unused for this long, and "
+             "that part exceeds 1/32 of etcd.quota_bytes.");
 }
 
 void AddRegionAndGossipSettings(SettingsTable& table, Config& config) {
@@ -234,6 +264,7 @@ SettingsTable SettingsOf(Config& config) {
   AddCapacitySettings(table, config);
   AddTlsSettings(table, config);
   AddClusterSettings(table, config);
+  AddMemberSettings(table, config);
   AddRegionAndGossipSettings(table, config);
   AddTimeoutsAndLimits(table, config);
   return table;

@@ -15,6 +15,7 @@
 #include "service/console/files.h"
 #include "service/front/resp/resp_front.h"
 #include "service/server/check_start.h"
+#include "service/server/heartbeat.h"
 #include "service/server/ttl_advice.h"
 
 // This is jemalloc's. It is null in a program that has another allocator, as under a sanitizer.
@@ -203,7 +204,7 @@ Result<std::unique_ptr<api::Authenticator>> Server::MakeAuthenticator(
   auto authenticator =
       api::Authenticator::Create({.identities = config_.identities,
                                   .client_certificates = !config_.tls_client_ca.empty(),
-                                  .loopback = net::IsLoopback(listen),
+                                  .loopback = net::IsLoopback(listen) || config_.anonymous_admin,
                                   .anonymous_any_address = config_.anonymous_any_address});
   if (!authenticator.ok()) {
     return authenticator.error();
@@ -243,6 +244,7 @@ Status Server::OpenFronts() {
   front_->StartAccepting(std::bind_front(&http::HttpFront::ServeShared, http_.get()));
   // The clients of a single server have nowhere else to go, and it still serves their reads.
   if (runner_->Replicated()) {
+    heartbeat_ = StartHeartbeat([this] { return runner_->Stats().accepting_writes; });
     drain_monitor_ = std::make_unique<DrainMonitor>(
         clock_, [this] { return runner_->Stats().accepting_writes; }, [this] { DrainFronts(); });
   }
@@ -335,6 +337,7 @@ void Server::Stop() {
     return;
   }
   stopped_ = true;
+  heartbeat_ = {};
   drain_monitor_.reset();
   // Side by side, so that each has all of the time.
   std::vector<std::thread> stops;

@@ -4,6 +4,7 @@
 
 #include <memory>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "common/base/clock.h"
@@ -90,6 +91,7 @@ class Server {
   std::unique_ptr<front::FrontHandle> resp_;             // null without one
   std::unique_ptr<http::HttpFront> http_;
   std::unique_ptr<DrainMonitor> drain_monitor_;  // It is null on a single server.
+  std::jthread heartbeat_;                       // It runs only under a supervisor.
   std::string address_;
   std::string http_address_;
   ConfigSource config_source_;

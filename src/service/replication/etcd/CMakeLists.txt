@@ -1,6 +1,6 @@
 holdfast_proto_module(etcd_proto
   ROOT "${CMAKE_CURRENT_SOURCE_DIR}/proto"
-  PROTOS etcdserverpb/lease.proto etcdserverpb/lock.proto etcdserverpb/rpc.proto)
+  PROTOS etcdserverpb/admin.proto etcdserverpb/lease.proto etcdserverpb/lock.proto etcdserverpb/rpc.proto)
 holdfast_grpc_stubs(etcd_stubs OF etcd_proto SERVICES etcdserverpb/rpc.proto)
 holdfast_grpc_stubs(etcd_lock_stubs OF etcd_proto SERVICES etcdserverpb/lease.proto etcdserverpb/lock.proto)
 

@@ -1,0 +1,169 @@
+#include "programs/holdfast/cluster_access.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <map>
+#include <thread>
+#include <utility>
+
+#include <fmt/core.h>
+
+#include "common/base/check.h"
+#include "common/base/clock.h"
+#include "common/base/errors.h"
+#include "common/tls/tls_context.h"
+#include "service/cluster/supervisor/preflight.h"
+
+namespace holdfast::cli {
+namespace {
+
+using cluster::Machine;
+using cluster::Observation;
+
+Status CheckOwnCertificate(const tls::TlsFiles& files) {
+  const Status usable = tls::CheckTlsFiles(files, "node");
+  const Result<std::string> text =
+      usable.ok() ? cluster::ReadSmallFile(files.certificate) : usable.error();
+  return text.ok() ? cluster::CheckValidity(files.certificate, *text) : text.error();
+}
+
+}  // namespace
+
+ClusterAccess::ClusterAccess(std::optional<cluster::AdminFolder> folder, cluster::Manifest manifest,
+                             const tls::TlsFiles& files)
+    : folder_(std::move(folder)), manifest_(std::move(manifest)), channels_(files) {}
+
+Result<std::unique_ptr<ClusterAccess>> ClusterAccess::Open(const AccessOptions& options) {
+  std::optional<cluster::AdminFolder> folder;
+  Result<cluster::Manifest> manifest = cluster::Manifest();
+  tls::TlsFiles files;
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): the program never changes this variable
+  const char* variable = std::getenv(kProfileVariable);
+  if (!options.config.empty()) {
+    const Result<server::Config> config = server::ReadConfig(options.config, {});
+    const Result<cluster::Machines> machines =
+        config.ok() ? cluster::ParseMachines(config->cluster_nodes, "cluster.nodes")
+                    : config.error();
+    if (!machines.ok()) {
+      return machines.error();
+    }
+    manifest->machines = *machines;
+    files = {config->node_cert, config->node_key, config->node_ca};
+  } else if (!options.profile.empty() || (variable != nullptr && *variable != '\0')) {
+    folder.emplace(options.profile.empty() ? variable : options.profile);
+    manifest = folder->ReadManifest();
+    files = folder->control_files();
+  } else {
+    return InvalidArgument("--profile", "the folder admin that `holdfast cluster init` has written",
+                           "name the administrator's folder with --profile or HOLDFAST_PROFILE");
+  }
+  if (const Status usable = manifest.ok() ? CheckOwnCertificate(files) : manifest.error();
+      !usable.ok()) {
+    return usable.error();
+  }
+  return std::unique_ptr<ClusterAccess>(new ClusterAccess(folder, *manifest, files));
+}
+
+const cluster::AdminFolder& ClusterAccess::folder() const {
+  HF_CHECK(folder_.has_value(), "the administrator's folder was opened");
+  return *folder_;  // NOLINT(bugprone-unchecked-optional-access): it has just been checked
+}
+
+Observation ClusterAccess::Survey() {
+  Observation seen = client_.Survey(manifest_.machines, Seconds(2));
+  if (folder_.has_value() && seen.NewestCluster() != nullptr) {
+    // A folder that cannot be changed keeps its permit, which expires by itself.
+    static_cast<void>(folder_->DeletePermits(manifest_.machines));
+  }
+  if (seen.view.has_value() && !seen.view->machines.empty()) {
+    manifest_.machines = seen.view->machines;
+  }
+  return seen;
+}
+
+Status ClusterAccess::WaitFor(const Invocation& invocation, Duration timeout,
+                              const std::function<std::string(const Observation&)>& is_done) {
+  constexpr Duration kNoticeInterval = Seconds(5);
+  const BootTime began = BootNow();
+  BootTime noticed_at = began;
+  std::string noticed;
+  for (;; std::this_thread::sleep_for(Millis(250))) {
+    const std::string reason = is_done(Survey());
+    const BootTime now = BootNow();
+    if (reason.empty()) {
+      return {};
+    }
+    if (now - began >= timeout) {
+      return DeadlineExceededError(
+          fmt::format("still waiting after {}, because {}", ShowDuration(timeout), reason));
+    }
+    if (reason != noticed && now - noticed_at >= kNoticeInterval) {
+      PrintNotice(invocation.format, "waiting, because " + reason, {{"waiting", reason}});
+      noticed = reason;
+      noticed_at = now;
+    }
+  }
+}
+
+std::string WhyNotHealthy(const Observation& seen, const Machine& machine) {
+  const auto contact =
+      std::find_if(seen.contacts.begin(), seen.contacts.end(),
+                   [&](const cluster::Contact& each) { return each.machine == machine; });
+  if (contact == seen.contacts.end()) {
+    return machine.name + " was not asked yet";
+  }
+  const std::optional<cluster::Report>& report = contact->report;
+  if (!report.has_value()) {
+    return fmt::format("{} is unreachable: {}", machine.name, contact->error);
+  }
+  const cluster::Member* member = seen.view.has_value() ? seen.view->MemberOf(machine) : nullptr;
+  const bool votes = member != nullptr && seen.IsHealthy(*member);
+  if (votes && report->node_is_ready) {
+    return {};
+  }
+  if (!report->problem.empty()) {
+    return fmt::format("{} reports: {}", machine.name, report->problem);
+  }
+  return votes ? fmt::format("the node of {} is not ready", machine.name)
+               : fmt::format("{} is not a healthy voter yet", machine.name);
+}
+
+std::string WhyNotSettled(const Observation& seen, const cluster::Machines& machines) {
+  for (const Machine& machine : machines) {
+    if (std::string why = WhyNotHealthy(seen, machine); !why.empty()) {
+      return why;
+    }
+  }
+  if (!seen.IsComplete() || seen.view->machines != machines) {
+    return "the members of etcd are still changing";
+  }
+  for (const Machine& machine : machines) {
+    const cluster::Report& report = *seen.ReportOf(machine.name);
+    if (report.node_is_outdated || report.membership.machines != machines) {
+      return fmt::format("the node of {} has yet to restart with the new list", machine.name);
+    }
+  }
+  return {};
+}
+
+Status CheckHosts(const cluster::Machines& machines, const char* field) {
+  std::map<std::string, std::string> names_by_address;
+  for (const Machine& machine : machines) {
+    const Result<std::vector<std::string>> addresses = cluster::Resolve(machine.BareHost());
+    if (!addresses.ok()) {
+      return InvalidArgument(field, "host names that resolve, or --no-resolve",
+                             addresses.error().message);
+    }
+    const std::string& address = addresses->front();
+    const auto [other, is_new] =
+        names_by_address.emplace(fmt::format("{} {}", address, machine.port), machine.host);
+    if (!is_new) {
+      return InvalidArgument(
+          field, "one address for each machine, or --no-resolve",
+          fmt::format("{} and {} are both the address {}", other->second, machine.host, address));
+    }
+  }
+  return {};
+}
+
+}  // namespace holdfast::cli

@@ -1,0 +1,445 @@
+// The commands of `holdfast cluster` that inspect and change a running cluster. They only state
+// what is wanted and wait, while the supervisors do the work. So each can be interrupted and
+// repeated.
+#include <algorithm>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include <absl/strings/ascii.h>
+#include <fmt/format.h>
+
+#include "common/base/errors.h"
+#include "common/base/time_text.h"
+#include "programs/holdfast/cluster_access.h"
+#include "programs/holdfast/verbs.h"
+#include "service/cluster/upkeep.h"
+
+namespace holdfast::cli {
+namespace {
+
+using cluster::Machine;
+using cluster::Machines;
+using cluster::Observation;
+using cluster::Report;
+
+constexpr Duration kChangeTimeout = Seconds(600);
+
+struct ChangeOptions {
+  AccessOptions access;
+  std::vector<std::string> machines;
+  std::string name;
+  std::string with;
+  bool no_wait = false;
+  bool no_resolve = false;
+};
+
+using Change = std::function<Result<int>(const Invocation&, const ChangeOptions&, ClusterAccess&)>;
+
+const char* StateOf(const Report& report) {
+  switch (report.membership.phase) {
+    case cluster::Phase::kFounding:
+      return "founding";
+    case cluster::Phase::kJoining:
+      return "learner";
+    case cluster::Phase::kVoter:
+      return report.member.has_value() && report.member->leads ? "leader" : "voter";
+    case cluster::Phase::kEmpty:
+    case cluster::Phase::kOutside:
+      break;
+  }
+  return "waiting";
+}
+
+Object RowOf(const Machine& machine, const Report* report) {
+  const cluster::MemberStatus member = report == nullptr
+                                           ? cluster::MemberStatus()
+                                           : report->member.value_or(cluster::MemberStatus());
+  const Report known = report == nullptr ? Report() : *report;
+  return {{"name", machine.name},
+          {"address", machine.Address(cluster::Port::kClients), true},
+          {"node", report == nullptr     ? "unreachable"
+                   : known.node_is_ready ? "ready"
+                   : known.node_runs     ? "unready"
+                                         : "stopped"},
+          {"member", report == nullptr ? "unreachable" : StateOf(known)},
+          {"member_id", fmt::format("{:x}", known.membership.member_id), true},
+          {"version", known.version},
+          {"etcd", member.version},
+          {"etcd_file_bytes", member.file_bytes, true},
+          {"etcd_used_bytes", member.used_bytes, true},
+          {"certificates_expire",
+           report == nullptr ? "" : FormatRfc3339Seconds(known.certificates_expire)}};
+}
+
+// Returns whether the cluster is healthy.
+bool PrintStatus(const Invocation& invocation, const Observation& seen, const Machines& machines) {
+  std::vector<Object> rows;
+  std::vector<Object> problems;
+  for (const Machine& machine : machines) {
+    rows.push_back(RowOf(machine, seen.ReportOf(machine.name)));
+    if (std::string why = WhyNotHealthy(seen, machine); !why.empty()) {
+      problems.push_back({{"problem", std::move(why)}});
+    }
+  }
+  const std::string unsettled = WhyNotSettled(seen, machines);
+  if (problems.empty() && !unsettled.empty()) {
+    problems.push_back({{"problem", unsettled}});
+  }
+  for (const cluster::Contact& contact : seen.contacts) {
+    if (std::string clock = DescribeContact(contact);
+        contact.report.has_value() && !clock.empty()) {
+      problems.push_back({{"problem", std::move(clock)}});
+    }
+  }
+  const bool is_healthy = problems.empty();
+  Print(invocation.format, {{"healthy", is_healthy},
+                            {"quorum", seen.view.has_value()},
+                            {"machines", std::move(rows)},
+                            {"problems", std::move(problems)}});
+  return is_healthy;
+}
+
+Result<int> ShowStatus(const Invocation& invocation, const ChangeOptions& options,
+                       ClusterAccess& access) {
+  if (const std::optional<Duration>& wait = options.access.timeout; wait.has_value()) {
+    // What is still wrong afterwards is part of the output.
+    static_cast<void>(access.WaitFor(invocation, *wait, [&](const Observation& seen) {
+      return WhyNotSettled(seen, access.machines());
+    }));
+  }
+  const Observation seen = access.Survey();
+  return static_cast<int>(PrintStatus(invocation, seen, access.machines()) ? kDone : kFailed);
+}
+
+Result<int> Found(const Invocation& invocation, const ChangeOptions& options,
+                  ClusterAccess& access) {
+  const Machine first = access.machines().front();
+  bool has_granted = false;
+  const auto offer_permit = [&](const Observation& seen) -> std::string {
+    if (seen.NewestCluster() != nullptr) {
+      return {};
+    }
+    const auto blocks = [](const cluster::Contact& each) {
+      return !each.report.has_value() || !each.report->is_empty;
+    };
+    const auto blocker = std::find_if(seen.contacts.begin(), seen.contacts.end(), blocks);
+    if (blocker != seen.contacts.end()) {
+      return blocker->report.has_value() ? blocker->machine.name + " is not empty"
+                                         : WhyNotHealthy(seen, blocker->machine);
+    }
+    const Status granted = access.client().GrantPermit(first);
+    has_granted = has_granted || granted.ok();
+    return granted.ok() ? WhyNotHealthy(seen, first) : granted.error().message;
+  };
+  const Status done =
+      access.WaitFor(invocation, options.access.timeout.value_or(kChangeTimeout), offer_permit);
+  if (!done.ok()) {
+    return done.error();
+  }
+  Print(invocation.format, {{"founded", has_granted}, {"exists", true}});
+  return static_cast<int>(kDone);
+}
+
+// A change needs a quorum. It waits a moment for one, because an election may be under way.
+Result<Observation> SurveyQuorum(const Invocation& invocation, ClusterAccess& access) {
+  Observation last;
+  const Status found = access.WaitFor(invocation, Seconds(4), [&](const Observation& seen) {
+    last = seen;
+    return seen.view.has_value() && !seen.view->machines.empty()
+               ? ""
+               : WhyNotSettled(seen, access.machines());
+  });
+  if (!found.ok()) {
+    return UnavailableError("the cluster has no quorum, so its machines cannot be changed: " +
+                            WhyNotSettled(last, access.machines()));
+  }
+  return last;
+}
+
+// Sends a request through each machine with a quorum, until one succeeds.
+Status SendToAny(const Observation& seen, const std::function<Status(const Machine&)>& send) {
+  Status sent = UnavailableError("the cluster has no quorum");
+  for (const cluster::Contact& contact : seen.contacts) {
+    if (!sent.ok() && contact.report.has_value() && contact.report->has_quorum) {
+      sent = send(contact.machine);
+    }
+  }
+  return sent;
+}
+
+// Writes the folders of `fresh`, and makes `wanted` the cluster's list.
+Status ChangeMachines(const Invocation& invocation, const ChangeOptions& options,
+                      ClusterAccess& access, const Observation& seen, const Machines& wanted,
+                      const Machines& fresh) {
+  cluster::Manifest manifest = access.manifest();
+  manifest.machines = wanted;
+  const Result<Machines> parsed = cluster::ParseMachines(FormatMachines(wanted), "the new list");
+  Status done = parsed.ok() ? CheckManifest(manifest) : parsed.error();
+  done = done.ok() && !options.no_resolve ? CheckHosts(fresh, "HOST") : done;
+  done = done.ok() ? CheckResize(seen, wanted) : done;
+  for (const Machine& machine : fresh) {
+    done = done.ok() ? access.folder().WriteMachine(manifest, machine) : done;
+  }
+  if (done.ok() && seen.view.has_value() && seen.view->machines != wanted) {
+    done = SendToAny(seen, [&](const Machine& through) {
+      return access.client().StoreMachines(through, wanted, seen.view->machines_revision);
+    });
+  }
+  done = done.ok() ? access.folder().Update(manifest) : done;
+  for (const Machine& machine : done.ok() ? fresh : Machines()) {
+    const std::string folder = access.folder().FolderOf(machine);
+    PrintNotice(invocation.format,
+                fmt::format("copy {} to {}, and start it there", folder, machine.host),
+                {{"folder", folder}, {"host", machine.host}});
+  }
+  return done;
+}
+
+// Machines that are down and have no part in the change do not keep it from finishing.
+Result<int> AwaitChange(const Invocation& invocation, const ChangeOptions& options,
+                        ClusterAccess& access, const Machines& wanted, const Machines& fresh) {
+  const auto is_done = [&](const Observation& seen) -> std::string {
+    if (!seen.view.has_value() || seen.view->machines != wanted) {
+      return "the cluster has not confirmed the new list";
+    }
+    for (const Machine& machine : options.no_wait ? Machines() : wanted) {
+      const Report* report = seen.ReportOf(machine.name);
+      if (report == nullptr && FindMachine(fresh, machine.name) == nullptr) {
+        continue;
+      }
+      if (std::string why = WhyNotHealthy(seen, machine); !why.empty()) {
+        return why;
+      }
+      if (report->membership.machines != wanted ||
+          (seen.IsComplete() && report->node_is_outdated)) {
+        return fmt::format("the node of {} has yet to restart with the new list", machine.name);
+      }
+    }
+    const bool has_left = std::all_of(
+        seen.view->members.begin(), seen.view->members.end(),
+        [&](const cluster::Member& member) { return seen.view->MachineOf(member) != nullptr; });
+    return has_left || options.no_wait ? "" : "a member has yet to be removed";
+  };
+  const Status done =
+      access.WaitFor(invocation, options.access.timeout.value_or(kChangeTimeout), is_done);
+  if (!done.ok()) {
+    return UnknownOutcomeError(done.error().message +
+                               "; the change goes on, and you can repeat the command");
+  }
+  PrintStatus(invocation, access.Survey(), wanted);
+  return static_cast<int>(kDone);
+}
+
+Result<int> Add(const Invocation& invocation, const ChangeOptions& options, ClusterAccess& access) {
+  const Result<Machines> fresh =
+      cluster::ParseMachines(fmt::format("{}", fmt::join(options.machines, ",")), "HOST");
+  const Result<Observation> seen = fresh.ok() ? SurveyQuorum(invocation, access) : fresh.error();
+  if (!seen.ok()) {
+    return seen.error();
+  }
+  Machines wanted = access.machines();
+  for (const Machine& machine : *fresh) {
+    if (std::find(wanted.begin(), wanted.end(), machine) == wanted.end()) {
+      wanted.push_back(machine);
+    }
+  }
+  const Status changed = ChangeMachines(invocation, options, access, *seen, wanted, *fresh);
+  return changed.ok() ? AwaitChange(invocation, options, access, wanted, *fresh) : changed.error();
+}
+
+// A machine that is no longer listed is known by its folder, so that a command can be repeated.
+Status CheckKnown(ClusterAccess& access, const std::string& name) {
+  if (FindMachine(access.machines(), name) != nullptr ||
+      (cluster::IsNodeName(name) &&
+       cluster::Exists(access.folder().FolderOf(Machine{name, {}}) / "holdfast.toml"))) {
+    return {};
+  }
+  return InvalidArgument("NAME", "a name that `holdfast cluster status` shows",
+                         "the cluster has no machine named " + name);
+}
+
+Result<int> Remove(const Invocation& invocation, const ChangeOptions& options,
+                   ClusterAccess& access) {
+  const Result<Observation> seen = SurveyQuorum(invocation, access);
+  if (!seen.ok()) {
+    return seen.error();
+  }
+  Machines wanted = access.machines();
+  for (const std::string& given : options.machines) {
+    const std::string name = absl::AsciiStrToLower(given);
+    if (const Status known = CheckKnown(access, name); !known.ok()) {
+      return known.error();
+    }
+    std::erase_if(wanted, [&](const Machine& machine) { return machine.name == name; });
+  }
+  const Status changed = ChangeMachines(invocation, options, access, *seen, wanted, {});
+  return changed.ok() ? AwaitChange(invocation, options, access, wanted, {}) : changed.error();
+}
+
+// A member that is down may have damaged data, which its machine discards once it is removed. One
+// that has only just joined or restarted gets a moment to show that it is healthy.
+Status RemoveMemberIfDown(const Invocation& invocation, ClusterAccess& access,
+                          const Machine& machine) {
+  Observation last;
+  std::uint64_t member_id = 0;
+  const Status is_fine = access.WaitFor(invocation, Seconds(3), [&](const Observation& seen) {
+    last = seen;
+    const cluster::Member* member = seen.view.has_value() ? seen.view->MemberOf(machine) : nullptr;
+    const bool is_down = member != nullptr && !member->is_learner && !seen.IsHealthy(*member) &&
+                         (member_id == 0 || member_id == member->id);
+    member_id = is_down ? member->id : 0;
+    return is_down ? "its member is down" : "";
+  });
+  return is_fine.ok() ? is_fine : SendToAny(last, [&](const Machine& through) {
+    return access.client().RemoveMember(through, member_id);
+  });
+}
+
+Result<int> Replace(const Invocation& invocation, const ChangeOptions& options,
+                    ClusterAccess& access) {
+  const std::string name = absl::AsciiStrToLower(options.name);
+  const Result<Observation> seen = SurveyQuorum(invocation, access);
+  if (const Status known = seen.ok() ? CheckKnown(access, name) : seen.error(); !known.ok()) {
+    return known.error();
+  }
+  Machines wanted = access.machines();
+  const auto old = std::find_if(wanted.begin(), wanted.end(),
+                                [&](const Machine& machine) { return machine.name == name; });
+  const Result<Machines> fresh = !options.with.empty()
+                                     ? cluster::ParseMachines(options.with, "--with")
+                                 : old != wanted.end() ? Machines{*old}
+                                                       : Machines();
+  if (!fresh.ok()) {
+    return fresh.error();
+  }
+  const bool is_listed =
+      fresh->size() == 1 && std::count(wanted.begin(), wanted.end(), (*fresh)[0]) > 0;
+  if (fresh->size() != 1 || (old == wanted.end() && !is_listed)) {
+    return InvalidArgument("NAME", "a listed machine, and one machine for --with",
+                           "cannot replace " + name + "; use `holdfast cluster add` instead");
+  }
+  const Machine& machine = fresh->front();
+  if (old != wanted.end() && !is_listed && old->name == machine.name) {
+    return InvalidArgument("--with", "a new name", "a machine at another address needs a new name");
+  }
+  if (old != wanted.end()) {
+    *old = machine;
+  }
+  Status done = ChangeMachines(invocation, options, access, *seen, wanted, *fresh);
+  done = done.ok() ? RemoveMemberIfDown(invocation, access, machine) : done;
+  return done.ok() ? AwaitChange(invocation, options, access, wanted, *fresh) : done.error();
+}
+
+Result<int> Renew(const Invocation& invocation, const ChangeOptions& /*options*/,
+                  ClusterAccess& access) {
+  access.Survey();
+  if (const Status own = access.folder().RenewOwnCertificate(access.manifest()); !own.ok()) {
+    return own.error();
+  }
+  std::vector<Object> rows;
+  bool all_renewed = true;
+  for (const Machine& machine : access.machines()) {
+    const auto current = access.client().GetCertificates(machine);
+    const auto renewed = current.ok() ? access.folder().Renew(access.manifest(), machine, *current)
+                                      : current.error();
+    const Status done =
+        renewed.ok() ? access.client().InstallCertificates(machine, *renewed) : renewed.error();
+    all_renewed = all_renewed && done.ok();
+    rows.push_back({{"name", machine.name},
+                    {"renewed", done.ok()},
+                    {"note", !done.ok()             ? done.error().message
+                             : renewed->api.empty() ? "tls.cert is from another CA, and stays"
+                                                    : ""}});
+  }
+  Print(invocation.format, {{"days", access.manifest().days}, {"machines", std::move(rows)}});
+  return static_cast<int>(all_renewed ? kDone : kNotAcquired);
+}
+
+class CommandBuilder {
+ public:
+  CommandBuilder(CommandLine& line, const char* path, const char* purpose)
+      : verb(line.Local(path, "", purpose)) {
+    verb.Path("--profile", options->access.profile,
+              "The administrator's folder (the variable HOLDFAST_PROFILE)");
+  }
+
+  void AllowConfig() {
+    verb.Path("--config", options->access.config,
+              "A machine's configuration file, instead of --profile");
+  }
+  void AddTimeout() { verb.Time("--timeout", options->access.timeout, "How long to wait (10m)"); }
+  void AddJoinFlags() {
+    AddTimeout();
+    verb.Flag("--no-wait", options->no_wait, "Do not wait for the new machine to join")
+        .Flag("--no-resolve", options->no_resolve, "Accept host names that do not resolve here");
+  }
+  void Finish(const char* example, const std::vector<ExitCode>& exits, Change change) {
+    verb.Example(example).Exits(exits).Run([shared = options, change = std::move(change)](
+                                               const Invocation& invocation) {
+      const auto access = ClusterAccess::Open(shared->access);
+      const Result<int> code = access.ok() ? change(invocation, *shared, **access) : access.error();
+      if (!code.ok()) {
+        PrintError(invocation.format, code.error());
+      }
+      return code.ok() ? *code : static_cast<int>(ExitCodeOf(code.error()));
+    });
+  }
+
+  std::shared_ptr<ChangeOptions> options = std::make_shared<ChangeOptions>();
+  Verb verb;
+};
+
+}  // namespace
+
+void AddClusterMaintenanceCommands(CommandLine& line) {
+  CommandBuilder status(line, "cluster status",
+                        "Show each machine's node and etcd member, and what is wrong. It exits "
+                        "with 0 if every machine votes and serves.");
+  status.AllowConfig();
+  status.verb.Time("--wait", status.options->access.timeout,
+                   "Wait up to this long for the cluster to become healthy");
+  status.Finish("holdfast cluster status --profile holdfast-cluster/admin", {kFailed}, ShowStatus);
+
+  CommandBuilder found(line, "cluster found",
+                       "Permit machines that are all empty to found a new cluster. Its fencing "
+                       "tokens start at 1, so use `holdfast recover` or `holdfast restore` instead "
+                       "if the cluster has run before. It does nothing if a cluster exists.");
+  found.AllowConfig();
+  found.AddTimeout();
+  found.Finish("holdfast cluster found", {}, Found);
+
+  CommandBuilder replace(line, "cluster replace",
+                         "Replace a machine that has lost its disk or is gone. It removes the "
+                         "machine's member if that is down, writes a new folder for you to copy "
+                         "and start, and waits until the machine votes again.");
+  replace.verb.Text("NAME", replace.options->name, "The machine to replace")
+      .Required()
+      .Text("--with", replace.options->with,
+            "[NAME=]HOST[:PORT] of a new machine with another address");
+  replace.AddJoinFlags();
+  replace.Finish("holdfast cluster replace b.example", {kOutcomeUnknown}, Replace);
+
+  CommandBuilder add(line, "cluster add",
+                     "Add machines to the cluster. It writes their folders for you to copy and "
+                     "start, and waits until they vote.");
+  add.verb.Names("HOST", add.options->machines, "The new machines, each as [NAME=]HOST[:PORT]")
+      .Required();
+  add.AddJoinFlags();
+  add.Finish("holdfast cluster add d.example,e.example", {kOutcomeUnknown}, Add);
+
+  CommandBuilder remove(line, "cluster remove",
+                        "Remove machines from the cluster, unless the others would lack a quorum. "
+                        "You can stop them afterwards.");
+  remove.verb.Names("NAME", remove.options->machines, "The machines to remove").Required();
+  remove.AddTimeout();
+  remove.Finish("holdfast cluster remove d.example,e.example", {kOutcomeUnknown}, Remove);
+
+  CommandBuilder renew(line, "cluster renew",
+                       "Issue new certificates for the keys of all machines, and install them "
+                       "without a restart. Repeat it for a machine that was unreachable.");
+  renew.Finish("holdfast cluster renew", {kNotAcquired}, Renew);
+}
+
+}  // namespace holdfast::cli

@@ -1,0 +1,62 @@
+// The machines of a cluster that runs its own etcd, and the ports that each of them uses.
+#pragma once
+
+#include <cstddef>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "holdfast/result.h"
+
+namespace holdfast::cluster {
+
+// Every node's certificate has this name, and etcd accepts no other client or peer.
+inline constexpr const char* kNodeCertificateName = "holdfast-node";
+// Supervisors also accept this name.
+inline constexpr const char* kAdminCertificateName = "holdfast-admin";
+
+inline constexpr int kDefaultPort = 7420;
+inline constexpr std::size_t kMachinesMax = 9;
+
+// Each value is the distance from the machine's port for clients.
+enum class Port {
+  kClients = 0,
+  kHttp = 2,
+  kNodes = 10,
+  kSupervisor = 11,
+  kEtcdClients = 12,
+  kEtcdPeers = 13,
+};
+
+struct Machine {
+  std::string name;
+  std::string host;  // An IPv6 address is in brackets.
+  int port = kDefaultPort;
+
+  // Returns HOST:PORT, with the machine's own host unless another is given.
+  std::string Address(Port which, std::string_view other_host = {}) const;
+  std::string PeerUrl() const { return "https://" + Address(Port::kEtcdPeers); }
+  // Returns the host as certificates and resolvers spell it, without brackets.
+  std::string BareHost() const;
+
+  bool operator==(const Machine&) const = default;
+};
+using Machines = std::vector<Machine>;
+
+// Parses "[NAME=]HOST[:PORT],...". A machine without a name is named after its host. An error names
+// `field`.
+Result<Machines> ParseMachines(std::string_view text, const std::string& field);
+// Returns text that ParseMachines turns into the same list.
+std::string FormatMachines(const Machines& machines);
+// Returns the address of each machine, separated by commas.
+std::string JoinAddresses(const Machines& machines, Port which);
+
+// Returns null if no machine has this name.
+const Machine* FindMachine(const Machines& machines, std::string_view name);
+
+// Node names become keys in etcd and names of folders.
+bool IsNodeName(std::string_view name);
+bool IsIpAddress(const std::string& bare_host);
+bool IsHostName(std::string_view host);
+
+}  // namespace holdfast::cluster

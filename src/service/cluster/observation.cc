@@ -1,0 +1,88 @@
+#include "service/cluster/observation.h"
+
+#include <algorithm>
+#include <chrono>
+
+#include <fmt/core.h>
+
+namespace holdfast::cluster {
+namespace {
+
+// Leases do not depend on the time of day, but certificates and the audit log do.
+constexpr Duration kClockOffsetMax = Seconds(10);
+
+template <typename T, typename Predicate>
+const T* FindIf(const std::vector<T>& items, Predicate predicate) {
+  const auto found = std::find_if(items.begin(), items.end(), predicate);
+  return found == items.end() ? nullptr : &*found;
+}
+
+}  // namespace
+
+const Member* View::FindMember(std::uint64_t id) const {
+  return FindIf(members, [id](const Member& member) { return member.id == id; });
+}
+
+const Member* View::MemberOf(const Machine& machine) const {
+  return FindIf(members, [&](const Member& each) { return each.peer_url == machine.PeerUrl(); });
+}
+
+const Machine* View::MachineOf(const Member& member) const {
+  return FindIf(machines, [&](const Machine& each) { return each.PeerUrl() == member.peer_url; });
+}
+
+const Report* Observation::ReportOf(const std::string& name) const {
+  const Contact* found = FindIf(contacts, [&](const Contact& contact) {
+    return contact.machine.name == name && contact.report.has_value();
+  });
+  return found == nullptr ? nullptr : &*found->report;
+}
+
+const Report* Observation::ReportOf(const Member& member) const {
+  const Contact* found = FindIf(contacts, [&](const Contact& contact) {
+    return contact.report.has_value() && contact.report->membership.member_id == member.id;
+  });
+  return found == nullptr ? nullptr : &*found->report;
+}
+
+bool Observation::IsHealthy(const Member& member) const {
+  const Report* report = ReportOf(member);
+  return !member.is_learner && report != nullptr && report->has_quorum &&
+         report->member.has_value();
+}
+
+const Report* Observation::NewestCluster() const {
+  const Report* newest = nullptr;
+  for (const Contact& contact : contacts) {
+    if (contact.report.has_value() && contact.report->membership.phase == Phase::kVoter &&
+        (newest == nullptr ||
+         contact.report->membership.cluster.generation > newest->membership.cluster.generation)) {
+      newest = &*contact.report;
+    }
+  }
+  return newest;
+}
+
+bool Observation::IsComplete() const {
+  return view.has_value() && view->members.size() == view->machines.size() &&
+         std::all_of(view->members.begin(), view->members.end(), [this](const Member& member) {
+           return !member.is_learner && view->MachineOf(member) != nullptr;
+         });
+}
+
+std::string DescribeContact(const Contact& contact) {
+  if (!contact.report.has_value()) {
+    return fmt::format("cannot reach {}: {}", contact.machine.name, contact.error);
+  }
+  if (std::chrono::abs(contact.clock_offset) <= kClockOffsetMax) {
+    return {};
+  }
+  // The offset is rounded, so that the text does not change with each measurement.
+  const auto offset = std::chrono::round<std::chrono::duration<std::int64_t, std::deca>>(
+      std::chrono::abs(contact.clock_offset));
+  return fmt::format("the clock of {} is about {} s {} the clock here; synchronize both",
+                     contact.machine.name, 10 * offset.count(),
+                     contact.clock_offset > Duration::zero() ? "ahead of" : "behind");
+}
+
+}  // namespace holdfast::cluster

@@ -1,0 +1,125 @@
+// What a supervisor knows about its own machine, the other machines and etcd. The decisions in
+// startup.h and upkeep.h depend on nothing else.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "common/base/time.h"
+#include "service/cluster/machines.h"
+
+namespace holdfast::cluster {
+
+// The numbers are stored and sent, so they never change.
+enum class Phase : std::uint8_t {
+  kEmpty = 0,     // The disk has never belonged to a cluster.
+  kFounding = 1,  // It starts a new cluster, which nobody may join yet.
+  kJoining = 2,   // It has added a learner for itself.
+  kVoter = 3,
+  kOutside = 4,  // It belongs to a cluster, but has no member now.
+};
+
+struct ClusterId {
+  std::uint64_t etcd_id = 0;
+  // It is 0 for a founded cluster. Each recovery chooses a higher one, and replaces all clusters
+  // with a lower one.
+  std::uint64_t generation = 0;
+  std::uint64_t token_floor = 0;  // The floor of that recovery.
+
+  bool operator==(const ClusterId&) const = default;
+};
+
+// What a machine records on its disk.
+struct Membership {
+  std::string name;
+  Phase phase = Phase::kEmpty;
+  ClusterId cluster;
+  std::uint64_t member_id = 0;
+  // The last list of machines that it has read from etcd, or else the configured one.
+  Machines machines;
+
+  bool operator==(const Membership&) const = default;
+};
+
+// What an etcd member says about itself.
+struct MemberStatus {
+  std::uint64_t etcd_id = 0;
+  std::uint64_t member_id = 0;
+  std::string version;
+  bool leads = false;
+  bool no_space = false;
+  std::uint64_t file_bytes = 0;
+  std::uint64_t used_bytes = 0;
+};
+
+struct Member {
+  std::uint64_t id = 0;
+  std::string name;  // It is empty until the member has started.
+  std::string peer_url;
+  bool is_learner = false;
+};
+
+// The result of linearizable reads, which succeed only while etcd has a quorum.
+struct View {
+  std::uint64_t etcd_id = 0;
+  std::int64_t revision = 0;
+  std::vector<Member> members;
+  // The machines that should have a member. It is empty until the first voter has stored it.
+  Machines machines;
+  std::int64_t machines_revision = 0;
+  std::vector<std::string> node_records;  // The names of the nodes that the log knows.
+
+  // These return null if there is no such member or machine.
+  const Member* FindMember(std::uint64_t id) const;
+  const Member* MemberOf(const Machine& machine) const;
+  const Machine* MachineOf(const Member& member) const;
+};
+
+// What a supervisor tells those who ask.
+struct Report {
+  Membership membership;
+  std::string instance;  // It is random, and differs for each run of a supervisor.
+  std::string version;
+  WallTime time{};
+  bool is_empty = false;  // The disk has neither a membership nor a node's data.
+  Machines configured;    // The list in the configuration file.
+  std::optional<MemberStatus> member;
+  bool has_quorum = false;  // Its own member has just served a linearizable read.
+  std::optional<View> view;
+  bool node_runs = false;
+  bool node_is_ready = false;
+  bool node_is_outdated = false;  // The node was started with another list of machines.
+  std::uint64_t free_bytes = 0;
+  WallTime certificates_expire{};
+  std::string problem;
+};
+
+// The result of asking one machine.
+struct Contact {
+  Machine machine;
+  std::optional<Report> report;
+  std::string error;        // Why there is no report.
+  Duration clock_offset{};  // How far that machine's clock is ahead of ours.
+};
+
+struct Observation {
+  std::vector<Contact> contacts;  // They include this machine, asked through its listed address.
+  std::optional<View> view;
+
+  // Returns null if that machine was not asked or did not respond.
+  const Report* ReportOf(const std::string& name) const;
+  // Returns the report of the machine that runs this member, or null.
+  const Report* ReportOf(const Member& member) const;
+  bool IsHealthy(const Member& member) const;
+  // Returns the report of a voter in the cluster with the highest generation, or null.
+  const Report* NewestCluster() const;
+  // Whether exactly the listed machines have members, and all of those vote.
+  bool IsComplete() const;
+};
+
+// Returns why a machine cannot be reached, or how its clock differs. It is empty if all is well.
+std::string DescribeContact(const Contact& contact);
+
+}  // namespace holdfast::cluster

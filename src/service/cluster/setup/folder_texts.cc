@@ -1,0 +1,102 @@
+#include "service/cluster/setup/folder_texts.h"
+
+#include <algorithm>
+#include <system_error>
+
+#include <absl/strings/ascii.h>
+#include <absl/strings/str_replace.h>
+#include <fmt/format.h>
+
+namespace holdfast::cluster {
+namespace {
+
+constexpr const char* kMachineConfig =
+    R"(# The configuration of the machine {name}. `holdfast cluster` rewrites this file in the
+# administrator's copy of the folder. Relative paths count from the folder.
+
+{data_line}
+{audit_line}
+listen = "{listen}"
+http_listen = "{http_listen}"
+initial_feature_level = "latest"
+
+[tls]
+cert = "credentials/api.pem"
+key = "credentials/api.key"
+
+[node]
+name = "{name}"
+zone = "{zone}"
+ca = "credentials/node-ca.pem"
+cert = "credentials/node.pem"
+key = "credentials/node.key"
+
+[cluster]
+nodes = "{nodes}"
+permit_file = "{permit}"
+
+[etcd]
+quota_bytes = "8GiB"
+
+[ttl]
+failover = "2s"
+)";
+
+constexpr const char* kPrometheusJob = R"(scrape_configs:
+  - job_name: holdfast
+    scheme: https
+    tls_config:
+      ca_file: ca.pem
+    authorization:
+      credentials_file: token
+    static_configs:
+      - targets: ["{}"]
+)";
+
+}  // namespace
+
+std::string MachineConfigText(const Manifest& manifest, const Machine& machine) {
+  const std::string host = IsOnLoopback(machine) ? machine.host : "0.0.0.0";
+  const auto zone = manifest.zones.find(machine.name);
+  std::string text = fmt::format(
+      kMachineConfig, fmt::arg("name", machine.name), fmt::arg("data_line", kDataLine),
+      fmt::arg("audit_line", kAuditLine), fmt::arg("listen", machine.Address(Port::kClients, host)),
+      fmt::arg("http_listen", machine.Address(Port::kHttp, host)),
+      fmt::arg("zone", zone == manifest.zones.end() ? machine.name : zone->second),
+      fmt::arg("nodes", FormatMachines(manifest.machines)), fmt::arg("permit", kPermitName));
+  for (const ClientIdentity& identity : manifest.identities) {
+    text += fmt::format(
+        "\n[[identity]]\nname = \"{0}\"\nrole = \"{1}\"\ntoken_file = \"credentials/{0}.token\"\n",
+        identity.name, identity.role);
+    if (!identity.namespaces.empty()) {
+      text += fmt::format("namespaces = [\"{}\"]\n", fmt::join(identity.namespaces, "\", \""));
+    }
+  }
+  return text;
+}
+
+std::string EnvironmentText(const Manifest& manifest, const Path& folder) {
+  std::error_code ignored;
+  const Path whole = std::filesystem::weakly_canonical(std::filesystem::absolute(folder), ignored);
+  return fmt::format(
+      "export HOLDFAST_PROFILE={}\nexport HOLDFAST_ENDPOINTS={}\nexport HOLDFAST_CA={}\n"
+      "export HOLDFAST_TOKEN_FILE={}\n",
+      QuoteForShell(whole), QuoteForShell(JoinAddresses(manifest.machines, Port::kClients)),
+      QuoteForShell(whole / "ca.pem"), QuoteForShell(whole / "token"));
+}
+
+std::string PrometheusText(const Manifest& manifest) {
+  return fmt::format(
+      kPrometheusJob,
+      absl::StrReplaceAll(JoinAddresses(manifest.machines, Port::kHttp), {{",", "\", \""}}));
+}
+
+std::string QuoteForShell(const std::string& text) {
+  const bool is_plain = std::all_of(text.begin(), text.end(), [](char c) {
+    return absl::ascii_isalnum(static_cast<unsigned char>(c)) ||
+           std::string_view("/._-:,").find(c) != std::string_view::npos;
+  });
+  return is_plain && !text.empty() ? text : "'" + absl::StrReplaceAll(text, {{"'", "'\\''"}}) + "'";
+}
+
+}  // namespace holdfast::cluster

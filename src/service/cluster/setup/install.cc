@@ -1,0 +1,210 @@
+#include "service/cluster/setup/install.h"
+
+#include <array>
+#include <optional>
+#include <thread>
+#include <vector>
+
+#include <absl/strings/str_replace.h>
+#include <fmt/format.h>
+#include <pwd.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/clock.h"
+#include "common/base/errors.h"
+#include "common/process/program_path.h"
+#include "common/storage/posix_file_system.h"
+#include "service/cluster/setup/folder_texts.h"
+#include "service/cluster/supervisor/child_process.h"
+#include "service/cluster/supervisor/data_directory.h"
+#include "service/cluster/supervisor/preflight.h"
+
+namespace holdfast::cluster {
+namespace {
+
+// The unit names these paths and this user.
+constexpr const char* kUser = "holdfast";
+constexpr const char* kConfigFolder = "/etc/holdfast";
+constexpr const char* kStateFolder = "/var/lib/holdfast";
+constexpr const char* kDataDirectory = "/var/lib/holdfast/cluster";
+constexpr const char* kLogFolder = "/var/log/holdfast";
+constexpr const char* kSingleServerIdentity = "/var/lib/holdfast/data/identity";
+constexpr const char* kLocalUnit = "/etc/systemd/system/holdfast.service";
+constexpr std::array kPackagedUnits = {"/lib/systemd/system/holdfast.service",
+                                       "/usr/lib/systemd/system/holdfast.service"};
+
+struct Owner {
+  uid_t user = 0;
+  gid_t group = 0;
+};
+
+Status RunProgram(Command command) {
+  const std::string text = fmt::format("{}", fmt::join(command, " "));
+  const std::string on_path = FindOnPath(command[0]);
+  command[0] = on_path.empty() ? "/usr/sbin/" + command[0] : on_path;
+  ChildProcess process({.name = text, .environment = CurrentEnvironment(), .restarts = false});
+  process.Keep(std::move(command));
+  while (process.state().exits == 0) {
+    std::this_thread::sleep_for(Millis(20));
+  }
+  return process.state().has_succeeded
+             ? Status()
+             : UnavailableError(fmt::format("`{}` {}", text, process.state().last_exit));
+}
+
+std::optional<Owner> FindUser() {
+  passwd entry{};
+  passwd* found = nullptr;
+  std::array<char, 4096> buffer{};
+  getpwnam_r(kUser, &entry, buffer.data(), buffer.size(), &found);
+  return found == nullptr ? std::nullopt : std::optional(Owner{entry.pw_uid, entry.pw_gid});
+}
+
+Result<Owner> FindOrCreateUser() {
+  const Status created = FindUser().has_value()
+                             ? Status()
+                             : RunProgram({"useradd", "--system", "--user-group", "--home-dir",
+                                           kStateFolder, "--shell", "/usr/sbin/nologin", kUser});
+  if (const std::optional<Owner> owner = FindUser(); owner.has_value()) {
+    return *owner;
+  }
+  return created.ok() ? NotFoundError("the user holdfast does not exist") : created.error();
+}
+
+// The service can write to some of these folders, so links in them are not followed.
+Status SetOwner(const Path& path, const Owner& owner) {
+  return lchown(path.c_str(), owner.user, owner.group) == 0
+             ? Status()
+             : ErrnoError("change the owner of " + path.string());
+}
+
+Status MakeFolder(const Path& path, const Owner& owner, mode_t mode) {
+  if ((mkdir(path.c_str(), mode) != 0 && errno != EEXIST) || chmod(path.c_str(), mode) != 0) {
+    return ErrnoError("create " + path.string());
+  }
+  return SetOwner(path, owner);
+}
+
+Status WriteRootFile(const Path& path, const std::string& text, gid_t group, mode_t mode) {
+  const Status written = WritePrivateFile(path, text);
+  if (written.ok() && chmod(path.c_str(), mode) != 0) {
+    return ErrnoError("change the mode of " + path.string());
+  }
+  return written.ok() ? SetOwner(path, {0, group}) : written;
+}
+
+Status CopyCredentials(const Path& folder, const Owner& owner) {
+  const Path target = Path(kConfigFolder) / kCredentialsName;
+  const auto names = storage::PosixFileSystem().List(folder / kCredentialsName);
+  Status done = names.ok() ? MakeFolder(target, owner, 0700) : names.error();
+  for (std::size_t i = 0; done.ok() && i < names->size(); ++i) {
+    const Result<std::string> text = ReadSmallFile(folder / kCredentialsName / (*names)[i]);
+    done = text.ok() ? WritePrivateFile(target / (*names)[i], *text) : text.error();
+    done = done.ok() ? SetOwner(target / (*names)[i], owner) : done;
+  }
+  std::error_code ignored;
+  const bool is_in_place = std::filesystem::equivalent(folder, kConfigFolder, ignored);
+  return done.ok() && !is_in_place ? RemoveAll(folder / kPermitName) : done;
+}
+
+Status CopyConfig(const Path& folder, const Owner& owner) {
+  const Path target = Path(kConfigFolder) / kConfigName;
+  const Result<std::string> source = ReadSmallFile(folder / kConfigName);
+  if (!source.ok()) {
+    return source.error();
+  }
+  const std::string text = absl::StrReplaceAll(
+      *source, {{kDataLine, fmt::format("data_dir = \"{}\"", kDataDirectory)},
+                {kAuditLine, fmt::format("audit_log = \"{}/audit.jsonl\"", kLogFolder)}});
+  const Result<std::string> before = ReadSmallFile(target);
+  const Status kept = before.ok() && *before != text
+                          ? WriteRootFile(target.string() + ".old", *before, owner.group, 0640)
+                          : Status();
+  return kept.ok() ? WriteRootFile(target, text, owner.group, 0640) : kept;
+}
+
+Status InstallUnit() {
+  if (Exists(kLocalUnit) || Exists(kPackagedUnits[0]) || Exists(kPackagedUnits[1])) {
+    return {};
+  }
+  const Result<std::string> unit =
+      ReadSmallFile(cli::PathBeside("../share/holdfast/systemd/holdfast.service"));
+  if (!unit.ok() || !(Exists("/usr/local/bin/holdfast") || Exists("/usr/bin/holdfast"))) {
+    return NotFoundError(
+        "Holdfast is not installed for the whole system; install its Debian package, or run "
+        "`sudo sh install.sh` from the tarball");
+  }
+  return WriteRootFile(kLocalUnit, *unit, 0, 0644);
+}
+
+// The folder is checked where it is, so that a mistake leaves the system unchanged.
+Status CheckFolder(const Path& folder) {
+  Result<server::Config> config = server::LoadConfig(folder / kConfigName, {});
+  if (!config.ok()) {
+    return config.error();
+  }
+  if (config->cluster_nodes.empty()) {
+    return InvalidArgument("FOLDER", "a machine's folder from `holdfast cluster init`",
+                           (folder / kConfigName).string() + " does not set cluster.nodes");
+  }
+  if (Exists(folder / "data/cluster.json")) {
+    return AlreadyExistsError(
+        fmt::format("this machine has already run from {0}; stop it, move {0} to {1}, and give it "
+                    "to the user {2}",
+                    (folder / "data").string(), kDataDirectory, kUser));
+  }
+  config->data_dir = kDataDirectory;
+  config->audit_log.clear();
+  const Result<MachineSetup> setup = PrepareMachine(*config);
+  return setup.ok() ? Status() : setup.error();
+}
+
+// The service is stopped first, so that a port in use is reported here and not only in its log.
+Status StartService(const server::Config& config) {
+  const Result<MachineSetup> setup = PrepareMachine(config);
+  Status done = setup.ok() ? CheckPortsAreFree(*setup) : setup.error();
+  return done.ok() ? RunProgram({"systemctl", "start", "holdfast.service"}) : done;
+}
+
+}  // namespace
+
+Result<Installation> InstallService(const Path& folder, bool start) {
+  if (geteuid() != 0) {
+    return PermissionDeniedError("installing a service needs root; use sudo");
+  }
+  if (FindOnPath("systemctl").empty()) {
+    return NotFoundError("this machine has no systemd; run `holdfast server --config " +
+                         QuoteForShell(folder / kConfigName) + "` instead");
+  }
+  Status done = CheckFolder(folder);
+  done = done.ok() ? InstallUnit() : done;
+  const Result<Owner> owner = done.ok() ? FindOrCreateUser() : done.error();
+  if (!owner.ok()) {
+    return owner.error();
+  }
+  done = MakeFolder(kConfigFolder, {0, owner->group}, 0750);
+  done = done.ok() ? MakeFolder(kStateFolder, *owner, 0700) : done;
+  done = done.ok() ? MakeFolder(kLogFolder, *owner, 0750) : done;
+  done = done.ok() ? CopyCredentials(folder, *owner) : done;
+  done = done.ok() ? CopyConfig(folder, *owner) : done;
+  done = done.ok() ? RunProgram({"systemctl", "daemon-reload"}) : done;
+  done = done.ok() ? RunProgram({"systemctl", "enable", "holdfast.service"}) : done;
+  done = done.ok() ? RunProgram({"systemctl", "stop", "holdfast.service"}) : done;
+  Installation installation{Path(kConfigFolder) / kConfigName, {}, {}};
+  const Result<server::Config> config =
+      done.ok() ? server::LoadConfig(installation.config, {}) : done.error();
+  done = !config.ok() ? config.error() : start ? StartService(*config) : Status();
+  if (!done.ok()) {
+    return done.error();
+  }
+  installation.data_directory = config->data_dir;
+  if (Exists(kSingleServerIdentity)) {
+    installation.note =
+        "the single server in /var/lib/holdfast/data no longer runs, and the cluster does not "
+        "continue its fencing tokens unless you use `holdfast migrate`";
+  }
+  return installation;
+}
+
+}  // namespace holdfast::cluster

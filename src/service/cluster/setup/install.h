@@ -1,0 +1,21 @@
+// Installs a machine's folder as the systemd service `holdfast`.
+#pragma once
+
+#include <string>
+
+#include "holdfast/result.h"
+#include "service/cluster/supervisor/files.h"
+
+namespace holdfast::cluster {
+
+struct Installation {
+  std::string config;
+  std::string data_directory;
+  std::string note;  // What else the user should know. It may be empty.
+};
+
+// Needs root. It can be repeated with a newer copy of the folder, and keeps the data. The permit
+// moves out of the folder, so that it cannot be installed twice.
+Result<Installation> InstallService(const Path& folder, bool start);
+
+}  // namespace holdfast::cluster

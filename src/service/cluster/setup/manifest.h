@@ -1,0 +1,46 @@
+// What the administrator has chosen for a cluster. `holdfast cluster` writes every folder from it.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "holdfast/result.h"
+#include "service/cluster/machines.h"
+
+namespace holdfast::cluster {
+
+// The name of the administrator's identity and folder.
+inline constexpr const char* kAdminName = "admin";
+
+struct ClientIdentity {
+  std::string name;
+  std::string role;  // It is "admin", "user" or "reader".
+  std::vector<std::string> namespaces = {};
+};
+
+struct Manifest {
+  Machines machines;
+  std::map<std::string, std::string> zones;  // A machine that is missing is a zone of its own.
+  std::vector<std::string> aliases;          // More names under which clients reach the machines.
+  std::vector<ClientIdentity> identities = {{kAdminName, "admin"}, {"prometheus", "reader"}};
+  std::uint64_t days = 365;  // How long a new certificate is valid.
+};
+
+// The CAs are valid for this long, and so no certificate is valid for longer.
+inline constexpr std::uint64_t kAuthorityDays = 3650;
+
+// An error names the flag of `holdfast cluster init` that sets the value.
+Status CheckManifest(const Manifest& manifest);
+
+// Adds the identity, or replaces the one with its name.
+void SetIdentity(Manifest& manifest, ClientIdentity identity);
+
+std::string ManifestToJson(const Manifest& manifest);
+Result<Manifest> ManifestFromJson(const std::string& text);
+
+// Whether the host is written as a loopback address, which only a trial on one machine uses.
+bool IsOnLoopback(const Machine& machine);
+
+}  // namespace holdfast::cluster

@@ -1,0 +1,64 @@
+// Decides whether a machine founds a cluster, joins one, or waits, and which of its two processes
+// may run. It does no I/O. docs/internals/protocols/supervisor.md has the rules, and
+// models/founding.pml checks them.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "service/cluster/observation.h"
+
+namespace holdfast::cluster {
+
+enum class Permit : std::uint8_t {
+  kNone,
+  kFile,
+  kExpiredFile,
+  kFromCommand,  // `holdfast cluster found` has just sent one. It is never stored.
+};
+
+struct LocalFacts {
+  Machine self;
+  std::string instance;
+  Membership membership;
+  Permit permit = Permit::kNone;
+  bool has_member_data = false;
+  bool has_node_data = false;
+  // The etcd process that was started for the recorded learner has not ended yet.
+  bool is_first_run = false;
+  bool node_runs = false;
+  // The highest fencing token that the node has seen. It is read only while the node is stopped.
+  std::uint64_t last_token = 0;
+  std::optional<MemberStatus> member;
+};
+
+// The caller must first stop the processes that may not run, and then take the step.
+struct StartupPlan {
+  enum class Step : std::uint8_t {
+    kNone,
+    kRecord,         // Store `record`.
+    kDiscardMember,  // Delete etcd's data, and store `record`.
+    kSetAside,       // Move etcd's and the node's data away, and store `record`.
+    kRemoveMember,   // Remove `member_id` from etcd.
+    kAddLearner,     // Add a learner, store `record` with its ID, and start it.
+    kPromote,        // Make `member_id` a voter.
+  };
+
+  Step step = Step::kNone;
+  Membership record;
+  std::uint64_t member_id = 0;
+  bool delete_permit = false;
+  bool run_member = false;
+  bool run_node = false;
+  std::string problem;  // Why the machine waits, and what an operator can do about it.
+};
+
+// The view of `seen` must have been read after `local.membership` was stored.
+StartupPlan PlanStartup(const LocalFacts& local, const Observation& seen);
+
+// Whether this machine may now restart its node to give it the current list of machines. The nodes
+// take turns in the order of their names, each when all others are ready.
+bool MayRestartNode(const std::string& self, const Observation& seen);
+
+}  // namespace holdfast::cluster

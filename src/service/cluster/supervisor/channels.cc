@@ -1,0 +1,86 @@
+#include "service/cluster/supervisor/channels.h"
+
+#include <chrono>
+#include <utility>
+
+#include <google/protobuf/message_lite.h>
+#include <grpcpp/grpcpp.h>
+#include <grpcpp/impl/codegen/client_unary_call.h>
+#include <grpcpp/impl/codegen/proto_utils.h>
+#include <grpcpp/impl/rpc_method.h>
+
+#include "common/base/errors.h"
+#include "service/replication/etcd/channel.h"
+#include "service/replication/etcd/convert.h"
+
+namespace holdfast::cluster {
+namespace {
+
+// gRPC's own messages name the symptom, and change with each attempt.
+std::string ExplainFailure(const std::string& address, const grpc::Status& status) {
+  const auto says = [&status](const char* text) { return etcd::StatusSays(status, text); };
+  if (says("DNS resolution failed") || says("resolving")) {
+    return "the host name of " + address + " cannot be resolved; check its spelling";
+  }
+  if (says("Connection refused")) {
+    return "nothing listens on " + address + "; check that Holdfast runs there";
+  }
+  if (says("Peer name") || says("Hostname Verification")) {
+    return address + " has the certificate of another machine; check which folder was copied there";
+  }
+  if (says("CERTIFICATE_VERIFY_FAILED") || says("certificate verify failed")) {
+    return "the certificate of " + address +
+           " is from another cluster or has expired, or one of the clocks is wrong";
+  }
+  if (status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) {
+    return address + " does not respond in time";
+  }
+  return address + ": " + status.error_message();
+}
+
+}  // namespace
+
+Channels::Channels(const tls::TlsFiles& files, std::stop_token stop)
+    : credentials_(files.ca.empty() ? grpc::InsecureChannelCredentials()
+                                    : tls::MakeChannelCredentials(files)),
+      stop_(std::move(stop)) {}
+
+std::shared_ptr<grpc::Channel> Channels::ChannelTo(const std::string& address) {
+  const std::lock_guard lock(mutex_);
+  std::shared_ptr<grpc::Channel>& channel = channels_[address];
+  if (channel == nullptr) {
+    channel = etcd::CreateEtcdChannel(address, credentials_, false);
+  }
+  return channel;
+}
+
+Status Channels::Call(const std::string& address, const char* method,
+                      const google::protobuf::MessageLite& request,
+                      google::protobuf::MessageLite& response, Duration timeout) {
+  using google::protobuf::MessageLite;
+  const std::shared_ptr<grpc::Channel> channel = ChannelTo(address);
+  grpc::ClientContext context;
+  context.set_deadline(std::chrono::system_clock::now() +
+                       std::chrono::duration_cast<std::chrono::system_clock::duration>(timeout));
+  const std::stop_callback cancel(stop_, [&context] { context.TryCancel(); });
+  const grpc::Status status = grpc::internal::BlockingUnaryCall<MessageLite, MessageLite>(
+      channel.get(), grpc::internal::RpcMethod(method, grpc::internal::RpcMethod::NORMAL_RPC),
+      &context, request, &response);
+  if (status.ok()) {
+    return {};
+  }
+  if (status.error_code() == grpc::StatusCode::UNAVAILABLE &&
+      channel->GetState(false) == GRPC_CHANNEL_TRANSIENT_FAILURE) {
+    // A failed channel backs off, and repeats its last error meanwhile. The callers set their own
+    // pace, and must see at once when a machine is back.
+    const std::lock_guard lock(mutex_);
+    channels_.erase(address);
+  }
+  const ErrorCode code =
+      status.error_code() == grpc::StatusCode::INVALID_ARGUMENT    ? ErrorCode::kInvalidArgument
+      : status.error_code() == grpc::StatusCode::PERMISSION_DENIED ? ErrorCode::kPermissionDenied
+                                                                   : ErrorCode::kUnavailable;
+  return MakeError(code, ExplainFailure(address, status));
+}
+
+}  // namespace holdfast::cluster

@@ -1,0 +1,120 @@
+#include "service/cluster/supervisor/control_client.h"
+
+#include <algorithm>
+#include <future>
+#include <vector>
+
+#include "common/base/clock.h"
+#include "holdfast/cluster/supervisor.pb.h"
+#include "service/cluster/supervisor/messages.h"
+
+namespace holdfast::cluster {
+namespace {
+
+// It is longer than the supervisor's own call to etcd.
+constexpr Duration kRequestTimeout = Seconds(8);
+
+}  // namespace
+
+Contact ControlClient::Ask(const Machine& machine, Duration timeout) {
+  wire::Report message;
+  const Status called = channels_.Call(machine.Address(Port::kSupervisor),
+                                       "/holdfast.cluster.wire.Supervisor/GetReport", wire::Empty(),
+                                       message, timeout);
+  const Result<Report> report = called.ok() ? ReadReport(message) : called.error();
+  if (!report.ok()) {
+    return {machine, std::nullopt, report.error().message};
+  }
+  if (report->membership.name != machine.name) {
+    return {machine, std::nullopt,
+            machine.host + " runs as " + report->membership.name +
+                "; check which folder was copied there"};
+  }
+  return {machine, *report, {}, report->time - WallNow()};
+}
+
+void ControlClient::AskAll(const Machines& machines, Duration timeout, Observation& seen) {
+  Machines asked;
+  for (const Contact& contact : seen.contacts) {
+    asked.push_back(contact.machine);
+  }
+  std::vector<std::future<Contact>> pending;
+  for (const Machine& machine : machines) {
+    if (std::find(asked.begin(), asked.end(), machine) == asked.end()) {
+      asked.push_back(machine);
+      pending.push_back(
+          std::async(std::launch::async, &ControlClient::Ask, this, machine, timeout));
+    }
+  }
+  for (std::future<Contact>& contact : pending) {
+    seen.contacts.push_back(contact.get());
+  }
+}
+
+Observation ControlClient::Survey(const Machines& machines, Duration timeout) {
+  Observation seen;
+  AskAll(machines, timeout, seen);
+  const Report* newest = seen.NewestCluster();
+  if (newest == nullptr) {
+    return seen;
+  }
+  const ClusterId cluster = newest->membership.cluster;
+  AskAll(Machines(newest->membership.machines), timeout, seen);
+  for (const Contact& contact : seen.contacts) {
+    if (contact.report.has_value() && contact.report->view.has_value() &&
+        contact.report->membership.cluster == cluster &&
+        (!seen.view.has_value() || contact.report->view->revision > seen.view->revision)) {
+      seen.view = contact.report->view;
+    }
+  }
+  if (seen.view.has_value()) {
+    AskAll(seen.view->machines, timeout, seen);
+  }
+  return seen;
+}
+
+Status ControlClient::Send(const Machine& machine, const char* method,
+                           const google::protobuf::MessageLite& request) {
+  wire::Empty response;
+  return channels_.Call(machine.Address(Port::kSupervisor), method, request, response,
+                        kRequestTimeout);
+}
+
+Status ControlClient::GrantPermit(const Machine& machine) {
+  return Send(machine, "/holdfast.cluster.wire.Supervisor/GrantPermit", wire::Empty());
+}
+
+Status ControlClient::StoreMachines(const Machine& through, const Machines& machines,
+                                    std::int64_t revision) {
+  wire::StoreMachinesRequest request;
+  request.set_machines(FormatMachines(machines));
+  request.set_revision(revision);
+  return Send(through, "/holdfast.cluster.wire.Supervisor/StoreMachines", request);
+}
+
+Status ControlClient::RemoveMember(const Machine& through, std::uint64_t member_id) {
+  wire::RemoveMemberRequest request;
+  request.set_member_id(member_id);
+  return Send(through, "/holdfast.cluster.wire.Supervisor/RemoveMember", request);
+}
+
+Result<MachineCertificates> ControlClient::GetCertificates(const Machine& machine) {
+  wire::Certificates response;
+  const Status called = channels_.Call(machine.Address(Port::kSupervisor),
+                                       "/holdfast.cluster.wire.Supervisor/GetCertificates",
+                                       wire::Empty(), response, kRequestTimeout);
+  if (!called.ok()) {
+    return called.error();
+  }
+  return MachineCertificates{response.node(), response.api()};
+}
+
+Status ControlClient::InstallCertificates(const Machine& machine,
+                                          const MachineCertificates& certificates) {
+  wire::Certificates request;
+  request.set_node(certificates.node);
+  request.set_api(certificates.api);
+  return Send(machine, "/holdfast.cluster.wire.Supervisor/InstallCertificates", request);
+}
+
+}  // namespace holdfast::cluster

@@ -1,0 +1,44 @@
+// The client of the supervisors' protocol, for other supervisors and for `holdfast cluster`.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "holdfast/result.h"
+#include "service/cluster/observation.h"
+#include "service/cluster/supervisor/channels.h"
+
+namespace holdfast::cluster {
+
+// The PEM texts of node.cert and tls.cert.
+struct MachineCertificates {
+  std::string node;
+  std::string api;
+};
+
+// Each method blocks. Thread-safe.
+class ControlClient {
+ public:
+  // `channels` must outlive the object.
+  explicit ControlClient(Channels& channels) : channels_(channels) {}
+
+  // Asks these machines at once, and then those that are named only in their reports. The view is
+  // the newest one in the reports of the newest cluster, so it may be a few seconds old.
+  Observation Survey(const Machines& machines, Duration timeout = Seconds(1));
+
+  Status GrantPermit(const Machine& machine);
+  Status StoreMachines(const Machine& through, const Machines& machines, std::int64_t revision);
+  Status RemoveMember(const Machine& through, std::uint64_t member_id);
+  Result<MachineCertificates> GetCertificates(const Machine& machine);
+  Status InstallCertificates(const Machine& machine, const MachineCertificates& certificates);
+
+ private:
+  Contact Ask(const Machine& machine, Duration timeout);
+  void AskAll(const Machines& machines, Duration timeout, Observation& seen);
+  Status Send(const Machine& machine, const char* method,
+              const google::protobuf::MessageLite& request);
+
+  Channels& channels_;
+};
+
+}  // namespace holdfast::cluster

@@ -1,0 +1,192 @@
+#include "service/cluster/supervisor/control_server.h"
+
+#include <algorithm>
+#include <chrono>
+#include <mutex>
+#include <utility>
+
+#include <grpcpp/grpcpp.h>
+
+#include "common/base/clock.h"
+#include "common/base/errors.h"
+#include "common/base/log.h"
+#include "common/grpc/grpc_listener.h"
+#include "common/tls/certificates.h"
+#include "common/tls/tls_context.h"
+#include "holdfast/cluster/supervisor.grpc.pb.h"
+#include "service/cluster/supervisor/etcd_admin.h"
+#include "service/cluster/supervisor/files.h"
+#include "service/cluster/supervisor/messages.h"
+#include "service/cluster/supervisor/preflight.h"
+
+namespace holdfast::cluster {
+namespace {
+
+using grpc::ServerContext;
+
+grpc::Status ToGrpc(const Status& status) {
+  if (status.ok()) {
+    return grpc::Status::OK;
+  }
+  return {status.error().code == ErrorCode::kInvalidArgument
+              ? grpc::StatusCode::INVALID_ARGUMENT
+              : grpc::StatusCode::FAILED_PRECONDITION,
+          status.error().message};
+}
+
+std::string Authorize(const std::vector<std::string>& names) {
+  return std::any_of(names.begin(), names.end(),
+                     [](const std::string& name) {
+                       return name == kNodeCertificateName || name == kAdminCertificateName;
+                     })
+             ? ""
+             : "the certificate belongs to neither a node nor the administrator";
+}
+
+Status CheckReplacement(const std::string& path, const std::string& key_path,
+                        const std::string& certificate) {
+  const Result<std::string> current = ReadSmallFile(path);
+  const Result<std::string> old_key = current.ok() ? tls::PublicKeyOf(*current) : current;
+  const Result<std::string> new_key = tls::PublicKeyOf(certificate);
+  if (!old_key.ok() || !new_key.ok() || *old_key != *new_key) {
+    return InvalidArgument("", "", "the new certificate is not for the key of " + path);
+  }
+  if (path == key_path) {
+    return InvalidArgument("", "", path + " also contains the key, so it is not replaced");
+  }
+  return CheckValidity("the new " + path, certificate);
+}
+
+class GrpcControlServer final : public ControlServer, public wire::Supervisor::Service {
+ public:
+  GrpcControlServer(const MachineSetup& setup, SharedState& shared, tls::PemData pems)
+      : setup_(setup), shared_(shared), channels_(setup.node_files()), keys_(std::move(pems)) {}
+  ~GrpcControlServer() override {
+    listener_.Stop();
+    if (server_ != nullptr) {
+      server_->Shutdown(std::chrono::system_clock::now());
+    }
+  }
+  GrpcControlServer(const GrpcControlServer&) = delete;
+  GrpcControlServer& operator=(const GrpcControlServer&) = delete;
+
+  Status Listen() {
+    grpc::ServerBuilder builder;
+    const Result<int> port =
+        listener_.Listen(setup_.self().Address(Port::kSupervisor, setup_.etcd.listen_host), builder,
+                         tls::MakeServerCredentials(&keys_, Authorize));
+    if (!port.ok()) {
+      return port.error();
+    }
+    builder.RegisterService(this);
+    builder.SetSyncServerOption(grpc::ServerBuilder::NUM_CQS, 1);
+    server_ = builder.BuildAndStart();
+    if (server_ == nullptr) {
+      return UnavailableError("cannot start the supervisor's gRPC server");
+    }
+    listener_.Start();
+    return {};
+  }
+
+  Status ReloadTls() override {
+    Result<tls::PemData> pems = tls::ReadTlsFiles(setup_.node_files(), "node", "ca");
+    if (!pems.ok()) {
+      return pems.error();
+    }
+    keys_.Replace(std::move(*pems));
+    return {};
+  }
+
+  grpc::Status GetReport(ServerContext* /*context*/, const wire::Empty* /*request*/,
+                         wire::Report* response) override {
+    Report report = shared_.report(BootNow());
+    report.time = WallNow();
+    WriteReport(report, *response);
+    return grpc::Status::OK;
+  }
+
+  grpc::Status GrantPermit(ServerContext* /*context*/, const wire::Empty* /*request*/,
+                           wire::Empty* /*response*/) override {
+    shared_.GrantPermit(BootNow());
+    return grpc::Status::OK;
+  }
+
+  grpc::Status StoreMachines(ServerContext* /*context*/, const wire::StoreMachinesRequest* request,
+                             wire::Empty* /*response*/) override {
+    if (setup_.config.cluster_follow_nodes) {
+      return ToGrpc(
+          InvalidArgument("", "",
+                          "this cluster follows cluster.nodes, so change that setting, or "
+                          "cluster.replicas of the Helm chart"));
+    }
+    const Result<Machines> machines = ParseMachines(request->machines(), "machines");
+    return ToGrpc(machines.ok() ? OwnMember().StoreMachines(*machines, request->revision())
+                                : machines.error());
+  }
+
+  grpc::Status RemoveMember(ServerContext* /*context*/, const wire::RemoveMemberRequest* request,
+                            wire::Empty* /*response*/) override {
+    log::Info("removing a member at the request of an administrator member={:x}",
+              request->member_id());
+    return ToGrpc(OwnMember().RemoveMember(request->member_id()));
+  }
+
+  grpc::Status GetCertificates(ServerContext* /*context*/, const wire::Empty* /*request*/,
+                               wire::Certificates* response) override {
+    const server::Config& config = setup_.config;
+    // A file that also contains its key is never sent.
+    const auto read = [](const std::string& path) {
+      const Result<std::string> text = ReadSmallFile(path);
+      return text.ok() && text->find("PRIVATE KEY") == std::string::npos ? *text : "";
+    };
+    response->set_node(read(config.node_cert));
+    response->set_api(read(config.tls_cert));
+    return grpc::Status::OK;
+  }
+
+  grpc::Status InstallCertificates(ServerContext* /*context*/, const wire::Certificates* request,
+                                   wire::Empty* /*response*/) override {
+    const server::Config& config = setup_.config;
+    const std::lock_guard lock(install_mutex_);
+    Status done = CheckReplacement(config.node_cert, config.node_key, request->node());
+    done = done.ok() ? CheckNodeCertificate(setup_, request->node()) : done;
+    if (done.ok() && !request->api().empty()) {
+      done = CheckReplacement(config.tls_cert, config.tls_key, request->api());
+      done = done.ok() ? WritePrivateFile(config.tls_cert, request->api()) : done;
+    }
+    done = done.ok() ? WritePrivateFile(config.node_cert, request->node()) : done;
+    done = done.ok() ? ReloadTls() : done;
+    if (done.ok()) {
+      log::Info("the certificates were renewed");
+    }
+    return ToGrpc(done);
+  }
+
+ private:
+  EtcdAdmin OwnMember() { return {channels_, setup_.self().Address(Port::kEtcdClients)}; }
+
+  const MachineSetup& setup_;
+  SharedState& shared_;
+  Channels channels_;
+  tls::ReloadableCertificate keys_;
+  std::mutex install_mutex_;
+  std::unique_ptr<grpc::Server> server_;
+  net::GrpcListener listener_{{.name = "supervisor", .max_connections = 512}};
+};
+
+}  // namespace
+
+Result<std::unique_ptr<ControlServer>> ControlServer::Start(const MachineSetup& setup,
+                                                            SharedState& shared) {
+  Result<tls::PemData> pems = tls::ReadTlsFiles(setup.node_files(), "node", "ca");
+  if (!pems.ok()) {
+    return pems.error();
+  }
+  auto server = std::make_unique<GrpcControlServer>(setup, shared, std::move(*pems));
+  if (const Status listens = server->Listen(); !listens.ok()) {
+    return listens.error();
+  }
+  return std::unique_ptr<ControlServer>(std::move(server));
+}
+
+}  // namespace holdfast::cluster

@@ -1,0 +1,58 @@
+// The data directory of a machine that runs its own etcd member. Its layout is in
+// docs/internals/formats/cluster.md. Every change can be interrupted and repeated.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <utility>
+
+#include "common/base/file_descriptor.h"
+#include "holdfast/result.h"
+#include "service/cluster/observation.h"
+#include "service/cluster/supervisor/files.h"
+
+namespace holdfast::cluster {
+
+class DataDirectory {
+ public:
+  enum class Lock : std::uint8_t {
+    kSupervisor,  // One supervisor holds it for its whole life.
+    kPause,       // A recovery holds it to make the supervisor stop its processes.
+    kData,        // Whoever holds it may run etcd and the node, and change the files.
+  };
+
+  explicit DataDirectory(Path path) : path_(std::move(path)) {}
+
+  const Path& path() const { return path_; }
+  Path member_path() const { return path_ / "etcd"; }
+  // A recovery prepares the new contents below this folder.
+  Path staging_path() const { return path_ / "recovering"; }
+
+  // Creates the directory if necessary. Fails with kBusy if another process has the lock. Closing
+  // the descriptor releases it.
+  Result<FileDescriptor> TryLock(Lock lock) const;
+
+  // Returns nothing for a machine that has never belonged to a cluster.
+  Result<std::optional<Membership>> ReadMembership() const;
+  Status WriteMembership(const Membership& membership) const;
+
+  bool HasMemberData() const;
+  bool HasNodeData() const;
+  // The node must not be running.
+  std::uint64_t ReadLastToken() const;
+  // Copies the node's files, without etcd's, into the folder `target`.
+  Status CopyNodeData(const Path& target) const;
+
+  // Moves the data of etcd and the node into a folder that is named after the generation that
+  // replaces them. Only the newest such folder is kept.
+  Status SetAside(std::uint64_t generation) const;
+  // Makes a complete data directory below staging_path() the contents of this one.
+  Status CommitRecovery(const DataDirectory& prepared) const;
+  // Completes a CommitRecovery that was interrupted. Call it after taking Lock::kData.
+  Status FinishRecovery() const;
+
+ private:
+  Path path_;
+};
+
+}  // namespace holdfast::cluster

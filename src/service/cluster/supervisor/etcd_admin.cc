@@ -1,0 +1,184 @@
+#include "service/cluster/supervisor/etcd_admin.h"
+
+#include <algorithm>
+
+#include "common/base/errors.h"
+#include "etcdserverpb/admin.pb.h"
+#include "etcdserverpb/rpc.pb.h"
+#include "service/replication/etcd/convert.h"
+#include "service/replication/etcd_layout.h"
+
+namespace holdfast::cluster {
+namespace {
+
+namespace pb = etcdserverpb;
+namespace store = journal::etcd;
+
+// Every etcd.prefix begins with a slash, so no log contains this key.
+constexpr const char* kMachinesKey = "holdfast-cluster/machines";
+
+constexpr Duration kReadTimeout = Seconds(1);
+constexpr Duration kChangeTimeout = Seconds(5);
+constexpr Duration kMaintenanceTimeout = Seconds(600);
+
+std::vector<Member> MembersOf(const google::protobuf::RepeatedPtrField<pb::Member>& list) {
+  std::vector<Member> members;
+  for (const pb::Member& member : list) {
+    members.push_back({member.id(), member.name(),
+                       member.peerurls().empty() ? "" : member.peerurls(0), member.islearner()});
+  }
+  return members;
+}
+
+}  // namespace
+
+Result<MemberStatus> EtcdAdmin::ReadStatus() {
+  pb::StatusResponse response;
+  const Status called = channels_.Call(address_, "/etcdserverpb.Maintenance/Status",
+                                       pb::StatusRequest(), response, kReadTimeout);
+  if (!called.ok()) {
+    return called.error();
+  }
+  return MemberStatus{.etcd_id = response.header().cluster_id(),
+                      .member_id = response.header().member_id(),
+                      .version = response.version(),
+                      .leads = response.leader() == response.header().member_id(),
+                      .no_space = std::any_of(response.errors().begin(), response.errors().end(),
+                                              [](const std::string& error) {
+                                                return error.find("NOSPACE") != std::string::npos;
+                                              }),
+                      .file_bytes = static_cast<std::uint64_t>(response.dbsize()),
+                      .used_bytes = static_cast<std::uint64_t>(response.dbsizeinuse())};
+}
+
+Result<View> EtcdAdmin::ReadView(const std::string& prefix) {
+  pb::MemberListRequest request;
+  request.set_linearizable(true);
+  pb::MemberListResponse list;
+  const Status listed =
+      channels_.Call(address_, "/etcdserverpb.Cluster/MemberList", request, list, kReadTimeout);
+  if (!listed.ok()) {
+    return listed.error();
+  }
+  const std::string nodes = store::Layout(prefix).Nodes();
+  store::Txn txn;
+  txn.then = {store::Get{kMachinesKey, {}}, store::Get{nodes, store::PrefixEnd(nodes), 0, true}};
+  const Result<store::TxnResult> keys = Transact(txn, kReadTimeout);
+  if (!keys.ok()) {
+    return keys.error();
+  }
+  if (keys->cluster_id != list.header().cluster_id() || keys->gets.size() != txn.then.size()) {
+    return UnavailableError(address_ + " was replaced between two reads");
+  }
+  View view;
+  view.etcd_id = keys->cluster_id;
+  view.revision = keys->revision;
+  view.members = MembersOf(list.members());
+  if (const store::KeyValue* stored = store::FirstOf(*keys, 0); stored != nullptr) {
+    const Result<Machines> machines = ParseMachines(stored->value, "the list of machines in etcd");
+    if (!machines.ok()) {
+      return machines.error();
+    }
+    view.machines = *machines;
+    view.machines_revision = stored->mod_revision;
+  }
+  for (const store::KeyValue& record : keys->gets[1]) {
+    view.node_records.push_back(record.key.substr(nodes.size()));
+  }
+  return view;
+}
+
+Result<EtcdAdmin::NewLearner> EtcdAdmin::AddLearner(const Machine& machine) {
+  pb::MemberAddRequest request;
+  request.add_peerurls(machine.PeerUrl());
+  request.set_islearner(true);
+  pb::MemberAddResponse response;
+  const Status added = channels_.Call(address_, "/etcdserverpb.Cluster/MemberAdd", request,
+                                      response, kChangeTimeout);
+  if (!added.ok()) {
+    return added.error();
+  }
+  return NewLearner{response.member().id(), MembersOf(response.members())};
+}
+
+Status EtcdAdmin::Promote(std::uint64_t member_id) {
+  pb::MemberPromoteRequest request;
+  request.set_id(member_id);
+  return Change("/etcdserverpb.Cluster/MemberPromote", request, kChangeTimeout);
+}
+
+Status EtcdAdmin::RemoveMember(std::uint64_t member_id) {
+  pb::MemberRemoveRequest request;
+  request.set_id(member_id);
+  return Change("/etcdserverpb.Cluster/MemberRemove", request, kChangeTimeout);
+}
+
+Status EtcdAdmin::MoveLeader(std::uint64_t member_id) {
+  pb::MoveLeaderRequest request;
+  request.set_targetid(member_id);
+  return Change("/etcdserverpb.Maintenance/MoveLeader", request, kChangeTimeout);
+}
+
+Status EtcdAdmin::StoreMachines(const Machines& machines, std::int64_t revision) {
+  store::Txn txn;
+  txn.guards = {{kMachinesKey, store::Guard::Of::kModified, revision}};
+  txn.then = {store::Put{kMachinesKey, FormatMachines(machines)}};
+  const Result<store::TxnResult> result = Transact(txn, kChangeTimeout);
+  if (!result.ok()) {
+    return result.error();
+  }
+  return result->succeeded ? Status() : BusyError("the list of machines has just changed; retry");
+}
+
+Status EtcdAdmin::DeleteNodeRecord(const std::string& prefix, const std::string& node) {
+  store::Txn txn;
+  txn.then = {store::Delete{store::Layout(prefix).Node(node), {}}};
+  const Result<store::TxnResult> result = Transact(txn, kChangeTimeout);
+  return result.ok() ? Status() : result.error();
+}
+
+Status EtcdAdmin::Compact(std::int64_t revision) {
+  pb::CompactionRequest request;
+  request.set_revision(revision);
+  const Status done = Change("/etcdserverpb.KV/Compact", request, kChangeTimeout);
+  return done.ok() || done.error().message.ends_with("has been compacted") ? Status() : done;
+}
+
+Status EtcdAdmin::Defragment() {
+  return Change("/etcdserverpb.Maintenance/Defragment", pb::DefragmentRequest(),
+                kMaintenanceTimeout);
+}
+
+Status EtcdAdmin::ClearSpaceAlarms() {
+  constexpr const char* kMethod = "/etcdserverpb.Maintenance/Alarm";
+  pb::AlarmResponse active;
+  Status done = channels_.Call(address_, kMethod, pb::AlarmRequest(), active, kChangeTimeout);
+  for (const pb::AlarmMember& alarm : active.alarms()) {
+    if (done.ok() && alarm.alarm() == pb::NOSPACE) {
+      pb::AlarmRequest request;
+      request.set_action(pb::AlarmRequest::DEACTIVATE);
+      request.set_memberid(alarm.memberid());
+      request.set_alarm(pb::NOSPACE);
+      done = Change(kMethod, request, kChangeTimeout);
+    }
+  }
+  return done;
+}
+
+Result<store::TxnResult> EtcdAdmin::Transact(const store::Txn& txn, Duration timeout) {
+  pb::TxnResponse response;
+  const Status called =
+      channels_.Call(address_, "/etcdserverpb.KV/Txn", etcd::RequestOf(txn), response, timeout);
+  if (!called.ok()) {
+    return called.error();
+  }
+  return etcd::ResultOf(std::move(response));
+}
+
+Status EtcdAdmin::Change(const char* method, const google::protobuf::MessageLite& request,
+                         Duration timeout) {
+  pb::IgnoredResponse response;
+  return channels_.Call(address_, method, request, response, timeout);
+}
+
+}  // namespace holdfast::cluster

@@ -1,0 +1,22 @@
+// The small files of a cluster's machines and administrators: keys, certificates and records.
+#pragma once
+
+#include <filesystem>
+#include <string>
+
+#include "holdfast/result.h"
+
+namespace holdfast::cluster {
+
+using Path = std::filesystem::path;
+
+bool Exists(const Path& path);
+// Refuses a file that is far larger than any of these.
+Result<std::string> ReadSmallFile(const Path& path);
+// Replaces the file atomically and durably, and creates its folders. Only the owner can read it.
+Status WritePrivateFile(const Path& path, const std::string& text);
+// These are durable when they return. A path that does not exist is removed without an error.
+Status RemoveAll(const Path& path);
+Status Move(const Path& from, const Path& to);
+
+}  // namespace holdfast::cluster

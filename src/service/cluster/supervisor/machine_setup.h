@@ -1,0 +1,72 @@
+// The checked configuration of one machine, and the state that its supervisor's threads share.
+#pragma once
+
+#include <mutex>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "common/base/time.h"
+#include "common/tls/tls_files.h"
+#include "service/cluster/etcd_command.h"
+#include "service/cluster/observation.h"
+#include "service/server/config.h"
+
+namespace holdfast::cluster {
+
+struct MachineSetup {
+  server::Config config;
+  Machines configured;
+  EtcdSettings etcd;
+
+  const Machine& self() const { return etcd.self; }
+  tls::TlsFiles node_files() const { return {config.node_cert, config.node_key, config.node_ca}; }
+};
+
+// Thread-safe.
+class SharedState {
+ public:
+  // A reconciler that has published nothing for longer is stuck, and its member is not vouched for.
+  static constexpr Duration kReportLife = Seconds(10);
+  static constexpr Duration kPermitLife = Seconds(5);
+
+  void Publish(Report report, BootTime now) {
+    const std::lock_guard lock(mutex_);
+    report_ = std::move(report);
+    published_at_ = now;
+  }
+
+  Report report(BootTime now) const {
+    const std::lock_guard lock(mutex_);
+    Report copy = report_;
+    if (now - published_at_ > kReportLife) {
+      copy.is_empty = false;
+      copy.has_quorum = false;
+      copy.view.reset();
+    }
+    return copy;
+  }
+
+  void GrantPermit(BootTime now) {
+    const std::lock_guard lock(mutex_);
+    permit_granted_at_ = now;
+  }
+
+  void RevokePermit() {
+    const std::lock_guard lock(mutex_);
+    permit_granted_at_.reset();
+  }
+
+  bool HasPermit(BootTime now) const {
+    const std::lock_guard lock(mutex_);
+    return permit_granted_at_.has_value() && now - *permit_granted_at_ < kPermitLife;
+  }
+
+ private:
+  mutable std::mutex mutex_;
+  Report report_;
+  BootTime published_at_{};
+  std::optional<BootTime> permit_granted_at_;
+};
+
+}  // namespace holdfast::cluster

@@ -1,0 +1,164 @@
+#include "service/cluster/supervisor/messages.h"
+
+#include <algorithm>
+
+#include <google/protobuf/util/json_util.h>
+
+#include "common/base/check.h"
+#include "common/base/errors.h"
+#include "holdfast/cluster/supervisor.pb.h"
+
+namespace holdfast::cluster {
+namespace {
+
+constexpr std::uint32_t kFormat = 1;
+
+WallTime TimeOf(std::int64_t millis) {
+  constexpr std::int64_t kLatest = 9'000'000'000'000;  // Later times overflow as nanoseconds.
+  return WallTime(Millis(std::clamp<std::int64_t>(millis, 0, kLatest)));
+}
+
+// A list that cannot be parsed becomes empty, which matches no other list.
+Machines MachinesOf(const std::string& text) {
+  const Result<Machines> machines = ParseMachines(text, "machines");
+  return machines.ok() ? *machines : Machines();
+}
+
+void WriteMembership(const Membership& membership, wire::Membership& message) {
+  message.set_format(kFormat);
+  message.set_name(membership.name);
+  message.set_phase(static_cast<std::uint32_t>(membership.phase));
+  message.set_etcd_id(membership.cluster.etcd_id);
+  message.set_generation(membership.cluster.generation);
+  message.set_token_floor(membership.cluster.token_floor);
+  message.set_member_id(membership.member_id);
+  message.set_machines(FormatMachines(membership.machines));
+}
+
+Result<Membership> ReadMembership(const wire::Membership& message) {
+  if (message.format() > kFormat || message.phase() > static_cast<std::uint32_t>(Phase::kOutside)) {
+    return UnsupportedError("it was written by a later release of Holdfast");
+  }
+  Membership membership{message.name(),
+                        static_cast<Phase>(message.phase()),
+                        {message.etcd_id(), message.generation(), message.token_floor()},
+                        message.member_id(),
+                        MachinesOf(message.machines())};
+  if (message.format() == 0 || membership.name.empty() || membership.machines.empty()) {
+    return CorruptError("it lacks its format, the machine's name or the list of machines");
+  }
+  return membership;
+}
+
+void WriteView(const View& view, wire::View& message) {
+  message.set_etcd_id(view.etcd_id);
+  message.set_machines(FormatMachines(view.machines));
+  message.set_machines_revision(view.machines_revision);
+  message.set_revision(view.revision);
+  for (const Member& member : view.members) {
+    wire::Member& added = *message.add_members();
+    added.set_id(member.id);
+    added.set_name(member.name);
+    added.set_peer_url(member.peer_url);
+    added.set_is_learner(member.is_learner);
+  }
+}
+
+View ReadView(const wire::View& message) {
+  View view;
+  view.etcd_id = message.etcd_id();
+  view.machines = MachinesOf(message.machines());
+  view.machines_revision = message.machines_revision();
+  view.revision = message.revision();
+  for (const wire::Member& member : message.members()) {
+    view.members.push_back({member.id(), member.name(), member.peer_url(), member.is_learner()});
+  }
+  return view;
+}
+
+}  // namespace
+
+void WriteReport(const Report& report, wire::Report& message) {
+  WriteMembership(report.membership, *message.mutable_membership());
+  message.set_instance(report.instance);
+  message.set_version(report.version);
+  message.set_time_ms(ToMillis(report.time.time_since_epoch()));
+  message.set_is_empty(report.is_empty);
+  message.set_configured(FormatMachines(report.configured));
+  if (report.member.has_value()) {
+    wire::MemberStatus& member = *message.mutable_member();
+    member.set_etcd_id(report.member->etcd_id);
+    member.set_member_id(report.member->member_id);
+    member.set_version(report.member->version);
+    member.set_leads(report.member->leads);
+    member.set_no_space(report.member->no_space);
+    member.set_file_bytes(report.member->file_bytes);
+    member.set_used_bytes(report.member->used_bytes);
+  }
+  message.set_has_quorum(report.has_quorum);
+  if (report.view.has_value()) {
+    WriteView(*report.view, *message.mutable_view());
+  }
+  message.set_node_runs(report.node_runs);
+  message.set_node_is_ready(report.node_is_ready);
+  message.set_node_is_outdated(report.node_is_outdated);
+  message.set_free_bytes(report.free_bytes);
+  message.set_certificates_expire_ms(ToMillis(report.certificates_expire.time_since_epoch()));
+  message.set_problem(report.problem);
+}
+
+Result<Report> ReadReport(const wire::Report& message) {
+  const Result<Membership> membership = ReadMembership(message.membership());
+  if (!membership.ok()) {
+    return membership.error().WithContext("cannot read its report");
+  }
+  Report report;
+  report.membership = *membership;
+  report.instance = message.instance();
+  report.version = message.version();
+  report.time = TimeOf(message.time_ms());
+  report.is_empty = message.is_empty();
+  report.configured = MachinesOf(message.configured());
+  if (message.has_member()) {
+    const wire::MemberStatus& member = message.member();
+    report.member =
+        MemberStatus{member.etcd_id(),  member.member_id(),  member.version(),   member.leads(),
+                     member.no_space(), member.file_bytes(), member.used_bytes()};
+  }
+  report.has_quorum = message.has_quorum();
+  if (message.has_view()) {
+    report.view = ReadView(message.view());
+  }
+  report.node_runs = message.node_runs();
+  report.node_is_ready = message.node_is_ready();
+  report.node_is_outdated = message.node_is_outdated();
+  report.free_bytes = message.free_bytes();
+  report.certificates_expire = TimeOf(message.certificates_expire_ms());
+  report.problem = message.problem();
+  return report;
+}
+
+std::string MembershipToJson(const Membership& membership) {
+  wire::Membership message;
+  WriteMembership(membership, message);
+  google::protobuf::util::JsonPrintOptions options;
+  options.add_whitespace = true;
+  options.always_print_primitive_fields = true;
+  options.preserve_proto_field_names = true;
+  std::string text;
+  const bool printed = google::protobuf::util::MessageToJsonString(message, &text, options).ok();
+  HF_CHECK(printed, "a membership can be printed");
+  return text;
+}
+
+Result<Membership> MembershipFromJson(const std::string& text) {
+  wire::Membership message;
+  google::protobuf::util::JsonParseOptions options;
+  options.ignore_unknown_fields = true;
+  if (!google::protobuf::util::JsonStringToMessage(text, &message, options).ok()) {
+    return CorruptError("it is not the JSON that a supervisor writes");
+  }
+  return ReadMembership(message);
+}
+
+}  // namespace holdfast::cluster

@@ -1,0 +1,413 @@
+#include "service/cluster/supervisor/reconciler.h"
+
+#include <algorithm>
+#include <condition_variable>
+#include <mutex>
+#include <utility>
+
+#include <fmt/core.h>
+
+#include "common/base/build_commit.h"
+#include "common/base/clock.h"
+#include "common/base/id.h"
+#include "common/base/log.h"
+#include "common/storage/posix_file_system.h"
+#include "common/tls/certificates.h"
+#include "service/cluster/supervisor/permit.h"
+#include "service/server/heartbeat.h"
+
+namespace holdfast::cluster {
+namespace {
+
+using Step = StartupPlan::Step;
+using Kind = UpkeepStep::Kind;
+
+constexpr Duration kIdleInterval = Seconds(1);
+constexpr Duration kBusyInterval = Millis(200);
+// Problems that end sooner are part of every start and election, and are not logged.
+constexpr Duration kProblemDelay = Seconds(3);
+// A problem that lasts longer is checked at the idle pace.
+constexpr Duration kBusyTime = Seconds(15);
+
+ChildProcess::Options NodeOptions(const server::Config& config) {
+  std::vector<std::string> environment = CurrentEnvironment();
+  environment.push_back(fmt::format("{}=1", server::kSupervisedVariable));
+  return {.name = "the node",
+          .environment = std::move(environment),
+          .sends_heartbeats = true,
+          .stop_timeout = config.stop_timeout + Seconds(10)};
+}
+
+const char* DescribePhase(Phase phase) {
+  switch (phase) {
+    case Phase::kFounding:
+      return "founding a new cluster";
+    case Phase::kJoining:
+      return "joining the cluster as a learner";
+    case Phase::kVoter:
+      return "this machine is a voter";
+    case Phase::kEmpty:
+    case Phase::kOutside:
+      break;
+  }
+  return "this machine has no member";
+}
+
+Status Record(const DataDirectory& directory, const Membership& record) {
+  log::Info("{} cluster={:x} member={:x} machines={}", DescribePhase(record.phase),
+            record.cluster.etcd_id, record.member_id, FormatMachines(record.machines));
+  return directory.WriteMembership(record);
+}
+
+WallTime EarliestExpiry(const server::Config& config) {
+  WallTime earliest{};
+  for (const std::string& path : {config.node_cert, config.tls_cert}) {
+    const Result<std::string> text = ReadSmallFile(path);
+    if (const auto validity = tls::ValidityOf(text.ok() ? *text : ""); validity.ok()) {
+      earliest = earliest == WallTime() ? validity->until : std::min(earliest, validity->until);
+    }
+  }
+  return earliest;
+}
+
+std::string DescribeFailure(const char* name, const ChildProcess::State& state) {
+  return state.exits < 2 || state.last_exit.empty()
+             ? ""
+             : fmt::format("{} {}; its own messages are in this machine's log", name,
+                           state.last_exit);
+}
+
+}  // namespace
+
+Report InitialReport(const MachineSetup& setup) {
+  static const std::string instance = ToHex(RandomId());
+  Report report;
+  report.membership.name = setup.self().name;
+  report.membership.machines = setup.configured;
+  report.instance = instance;
+  report.version = fmt::format("{} ({})", HOLDFAST_VERSION, BuildCommit());
+  report.configured = setup.configured;
+  return report;
+}
+
+Reconciler::Reconciler(const MachineSetup& setup, const Launch& launch, SharedState& shared)
+    : setup_(setup),
+      launch_(launch),
+      shared_(shared),
+      directory_(setup.config.data_dir),
+      initial_(InitialReport(setup)),
+      channels_(setup.node_files(), stop_.get_token()),
+      upkeep_({setup.config.etcd_quota_bytes, setup.config.cluster_defragment_after,
+               setup.config.cluster_follow_nodes}),
+      member_({.name = "etcd", .environment = EtcdEnvironment(), .directory = directory_.path()}),
+      node_(NodeOptions(setup.config)),
+      configured_(setup.configured),
+      healthy_at_(BootNow()),
+      thread_([this] {
+        std::mutex mutex;
+        std::condition_variable_any stopped;
+        std::unique_lock lock(mutex);
+        while (!stop_.stop_requested()) {
+          const Duration pause = RunRound() ? kIdleInterval : kBusyInterval;
+          stopped.wait_for(lock, stop_.get_token(), pause, [] { return false; });
+        }
+      }) {}
+
+Reconciler::~Reconciler() {
+  stop_.request_stop();
+  thread_.join();
+  Report report = shared_.report(BootNow());
+  report.is_empty = report.has_quorum = report.node_is_ready = false;
+  report.view.reset();
+  report.problem = "it is stopping, or is paused for a recovery";
+  shared_.Publish(report, BootNow());
+  node_.Stop();
+  member_.Stop();
+}
+
+bool Reconciler::RunRound() {
+  Result<LocalFacts> local = ReadLocalFacts();
+  if (!local.ok()) {
+    SetProblem(local.error().message, {});
+    Report report = initial_;
+    report.problem = problem_;
+    shared_.Publish(report, BootNow());
+    return true;
+  }
+  const Observation seen = Observe(*local);
+  if (stop_.stop_requested()) {
+    return true;  // The calls were cancelled, so the observation says nothing about the others.
+  }
+  const StartupPlan plan = PlanStartup(*local, seen);
+  Report report = CreateReport(*local, seen);
+  // The others must not count this machine as empty while it begins to join.
+  report.is_empty = report.is_empty && plan.step == Step::kNone;
+  shared_.Publish(report, BootNow());
+
+  const Status permit_deleted = plan.delete_permit ? DeletePermit() : Status();
+  StopUnwanted(plan);
+  Status done = TakeStep(plan, seen);
+  KeepProcesses(plan, *local, seen);
+  const UpkeepStep step = upkeep_.Plan(report, seen, BootNow());
+  if (step.kind != Kind::kNone && seen.view.has_value()) {
+    done = TakeUpkeepStep(step, *seen.view);
+  }
+
+  std::string problem = plan.problem;
+  for (const std::string& graver :
+       {DescribeFailure("the node", node_.state()), DescribeFailure("etcd", member_.state()),
+        done.ok() ? "" : done.error().message,
+        permit_deleted.ok() ? "" : permit_deleted.error().message}) {
+    problem = graver.empty() ? problem : graver;
+  }
+  SetProblem(std::move(problem), seen);
+  if (!problem_.empty()) {
+    return !done.ok() || BootNow() - healthy_at_ > kBusyTime;
+  }
+  return plan.step == Step::kNone && step.kind == Kind::kNone && report.node_is_ready;
+}
+
+Result<LocalFacts> Reconciler::ReadLocalFacts() {
+  if (setup_.config.cluster_follow_nodes) {
+    // A file that no longer lists this machine does not load, and the old list stays.
+    if (const Result<server::Config> config = launch_.config_source();
+        config.ok() && !config->cluster_nodes.empty()) {
+      configured_ = *ParseMachines(config->cluster_nodes, "cluster.nodes");
+    }
+  }
+  const Result<std::optional<Membership>> stored = directory_.ReadMembership();
+  if (!stored.ok()) {
+    return stored.error();
+  }
+  LocalFacts local;
+  local.self = setup_.self();
+  local.instance = initial_.instance;
+  local.membership = stored->value_or(Membership{local.self.name, {}, {}, 0, configured_});
+  if (local.membership.name != local.self.name) {
+    return InvalidArgument("", "", "the data directory belongs to " + local.membership.name);
+  }
+  local.permit = ReadPermit();
+  // Reading these two in this order cannot miss data that the first run has written.
+  local.is_first_run = member_.is_wanted() && member_.state().exits == 0;
+  local.has_member_data = directory_.HasMemberData();
+  local.has_node_data = directory_.HasNodeData();
+  local.node_runs = node_.is_wanted();
+  local.last_token = local.node_runs ? 0 : directory_.ReadLastToken();
+  return local;
+}
+
+Permit Reconciler::ReadPermit() const {
+  const bool is_granted = shared_.HasPermit(BootNow());
+  if (!Exists(setup_.config.cluster_permit_file)) {
+    return is_granted ? Permit::kFromCommand : Permit::kNone;
+  }
+  const Result<std::string> text = ReadSmallFile(setup_.config.cluster_permit_file);
+  const bool is_valid = is_granted || (text.ok() && IsValidPermit(*text, WallNow()));
+  return is_valid ? Permit::kFile : Permit::kExpiredFile;
+}
+
+Status Reconciler::DeletePermit() {
+  shared_.RevokePermit();
+  const Status removed = RemoveAll(setup_.config.cluster_permit_file);
+  return removed.ok() ? removed : removed.error().WithContext("the permit must be used up");
+}
+
+Observation Reconciler::Observe(LocalFacts& local) {
+  const Membership& own = local.membership;
+  Machines known = own.machines;
+  known.push_back(local.self);
+  if (own.phase != Phase::kVoter) {
+    known.insert(known.end(), configured_.begin(), configured_.end());
+  }
+  Observation seen = ControlClient(channels_).Survey(known);
+  seen.view.reset();  // Only a view that is read now is recent enough for a decision.
+  if (member_.state().is_running) {
+    if (const Result<MemberStatus> status = MemberAt(local.self).ReadStatus(); status.ok()) {
+      local.member = *status;
+    }
+  }
+  Machines sources;
+  if (own.phase == Phase::kVoter && local.member.has_value()) {
+    sources.push_back(local.self);
+  }
+  const Report* newest = seen.NewestCluster();
+  for (const Contact& contact : seen.contacts) {
+    if (newest != nullptr && contact.report.has_value() && contact.report->has_quorum &&
+        contact.machine != local.self &&
+        contact.report->membership.cluster == newest->membership.cluster) {
+      sources.push_back(contact.machine);
+    }
+  }
+  for (const Machine& source : sources) {
+    if (Result<View> view = MemberAt(source).ReadView(setup_.config.etcd_prefix); view.ok()) {
+      seen.view = std::move(*view);
+      view_source_ = source;
+      break;
+    }
+  }
+  return seen;
+}
+
+void Reconciler::StopUnwanted(const StartupPlan& plan) {
+  if (!plan.run_node) {
+    node_.Stop();
+  }
+  if (!plan.run_member) {
+    member_.Stop();
+  }
+}
+
+Status Reconciler::TakeStep(const StartupPlan& plan, const Observation& seen) {
+  Status done;
+  switch (plan.step) {
+    case Step::kNone:
+      break;
+    case Step::kRecord:
+      return Record(directory_, plan.record);
+    case Step::kDiscardMember:
+      log::Warning("this machine's member was removed or has lost its data, so its ID is given up");
+      done = Record(directory_, plan.record);
+      return done.ok() ? RemoveAll(directory_.member_path()) : done;
+    case Step::kSetAside:
+      log::Warning("the cluster was recovered on another machine, so the data here is set aside");
+      done = directory_.SetAside(plan.record.cluster.generation);
+      return done.ok() ? Record(directory_, plan.record) : done;
+    case Step::kRemoveMember:
+      done = MemberAt(view_source_).RemoveMember(plan.member_id);
+      if (done.ok()) {
+        log::Info("removed the member whose data is lost member={:x}", plan.member_id);
+      }
+      return done.ok() ? done : done.error().WithContext("cannot remove the lost member yet");
+    case Step::kAddLearner:
+      done = AddLearner(plan.record, seen);
+      return done.ok() ? done : done.error().WithContext("cannot add a learner yet");
+    case Step::kPromote:
+      done = MemberAt(view_source_).Promote(plan.member_id);
+      return done.ok() ? done : done.error().WithContext("the learner cannot vote yet");
+  }
+  return done;
+}
+
+Status Reconciler::AddLearner(Membership record, const Observation& seen) {
+  if (Status removed = RemoveAll(directory_.member_path()); !removed.ok()) {
+    return removed;
+  }
+  const Result<EtcdAdmin::NewLearner> learner = MemberAt(view_source_).AddLearner(setup_.self());
+  if (!learner.ok()) {
+    return learner.error();
+  }
+  record.member_id = learner->id;
+  if (Status recorded = Record(directory_, record); !recorded.ok()) {
+    return recorded;
+  }
+  // etcd takes its ID from the first member that responds. After a linearizable read, that member
+  // no longer lists an earlier ID for this address.
+  for (const Contact& contact : seen.contacts) {
+    if (contact.report.has_value() && contact.report->member.has_value()) {
+      static_cast<void>(MemberAt(contact.machine).ReadView(setup_.config.etcd_prefix));
+    }
+  }
+  member_.Keep(ResumeCommand(setup_.etcd), JoinCommand(setup_.etcd, learner->members));
+  return {};
+}
+
+void Reconciler::KeepProcesses(const StartupPlan& plan, const LocalFacts& local,
+                               const Observation& seen) {
+  if (plan.run_member) {
+    const bool founds = local.membership.phase == Phase::kFounding && plan.step == Step::kNone;
+    member_.Keep(founds ? FoundCommand(setup_.etcd, ToHex(RandomId()))
+                        : ResumeCommand(setup_.etcd));
+  }
+  if (!plan.run_node) {
+    return;
+  }
+  const Machines& machines = local.membership.machines;
+  if (node_.is_wanted() && machines != node_machines_ && MayRestartNode(local.self.name, seen)) {
+    log::Info("restarting the node with the new list of machines");
+    Report report = shared_.report(BootNow());
+    report.node_is_ready = false;
+    shared_.Publish(report, BootNow());
+    node_.Stop();
+  }
+  if (!node_.is_wanted()) {
+    node_machines_ = machines;
+    Command command = launch_.node_command;
+    command.push_back("--set=cluster.nodes=" + FormatMachines(machines));
+    node_.Keep(std::move(command));
+  }
+}
+
+Status Reconciler::TakeUpkeepStep(const UpkeepStep& step, const View& view) {
+  EtcdAdmin own = MemberAt(setup_.self());
+  switch (step.kind) {
+    case Kind::kNone:
+      break;
+    case Kind::kStoreMachines:
+      log::Info("storing the list of machines machines={}", FormatMachines(step.machines));
+      return own.StoreMachines(step.machines, view.machines_revision);
+    case Kind::kRemoveMember:
+      log::Info("removing a member member={:x} url={}", step.member.id, step.member.peer_url);
+      return own.RemoveMember(step.member.id);
+    case Kind::kMoveLeader:
+      log::Info("moving etcd's leadership to={}", step.member.name);
+      return own.MoveLeader(step.member.id);
+    case Kind::kDeleteNodeRecord:
+      log::Info("removing a node from the cluster node={}", step.node);
+      return own.DeleteNodeRecord(setup_.config.etcd_prefix, step.node);
+    case Kind::kCompact:
+      log::Warning("etcd is out of space, so it is compacted now revision={}", view.revision);
+      return own.Compact(view.revision);
+    case Kind::kDefragment:
+      if (const Machine* machine = view.MachineOf(step.member); machine != nullptr) {
+        log::Info("defragmenting a member name={}", machine->name);
+        return MemberAt(*machine).Defragment();
+      }
+      break;
+    case Kind::kClearAlarm:
+      log::Info("etcd has space again, so its alarm is cleared");
+      return own.ClearSpaceAlarms();
+  }
+  return {};
+}
+
+Report Reconciler::CreateReport(const LocalFacts& local, const Observation& seen) const {
+  Report report = initial_;
+  report.membership = local.membership;
+  report.is_empty =
+      local.membership.phase == Phase::kEmpty && !local.has_node_data && !local.has_member_data;
+  report.configured = configured_;
+  report.member = local.member;
+  report.has_quorum = seen.view.has_value() && view_source_ == local.self &&
+                      seen.view->etcd_id == local.membership.cluster.etcd_id;
+  report.view = report.has_quorum ? seen.view : std::nullopt;
+  report.node_runs = local.node_runs;
+  report.node_is_ready = node_.state().is_ready;
+  report.node_is_outdated = local.node_runs && node_machines_ != local.membership.machines;
+  const Result<std::uint64_t> free = storage::PosixFileSystem().FreeSpace(directory_.path());
+  report.free_bytes = free.ok() ? *free : 0;
+  report.certificates_expire = EarliestExpiry(setup_.config);
+  report.problem = problem_;
+  return report;
+}
+
+void Reconciler::SetProblem(std::string problem, const Observation& seen) {
+  const BootTime now = BootNow();
+  std::string text = problem;
+  for (const Contact& contact : seen.contacts) {
+    if (const std::string line = DescribeContact(contact); !line.empty()) {
+      text += (text.empty() ? "" : "; ") + line;
+    }
+  }
+  problem_ = std::move(problem);
+  if (text.empty()) {
+    healthy_at_ = now;
+    if (!std::exchange(logged_problem_, {}).empty()) {
+      log::Info("all machines respond, and this one has no problem");
+    }
+  } else if (text != logged_problem_ && now - healthy_at_ >= kProblemDelay) {
+    log::Warning("{}", text);
+    logged_problem_ = std::move(text);
+  }
+}
+
+}  // namespace holdfast::cluster

@@ -1,0 +1,130 @@
+#include "service/cluster/supervisor/supervisor.h"
+
+#include <csignal>
+#include <memory>
+#include <thread>
+#include <utility>
+
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "service/cluster/supervisor/control_server.h"
+#include "service/cluster/supervisor/preflight.h"
+
+namespace holdfast::cluster {
+namespace {
+
+using Lock = DataDirectory::Lock;
+
+constexpr timespec kTick{0, 200'000'000};
+constexpr Duration kReloadInterval = Seconds(10);
+// The children of a supervisor that was just killed may need a moment to release their ports.
+constexpr int kPortChecks = 10;
+
+Status WaitForFreePorts(const MachineSetup& setup) {
+  Status free = CheckPortsAreFree(setup);
+  for (int check = 1; check < kPortChecks && !free.ok(); ++check) {
+    std::this_thread::sleep_for(Millis(200));
+    free = CheckPortsAreFree(setup);
+  }
+  return free;
+}
+
+// Runs the reconciler, except while a recovery needs the data directory.
+class Supervisor {
+ public:
+  Supervisor(const MachineSetup& setup, const Launch& launch, SharedState& shared)
+      : setup_(setup), launch_(launch), shared_(shared), directory_(setup.config.data_dir) {}
+
+  Status FollowPauseLock() {
+    const Result<FileDescriptor> pause = directory_.TryLock(Lock::kPause);
+    if (!pause.ok() && pause.error().code == ErrorCode::kBusy) {
+      if (reconciler_ != nullptr) {
+        log::Info("pausing, because a recovery needs the data directory");
+        reconciler_.reset();
+        data_lock_.Close();
+      }
+      return {};
+    }
+    return reconciler_ == nullptr ? Resume() : Status();
+  }
+
+  void SignalNode(int signal) {
+    if (reconciler_ != nullptr) {
+      reconciler_->SignalNode(signal);
+    }
+  }
+
+ private:
+  Status Resume() {
+    Result<FileDescriptor> lock = directory_.TryLock(Lock::kData);
+    if (!lock.ok()) {
+      return lock.error().code == ErrorCode::kBusy ? Status() : lock.error();
+    }
+    data_lock_ = std::move(*lock);
+    Status finished = directory_.FinishRecovery();
+    if (finished.ok()) {
+      reconciler_ = std::make_unique<Reconciler>(setup_, launch_, shared_);
+    }
+    return finished;
+  }
+
+  const MachineSetup& setup_;
+  const Launch& launch_;
+  SharedState& shared_;
+  const DataDirectory directory_;
+  FileDescriptor data_lock_;
+  std::unique_ptr<Reconciler> reconciler_;
+};
+
+Status RunUntilSignal(Supervisor& supervisor, ControlServer& control, const sigset_t& signals) {
+  BootTime reloaded_at = BootNow();
+  for (;;) {
+    if (Status followed = supervisor.FollowPauseLock(); !followed.ok()) {
+      return followed;
+    }
+    const int signal = sigtimedwait(&signals, nullptr, &kTick);
+    if (signal == SIGTERM || signal == SIGINT) {
+      log::Info("the supervisor is stopping signal={}", signal == SIGTERM ? "SIGTERM" : "SIGINT");
+      return {};
+    }
+    if (signal == SIGHUP || signal == SIGUSR1) {
+      supervisor.SignalNode(signal == SIGHUP ? SIGHUP : SIGTERM);
+    }
+    if (signal == SIGHUP || BootNow() - reloaded_at >= kReloadInterval) {
+      reloaded_at = BootNow();
+      static_cast<void>(control.ReloadTls());  // The node reads the same files, and logs an error.
+    }
+  }
+}
+
+}  // namespace
+
+Status RunSupervisor(const server::Config& config, const Launch& launch) {
+  sigset_t signals;
+  sigemptyset(&signals);
+  for (const int signal : {SIGTERM, SIGINT, SIGHUP, SIGUSR1}) {
+    sigaddset(&signals, signal);
+  }
+  pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+  log::SetLevel(server::LogLevelOf(config));
+  const Result<MachineSetup> setup = PrepareMachine(config);
+  if (!setup.ok()) {
+    return setup.error();
+  }
+  const Result<FileDescriptor> lock = DataDirectory(config.data_dir).TryLock(Lock::kSupervisor);
+  if (const Status free = lock.ok() ? WaitForFreePorts(*setup) : lock.error(); !free.ok()) {
+    return free;
+  }
+  SharedState shared;
+  shared.Publish(InitialReport(*setup), BootNow());
+  const Result<std::unique_ptr<ControlServer>> control = ControlServer::Start(*setup, shared);
+  if (!control.ok()) {
+    return control.error();
+  }
+  log::Info("the supervisor has started name={} etcd={} data_dir={}", setup->self().name,
+            setup->etcd.program, config.data_dir);
+  Supervisor supervisor(*setup, launch, shared);
+  return RunUntilSignal(supervisor, **control, signals);
+}
+
+}  // namespace holdfast::cluster

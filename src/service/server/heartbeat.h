@@ -1,0 +1,21 @@
+// Tells a node's supervisor that the node is alive, and whether it is ready.
+#pragma once
+
+#include <functional>
+#include <thread>
+
+namespace holdfast::server {
+
+// A supervisor sets this variable for its node, and passes a socket as this descriptor.
+inline constexpr const char* kSupervisedVariable = "HOLDFAST_SUPERVISED";
+inline constexpr int kHeartbeatDescriptor = 3;
+// Each heartbeat is one of these bytes.
+inline constexpr char kHeartbeatReady = '1';
+inline constexpr char kHeartbeatNotReady = '0';
+
+bool IsSupervised();
+
+// The thread calls `is_ready` for each heartbeat. Without a supervisor, no thread is started.
+std::jthread StartHeartbeat(std::function<bool()> is_ready);
+
+}  // namespace holdfast::server
