@@ -15,7 +15,7 @@ import tarfile
 import tempfile
 import unittest
 
-from lib import harness, kubernetes, release
+from lib import containers, harness, kubernetes, release
 from lib.release import ETCD, output_of
 
 REPOSITORY = harness.REPOSITORY
@@ -260,7 +260,7 @@ class OnThisMachine(harness.TestCase):
             shutil.rmtree("/var/lib/" + name, ignore_errors=True)
             subprocess.run(["deluser", "--quiet", "--system", name], capture_output=True, check=False)
 
-    def run_unit(self, name, ready, *words):
+    def run_unit(self, name, ready, *words, prefix=()):
         """Starts the command of an installed unit, as its user and without privileges, as systemd would."""
         unit = settings_of(f"/lib/systemd/system/{name}.service")
         state = "/var/lib/" + unit["StateDirectory"]
@@ -272,7 +272,7 @@ class OnThisMachine(harness.TestCase):
         os.chown(state, user.pw_uid, user.pw_gid)
         command, variables = command_of(unit)
         service = harness.Daemon(self.path(name + ".log"))
-        service.launch(["setpriv", f"--reuid={user.pw_uid}", f"--regid={user.pw_gid}", "--init-groups",
+        service.launch([*prefix, "setpriv", f"--reuid={user.pw_uid}", f"--regid={user.pw_gid}", "--init-groups",
                         "--no-new-privs", "--inh-caps=-all", "--bounding-set=-all",
                         *(word.replace("${STATE_DIRECTORY}", state) for word in (*command, *words))],
                        ready, variables, umask=int(unit["UMask"], 8), cwd="/")
@@ -321,6 +321,47 @@ class Installation(OnThisMachine):
                 self.assertIn("keeping the data", dpkg("--purge", name))
                 self.assertEqual(pwd.getpwuid(os.stat(f"/var/lib/{name}/data/CURRENT").st_uid).pw_name, name)
                 self.assertFalse(os.path.exists(edited))
+
+    def test_a_machine_of_a_cluster(self):
+        """A script stands in for systemctl. The cluster has one machine, in a network of its own."""
+        containers.require_root()
+        network = containers.Namespace(self)
+        systemctl = pathlib.Path(self.path("systemctl"))
+        systemctl.write_text('#!/bin/sh\necho "$*" >>"$0.calls"\n')
+        systemctl.chmod(0o755)
+
+        def holdfast(*words):
+            return output_of(*network.enter("/usr/bin/holdfast", *words), cwd=self.folder,
+                             env={"PATH": f"{self.folder}:/usr/bin"}, timeout=harness.DEADLINE)
+
+        dpkg("-i", PACKAGE, package_of("holdfast-etcd"))
+        self.assertEqual(output_of("dpkg", "--verify", "holdfast-etcd"), "")
+        holdfast("cluster", "init", "--nodes", "a=127.0.0.1")
+        holdfast("cluster", "install", "holdfast-cluster/a")
+        self.assertEqual(pathlib.Path(self.path("systemctl.calls")).read_text().splitlines()[-1],
+                         "start holdfast.service")
+        self.assertFalse(os.path.exists("/etc/systemd/system/holdfast.service"), "the package's unit is used")
+        credentials = pathlib.Path(settings_of("/" + UNIT)["ReadWritePaths"].removeprefix("-"))
+        for path, owner, mode in ((pathlib.Path(CONFIGURATION), "root", 0o640), (credentials, "holdfast", 0o700),
+                                  *((path, "holdfast", 0o600) for path in credentials.iterdir())):
+            self.assertEqual((path.owner(), path.group(), path.stat().st_mode & 0o777), (owner, "holdfast", mode), path)
+
+        lock = ("lock", "db", "--profile", "holdfast-cluster/admin", "--", "sh", "-c", "echo $HOLDFAST_FENCING_TOKEN")
+        self.server = self.run_unit("holdfast", "holdfast is ready", prefix=network.enter())
+        first = int(holdfast(*lock))
+        children = " ".join(path.read_text() for path in pathlib.Path(f"/proc/{self.server.process.pid}").glob(
+            "task/*/children")).split()
+        self.assertIn("/usr/libexec/" + ETCD, [os.readlink(f"/proc/{child}/exe") for child in children])
+        self.assertFalse((credentials / "permit").exists())
+
+        # An upgrade keeps the cluster's configuration and its data.
+        dpkg("-i", PACKAGE, package_of("holdfast-etcd"))
+        self.stop()
+        self.server = self.run_unit("holdfast", "holdfast is ready", prefix=network.enter())
+        self.assertGreater(int(holdfast(*lock)), first)
+        self.stop()
+        dpkg("--purge", "holdfast", "holdfast-etcd")
+        self.assertEqual(traces(), [])
 
     def test_from_installation_to_purge(self):
         dpkg("-i", PACKAGE)

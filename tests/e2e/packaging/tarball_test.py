@@ -73,6 +73,78 @@ class MinimalSystem(harness.TestCase):
         self.assertEqual(container.finish(), 0, container.logged())
         release.check_bundled_etcd(self, home, container.logged(), only(RELEASE, f"*-{os.uname().machine}.cdx.json"))
 
+    def test_a_secure_cluster_on_three_hosts_takes_three_commands(self):
+        """The administrator works on the first host. The time includes installing the tarball on each host."""
+        names = {"a.test": "10.77.0.2", "b.test": "10.77.0.3", "c.test": "10.77.0.4"}
+        network = containers.Network(self, names)
+        hosts = {name: network.add_host(address) for name, address in names.items()}
+        homes = {name: self.writable(name) for name in names}
+
+        def on(name, command):
+            return containers.Container(
+                self, ROOT, ["sh", "-c", "cd; exec " + command], user="1000:1000", host=hosts[name], hostname=name,
+                env=["PATH=/home/user/.local/bin:/bin", "HOME=/home/user"],
+                mounts={"/release": (RELEASE, "ro"), "/home/user": homes[name]})
+
+        began = time.monotonic()
+        for installer in [on(name, "sh /release/install.sh").start() for name in names]:
+            self.assertEqual(installer.process.wait(harness.DEADLINE), 0, installer.logged())
+        installed = time.monotonic()
+
+        init = on("a.test", "holdfast cluster init --nodes a.test,b.test,c.test")
+        self.assertEqual(init.finish(), 0, init.logged())
+        for name in names:
+            output_of("cp", "-a", homes["a.test"][0] / "holdfast-cluster" / name, homes[name][0])
+        servers = [on(name, f"holdfast server --config {name}/holdfast.toml").start() for name in names]
+        lock = on("a.test", "holdfast lock db --profile holdfast-cluster/admin -- sh -c 'echo token $HOLDFAST_FENCE'")
+        self.assertEqual(lock.finish(), 0, "\n".join(one.logged() for one in (lock, *servers)))
+        ended = time.monotonic()
+        print(f"from the tarball on three hosts to a first lock: {ended - began:.1f} s, "
+              f"of which installing took {installed - began:.1f} s")
+        self.assertRegex(lock.logged(), r"token \d+@db")
+        self.assertLess(ended - began, 60)
+
+        admin = "/home/user/holdfast-cluster/admin"
+        harness.wait_until(lambda: servers[0].execute("holdfast", "cluster", "status", "--profile", admin).code == 0,
+                           "all machines are healthy voters")
+        acquire = ("holdfast", "acquire", "db", "--endpoints", "b.test:7420", "--timeout", "1s")
+        self.assertEqual(servers[0].execute(*acquire).code, 69, "a client without TLS")
+        self.assertEqual(servers[0].execute(*acquire, "--ca", admin + "/ca.pem").code, 77, "one without a token")
+        for server in servers:
+            self.assertEqual(server.stop(), 0, server.logged())
+
+    def test_cluster_install_sets_up_the_user_and_the_unit(self):
+        """Scripts stand in for systemctl and useradd. The service can write only where its unit allows that."""
+        folders = {path: self.writable(path.replace("/", "_"))[0] for path in ("/etc", "/var", "/usr", "/root")}
+        etc, var, usr, home = folders.values()
+        for folder in (etc / "systemd/system", var / "lib", var / "log", usr / "bin"):
+            folder.mkdir(parents=True)
+        for name, script in (("systemctl", 'echo "$*" >>/root/calls'),
+                             ("useradd", "echo holdfast:x:900:900::/:/bin/false >>/etc/passwd")):
+            (usr / "bin" / name).write_text(f"#!/bin/sh\n{script}\n")
+            (usr / "bin" / name).chmod(0o755)
+        env = ["PATH=/usr/local/bin:/usr/bin:/bin"]
+        installer = containers.Container(
+            self, ROOT, ["sh", "-ec", "cd /root; sh /release/install.sh; holdfast cluster init --nodes a=127.0.0.1; "
+                         "holdfast cluster install holdfast-cluster/a; chown -R holdfast holdfast-cluster/admin"],
+            user="0:0", env=env, capabilities=("CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_FOWNER"),
+            mounts={"/release": (RELEASE, "ro"), **{path: (folder, "rw") for path, folder in folders.items()}})
+        self.assertEqual(installer.finish(), 0, installer.logged())
+        self.assertLessEqual({"enable holdfast.service", "start holdfast.service"},
+                             set((home / "calls").read_text().splitlines()))
+
+        unit = dict(re.findall(r"^(\w+)=(.*)", (etc / "systemd/system/holdfast.service").read_text(), re.M))
+        writable = (unit["ReadWritePaths"].removeprefix("-"), "/var/lib/" + unit["StateDirectory"],
+                    "/var/log/" + unit["LogsDirectory"])
+        mounts = {"/etc": (etc, "ro"), "/usr": (usr, "ro"), "/admin": (home / "holdfast-cluster/admin", "ro")}
+        mounts |= {path: (folders[path[:4]] / path[5:], "rw") for path in writable}
+        permit = etc / "holdfast/credentials/permit"
+        self.assertTrue(permit.exists())
+        service = containers.Container(self, ROOT, unit["ExecStart"].split(), user="900:900", env=env, mounts=mounts)
+        service.start("holdfast is ready").output("holdfast", "lock", "db", "--profile", "/admin", "--", "true")
+        self.assertFalse(permit.exists())
+        self.assertEqual(service.stop(), 0, service.logged())
+
     def test_all_programs_with_tls_and_dns(self):
         """The root certificate is where Red Hat's systems have theirs, which Debian's libraries do not know."""
         names = {"locks.test": "10.77.0.2", "orders.test": "10.77.0.3", "items.test": "10.77.0.4"}
