@@ -12,6 +12,7 @@
 #include "common/process/program_path.h"
 #include "programs/holdfast/bench_program.h"
 #include "programs/holdfast/verbs.h"
+#include "tools/bench/built_in_etcd_cluster.h"
 #include "tools/bench/capacity_bench.h"
 #include "tools/bench/locks_bench.h"
 #include "tools/bench/peers_bench.h"
@@ -308,6 +309,9 @@ struct CapacityOptions {
 int RunCapacity(const Invocation& invocation, const CapacityOptions& options) {
   bench::CapacityOptions bench = options.bench;
   bench.holdfast = HoldfastProgram();
+  if (bench.built_in_etcd && bench.etcd == bench::CapacityOptions().etcd) {
+    bench.etcd = bench::DefaultBuiltInEtcd();
+  }
   bench.rate = options.rate.value_or(bench.rate);
   bench.resources = options.resources.value_or(bench.resources);
   bench.holds = IntOr(options.holds, bench.holds);
@@ -344,7 +348,11 @@ void AddCapacityBench(CommandLine& line) {
               "Number of leases that are held during the run and renewed at --rate; each lasts 10s "
               "to 10m (20000)")
       .Time("--warm-up", options->warm_up, "Time under load before the measurement starts (25s)")
-      .Path("--etcd", options->bench.etcd, "etcd executable (etcd)")
+      .Flag("--built-in-etcd", options->bench.built_in_etcd,
+            "Test a cluster from `holdfast cluster init`, whose machines run their own etcd with "
+            "mutual TLS; the clients use neither TLS nor tokens")
+      .Path("--etcd", options->bench.etcd,
+            "etcd executable; --built-in-etcd prefers the one that came with Holdfast (etcd)")
       .Path("--work-dir", options->bench.work_dir,
             "Directory for the servers' data, which must be on a disk (.)")
       .Flag("--until-it-breaks", options->bench.until_it_breaks,

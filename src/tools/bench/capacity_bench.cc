@@ -328,7 +328,8 @@ Result<CapacityReport> RunCapacityBench(const CapacityOptions& options) {
       ClusterServers::Start({.holdfast = options.holdfast,
                              .etcd = options.etcd,
                              .work_dir = options.work_dir,
-                             .snapshot_bytes = options.snapshot_bytes});
+                             .snapshot_bytes = options.snapshot_bytes,
+                             .built_in_etcd = options.built_in_etcd});
   if (!cluster.ok()) {
     return cluster.error();
   }

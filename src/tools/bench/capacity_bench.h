@@ -18,6 +18,8 @@ namespace holdfast::bench {
 struct CapacityOptions {
   std::string holdfast;  // program
   std::string etcd = "etcd";
+  // The machines run their own etcd, as `holdfast cluster init` sets them up.
+  bool built_in_etcd = false;
   std::string work_dir = ".";  // on a disk
   // Acquires, and as many renewals and releases, per second of an open loop. A fifth of the
   // acquires goes to contended resources.

@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tools/bench/cluster_servers.h"
+#include "tools/bench/external_etcd_cluster.h"
 
 namespace holdfast::bench {
 namespace {
@@ -55,6 +55,33 @@ TEST(CapacityBench, CarriesASmallLoadOverTheDeathOfEtcdsLeader) {
   for (const ProcessFigures& process : figures.processes) {
     EXPECT_GT(process.resident_bytes_most, 1e6) << process.name;
     EXPECT_GT(process.cpu_percent, 0) << process.name;
+  }
+}
+
+TEST(CapacityBench, CarriesASmallLoadOnMachinesThatRunTheirOwnEtcd) {
+  CapacityOptions options = Small();
+  options.built_in_etcd = true;
+  options.duration = Seconds(9);
+  options.remembered = Duration(0);
+  const Result<CapacityReport> report = RunCapacityBench(options);
+  ASSERT_TRUE(report.ok()) << report.error().message;
+  const std::string text = ToText(*report);
+  EXPECT_NE(text.find(", built in, with mutual TLS;"), std::string::npos) << text;
+  EXPECT_NE(ToJson(*report).find("\"built_in_etcd\": true"), std::string::npos);
+  EXPECT_EQ(report->faults.size(), 2U) << text;
+  const auto& [uncontended, contended] = report->loads;
+  EXPECT_GT(uncontended.load.pairs, 0U) << text;
+  EXPECT_EQ(Total(uncontended.load.refusals), 0U) << text;
+  EXPECT_EQ(uncontended.unanswered + contended.unanswered, 0U) << text;
+  const ClusterFigures& figures = report->figures;
+  for (const double figure : {figures.commits, figures.etcd_fsyncs, figures.etcd_write.p99_ms,
+                              figures.Sum("leader", &ProcessFigures::cpu_percent),
+                              figures.Sum("etcd", &ProcessFigures::database_bytes_most)}) {
+    EXPECT_GT(figure, 0) << text;
+  }
+  ASSERT_EQ(figures.processes.size(), 10U);
+  for (const ProcessFigures& process : figures.processes) {
+    EXPECT_GT(process.resident_bytes_most, 1e6) << process.name;
   }
 }
 
@@ -113,6 +140,8 @@ TEST(CapacityBench, SaysWhyEtcdDidNotStart) {
   EXPECT_NE(report.error().message.find("(/bin/echo) exited right after it was started"),
             std::string::npos)
       << report.error().message;
+  options.built_in_etcd = true;
+  EXPECT_TRUE(RunCapacityBench(options).error().message.starts_with("/bin/echo is not etcd"));
   options.etcd = "/nonexistent/etcd";
   EXPECT_EQ(RunCapacityBench(options).error().code, ErrorCode::kUnavailable);
 }

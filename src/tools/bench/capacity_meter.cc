@@ -88,12 +88,17 @@ CapacityMeter::CapacityMeter(const ClusterServers* cluster)
     processes_.push_back({fmt::format("node {}", node), node == leader ? "leader" : "standby",
                           cluster_->NodePid(node)});
   }
+  for (int machine = 0; machine < ClusterServers::kSize; ++machine) {
+    if (const pid_t pid = cluster_->SupervisorPid(machine); pid != 0) {
+      processes_.push_back({fmt::format("supervisor {}", machine), "supervisor", pid});
+    }
+  }
   processes_.push_back({"client", "client", getpid()});
   SampleAll();
-  etcd_probe_ =
-      std::jthread([this, endpoints = cluster_->EtcdEndpoints()](const std::stop_token& stop) {
-        etcd_write_ = ProbeEtcd(endpoints, stop);
-      });
+  etcd_probe_ = std::jthread([this, endpoints = cluster_->EtcdEndpoints(),
+                              files = cluster_->EtcdClientFiles()](const std::stop_token& stop) {
+    etcd_write_ = ProbeEtcd(endpoints, files, stop);
+  });
 }
 
 void CapacityMeter::SampleProcesses() {
@@ -103,8 +108,8 @@ void CapacityMeter::SampleProcesses() {
       continue;
     }
     process.cpu.Read(static_cast<double>(usage->cpu.count()));
-    // Ours would be with what the members that have ended wrote.
-    if (process.pid != getpid()) {
+    // The figure of a parent includes what its children wrote, once they have ended.
+    if (process.role != "client" && process.role != "supervisor") {
       process.written.Read(static_cast<double>(usage->written_bytes));
     }
     process.resident_most =

@@ -23,8 +23,9 @@ struct ProcessFigures {
   std::string name;
   double cpu_percent = 0;          // of one core
   double resident_bytes_most = 0;  // of the samples
-  double written_bytes = 0;        // to storage; 0 of the client
-  // It is "etcd", "client", "leader" or "standby". The leader is the node that led at the start.
+  double written_bytes = 0;        // to storage; 0 of the client and of a supervisor
+  // It is "etcd", "client", "supervisor", "leader" or "standby". The leader is the node that led at
+  // the start.
   std::string role = {};
   double database_bytes_most = 0;  // The largest sampled size of an etcd member's database file.
 };
@@ -56,7 +57,7 @@ struct ClusterFigures {
   double cached_bytes_after = 0;
   double machine_cpu_percent = 0;
   int cores = 1;
-  std::vector<ProcessFigures> processes;  // etcd's, the nodes', and the client, which is this one
+  std::vector<ProcessFigures> processes;  // The client, which is this process, comes last.
 
   double CommitsPerSecond() const { return seconds > 0 ? commits / seconds : 0; }
   // Means; 0 without any.

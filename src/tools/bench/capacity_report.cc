@@ -229,8 +229,9 @@ std::string TextOfProcesses(const ClusterFigures& figures) {
 
 std::string TextOfSetup(const CapacityReport& report) {
   const CapacityOptions& options = report.options;
-  return fmt::format("etcd {}; load over {}{}{}\n",
+  return fmt::format("etcd {}{}; load over {}{}{}\n",
                      report.etcd_version.empty() ? "of an unknown version" : report.etcd_version,
+                     options.built_in_etcd ? ", built in, with mutual TLS" : "",
                      ProtocolName(options), options.shared ? ", shared" : "",
                      options.unbounded ? ", unbounded" : "");
 }
@@ -267,6 +268,7 @@ std::string ToJson(const CapacityReport& report) {
                   {"passed", missing.empty()},
                   {"shortcomings", missing},
                   {"etcd_version", report.etcd_version},
+                  {"built_in_etcd", report.options.built_in_etcd},
                   {"protocol", ProtocolName(report.options)},
                   {"unbounded", report.options.unbounded},
                   {"cold_cache", report.options.cold_cache},

@@ -129,9 +129,9 @@ std::string BoundOf(const CapacityStep& step) {
   double nodes = 0;
   double client = 0;
   for (const ProcessFigures& process : figures.processes) {
-    double& group = process.name.starts_with("etcd")   ? etcd
-                    : process.name.starts_with("node") ? nodes
-                                                       : client;
+    double& group = process.name.starts_with("etcd")     ? etcd
+                    : process.name.starts_with("client") ? client
+                                                         : nodes;
     group += process.cpu_percent;
   }
   const std::string cpu =

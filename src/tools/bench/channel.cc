@@ -4,7 +4,8 @@
 
 namespace holdfast::bench {
 
-std::shared_ptr<grpc::Channel> MakeChannel(const std::string& endpoint, int number) {
+std::shared_ptr<grpc::Channel> MakeChannel(const std::string& endpoint, int number,
+                                           const tls::TlsFiles& files) {
   grpc::ChannelArguments arguments;
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
   arguments.SetInt("holdfast.bench.connection", number);
@@ -13,7 +14,9 @@ std::shared_ptr<grpc::Channel> MakeChannel(const std::string& endpoint, int numb
   arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 100);
   arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, 3000);  // what one connection may take
   arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, 200);
-  auto channel = grpc::CreateCustomChannel(endpoint, grpc::InsecureChannelCredentials(), arguments);
+  const auto credentials =
+      files.ca.empty() ? grpc::InsecureChannelCredentials() : tls::MakeChannelCredentials(files);
+  auto channel = grpc::CreateCustomChannel(endpoint, credentials, arguments);
   channel->GetState(/*try_to_connect=*/true);
   return channel;
 }

@@ -4,6 +4,7 @@
 #include <memory>
 #include <string>
 
+#include "common/tls/tls_files.h"
 #include "holdfast/result.h"
 #include "tools/load/recorder.h"
 
@@ -14,8 +15,9 @@ class Channel;
 namespace holdfast::bench {
 
 // Starts to connect at once. `number` makes the channel's arguments, and so its connection,
-// distinct.
-std::shared_ptr<grpc::Channel> MakeChannel(const std::string& endpoint, int number);
+// distinct. It uses TLS if `files` has a CA.
+std::shared_ptr<grpc::Channel> MakeChannel(const std::string& endpoint, int number,
+                                           const tls::TlsFiles& files = {});
 
 // Blocks; kUnavailable, with the endpoint, after the deadline.
 Status WaitConnected(grpc::Channel& channel, const std::string& endpoint, LoadTime deadline);

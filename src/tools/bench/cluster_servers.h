@@ -11,13 +11,14 @@
 
 #include <sys/types.h>
 
-#include "common/base/time.h"
 #include "common/process/local_server.h"
+#include "common/tls/tls_files.h"
 #include "holdfast/result.h"
 #include "tools/bench/metrics_text.h"
 
 namespace holdfast::bench {
 
+// This class observes the servers. Its subclasses start and kill them.
 class ClusterServers {
  public:
   static constexpr int kSize = 3;
@@ -27,66 +28,76 @@ class ClusterServers {
     std::string etcd;            // program
     std::string work_dir = ".";  // on a disk
     std::string snapshot_bytes;  // of log between two snapshots, as the server's option wants it
+    bool built_in_etcd = false;  // Supervisors run the nodes and the members of etcd.
   };
 
   // Returns when somebody leads in both. All processes die with the calling thread, which has to be
   // the one that uses and destroys this too. kUnavailable with the end of the log of what did not
   // come up, after several attempts.
   static Result<std::unique_ptr<ClusterServers>> Start(const Options& options);
+  virtual ~ClusterServers() = default;
 
-  // 0 while it does not run.
-  pid_t EtcdPid(int member) const;
-  pid_t NodePid(int node) const { return nodes_[Index(node)].server->pid(); }
+  // Each is 0 while that process does not run.
+  virtual pid_t EtcdPid(int member) const = 0;
+  virtual pid_t NodePid(int node) const = 0;
+  virtual pid_t SupervisorPid(int /*machine*/) const { return 0; }
   Result<Metrics> EtcdMetrics(int member) const;
   Result<Metrics> NodeMetrics(int node) const;
   // HOST:PORT of its gRPC listener.
-  std::string NodeEndpoint(int node) const;
+  std::string NodeEndpoint(int node) const { return site(node).node_endpoint; }
   std::vector<std::string> EtcdEndpoints() const;
+  // Returns the files that a client of etcd needs. They are empty if etcd does not use TLS.
+  virtual tls::TlsFiles EtcdClientFiles() const { return {}; }
   // Such as "3.5.30". It is empty if the program does not tell it.
   const std::string& etcd_version() const { return etcd_version_; }
   // Returns the path of the member's database file.
-  std::string EtcdDatabase(int member) const;
-  int EtcdPort(int member) const { return etcd_[Index(member)].port; }
-  int RespPort(int node) const { return nodes_[Index(node)].resp_port; }
+  std::string EtcdDatabase(int member) const { return site(member).etcd_data + "/member/snap/db"; }
+  // The port of the member's metrics. An external etcd also serves its clients there.
+  int EtcdPort(int member) const { return site(member).etcd_http_port; }
+  int RespPort(int node) const { return site(node).resp_port; }
   // None while nobody leads, or who leads does not answer.
   std::optional<int> EtcdLeader() const;
   // Of several that believe it, the one in the newest epoch.
   std::optional<int> Leader() const;
 
-  // SIGKILL; its data stays.
-  void KillEtcd(int member);
+  // Sends SIGKILL. The member keeps its data, and stays down until StartEtcd.
+  virtual void KillEtcd(int member) = 0;
   // Returns when it answers.
-  Status StartEtcd(int member);
+  virtual Status StartEtcd(int member) = 0;
 
- private:
-  struct Process {
-    std::string log;
-    int port = 0;         // clients
-    int second_port = 0;  // other members or nodes
-    int http_port = 0;    // metrics; of etcd the clients' port
+ protected:
+  // Where one node and the member with the same number are. The ports are on 127.0.0.1.
+  struct Site {
+    std::string node_endpoint;
+    std::string etcd_endpoint;
+    std::string etcd_data;
+    int node_http_port = 0;
+    int etcd_http_port = 0;
     int resp_port = 0;
-    std::optional<LocalServer> server;
   };
 
   ClusterServers(Options options, ScratchDirectory directory);
+
+  // Fills in the sites, and returns when both the nodes and etcd have a leader.
+  virtual Status StartAll() = 0;
+
   static std::size_t Index(int number) { return static_cast<std::size_t>(number); }
-  Status ChoosePorts();
+  static std::string LoopbackAddress(int port);
+  // Polls the condition. Fails with kUnavailable and `failure` if it does not become true in time.
+  static Status WaitUntil(const std::function<bool()>& condition, const std::string& failure);
+
+  const Options& options() const { return options_; }
+  const std::string& directory() const { return directory_.path(); }
+  Site& site(int number) { return sites_[Index(number)]; }
+  const Site& site(int number) const { return sites_[Index(number)]; }
+
+ private:
   void ReadEtcdVersion();
-  Status StartAll();
-  Status StartNode(int node);
-  LocalServer::Options EtcdProcess(int member) const;
-  Status StartEtcd(int member, std::function<bool()> ready);
 
   const Options options_;
-  ScratchDirectory directory_;
+  ScratchDirectory directory_;  // It outlives the processes, which belong to the subclass.
   std::string etcd_version_;
-  // Below the directory, so that they end before it goes; nodes end before etcd.
-  std::array<Process, kSize> etcd_;
-  std::array<Process, kSize> nodes_;
+  std::array<Site, kSize> sites_;
 };
-
-// Returns how this version of etcd spells the flag for the size of a compaction's batches. Version
-// 3.6 deprecates the prefix "experimental", and 3.7 no longer accepts it.
-const char* CompactionBatchFlag(const std::string& etcd_version);
 
 }  // namespace holdfast::bench

@@ -20,9 +20,9 @@ constexpr Duration kWriteTimeout = Seconds(2);
 
 class Probe {
  public:
-  explicit Probe(const std::vector<std::string>& endpoints) {
+  Probe(const std::vector<std::string>& endpoints, const tls::TlsFiles& files) {
     for (const std::string& endpoint : endpoints) {
-      stubs_.push_back(etcdserverpb::KV::NewStub(MakeChannel(endpoint, 0)));
+      stubs_.push_back(etcdserverpb::KV::NewStub(MakeChannel(endpoint, 0, files)));
     }
     request_.add_success()->mutable_request_put()->set_key("/probe");
   }
@@ -88,9 +88,10 @@ LatencySummary SummarizeProbe(const std::vector<ProbeWrite>& writes) {
   return Summarize(latencies);
 }
 
-LatencySummary ProbeEtcd(const std::vector<std::string>& endpoints, const std::stop_token& stop) {
+LatencySummary ProbeEtcd(const std::vector<std::string>& endpoints, const tls::TlsFiles& files,
+                         const std::stop_token& stop) {
   HF_CHECK(!endpoints.empty(), "the probe has an endpoint");
-  Probe probe(endpoints);
+  Probe probe(endpoints, files);
   for (LoadTime due = LoadClock::now(); !stop.stop_requested(); due += kWriteInterval) {
     probe.Send(due);
     probe.CollectResults(due + kWriteInterval);

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "common/tls/tls_files.h"
 #include "tools/load/histogram.h"
 #include "tools/load/recorder.h"
 
@@ -22,7 +23,9 @@ struct ProbeWrite {
 LatencySummary SummarizeProbe(const std::vector<ProbeWrite>& writes);
 
 // Sends a small write every 50 ms until it is stopped, whether or not earlier ones have ended. It
-// moves to the next of the `endpoints` after a write that has failed or is late.
-LatencySummary ProbeEtcd(const std::vector<std::string>& endpoints, const std::stop_token& stop);
+// moves to the next of the `endpoints` after a write that has failed or is late. It uses TLS if
+// `files` has a CA.
+LatencySummary ProbeEtcd(const std::vector<std::string>& endpoints, const tls::TlsFiles& files,
+                         const std::stop_token& stop);
 
 }  // namespace holdfast::bench

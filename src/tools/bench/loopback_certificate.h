@@ -9,8 +9,8 @@
 
 namespace holdfast::bench {
 
-// Writes a self-signed certificate for 127.0.0.1 and its key into `directory`. The certificate is
-// valid for a week, and is its own CA.
+// Writes a certificate for 127.0.0.1, its CA and its key into one file in `directory`. The
+// certificate is valid for a week.
 Result<tls::TlsFiles> WriteLoopbackCertificate(const std::string& directory);
 
 // Returns the arguments that make `holdfast server` use the certificate.
