@@ -28,7 +28,7 @@ ARROWS: dict[str, str] = {
                         "tools/scheduler",
     "tools/quota_sim": "common/csv common/plot client/bucket service/core service/quota tools/scheduler",
     "tools/load": "common/process",
-    "tools/bench": "common proto tools/load",
+    "tools/bench": "common proto service/cluster tools/load",
     "tools/orders_bench": "common tools/load tools/demo/orders",
     "tools/demo": "common client",
     "tools/demo/orders": "common orders tools/demo tools/load",
@@ -61,7 +61,7 @@ NARROW_ARROWS: dict[str, str] = {
     "service/replication/etcd": "common service/replication",
     "service/replication/peers": "common proto service/core service/codec service/engine service/replication",
     "service/cluster": "",
-    "service/cluster/supervisor": "common service/cluster service/core service/journal service/replication "
+    "service/cluster/supervisor": "common proto service/cluster service/core service/journal service/replication "
                                   "service/server",
     "service/cluster/setup": "common service/cluster service/server",
     "service/rights": "common/auth service/core",

@@ -8,8 +8,8 @@ holdfast_module(cli
           ttl_warning.cc verify_verb.cc central_output.cc limit_replay.cc pool_lookup.cc pool_plan.cc
           quota_take_commands.cc inspection_commands.cc inspection_output.cc kubeconfig_command.cc cluster_access.cc
           cluster_commands.cc cluster_setup_commands.cc
-  DEPS agent_daemon base client cluster cluster_setup cmdline codec connect console core demo demo_console demo_locks
-       demo_quota demo_regions engine exec guard journal process quota_sim replication server storage supervisor verify
+  DEPS agent_daemon base client cluster_setup cmdline codec connect console core demo demo_console demo_locks
+       demo_quota demo_regions engine exec guard journal membership process quota_sim replication server storage supervisor verify
   LIBS absl::strings CLI11::CLI11 fmt::fmt nlohmann_json::nlohmann_json
   TESTS limit_replay_test.cc pool_plan_test.cc quota_explain_test.cc)
 

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/str_split.h>
 #include <fmt/format.h>
 
 #include "common/base/errors.h"
@@ -267,8 +268,10 @@ Result<int> Remove(const Invocation& invocation, const ChangeOptions& options,
     return seen.error();
   }
   Machines wanted = access.machines();
-  for (const std::string& given : options.machines) {
-    const std::string name = absl::AsciiStrToLower(given);
+  const std::vector<std::string> names =
+      absl::StrSplit(absl::AsciiStrToLower(fmt::format("{}", fmt::join(options.machines, ","))),
+                     absl::ByAnyChar(", "), absl::SkipEmpty());
+  for (const std::string& name : names) {
     if (const Status known = CheckKnown(access, name); !known.ok()) {
       return known.error();
     }
@@ -424,7 +427,7 @@ void AddClusterMaintenanceCommands(CommandLine& line) {
   CommandBuilder add(line, "cluster add",
                      "Add machines to the cluster. It writes their folders for you to copy and "
                      "start, and waits until they vote.");
-  add.verb.Names("HOST", add.options->machines, "The new machines, each as [NAME=]HOST[:PORT]")
+  add.verb.Texts("HOST", add.options->machines, "The new machines, each as [NAME=]HOST[:PORT]")
       .Required();
   add.AddJoinFlags();
   add.Finish("holdfast cluster add d.example,e.example", {kOutcomeUnknown}, Add);
@@ -432,7 +435,7 @@ void AddClusterMaintenanceCommands(CommandLine& line) {
   CommandBuilder remove(line, "cluster remove",
                         "Remove machines from the cluster, unless the others would lack a quorum. "
                         "You can stop them afterwards.");
-  remove.verb.Names("NAME", remove.options->machines, "The machines to remove").Required();
+  remove.verb.Texts("NAME", remove.options->machines, "The machines to remove").Required();
   remove.AddTimeout();
   remove.Finish("holdfast cluster remove d.example,e.example", {kOutcomeUnknown}, Remove);
 

@@ -107,8 +107,14 @@ StartupPlan PlanJoining(const LocalFacts& local, const Observation& seen) {
   if (std::string why = WhyNotAtOwnAddress(local, seen); !why.empty()) {
     return Wait(std::move(why));
   }
-  if (newest == nullptr || newest->membership.cluster.generation < own.cluster.generation) {
+  if (newest == nullptr) {
     return PlanFounding(local, seen);
+  }
+  if (newest->membership.cluster.generation < own.cluster.generation) {
+    return Wait(fmt::format(
+        "a recovery has replaced the cluster of {}, and the recovered machine does not respond; "
+        "start it, or stop the others and run `holdfast recover` again",
+        newest->membership.name));
   }
   const ClusterId& cluster = newest->membership.cluster;
   if (SeesRival(own.phase == Phase::kEmpty ? cluster : own.cluster, seen)) {

@@ -11,8 +11,9 @@ from lib.resp import command, parse
 class Prober:
     """One client of the RESP front at `address`; names are its own."""
 
-    def __init__(self, address, name, pause=0.005, patience=0.3):
+    def __init__(self, address, name, pause=0.005, patience=0.3, tls=None, token=None):
         self.address, self.name = address, name.encode()
+        self.tls, self.token = tls, token
         self.pause, self.patience = pause, patience
         self.grants = []  # (sent, answered, token)
         self.sequence = 0
@@ -24,8 +25,12 @@ class Prober:
         while not self.stop.is_set():
             with contextlib.suppress(OSError, ValueError, KeyError):
                 host, _, port = self.address.rpartition(":")
-                with socket.create_connection((host, int(port)), self.patience) as link:
+                plain = socket.create_connection((host, int(port)), self.patience)
+                with self.tls.wrap_socket(plain, server_hostname=host) if self.tls else plain as link:
                     link.settimeout(self.patience)
+                    if self.token:
+                        link.sendall(command("AUTH", self.token))
+                        link.recv(1024)
                     while not self.stop.is_set():
                         self._pair(link)
                         self.stop.wait(self.pause)

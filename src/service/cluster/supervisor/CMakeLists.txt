@@ -6,6 +6,6 @@ holdfast_grpc_stubs(supervisor_stubs OF supervisor_proto SERVICES holdfast/clust
 holdfast_module(supervisor
   SOURCES channels.cc child_process.cc control_client.cc control_server.cc data_directory.cc etcd_admin.cc files.cc
           messages.cc preflight.cc reconciler.cc recovery.cc supervisor.cc
-  DEPS base cluster etcd grpc net peers process replication server storage supervisor_stubs tls
+  DEPS base membership etcd grpc net peers process replication server storage supervisor_stubs tls
   LIBS absl::strings fmt::fmt gRPC::grpc++)
 target_compile_definitions(holdfast_supervisor PRIVATE HOLDFAST_VERSION="${PROJECT_VERSION}")

@@ -142,6 +142,7 @@ bool Reconciler::RunRound() {
   Report report = CreateReport(*local, seen);
   // The others must not count this machine as empty while it begins to join.
   report.is_empty = report.is_empty && plan.step == Step::kNone;
+  report.has_quorum = report.has_quorum && plan.run_member;
   shared_.Publish(report, BootNow());
 
   const Status permit_deleted = plan.delete_permit ? DeletePermit() : Status();

@@ -1,0 +1,120 @@
+#include "service/cluster/upkeep.h"
+
+#include <gtest/gtest.h>
+
+#include "service/cluster/startup.h"
+
+namespace holdfast::cluster {
+namespace {
+
+using Kind = UpkeepStep::Kind;
+
+constexpr std::uint64_t kQuota = 3200;
+constexpr Duration kWindow = Seconds(60);
+
+// Three healthy voters, of which `a` leads.
+class UpkeepTest : public testing::Test {
+ protected:
+  UpkeepTest() {
+    view_.etcd_id = 7;
+    view_.machines = *ParseMachines("a,b,c", "nodes");
+    for (const Machine& machine : view_.machines) {
+      const std::uint64_t id = view_.members.size() + 1;
+      view_.members.push_back({id, machine.name, machine.PeerUrl(), false});
+      Report report;
+      report.membership = {machine.name, Phase::kVoter, {7, 0, 0}, id, view_.machines};
+      report.configured = view_.machines;
+      report.has_quorum = report.node_is_ready = true;
+      report.free_bytes = 10 * kQuota;
+      reports_.push_back(report);
+      SetSizes(id - 1, 100, 100);
+    }
+  }
+
+  void SetSizes(std::size_t index, std::uint64_t file, std::uint64_t used, bool no_space = false) {
+    reports_[index].member = MemberStatus{7, index + 1, "3.5.30", index == 0, no_space, file, used};
+  }
+
+  Observation Seen() const {
+    Observation seen{{}, view_};
+    for (const Report& report : reports_) {
+      seen.contacts.push_back({{report.membership.name, report.membership.name}, report, {}, {}});
+    }
+    return seen;
+  }
+
+  UpkeepStep PlanAfter(Duration time) {
+    now_ += time;
+    return upkeep_.Plan(reports_[0], Seen(), now_);
+  }
+
+  View view_;
+  std::vector<Report> reports_;
+  Upkeep upkeep_{{kQuota, kWindow, true}};
+  BootTime now_{};
+};
+
+TEST_F(UpkeepTest, DefragmentsOnlyAFileThatHasLongBeenMostlyUnused) {
+  SetSizes(0, 99, 0);      // There is too little to gain.
+  SetSizes(1, 1000, 501);  // Most of it is in use.
+  SetSizes(2, 1000, 100);
+  EXPECT_EQ(PlanAfter({}).kind, Kind::kNone);
+  SetSizes(2, 1000, 900);  // The load has needed the space again.
+  EXPECT_EQ(PlanAfter(kWindow / 2).kind, Kind::kNone);
+  SetSizes(2, 1000, 100);
+  EXPECT_EQ(PlanAfter(kWindow).kind, Kind::kNone);
+  reports_[2].free_bytes = 199;
+  EXPECT_EQ(PlanAfter(kWindow).kind, Kind::kNone);
+  reports_[2].free_bytes = 200;
+  const UpkeepStep step = PlanAfter({});
+  EXPECT_EQ(step.kind, Kind::kDefragment);
+  EXPECT_EQ(step.member.name, "c");
+}
+
+TEST_F(UpkeepTest, TheLeaderGoesLastAndHandsOverFirst) {
+  SetSizes(0, 1000, 100);
+  SetSizes(1, 1000, 100);
+  PlanAfter({});
+  EXPECT_EQ(PlanAfter(kWindow).member.name, "b");
+  SetSizes(1, 100, 100);
+  EXPECT_EQ(PlanAfter(Seconds(1)).kind, Kind::kNone);
+  EXPECT_EQ(PlanAfter(Upkeep::kHealthyTime).kind, Kind::kMoveLeader);
+}
+
+TEST_F(UpkeepTest, ClearsAnAlarmOnlyWhenEveryFileHasSpace) {
+  SetSizes(0, 100, 100, true);
+  SetSizes(1, kQuota, kQuota, true);
+  EXPECT_EQ(PlanAfter({}).kind, Kind::kCompact);
+  EXPECT_EQ(PlanAfter(Upkeep::kHealthyTime).kind, Kind::kNone);
+  SetSizes(1, kQuota, 100, true);
+  EXPECT_EQ(PlanAfter(Seconds(1)).kind, Kind::kDefragment);
+  SetSizes(1, 100, 100, true);
+  EXPECT_EQ(PlanAfter(Seconds(1)).kind, Kind::kClearAlarm);
+}
+
+TEST_F(UpkeepTest, FollowsTheConfiguredListOnceAllAgree) {
+  reports_[0].configured = reports_[1].configured = *ParseMachines("a,b,c,d,e", "nodes");
+  EXPECT_EQ(PlanAfter({}).kind, Kind::kNone);
+  reports_[2].configured = reports_[0].configured;
+  EXPECT_EQ(PlanAfter({}).machines.size(), 5U);
+}
+
+TEST_F(UpkeepTest, RemovesALearnerWhoseMachineIsGone) {
+  view_.members[2].is_learner = true;
+  reports_.pop_back();
+  EXPECT_EQ(PlanAfter({}).kind, Kind::kNone);
+  EXPECT_EQ(PlanAfter(Upkeep::kLearnerTimeout).kind, Kind::kRemoveMember);
+}
+
+TEST_F(UpkeepTest, NodesRestartInTurn) {
+  reports_[1].node_is_outdated = reports_[2].node_is_outdated = true;
+  EXPECT_TRUE(MayRestartNode("b", Seen()));
+  EXPECT_FALSE(MayRestartNode("c", Seen()));
+  reports_[1].node_is_outdated = reports_[1].node_is_ready = false;
+  EXPECT_FALSE(MayRestartNode("c", Seen()));
+  reports_[1].node_is_ready = true;
+  EXPECT_TRUE(MayRestartNode("c", Seen()));
+}
+
+}  // namespace
+}  // namespace holdfast::cluster

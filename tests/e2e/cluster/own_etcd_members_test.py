@@ -1,0 +1,123 @@
+"""Replacing, adding and removing machines that run their own etcd, and renewing their certificates, under load."""
+
+import signal
+import socket
+import ssl
+
+from lib import harness, machines
+
+USAGE, UNAVAILABLE, NOT_DONE = 64, 69, 75
+
+
+class Members(machines.TestCase):
+    def begin_load(self, cluster):
+        """Returns a function that checks that nothing was violated, and that a lock was held throughout."""
+        verify = self.in_background(cluster, "verify", "--duration", "10m", "--clients", "4")
+        holder = self.in_background(cluster, "lock", "held", "--ttl", "15s", "--", "sh", "-c", "echo held; exec sleep 600")
+        holder.wait_line(lambda line: line == "held", "the lock")
+        before = cluster.json("describe", "held")["holder"]["fencing_token"]
+
+        def check():
+            self.assertIsNone(holder.process.poll(), cluster.logged())
+            self.assertEqual(cluster.json("describe", "held")["holder"]["fencing_token"], before)
+            verify.send(signal.SIGINT)
+            report = verify.wait(machines.DEADLINE)
+            self.assertEqual((report.code, "SOUND" in report.out), (0, True), report)
+        return check
+
+    def test_every_machine_is_wiped_and_replaced_in_turn(self):
+        cluster = self.cluster()
+        check = self.begin_load(cluster)
+        members = {row["member_id"] for row in cluster.wait_healthy().values()}
+
+        # The old folder is enough, without any command.
+        cluster["a"].wipe()
+        cluster.deploy("a")
+        cluster.wait_status(lambda status: status["healthy"] and status["machines"][0]["member_id"] not in members, "a")
+
+        # The command is interrupted once it has written the folder, and is repeated.
+        cluster["b"].wipe()
+        first = self.in_background(cluster, "cluster", "replace", "b.example")
+        self.assertIn("copy ", first.process.stderr.readline())
+        first.send(signal.SIGINT)
+        again = self.in_background(cluster, "cluster", "replace", "b.example")
+        harness.wait_until(lambda: cluster.etcdctl("a", "member", "list").stdout.count(b"\n") == 2, "the removal")
+        cluster.deploy("b")
+        self.assertEqual(again.wait(machines.DEADLINE).code, 0, cluster.logged())
+
+        cluster["c"].wipe()
+        cluster.json("cluster", "replace", "c.example", "--with", "f.example", "--no-wait")
+        cluster.deploy("f")
+        cluster.json("cluster", "replace", "c.example", "--with", "f.example")
+
+        rows = cluster.wait_healthy()
+        self.assertEqual(list(rows), ["a.example", "b.example", "f.example"])
+        self.assertEqual(members & {row["member_id"] for row in rows.values()}, set())
+        for name in "abf":
+            self.assertIn("joining the cluster as a learner", cluster[name].logged())
+        check()
+
+    def test_grows_to_five_and_shrinks_again(self):
+        cluster = self.cluster()
+        check = self.begin_load(cluster)
+        members = {name: cluster[name].children()["etcd"] for name in "abc"}
+        self.assert_error(cluster.run("cluster", "add", "d.exmaple", "-o", "json"), USAGE, contains="cannot be resolved")
+        cluster.json("cluster", "add", "d.example,e.example", "--no-wait")
+        cluster.deploy("de")
+        self.assertTrue(cluster.json("cluster", "add", "d.example", "e.example")["healthy"])
+        self.assertEqual({name: cluster[name].children()["etcd"] for name in "abc"}, members)
+
+        # The nodes use the new members, so the cluster survives the loss of two old machines.
+        cluster["a"].power_off()
+        cluster["b"].power_off()
+        cluster.token("with-three-of-five")
+        cluster.wait_status(lambda status: status["quorum"], "a quorum")
+        self.assert_error(cluster.run("cluster", "remove", "d.example", "-o", "json"), UNAVAILABLE,
+                          contains="4 voters would remain, and only 2 of them are healthy")
+        cluster["a"].start()
+        cluster["b"].start()
+        cluster.wait_healthy()
+
+        leaving = {cluster.etcd_leader(), "e.example", "d.example"}
+        leaving = sorted(leaving)[:2]
+        self.assert_error(cluster.run("cluster", "remove", "x.example", "-o", "json"), USAGE, contains="no machine named")
+        for _ in range(2):
+            cluster.json("cluster", "remove", *leaving)
+        staying = cluster.wait_healthy()
+        self.assertEqual(len(staying), 3)
+        for name in leaving:
+            cluster[name].wait_logged("this machine is not in the cluster's list")
+            self.assertEqual(cluster[name].children(), {})
+        harness.wait_until(lambda: cluster.run("doctor").code == 0, lambda: f"no alarm: {cluster.run('doctor')}")
+        self.assertEqual({peer["name"] for peer in cluster.json("status")["node"]["peers"]}, set(staying))
+        check()
+
+    def test_renews_certificates_without_a_restart(self):
+        cluster = self.cluster()
+        children = [cluster[name].children() for name in "ab"]
+
+        def serials(host):
+            files = cluster[host].folder / "credentials"
+            found = []
+            for port, ca in ((7420, cluster.admin / "ca.pem"), *((port, files / "node-ca.pem") for port in range(7430, 7434))):
+                context = ssl.create_default_context(cafile=ca)
+                context.load_cert_chain(files / "node.pem", files / "node.key")
+                context.set_alpn_protocols(["h2", "http/1.1"])
+                with socket.create_connection((host, port)) as plain, context.wrap_socket(plain, server_hostname=host) as link:
+                    found.append(link.getpeercert()["serialNumber"])
+            return set(found)
+
+        before = serials("a.example") | serials("c.example")
+        cluster["c"].stop()
+        partly = cluster.json("cluster", "renew", code=NOT_DONE)
+        self.assertEqual([row["renewed"] for row in partly["machines"]], [True, True, False])
+        cluster["c"].start()
+        cluster.wait_healthy()
+        cluster.json("cluster", "renew")
+        harness.wait_until(lambda: not before & (serials("a.example") | serials("c.example")), "new certificates")
+        self.assertEqual([cluster[name].children() for name in "ab"], children)
+        cluster.token("after-renewal")
+
+
+if __name__ == "__main__":
+    machines.main()

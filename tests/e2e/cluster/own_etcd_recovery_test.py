@@ -1,0 +1,143 @@
+"""Backup, restore, recovery and migration of a cluster that runs its own etcd."""
+
+import shutil
+import subprocess
+
+from lib import cluster as external
+from lib import harness, machines
+
+USAGE, UNAVAILABLE, NOT_ACQUIRED = 64, 69, 75
+FLOOR = 1_000_000
+
+
+class Recovery(machines.TestCase):
+    def assert_blocked_then_above(self, cluster, floor):
+        refusal = cluster.json("acquire", "new", "--timeout", "60s", code=NOT_ACQUIRED)
+        self.assertEqual(refusal["outcome"], "GRANTS_BLOCKED")
+        cluster.json("namespace", "unblock", "--all", "--reason", "the old holders are gone")
+        self.assertGreater(cluster.token("new"), floor)
+
+    def test_a_survivor_that_was_cut_off_first(self):
+        cluster = self.cluster()
+        cluster.json("namespace", "create", "before")
+        survivor = cluster["c"]
+        old_log = (survivor.folder / "data/log-id").read_text()
+        self.assert_error(survivor.run("recover", "--token-floor", str(FLOOR), "-o", "json"), UNAVAILABLE,
+                          contains="still belongs to a cluster with a quorum")
+        harness.wait_until(lambda: "before" in cluster.run("namespace", "list", "--endpoints", "c.example").out, "c")
+
+        survivor.unplug()
+        cluster.json("namespace", "create", "after", "--timeout", "30s")
+        unseen = int(cluster.json("acquire", "unseen", "--ttl", "5m")["fencing_token"])
+        cluster["a"].wipe()
+        cluster["b"].wipe()
+        survivor.plug_in()
+        cluster.deploy("ab")
+        cluster["a"].wait_logged("cannot join the cluster of c.example until it has a quorum; if most machines have lost "
+                                 "their disks, run `holdfast recover`")
+        self.assert_error(cluster.run("cluster", "replace", "a.example", "-o", "json"), UNAVAILABLE, contains="no quorum")
+        self.assert_error(survivor.run("recover", "-o", "json"), USAGE, field="--token-floor")
+
+        # An interrupted recovery changes nothing, and the supervisor carries on.
+        record = (survivor.folder / "data/cluster.json").read_text()
+        with subprocess.Popen([*survivor.enter, harness.BINARY, "recover", "--config", survivor.config, "--token-floor",
+                               str(FLOOR)]) as first:
+            harness.wait_until((survivor.folder / "data/recovering/etcd.log").exists, "the private etcd")
+            first.kill()
+        harness.wait_until(lambda: "etcd" in survivor.children(), "the old member")
+        self.assertEqual((survivor.folder / "data/cluster.json").read_text(), record)
+
+        done = survivor.run("recover", "--token-floor", str(FLOOR), "-o", "json")
+        self.assertEqual(done.code, 0, done)
+        self.assertNotEqual(done.json["log_id"], old_log)
+        cluster.wait_healthy()
+        names = [row["namespace"] for row in cluster.json("namespace", "list")["namespaces"]]
+        self.assertEqual(("before" in names, "after" in names), (True, False))
+        self.assertEqual(cluster.json("acquire", "unseen", code=NOT_ACQUIRED)["outcome"], "GRANTS_BLOCKED")
+        self.assert_blocked_then_above(cluster, max(FLOOR, unseen))
+
+    def test_machines_of_the_old_cluster_give_way_when_they_return(self):
+        cluster = self.cluster()
+        cluster.token("before")
+        cluster["c"].power_off()
+        cluster.json("namespace", "create", "lost", "--timeout", "30s")
+        self.assertEqual(cluster["c"].run("recover", "--token-floor", str(FLOOR)).code, 0)
+        # The two others still serve the old log when they meet the recovered machine.
+        cluster["c"].start()
+        cluster.wait_healthy()
+        for name in "ab":
+            self.assertEqual(len(list(cluster[name].folder.glob("data/before-recovery-*/etcd"))), 1)
+        self.assertNotIn("lost", cluster.run("namespace", "list").out)
+        self.assert_blocked_then_above(cluster, FLOOR)
+
+    def test_a_machine_that_has_seen_tokens_above_the_floor_refuses_to_join(self):
+        cluster = self.cluster()
+        cluster["c"].power_off()
+        leader = cluster[harness.wait_until(lambda: cluster.leader() != "c.example" and cluster.leader(), "a leader")]
+        last = [cluster.token("before") for _ in range(3)][-1]
+        shutil.rmtree(cluster["c"].folder / "data")
+        self.assertEqual(cluster["c"].run("recover", "--token-floor", "1", "--block", "1h").code, 0)
+        cluster["c"].start()
+        leader.wait_logged(f"recovered with the token floor 1, but this machine has seen token {last}")
+        self.assertEqual(leader.children(), {})
+
+    def test_restores_a_backup_after_all_machines_are_lost(self):
+        cluster = self.cluster()
+        cluster.json("namespace", "create", "payments")
+        backup = self.path("cluster.hfb")
+        done = cluster["b"].run("backup", str(cluster["b"].folder / "data"), backup)
+        self.assertEqual(done.code, 0, done)
+        for name in "abc":
+            cluster[name].wipe()
+        cluster.deploy("ac")
+        cluster["b"].copy_folder()
+        cluster["b"].plug_in()
+        done = cluster["b"].run("restore", backup, str(cluster["b"].folder / "data"), "--token-floor", str(FLOOR))
+        self.assertEqual(done.code, 0, done)
+        cluster["b"].start()
+        cluster.wait_healthy()
+        self.assertIn("payments", cluster.run("namespace", "list").out)
+        self.assert_blocked_then_above(cluster, FLOOR)
+
+        # Without a backup, only the floor is left, and the operator must say how long leases may last.
+        for name in "abc":
+            cluster[name].power_off()
+            shutil.rmtree(cluster[name].folder / "data")
+        self.assert_error(cluster["a"].run("recover", "--token-floor", str(2 * FLOOR), "-o", "json"), USAGE, field="block")
+        self.assertEqual(cluster["a"].run("recover", "--token-floor", str(2 * FLOOR), "--block", "1h").code, 0)
+        cluster["a"].start()
+        self.assert_blocked_then_above(cluster, 2 * FLOOR)
+
+    def test_moves_a_single_server_with_its_locks(self):
+        single = self.server()
+        held = single.json("acquire", "held", "--ttl", "10m")
+        single.stop()
+        cluster = self.cluster(options=("--no-permit",), start=False)
+        cluster.deploy("abc")
+        done = cluster["a"].run("migrate", single.data_dir, str(cluster["a"].folder / "data"))
+        self.assertEqual(done.code, 0, done)
+        cluster.wait_healthy()
+        self.assertEqual(cluster.json("describe", "held")["holder"]["fencing_token"], held["fencing_token"])
+        self.assertGreater(cluster.token("new"), int(held["fencing_token"]))
+
+    def test_moves_a_cluster_from_an_external_etcd(self):
+        old = external.Cluster(size=1)
+        self.addCleanup(old.close)
+        old.json("acquire", "first")
+        last = int(old.json("acquire", "held", "--ttl", "10m")["fencing_token"])
+        old.nodes[0].stop()
+        backup = self.path("old.hfb")
+        self.assertEqual(harness.run("backup", old.nodes[0].data_dir, backup, "--etcd", old.etcd.clients[0]).code, 0)
+        cluster = self.cluster(options=("--no-permit",), start=False)
+        cluster.deploy("abc")
+        restore = ("restore", backup, str(cluster["a"].folder / "data"), "-o", "json", "--token-floor")
+        self.assert_error(cluster["a"].run(*restore, str(last - 1)), USAGE, contains=f"contains token {last}")
+        done = cluster["a"].run(*restore, str(last))
+        self.assertEqual(done.code, 0, done)
+        cluster.wait_healthy()
+        self.assertEqual(cluster.json("describe", "held")["holder"]["fencing_token"], str(last))
+        self.assert_blocked_then_above(cluster, last)
+
+
+if __name__ == "__main__":
+    machines.main()

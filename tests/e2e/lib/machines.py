@@ -1,0 +1,226 @@
+"""A cluster that runs its own etcd, on hosts that are network namespaces with names such as a.example.
+
+A program that uses it calls enter_private_network() first, and is then the administrator's workstation.
+"""
+
+import contextlib
+import json
+import os
+import pathlib
+import shutil
+import signal
+import ssl
+import subprocess
+import sys
+import tempfile
+from collections.abc import Callable
+from typing import Any
+
+from lib import harness
+from lib.prober import Prober
+
+HOSTS = tuple(f"{letter}.example" for letter in "abcdef")
+ADDRESSES = {host: f"192.0.2.{number}" for number, host in enumerate(HOSTS, 11)}
+WORKSTATION = "192.0.2.1"
+INSIDE = "IN_PRIVATE_NETWORK"
+DEADLINE = 90.0
+RESP = ("--set", "resp_listen=0.0.0.0:7421", "--set", "resp_tls=true")
+
+
+def ip(*commands: str, enter: tuple[str, ...] = ()) -> None:
+    subprocess.run([*enter, "ip", "-batch", "-"], input="\n".join(commands), text=True, check=True)
+
+
+def enter_private_network() -> None:
+    """Starts this program again in new namespaces, which end with it, and sets up the hosts' network."""
+    if INSIDE not in os.environ:
+        user = [] if os.geteuid() == 0 else ["--map-root-user"]
+        path = os.environ["PATH"] + ":/usr/sbin"
+        os.execvpe("unshare", ["unshare", *user, "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
+                               sys.executable, *sys.argv], {**os.environ, INSIDE: "1", "PATH": path})
+    ip("link set lo up", "link add lan type bridge", f"address add {WORKSTATION}/24 dev lan", "link set lan up")
+    hosts = "".join(f"{address} {host}\n" for host, address in ADDRESSES.items())
+    for target, text in (("/etc/hosts", f"127.0.0.1 localhost\n{WORKSTATION} locks.example\n{hosts}"),
+                         ("/etc/nsswitch.conf", "passwd: files\ngroup: files\nhosts: files\n")):
+        with tempfile.NamedTemporaryFile("w") as file:
+            file.write(text)
+            file.flush()
+            subprocess.run(["mount", "--bind", file.name, target], check=True)
+
+
+class Host(harness.Daemon):
+    """One machine, whose `process` is the supervisor."""
+
+    def __init__(self, name: str, cluster: "Cluster") -> None:
+        self.name, self.cluster = name, cluster
+        self.folder = cluster.folder / "hosts" / name
+        self.config = str(self.folder / "holdfast.toml")
+        super().__init__(str(cluster.folder / f"{name}.log"))
+        pathlib.Path(self.log).touch()
+        self._network = subprocess.Popen(["unshare", "--net", "sh", "-c", "echo && exec cat"], stdin=subprocess.PIPE,
+                                         stdout=subprocess.PIPE)
+        assert self._network.stdout is not None
+        self._network.stdout.readline()
+        self.enter = ("nsenter", f"--net=/proc/{self._network.pid}/ns/net")
+        self._link = f"to-{name[0]}"
+        ip(f"link add {self._link} type veth peer name eth0 netns {self._network.pid}",
+           f"link set {self._link} master lan up")
+        ip("link set lo up", f"link set eth0 address 02:00:00:00:00:0{name[0]}",
+           f"address add {ADDRESSES[name]}/24 dev eth0", "link set eth0 up", enter=self.enter)
+
+    def copy_folder(self, name: str = "") -> None:
+        shutil.copytree(self.cluster.admin.parent / (name or self.name), self.folder, dirs_exist_ok=True)
+
+    def start(self, *words: str, ready: str | None = "the supervisor has started") -> None:
+        self.plug_in()
+        self.launch([*self.enter, harness.BINARY, "server", "--config", self.config, *self.cluster.words, *words], ready)
+
+    def run(self, *words: str, prefix: tuple[str, ...] = ()) -> harness.Answer:
+        """Runs the program on this machine, with its configuration."""
+        done = subprocess.run([*self.enter, *prefix, harness.BINARY, *words, "--config", self.config], text=True,
+                              capture_output=True, env=harness.clean_environment(), timeout=DEADLINE, check=False)
+        return harness.Answer(done.returncode, done.stdout, done.stderr)
+
+    def is_running(self) -> bool:
+        return self.process is not None and self.process.poll() is None
+
+    def children(self) -> dict[str, int]:
+        """Returns the process IDs of "etcd" and "node", as far as they run."""
+        found = {}
+        for path in pathlib.Path(f"/proc/{self.process.pid}/task").glob("*/children"):
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                for pid in path.read_text().split():
+                    words = pathlib.Path(f"/proc/{pid}/cmdline").read_bytes()
+                    if words:
+                        found["etcd" if b"--initial-cluster" in words else "node"] = int(pid)
+        return found
+
+    def unplug(self) -> None:
+        """From now on, all packets to and from the machine are lost."""
+        ip(f"link set {self._link} nomaster")
+
+    def plug_in(self) -> None:
+        ip(f"link set {self._link} master lan")
+
+    def power_off(self) -> None:
+        """Nobody hears that the machine's connections have ended."""
+        self.unplug()
+        if self.is_running():
+            children = self.children()
+            self.kill()
+            for pid in children.values():
+                # As the first process of its namespace, this program inherits them.
+                with contextlib.suppress(ChildProcessError):
+                    os.waitpid(pid, 0)
+
+    def wipe(self) -> None:
+        self.power_off()
+        shutil.rmtree(self.folder)
+
+    def wait_logged(self, text: str, since: int = 0) -> None:
+        harness.wait_until(lambda: text in self.logged()[since:], lambda: f"{text} in\n{self.cluster.logged()}", DEADLINE)
+
+    def close(self) -> None:
+        self.power_off()
+        ip(f"link delete {self._link}")
+        self._network.communicate()
+
+
+class Cluster:
+    """The folders of a new cluster. `words` go to every supervisor, and `options` to `holdfast cluster init`."""
+
+    def __init__(self, folder: str, *words: str, options: tuple[str, ...] = ()) -> None:
+        self.folder, self.words = pathlib.Path(folder), words
+        self.admin = self.folder / "workstation/admin"
+        self.hosts: dict[str, Host] = {}
+        done = harness.run("cluster", "init", str(self.admin.parent), "--nodes", ",".join(HOSTS[:3]), *options)
+        assert done.code == 0, done
+
+    def __getitem__(self, name: str) -> Host:
+        """Takes a host's name, or its first letter."""
+        name = f"{name[0]}.example"
+        if name not in self.hosts:
+            self.hosts[name] = Host(name, self)
+        return self.hosts[name]
+
+    def deploy(self, names: str) -> None:
+        for name in names:
+            self[name].copy_folder()
+            self[name].start()
+
+    def run(self, *words: str) -> harness.Answer:
+        return harness.run(*harness.with_options(words, "--profile", str(self.admin)), timeout=DEADLINE + 10)
+
+    def json(self, *words: str, code: int = 0) -> Any:
+        answer = self.run(*harness.with_options(words, "-o", "json"))
+        assert answer.code == code, f"{words}: {answer}\n{self.logged()}"
+        return answer.json
+
+    def background(self, *words: str) -> harness.Background:
+        return harness.Background(harness.with_options(words, "--profile", str(self.admin)))
+
+    def wait_healthy(self) -> dict[str, Any]:
+        """Returns the row of each machine."""
+        return {row["name"]: row for row in self.json("cluster", "status", "--wait", f"{DEADLINE:.0f}s")["machines"]}
+
+    def wait_status(self, condition: Callable[[Any], Any], what: str) -> Any:
+        return harness.wait_until(lambda: condition(json.loads(self.run("cluster", "status", "-o", "json").out)),
+                                  lambda: f"{what}\n{self.run('cluster', 'status')}\n{self.logged()}", DEADLINE)
+
+    def leader(self) -> str:
+        return str(harness.wait_until(lambda: self.json("status")["node"]["leader"], "a leader"))
+
+    def etcd_leader(self) -> str:
+        def leaders(status: Any) -> list[str]:
+            names = [row["name"] for row in status["machines"] if row["member"] == "leader"]
+            return names if len(names) == 1 else []
+        return str(self.wait_status(leaders, "one leader of etcd")[0])
+
+    def token(self, name: str) -> int:
+        """Acquires and releases a lock, and returns its fencing token."""
+        done = self.run("lock", name, "--timeout", "30s", "--", "sh", "-c", "echo $HOLDFAST_FENCING_TOKEN")
+        assert done.code == 0, f"{done}\n{self.logged()}"
+        return int(done.out)
+
+    def prober(self, host: str) -> Prober:
+        """The machines must have been started with the words RESP."""
+        context = ssl.create_default_context(cafile=self.admin / "ca.pem")
+        return Prober(f"{host}:7421", host, tls=context, token=(self.admin / "token").read_text().strip())
+
+    def etcdctl(self, host: str, *words: str, stdin: bytes = b"") -> subprocess.CompletedProcess[bytes]:
+        """Runs etcd's own client with a node's certificate, to set up situations and to check them."""
+        files = self[host].folder / "credentials"
+        return subprocess.run(["etcdctl", f"--endpoints=https://{self[host].name}:7432", f"--cacert={files}/node-ca.pem",
+                               f"--cert={files}/node.pem", f"--key={files}/node.key", *words], input=stdin,
+                              capture_output=True, check=False)
+
+    def logged(self) -> str:
+        return "\n".join(f"--- {host.name}\n" + "".join(
+            [line for line in host.logged().splitlines(True) if '"level":"warn"' not in line][-25:])
+            for host in self.hosts.values())
+
+    def close(self) -> None:
+        for host in self.hosts.values():
+            host.close()
+
+
+class TestCase(harness.TestCase):
+    def cluster(self, *words: str, options: tuple[str, ...] = (), start: bool = True) -> Cluster:
+        cluster = Cluster(self.folder, *words, options=options)
+        self.addCleanup(cluster.close)
+        if start:
+            cluster.deploy("abc")
+            cluster.wait_healthy()
+        return cluster
+
+    def in_background(self, cluster: Cluster, *words: str) -> harness.Background:
+        call = cluster.background(*words)
+        self.addCleanup(call.close)
+        return call
+
+
+def main() -> None:
+    enter_private_network()
+    # The first process of a namespace gets only the signals that it handles.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    harness.main()
