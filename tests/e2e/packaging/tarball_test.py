@@ -115,17 +115,17 @@ class MinimalSystem(harness.TestCase):
 
     def test_cluster_install_sets_up_the_user_and_the_unit(self):
         """Scripts stand in for systemctl and useradd. The service can write only where its unit allows that."""
-        folders = {path: self.writable(path.replace("/", "_"))[0] for path in ("/etc", "/var", "/usr", "/root")}
+        folders = {path: self.writable(path.replace("/", "_"))[0] for path in ("/etc", "/var", "/usr", "/srv")}
         etc, var, usr, home = folders.values()
         for folder in (etc / "systemd/system", var / "lib", var / "log", usr / "bin"):
             folder.mkdir(parents=True)
-        for name, script in (("systemctl", 'echo "$*" >>/root/calls'),
+        for name, script in (("systemctl", 'echo "$*" >>/srv/calls'),
                              ("useradd", "echo holdfast:x:900:900::/:/bin/false >>/etc/passwd")):
             (usr / "bin" / name).write_text(f"#!/bin/sh\n{script}\n")
             (usr / "bin" / name).chmod(0o755)
         env = ["PATH=/usr/local/bin:/usr/bin:/bin"]
         installer = containers.Container(
-            self, ROOT, ["sh", "-ec", "cd /root; sh /release/install.sh; holdfast cluster init --nodes a=127.0.0.1; "
+            self, ROOT, ["sh", "-ec", "cd /srv; sh /release/install.sh; holdfast cluster init --nodes a=127.0.0.1; "
                          "holdfast cluster install holdfast-cluster/a; chown -R holdfast holdfast-cluster/admin"],
             user="0:0", env=env, capabilities=("CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_FOWNER"),
             mounts={"/release": (RELEASE, "ro"), **{path: (folder, "rw") for path, folder in folders.items()}})
