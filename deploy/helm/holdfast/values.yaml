@@ -22,7 +22,8 @@ image:
   # The names of the secrets with which the image is pulled.
   pullSecrets: []
 
-# Lets servers run without TLS or without identities. Use it only for a trial.
+# Lets servers run without TLS or without identities. Use it only for a trial. Anonymous clients have the role user,
+# unless server.settings has anonymous_admin: true.
 insecure: false
 
 # The certificate of the API. A cluster with the built-in etcd generates one by default. Over an external etcd, nodes

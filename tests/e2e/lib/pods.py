@@ -54,10 +54,11 @@ class Machine:
         folder = pathlib.Path(self.case.path("volumes"), pod, volume["name"])
         if "hostPath" in volume:
             folder = pathlib.Path(self.case.path("host") + volume["hostPath"]["path"])
-        if folder.exists():
+        source = volume.get("secret") or volume.get("configMap")
+        if folder.exists() and not source:
             return folder
-        folder.mkdir(parents=True)
-        if source := volume.get("secret") or volume.get("configMap"):
+        folder.mkdir(parents=True, exist_ok=True)
+        if source:
             self.project(folder, source, group)
         elif "emptyDir" in volume:
             folder.chmod(0o777)
@@ -95,7 +96,7 @@ class Machine:
         """Like the kubelet, this does not verify the certificate, and offers HTTP/2."""
         request = probe.get("httpGet") or probe["tcpSocket"]
         port, = (one["containerPort"] for one in container["ports"] if one["name"] == request["port"])
-        url = f"{request.get('scheme', 'HTTP').lower()}://{address}:{port}{request['path']}"
+        url = f"{request.get('scheme', 'HTTP').lower()}://{address}:{port}{request.get('path', '')}"
         words = (("curl", "--noproxy", "*", "-skfm5", url) if "httpGet" in probe else
                  ("bash", "-c", f": < /dev/tcp/{address}/{port}"))
         return subprocess.run(self.network.enter(*words), capture_output=True, check=False).returncode == 0
