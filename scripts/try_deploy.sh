@@ -12,6 +12,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 base=debian:bookworm-slim
 scratch=$(mktemp -d)
 composed=""  # the compose file that is up
+credentials=()  # the options of podman with which a client gets a CA and a token
 compose=(podman-compose -p holdfast-trial)
 trap clean_up EXIT
 
@@ -57,7 +58,7 @@ make_base() {
 # holdfast WORDS...: the program of the image, as a client on this machine.
 holdfast() {
   podman run --rm --network host --ulimit "nofile=$(ulimit -Hn)" --ulimit nproc=4096 --no-healthcheck \
-    --env HOLDFAST_ENDPOINTS --entrypoint holdfast "${image}" "$@"
+    --env HOLDFAST_ENDPOINTS "${credentials[@]}" --entrypoint holdfast "${image}" "$@"
 }
 
 is_held() {
@@ -79,10 +80,8 @@ down() {
 }
 
 compose() {
-  make_base
-  say "images"
+  say "image"
   image=$(podman pull --quiet "docker-archive:$(echo build/dist/holdfast-*.oci.tar)")
-  podman build --network host --format docker -q -f deploy/docker/Dockerfile.etcd -t holdfast-etcd:3.4 deploy/docker
 
   say "one server"
   export HOLDFAST_ENDPOINTS=127.0.0.1:7420
@@ -95,6 +94,8 @@ compose() {
   say "a cluster, whose leader is stopped"
   export HOLDFAST_ENDPOINTS=127.0.0.1:7420,127.0.0.1:7520,127.0.0.1:7620
   up deploy/docker/cluster.yaml
+  credentials=(--volume holdfast-trial_setup:/run/holdfast:ro --env HOLDFAST_CA=/run/holdfast/cluster/admin/ca.pem
+    --env HOLDFAST_TOKEN_FILE=/run/holdfast/cluster/admin/token)
   eventually holdfast acquire deployed --ttl 10m
   local node
   for node in node0 node1 node2; do

@@ -1,4 +1,5 @@
 # kubectl apply -k deploy/kubernetes
+# For a new cluster, prefer the Helm chart, which needs no separate etcd: docs/operating/kubernetes.md.
 # Three Holdfast nodes over an etcd of their own, each in a zone of its own. They need the image of the
 # release and that of deploy/docker/Dockerfile.etcd. Push both to your registry, and add its name below as `newName`.
 # They also need two secrets: `holdfast-tls` with tls.crt, tls.key and ca.crt, and `holdfast-token` with the key

@@ -30,6 +30,7 @@ set(needed_by_deployed_conformance_cpp conformance_driver)
 set(needed_by_deployed_faults_proxy conformance_driver)
 set(needed_by_deployed_faults_tcp conformance_driver)
 set(needed_by_chart_pods holdfast-launcher)
+set(needed_by_compose holdfast-launcher)
 set(needed_by_image holdfast-launcher)
 set(needed_by_tarball holdfast-launcher)
 

@@ -1,4 +1,4 @@
-"""The Kubernetes base and the compose file of a cluster, read: no engine is needed."""
+"""Checks the plain Kubernetes manifests and the units of the agent, without an API server or an engine."""
 
 import os
 import re
@@ -13,7 +13,6 @@ from lib import release
 REPOSITORY = harness.REPOSITORY
 KUBERNETES = os.path.join(REPOSITORY, "deploy/kubernetes")
 AGENT = os.path.join(REPOSITORY, "deploy/agent")
-COMPOSE = os.path.join(REPOSITORY, "deploy/docker/cluster.yaml")
 API = {"Namespace": "v1", "Service": "v1", "StatefulSet": "apps/v1", "PodDisruptionBudget": "policy/v1",
        "NetworkPolicy": "networking.k8s.io/v1"}
 CONTAINER = {"name", "image", "env", "command", "args", "ports", "readinessProbe", "livenessProbe",
@@ -206,43 +205,6 @@ class Agents(agents.TestCase):
         verified = subprocess.run(["systemd-analyze", "verify", "--man=no", unit, self.path("holdfast-agent.service")],
                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
         self.assertEqual((verified.returncode, verified.stdout), (0, ""))
-
-
-class Compose(Case):
-    def test_etcd_is_set_up_as_recommended(self) -> None:
-        services = documents(COMPOSE)[0]["services"]
-        nodes = [[word.replace("/etc/holdfast/holdfast.toml", os.path.join(REPOSITORY, "deploy/holdfast.toml"))
-                  for word in one["command"]] for name, one in services.items() if name.startswith("node")]
-        for name, one in services.items():
-            if name.startswith("etcd"):
-                self.assert_is_recommended(one["command"], *nodes)
-
-    def test_services_volumes_and_flags(self):
-        compose = documents(COMPOSE)[0]
-        flags = flags_of("server")
-        nodes = {name: one for name, one in compose["services"].items() if name.startswith("node")}
-        self.assertEqual(3, len(nodes))
-        self.assertEqual(6, len(compose["services"]))
-        for name, one in compose["services"].items():
-            if name not in nodes:
-                build = os.path.join(os.path.dirname(COMPOSE), one["build"]["context"], one["build"]["dockerfile"])
-                self.assertTrue(os.path.isfile(build))
-            for volume in one["volumes"]:
-                self.assertIn(volume.split(":")[0], compose["volumes"])
-            for argument in one["command"]:
-                if name in nodes:
-                    self.assertIn(argument.split("=")[0], flags)
-                    if argument.startswith("--etcd="):
-                        for member in argument.partition("=")[2].split(","):
-                            self.assertIn(member.split(":")[0], compose["services"])
-
-    def test_the_server_takes_the_command(self):
-        for name, one in documents(COMPOSE)[0]["services"].items():
-            if name.startswith("node"):
-                arguments = [argument for argument in one["command"] if "--config" not in argument]
-                answer = harness.run("server", "--data-dir", "x", *arguments, "--print-config")
-                self.assertEqual(0, answer.code, answer)
-                self.assert_starts_at_the_latest_level(one["environment"], arguments)
 
 
 if __name__ == "__main__":

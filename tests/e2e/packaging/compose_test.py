@@ -1,0 +1,119 @@
+"""Runs the services of the Compose file of a cluster as containers of the release's image, without an engine."""
+
+import json
+import os
+import pathlib
+import re
+import shlex
+import shutil
+
+from lib import containers, harness, release
+from lib.release import CHECKOUT, output_of
+
+IMAGE = SERVICES = None
+NODES = {f"node{number}": f"10.77.0.{10 + number}" for number in range(3)}
+ADMIN = "/run/holdfast/cluster/admin"
+
+
+def setUpModule():
+    global IMAGE, SERVICES
+    IMAGE = containers.Image(release.files("image"))
+    SERVICES = release.yaml_documents((CHECKOUT / "deploy/docker/cluster.yaml").read_text("utf-8"))[0]["services"]
+
+
+class Compose(harness.TestCase):
+    def setUp(self):
+        super().setUp()
+        self.network = containers.Network(self, NODES)
+        self.hosts = {name: self.network.add_host(address) for name, address in NODES.items()}
+        self.nodes = {}
+
+    def volume(self, name):
+        return pathlib.Path(self.path("volumes"), name)
+
+    def mount(self, entry):
+        """An engine gives an empty volume to the owner of the image's folder, unless it is mounted with nocopy."""
+        if isinstance(entry, str):
+            entry = dict(zip(("source", "target"), entry.split(":")))
+        folder = self.volume(entry["source"])
+        folder.mkdir(parents=True, exist_ok=True)
+        if not entry.get("volume", {}).get("nocopy") and not any(folder.iterdir()):
+            owner = os.stat(f"{IMAGE.root}{entry['target']}")
+            os.chown(folder, owner.st_uid, owner.st_gid)
+        return entry["target"], (folder, "ro" if entry.get("read_only") else "rw")
+
+    def container(self, name):
+        service = SERVICES[name]
+        return containers.Container(
+            self, IMAGE.root, service.get("entrypoint", IMAGE.config["Entrypoint"]) + service["command"],
+            env=[*IMAGE.config["Env"], *map("=".join, service.get("environment", {}).items())],
+            mounts=dict(map(self.mount, service["volumes"])), host=self.hosts.get(name))
+
+    def up(self):
+        setup = self.container("setup")
+        self.assertEqual(setup.finish(), 0, setup.logged())
+        self.nodes = {name: self.container(name).start() for name in NODES}
+
+    def logs(self):
+        return "".join(f"\n== {name}\n{node.logged()[-4000:]}" for name, node in self.nodes.items())
+
+    def wait_until_healthy(self):
+        status = ("holdfast", "cluster", "status", "--profile", ADMIN)
+        for words in (status, IMAGE.config["Healthcheck"]["Test"][1:]):
+            harness.wait_until(lambda: self.nodes["node0"].execute(*words).code == 0,
+                               lambda: f"{self.nodes['node0'].execute(*words)}{self.logs()}", 2 * harness.DEADLINE)
+
+    def assert_nodes_wait(self):
+        harness.wait_until(lambda: "needs a permit" in self.nodes["node0"].logged(), self.logs)
+        self.assertEqual(self.nodes["node0"].execute("holdfast", "acquire", "a", "--timeout", "1s").code, 69)
+
+    def holdfast(self, *words):
+        return json.loads(self.nodes["node0"].output("holdfast", *words, "--timeout", "20s", "-o", "json"))
+
+    def test_one_lost_volume_is_replaced_and_three_found_no_second_cluster(self):
+        self.up()
+        self.wait_until_healthy()
+        lease = self.holdfast("acquire", "a", "--ttl", "10m")["lease_id"]
+        self.assertEqual(self.nodes["node0"].execute("env", "-u", "HOLDFAST_TOKEN_FILE", "holdfast", "acquire",
+                                                     "b").code, 77)
+        # A client of the machine reaches a published port as 127.0.0.1, with a copy of the administrator's folder.
+        profile = shutil.copytree(self.volume("setup") / "cluster/admin", self.path("admin"))
+        output_of(*self.hosts["node1"].enter(harness.BINARY, "lock", "b", "--profile", profile, "--endpoints",
+                                             "127.0.0.1:7420", "--", "true"), env=harness.clean_environment())
+
+        self.assertEqual([node.stop() for node in self.nodes.values()], [0, 0, 0])
+        shutil.rmtree(self.volume("node0"))
+        self.up()
+        self.wait_until_healthy()
+        self.holdfast("renew", "a", "--lease-id", lease)
+
+        for name, node in self.nodes.items():
+            node.kill()
+            shutil.rmtree(self.volume(name))
+        self.up()
+        self.assert_nodes_wait()
+        self.nodes["node0"].output("holdfast", "recover", "--config", "/run/holdfast/cluster/node0/holdfast.toml",
+                                   "--token-floor", "1000", "--block", "1m")
+        self.wait_until_healthy()
+        self.holdfast("namespace", "unblock", "--all", "--reason", "no client is left")
+        self.assertGreater(int(self.holdfast("acquire", "c")["fencing_token"]), 1000)
+
+    def test_the_volumes_of_an_earlier_cluster_wait_for_the_restore_of_the_manual(self):
+        old = self.server()
+        old.json("namespace", "create", "payments")
+        _, (volume, _) = self.mount(SERVICES["node0"]["volumes"][1])
+        output_of(harness.BINARY, "backup", old.data_dir, volume / "old.hfb")
+        (volume / "old.hfb").chmod(0o644)
+        (volume / "data").mkdir()
+        self.up()
+        self.assert_nodes_wait()
+
+        page = (CHECKOUT / "docs/operating/containers.md").read_text("utf-8").replace("\\\n", "")
+        self.nodes["node0"].output(*shlex.split(re.search(r"exec node0 (holdfast restore .*)", page)[1]))
+        self.wait_until_healthy()
+        self.holdfast("namespace", "unblock", "--all", "--reason", "no client is left")
+        self.assertGreater(int(self.holdfast("acquire", "a", "-n", "payments")["fencing_token"]), 1000000)
+
+
+if __name__ == "__main__":
+    harness.main()
