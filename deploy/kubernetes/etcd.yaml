@@ -55,7 +55,7 @@ spec:
             - --initial-advertise-peer-urls=http://$(POD_NAME).etcd:2380
             - --initial-cluster=etcd-0=http://etcd-0.etcd:2380,etcd-1=http://etcd-1.etcd:2380,etcd-2=http://etcd-2.etcd:2380
             - --initial-cluster-token=holdfast
-            # These flags are explained in docs/operating/cluster.md#configure-etcd.
+            # These flags are explained in docs/operating/external-etcd.md#configure-etcd.
             - --snapshot-count=10000
             - --heartbeat-interval=50
             - --election-timeout=500
