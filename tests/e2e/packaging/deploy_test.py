@@ -39,7 +39,7 @@ def flags_of(verb):
 
 class Case(harness.TestCase):
     def assert_is_recommended(self, command: list[str], *nodes: list[str]) -> None:
-        """A member of etcd has what docs/operating/external-etcd.md recommends, and the quota that its nodes are told."""
+        """A member has what docs/operating/external-etcd.md recommends, and the quota that its nodes are told."""
         with open(os.path.join(REPOSITORY, "docs/operating/external-etcd.md"), encoding="utf-8") as file:
             section = file.read().partition("# Configure etcd\n")[2].partition("\n#")[0]
         recommended = dict(re.findall(r"(--[a-z-]+)=(\w+)", section))
