@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Creates the certificates, tokens and configuration files of a secure Holdfast cluster, and its users in etcd.
 
-docs/operating/secure-setup.md explains how to install the files. The script runs openssl and etcdctl. It passes no
+docs/operating/external-etcd.md explains how to install the files. The script runs openssl and etcdctl. It passes no
 secret on a command line, and only the owner can read the files that it creates.
 """
 

@@ -58,6 +58,8 @@ AREAS = (
     Area("Redis locks", r"src/service/(redis_locks|core/keys|front/resp)/", "e2e.(resp|redis|redlock|scripts) fuzz "
          "asan.slow", "fencing locks"),
     Area("Kubernetes Leases", r"src/service/(core/)?kubernetes/", "e2e.kubernetes fuzz asan.slow", "fencing"),
+    Area("the supervisor", r"src/(service/cluster/|programs/holdfast/cluster_)",
+         "e2e.own_etcd e2e.manual_(cluster|secure_setup)$ e2e.(chart_pods|tarball)", "locks"),
     Area("the etcd client", r"src/service/replication/etcd/",
          "integration_etcd e2e.cluster_(access|etcd_life|faults_etcd|etcd_upgrade)$ "
          "e2e.(cluster|rotation|secure_cluster)$ e2e.cluster_(went_back|day_two|faults_links)$", "locks regions"),
@@ -84,7 +86,7 @@ AREAS = (
     Area("the command line", r"src/(programs/holdfast|common/(cmdline|settings)|tools/(verify|demo))/",
          "e2e.(verbs|lock|arguments|flag_convention|config|quota_.*cli|manual_reference|verify|demo)$", EVERYTHING),
     Area("packaging", r"deploy/|scripts/(release/|make_release)|src/programs/launcher/",
-         "e2e.(deploy|release|chart|image|tarball|package|secure_cluster)"),
+         "e2e.(deploy|release|chart|compose|image|tarball|package|secure_cluster)"),
     Area("the build", r"cmake/|CMake", "e2e.(library|embed|package)", EVERYTHING),
     Area("common code", r"src/common/",
          "integration_server e2e.(http|cluster|agent|orders_api|exit|host_settings)$ asan.slow", EVERYTHING),

@@ -35,7 +35,7 @@ set(needed_by_image holdfast-launcher)
 set(needed_by_tarball holdfast-launcher)
 
 # etcd 3.5 is the default. These tests run a second time with Debian 12's etcd 3.4, as e2e.NAME_etcd34.
-set(also_on_etcd_3_4 cluster cluster_access cluster_went_back manual_cluster manual_secure_setup)
+set(also_on_etcd_3_4 cluster cluster_access cluster_went_back manual_external_etcd)
 
 function(e2e_test name)
   set(needs holdfast holdfast-bench holdfast-dynamodb holdfast-orders ${needed_by_${name}})
@@ -58,7 +58,7 @@ file(GLOB pages RELATIVE "${PROJECT_SOURCE_DIR}" CONFIGURE_DEPENDS
      "${PROJECT_SOURCE_DIR}/docs/start/*.md" "${PROJECT_SOURCE_DIR}/docs/guides/*.md")
 list(REMOVE_ITEM pages docs/guides/testing.md)  # e2e.client_testing_guide runs it, with the libraries installed.
 foreach(page IN LISTS pages ITEMS README.md docs/operating/cluster.md docs/operating/orders-recovery.md
-                                  docs/operating/secure-setup.md)
+                                  docs/operating/external-etcd.md docs/operating/secure-setup.md)
   get_filename_component(name "${page}" NAME_WE)
   string(REPLACE "-" "_" name "${name}")
   string(TOLOWER "${name}" name)

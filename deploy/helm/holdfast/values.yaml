@@ -23,7 +23,8 @@ image:
   pullSecrets: []
 
 # Lets servers run without TLS or without identities. Use it only for a trial. Anonymous clients have the role user,
-# unless server.settings has anonymous_admin: true.
+# but the command line in a server's own pod is an administrator. With image.tag or image.digest, that also needs
+# local_admin: true in server.settings, which release 0.2.0 does not know.
 insecure: false
 
 # The certificate of the API. A cluster with the built-in etcd generates one by default. Over an external etcd, nodes

@@ -206,7 +206,9 @@ Result<std::shared_ptr<const Authenticator::Table>> Authenticator::MakeTable(
     const Role role = options.loopback ? Role::kAdmin : Role::kUser;
     Caller anonymous{std::string(kAnonymous), role, {}, {}};
     anonymous.any_address = options.anonymous_any_address;
-    made->anonymous = std::make_shared<const Caller>(std::move(anonymous));
+    made->anonymous = std::make_shared<const Caller>(anonymous);
+    anonymous.role = options.local_admin ? Role::kAdmin : role;
+    made->local = std::make_shared<const Caller>(std::move(anonymous));
   }
   if (old != nullptr) {
     const auto is_kept = [&made](const Bearer& before) {
@@ -229,7 +231,7 @@ Result<std::shared_ptr<const Caller>> Authenticator::Authenticate(
   }
   const std::shared_ptr<const Table> table = table_->load();
   if (table->anonymous != nullptr) {
-    return table->anonymous;
+    return credentials.is_local ? table->local : table->anonymous;
   }
   if (!credentials.authorization.empty()) {
     return FromBearer(*table, credentials.authorization);

@@ -61,6 +61,7 @@ struct Credentials {
   std::string_view authorization;             // The Authorization header, or empty.
   std::vector<std::string> certificate_uris;  // The SAN URIs of a verified client certificate.
   std::string certificate_name;               // The common name of that certificate.
+  bool is_local = false;  // The client has this machine's loopback address. See `local_admin`.
 };
 
 struct AuthenticatorOptions {
@@ -69,6 +70,7 @@ struct AuthenticatorOptions {
   bool loopback = true;              // Anonymous callers of a loopback listener are administrators.
   bool passes_on = false;            // An agent admits everybody and lets the service decide.
   bool anonymous_any_address = false;  // The value of `any_address` for anonymous callers.
+  bool local_admin = false;  // Anonymous callers whose credentials are local are administrators.
 };
 
 // Thread-safe.
@@ -85,6 +87,9 @@ class Authenticator {
   // Whether every caller is anonymous, so that credentials need not be checked. This never changes.
   bool IsOpen() const { return open_; }
 
+  // Whether Credentials::is_local has an effect. This never changes.
+  bool admits_local_admin() const { return options_.local_admin; }
+
   // Fails with kUnauthenticated if a credential is missing or wrong.
   Result<std::shared_ptr<const Caller>> Authenticate(const Credentials& credentials) const;
 
@@ -99,6 +104,7 @@ class Authenticator {
     std::vector<Bearer> bearers;
     std::map<std::string, std::shared_ptr<const Caller>, std::less<>> by_name;
     std::shared_ptr<const Caller> anonymous;  // It is null if callers must authenticate.
+    std::shared_ptr<const Caller> local;      // It is set whenever `anonymous` is.
     std::uint64_t revocations = 0;
   };
 

@@ -15,7 +15,7 @@
 #include "common/base/time_text.h"
 #include "programs/holdfast/cluster_access.h"
 #include "programs/holdfast/verbs.h"
-#include "service/cluster/upkeep.h"
+#include "service/cluster/maintenance.h"
 
 namespace holdfast::cli {
 namespace {
@@ -47,7 +47,7 @@ const char* StateOf(const Report& report) {
     case cluster::Phase::kVoter:
       return report.member.has_value() && report.member->leads ? "leader" : "voter";
     case cluster::Phase::kEmpty:
-    case cluster::Phase::kOutside:
+    case cluster::Phase::kNoMember:
       break;
   }
   return "waiting";

@@ -195,7 +195,7 @@ Result<Processes> StartMachines(const AdminFolder& folder, const Manifest& manif
         cluster::ChildProcess::Options{.name = machine.name,
                                        .environment = cluster::CurrentEnvironment(),
                                        .log_file = folder.FolderOf(machine) / "holdfast.log"}));
-    processes.back()->Keep(
+    processes.back()->KeepRunning(
         {ProgramPath(), "server", "--config", folder.FolderOf(machine) / cluster::kConfigName});
   }
   return processes;

@@ -164,7 +164,7 @@ void AddClusterCommands(CommandLine& line) {
              "directory cannot be served afterwards.")
       .Path("FROM", migrate->from, "Data directory of the single server")
       .Required()
-      .Path("DIR", migrate->to, "New data directory for the first node")
+      .Path("DIR", migrate->to, "Data directory of the first node, which must be new or empty")
       .Required()
       .Text("--etcd", migrate->cluster.etcd, kEtcdHelp)
       .Path("--config", migrate->cluster.config, kConfigHelp)

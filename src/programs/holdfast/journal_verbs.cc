@@ -406,10 +406,9 @@ void AddRecover(CommandLine& line) {
           "server grants nothing until the longest possible lease has expired, and then only "
           "tokens above the floor. With --etcd, the command starts a new log for a replicated "
           "cluster that has lost the disks of all nodes, or whose etcd was restored. Stop all "
-          "nodes first. DIR is then a node's data directory with the state to continue from. On a "
-          "machine that runs its own etcd, pass its --config and a token floor: the machine "
-          "becomes "
-          "the first member of a new cluster, which the others join.")
+          "nodes first. DIR is then a node's data directory with the state to continue from. "
+          "On a machine that runs its own etcd, pass its --config and a token floor: the machine "
+          "becomes the first member of a new cluster, which the others join.")
       .Path(kDirectoryNames, options->directory, "Data directory to recover")
       .Number("--token-floor", options->token_floor,
               "All new fencing tokens will be higher than this number; required unless etcd has "

@@ -88,14 +88,14 @@ void AddEndpointAlarm(const journal::etcd::EndpointHealth& etcd, v1::GetStatusRe
     AddAlarm(status, "ETCD_ENDPOINT_SKIPPED", name,
              "the etcd endpoint " + name + " is not used, because " + etcd.problem,
              "correct that address in etcd.endpoints, or empty that member and add it to the "
-             "cluster again, as docs/operating/cluster.md describes");
+             "cluster again, as docs/operating/external-etcd.md describes");
   } else if (!etcd.access_problem.empty()) {
     AddAlarm(status, "ETCD_ACCESS_DENIED", name, "etcd member " + name + ": " + etcd.access_problem,
              "check etcd.user and etcd.password_file, and that the user may read and write "
              "etcd.prefix");
   } else if (!etcd.answers) {
     AddAlarm(status, "ETCD_MEMBER_DOWN", name, "etcd member " + name + " does not respond",
-             "start that member; the cluster stops if etcd loses its majority");
+             "start that member or its machine; the cluster stops if etcd loses its majority");
   } else if (!etcd.problem.empty() || !etcd.reports.empty()) {
     AddAlarm(status, "ETCD_MEMBER_UNHEALTHY", name,
              "etcd member " + name + ": " + (etcd.problem.empty() ? etcd.reports[0] : etcd.problem),
@@ -120,13 +120,14 @@ void AddEtcdAlarms(const engine::MemberStatus& member, v1::GetStatusResponse& st
     AddEndpointAlarm(etcd, status);
     if (!etcd.advice.empty() && advised.insert(etcd.advice).second) {
       AddAlarm(status, "ETCD_ADVISORY", etcd.endpoint, etcd.advice,
-               "upgrade etcd to a version that docs/operating/cluster.md recommends");
+               "upgrade etcd to a version that docs/operating/external-etcd.md recommends");
     }
   }
   if (member.store_full) {
     AddAlarm(status, "ETCD_FULL", {},
              "etcd is nearly full, so new locks and central rate limit requests are refused",
-             "compact and defragment etcd, or raise its --quota-backend-bytes");
+             "raise etcd.quota_bytes; compact and defragment an external etcd, or raise its "
+             "--quota-backend-bytes too");
   }
   if (member.compaction.overdue) {
     AddAlarm(status, "ETCD_NOT_COMPACTED", {},

@@ -1,6 +1,6 @@
 holdfast_module(membership
-  SOURCES etcd_command.cc machines.cc observation.cc startup.cc upkeep.cc
+  SOURCES etcd_command.cc machines.cc maintenance.cc observation.cc startup.cc
   DEPS base
   LIBS absl::strings fmt::fmt
-  TESTS machines_test.cc simulation_test.cc upkeep_test.cc
+  TESTS machines_test.cc simulation_test.cc maintenance_test.cc
   TEST_LIBS GTest::gmock)

@@ -1,5 +1,5 @@
 // What a supervisor knows about its own machine, the other machines and etcd. The decisions in
-// startup.h and upkeep.h depend on nothing else.
+// startup.h and maintenance.h depend on nothing else.
 #pragma once
 
 #include <cstdint>
@@ -18,7 +18,7 @@ enum class Phase : std::uint8_t {
   kFounding = 1,  // It starts a new cluster, which nobody may join yet.
   kJoining = 2,   // It has added a learner for itself.
   kVoter = 3,
-  kOutside = 4,  // It belongs to a cluster, but has no member now.
+  kNoMember = 4,  // It belongs to a cluster, but has no member now.
 };
 
 struct ClusterId {
@@ -77,7 +77,7 @@ struct View {
   const Machine* MachineOf(const Member& member) const;
 };
 
-// What a supervisor tells those who ask.
+// The status that a supervisor reports to other supervisors and to `holdfast cluster`.
 struct Report {
   Membership membership;
   std::string instance;  // It is random, and differs for each run of a supervisor.

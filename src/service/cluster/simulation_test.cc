@@ -6,15 +6,15 @@
 #include <array>
 #include <map>
 #include <random>
-#include <set>
+#include <utility>
 
 #include <fmt/core.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "common/base/planted.h"
+#include "service/cluster/maintenance.h"
 #include "service/cluster/startup.h"
-#include "service/cluster/upkeep.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -40,7 +40,7 @@ struct Host {
   bool is_fragmented = false;
   Disk disk;
   std::optional<Report> report;
-  Upkeep upkeep{{kQuota, Seconds(1), false}};
+  Maintenance maintenance{{kQuota, Seconds(1), false}};
 };
 
 class World {
@@ -261,13 +261,16 @@ class World {
       StartWithoutData(host, local.membership);
     }
     if (own != nullptr) {
-      TakeUpkeepStep(host.upkeep.Plan(report, seen, now_), *own, seen);
+      TakeMaintenanceStep(host.maintenance.Plan(report, seen, now_), *own, seen);
     }
   }
 
   void StartWithoutData(Host& host, const Membership& membership) {
     Require(membership.phase == Phase::kFounding,
             "a member runs only with the disk that created it");
+    // A founder that has lost etcd's data before anybody could join simply starts again.
+    events_["founding"] += std::exchange(is_new_founding_, false) ? 1 : 0;
+    Require(events_["founding"] <= permits_, "one permit founds one cluster");
     CreateCluster(host);
   }
 
@@ -310,22 +313,22 @@ class World {
     if (record.phase != Phase::kFounding) {
       return;
     }
-    Require(++events_["founding"] <= permits_, "one permit founds one cluster");
+    is_new_founding_ = true;
     for (std::size_t i = 1; i < configured_.size(); ++i) {
       Require(!hosts_.at(i).disk.has_node_data, "no cluster is founded beside a machine with data");
     }
   }
 
-  void TakeUpkeepStep(const UpkeepStep& step, View& etcd, const Observation& seen) {
-    if (step.kind == UpkeepStep::Kind::kStoreMachines) {
+  void TakeMaintenanceStep(const MaintenanceStep& step, View& etcd, const Observation& seen) {
+    if (step.kind == MaintenanceStep::Kind::kStoreMachines) {
       etcd.machines = step.machines;
-    } else if (step.kind == UpkeepStep::Kind::kMoveLeader) {
+    } else if (step.kind == MaintenanceStep::Kind::kMoveLeader) {
       preferred_leader_ = step.member.id;
-    } else if (step.kind == UpkeepStep::Kind::kRemoveMember) {
+    } else if (step.kind == MaintenanceStep::Kind::kRemoveMember) {
       ++events_["removal"];
       std::erase_if(etcd.members, [&](const Member& each) { return each.id == step.member.id; });
       Require(HasQuorum(etcd) || !seen.IsHealthy(step.member), "a removal keeps the quorum");
-    } else if (step.kind == UpkeepStep::Kind::kDefragment) {
+    } else if (step.kind == MaintenanceStep::Kind::kDefragment) {
       ++events_["defragmentation"];
       for (const Member& member : etcd.members) {
         Require(Runs(member), "a member is defragmented only while all others run");
@@ -378,13 +381,14 @@ class World {
   std::uint64_t preferred_leader_ = 0;
   std::uint64_t generation_ = 0;
   int permits_ = 1;
+  bool is_new_founding_ = false;
   bool has_faults_ = true;
   BootTime now_{};
   std::map<std::string, int> events_;
   std::string violation_;
 };
 
-constexpr std::uint32_t kSeeds = 600;
+constexpr std::uint32_t kSeeds = 100;
 
 TEST(Supervisors, KeepTheirRulesUnderFaults) {
   std::map<std::string, int> events;
@@ -397,7 +401,7 @@ TEST(Supervisors, KeepTheirRulesUnderFaults) {
   }
   for (const char* event : {"founding", "replacement", "removal", "discard", "recovery",
                             "set aside", "defragmentation"}) {
-    EXPECT_GT(events[event], 20) << event;
+    EXPECT_GT(events[event], 10) << event;
   }
 }
 

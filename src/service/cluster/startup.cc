@@ -13,7 +13,8 @@ namespace {
 using Step = StartupPlan::Step;
 
 constexpr const char* kRecoverAdvice =
-    "if most machines have lost their disks, run `holdfast recover` or `holdfast restore` on one";
+    "if most machines have lost their disks, run `holdfast recover` on one that still has its "
+    "data, or `holdfast restore`";
 
 StartupPlan Wait(std::string problem) {
   StartupPlan plan;
@@ -29,8 +30,8 @@ StartupPlan Take(Step step, Membership record, std::uint64_t member_id = 0) {
   return plan;
 }
 
-Membership Outside(Membership membership) {
-  membership.phase = Phase::kOutside;
+Membership WithoutMember(Membership membership) {
+  membership.phase = Phase::kNoMember;
   membership.member_id = 0;
   return membership;
 }
@@ -93,7 +94,7 @@ StartupPlan PlanFounding(const LocalFacts& local, const Observation& seen) {
 }
 
 // Returns whether some voter belongs to another cluster that no recovery has replaced.
-bool SeesRival(const ClusterId& cluster, const Observation& seen) {
+bool SeesOtherCluster(const ClusterId& cluster, const Observation& seen) {
   return std::any_of(seen.contacts.begin(), seen.contacts.end(), [&](const Contact& contact) {
     return contact.report.has_value() && contact.report->membership.phase == Phase::kVoter &&
            contact.report->membership.cluster.generation == cluster.generation &&
@@ -117,7 +118,7 @@ StartupPlan PlanJoining(const LocalFacts& local, const Observation& seen) {
         newest->membership.name));
   }
   const ClusterId& cluster = newest->membership.cluster;
-  if (SeesRival(own.phase == Phase::kEmpty ? cluster : own.cluster, seen)) {
+  if (SeesOtherCluster(own.phase == Phase::kEmpty ? cluster : own.cluster, seen)) {
     return Wait("the listed machines belong to different clusters; wipe those that are wrong");
   }
   if (!seen.view.has_value() || seen.view->etcd_id != cluster.etcd_id) {
@@ -180,7 +181,7 @@ StartupPlan PlanMember(const LocalFacts& local, const Observation& seen) {
   if ((has_lost_data && !Planted(Bug::kReusesMemberId)) || (view != nullptr && member == nullptr) ||
       (own.phase == Phase::kJoining && local.member.has_value() &&
        local.member->member_id != own.member_id)) {
-    return Take(Step::kDiscardMember, Outside(own));
+    return Take(Step::kDiscardMember, WithoutMember(own));
   }
   Membership record = own;
   if (member != nullptr) {
@@ -199,11 +200,15 @@ StartupPlan PlanMember(const LocalFacts& local, const Observation& seen) {
   plan.run_node =
       own.phase == Phase::kVoter && is_listed &&
       (local.has_node_data || local.node_runs || (view != nullptr && MostMachinesVote(*view)));
-  if (SeesRival(own.cluster, seen)) {
+  if (SeesOtherCluster(own.cluster, seen)) {
     plan.problem = "the listed machines belong to different clusters; wipe those that are wrong";
   } else if (view == nullptr && !seen.contacts.empty()) {
     plan.problem =
-        fmt::format("etcd has no quorum; start the other machines, or {}", kRecoverAdvice);
+        fmt::format("etcd has no quorum, so start the other machines; {}", kRecoverAdvice);
+  } else if (local.member.has_value() && local.member->no_space) {
+    plan.problem =
+        "etcd is out of space, and is defragmented once all members are healthy; run `holdfast "
+        "cluster replace` for a machine that is down, or raise etcd.quota_bytes";
   }
   return plan;
 }
@@ -213,14 +218,15 @@ StartupPlan PlanLeaving(const LocalFacts& local, const Membership& newer) {
   if (local.node_runs) {
     return Wait("the cluster was recovered on another machine");
   }
-  if (local.last_token > newer.cluster.token_floor) {
+  const std::uint64_t token = std::max(local.last_token, local.membership.cluster.token_floor);
+  if (token > newer.cluster.token_floor) {
     return Wait(fmt::format(
         "the cluster was recovered with the token floor {}, but this machine has seen token {}; "
         "stop the other machines, and run `holdfast recover` again with a higher floor",
-        newer.cluster.token_floor, local.last_token));
+        newer.cluster.token_floor, token));
   }
   return Take(Step::kSetAside,
-              {local.self.name, Phase::kOutside, newer.cluster, 0, newer.machines});
+              {local.self.name, Phase::kNoMember, newer.cluster, 0, newer.machines});
 }
 
 StartupPlan PlanStep(const LocalFacts& local, const Observation& seen) {
@@ -238,7 +244,7 @@ StartupPlan PlanStep(const LocalFacts& local, const Observation& seen) {
     case Phase::kVoter:
       return PlanMember(local, seen);
     case Phase::kEmpty:
-    case Phase::kOutside:
+    case Phase::kNoMember:
       break;
   }
   return PlanJoining(local, seen);

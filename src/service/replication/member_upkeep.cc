@@ -485,8 +485,8 @@ void Member::OnCompactionChecked(const etcd::Answer& answer) {
   store_.compaction_check_due = compaction_.IsSearching();
   if (compaction_.Status().never && !std::exchange(store_.compaction_logged, true)) {
     log::Info(
-        "etcd has not compacted its history yet, and fills up unless its members run with "
-        "--auto-compaction-retention");
+        "etcd has not compacted its history yet, which is normal while it is new; an external etcd "
+        "needs --auto-compaction-retention");
   }
 }
 

@@ -79,9 +79,9 @@ Status CheckAnonymousRights(const Config& config) {
         "anonymous_any_address has no effect, because all clients must authenticate: set "
         "any_address = true in an [[identity]] table instead");
   }
-  if (config.anonymous_admin && !(config.identities.empty() && config.tls_client_ca.empty())) {
-    return InvalidArgument("anonymous_admin", "only without identities and tls.client_ca",
-                           "anonymous_admin has no effect, because all clients must authenticate");
+  if (config.local_admin && !(config.identities.empty() && config.tls_client_ca.empty())) {
+    return InvalidArgument("local_admin", "only without identities and tls.client_ca",
+                           "local_admin has no effect, because all clients must authenticate");
   }
   return {};
 }

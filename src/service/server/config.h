@@ -25,7 +25,7 @@ struct Config {
   std::string http_listen;
   bool insecure = false;
   bool anonymous_any_address = false;
-  bool anonymous_admin = false;
+  bool local_admin = false;
   std::string initial_feature_level = "1";  // A number, or "latest".
   std::string log_level = "info";
   std::string audit_log;

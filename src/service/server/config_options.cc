@@ -37,9 +37,11 @@ void AddGeneralSettings(SettingsTable& table, Config& config) {
       "On a server without identities, lets a client release a Redis lock with a bare DEL "
       "or SET XX from an address other than the one that took the lock. With identities, "
       "set any_address for each identity instead.");
-  table.Boolean("anonymous_admin", config.anonymous_admin,
-                "On a server without identities, makes every client an administrator, also on a "
-                "listener that other machines can reach. Use it only for a trial.");
+  table.Boolean(
+      "local_admin", config.local_admin,
+      "On a server without identities, makes gRPC clients that connect from 127.0.0.1 or ::1 "
+      "administrators, even if other machines can reach the listener. It is meant for a trial in a "
+      "container.");
   table.Text("initial_feature_level", config.initial_feature_level,
              "The feature level at which a new log starts: a number, or latest for the highest one "
              "that this release supports. It never changes an existing log. The environment "

@@ -204,8 +204,9 @@ Result<std::unique_ptr<api::Authenticator>> Server::MakeAuthenticator(
   auto authenticator =
       api::Authenticator::Create({.identities = config_.identities,
                                   .client_certificates = !config_.tls_client_ca.empty(),
-                                  .loopback = net::IsLoopback(listen) || config_.anonymous_admin,
-                                  .anonymous_any_address = config_.anonymous_any_address});
+                                  .loopback = net::IsLoopback(listen),
+                                  .anonymous_any_address = config_.anonymous_any_address,
+                                  .local_admin = config_.local_admin});
   if (!authenticator.ok()) {
     return authenticator.error();
   }

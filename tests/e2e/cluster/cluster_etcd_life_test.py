@@ -70,7 +70,7 @@ class Endpoints(Case):
         backup = harness.run("backup", old.data_dir, self.path("backup"), "--etcd", endpoints)
         self.assertEqual(0, backup.code, backup)
 
-        # These are the steps of "Replace an etcd member" in docs/operating/cluster.md.
+        # These are the steps of "Replace an etcd member" in docs/operating/external-etcd.md.
         store.kill(0)
         self.etcdctl(store, "member", "remove", member)
         shutil.rmtree(store.data_dir(0))

@@ -1,19 +1,23 @@
 """Replacing, adding and removing machines that run their own etcd, and renewing their certificates, under load."""
 
+import os
+import shutil
 import signal
 import socket
 import ssl
+import types
 
-from lib import harness, machines
+from lib import balancer, harness, machines
 
 USAGE, UNAVAILABLE, NOT_DONE = 64, 69, 75
 
 
 class Members(machines.TestCase):
-    def begin_load(self, cluster):
+    def begin_load(self, cluster, *words):
         """Returns a function that checks that nothing was violated, and that a lock was held throughout."""
-        verify = self.in_background(cluster, "verify", "--duration", "10m", "--clients", "4")
-        holder = self.in_background(cluster, "lock", "held", "--ttl", "15s", "--", "sh", "-c", "echo held; exec sleep 600")
+        verify = self.in_background(cluster, "verify", "--duration", "10m", "--clients", "4", *words)
+        holder = self.in_background(cluster, "lock", "held", "--ttl", "15s", *words, "--", "sh", "-c",
+                                    "echo held; exec sleep 600")
         holder.wait_line(lambda line: line == "held", "the lock")
         before = cluster.json("describe", "held")["holder"]["fencing_token"]
 
@@ -89,7 +93,25 @@ class Members(machines.TestCase):
             cluster[name].wait_logged("this machine is not in the cluster's list")
             self.assertEqual(cluster[name].children(), {})
         harness.wait_until(lambda: cluster.run("doctor").code == 0, lambda: f"no alarm: {cluster.run('doctor')}")
-        self.assertEqual({peer["name"] for peer in cluster.json("status")["node"]["peers"]}, set(staying))
+        self.assertEqual({peer["name"] for peer in cluster.json("status")["node"]["nodes"]}, set(staying))
+        check()
+
+    def test_rolling_restart_with_another_etcd_behind_one_address(self):
+        cluster = self.cluster(options=("--alias", "127.0.0.1"))
+        nodes = [types.SimpleNamespace(name=f"node{number}", address=f"{name}:7420", http=f"{name}:7422")
+                 for number, name in enumerate(machines.HOSTS[:3], 1)]
+        front = balancer.Balancer("tcp", types.SimpleNamespace(folder=self.folder, nodes=nodes,
+                                                               ca=str(cluster.admin / "ca.pem")))
+        self.addCleanup(front.kill)
+        check = self.begin_load(cluster, "--endpoints", front.address)
+        members = {name: row["member_id"] for name, row in cluster.wait_healthy().items()}
+        program = shutil.copy(shutil.which("etcd"), self.path("etcd-of-the-next-release"))
+        for name in "abc":
+            self.assertEqual(cluster[name].stop(), 0)
+            cluster[name].start("--set", f"cluster.etcd_program={program}")
+            rows = cluster.wait_healthy()
+            self.assertEqual(os.readlink(f"/proc/{cluster[name].children()['etcd']}/exe"), program)
+        self.assertEqual({name: row["member_id"] for name, row in rows.items()}, members)
         check()
 
     def test_renews_certificates_without_a_restart(self):

@@ -37,6 +37,12 @@ class Recovery(machines.TestCase):
                                  "their disks, run `holdfast recover`")
         self.assert_error(cluster.run("cluster", "replace", "a.example", "-o", "json"), UNAVAILABLE, contains="no quorum")
         self.assert_error(survivor.run("recover", "-o", "json"), USAGE, field="--token-floor")
+        self.assert_error(cluster["a"].run("recover", "--token-floor", "5", "--block", "1h", "-o", "json"), UNAVAILABLE,
+                          contains="this machine has no data, but c.example has")
+        single = self.server()
+        single.stop()
+        self.assert_error(cluster["a"].run("migrate", single.data_dir, str(cluster["a"].folder / "data"), "-o", "json"),
+                          UNAVAILABLE, contains="to be empty, but c.example has data")
 
         # An interrupted recovery changes nothing, and the supervisor carries on.
         record = (survivor.folder / "data/cluster.json").read_text()
@@ -105,6 +111,8 @@ class Recovery(machines.TestCase):
             shutil.rmtree(cluster[name].folder / "data")
         self.assert_error(cluster["a"].run("recover", "--token-floor", str(2 * FLOOR), "-o", "json"), USAGE, field="block")
         self.assertEqual(cluster["a"].run("recover", "--token-floor", str(2 * FLOOR), "--block", "1h").code, 0)
+        again = cluster["a"].run("recover", "--token-floor", "5", "--block", "1h", "-o", "json")
+        self.assertEqual(again.json["token_floor"], str(2 * FLOOR))
         cluster["a"].start()
         self.assert_blocked_then_above(cluster, 2 * FLOOR)
 
@@ -114,7 +122,11 @@ class Recovery(machines.TestCase):
         single.stop()
         cluster = self.cluster(options=("--no-permit",), start=False)
         cluster.deploy("abc")
-        done = cluster["a"].run("migrate", single.data_dir, str(cluster["a"].folder / "data"))
+        self.assert_error(cluster["a"].run("migrate", single.data_dir, self.path("elsewhere"), "-o", "json"), USAGE,
+                          contains="this machine uses")
+        cluster.wait_status(lambda status: all(row["member"] == "waiting" for row in status["machines"]), "all three")
+        cluster["b"].wait_logged("needs a permit")
+        done = cluster["a"].run("migrate", single.data_dir, str(cluster["a"].folder / "data") + "/")
         self.assertEqual(done.code, 0, done)
         cluster.wait_healthy()
         self.assertEqual(cluster.json("describe", "held")["holder"]["fencing_token"], held["fencing_token"])

@@ -99,6 +99,11 @@ class Mistakes(machines.TestCase):
         self.machines.wait_status(lambda status: any("the clock of a.example is about 300 s ahead" in row["problem"]
                                                      for row in status["problems"]), "a note about the clock")
 
+    def test_permit_file_that_is_something_else(self):
+        host = self.machines["a"]
+        host.copy_folder()
+        self.refused(host, USAGE, "is not a permit", "--set", f"cluster.permit_file={host.config}")
+
     def test_mistyped_host_name_in_the_configuration(self):
         host = self.machines["a"]
         host.copy_folder()
@@ -210,6 +215,19 @@ class Running(machines.TestCase):
         host.start()
         self.assertEqual(cluster.wait_healthy()[host.name]["member_id"], member)
 
+        # A directory that cannot be read for a moment has not lost its data.
+        logs = host.folder / "data/etcd/member/wal"
+        harness.pause(host.process)
+        logs.rename(logs.with_name("moved"))
+        logs.symlink_to("wal")
+        host.process.send_signal(signal.SIGCONT)
+        host.wait_logged("Too many levels of symbolic links")
+        harness.pause(host.process)
+        logs.unlink()
+        logs.with_name("moved").rename(logs)
+        host.process.send_signal(signal.SIGCONT)
+        self.assertEqual(cluster.wait_healthy()[host.name]["member_id"], member)
+
         # A member whose data alone is gone does not come back with its old ID.
         shutil.rmtree(host.folder / "data/etcd", ignore_errors=True)
         host.wait_logged("so its ID is given up")
@@ -219,6 +237,27 @@ class Running(machines.TestCase):
         self.assertEqual(host.stop(), 0)
         self.assertEqual([pid for pid in children.values() if os.path.exists(f"/proc/{pid}")], [])
         self.assertEqual(cluster.json("renew", "held", "--lease-id", lease)["outcome"], "RENEWED")
+
+
+class Regions(machines.TestCase):
+    def test_two_regions_with_their_own_etcd_share_a_ca(self):
+        tier = harness.Daemon(self.path("tier.log"))
+        url = f"http://{machines.WORKSTATION}:2379"
+        tier.launch(["etcd", "--data-dir", self.path("tier"), "--listen-client-urls", url, "--advertise-client-urls", url],
+                    "ready to serve client requests")
+        self.addCleanup(tier.kill)
+        regions = {}
+        for region, name in (("eu", "a"), ("us", "b")):
+            if regions:
+                shutil.copytree(regions["eu"].admin / "ca", self.path("us/workstation/admin/ca"))
+            regions[region] = machines.Cluster(self.path(region), "--region", region, "--global", url, names=name)
+            self.addCleanup(regions[region].close)
+            regions[region].deploy(name)
+            regions[region].wait_healthy()
+        harness.wait_until(lambda: regions["eu"].run("namespace", "create", "eu.orders").code == 0, regions["eu"].logged)
+        harness.wait_until(lambda: regions["us"].run("acquire", "x", "-n", "eu.orders", "--ttl", "1m").code == 0,
+                           regions["us"].logged)
+        self.assertEqual(regions["eu"].json("acquire", "x", "-n", "eu.orders", code=75)["outcome"], "HELD")
 
 
 class Up(harness.TestCase):

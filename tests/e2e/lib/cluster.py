@@ -1,16 +1,11 @@
-"""Three etcd members and three Holdfast nodes on loopback, for tests and for development.
-
-usage: cluster.py HOLDFAST    runs one until it is interrupted (`./dev cluster`)
-"""
+"""Three etcd members and three Holdfast nodes on loopback."""
 
 import base64
 import contextlib
 import json
 import os
 import shutil
-import signal
 import subprocess
-import sys
 import tempfile
 import time
 import urllib.error
@@ -267,25 +262,3 @@ class Cluster:
         if self.links is not None:
             self.links.close()
         shutil.rmtree(self.folder, ignore_errors=True)
-
-
-def main():
-    if len(sys.argv) != 2:
-        sys.exit(__doc__)
-    harness.BINARY = os.path.abspath(sys.argv[1])
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
-    cluster = Cluster("--set", "initial_feature_level=latest", etcd_words=QUICK_ELECTIONS)
-    try:
-        print(f"etcd: {','.join(cluster.etcd.clients)}\nlogs: {cluster.folder}")
-        for number, node in enumerate(cluster.nodes):
-            print(f"n{number}: {node.address}, process {node.process.pid}")
-        print(f"export HOLDFAST_ENDPOINTS={cluster.endpoints}\nEnds with Ctrl-C.", flush=True)
-        signal.pause()
-    except KeyboardInterrupt:
-        pass
-    finally:
-        cluster.close()
-
-
-if __name__ == "__main__":
-    main()

@@ -57,16 +57,23 @@ class Host(harness.Daemon):
         self.config = str(self.folder / "holdfast.toml")
         super().__init__(str(cluster.folder / f"{name}.log"))
         pathlib.Path(self.log).touch()
+        self._link = f"to-{name[0]}"
+        self._create_network()
+
+    def _create_network(self) -> None:
         self._network = subprocess.Popen(["unshare", "--net", "sh", "-c", "echo && exec cat"], stdin=subprocess.PIPE,
                                          stdout=subprocess.PIPE)
         assert self._network.stdout is not None
         self._network.stdout.readline()
         self.enter = ("nsenter", f"--net=/proc/{self._network.pid}/ns/net")
-        self._link = f"to-{name[0]}"
         ip(f"link add {self._link} type veth peer name eth0 netns {self._network.pid}",
            f"link set {self._link} master lan up")
-        ip("link set lo up", f"link set eth0 address 02:00:00:00:00:0{name[0]}",
-           f"address add {ADDRESSES[name]}/24 dev eth0", "link set eth0 up", enter=self.enter)
+        ip("link set lo up", f"link set eth0 address 02:00:00:00:00:0{self.name[0]}",
+           f"address add {ADDRESSES[self.name]}/24 dev eth0", "link set eth0 up", enter=self.enter)
+
+    def _delete_network(self) -> None:
+        ip(f"link delete {self._link}")
+        self._network.communicate()
 
     def copy_folder(self, name: str = "") -> None:
         shutil.copytree(self.cluster.admin.parent / (name or self.name), self.folder, dirs_exist_ok=True)
@@ -103,7 +110,7 @@ class Host(harness.Daemon):
         ip(f"link set {self._link} master lan")
 
     def power_off(self) -> None:
-        """Nobody hears that the machine's connections have ended."""
+        """Nobody hears that the machine's connections have ended, and its kernel forgets what it had to send."""
         self.unplug()
         if self.is_running():
             children = self.children()
@@ -112,6 +119,9 @@ class Host(harness.Daemon):
                 # As the first process of its namespace, this program inherits them.
                 with contextlib.suppress(ChildProcessError):
                     os.waitpid(pid, 0)
+        self._delete_network()
+        self._create_network()
+        self.unplug()
 
     def wipe(self) -> None:
         self.power_off()
@@ -122,18 +132,18 @@ class Host(harness.Daemon):
 
     def close(self) -> None:
         self.power_off()
-        ip(f"link delete {self._link}")
-        self._network.communicate()
+        self._delete_network()
 
 
 class Cluster:
     """The folders of a new cluster. `words` go to every supervisor, and `options` to `holdfast cluster init`."""
 
-    def __init__(self, folder: str, *words: str, options: tuple[str, ...] = ()) -> None:
+    def __init__(self, folder: str, *words: str, options: tuple[str, ...] = (), names: str = "abc") -> None:
         self.folder, self.words = pathlib.Path(folder), words
         self.admin = self.folder / "workstation/admin"
         self.hosts: dict[str, Host] = {}
-        done = harness.run("cluster", "init", str(self.admin.parent), "--nodes", ",".join(HOSTS[:3]), *options)
+        nodes = ",".join(f"{name}.example" for name in names)
+        done = harness.run("cluster", "init", str(self.admin.parent), "--nodes", nodes, *options)
         assert done.code == 0, done
 
     def __getitem__(self, name: str) -> Host:

@@ -1,6 +1,6 @@
 """Tests what deploy/secure_cluster.py rejects, and what it keeps when it runs again.
 
-run_page.py starts a cluster from the script's files, with docs/operating/secure-setup.md."""
+run_page.py starts a cluster from the script's files, with docs/operating/external-etcd.md."""
 
 import pathlib
 import subprocess

@@ -91,14 +91,13 @@ class Pods(Case):
                            "--token-file", f"/etc/holdfast/tokens/{identity}", "--timeout", "15s", "-o", "json")
 
     def test_a_trial(self):
-        """Clients become administrators only on request, so that an upgrade gives nobody more rights."""
-        for settings, code in (({}, 77), ({"anonymous_admin": True}, 0)):
-            self.render({**VARIANTS["trial"], "server": {"settings": settings}})
-            server = self.start_server()
-            self.assertIn("GRANTED", server.output("holdfast", "acquire", str(code), "--endpoints", "holdfast:7420"))
+        """Only the server's own pod has an administrator, so that an upgrade gives no other pod more rights."""
+        self.render(VARIANTS["trial"])
+        server = self.start_server()
+        self.assertIn("GRANTED", server.output("holdfast", "acquire", "x", "--endpoints", "holdfast:7420"))
+        for endpoint, code in (("holdfast:7420", 77), ("127.0.0.1:7420", 0)):
             self.assertEqual(server.execute("holdfast", "quota", "create", "api", "--mode", "central", "--per-key",
-                                            "--rate", "5/h").code, code)
-            server.kill()
+                                            "--rate", "5/h", "--endpoints", endpoint).code, code)
 
     def test_a_single_server(self):
         self.render({**VARIANTS["single"], "serviceMonitor": {"enabled": True}})

@@ -18,6 +18,9 @@ data_dir = "/var/lib/holdfast/data"
 listen = "0.0.0.0:7420"
 http_listen = "0.0.0.0:7422"
 insecure = {{ .Values.insecure }}
+{{- if and .Values.insecure (not (or (include "holdfast.operator" .) .Values.auth.identities .Values.image.tag .Values.image.digest)) }}
+local_admin = true
+{{- end }}
 {{- if .Values.server.resp }}
 resp_listen = "0.0.0.0:7421"
 resp_tls = {{ not (empty $tls) }}

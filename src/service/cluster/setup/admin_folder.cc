@@ -224,7 +224,7 @@ Status AdminFolder::WriteClient(const Manifest& manifest, const ClientIdentity& 
 
 Status AdminFolder::DeletePermits(const Machines& machines) const {
   return ForEach<Machine>(machines, [this](const Machine& machine) {
-    return RemoveAll(FolderOf(machine) / kPermitName);
+    return RemoveFile(FolderOf(machine) / kPermitName);
   });
 }
 

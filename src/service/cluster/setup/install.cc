@@ -13,12 +13,15 @@
 
 #include "common/base/clock.h"
 #include "common/base/errors.h"
+#include "common/process/local_server.h"
 #include "common/process/program_path.h"
 #include "common/storage/posix_file_system.h"
 #include "service/cluster/setup/folder_texts.h"
 #include "service/cluster/supervisor/child_process.h"
 #include "service/cluster/supervisor/data_directory.h"
 #include "service/cluster/supervisor/preflight.h"
+#include "service/journal/layout.h"
+#include "service/replication/saved_state.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -29,7 +32,6 @@ constexpr const char* kConfigFolder = "/etc/holdfast";
 constexpr const char* kStateFolder = "/var/lib/holdfast";
 constexpr const char* kDataDirectory = "/var/lib/holdfast/cluster";
 constexpr const char* kLogFolder = "/var/log/holdfast";
-constexpr const char* kSingleServerIdentity = "/var/lib/holdfast/data/identity";
 constexpr const char* kLocalUnit = "/etc/systemd/system/holdfast.service";
 constexpr std::array kPackagedUnits = {"/lib/systemd/system/holdfast.service",
                                        "/usr/lib/systemd/system/holdfast.service"};
@@ -44,7 +46,7 @@ Status RunProgram(Command command) {
   const std::string on_path = FindOnPath(command[0]);
   command[0] = on_path.empty() ? "/usr/sbin/" + command[0] : on_path;
   ChildProcess process({.name = text, .environment = CurrentEnvironment(), .restarts = false});
-  process.Keep(std::move(command));
+  process.KeepRunning(std::move(command));
   while (process.state().exits == 0) {
     std::this_thread::sleep_for(Millis(20));
   }
@@ -105,7 +107,7 @@ Status CopyCredentials(const Path& folder, const Owner& owner) {
   }
   std::error_code ignored;
   const bool is_in_place = std::filesystem::equivalent(folder, kConfigFolder, ignored);
-  return done.ok() && !is_in_place ? RemoveAll(folder / kPermitName) : done;
+  return done.ok() && !is_in_place ? RemoveFile(folder / kPermitName) : done;
 }
 
 Status CopyConfig(const Path& folder, const Owner& owner) {
@@ -160,6 +162,26 @@ Status CheckFolder(const Path& folder) {
   return setup.ok() ? Status() : setup.error();
 }
 
+// Returns the data directory of the service that is being replaced, unless it has granted no token,
+// as the server that the Debian package starts.
+std::string FindUsedServer() {
+  const Result<server::Config> config = server::ReadConfig(Path(kConfigFolder) / kConfigName, {});
+  if (!config.ok() || !config->cluster_nodes.empty() || config->data_dir.empty()) {
+    return {};
+  }
+  const Path directory = config->data_dir;
+  if (!Exists(directory / journal::kIdentityName)) {
+    return Exists(directory / journal::kLogIdName) ? directory : Path();
+  }
+  // A backup is the way to read a server's state while it runs.
+  storage::PosixFileSystem files;
+  const auto scratch = bench::ScratchDirectory::Create(directory.parent_path());
+  const std::string backup = scratch.ok() ? scratch->path() + "/backup" : "";
+  const auto written = scratch.ok() ? journal::Backup(files, directory, backup) : scratch.error();
+  const auto state = written.ok() ? engine::StateOfBackup(files, backup) : written.error();
+  return state.ok() && state->machine->last_token() == 0 ? Path() : directory;
+}
+
 // The service is stopped first, so that a port in use is reported here and not only in its log.
 Status StartService(const server::Config& config) {
   const Result<MachineSetup> setup = PrepareMachine(config);
@@ -178,6 +200,14 @@ Result<Installation> InstallService(const Path& folder, bool start) {
                          QuoteForShell(folder / kConfigName) + "` instead");
   }
   Status done = CheckFolder(folder);
+  const std::string earlier = done.ok() ? FindUsedServer() : "";
+  if (!earlier.empty() && Exists(folder / kPermitName)) {
+    return AlreadyExistsError(fmt::format(
+        "the server with the data in {} has granted fencing tokens, and this folder would found a "
+        "cluster that starts at 1 again; write the folders with --no-permit and migrate that "
+        "server, or stop it and move its data away",
+        earlier));
+  }
   done = done.ok() ? InstallUnit() : done;
   const Result<Owner> owner = done.ok() ? FindOrCreateUser() : done.error();
   if (!owner.ok()) {
@@ -185,6 +215,7 @@ Result<Installation> InstallService(const Path& folder, bool start) {
   }
   done = MakeFolder(kConfigFolder, {0, owner->group}, 0750);
   done = done.ok() ? MakeFolder(kStateFolder, *owner, 0700) : done;
+  done = done.ok() ? MakeFolder(kDataDirectory, *owner, 0700) : done;
   done = done.ok() ? MakeFolder(kLogFolder, *owner, 0750) : done;
   done = done.ok() ? CopyCredentials(folder, *owner) : done;
   done = done.ok() ? CopyConfig(folder, *owner) : done;
@@ -199,10 +230,11 @@ Result<Installation> InstallService(const Path& folder, bool start) {
     return done.error();
   }
   installation.data_directory = config->data_dir;
-  if (Exists(kSingleServerIdentity)) {
-    installation.note =
-        "the single server in /var/lib/holdfast/data no longer runs, and the cluster does not "
-        "continue its fencing tokens unless you use `holdfast migrate`";
+  if (!earlier.empty()) {
+    installation.note = fmt::format(
+        "the server with the data in {} no longer runs; the cluster continues its fencing tokens "
+        "only if you migrate it",
+        earlier);
   }
   return installation;
 }

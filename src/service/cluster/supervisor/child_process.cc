@@ -81,7 +81,7 @@ ChildProcess::~ChildProcess() {
   Stop();
 }
 
-void ChildProcess::Keep(Command command, Command first) {
+void ChildProcess::KeepRunning(Command command, Command first) {
   HF_CHECK(!command.empty(), "a command has a program");
   const std::lock_guard lock(mutex_);
   command_ = std::move(command);

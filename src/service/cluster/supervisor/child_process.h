@@ -46,7 +46,7 @@ class ChildProcess {
 
   // Sets the command of every later start, and has the program started unless it runs. If `first`
   // is given, the next start alone uses that. The first word is the program's path.
-  void Keep(Command command, Command first = {});
+  void KeepRunning(Command command, Command first = {});
   // Returns when the program has ended.
   void Stop();
   void Signal(int signal);

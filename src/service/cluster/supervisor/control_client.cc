@@ -16,7 +16,7 @@ constexpr Duration kRequestTimeout = Seconds(8);
 
 }  // namespace
 
-Contact ControlClient::Ask(const Machine& machine, Duration timeout) {
+Contact ControlClient::RequestReport(const Machine& machine, Duration timeout) {
   wire::Report message;
   const Status called = channels_.Call(machine.Address(Port::kSupervisor),
                                        "/holdfast.cluster.wire.Supervisor/GetReport", wire::Empty(),
@@ -33,7 +33,7 @@ Contact ControlClient::Ask(const Machine& machine, Duration timeout) {
   return {machine, *report, {}, report->time - WallNow()};
 }
 
-void ControlClient::AskAll(const Machines& machines, Duration timeout, Observation& seen) {
+void ControlClient::RequestReports(const Machines& machines, Duration timeout, Observation& seen) {
   Machines asked;
   for (const Contact& contact : seen.contacts) {
     asked.push_back(contact.machine);
@@ -43,7 +43,7 @@ void ControlClient::AskAll(const Machines& machines, Duration timeout, Observati
     if (std::find(asked.begin(), asked.end(), machine) == asked.end()) {
       asked.push_back(machine);
       pending.push_back(
-          std::async(std::launch::async, &ControlClient::Ask, this, machine, timeout));
+          std::async(std::launch::async, &ControlClient::RequestReport, this, machine, timeout));
     }
   }
   for (std::future<Contact>& contact : pending) {
@@ -53,13 +53,13 @@ void ControlClient::AskAll(const Machines& machines, Duration timeout, Observati
 
 Observation ControlClient::Survey(const Machines& machines, Duration timeout) {
   Observation seen;
-  AskAll(machines, timeout, seen);
+  RequestReports(machines, timeout, seen);
   const Report* newest = seen.NewestCluster();
   if (newest == nullptr) {
     return seen;
   }
   const ClusterId cluster = newest->membership.cluster;
-  AskAll(Machines(newest->membership.machines), timeout, seen);
+  RequestReports(Machines(newest->membership.machines), timeout, seen);
   for (const Contact& contact : seen.contacts) {
     if (contact.report.has_value() && contact.report->view.has_value() &&
         contact.report->membership.cluster == cluster &&
@@ -68,7 +68,7 @@ Observation ControlClient::Survey(const Machines& machines, Duration timeout) {
     }
   }
   if (seen.view.has_value()) {
-    AskAll(seen.view->machines, timeout, seen);
+    RequestReports(seen.view->machines, timeout, seen);
   }
   return seen;
 }

@@ -33,8 +33,8 @@ class ControlClient {
   Status InstallCertificates(const Machine& machine, const MachineCertificates& certificates);
 
  private:
-  Contact Ask(const Machine& machine, Duration timeout);
-  void AskAll(const Machines& machines, Duration timeout, Observation& seen);
+  Contact RequestReport(const Machine& machine, Duration timeout);
+  void RequestReports(const Machines& machines, Duration timeout, Observation& seen);
   Status Send(const Machine& machine, const char* method,
               const google::protobuf::MessageLite& request);
 

@@ -18,13 +18,20 @@
 namespace holdfast::cluster {
 namespace {
 
+constexpr std::array kLockNames = {"supervisor.lock", "pause.lock", "data.lock"};
 constexpr const char* kMembershipName = "cluster.json";
 constexpr const char* kRecoveredName = "recovered";
 constexpr const char* kAsidePrefix = "before-recovery-";
+// A recovery that went wrong is usually followed by a few more attempts.
+constexpr std::size_t kAsideFoldersKept = 3;
 
-std::vector<std::string> NamesIn(const Path& folder) {
-  const Result<std::vector<std::string>> names = storage::PosixFileSystem().List(folder);
-  return names.ok() ? *names : std::vector<std::string>();
+// Only a folder that does not exist is empty. Any other error must not pass for a loss of data.
+Result<std::vector<std::string>> NamesIn(const Path& folder) {
+  const Result<bool> exists = IsPresent(folder);
+  if (!exists.ok()) {
+    return exists.error();
+  }
+  return *exists ? storage::PosixFileSystem().List(folder) : std::vector<std::string>();
 }
 
 // The directory may also hold files of the operator, such as the audit log.
@@ -34,7 +41,11 @@ bool IsNodeFile(const std::string& name) {
 }
 
 Status MoveData(const Path& from, const Path& to) {
-  for (const std::string& name : NamesIn(from)) {
+  const Result<std::vector<std::string>> names = NamesIn(from);
+  if (!names.ok()) {
+    return names.error();
+  }
+  for (const std::string& name : *names) {
     if (!IsNodeFile(name) && name != "etcd") {
       continue;
     }
@@ -53,8 +64,7 @@ Result<FileDescriptor> DataDirectory::TryLock(Lock lock) const {
   if (const Status created = storage::PosixFileSystem().CreateDirectory(path_); !created.ok()) {
     return created.error();
   }
-  constexpr std::array kNames = {"supervisor.lock", "pause.lock", "data.lock"};
-  const Path path = path_ / kNames.at(static_cast<std::size_t>(lock));
+  const Path path = path_ / kLockNames.at(static_cast<std::size_t>(lock));
   FileDescriptor file(open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
   if (file.ok() && flock(file.get(), LOCK_EX | LOCK_NB) == 0) {
     return file;
@@ -64,10 +74,13 @@ Result<FileDescriptor> DataDirectory::TryLock(Lock lock) const {
              : ErrnoError("lock " + path.string());
 }
 
+bool DataDirectory::WasUsedBySupervisor() const {
+  return Exists(path_ / kLockNames[0]);
+}
+
 Result<std::optional<Membership>> DataDirectory::ReadMembership() const {
   const Path path = path_ / kMembershipName;
-  // A directory that cannot be read must not pass for an empty one.
-  if (access(path.c_str(), F_OK) != 0 && errno == ENOENT) {
+  if (const Result<bool> exists = IsPresent(path); exists.ok() && !*exists) {
     return std::optional<Membership>();
   }
   const Result<std::string> text = ReadSmallFile(path);
@@ -85,14 +98,15 @@ Status DataDirectory::WriteMembership(const Membership& membership) const {
   return WritePrivateFile(path_ / kMembershipName, MembershipToJson(membership));
 }
 
-bool DataDirectory::HasMemberData() const {
-  const std::vector<std::string> names = NamesIn(member_path() / "member/wal");
-  return std::any_of(names.begin(), names.end(),
-                     [](const std::string& name) { return name.ends_with(".wal"); });
-}
-
-bool DataDirectory::HasNodeData() const {
-  return Exists(path_ / journal::kLogIdName);
+Result<DataDirectory::Contents> DataDirectory::ReadContents() const {
+  const Result<std::vector<std::string>> logs = NamesIn(member_path() / "member/wal");
+  const Result<bool> has_log_id = IsPresent(path_ / journal::kLogIdName);
+  if (!logs.ok() || !has_log_id.ok()) {
+    return logs.ok() ? has_log_id.error() : logs.error();
+  }
+  return Contents{std::any_of(logs->begin(), logs->end(),
+                              [](const std::string& name) { return name.ends_with(".wal"); }),
+                  *has_log_id};
 }
 
 std::uint64_t DataDirectory::ReadLastToken() const {
@@ -106,10 +120,11 @@ std::uint64_t DataDirectory::ReadLastToken() const {
 
 Status DataDirectory::CopyNodeData(const Path& target) const {
   storage::PosixFileSystem files;
-  if (Status created = files.CreateDirectory(target); !created.ok()) {
-    return created;
+  const Result<std::vector<std::string>> names = NamesIn(path_);
+  if (Status ready = names.ok() ? files.CreateDirectory(target) : names.error(); !ready.ok()) {
+    return ready;
   }
-  for (const std::string& name : NamesIn(path_)) {
+  for (const std::string& name : *names) {
     if (!IsNodeFile(name)) {
       continue;
     }
@@ -128,15 +143,17 @@ Status DataDirectory::CopyNodeData(const Path& target) const {
 }
 
 Status DataDirectory::SetAside(std::uint64_t generation) const {
-  const std::string aside = fmt::format("{}{}", kAsidePrefix, generation);
-  for (const std::string& name : NamesIn(path_)) {
-    if (name.starts_with(kAsidePrefix) && name != aside) {
-      if (Status removed = RemoveAll(path_ / name); !removed.ok()) {
-        return removed;
-      }
-    }
+  const Status moved = MoveData(path_, path_ / fmt::format("{}{:016}", kAsidePrefix, generation));
+  Result<std::vector<std::string>> names = moved.ok() ? NamesIn(path_) : moved.error();
+  if (!names.ok()) {
+    return names.error();
   }
-  return MoveData(path_, path_ / aside);
+  std::erase_if(*names, [](const std::string& name) { return !name.starts_with(kAsidePrefix); });
+  Status done;
+  for (std::size_t i = 0; done.ok() && i + kAsideFoldersKept < names->size(); ++i) {
+    done = RemoveAll(path_ / (*names)[i]);
+  }
+  return done;
 }
 
 Status DataDirectory::CommitRecovery(const DataDirectory& prepared) const {

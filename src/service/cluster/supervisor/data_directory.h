@@ -32,19 +32,24 @@ class DataDirectory {
   // the descriptor releases it.
   Result<FileDescriptor> TryLock(Lock lock) const;
 
+  bool WasUsedBySupervisor() const;
+
   // Returns nothing for a machine that has never belonged to a cluster.
   Result<std::optional<Membership>> ReadMembership() const;
   Status WriteMembership(const Membership& membership) const;
 
-  bool HasMemberData() const;
-  bool HasNodeData() const;
+  struct Contents {
+    bool has_member_data = false;
+    bool has_node_data = false;
+  };
+  Result<Contents> ReadContents() const;
   // The node must not be running.
   std::uint64_t ReadLastToken() const;
   // Copies the node's files, without etcd's, into the folder `target`.
   Status CopyNodeData(const Path& target) const;
 
   // Moves the data of etcd and the node into a folder that is named after the generation that
-  // replaces them. Only the newest such folder is kept.
+  // replaces them. The newest three such folders are kept.
   Status SetAside(std::uint64_t generation) const;
   // Makes a complete data directory below staging_path() the contents of this one.
   Status CommitRecovery(const DataDirectory& prepared) const;

@@ -2,6 +2,8 @@
 
 #include <system_error>
 
+#include <unistd.h>
+
 #include "common/base/errors.h"
 #include "common/base/text_file.h"
 #include "common/storage/posix_file_system.h"
@@ -21,6 +23,13 @@ bool Exists(const Path& path) {
   return std::filesystem::exists(path, ignored);
 }
 
+Result<bool> IsPresent(const Path& path) {
+  if (access(path.c_str(), F_OK) == 0) {
+    return true;
+  }
+  return errno == ENOENT ? Result<bool>(false) : ErrnoError("read " + path.string());
+}
+
 Result<std::string> ReadSmallFile(const Path& path) {
   return ReadTextFile(path, std::size_t{1} << 20U);
 }
@@ -31,6 +40,14 @@ Status WritePrivateFile(const Path& path, const std::string& text) {
   return created.ok() ? storage::ReplaceFile(files, FolderOf(path), path, path.string() + ".new",
                                              [&text] { return Result<std::string>(text); })
                       : created;
+}
+
+Status RemoveFile(const Path& path) {
+  if (!Exists(path)) {
+    return {};
+  }
+  return unlink(path.c_str()) == 0 ? storage::PosixFileSystem().SyncDirectory(FolderOf(path))
+                                   : ErrnoError("delete " + path.string());
 }
 
 Status RemoveAll(const Path& path) {

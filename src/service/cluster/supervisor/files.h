@@ -10,12 +10,15 @@ namespace holdfast::cluster {
 
 using Path = std::filesystem::path;
 
+// The first function takes an error for absence, and the second does not.
 bool Exists(const Path& path);
+Result<bool> IsPresent(const Path& path);
 // Refuses a file that is far larger than any of these.
 Result<std::string> ReadSmallFile(const Path& path);
 // Replaces the file atomically and durably, and creates its folders. Only the owner can read it.
 Status WritePrivateFile(const Path& path, const std::string& text);
 // These are durable when they return. A path that does not exist is removed without an error.
+Status RemoveFile(const Path& path);
 Status RemoveAll(const Path& path);
 Status Move(const Path& from, const Path& to);
 

@@ -26,7 +26,7 @@ struct MachineSetup {
 // Thread-safe.
 class SharedState {
  public:
-  // A reconciler that has published nothing for longer is stuck, and its member is not vouched for.
+  // An older report comes from a reconciler that is stuck, so it no longer claims a quorum.
   static constexpr Duration kReportLife = Seconds(10);
   static constexpr Duration kPermitLife = Seconds(5);
 

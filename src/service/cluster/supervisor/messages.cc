@@ -36,7 +36,8 @@ void WriteMembership(const Membership& membership, wire::Membership& message) {
 }
 
 Result<Membership> ReadMembership(const wire::Membership& message) {
-  if (message.format() > kFormat || message.phase() > static_cast<std::uint32_t>(Phase::kOutside)) {
+  if (message.format() > kFormat ||
+      message.phase() > static_cast<std::uint32_t>(Phase::kNoMember)) {
     return UnsupportedError("it was written by a later release of Holdfast");
   }
   Membership membership{message.name(),

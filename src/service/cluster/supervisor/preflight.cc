@@ -23,6 +23,7 @@
 #include "common/process/program_path.h"
 #include "common/tls/certificates.h"
 #include "service/cluster/supervisor/data_directory.h"
+#include "service/cluster/supervisor/permit.h"
 #include "service/core/checks.h"
 #include "service/journal/layout.h"
 #include "service/server/check_start.h"
@@ -95,6 +96,16 @@ Status CheckDirectory(const MachineSetup& setup) {
                                        setup.config.data_dir, record->name, setup.self().name));
   }
   return {};
+}
+
+// The file will be deleted, so the setting must not name another one by mistake.
+Status CheckPermitFile(const std::string& path) {
+  const Result<std::string> text = Exists(path) ? ReadSmallFile(path) : std::string(kPermitLabel);
+  if (text.ok() && text->find(kPermitLabel) != std::string::npos) {
+    return {};
+  }
+  return InvalidArgument("cluster.permit_file", "a permit from `holdfast cluster init`",
+                         text.ok() ? path + " is not a permit" : text.error().message);
 }
 
 Result<std::string> ReadVersionOutput(const std::string& program) {
@@ -206,7 +217,8 @@ Result<MachineSetup> PrepareMachine(const server::Config& config) {
                 .certificate = Absolute(config.node_cert),
                 .key = Absolute(config.node_key)};
   const Status checked =
-      core::First({CheckMachine(setup), CheckDirectory(setup), CheckCertificates(setup)});
+      core::First({CheckPermitFile(config.cluster_permit_file), CheckMachine(setup),
+                   CheckDirectory(setup), CheckCertificates(setup)});
   return checked.ok() ? Result<MachineSetup>(std::move(setup)) : checked.error();
 }
 

@@ -20,7 +20,7 @@ namespace holdfast::cluster {
 namespace {
 
 using Step = StartupPlan::Step;
-using Kind = UpkeepStep::Kind;
+using Kind = MaintenanceStep::Kind;
 
 constexpr Duration kIdleInterval = Seconds(1);
 constexpr Duration kBusyInterval = Millis(200);
@@ -28,6 +28,7 @@ constexpr Duration kBusyInterval = Millis(200);
 constexpr Duration kProblemDelay = Seconds(3);
 // A problem that lasts longer is checked at the idle pace.
 constexpr Duration kBusyTime = Seconds(15);
+constexpr Duration kJoinRetryInterval = Seconds(5);
 
 ChildProcess::Options NodeOptions(const server::Config& config) {
   std::vector<std::string> environment = CurrentEnvironment();
@@ -47,15 +48,17 @@ const char* DescribePhase(Phase phase) {
     case Phase::kVoter:
       return "this machine is a voter";
     case Phase::kEmpty:
-    case Phase::kOutside:
+    case Phase::kNoMember:
       break;
   }
   return "this machine has no member";
 }
 
 Status Record(const DataDirectory& directory, const Membership& record) {
-  log::Info("{} cluster={:x} member={:x} machines={}", DescribePhase(record.phase),
-            record.cluster.etcd_id, record.member_id, FormatMachines(record.machines));
+  log::Info("{} machines={}{}", DescribePhase(record.phase), FormatMachines(record.machines),
+            record.member_id == 0 ? ""
+                                  : fmt::format(" cluster={:x} member={:x}", record.cluster.etcd_id,
+                                                record.member_id));
   return directory.WriteMembership(record);
 }
 
@@ -97,8 +100,8 @@ Reconciler::Reconciler(const MachineSetup& setup, const Launch& launch, SharedSt
       directory_(setup.config.data_dir),
       initial_(InitialReport(setup)),
       channels_(setup.node_files(), stop_.get_token()),
-      upkeep_({setup.config.etcd_quota_bytes, setup.config.cluster_defragment_after,
-               setup.config.cluster_follow_nodes}),
+      maintenance_({setup.config.etcd_quota_bytes, setup.config.cluster_defragment_after,
+                    setup.config.cluster_follow_nodes}),
       member_({.name = "etcd", .environment = EtcdEnvironment(), .directory = directory_.path()}),
       node_(NodeOptions(setup.config)),
       configured_(setup.configured),
@@ -129,7 +132,9 @@ bool Reconciler::RunRound() {
   Result<LocalFacts> local = ReadLocalFacts();
   if (!local.ok()) {
     SetProblem(local.error().message, {});
-    Report report = initial_;
+    Report report = shared_.report(BootNow());
+    report.is_empty = report.has_quorum = false;
+    report.view.reset();
     report.problem = problem_;
     shared_.Publish(report, BootNow());
     return true;
@@ -146,20 +151,21 @@ bool Reconciler::RunRound() {
   shared_.Publish(report, BootNow());
 
   const Status permit_deleted = plan.delete_permit ? DeletePermit() : Status();
+  NoteFailedJoin(plan, *local);
   StopUnwanted(plan);
   Status done = TakeStep(plan, seen);
   KeepProcesses(plan, *local, seen);
-  const UpkeepStep step = upkeep_.Plan(report, seen, BootNow());
+  const MaintenanceStep step = maintenance_.Plan(report, seen, BootNow());
   if (step.kind != Kind::kNone && seen.view.has_value()) {
-    done = TakeUpkeepStep(step, *seen.view);
+    done = TakeMaintenanceStep(step, *seen.view);
   }
 
   std::string problem = plan.problem;
-  for (const std::string& graver :
-       {DescribeFailure("the node", node_.state()), DescribeFailure("etcd", member_.state()),
-        done.ok() ? "" : done.error().message,
+  for (const std::string& failure :
+       {join_failure_, DescribeFailure("the node", node_.state()),
+        DescribeFailure("etcd", member_.state()), done.ok() ? "" : done.error().message,
         permit_deleted.ok() ? "" : permit_deleted.error().message}) {
-    problem = graver.empty() ? problem : graver;
+    problem = failure.empty() ? problem : failure;
   }
   SetProblem(std::move(problem), seen);
   if (!problem_.empty()) {
@@ -190,8 +196,12 @@ Result<LocalFacts> Reconciler::ReadLocalFacts() {
   local.permit = ReadPermit();
   // Reading these two in this order cannot miss data that the first run has written.
   local.is_first_run = member_.is_wanted() && member_.state().exits == 0;
-  local.has_member_data = directory_.HasMemberData();
-  local.has_node_data = directory_.HasNodeData();
+  const Result<DataDirectory::Contents> contents = directory_.ReadContents();
+  if (!contents.ok()) {
+    return contents.error();
+  }
+  local.has_member_data = contents->has_member_data;
+  local.has_node_data = contents->has_node_data;
   local.node_runs = node_.is_wanted();
   local.last_token = local.node_runs ? 0 : directory_.ReadLastToken();
   return local;
@@ -209,7 +219,7 @@ Permit Reconciler::ReadPermit() const {
 
 Status Reconciler::DeletePermit() {
   shared_.RevokePermit();
-  const Status removed = RemoveAll(setup_.config.cluster_permit_file);
+  const Status removed = RemoveFile(setup_.config.cluster_permit_file);
   return removed.ok() ? removed : removed.error().WithContext("the permit must be used up");
 }
 
@@ -249,6 +259,20 @@ Observation Reconciler::Observe(LocalFacts& local) {
   return seen;
 }
 
+void Reconciler::NoteFailedJoin(const StartupPlan& plan, const LocalFacts& local) {
+  if (local.has_member_data) {
+    join_failure_.clear();
+  } else if (const ChildProcess::State etcd = member_.state();
+             plan.step == Step::kDiscardMember && local.membership.phase == Phase::kJoining &&
+             etcd.exits > 0) {
+    join_failure_ = fmt::format(
+        "etcd {} before it had joined; check its messages in this machine's log, and that this "
+        "machine can reach the others at etcd's port for peers, as in {}",
+        etcd.last_exit, view_source_.Address(Port::kEtcdPeers));
+    next_join_at_ = BootNow() + kJoinRetryInterval;
+  }
+}
+
 void Reconciler::StopUnwanted(const StartupPlan& plan) {
   if (!plan.run_node) {
     node_.Stop();
@@ -266,7 +290,7 @@ Status Reconciler::TakeStep(const StartupPlan& plan, const Observation& seen) {
     case Step::kRecord:
       return Record(directory_, plan.record);
     case Step::kDiscardMember:
-      log::Warning("this machine's member was removed or has lost its data, so its ID is given up");
+      log::Warning("this machine's member was removed or has no data, so its ID is given up");
       done = Record(directory_, plan.record);
       return done.ok() ? RemoveAll(directory_.member_path()) : done;
     case Step::kSetAside:
@@ -280,7 +304,7 @@ Status Reconciler::TakeStep(const StartupPlan& plan, const Observation& seen) {
       }
       return done.ok() ? done : done.error().WithContext("cannot remove the lost member yet");
     case Step::kAddLearner:
-      done = AddLearner(plan.record, seen);
+      done = BootNow() < next_join_at_ ? Status() : AddLearner(plan.record, seen);
       return done.ok() ? done : done.error().WithContext("cannot add a learner yet");
     case Step::kPromote:
       done = MemberAt(view_source_).Promote(plan.member_id);
@@ -308,7 +332,7 @@ Status Reconciler::AddLearner(Membership record, const Observation& seen) {
       static_cast<void>(MemberAt(contact.machine).ReadView(setup_.config.etcd_prefix));
     }
   }
-  member_.Keep(ResumeCommand(setup_.etcd), JoinCommand(setup_.etcd, learner->members));
+  member_.KeepRunning(ResumeCommand(setup_.etcd), JoinCommand(setup_.etcd, learner->members));
   return {};
 }
 
@@ -316,8 +340,8 @@ void Reconciler::KeepProcesses(const StartupPlan& plan, const LocalFacts& local,
                                const Observation& seen) {
   if (plan.run_member) {
     const bool founds = local.membership.phase == Phase::kFounding && plan.step == Step::kNone;
-    member_.Keep(founds ? FoundCommand(setup_.etcd, ToHex(RandomId()))
-                        : ResumeCommand(setup_.etcd));
+    member_.KeepRunning(founds ? FoundCommand(setup_.etcd, ToHex(RandomId()))
+                               : ResumeCommand(setup_.etcd));
   }
   if (!plan.run_node) {
     return;
@@ -334,11 +358,11 @@ void Reconciler::KeepProcesses(const StartupPlan& plan, const LocalFacts& local,
     node_machines_ = machines;
     Command command = launch_.node_command;
     command.push_back("--set=cluster.nodes=" + FormatMachines(machines));
-    node_.Keep(std::move(command));
+    node_.KeepRunning(std::move(command));
   }
 }
 
-Status Reconciler::TakeUpkeepStep(const UpkeepStep& step, const View& view) {
+Status Reconciler::TakeMaintenanceStep(const MaintenanceStep& step, const View& view) {
   EtcdAdmin own = MemberAt(setup_.self());
   switch (step.kind) {
     case Kind::kNone:

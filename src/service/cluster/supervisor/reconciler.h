@@ -7,13 +7,13 @@
 #include <string>
 #include <thread>
 
+#include "service/cluster/maintenance.h"
 #include "service/cluster/startup.h"
 #include "service/cluster/supervisor/child_process.h"
 #include "service/cluster/supervisor/control_client.h"
 #include "service/cluster/supervisor/data_directory.h"
 #include "service/cluster/supervisor/etcd_admin.h"
 #include "service/cluster/supervisor/machine_setup.h"
-#include "service/cluster/upkeep.h"
 #include "service/server/node.h"
 
 namespace holdfast::cluster {
@@ -46,11 +46,12 @@ class Reconciler {
   // Also fills in the status of this machine's member.
   Observation Observe(LocalFacts& local);
   Status DeletePermit();
+  void NoteFailedJoin(const StartupPlan& plan, const LocalFacts& local);
   void StopUnwanted(const StartupPlan& plan);
   Status TakeStep(const StartupPlan& plan, const Observation& seen);
   Status AddLearner(Membership record, const Observation& seen);
   void KeepProcesses(const StartupPlan& plan, const LocalFacts& local, const Observation& seen);
-  Status TakeUpkeepStep(const UpkeepStep& step, const View& view);
+  Status TakeMaintenanceStep(const MaintenanceStep& step, const View& view);
   Report CreateReport(const LocalFacts& local, const Observation& seen) const;
   void SetProblem(std::string problem, const Observation& seen);
   EtcdAdmin MemberAt(const Machine& machine) {
@@ -64,13 +65,15 @@ class Reconciler {
   const Report initial_;
   std::stop_source stop_;
   Channels channels_;
-  Upkeep upkeep_;
+  Maintenance maintenance_;
   ChildProcess member_;
   ChildProcess node_;
 
   Machines configured_;
   Machines node_machines_;  // The list with which the node was started.
   Machine view_source_;     // The machine whose member has served the view of this round.
+  std::string join_failure_;
+  BootTime next_join_at_{};
   std::string problem_;
   BootTime healthy_at_;  // When there last was no problem with any machine.
   std::string logged_problem_;

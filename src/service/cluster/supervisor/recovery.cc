@@ -19,6 +19,7 @@
 #include "service/cluster/supervisor/data_directory.h"
 #include "service/cluster/supervisor/etcd_admin.h"
 #include "service/cluster/supervisor/preflight.h"
+#include "service/journal/layout.h"
 #include "service/server/node.h"
 
 namespace holdfast::cluster {
@@ -50,7 +51,7 @@ class PrivateEtcd {
     EtcdSettings settings = setup_.etcd;
     settings.data_directory = data;
     settings.quota_bytes *= 2;  // The old database may be full.
-    process_.Keep(PrivateCommand(settings, token));
+    process_.KeepRunning(PrivateCommand(settings, token));
     EtcdAdmin admin(channels_, address_);
     for (const BootTime deadline = BootNow() + kStartTimeout;
          BootNow() < deadline && process_.state().exits == 0;
@@ -108,33 +109,94 @@ Result<FileDescriptor> WaitForLock(const DataDirectory& directory, DataDirectory
   }
 }
 
-// Returns the highest generation that any machine has.
-Result<std::uint64_t> CheckOthers(const MachineSetup& setup, const Membership& own) {
+// What the command is about to do, and what this machine has for it.
+struct Request {
+  bool migrates = false;
+  bool needs_own_data = false;
+  DataDirectory::Contents contents;
+};
+
+// Returns why this other machine forbids the command, or an empty string.
+std::string FindObjection(const Request& request, const Contact& contact) {
+  const std::optional<Report>& report = contact.report;
+  // A migration has no floor and no block, so it must be as careful as founding is.
+  if (request.migrates && (!report.has_value() || !report->is_empty)) {
+    return "a migration needs all other machines to run and to be empty, but " +
+           (report.has_value() ? contact.machine.name + " has data" : DescribeContact(contact));
+  }
+  if (report.has_value() && report->has_quorum) {
+    return contact.machine.name +
+           " still belongs to a cluster with a quorum, which a lost machine rejoins by itself; to "
+           "replace that cluster, stop the other machines first";
+  }
+  if (report.has_value() && report->membership.phase == Phase::kVoter && request.needs_own_data &&
+      !request.contents.has_member_data && !request.contents.has_node_data) {
+    return "this machine has no data, but " + contact.machine.name + " has; run the command there";
+  }
+  return {};
+}
+
+// Returns the highest generation and the highest floor of all earlier recoveries.
+Result<ClusterId> CheckOthers(const MachineSetup& setup, const Membership& own,
+                              const Request& request) {
   Channels channels(setup.node_files());
   Machines known = own.machines;
   known.insert(known.end(), setup.configured.begin(), setup.configured.end());
-  std::uint64_t generation = own.cluster.generation;
+  ClusterId highest = own.cluster;
   for (const Contact& contact : ControlClient(channels).Survey(known, Seconds(3)).contacts) {
-    if (!contact.report.has_value() || contact.machine.name == own.name) {
+    if (contact.machine.name == own.name) {
       continue;
     }
-    if (contact.report->has_quorum) {
-      return BusyError(fmt::format(
-          "{} still belongs to a cluster with a quorum, which a lost machine rejoins by itself; to "
-          "replace that cluster, stop the other machines first",
-          contact.machine.name));
+    if (std::string objection = FindObjection(request, contact); !objection.empty()) {
+      return BusyError(std::move(objection));
     }
-    generation = std::max(generation, contact.report->membership.cluster.generation);
+    const ClusterId other = contact.report.value_or(Report()).membership.cluster;
+    highest.generation = std::max(highest.generation, other.generation);
+    highest.token_floor = std::max(highest.token_floor, other.token_floor);
   }
-  return generation;
+  return highest;
+}
+
+// A new log in a directory that the machine does not use would leave the machine free to found one.
+Result<Path> ChooseDirectory(const server::Config& config, const std::string& given) {
+  std::error_code ignored;
+  const auto whole = [&ignored](const Path& path) {
+    const Path result =
+        std::filesystem::weakly_canonical(std::filesystem::absolute(path, ignored), ignored);
+    return result.has_filename() ? result : result.parent_path();
+  };
+  const Path chosen = whole(given.empty() ? config.data_dir : given);
+  // A supervisor may have been given the directory as a flag.
+  if (chosen != whole(config.data_dir) && !DataDirectory(chosen).WasUsedBySupervisor()) {
+    return InvalidArgument("DIR", "the machine's data directory",
+                           fmt::format("this machine uses {}, and not {}", config.data_dir, given));
+  }
+  const Status owned = CheckOwner(chosen);
+  return owned.ok() ? Result<Path>(chosen) : owned.error();
+}
+
+// An earlier run of the same migration may have been interrupted after its commit.
+Result<ClusterRecoveryReport> RepeatMigration(const DataDirectory& directory,
+                                              const engine::SavedState& source) {
+  const Result<std::string> log_id = ReadSmallFile(directory.path() / journal::kLogIdName);
+  if (!log_id.ok() || *log_id != ToHex(source.log_id)) {
+    return AlreadyExistsError(directory.path().string() + " already belongs to a cluster");
+  }
+  ClusterRecoveryReport report;
+  report.log_id = source.log_id;
+  report.state_index = source.end.last.index;
+  report.token_floor = source.machine->last_token();
+  return report;
 }
 
 // Brings the copy of the node's snapshot up to the end of the log in this machine's member. The
 // result is all zero if that member is gone, or is damaged and `accept_damage` is set.
 Result<ClusterRecoveryReport> SalvageLog(const MachineSetup& setup, const DataDirectory& directory,
                                          const ClusterRecoveryOptions& options) {
-  if (!directory.HasMemberData()) {
-    return ClusterRecoveryReport();
+  const Result<DataDirectory::Contents> contents = directory.ReadContents();
+  if (!contents.ok() || !contents->has_member_data) {
+    return contents.ok() ? Result<ClusterRecoveryReport>(ClusterRecoveryReport())
+                         : contents.error();
   }
   const Path copy = directory.staging_path() / "old-etcd";
   std::error_code error;
@@ -201,8 +263,9 @@ Result<ClusterRecoveryReport> Replace(const MachineSetup& setup, const DataDirec
   const DataDirectory prepared(directory.staging_path() / "new");
   options.directory = prepared.path();
   Result<ClusterRecoveryReport> report = Prepare(setup, directory, std::move(options), record);
-  const Status done =
-      report.ok() ? directory.CommitRecovery(prepared) : RemoveAll(directory.staging_path());
+  Status done = report.ok() ? RemoveFile(setup.config.cluster_permit_file) : Status();
+  done = report.ok() && done.ok() ? directory.CommitRecovery(prepared) : done;
+  static_cast<void>(RemoveAll(directory.staging_path()));  // Otherwise the next start does it.
   if (!report.ok()) {
     Error error = report.error();
     const std::string copy = prepared.path();
@@ -224,33 +287,34 @@ Result<ClusterRecoveryReport> RecoverMachine(server::Config config,
                            "--token-floor is required, because the other machines may have granted "
                            "tokens that this one has not seen");
   }
-  std::error_code ignored;
-  config.data_dir = std::filesystem::absolute(
-      options.directory.empty() ? config.data_dir : options.directory, ignored);
-  const Status owned = CheckOwner(config.data_dir);
-  const Result<MachineSetup> setup = owned.ok() ? PrepareMachine(config) : owned.error();
+  const Result<Path> path = ChooseDirectory(config, options.directory);
+  config.data_dir = path.ok() ? path->string() : "";
+  const Result<MachineSetup> setup = path.ok() ? PrepareMachine(config) : path.error();
   if (!setup.ok()) {
     return setup.error();
   }
   const DataDirectory directory(config.data_dir);
   const Result<std::optional<Membership>> stored = directory.ReadMembership();
-  if (!stored.ok()) {
-    return stored.error();
+  const Result<DataDirectory::Contents> contents = directory.ReadContents();
+  if (!stored.ok() || !contents.ok()) {
+    return stored.ok() ? contents.error() : stored.error();
   }
-  if (migrates && (stored->has_value() || directory.HasNodeData())) {
-    return AlreadyExistsError(config.data_dir + " already belongs to a cluster");
+  if (migrates && (stored->has_value() || contents->has_node_data)) {
+    return RepeatMigration(directory, *options.source);
   }
   Membership record = stored->value_or(Membership{config.node_name, {}, {}, 0, setup->configured});
   if (FindMachine(record.machines, record.name) == nullptr) {
     record.machines = setup->configured;
   }
-  const Result<std::uint64_t> generation = CheckOthers(*setup, record);
-  if (!generation.ok()) {
-    return generation.error();
+  const Result<ClusterId> earlier =
+      CheckOthers(*setup, record, {migrates, options.source == nullptr, *contents});
+  if (!earlier.ok()) {
+    return earlier.error();
   }
+  options.token_floor = std::max(options.token_floor, earlier->token_floor);
   // The time also orders recoveries that know nothing of each other.
-  record.cluster.generation =
-      std::max(*generation + 1, static_cast<std::uint64_t>(ToMillis(WallNow().time_since_epoch())));
+  record.cluster.generation = std::max(
+      earlier->generation + 1, static_cast<std::uint64_t>(ToMillis(WallNow().time_since_epoch())));
   const Result<FileDescriptor> pause = WaitForLock(directory, DataDirectory::Lock::kPause);
   const Result<FileDescriptor> lock =
       pause.ok() ? WaitForLock(directory, DataDirectory::Lock::kData) : pause.error();

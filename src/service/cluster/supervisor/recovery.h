@@ -10,7 +10,7 @@ namespace holdfast::cluster {
 
 // Prepares everything in a copy, so that an error or an interruption changes nothing. A supervisor
 // that runs on this machine pauses meanwhile. It fails if another machine still has a quorum.
-// `options.directory` replaces the configured data directory unless it is empty.
+// `options.directory` must be empty or the machine's data directory.
 Result<engine::ClusterRecoveryReport> RecoverMachine(server::Config config,
                                                      engine::ClusterRecoveryOptions options);
 

@@ -58,6 +58,12 @@ Status NameSender(front::AgentHooks& agent_hooks, front::Call& call,
   return {};
 }
 
+// Other loopback addresses do not count, because a service mesh forwards remote clients from one.
+bool IsLocalPeer(const std::string& peer) {
+  return peer.starts_with("ipv4:127.0.0.1:") || peer.starts_with("ipv6:%5B::1%5D:") ||
+         peer.starts_with("ipv6:%5B::ffff:127.0.0.1%5D:");
+}
+
 }  // namespace
 
 grpc::Status RpcStatusOf(const Error& error) {
@@ -68,8 +74,12 @@ grpc::Status RpcStatusOf(const Error& error) {
 Result<std::shared_ptr<const api::Caller>> CallerOf(const front::Loop& loop,
                                                     const grpc::ServerContext& context) {
   const api::Authenticator& authenticator = loop.authenticator();
-  return authenticator.IsOpen() ? authenticator.Authenticate({})
-                                : authenticator.Authenticate(CredentialsOf(context));
+  if (!authenticator.IsOpen()) {
+    return authenticator.Authenticate(CredentialsOf(context));
+  }
+  auth::Credentials none;
+  none.is_local = authenticator.admits_local_admin() && IsLocalPeer(context.peer());
+  return authenticator.Authenticate(none);
 }
 
 void KeepConnection(front::Loop& loop, const grpc::ServerContext& context) {

@@ -131,7 +131,7 @@ std::string InWords(const grpc::Status& status, bool tls, bool certificate) {
              (StatusSays(status, "ocket closed") || StatusSays(status, "onnection reset") ||
               StatusSays(status, "andshake") || StatusSays(status, "ndpoint read failed"))) {
     text += !tls          ? " (etcd may require TLS: set etcd.ca)"
-            : certificate ? " (etcd may have rejected the certificate in etcd.cert)"
+            : certificate ? " (etcd has stopped, or has rejected the certificate in etcd.cert)"
                           : " (etcd may require a client certificate: set etcd.cert and etcd.key)";
   }
   return text;

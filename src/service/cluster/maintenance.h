@@ -13,13 +13,13 @@
 
 namespace holdfast::cluster {
 
-struct UpkeepOptions {
+struct MaintenanceOptions {
   std::uint64_t quota_bytes = 0;
   Duration defragment_after{};  // How long a file must have been mostly unused.
   bool follow_configured = false;
 };
 
-struct UpkeepStep {
+struct MaintenanceStep {
   enum class Kind : std::uint8_t {
     kNone,
     kStoreMachines,
@@ -38,28 +38,28 @@ struct UpkeepStep {
 };
 
 // Not thread-safe.
-class Upkeep {
+class Maintenance {
  public:
   // How long all members must have been healthy before each step that gives space back.
   static constexpr Duration kHealthyTime = Seconds(5);
   // etcd allows one learner, so one whose machine is gone would keep all others out.
   static constexpr Duration kLearnerTimeout = Seconds(60);
 
-  explicit Upkeep(const UpkeepOptions& options) : options_(options) {}
+  explicit Maintenance(const MaintenanceOptions& options) : options_(options) {}
 
   // `own` is this machine's report. The step is kNone unless its member leads etcd.
-  UpkeepStep Plan(const Report& own, const Observation& seen, BootTime now);
+  MaintenanceStep Plan(const Report& own, const Observation& seen, BootTime now);
 
  private:
   void Track(const Observation& seen, BootTime now);
-  UpkeepStep PlanMachines(const Report& own, const Observation& seen, BootTime now) const;
-  UpkeepStep PlanAlarm(const Report& own, const Observation& seen, BootTime now);
-  // Chooses one of the members for which `pays` is true.
+  MaintenanceStep PlanMachines(const Report& own, const Observation& seen) const;
+  MaintenanceStep PlanAlarm(const Report& own, const Observation& seen, BootTime now);
+  // Chooses one of the members for which `is_worthwhile` is true.
   template <typename Predicate>
-  UpkeepStep PlanDefragment(const Report& own, const Observation& seen, BootTime now,
-                            Predicate pays);
+  MaintenanceStep PlanDefragment(const Report& own, const Observation& seen, BootTime now,
+                                 Predicate is_worthwhile);
 
-  UpkeepOptions options_;
+  MaintenanceOptions options_;
   std::optional<BootTime> healthy_since_;
   std::optional<BootTime> compacted_at_;
   std::map<std::uint64_t, BootTime> wasteful_since_;  // The keys of both maps are member IDs.

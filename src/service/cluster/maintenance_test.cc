@@ -1,4 +1,4 @@
-#include "service/cluster/upkeep.h"
+#include "service/cluster/maintenance.h"
 
 #include <gtest/gtest.h>
 
@@ -7,15 +7,15 @@
 namespace holdfast::cluster {
 namespace {
 
-using Kind = UpkeepStep::Kind;
+using Kind = MaintenanceStep::Kind;
 
 constexpr std::uint64_t kQuota = 3200;
 constexpr Duration kWindow = Seconds(60);
 
 // Three healthy voters, of which `a` leads.
-class UpkeepTest : public testing::Test {
+class MaintenanceTest : public testing::Test {
  protected:
-  UpkeepTest() {
+  MaintenanceTest() {
     view_.etcd_id = 7;
     view_.machines = *ParseMachines("a,b,c", "nodes");
     for (const Machine& machine : view_.machines) {
@@ -43,18 +43,18 @@ class UpkeepTest : public testing::Test {
     return seen;
   }
 
-  UpkeepStep PlanAfter(Duration time) {
+  MaintenanceStep PlanAfter(Duration time) {
     now_ += time;
-    return upkeep_.Plan(reports_[0], Seen(), now_);
+    return maintenance_.Plan(reports_[0], Seen(), now_);
   }
 
   View view_;
   std::vector<Report> reports_;
-  Upkeep upkeep_{{kQuota, kWindow, true}};
+  Maintenance maintenance_{{kQuota, kWindow, true}};
   BootTime now_{};
 };
 
-TEST_F(UpkeepTest, DefragmentsOnlyAFileThatHasLongBeenMostlyUnused) {
+TEST_F(MaintenanceTest, DefragmentsOnlyAFileThatHasLongBeenMostlyUnused) {
   SetSizes(0, 99, 0);      // There is too little to gain.
   SetSizes(1, 1000, 501);  // Most of it is in use.
   SetSizes(2, 1000, 100);
@@ -66,47 +66,47 @@ TEST_F(UpkeepTest, DefragmentsOnlyAFileThatHasLongBeenMostlyUnused) {
   reports_[2].free_bytes = 199;
   EXPECT_EQ(PlanAfter(kWindow).kind, Kind::kNone);
   reports_[2].free_bytes = 200;
-  const UpkeepStep step = PlanAfter({});
+  const MaintenanceStep step = PlanAfter({});
   EXPECT_EQ(step.kind, Kind::kDefragment);
   EXPECT_EQ(step.member.name, "c");
 }
 
-TEST_F(UpkeepTest, TheLeaderGoesLastAndHandsOverFirst) {
+TEST_F(MaintenanceTest, TheLeaderGoesLastAndHandsOverFirst) {
   SetSizes(0, 1000, 100);
   SetSizes(1, 1000, 100);
   PlanAfter({});
   EXPECT_EQ(PlanAfter(kWindow).member.name, "b");
   SetSizes(1, 100, 100);
   EXPECT_EQ(PlanAfter(Seconds(1)).kind, Kind::kNone);
-  EXPECT_EQ(PlanAfter(Upkeep::kHealthyTime).kind, Kind::kMoveLeader);
+  EXPECT_EQ(PlanAfter(Maintenance::kHealthyTime).kind, Kind::kMoveLeader);
 }
 
-TEST_F(UpkeepTest, ClearsAnAlarmOnlyWhenEveryFileHasSpace) {
+TEST_F(MaintenanceTest, ClearsAnAlarmOnlyWhenEveryFileHasSpace) {
   SetSizes(0, 100, 100, true);
   SetSizes(1, kQuota, kQuota, true);
   EXPECT_EQ(PlanAfter({}).kind, Kind::kCompact);
-  EXPECT_EQ(PlanAfter(Upkeep::kHealthyTime).kind, Kind::kNone);
+  EXPECT_EQ(PlanAfter(Maintenance::kHealthyTime).kind, Kind::kNone);
   SetSizes(1, kQuota, 100, true);
   EXPECT_EQ(PlanAfter(Seconds(1)).kind, Kind::kDefragment);
   SetSizes(1, 100, 100, true);
   EXPECT_EQ(PlanAfter(Seconds(1)).kind, Kind::kClearAlarm);
 }
 
-TEST_F(UpkeepTest, FollowsTheConfiguredListOnceAllAgree) {
+TEST_F(MaintenanceTest, FollowsTheConfiguredListOnceAllAgree) {
   reports_[0].configured = reports_[1].configured = *ParseMachines("a,b,c,d,e", "nodes");
   EXPECT_EQ(PlanAfter({}).kind, Kind::kNone);
   reports_[2].configured = reports_[0].configured;
   EXPECT_EQ(PlanAfter({}).machines.size(), 5U);
 }
 
-TEST_F(UpkeepTest, RemovesALearnerWhoseMachineIsGone) {
+TEST_F(MaintenanceTest, RemovesALearnerWhoseMachineIsGone) {
   view_.members[2].is_learner = true;
   reports_.pop_back();
   EXPECT_EQ(PlanAfter({}).kind, Kind::kNone);
-  EXPECT_EQ(PlanAfter(Upkeep::kLearnerTimeout).kind, Kind::kRemoveMember);
+  EXPECT_EQ(PlanAfter(Maintenance::kLearnerTimeout).kind, Kind::kRemoveMember);
 }
 
-TEST_F(UpkeepTest, NodesRestartInTurn) {
+TEST_F(MaintenanceTest, NodesRestartInTurn) {
   reports_[1].node_is_outdated = reports_[2].node_is_outdated = true;
   EXPECT_TRUE(MayRestartNode("b", Seen()));
   EXPECT_FALSE(MayRestartNode("c", Seen()));

@@ -1,4 +1,4 @@
-#include "service/cluster/upkeep.h"
+#include "service/cluster/maintenance.h"
 
 #include <algorithm>
 #include <functional>
@@ -12,7 +12,7 @@
 namespace holdfast::cluster {
 namespace {
 
-using Kind = UpkeepStep::Kind;
+using Kind = MaintenanceStep::Kind;
 
 constexpr Duration kCompactAgain = Seconds(30);
 
@@ -37,7 +37,7 @@ std::uint64_t UnusedBytes(const MemberStatus& status) {
   return status.file_bytes - std::min(status.file_bytes, status.used_bytes);
 }
 
-UpkeepStep MoveLeaderAway(const Report& own, const Observation& seen) {
+MaintenanceStep MoveLeaderAway(const Report& own, const Observation& seen) {
   for (const Member& member : seen.view->members) {
     if (member.id != own.membership.member_id && seen.IsHealthy(member) &&
         seen.view->MachineOf(member) != nullptr) {
@@ -56,7 +56,7 @@ bool AllAreConfiguredWith(const Machines& machines, const Observation& seen) {
 }
 
 // Members that are down go first, because removing one of those never costs the quorum.
-UpkeepStep PlanRemoval(const Report& own, const Observation& seen) {
+MaintenanceStep PlanRemoval(const Report& own, const Observation& seen) {
   const View& view = *seen.view;
   const Member* leaving = nullptr;
   for (const Member& member : view.members) {
@@ -77,24 +77,31 @@ UpkeepStep PlanRemoval(const Report& own, const Observation& seen) {
   }
   return leaving->id == own.membership.member_id
              ? MoveLeaderAway(own, seen)
-             : UpkeepStep{.kind = Kind::kRemoveMember, .member = *leaving};
+             : MaintenanceStep{.kind = Kind::kRemoveMember, .member = *leaving};
 }
 
 }  // namespace
 
-UpkeepStep Upkeep::Plan(const Report& own, const Observation& seen, BootTime now) {
+MaintenanceStep Maintenance::Plan(const Report& own, const Observation& seen, BootTime now) {
   if (own.membership.phase != Phase::kVoter || !own.member.has_value() || !own.member->leads ||
       !own.has_quorum || !seen.view.has_value()) {
-    *this = Upkeep(options_);
+    *this = Maintenance(options_);
     return {};
   }
   HF_CHECK(seen.view->etcd_id == own.membership.cluster.etcd_id, "the view is from our member");
   Track(seen, now);
-  // The other steps write to etcd, which refuses that during the alarm.
+  for (const Member& member : seen.view->members) {
+    const auto since = silent_since_.find(member.id);
+    if (member.is_learner && since != silent_since_.end() &&
+        now - since->second >= kLearnerTimeout) {
+      return {.kind = Kind::kRemoveMember, .member = member};
+    }
+  }
+  // The other steps write keys, which etcd refuses during the alarm.
   if (own.member->no_space) {
     return PlanAlarm(own, seen, now);
   }
-  if (UpkeepStep step = PlanMachines(own, seen, now); step.kind != Kind::kNone) {
+  if (MaintenanceStep step = PlanMachines(own, seen); step.kind != Kind::kNone) {
     return step;
   }
   return PlanDefragment(own, seen, now, [&](const MemberStatus& status) {
@@ -103,7 +110,7 @@ UpkeepStep Upkeep::Plan(const Report& own, const Observation& seen, BootTime now
   });
 }
 
-void Upkeep::Track(const Observation& seen, BootTime now) {
+void Maintenance::Track(const Observation& seen, BootTime now) {
   std::map<std::uint64_t, BootTime> wasteful;
   std::map<std::uint64_t, BootTime> silent;
   const auto carry_over = [now](const auto& before, auto& after, std::uint64_t id) {
@@ -127,7 +134,7 @@ void Upkeep::Track(const Observation& seen, BootTime now) {
   healthy_since_ = all_healthy ? std::optional(healthy_since_.value_or(now)) : std::nullopt;
 }
 
-UpkeepStep Upkeep::PlanMachines(const Report& own, const Observation& seen, BootTime now) const {
+MaintenanceStep Maintenance::PlanMachines(const Report& own, const Observation& seen) const {
   const View& view = *seen.view;
   if (view.machines.empty()) {
     return {.kind = Kind::kStoreMachines, .machines = own.membership.machines};
@@ -136,15 +143,8 @@ UpkeepStep Upkeep::PlanMachines(const Report& own, const Observation& seen, Boot
       AllAreConfiguredWith(own.configured, seen) && CheckResize(seen, own.configured).ok()) {
     return {.kind = Kind::kStoreMachines, .machines = own.configured};
   }
-  if (UpkeepStep step = PlanRemoval(own, seen); step.kind != Kind::kNone) {
+  if (MaintenanceStep step = PlanRemoval(own, seen); step.kind != Kind::kNone) {
     return step;
-  }
-  for (const Member& member : view.members) {
-    const auto since = silent_since_.find(member.id);
-    if (member.is_learner && since != silent_since_.end() &&
-        now - since->second >= kLearnerTimeout) {
-      return {.kind = Kind::kRemoveMember, .member = member};
-    }
   }
   for (const std::string& node : view.node_records) {
     const Report* report = seen.ReportOf(node);
@@ -155,7 +155,7 @@ UpkeepStep Upkeep::PlanMachines(const Report& own, const Observation& seen, Boot
   return {};
 }
 
-UpkeepStep Upkeep::PlanAlarm(const Report& own, const Observation& seen, BootTime now) {
+MaintenanceStep Maintenance::PlanAlarm(const Report& own, const Observation& seen, BootTime now) {
   // Nodes refuse new work from 90% on, and need the rest to trim the log.
   const auto is_full = [this](const MemberStatus& status) {
     return status.file_bytes > options_.quota_bytes / 100 * 97;
@@ -178,15 +178,15 @@ UpkeepStep Upkeep::PlanAlarm(const Report& own, const Observation& seen, BootTim
 
 // A member serves nothing while it copies its file, so the leader hands over before its own turn.
 template <typename Predicate>
-UpkeepStep Upkeep::PlanDefragment(const Report& own, const Observation& seen, BootTime now,
-                                  Predicate pays) {
+MaintenanceStep Maintenance::PlanDefragment(const Report& own, const Observation& seen,
+                                            BootTime now, Predicate is_worthwhile) {
   if (!healthy_since_.has_value() || now - *healthy_since_ < kHealthyTime) {
     return {};
   }
-  UpkeepStep step;
+  MaintenanceStep step;
   for (const Member& member : seen.view->members) {
     const Report* report = seen.ReportOf(member);
-    if (report == nullptr || !report->member.has_value() || !pays(*report->member) ||
+    if (report == nullptr || !report->member.has_value() || !is_worthwhile(*report->member) ||
         report->free_bytes < 2 * report->member->used_bytes) {
       continue;
     }
