@@ -11,6 +11,7 @@
 #include <absl/strings/str_split.h>
 #include <fmt/format.h>
 
+#include "common/base/clock.h"
 #include "common/base/errors.h"
 #include "common/base/time_text.h"
 #include "programs/holdfast/cluster_access.h"
@@ -285,18 +286,25 @@ Result<int> Remove(const Invocation& invocation, const ChangeOptions& options,
 // that has only just joined or restarted gets a moment to show that it is healthy.
 Status RemoveMemberIfDown(const Invocation& invocation, ClusterAccess& access,
                           const Machine& machine) {
-  Observation last;
-  std::uint64_t member_id = 0;
-  const Status is_fine = access.WaitFor(invocation, Seconds(3), [&](const Observation& seen) {
-    last = seen;
-    const cluster::Member* member = seen.view.has_value() ? seen.view->MemberOf(machine) : nullptr;
-    const bool is_down = member != nullptr && !member->is_learner && !seen.IsHealthy(*member) &&
-                         (member_id == 0 || member_id == member->id);
-    member_id = is_down ? member->id : 0;
-    return is_down ? "its member is down" : "";
-  });
-  return is_fine.ok() ? is_fine : SendToAny(last, [&](const Machine& through) {
-    return access.client().RemoveMember(through, member_id);
+  constexpr Duration kGrace = Seconds(3);
+  const BootTime began = BootNow();
+  std::uint64_t down = 0;
+  return access.WaitFor(invocation, Seconds(120), [&](const Observation& seen) -> std::string {
+    if (!seen.view.has_value()) {
+      return "the cluster has no quorum";
+    }
+    const cluster::Member* member = seen.view->MemberOf(machine);
+    if (member == nullptr || member->is_learner || seen.IsHealthy(*member) ||
+        (down != 0 && down != member->id)) {
+      return {};
+    }
+    down = member->id;
+    if (BootNow() - began < kGrace || seen.WouldRemovalStall()) {
+      return "etcd has yet to close its connections to the lost member";
+    }
+    const Status removed = SendToAny(
+        seen, [&](const Machine& through) { return access.client().RemoveMember(through, down); });
+    return removed.ok() ? "" : removed.error().message;
   });
 }
 

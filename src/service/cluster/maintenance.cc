@@ -58,6 +58,9 @@ bool AllAreConfiguredWith(const Machines& machines, const Observation& seen) {
 // Members that are down go first, because removing one of those never costs the quorum.
 MaintenanceStep PlanRemoval(const Report& own, const Observation& seen) {
   const View& view = *seen.view;
+  if (seen.WouldRemovalStall()) {
+    return {};
+  }
   const Member* leaving = nullptr;
   for (const Member& member : view.members) {
     if (view.MachineOf(member) != nullptr) {
@@ -93,7 +96,7 @@ MaintenanceStep Maintenance::Plan(const Report& own, const Observation& seen, Bo
   for (const Member& member : seen.view->members) {
     const auto since = silent_since_.find(member.id);
     if (member.is_learner && since != silent_since_.end() &&
-        now - since->second >= kLearnerTimeout) {
+        now - since->second >= kLearnerTimeout && !seen.WouldRemovalStall()) {
       return {.kind = Kind::kRemoveMember, .member = member};
     }
   }

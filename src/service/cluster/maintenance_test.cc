@@ -106,6 +106,16 @@ TEST_F(MaintenanceTest, RemovesALearnerWhoseMachineIsGone) {
   EXPECT_EQ(PlanAfter(Maintenance::kLearnerTimeout).kind, Kind::kRemoveMember);
 }
 
+TEST_F(MaintenanceTest, PostponesARemovalThatWouldStallEtcd) {
+  view_.machines.pop_back();
+  reports_.pop_back();
+  reports_[0].configured = view_.machines;
+  reports_[1].has_blocked_stream = true;
+  EXPECT_EQ(PlanAfter({}).kind, Kind::kNone);
+  reports_[1].has_blocked_stream = false;
+  EXPECT_EQ(PlanAfter({}).kind, Kind::kRemoveMember);
+}
+
 TEST_F(MaintenanceTest, NodesRestartInTurn) {
   reports_[1].node_is_outdated = reports_[2].node_is_outdated = true;
   EXPECT_TRUE(MayRestartNode("b", Seen()));

@@ -70,6 +70,13 @@ bool Observation::IsComplete() const {
          });
 }
 
+bool Observation::WouldRemovalStall() const {
+  return std::any_of(contacts.begin(), contacts.end(), [](const Contact& contact) {
+    return contact.report.has_value() && contact.report->has_quorum &&
+           contact.report->has_blocked_stream;
+  });
+}
+
 std::string DescribeContact(const Contact& contact) {
   if (!contact.report.has_value()) {
     return fmt::format("cannot reach {}: {}", contact.machine.name, contact.error);

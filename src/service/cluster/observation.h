@@ -88,6 +88,7 @@ struct Report {
   std::optional<MemberStatus> member;
   bool has_quorum = false;  // Its own member has just served a linearizable read.
   std::optional<View> view;
+  bool has_blocked_stream = false;  // Its member can hardly write any more to one of its peers.
   bool node_runs = false;
   bool node_is_ready = false;
   bool node_is_outdated = false;  // The node was started with another list of machines.
@@ -117,6 +118,10 @@ struct Observation {
   const Report* NewestCluster() const;
   // Whether exactly the listed machines have members, and all of those vote.
   bool IsComplete() const;
+  // When etcd removes a member, it applies nothing else until its writes to that member have ended.
+  // If that machine has gone silent, a write can block for 5 s or more, and etcd has no setting to
+  // shorten that. It closes the connection afterwards, so a removal need only wait.
+  bool WouldRemovalStall() const;
 };
 
 // Returns why a machine cannot be reached, or how its clock differs. It is empty if all is well.

@@ -135,11 +135,22 @@ StartupPlan PlanJoining(const LocalFacts& local, const Observation& seen) {
   }
   Membership record{local.self.name, Phase::kJoining, cluster, 0, view.machines};
   if (const Member* lost = view.MemberOf(local.self); lost != nullptr) {
+    if (seen.WouldRemovalStall()) {
+      return Wait("etcd has yet to close its connections to the lost member");
+    }
     record.member_id = lost->id;
     return Take(Planted(Bug::kReusesMemberId) ? Step::kRecord : Step::kRemoveMember, record,
                 lost->id);
   }
-  // etcd allows one learner at a time.
+  // etcd allows one learner at a time, and logs an error on every member if two are proposed. New
+  // machines often start together, so they take turns.
+  for (auto earlier = view.machines.begin(); *earlier != local.self; ++earlier) {
+    const Report* report = seen.ReportOf(earlier->name);
+    if (report != nullptr && report->membership.phase == Phase::kEmpty &&
+        view.MemberOf(*earlier) == nullptr) {
+      return Wait(earlier->name + " is joining the cluster first");
+    }
+  }
   if (std::any_of(view.members.begin(), view.members.end(),
                   [](const Member& member) { return member.is_learner; })) {
     return Wait("another machine is joining the cluster first");

@@ -22,7 +22,8 @@ class Members(machines.TestCase):
         before = cluster.json("describe", "held")["holder"]["fencing_token"]
 
         def check():
-            self.assertIsNone(holder.process.poll(), cluster.logged())
+            if holder.process.poll() is not None:
+                self.fail(f"the lock was lost: {holder.wait()}\n{cluster.logged()}")
             self.assertEqual(cluster.json("describe", "held")["holder"]["fencing_token"], before)
             verify.send(signal.SIGINT)
             report = verify.wait(machines.DEADLINE)
@@ -98,7 +99,7 @@ class Members(machines.TestCase):
 
     def test_rolling_restart_with_another_etcd_behind_one_address(self):
         cluster = self.cluster(options=("--alias", "127.0.0.1"))
-        nodes = [types.SimpleNamespace(name=f"node{number}", address=f"{name}:7420", http=f"{name}:7422")
+        nodes = [types.SimpleNamespace(name=f"node{number}", host=name, address=f"{name}:7420", http=f"{name}:7422")
                  for number, name in enumerate(machines.HOSTS[:3], 1)]
         front = balancer.Balancer("tcp", types.SimpleNamespace(folder=self.folder, nodes=nodes,
                                                                ca=str(cluster.admin / "ca.pem")))

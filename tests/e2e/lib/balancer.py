@@ -27,7 +27,8 @@ class Balancer(harness.Daemon):
         self.address = f"127.0.0.1:{self.port}"
         env = {"LISTEN": self.address, "NODE_CA": cluster.ca, "ADMIN_SOCKET": self.socket}
         for node in cluster.nodes:
-            env.update({node.name.upper(): node.address, node.name.upper() + "_HTTP": node.http})
+            env.update({node.name.upper(): node.address, node.name.upper() + "_HTTP": node.http,
+                        node.name.upper() + "_NAME": getattr(node, "host", node.name)})
         if mode == "tcp":
             self.backends, self.ca, self.http_port = ("main", "http"), cluster.ca, harness.free_port()
         else:

@@ -106,6 +106,7 @@ void WriteReport(const Report& report, wire::Report& message) {
   message.set_free_bytes(report.free_bytes);
   message.set_certificates_expire_ms(ToMillis(report.certificates_expire.time_since_epoch()));
   message.set_problem(report.problem);
+  message.set_has_blocked_stream(report.has_blocked_stream);
 }
 
 Result<Report> ReadReport(const wire::Report& message) {
@@ -136,6 +137,7 @@ Result<Report> ReadReport(const wire::Report& message) {
   report.free_bytes = message.free_bytes();
   report.certificates_expire = TimeOf(message.certificates_expire_ms());
   report.problem = message.problem();
+  report.has_blocked_stream = message.has_blocked_stream();
   return report;
 }
 
