@@ -123,8 +123,9 @@ Result<pid_t> Spawn(LocalServer::Options& options) {
 
 }  // namespace
 
-Result<ScratchDirectory> ScratchDirectory::Create(const std::string& parent) {
-  std::string path = parent + "/holdfast-bench-XXXXXX";
+Result<ScratchDirectory> ScratchDirectory::Create(const std::string& parent,
+                                                  const std::string& prefix) {
+  std::string path = parent + "/" + prefix + "-XXXXXX";
   if (mkdtemp(path.data()) == nullptr) {
     return IoError("cannot create a directory in " + parent);
   }

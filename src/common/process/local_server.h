@@ -18,7 +18,8 @@ namespace holdfast::bench {
 // A new directory below `parent`, removed with its content by the destructor.
 class ScratchDirectory {
  public:
-  static Result<ScratchDirectory> Create(const std::string& parent);
+  static Result<ScratchDirectory> Create(const std::string& parent,
+                                         const std::string& prefix = "holdfast-bench");
   ~ScratchDirectory();
   ScratchDirectory(ScratchDirectory&& other) noexcept;
   ScratchDirectory& operator=(ScratchDirectory&&) = delete;

@@ -83,7 +83,7 @@ Observation ClusterAccess::Survey() {
 
 Status ClusterAccess::WaitFor(const Invocation& invocation, Duration timeout,
                               const std::function<std::string(const Observation&)>& is_done) {
-  constexpr Duration kNoticeInterval = Seconds(5);
+  constexpr Duration kNoticeInterval = Seconds(10);
   const BootTime began = BootNow();
   BootTime noticed_at = began;
   std::string noticed;

@@ -194,7 +194,8 @@ Result<Processes> StartMachines(const AdminFolder& folder, const Manifest& manif
     processes.push_back(std::make_unique<cluster::ChildProcess>(
         cluster::ChildProcess::Options{.name = machine.name,
                                        .environment = cluster::CurrentEnvironment(),
-                                       .log_file = folder.FolderOf(machine) / "holdfast.log"}));
+                                       .log_file = folder.FolderOf(machine) / "holdfast.log",
+                                       .stop_timeout = Seconds(2)}));
     processes.back()->KeepRunning(
         {ProgramPath(), "server", "--config", folder.FolderOf(machine) / cluster::kConfigName});
   }
@@ -229,6 +230,13 @@ Status RunTrial(const Invocation& invocation, const AdminFolder& folder, const M
     for (int signal = 0; sigwait(&signals, &signal) != 0;) {
     }
   }
+  // The machines stop together. One that then waits in vain to hand over is killed, which is safe.
+  log::SetLevel(log::Level::kError);
+  std::vector<std::jthread> stops;
+  stops.reserve(processes->size());
+  for (const auto& process : *processes) {
+    stops.emplace_back([&process] { process->Stop(); });
+  }
   return started;
 }
 
@@ -245,7 +253,8 @@ int Up(const Invocation& invocation, const UpOptions& options) {
   std::optional<bench::ScratchDirectory> scratch;
   if (options.directory.empty()) {
     std::error_code ignored;
-    auto created = bench::ScratchDirectory::Create(std::filesystem::temp_directory_path(ignored));
+    auto created = bench::ScratchDirectory::Create(std::filesystem::temp_directory_path(ignored),
+                                                   "holdfast-trial");
     if (!created.ok()) {
       return ReportFailure(invocation, created.error());
     }

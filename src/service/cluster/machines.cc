@@ -146,7 +146,8 @@ bool IsIpAddress(const std::string& bare_host) {
 
 bool IsHostName(std::string_view host) {
   // Digits and dots alone are a mistyped IP address.
-  return host.size() <= 253 && !host.ends_with('.') && host.find_first_not_of("0123456789.") != std::string_view::npos &&
+  return host.size() <= 253 && !host.ends_with('.') &&
+         host.find_first_not_of("0123456789.") != std::string_view::npos &&
          !host.starts_with('.') && !host.starts_with('-') &&
          host.find("..") == std::string_view::npos &&
          std::all_of(host.begin(), host.end(),

@@ -119,6 +119,11 @@ Status CopyConfig(const Path& folder, const Owner& owner) {
   const std::string text = absl::StrReplaceAll(
       *source, {{kDataLine, fmt::format("data_dir = \"{}\"", kDataDirectory)},
                 {kAuditLine, fmt::format("audit_log = \"{}/audit.jsonl\"", kLogFolder)}});
+  if (text.find(kDataDirectory) == std::string::npos) {
+    return InvalidArgument("data_dir", fmt::format("\"data\" or \"{}\"", kDataDirectory),
+                           fmt::format("the service keeps its data in {}, so {} needs the line {}",
+                                       kDataDirectory, (folder / kConfigName).string(), kDataLine));
+  }
   const Result<std::string> before = ReadSmallFile(target);
   const Status kept = before.ok() && *before != text
                           ? WriteRootFile(target.string() + ".old", *before, owner.group, 0640)
