@@ -16,8 +16,8 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "tests", "e2e"))
 
-from lib import harness, machines  # noqa: E402
-from lib.prober import Prober, longest_gap, tokens_rise  # noqa: E402
+from lib import harness, machines  # type: ignore[import]  # noqa: E402
+from lib.prober import Prober, longest_gap, tokens_rise  # type: ignore[import]  # noqa: E402
 
 # Each case says whether the machine that dies has Holdfast's leader, and whether it has etcd's.
 CASES = {"both": (True, True), "holdfast": (True, False), "etcd": (False, True), "neither": (False, False)}

@@ -39,6 +39,8 @@ Result<std::unique_ptr<ClusterAccess>> ClusterAccess::Open(const AccessOptions& 
   tls::TlsFiles files;
   // NOLINTNEXTLINE(concurrency-mt-unsafe): the program never changes this variable
   const char* variable = std::getenv(kProfileVariable);
+  const std::string profile =
+      options.profile.empty() && variable != nullptr ? variable : options.profile;
   if (!options.config.empty()) {
     const Result<server::Config> config = server::ReadConfig(options.config, {});
     const Result<cluster::Machines> machines =
@@ -49,8 +51,8 @@ Result<std::unique_ptr<ClusterAccess>> ClusterAccess::Open(const AccessOptions& 
     }
     manifest->machines = *machines;
     files = {config->node_cert, config->node_key, config->node_ca};
-  } else if (!options.profile.empty() || (variable != nullptr && *variable != '\0')) {
-    folder.emplace(options.profile.empty() ? variable : options.profile);
+  } else if (!profile.empty()) {
+    folder.emplace(profile);
     manifest = folder->ReadManifest();
     files = folder->control_files();
   } else {

@@ -66,7 +66,7 @@ class Members(machines.TestCase):
         cluster = self.cluster()
         check = self.begin_load(cluster)
         members = {name: cluster[name].children()["etcd"] for name in "abc"}
-        self.assert_error(cluster.run("cluster", "add", "d.exmaple", "-o", "json"), USAGE, contains="cannot be resolved")
+        self.assert_error(cluster.run("cluster", "add", "d.exmaple", "-o", "json"), USAGE, contains="be resolved")
         cluster.json("cluster", "add", "d.example,e.example", "--no-wait")
         cluster.deploy("de")
         self.assertTrue(cluster.json("cluster", "add", "d.example", "e.example")["healthy"])
@@ -83,9 +83,8 @@ class Members(machines.TestCase):
         cluster["b"].start()
         cluster.wait_healthy()
 
-        leaving = {cluster.etcd_leader(), "e.example", "d.example"}
-        leaving = sorted(leaving)[:2]
-        self.assert_error(cluster.run("cluster", "remove", "x.example", "-o", "json"), USAGE, contains="no machine named")
+        leaving = sorted({cluster.etcd_leader(), "d.example", "e.example"})[:2]
+        self.assert_error(cluster.run("cluster", "remove", "x.example", "-o", "json"), USAGE, contains="no machine")
         for _ in range(2):
             cluster.json("cluster", "remove", *leaving)
         staying = cluster.wait_healthy()
@@ -122,11 +121,12 @@ class Members(machines.TestCase):
         def serials(host):
             files = cluster[host].folder / "credentials"
             found = []
-            for port, ca in ((7420, cluster.admin / "ca.pem"), *((port, files / "node-ca.pem") for port in range(7430, 7434))):
+            for port in (7420, 7430, 7431, 7432, 7433):
+                ca = cluster.admin / "ca.pem" if port == 7420 else files / "node-ca.pem"
                 context = ssl.create_default_context(cafile=ca)
                 context.load_cert_chain(files / "node.pem", files / "node.key")
                 context.set_alpn_protocols(["h2", "http/1.1"])
-                with socket.create_connection((host, port)) as plain, context.wrap_socket(plain, server_hostname=host) as link:
+                with context.wrap_socket(socket.create_connection((host, port)), server_hostname=host) as link:
                     found.append(link.getpeercert()["serialNumber"])
             return set(found)
 

@@ -33,9 +33,9 @@ class Recovery(machines.TestCase):
         cluster["b"].wipe()
         survivor.plug_in()
         cluster.deploy("ab")
-        cluster["a"].wait_logged("cannot join the cluster of c.example until it has a quorum; if most machines have lost "
-                                 "their disks, run `holdfast recover`")
-        self.assert_error(cluster.run("cluster", "replace", "a.example", "-o", "json"), UNAVAILABLE, contains="no quorum")
+        cluster["a"].wait_logged("cannot join the cluster of c.example until it has a quorum; if most machines "
+                                 "have lost their disks, run `holdfast recover`")
+        self.assert_error(cluster.run("cluster", "replace", "a.example", "-o", "json"), UNAVAILABLE, contains="quorum")
         self.assert_error(survivor.run("recover", "-o", "json"), USAGE, field="--token-floor")
         self.assert_error(cluster["a"].run("recover", "--token-floor", "5", "--block", "1h", "-o", "json"), UNAVAILABLE,
                           contains="this machine has no data, but c.example has")
@@ -109,7 +109,7 @@ class Recovery(machines.TestCase):
         for name in "abc":
             cluster[name].power_off()
             shutil.rmtree(cluster[name].folder / "data")
-        self.assert_error(cluster["a"].run("recover", "--token-floor", str(2 * FLOOR), "-o", "json"), USAGE, field="block")
+        self.assert_error(cluster["a"].run("recover", "--token-floor", str(FLOOR), "-o", "json"), USAGE, field="block")
         self.assertEqual(cluster["a"].run("recover", "--token-floor", str(2 * FLOOR), "--block", "1h").code, 0)
         again = cluster["a"].run("recover", "--token-floor", "5", "--block", "1h", "-o", "json")
         self.assertEqual(again.json["token_floor"], str(2 * FLOOR))

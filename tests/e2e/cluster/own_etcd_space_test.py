@@ -19,7 +19,8 @@ class Space(machines.TestCase):
 
     @staticmethod
     def defragmented(cluster):
-        return sorted(re.findall(r"defragmenting a member name=(\S+)", "".join(cluster[name].logged() for name in "abc")))
+        logs = "".join(cluster[name].logged() for name in "abc")
+        return sorted(re.findall(r"defragmenting a member name=(\S+)", logs))
 
     def test_clears_a_space_alarm(self):
         cluster = self.cluster("--set", "etcd.quota_bytes=16MiB")

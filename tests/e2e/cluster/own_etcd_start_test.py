@@ -184,14 +184,14 @@ class Running(machines.TestCase):
 
         # Not even the administrator's certificate, which is from the nodes' CA, opens etcd's two ports.
         node = cluster["a"].folder / "credentials/node"
-        for stem, works in ((node, True), (cluster.admin / "control", False), (node.with_name("api"), False), ("", False)):
+        for stem in (node, cluster.admin / "control", node.with_name("api"), ""):
             files = ["--cert", f"{stem}.pem", "--key", f"{stem}.key"] if stem else []
             ca = ["--cacert", str(cluster.admin / "ca/node-ca.pem")]
             for words in (["etcdctl", "--endpoints=https://a.example:7432", "--command-timeout=1s", "get", "x"],
                           ["curl", "--http1.1", "--fail", "--noproxy", "*", "https://a.example:7433/members"]):
                 with self.subTest(stem=stem, program=words[0]):
                     done = subprocess.run([*words, *ca, *files], capture_output=True, check=False)
-                    self.assertEqual(done.returncode == 0, works, done)
+                    self.assertEqual(done.returncode == 0, stem == node, done)
 
     def test_each_process_can_end_without_the_other(self):
         cluster = self.cluster()
@@ -243,8 +243,8 @@ class Regions(machines.TestCase):
     def test_two_regions_with_their_own_etcd_share_a_ca(self):
         tier = harness.Daemon(self.path("tier.log"))
         url = f"http://{machines.WORKSTATION}:2379"
-        tier.launch(["etcd", "--data-dir", self.path("tier"), "--listen-client-urls", url, "--advertise-client-urls", url],
-                    "ready to serve client requests")
+        tier.launch(["etcd", "--data-dir", self.path("tier"), "--listen-client-urls", url,
+                     "--advertise-client-urls", url], "ready to serve client requests")
         self.addCleanup(tier.kill)
         regions = {}
         for region, name in (("eu", "a"), ("us", "b")):
@@ -254,7 +254,8 @@ class Regions(machines.TestCase):
             self.addCleanup(regions[region].close)
             regions[region].deploy(name)
             regions[region].wait_healthy()
-        harness.wait_until(lambda: regions["eu"].run("namespace", "create", "eu.orders").code == 0, regions["eu"].logged)
+        harness.wait_until(lambda: regions["eu"].run("namespace", "create", "eu.orders").code == 0,
+                           regions["eu"].logged)
         harness.wait_until(lambda: regions["us"].run("acquire", "x", "-n", "eu.orders", "--ttl", "1m").code == 0,
                            regions["us"].logged)
         self.assertEqual(regions["eu"].json("acquire", "x", "-n", "eu.orders", code=75)["outcome"], "HELD")
@@ -265,7 +266,8 @@ class Up(harness.TestCase):
         trial = harness.Background(["cluster", "up"], env={"TMPDIR": self.folder})
         self.addCleanup(trial.close)
         trial.wait_line(lambda line: "HOLDFAST_TOKEN_FILE" in line, "the variables", machines.DEADLINE)
-        script = "\n".join([*trial.lines, '"$0" lock trial -- sh -c \'echo $HOLDFAST_FENCING_TOKEN\'', '"$0" cluster status'])
+        script = "\n".join([*trial.lines, '"$0" lock trial -- sh -c \'echo $HOLDFAST_FENCING_TOKEN\'',
+                            '"$0" cluster status'])
         done = subprocess.run(["sh", "-ec", script, harness.BINARY], capture_output=True, text=True, check=False)
         self.assertEqual((done.returncode, done.stdout.split()[:3]), (0, ["1", "healthy", "yes"]), done)
 

@@ -78,9 +78,10 @@ class Host(harness.Daemon):
     def copy_folder(self, name: str = "") -> None:
         shutil.copytree(self.cluster.admin.parent / (name or self.name), self.folder, dirs_exist_ok=True)
 
-    def start(self, *words: str, ready: str | None = "the supervisor has started") -> None:
+    def start(self, *words: str) -> None:
         self.plug_in()
-        self.launch([*self.enter, harness.BINARY, "server", "--config", self.config, *self.cluster.words, *words], ready)
+        self.launch([*self.enter, harness.BINARY, "server", "--config", self.config, *self.cluster.words, *words],
+                    "the supervisor has started")
 
     def run(self, *words: str, prefix: tuple[str, ...] = ()) -> harness.Answer:
         """Runs the program on this machine, with its configuration."""
@@ -127,8 +128,8 @@ class Host(harness.Daemon):
         self.power_off()
         shutil.rmtree(self.folder)
 
-    def wait_logged(self, text: str, since: int = 0) -> None:
-        harness.wait_until(lambda: text in self.logged()[since:], lambda: f"{text} in\n{self.cluster.logged()}", DEADLINE)
+    def wait_logged(self, text: str) -> None:
+        harness.wait_until(lambda: text in self.logged(), lambda: f"{text} in\n{self.cluster.logged()}", DEADLINE)
 
     def close(self) -> None:
         self.power_off()
@@ -200,9 +201,9 @@ class Cluster:
     def etcdctl(self, host: str, *words: str, stdin: bytes = b"") -> subprocess.CompletedProcess[bytes]:
         """Runs etcd's own client with a node's certificate, to set up situations and to check them."""
         files = self[host].folder / "credentials"
-        return subprocess.run(["etcdctl", f"--endpoints=https://{self[host].name}:7432", f"--cacert={files}/node-ca.pem",
-                               f"--cert={files}/node.pem", f"--key={files}/node.key", *words], input=stdin,
-                              capture_output=True, check=False)
+        flags = (f"--endpoints=https://{self[host].name}:7432", f"--cacert={files}/node-ca.pem",
+                 f"--cert={files}/node.pem", f"--key={files}/node.key")
+        return subprocess.run(["etcdctl", *flags, *words], input=stdin, capture_output=True, check=False)
 
     def logged(self) -> str:
         return "\n".join(f"--- {host.name}\n" + "".join(

@@ -10,7 +10,7 @@
 
 namespace holdfast::cluster {
 
-inline constexpr Duration kPermitFileLife = Seconds(24 * 3600);
+inline constexpr Duration kPermitFileLife = std::chrono::hours(24);
 inline constexpr std::string_view kPermitLabel = "This permit founds one Holdfast cluster until ";
 
 inline std::string CreatePermitText(WallTime now) {
