@@ -399,6 +399,21 @@ TEST(Member, AStandbyWhoseWatchLeftOutTheNewLeaderFindsIt) {
   EXPECT_EQ(cluster.violation(), "");
 }
 
+// As when one machine has both leaders, and the watches of the standbys use its member.
+TEST(Member, AnEntryThatTheWatchesMissedDoesNotDelayAFailoverDuringAnElection) {
+  sim::Cluster cluster(24, 3);
+  StartAll(cluster, 3);
+  cluster.RunFor(Seconds(2));
+  const int before = cluster.Leader();
+  cluster.loses = [](const etcd::Change& /*change*/) { return true; };
+  cluster.RunFor(Millis(210));
+  cluster.Kill(before);
+  cluster.loses = {};
+  cluster.StopEtcd(Millis(700));
+  EXPECT_LT(GapAfter(cluster, before), Millis(1500));
+  EXPECT_EQ(cluster.violation(), "");
+}
+
 TEST(Member, AnotherEtcdIsRefused) {
   sim::Cluster cluster(11, 2);
   StartAll(cluster, 2);

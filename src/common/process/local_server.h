@@ -18,6 +18,7 @@ namespace holdfast::bench {
 // A new directory below `parent`, removed with its content by the destructor.
 class ScratchDirectory {
  public:
+  // The directory's name begins with `prefix`.
   static Result<ScratchDirectory> Create(const std::string& parent,
                                          const std::string& prefix = "holdfast-bench");
   ~ScratchDirectory();

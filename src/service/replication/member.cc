@@ -267,7 +267,7 @@ void Member::ConsiderTakeover() {
       now_ < takeover_pace_.not_before || !comparison_.done || !comparison_.trusts_log;
   counters_.takeovers_held_back += silent && too_early && !takeover_pace_.held_back ? 1 : 0;
   takeover_pace_.held_back = silent && too_early;
-  if (!silent || too_early) {
+  if ((!silent && silence_.repetitions_left == 0) || too_early) {
     return;
   }
   if (known_.epoch.vacant) {
@@ -297,7 +297,8 @@ void Member::SendStep() {
   // Every fourth try gets twice the time of the one four before it, for an etcd that is slow; the
   // others are quick, for a message that was lost, and because a member that has no leader sits on
   // what it is sent until the time is over. Each probe is a step of its own.
-  const int tries = main_.step == Step::kProbe ? silence_.failed_probes : main_.tries++;
+  const int failed_probes = silence_.repetitions_left > 0 ? 0 : silence_.failed_probes;
+  const int tries = main_.step == Step::kProbe ? failed_probes : main_.tries++;
   const int doublings = main_.step == Step::kProbe ? (tries + 1) / 2
                         : tries % 2 == 0           ? 0
                                                    : (tries + 3) / 4;

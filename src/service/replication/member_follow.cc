@@ -25,6 +25,9 @@ constexpr std::size_t kFreeTakeovers = 2;
 constexpr Duration kFetchAgain = Millis(500);
 // An etcd that always takes longer must not keep a dead leader in office.
 constexpr int kSlowAnswersMax = 3;
+// When a machine dies with its etcd member, a watch on that member may have missed the last entry.
+// Finding it restarts the detector, so that should happen as soon as another member responds.
+constexpr int kProbeRepetitions = 4;
 
 }  // namespace
 
@@ -444,9 +447,14 @@ void Member::OnProbe(const etcd::Answer& answer) {
   }
   const auto* result = std::get_if<etcd::TxnResult>(&answer);
   if (result == nullptr) {
-    ++silence_.failed_probes;
+    if (silence_.repetitions_left > 0) {
+      --silence_.repetitions_left;
+    } else if (++silence_.failed_probes == 1) {
+      silence_.repetitions_left = kProbeRepetitions;
+    }
     return;
   }
+  silence_.repetitions_left = 0;
   const etcd::KeyValue* epoch = etcd::FirstOf(*result, 1);
   if (epoch == nullptr) {
     StopLog(kRecordGone);

@@ -137,6 +137,9 @@ struct LeaderSilence {
   BootTime heard_at{};   // The last entry, or the time at which this node became a standby.
   int slow_answers = 0;  // Slow responses of etcd.
   int failed_probes = 0;
+  // The first probe that fails is repeated at once, up to this many more times. A repetition that
+  // fails does not count in `failed_probes`.
+  int repetitions_left = 0;
 };
 
 // Keeps nodes from deposing each other forever, so it outlives changes of role.
