@@ -223,9 +223,10 @@ void ApplyProfile(const CLI::App& app, Connection& connection) {
     return app.count(name) == 0 || (is_from_variable(name) && !is_from_variable("--profile"));
   };
   const Result<std::string> endpoints = ReadTextFile(connection.profile + "/endpoints", 1U << 16U);
-  if (!endpoints.ok()) {
-    throw BadValue{InvalidArgument("--profile", "a client's folder from `holdfast cluster init`",
-                                   endpoints.error().message)};
+  if (!endpoints.ok() || LinesOf(*endpoints).empty()) {
+    throw BadValue{InvalidArgument(
+        "--profile", "a client's folder from `holdfast cluster init`",
+        endpoints.ok() ? connection.profile + "/endpoints is empty" : endpoints.error().message)};
   }
   if (applies_to("--endpoints")) {
     connection.endpoints = LinesOf(*endpoints);

@@ -323,6 +323,7 @@ void AddClusterSetupCommands(CommandLine& line) {
       .Required()
       .Flag("--no-start", install->no_start, "Leave the service stopped")
       .Example("sudo holdfast cluster install a.example")
+      .Exits({kDamaged})
       .Run([install](const Invocation& invocation) { return Install(invocation, *install); });
 
   auto up = std::make_shared<UpOptions>();
@@ -332,6 +333,7 @@ void AddClusterSetupCommands(CommandLine& line) {
       .Path("DIR", up->directory, "Directory in which to keep the cluster (a temporary one)")
       .Number("--port", up->port, "The port for clients; the next 13 are used too (7420)")
       .Example("holdfast cluster up")
+      .Exits({kDamaged})
       .Run([up](const Invocation& invocation) { return Up(invocation, *up); });
 }
 

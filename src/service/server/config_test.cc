@@ -174,6 +174,28 @@ TEST_F(ConfigTest, ThePrintedConfigurationLoadsBack) {
   EXPECT_EQ(*loaded, config);
 }
 
+TEST_F(ConfigTest, AMachineWithItsOwnEtcdDerivesItsAddressesAndPaths) {
+  const std::string text = R"(
+data_dir = "data"
+cluster.nodes = "a.example,b=b.example:8000"
+node = { name = "b", ca = "ca.pem", cert = "node.pem", key = "/keys/node.key" }
+)";
+  const auto config = Load(text);
+  ASSERT_TRUE(config.ok()) << config.error().message;
+  EXPECT_EQ(config->data_dir, std::filesystem::absolute(path_).replace_filename("data"));
+  EXPECT_EQ(config->etcd_key, "/keys/node.key");
+  EXPECT_EQ(config->etcd_endpoints, "a.example:7432,b.example:8012");
+  EXPECT_EQ(config->node_address, "b.example:8010");
+  const auto printed = Load(PrintConfig(*config));
+  ASSERT_TRUE(printed.ok()) << printed.error().message;
+  EXPECT_EQ(*printed, *config);
+
+  EXPECT_EQ(Refused(text + "etcd.endpoints = \"e:2379\"").field, "cluster.nodes");
+  EXPECT_EQ(Refused("cluster.follow_nodes = true").field, "cluster.nodes");
+  EXPECT_EQ(Refused("cluster.nodes = \"a\"\nnode.name = \"c\"").field, "node.name");
+  EXPECT_EQ(Refused("cluster.nodes = \"a\"\nnode.name = \"a\"").field, "node.cert");
+}
+
 TEST_F(ConfigTest, EveryPrintedOptionHasAMeaning) {
   const std::string text = PrintConfig(Config());
   std::string before;
@@ -190,7 +212,7 @@ TEST_F(ConfigTest, EveryPrintedOptionHasAMeaning) {
     before = line;
   }
   EXPECT_GT(options, 15);
-  EXPECT_LT(options, 80);
+  EXPECT_LT(options, 90);
 }
 
 }  // namespace

@@ -47,7 +47,9 @@ class OptionOrder(Case):
     def test_every_option_in_every_position(self) -> None:
         """The subcommands and their options come from --help. A new option with a value needs a sample here."""
         holdfast = self.secure_server()
+        self.write("endpoints", holdfast.address)
         samples = self.access | {
+            "--profile": self.folder,
             "--endpoints": holdfast.address, "--namespace": "default", "--output": "json", "--timeout": "20s",
             "--ttl": "3s", "--longest-ttl": "3s", "--wait": "20s", "--stop-time": "100ms", "--owner": "me",
             "--value": "v", "--conflict-exit-code": "9", "--metadata": "a=b", "--fence": "1@job",

@@ -50,7 +50,7 @@ class Etcd:
             self._wait_ready()
 
     def _wait_ready(self):
-        harness.wait_until(lambda: self.leader() is not None, "a leader of etcd")
+        harness.wait_until(lambda: self.leader() is not None, lambda: f"a leader of etcd\n{self.logged()}")
 
     def _numbers(self):
         return {process.pid: number for number, process in enumerate(self.processes) if process is not None}
