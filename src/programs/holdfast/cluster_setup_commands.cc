@@ -230,7 +230,7 @@ Status RunTrial(const Invocation& invocation, const AdminFolder& folder, const M
     for (int signal = 0; sigwait(&signals, &signal) != 0;) {
     }
   }
-  // The machines stop together. One that then waits in vain to hand over is killed, which is safe.
+  // The machines stop together. One that can then no longer hand over is killed, which is safe.
   log::SetLevel(log::Level::kError);
   std::vector<std::jthread> stops;
   stops.reserve(processes->size());

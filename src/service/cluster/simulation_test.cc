@@ -180,11 +180,11 @@ class World {
     etcd->machines = wanted.size() > 1 && CheckResize(seen, wanted).ok() ? wanted : etcd->machines;
   }
 
-  Observation Survey(const Host* asker) {
+  Observation Survey(const Host* caller) {
     Observation seen;
     for (std::size_t i = 0; i < kHosts; ++i) {
       const Host& host = hosts_.at(i);
-      const bool is_lost = has_faults_ && &host != asker && OneIn(10);
+      const bool is_lost = has_faults_ && &host != caller && OneIn(10);
       seen.contacts.push_back({host.self, is_lost ? std::nullopt : host.report, "lost", {}});
     }
     return seen;

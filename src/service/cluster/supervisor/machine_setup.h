@@ -23,6 +23,13 @@ struct MachineSetup {
   tls::TlsFiles node_files() const { return {config.node_cert, config.node_key, config.node_ca}; }
 };
 
+// Removes what other machines would act on from a report that may no longer be true.
+inline void WithdrawClaims(Report& report) {
+  report.is_empty = false;
+  report.has_quorum = false;
+  report.view.reset();
+}
+
 // Thread-safe.
 class SharedState {
  public:
@@ -40,9 +47,7 @@ class SharedState {
     const std::lock_guard lock(mutex_);
     Report copy = report_;
     if (now - published_at_ > kReportLife) {
-      copy.is_empty = false;
-      copy.has_quorum = false;
-      copy.view.reset();
+      WithdrawClaims(copy);
     }
     return copy;
   }

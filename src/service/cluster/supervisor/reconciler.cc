@@ -121,8 +121,8 @@ Reconciler::~Reconciler() {
   stop_.request_stop();
   thread_.join();
   Report report = shared_.report(BootNow());
-  report.is_empty = report.has_quorum = report.node_is_ready = false;
-  report.view.reset();
+  WithdrawClaims(report);
+  report.node_is_ready = false;
   report.problem = "it is stopping, or is paused for a recovery";
   shared_.Publish(report, BootNow());
   node_.Stop();
@@ -134,8 +134,7 @@ bool Reconciler::RunRound() {
   if (!local.ok()) {
     SetProblem(local.error().message, {});
     Report report = shared_.report(BootNow());
-    report.is_empty = report.has_quorum = false;
-    report.view.reset();
+    WithdrawClaims(report);
     report.problem = problem_;
     shared_.Publish(report, BootNow());
     return true;
