@@ -6,7 +6,8 @@ holdfast_module(core
           domains/domains.cc domains/messages.cc inspection/inspection.cc inspection/messages.cc
           inspection/case_folding.cc inspection/text_filter.cc
           inspection/search_scope.cc keys/keys.cc keys/messages.cc locks/acquire.cc locks/as_keys.cc
-          locks/changes.cc locks/indexes.cc locks/locks.cc locks/messages.cc locks/process.cc locks/reads.cc
+          locks/changes.cc locks/hand_over.cc locks/holds.cc locks/holds_snapshot.cc locks/resources.cc
+          locks/wait_queues.cc locks/messages.cc locks/process.cc locks/reads.cc
           kubernetes/lease_changes.cc kubernetes/lease_objects.cc kubernetes/messages.cc kubernetes/recent_holders.cc
           locks/domain_support.cc locks/for_kubernetes.cc locks/name_order.cc locks/prefetch.cc locks/snapshot.cc
           locks/locks_image.cc requests/record_runs.cc

@@ -202,9 +202,9 @@ Done Machine::Run(Context& context, const Origin& /*from*/, const BeginRecovery&
 CountsView Machine::Answer(const Look& look, const GetCounts& /*query*/) const {
   const Locks& locks = parts().locks;
   CountsView counts;
-  counts.resources = locks.resources();
-  counts.holds = locks.holds();
-  counts.waiters = locks.waiters();
+  counts.resources = locks.resources().size();
+  counts.holds = locks.holds().size();
+  counts.waiters = locks.queues().size();
   counts.sessions = parts().sessions.size();
   counts.request_ids = parts().requests.size();
   counts.last_token = locks.last_token();

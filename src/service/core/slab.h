@@ -69,6 +69,11 @@ struct SlotLink {
   Slot next = kNoSlot;
 };
 
+// Whether the slot with this link is in the list. Only a damaged snapshot adds one twice.
+inline bool IsLinked(const SlotList& list, const SlotLink& link, Slot slot) {
+  return link.previous != kNoSlot || list.first == slot;
+}
+
 template <typename T, SlotLink T::*kLink>
 void PushBack(Slab<T>& slab, SlotList& list, Slot slot) {
   SlotLink& link = slab[slot].*kLink;

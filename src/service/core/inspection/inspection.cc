@@ -72,12 +72,35 @@ std::uint64_t FirstPosition(const Search& search) {
   return search.from.has_value() ? search.from->position : 0;
 }
 
-// Returns the words that are neither in the lock's name nor in its holder.
+// Returns the words that are neither in the lock's name nor in its holder, which may be null.
 TextFilter::Missing SearchNameAndHolder(TextFilter& filter, const Resource& resource,
-                                        bool is_held) {
+                                        const Lease* holder) {
   const TextFilter::Missing missing = filter.SearchName(filter.all_words(), resource.name);
-  return is_held ? filter.SearchClient(missing, resource.lease->owner, resource.lease->metadata)
-                 : missing;
+  return holder != nullptr ? filter.SearchClient(missing, holder->owner, holder->metadata)
+                           : missing;
+}
+
+// Returns each resource that is held, waited for or in lock-delay once, in no particular order.
+// The others, which may be far more, are only kept for their history.
+std::vector<Slot> ListInUse(const Locks& locks) {
+  const Holds& holds = locks.holds();
+  std::vector<Slot> slots;
+  for (Slot at = holds.by_age().first; at != kNoSlot; at = holds[at].by_age.next) {
+    if (Holds::Oldest(locks.resources()[holds[at].resource]) == at) {
+      slots.push_back(holds[at].resource);
+    }
+  }
+  for (const Slot slot : holds.delayed()) {
+    if (!locks.resources()[slot].held()) {
+      slots.push_back(slot);
+    }
+  }
+  for (const auto& [rank, slot] : locks.queues().by_rank()) {
+    if (locks.resources()[slot].is_free()) {
+      slots.push_back(slot);
+    }
+  }
+  return slots;
 }
 
 }  // namespace
@@ -89,6 +112,9 @@ class Inspection::LockScan {
            const SearchScope& scope)
       : sessions_(parts.sessions_),
         locks_(parts.locks_),
+        resources_(locks_.resources()),
+        holds_(locks_.holds()),
+        queues_(locks_.queues()),
         look_(look),
         query_(query),
         scope_(scope),
@@ -101,7 +127,7 @@ class Inspection::LockScan {
   PageView<LockRow> Run() && {
     switch (query_.order) {
       case LockOrder::kName:
-        page_.next = query_.elections ? WalkNames(locks_.indexes_.elections()) : ByName();
+        page_.next = query_.elections ? WalkNames(holds_.elections()) : ByName();
         break;
       case LockOrder::kAge:
         page_.next = ByAge();
@@ -120,12 +146,13 @@ class Inspection::LockScan {
   // A busy service has many idle resources with a history, and may have few that are in use. Once
   // the walk has taken as long as it would take to sort those, it sorts them instead.
   std::optional<Cursor> ByName() {
-    const std::size_t in_use = locks_.indexes_.in_use_at_most();
+    // This counts some resources more than once.
+    const std::size_t in_use = holds_.size() + holds_.delayed().size() + queues_.by_rank().size();
     if (in_use > kEntriesExaminedMax / 4) {
-      return WalkNames(locks_.names_.InUse());
+      return WalkNames(resources_.names().InUse());
     }
     budget_.LimitWork(in_use);
-    const std::optional<Cursor> next = WalkNames(locks_.names_.InUse());
+    const std::optional<Cursor> next = WalkNames(resources_.names().InUse());
     return next.has_value() && budget_.is_out_of_work() ? SortThoseInUse(*next) : next;
   }
 
@@ -133,9 +160,9 @@ class Inspection::LockScan {
     using Name = std::pair<std::string_view, std::string_view>;
     budget_.LimitWork(kEntriesExaminedMax);
     std::vector<std::pair<Name, Slot>> rest;
-    for (const Slot slot : locks_.indexes_.ListInUse()) {
-      const Resource& resource = locks_.resources_[slot];
-      if (scope_.Covers(resource) && PassesFilters(resource)) {
+    for (const Slot slot : ListInUse(locks_)) {
+      const Resource& resource = resources_[slot];
+      if (scope_.Covers(resource) && (!needs_holder_ || resource.held())) {
         const Name name(scope_.NameOf(resource.name_space), resource.name);
         if (name >= Name(from.name_space, from.resource)) {
           rest.emplace_back(name, slot);
@@ -144,7 +171,7 @@ class Inspection::LockScan {
     }
     std::sort(rest.begin(), rest.end());
     for (const auto& [name, slot] : rest) {
-      if (!Consider(locks_.resources_[slot])) {
+      if (!Consider(resources_[slot])) {
         return Cursor{.name_space = std::string(name.first), .resource = std::string(name.second)};
       }
     }
@@ -180,7 +207,7 @@ class Inspection::LockScan {
          at != index.end() && at->first.first == id &&
          (prefix.empty() || at->first.second.starts_with(prefix));
          ++at) {
-      if (!budget_.Examine() || !Consider(locks_.resources_[at->second])) {
+      if (!budget_.Examine() || !Consider(resources_[at->second])) {
         return at->first.second;
       }
     }
@@ -196,40 +223,40 @@ class Inspection::LockScan {
     }
     Slot at = FindStartByAge(session);
     while (at != kNoSlot) {
-      const Resource& resource = locks_.resources_[at];
-      const Token token = resource.lease->token;
-      if (!budget_.Examine() ||
-          (token >= from_.position && scope_.Covers(resource) && !Consider(resource))) {
-        return Cursor{.position = std::max(from_.position, token), .slot = at, .slot_token = token};
+      const Lease& lease = holds_[at];
+      const Resource& resource = resources_[lease.resource];
+      // A lock is listed at its oldest lease, and for a session at each of that session's leases.
+      const bool is_listed = lease.token >= from_.position && scope_.Covers(resource) &&
+                             (of_session || Holds::Oldest(resource) == at);
+      if (!budget_.Examine() || (is_listed && !Consider(resource, of_session ? at : kNoSlot))) {
+        return Cursor{.position = std::max(from_.position, lease.token),
+                      .slot = at,
+                      .slot_token = lease.token};
       }
-      at = (of_session ? resource.on_session : resource.by_age).next;
+      at = (of_session ? lease.on_session : lease.by_age).next;
     }
     return std::nullopt;
   }
 
-  // Returns a lock that is not behind the cursor, in the list of `session` or else in that of all.
+  // Returns a lease that is not behind the cursor, in the list of `session` or else in that of all.
   Slot FindStartByAge(Slot session) const {
     const auto token_at = [&](Slot slot) -> Token {
-      const Resource& resource = locks_.resources_[slot];
-      return resource.held && (session == kNoSlot || resource.lease->session == session)
-                 ? resource.lease->token
-                 : 0;
+      return session == kNoSlot || holds_[slot].session == session ? holds_[slot].token : 0;
     };
-    if (from_.slot_token != 0 && locks_.resources_.IsValid(from_.slot) &&
+    if (from_.slot_token != 0 && holds_.slab().IsValid(from_.slot) &&
         token_at(from_.slot) == from_.slot_token) {
       return from_.slot;
     }
     // The cursor's slot is of no use. Starting again at the oldest lock would never get through a
     // long list if a load balancer alternates between nodes, so a sample provides a closer start.
     constexpr std::size_t kSamples = kEntriesExaminedMax / 4;
-    const SlotList& list =
-        session == kNoSlot ? locks_.indexes_.by_age() : sessions_.At(session).holds;
+    const SlotList& list = session == kNoSlot ? holds_.by_age() : sessions_.At(session).holds;
     Slot start = list.first;
     if (from_.position == 0 || list.size <= kSamples) {
       return start;
     }
-    const std::size_t step = locks_.resources_.slot_limit() / kSamples + 1;
-    for (std::size_t at = 1 + from_.slot % step; at < locks_.resources_.slot_limit(); at += step) {
+    const std::size_t step = holds_.slab().slot_limit() / kSamples + 1;
+    for (std::size_t at = 1 + from_.slot % step; at < holds_.slab().slot_limit(); at += step) {
       const auto slot = static_cast<Slot>(at);
       if (const Token token = token_at(slot); token <= from_.position && token > token_at(start)) {
         start = slot;
@@ -239,12 +266,12 @@ class Inspection::LockScan {
   }
 
   std::optional<Cursor> ByQueueLength() {
-    const LockIndexes::Queues& queues = locks_.indexes_.queues();
+    const auto& queues = queues_.by_rank();
     const QueueRank first{static_cast<std::uint32_t>(from_.position), from_.slot_token};
     for (auto at = query_.from.has_value() ? queues.lower_bound(first) : queues.begin();
          at != queues.end(); ++at) {
       const auto& [rank, slot] = *at;
-      const Resource& resource = locks_.resources_[slot];
+      const Resource& resource = resources_[slot];
       if (!budget_.Examine() || (scope_.Covers(resource) && !Consider(resource))) {
         return Cursor{.position = rank.length, .slot = slot, .slot_token = rank.first_waiter};
       }
@@ -252,14 +279,32 @@ class Inspection::LockScan {
     return std::nullopt;
   }
 
-  // Most resources of a long scan fail this test, so it copies nothing.
-  bool PassesFilters(const Resource& resource) const {
-    if (!needs_holder_) {
-      return resource.in_use();
+  bool PassesFilters(const Lease& lease) const {
+    return ContainsText(lease.owner, query_.owner) && (!query_.elections || !lease.value.empty()) &&
+           IsOnHost(lease.metadata, query_.host);
+  }
+
+  // Returns the holder that passes the filters and has most of the words, or null. Of several it
+  // returns the oldest. Most resources of a long scan have none, so this copies nothing.
+  const Lease* ChooseHolder(const Resource& resource, Slot only, std::size_t& examined) {
+    if (const Slot single = only != kNoSlot ? only : resource.lease; single != kNoSlot) {
+      return PassesFilters(holds_[single]) ? &holds_[single] : nullptr;
     }
-    return resource.held && ContainsText(resource.lease->owner, query_.owner) &&
-           (!query_.elections || !resource.lease->value.empty()) &&
-           IsOnHost(resource.lease->metadata, query_.host);
+    const Lease* best = nullptr;
+    std::size_t fewest = TextFilter::kWordsMax + 1;
+    const TextFilter::Missing words = filter_.SearchName(filter_.all_words(), resource.name);
+    holds_.ForEachOf(resource, 0, [&](Slot slot) {
+      const Lease& lease = holds_[slot];
+      const std::size_t missing =
+          PassesFilters(lease) ? filter_.SearchClient(words, lease.owner, lease.metadata).count()
+                               : fewest;
+      best = missing < fewest ? &lease : best;
+      fewest = std::min(fewest, missing);
+      ++examined;
+      return fewest > 0;
+    });
+    examined += filter_.TakeCost();
+    return best;
   }
 
   // The result of looking for the words of `contains` in one lock.
@@ -270,9 +315,10 @@ class Inspection::LockScan {
     const Waiter* waiter = nullptr;
   };
 
-  TextMatch FindWords(const Resource& resource) {
-    const TextFilter::Missing missing = SearchNameAndHolder(
-        filter_, resource, resource.held && !locks_.IsOver(look_.floors, resource, look_.as_of));
+  TextMatch FindWords(const Resource& resource, const Lease* holder) {
+    const bool is_held = holder != nullptr && !holds_.IsOver(look_.floors, *holder, look_.as_of);
+    const TextFilter::Missing missing =
+        SearchNameAndHolder(filter_, resource, is_held ? holder : nullptr);
     if (!budget_.Examine(filter_.TakeCost())) {
       return {TextMatch::Kind::kOutOfWork};
     }
@@ -280,7 +326,7 @@ class Inspection::LockScan {
       return {TextMatch::Kind::kFound};
     }
     for (Slot at = FirstWaiterToSearch(resource); at != kNoSlot;) {
-      const Waiter& waiter = locks_.waiters_[at];
+      const Waiter& waiter = queues_[at];
       if (filter_.SearchClient(missing, waiter.owner, waiter.metadata).none()) {
         return {TextMatch::Kind::kFound, &waiter};
       }
@@ -297,45 +343,53 @@ class Inspection::LockScan {
     if (resource.queue == nullptr) {
       return kNoSlot;
     }
-    const auto resumed = locks_.waiter_by_id_.find(from_.waiter);
-    const bool is_resumed =
-        resumed != locks_.waiter_by_id_.end() &&
-        &locks_.resources_[locks_.waiters_[resumed->second].resource] == &resource;
+    const auto resumed = queues_.by_id().find(from_.waiter);
+    const bool is_resumed = resumed != queues_.by_id().end() &&
+                            &resources_[queues_[resumed->second].resource] == &resource;
     return is_resumed ? resumed->second : resource.queue->all.first;
   }
 
   // Adds a covered resource to the page if it matches. Returns false if the page ends before it.
-  bool Consider(const Resource& resource) {
-    if (!PassesFilters(resource)) {
-      return true;
+  // If `only` is a lease, the other holders of the lock are left out.
+  bool Consider(const Resource& resource, Slot only = kNoSlot) {
+    std::size_t examined = 0;
+    const Lease* holder = resource.held() ? ChooseHolder(resource, only, examined) : nullptr;
+    TextMatch match{TextMatch::Kind::kNotFound};
+    if (needs_holder_ ? holder != nullptr : resource.in_use()) {
+      match = filter_.empty() ? TextMatch{} : FindWords(resource, holder);
     }
-    const TextMatch match = filter_.empty() ? TextMatch{} : FindWords(resource);
-    const bool continues = match.kind == TextMatch::Kind::kNotFound ||
-                           (match.kind == TextMatch::Kind::kFound && Add(resource, match.waiter));
+    const bool continues =
+        match.kind == TextMatch::Kind::kNotFound ||
+        (match.kind == TextMatch::Kind::kFound && Add(resource, holder, match.waiter));
+    // A page cannot end among the holders of one lock, so they count against the next entry.
+    budget_.Examine(examined);
     next_waiter_ = !continues && match.waiter != nullptr ? match.waiter->id : 0;
     return continues;
   }
 
   // Returns false if the resource does not fit.
-  bool Add(const Resource& resource, const Waiter* matching_waiter) {
+  bool Add(const Resource& resource, const Lease* holder, const Waiter* matching_waiter) {
     ResourceView lock = locks_.ViewShort(look_.floors, resource, look_.as_of);
     // The lease or delay may have run out since the last batch.
     if (needs_holder_ ? lock.holder == nullptr
                       : lock.state == ResourceState::kFree && lock.queue_length == 0) {
       return true;
     }
-    const bool fits = resource.held
-                          ? budget_.AddRow(resource.name.size() + resource.lease->value.size(),
-                                           resource.lease->metadata)
-                          : budget_.AddRow(resource.name.size(), {});
+    const bool fits =
+        holder != nullptr
+            ? budget_.AddRow(resource.name.size() + holder->value.size(), holder->metadata)
+            : budget_.AddRow(resource.name.size(), {});
     if (!fits) {
       return false;
+    }
+    if (lock.holder != nullptr && holder != nullptr && lock.holder->token != holder->token) {
+      *lock.holder = holds_.View(look_.floors, *holder, look_.as_of);
     }
     LockRow& row = page_.rows.emplace_back();
     row.name_space = scope_.NameOf(resource.name_space);
     row.lock = std::move(lock);
     if (matching_waiter != nullptr) {
-      row.matching_waiter = locks_.ViewWaiter(*matching_waiter, look_.as_of);
+      row.matching_waiter = queues_.View(*matching_waiter, look_.as_of);
       row.waiter_metadata = matching_waiter->metadata;
     }
     return true;
@@ -343,6 +397,9 @@ class Inspection::LockScan {
 
   const Sessions& sessions_;
   const Locks& locks_;
+  const Resources& resources_;
+  const Holds& holds_;
+  const WaitQueues& queues_;
   const Look& look_;
   const SearchLocks& query_;
   const SearchScope& scope_;
@@ -368,20 +425,22 @@ View Inspection::Answer(const Look& look, const ListWaits& query) const {
   if (scope.lacks_namespace()) {
     return NoSuchNamespace{};
   }
+  const WaitQueues& queues = locks_.queues();
   PageView<WaitRow> page;
   TextFilter filter(query.contains);
   PageBudget budget(query);
-  for (auto at = locks_.waiter_by_id_.lower_bound(FirstPosition(query));
-       at != locks_.waiter_by_id_.end(); ++at) {
-    const Waiter& waiter = locks_.waiters_[at->second];
-    const Resource& resource = locks_.resources_[waiter.resource];
+  for (auto at = queues.by_id().lower_bound(FirstPosition(query)); at != queues.by_id().end();
+       ++at) {
+    const Waiter& waiter = queues[at->second];
+    const Resource& resource = locks_.resources()[waiter.resource];
+    const Lease* holder = resource.held() ? &locks_.holds()[Holds::Oldest(resource)] : nullptr;
     const bool is_of_session =
         query.session_number == 0 ||
         (waiter.session != kNoSlot && sessions_.At(waiter.session).number == query.session_number);
     const bool matches = is_of_session && scope.Covers(resource) &&
                          IsOnHost(waiter.metadata, query.host) &&
                          filter
-                             .SearchClient(SearchNameAndHolder(filter, resource, resource.held),
+                             .SearchClient(SearchNameAndHolder(filter, resource, holder),
                                            waiter.owner, waiter.metadata)
                              .none();
     if (!budget.Examine(1 + filter.TakeCost()) ||
@@ -391,8 +450,8 @@ View Inspection::Answer(const Look& look, const ListWaits& query) const {
     }
     if (matches) {
       page.rows.push_back({std::string(scope.NameOf(resource.name_space)), resource.name,
-                           locks_.ViewWaiter(waiter, look.as_of), waiter.metadata,
-                           resource.held ? resource.lease->owner : std::string(),
+                           queues.View(waiter, look.as_of), waiter.metadata,
+                           holder != nullptr ? holder->owner : std::string(),
                            resource.queue->all.size});
     }
   }

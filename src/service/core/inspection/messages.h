@@ -32,7 +32,7 @@ struct Cursor {
   std::string resource = {};
   // The first token, waiter id or session number to list, or the length of the next queue.
   std::uint64_t position = 0;
-  // In the order of age: the next resource, and the token that it had. This is only a shortcut,
+  // In the order of age: the next lease, and the token that it had. This is only a shortcut,
   // which is ignored if that lease has ended or the next page comes from another node.
   std::uint32_t slot = 0;
   // In the order of queue length, this is the id of the next queue's first waiter instead.

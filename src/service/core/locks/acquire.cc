@@ -1,4 +1,4 @@
-// Requests for a lock: decided at once, queued, repeated, cancelled, detached.
+// Requests for a lock: decided at once, queued, repeated or cancelled.
 #include <algorithm>
 
 #include "common/base/planted.h"
@@ -24,37 +24,39 @@ std::uint64_t CancellerOf(const std::string& resource, const std::string& owner)
   return Hash64(owner, Hash64(resource));
 }
 
+Refused RefusalWithCause(RefusalCode code, Cause cause) {
+  Refused refused;
+  refused.code = code;
+  refused.cause = cause;
+  return refused;
+}
+
 }  // namespace
 
 Outcome Locks::Run(Context& context, const Origin& from, const Acquire& command) {
   const NamespaceId id = from.name_space;
   const Slot tenant = namespaces_.TenantOf(id, from.principal);
   if (tenant == kNoSlot) {
-    Refused refused;
-    refused.code = RefusalCode::kStateFull;
-    refused.limit = "tenants=" + std::to_string(kTenantsMax);
-    return refused;
+    return RefusalAtLimit(RefusalCode::kStateFull, "tenants", kTenantsMax);
   }
   requests_.NoteClient(context, tenant, command.client);
   if (const Slot known = requests_.Find(tenant, command.request_id); known != kNoSlot) {
     return Repeat(context, id, command, known);
   }
-  Refused refused;
   if (requests_.IsBelowWatermark(tenant, command.client)) {
-    refused.code = RefusalCode::kEnded;  // its client has seen the answer: a late duplicate
-    return refused;
+    // Its client has seen the response, so this is a late duplicate.
+    return RefusalWithCause(RefusalCode::kEnded, Cause::kNone);
   }
   if (!requests_.HasRoom(tenant, command.request_id)) {
-    refused.code = RefusalCode::kTenantLimit;
-    refused.limit = "request_bytes_per_tenant=" +
-                    std::to_string(namespaces_.At(id).policy.request_bytes_per_tenant);
+    Refused refused = RefusalAtLimit(RefusalCode::kTenantLimit, "request_bytes_per_tenant",
+                                     namespaces_.At(id).policy.request_bytes_per_tenant);
     namespaces_.ForgetIfIdle(tenant);
     return refused;
   }
   const Slot record = requests_.Add(context, tenant, command.request_id, command.client);
   requests_.At(record).fingerprint = FingerprintOf(command);
   requests_.At(record).canceller = CancellerOf(command.resource, command.owner);
-  return Decide(context, id, command, tenant, record);
+  return Decide(context, id, {command, tenant, record});
 }
 
 Status Locks::Admit(NamespaceId id, const Acquire& command) const {
@@ -65,65 +67,80 @@ Status Locks::Admit(NamespaceId id, const Acquire& command) const {
                     : CheckRange(command.ttl, policy.ttl_min, policy.ttl_max, "ttl")});
 }
 
-Outcome Locks::Decide(Context& context, NamespaceId id, const Acquire& command, Slot tenant,
-                      Slot record) {
+Outcome Locks::Decide(Context& context, NamespaceId id, Request request) {
+  const Acquire& command = request.command;
   const Policy& policy = namespaces_.At(id).policy;
   if (policy.strict && policy.protection == Guarantee::kAdvisory) {
-    return Refuse(context, RefusalCode::kFencingRequired, kNoSlot, record);
+    return Refuse(context, RefusalCode::kFencingRequired, kNoSlot, request.record);
   }
   if (GrantsBlocked(context.now)) {
-    return Refuse(context, RefusalCode::kGrantsBlocked, kNoSlot, record);
+    return Refuse(context, RefusalCode::kGrantsBlocked, kNoSlot, request.record);
   }
-  Slot session = kNoSlot;
   if (!IsZero(command.session)) {
-    session = sessions_.Find(id, command.session);
+    request.session = sessions_.Find(id, command.session);
     const bool usable =
-        session != kNoSlot && sessions_.At(session).tenant == tenant &&
-        !sessions_.IsOverForClient(context.floors, sessions_.At(session), context.now);
+        request.session != kNoSlot && sessions_.At(request.session).tenant == request.tenant &&
+        !sessions_.IsOverForClient(context.floors, sessions_.At(request.session), context.now);
     if (!usable) {
-      return Refuse(context, RefusalCode::kSessionEnded, kNoSlot, record);
+      return Refuse(context, RefusalCode::kSessionEnded, kNoSlot, request.record);
     }
   }
-  Slot slot = Find(id, command.resource);
-  if (slot != kNoSlot) {
-    slot = Settle(context, slot);
-  }
-  if (std::optional<Refused> barred = WhyBarred(context, id, 1, record)) {
+  request.resource = Settle(context, id, command.resource);
+  if (std::optional<Refused> barred = WhyBarred(context, id, 1, request.record)) {
     return std::move(*barred);
   }
-  if (slot == kNoSlot && last_token_ < kTokenMax) {
-    slot = FindOrAdd(id, command.resource);
+  if (request.resource == kNoSlot && last_token_ < kTokenMax) {
+    request.resource = resources_.FindOrAdd(id, command.resource);
   }
-  if (slot == kNoSlot || last_token_ >= kTokenMax) {
-    return Refuse(context, RefusalCode::kStateFull, kNoSlot, record);
+  if (request.resource == kNoSlot || last_token_ >= kTokenMax) {
+    return Refuse(context, RefusalCode::kStateFull, kNoSlot, request.record);
   }
-  const Resource& resource = resources_[slot];
-  if (resource.held || resource.delayed) {
-    return RefuseOrQueue(context, command, slot, tenant, session, record);
+  const Resource& resource = resources_[request.resource];
+  const bool is_grantable = resource.is_free();
+  if (request.session != kNoSlot) {
+    if (const RefusalCode conflict = FindConflictOnSession(request, is_grantable);
+        conflict != RefusalCode::kNone) {
+      return Refuse(context, conflict, request.resource, request.record);
+    }
   }
-  if (!BelowHoldLimit(tenant)) {
-    Outcome refused = Refuse(context, RefusalCode::kTenantLimit, slot, record);
-    ForgetIfIdle(slot);
+  if (!is_grantable) {
+    return RefuseOrQueue(context, request);
+  }
+  if (!BelowHoldLimit(request.tenant)) {
+    Outcome refused = Refuse(context, RefusalCode::kTenantLimit, request.resource, request.record);
+    resources_.ForgetIfIdle(request.resource);
     return refused;
   }
-  Duration ttl = command.ttl == Duration{}
-                     ? policy.ttl_default
-                     : std::clamp(command.ttl, policy.ttl_min, policy.ttl_max);
+  Claim claim{command.lease_id, request.tenant,    request.session, TtlOf(request),
+              &command.owner,   &command.metadata, &command.value};
 #ifdef HOLDFAST_PLANTED_BUGS
-  if (Planted(Bug::kPolicyFromNode)) {
-    ttl += Seconds(PlantedNode());
+  if (Planted(Bug::kPolicyFromNode) && request.session == kNoSlot) {
+    claim.ttl += Seconds(PlantedNode());
   }
 #endif
-  const Claim claim{command.lease_id, tenant,
-                    session,          session == kNoSlot ? ttl : sessions_.At(session).ttl,
-                    &command.owner,   &command.metadata,
-                    &command.value};
-  const Granted granted = Begin(context, slot, claim, Cause::kAcquired);
-  Record& remembered = requests_.At(record);
-  remembered.kind = RecordKind::kGranted;
-  remembered.capability = granted.lease_id;
-  remembered.token = granted.token;
-  return granted;
+  return Grant(context, request.resource, claim, Cause::kAcquired, request.record);
+}
+
+Duration Locks::TtlOf(const Request& request) const {
+  if (request.session != kNoSlot) {
+    return sessions_.At(request.session).ttl;
+  }
+  const Policy& policy = resources_.PolicyOf(resources_[request.resource]);
+  return request.command.ttl == Duration{}
+             ? policy.ttl_default
+             : std::clamp(request.command.ttl, policy.ttl_min, policy.ttl_max);
+}
+
+RefusalCode Locks::FindConflictOnSession(const Request& request, bool is_grantable) const {
+  if (is_grantable) {
+    return RefusalCode::kNone;
+  }
+  if (holds_.FindOfSession(request.resource, request.session) != kNoSlot) {
+    return RefusalCode::kAlreadyHeld;
+  }
+  return queues_.FindOfSession(request.resource, request.session) != kNoSlot
+             ? RefusalCode::kAlreadyWaiting
+             : RefusalCode::kNone;
 }
 
 Refused Locks::Refuse(Context& context, RefusalCode code, Slot slot, Slot record) {
@@ -145,15 +162,15 @@ Refused Locks::Refuse(Context& context, RefusalCode code, Slot slot, Slot record
     return refused;
   }
   const Resource& resource = resources_[slot];
-  const Policy& policy = PolicyOf(resource);
-  refused.queue_length = resource.queue == nullptr ? 0 : resource.queue->all.size;
-  if (resource.held) {
-    refused.holder =
-        std::make_unique<HolderView>(ViewHolder(context.floors, resource, context.now));
-    refused.retry_after = std::max(refused.retry_after.value_or(Duration{}), refused.holder->left);
-  } else if (resource.delayed) {
-    refused.retry_after = std::max(
-        {refused.retry_after.value_or(Duration{}), resource.delay_until - context.now, Duration{}});
+  const Policy& policy = resources_.PolicyOf(resource);
+  refused.queue_length = resource.queue_length();
+  const Duration at_least = refused.retry_after.value_or(Duration{});
+  if (resource.held()) {
+    refused.holder = std::make_unique<HolderView>(
+        holds_.View(context.floors, holds_[Holds::Oldest(resource)], context.now));
+    refused.retry_after = std::max(at_least, refused.holder->left);
+  } else if (const std::optional<Timestamp> until = Holds::DelayedUntil(resource)) {
+    refused.retry_after = std::max({at_least, *until - context.now, Duration{}});
   }
   if (code == RefusalCode::kQueueFull) {
     refused.limit = "waiters_per_resource=" + std::to_string(policy.waiters_per_resource);
@@ -163,147 +180,90 @@ Refused Locks::Refuse(Context& context, RefusalCode code, Slot slot, Slot record
   return refused;
 }
 
-Outcome Locks::RefuseOrQueue(Context& context, const Acquire& command, Slot slot, Slot tenant,
-                             Slot session, Slot record) {
-  const Resource& resource = resources_[slot];
-  if (session != kNoSlot) {
-    if (resource.held && resource.lease->session == session) {
-      return Refuse(context, RefusalCode::kAlreadyHeld, slot, record);
-    }
-    if (IsWaiting(slot, session)) {
-      return Refuse(context, RefusalCode::kAlreadyWaiting, slot, record);
-    }
-  }
+Outcome Locks::RefuseOrQueue(Context& context, const Request& request) {
+  const Acquire& command = request.command;
+  const Resource& resource = resources_[request.resource];
+  const auto refuse = [&](RefusalCode code) {
+    return Refuse(context, code, request.resource, request.record);
+  };
   if (command.wait == Duration{}) {
-    return Refuse(context, resource.held ? RefusalCode::kHeld : RefusalCode::kDelayed, slot,
-                  record);
+    return refuse(resource.held() ? RefusalCode::kHeld : RefusalCode::kDelayed);
   }
-  const Policy& policy = PolicyOf(resource);
-  const std::uint32_t queued = resource.queue == nullptr ? 0 : resource.queue->all.size;
-  if (queued >= policy.waiters_per_resource) {
-    return Refuse(context, RefusalCode::kQueueFull, slot, record);
+  const Policy& policy = resources_.PolicyOf(resource);
+  if (resource.queue_length() >= policy.waiters_per_resource) {
+    return refuse(RefusalCode::kQueueFull);
   }
-  if (namespaces_.TenantAt(tenant).waiters >= policy.waiters_per_tenant) {
-    Refused refused = Refuse(context, RefusalCode::kTenantLimit, slot, record);
+  if (namespaces_.TenantAt(request.tenant).waiters >= policy.waiters_per_tenant) {
+    Refused refused = refuse(RefusalCode::kTenantLimit);
     refused.limit = "waiters_per_tenant=" + std::to_string(policy.waiters_per_tenant);
     return refused;
   }
-  return Enqueue(context, command, slot, tenant, session, record);
-}
-
-// Looks through the shorter of the two lists that would show it.
-bool Locks::IsWaiting(Slot slot, Slot session) const {
-  const WaitQueue* queue = resources_[slot].queue.get();
-  if (queue == nullptr) {
-    return false;
-  }
-  const SlotList& waits = sessions_.At(session).waits;
-  if (waits.size < queue->all.size) {
-    for (Slot waiter = waits.first; waiter != kNoSlot; waiter = waiters_[waiter].on_session.next) {
-      if (waiters_[waiter].resource == slot) {
-        return true;
-      }
-    }
-    return false;
-  }
-  for (Slot waiter = queue->all.first; waiter != kNoSlot; waiter = waiters_[waiter].in_queue.next) {
-    if (waiters_[waiter].session == session) {
-      return true;
-    }
-  }
-  return false;
-}
-
-Outcome Locks::Enqueue(Context& context, const Acquire& command, Slot slot, Slot tenant,
-                       Slot session, Slot record) {
-  Resource& resource = resources_[slot];
-  const Policy& policy = PolicyOf(resource);
-  const Slot waiter_slot = waiters_.Add();
-  Waiter& waiter = waiters_[waiter_slot];
-  waiter.id = ++last_waiter_;
-  waiter.resource = slot;
-  waiter.tenant = tenant;
-  waiter.session = session;
-  waiter.record = record;
+  Waiter waiter;
+  waiter.resource = request.resource;
+  waiter.tenant = request.tenant;
+  waiter.session = request.session;
+  waiter.record = request.record;
   waiter.owner = command.owner;
   waiter.metadata = command.metadata;
   waiter.value = command.value;
-  waiter.ttl = command.ttl == Duration{} ? policy.ttl_default
-                                         : std::clamp(command.ttl, policy.ttl_min, policy.ttl_max);
-  if (session != kNoSlot) {
-    waiter.ttl = sessions_.At(session).ttl;
-    PushBack<Waiter, &Waiter::on_session>(waiters_, sessions_.At(session).waits, waiter_slot);
-  }
+  waiter.ttl = TtlOf(request);
   waiter.lease_id = command.lease_id;
   waiter.queued_at = context.now;
   waiter.deadline = context.now + std::min(command.wait, policy.wait_max);
-
-  if (resource.queue == nullptr) {
-    resource.queue = std::make_unique<WaitQueue>();
-  }
-  PushBack<Waiter, &Waiter::in_queue>(waiters_, resource.queue->all, waiter_slot);
-  indexes_.OnQueueChanged(slot);
-  resource.queue->attached.emplace(waiter.id, waiter_slot);
-  waiter_by_id_.emplace(waiter.id, waiter_slot);
-  ++namespaces_.TenantAt(tenant).waiters;
-  ++namespaces_.At(resource.name_space).waiters;
-  namespaces_.Reference(tenant);
-  context.timers.Set(Timer{waiter.deadline, TimerKind::kWait, waiter.id, waiter_slot});
-
-  Record& remembered = requests_.At(record);
+  const Waiter& added = queues_.Add(context, std::move(waiter));
+  Record& remembered = requests_.At(request.record);
   remembered.kind = RecordKind::kWaiting;
-  remembered.waiter = waiter.id;
-  Emit(context, resource, EventKind::kWaiting, Cause::kNone, tenant, waiter.owner);
-  return Queued{waiter.id, waiter.attachment, resource.queue->all.size};
+  remembered.waiter = added.id;
+  return Queued{added.id, added.attachment, resource.queue_length()};
+}
+
+void Locks::RemoveWaiter(Context& context, Slot slot, RefusalCode refusal, Cause cause) {
+  const Waiter& waiter = queues_[slot];
+  Record& record = requests_.At(waiter.record);
+  record.waiter = 0;
+  Refused refused = Refuse(context, refusal, waiter.resource, waiter.record);
+  refused.cause = cause;
+  --refused.queue_length;  // it has left
+  if (refusal == RefusalCode::kCancelled &&
+      (cause == Cause::kCancelled || context.feature_level < kCancelCausesLevel)) {
+    record.kind = KindOfCancelled(context);
+  }
+  requests_.Touch(context, waiter.record);
+  queues_.Emit(context, waiter, EventKind::kWaiterLeft, cause);
+  context.out.resolutions.push_back(Resolution{waiter.id, waiter.attachment, std::move(refused)});
+  queues_.Remove(context, slot);
 }
 
 // The same request id again: the first answer, or what has become of it.
 Outcome Locks::Repeat(Context& context, NamespaceId id, const Acquire& command, Slot record) {
   const std::uint64_t fingerprint = requests_.At(record).fingerprint;
   if (fingerprint != 0 && fingerprint != FingerprintOf(command)) {
-    Refused refused;
-    refused.code = RefusalCode::kRequestIdReused;
-    return refused;
+    return RefusalWithCause(RefusalCode::kRequestIdReused, Cause::kNone);
   }
-  // What is over is answered as over, with its cause.
-  if (const Slot known = Find(id, command.resource); known != kNoSlot) {
-    if (requests_.At(record).kind == RecordKind::kGranted) {
-      Settle(context, known);
-    } else if (requests_.At(record).kind == RecordKind::kWaiting &&
-               RemoveIfOver(context, waiter_by_id_.at(requests_.At(record).waiter))) {
-      ForgetIfIdle(known);
+  if (requests_.At(record).kind == RecordKind::kWaiting) {
+    const Slot waiter = queues_.by_id().at(requests_.At(record).waiter);
+    const Slot resource = queues_[waiter].resource;
+    if (!RemoveIfOver(context, waiter)) {
+      return Reattach(context, waiter);
     }
+    HandOver(context, resource);
   }
-  const Slot slot = Find(id, command.resource);
   const RecordKind kind = requests_.At(record).kind;
-  if (kind == RecordKind::kWaiting) {
-    return Reattach(context, waiter_by_id_.at(requests_.At(record).waiter));
-  }
   if (kind == RecordKind::kGranted) {
-    if (slot != kNoSlot && resources_[slot].held &&
-        resources_[slot].lease->id == requests_.At(record).capability) {
-      return RepeatGrant(context, resources_[slot], requests_.At(record));
-    }
-    Refused ended;
-    ended.code = RefusalCode::kEnded;
-    ended.cause = slot == kNoSlot ? Cause::kNone
-                                  : HowItEnded(resources_[slot], requests_.At(record).capability);
-    return ended;
+    return RepeatGrant(context, id, command, record);
   }
   if (kind == RecordKind::kCancelled || kind == RecordKind::kCancelledOnRequest) {
-    Refused cancelled;
-    cancelled.code = RefusalCode::kCancelled;
-    if (kind == RecordKind::kCancelledOnRequest) {
-      cancelled.cause = Cause::kCancelled;
-    }
-    return cancelled;
+    return RefusalWithCause(RefusalCode::kCancelled, kind == RecordKind::kCancelledOnRequest
+                                                         ? Cause::kCancelled
+                                                         : Cause::kNone);
   }
   // This is a refusal that a planted bug has forgotten, or a session with the same fingerprint.
   if (requests_.At(record).code == RefusalCode::kNone) {
     HF_CHECK(!IsFinal(requests_.At(record)), "a record that is decided again is not a packed copy");
-    return Decide(context, id, command, requests_.At(record).tenant, record);
+    return Decide(context, id, {command, requests_.At(record).tenant, record});
   }
-  Refused refused = Refuse(context, requests_.At(record).code, slot, kNoSlot);
+  Refused refused =
+      Refuse(context, requests_.At(record).code, resources_.Find(id, command.resource), kNoSlot);
   if (refused.code == RefusalCode::kCancelled) {
     refused.cause = Cause::kDetachedTooLong;
   }
@@ -314,105 +274,44 @@ Outcome Locks::Repeat(Context& context, NamespaceId id, const Acquire& command, 
   return refused;
 }
 
-// A client that retries an acquire may never have heard of its grant. If that lease has expired in
-// the lost part of the log, a successor may be at work, and the client must not begin beside it.
-// This cannot happen to a lease that lasts for as long as its request may be retried.
-Outcome Locks::RepeatGrant(Context& context, const Resource& resource, const Record& record) const {
-  Refused refused;
-  if (OnRecoveredSession(*resource.lease)) {
-    refused.code = RefusalCode::kEnded;
-    refused.cause = Cause::kSessionExpired;
-    return refused;
+Outcome Locks::RepeatGrant(Context& context, NamespaceId id, const Acquire& command, Slot record) {
+  const Id128 lease_id = requests_.At(record).capability;
+  const Timestamp remembered_until = requests_.At(record).expires_at;
+  const Slot slot = SettleLease(context, id, command.resource, lease_id);
+  if (slot == kNoSlot) {
+    const bool is_known = resources_.Find(id, command.resource) != kNoSlot;
+    return RefusalWithCause(
+        RefusalCode::kEnded,
+        is_known ? resources_.HowItEnded(id, command.resource, lease_id) : Cause::kNone);
   }
-  if (const Duration block = RecoveryBlock(resource.name_space, context.now);
-      block > Duration{} && resource.lease->deadline < record.expires_at) {
-    refused.code = RefusalCode::kGrantsBlocked;
+  const Lease& lease = holds_[slot];
+  if (OnRecoveredSession(lease)) {
+    return RefusalWithCause(RefusalCode::kEnded, Cause::kSessionExpired);
+  }
+  // A client that retries an acquire may never have heard of its grant. If that lease has expired
+  // in the lost part of the log, a successor may be at work, and the client must not begin beside
+  // it. This cannot happen to a lease that lasts for as long as its request may be retried.
+  if (const Duration block = RecoveryBlock(id, context.now);
+      block > Duration{} && lease.deadline < remembered_until) {
+    Refused refused = RefusalWithCause(RefusalCode::kGrantsBlocked, Cause::kNone);
     refused.retry_after = block;
     return refused;
   }
-  return GrantOf(context, resource);
+  return holds_.GrantOf(context, lease);
 }
 
-Outcome Locks::Reattach(Context& context, Slot waiter_slot) {
-  Waiter& waiter = waiters_[waiter_slot];
-  const Slot slot = waiter.resource;
-  ++waiter.attachment;
-  if (!waiter.attached) {
-    context.timers.Cancel(waiter.detach_at, TimerKind::kDetach, waiter.id);
-    waiter.attached = true;
-    resources_[slot].queue->attached.emplace(waiter.id, waiter_slot);
-  }
-  const Queued queued{waiter.id, waiter.attachment, resources_[slot].queue->all.size};
-  Settle(context, slot);
-  if (waiter_by_id_.contains(queued.waiter) && !resources_[slot].held &&
-      !resources_[slot].delayed) {
-    HandOver(context, slot);  // it was free, since only detached waiters were there
+Outcome Locks::Reattach(Context& context, Slot slot) {
+  queues_.Attach(context, slot);
+  const Waiter& waiter = queues_[slot];
+  const Resource& resource = resources_[waiter.resource];
+  const Queued queued{waiter.id, waiter.attachment, resource.queue_length()};
+  // The lock may have been passed over this waiter while it was detached.
+  if (const Slot settled = Settle(context, resource.name_space, std::string(resource.name));
+      settled != kNoSlot) {
+    HandOver(context, settled);
   }
   // If it was decided just now, the resolution follows with this very attachment.
   return queued;
-}
-
-void Locks::UnlinkWaiter(Context& context, Slot waiter_slot) {
-  Waiter& waiter = waiters_[waiter_slot];
-  Resource& resource = resources_[waiter.resource];
-  context.timers.Cancel(waiter.deadline, TimerKind::kWait, waiter.id);
-  resource.queue->attached.erase(std::pair(waiter.id, waiter_slot));
-  if (!waiter.attached) {
-    context.timers.Cancel(waiter.detach_at, TimerKind::kDetach, waiter.id);
-  }
-  Unlink<Waiter, &Waiter::in_queue>(waiters_, resource.queue->all, waiter_slot);
-  indexes_.OnQueueChanged(waiter.resource);
-  if (resource.queue->all.empty()) {
-    resource.queue = nullptr;
-  }
-  if (waiter.session != kNoSlot) {
-    Unlink<Waiter, &Waiter::on_session>(waiters_, sessions_.At(waiter.session).waits, waiter_slot);
-  }
-  waiter_by_id_.erase(waiter.id);
-  --namespaces_.TenantAt(waiter.tenant).waiters;
-  --namespaces_.At(resource.name_space).waiters;
-  namespaces_.Unreference(waiter.tenant);
-  waiters_.Free(waiter_slot);
-}
-
-void Locks::RemoveWaiter(Context& context, Slot waiter_slot, RefusalCode refusal, Cause cause) {
-  const Waiter& waiter = waiters_[waiter_slot];
-  const Slot slot = waiter.resource;
-  Record& record = requests_.At(waiter.record);
-  record.waiter = 0;
-  Refused refused = Refuse(context, refusal, slot, waiter.record);
-  refused.cause = cause;
-  --refused.queue_length;  // it has left
-  if (refusal == RefusalCode::kCancelled &&
-      (cause == Cause::kCancelled || context.feature_level < kCancelCausesLevel)) {
-    record.kind = KindOfCancelled(context);
-  }
-  requests_.Touch(context, waiter.record);
-  Emit(context, resources_[slot], EventKind::kWaiterLeft, cause, waiter.tenant, waiter.owner);
-  context.out.resolutions.push_back(Resolution{waiter.id, waiter.attachment, std::move(refused)});
-  UnlinkWaiter(context, waiter_slot);
-}
-
-bool Locks::RemoveIfOver(Context& context, Slot waiter_slot) {
-  const Waiter& waiter = waiters_[waiter_slot];
-  if (waiter.session != kNoSlot &&
-      Sessions::IsOver(context.floors, sessions_.At(waiter.session), context.now)) {
-    RemoveWaiter(context, waiter_slot, RefusalCode::kSessionEnded,
-                 Sessions::EndCause(sessions_.At(waiter.session)));
-  } else if (waiter.deadline < context.now) {
-    RemoveWaiter(context, waiter_slot, RefusalCode::kWaitTimeout, Cause::kWaitTimedOut);
-  } else if (!waiter.attached && waiter.detach_at < context.now) {
-    RemoveWaiter(context, waiter_slot, RefusalCode::kCancelled, Cause::kDetachedTooLong);
-  } else {
-    return false;
-  }
-  return true;
-}
-
-void Locks::Leave(Context& context, Slot waiter_slot, RefusalCode refusal, Cause cause) {
-  const Slot slot = waiters_[waiter_slot].resource;
-  RemoveWaiter(context, waiter_slot, refusal, cause);
-  ForgetIfIdle(slot);
 }
 
 Cancelled Locks::Run(Context& context, const Origin& from, const Cancel& command) {
@@ -438,67 +337,32 @@ Cancelled Locks::Run(Context& context, const Origin& from, const Cancel& command
     record.canceller = CancellerOf(command.resource, command.owner);
     return Cancelled{CancelResult::kBeforeArrival};
   }
-  Record& record = requests_.At(known);
+  const Record& record = requests_.At(known);
   if (record.canceller != CancellerOf(command.resource, command.owner) ||
       record.kind == RecordKind::kSession) {
     return Cancelled{CancelResult::kNotYours};
   }
   if (record.kind == RecordKind::kWaiting) {
-    const Slot waiter = waiter_by_id_.at(record.waiter);
-    const Slot resource = waiters_[waiter].resource;
+    const Slot waiter = queues_.by_id().at(record.waiter);
+    const Slot resource = queues_[waiter].resource;
     if (RemoveIfOver(context, waiter)) {
-      ForgetIfIdle(resource);
+      HandOver(context, resource);
       return Cancelled{CancelResult::kAlreadyOver};
     }
     Leave(context, waiter, RefusalCode::kCancelled, Cause::kCancelled);
     return Cancelled{CancelResult::kWaiterRemoved};
   }
-  const Slot slot = Find(id, command.resource);
-  if (record.kind != RecordKind::kGranted || slot == kNoSlot) {
+  const Slot lease = record.kind == RecordKind::kGranted
+                         ? SettleLease(context, id, command.resource, Id128(record.capability))
+                         : kNoSlot;
+  if (lease == kNoSlot) {
     return Cancelled{CancelResult::kAlreadyOver};
   }
-  const Id128 lease_id = record.capability;
-  const Slot settled = Settle(context, slot);
-  if (settled == kNoSlot) {
-    return Cancelled{CancelResult::kAlreadyOver};
-  }
-  const Resource& resource = resources_[settled];
-  if (!resource.held || resource.lease->id != lease_id) {
-    return Cancelled{CancelResult::kAlreadyOver};
-  }
-  if (!resource.lease->provisional && !Planted(Bug::kLateCancelEndsLease)) {
+  if (!holds_[lease].provisional && !Planted(Bug::kLateCancelEndsLease)) {
     return Cancelled{CancelResult::kStillGranted};
   }
-  EndAndHandOver(context, settled, LeaseEnd{context.now, Cause::kCancelled}, /*delay=*/false);
+  EndNow(context, lease, Cause::kCancelled);
   return Cancelled{CancelResult::kProvisionalReleased};
-}
-
-void Locks::DetachWaiter(Context& context, Slot waiter_slot) {
-  Waiter& waiter = waiters_[waiter_slot];
-  Resource& resource = resources_[waiter.resource];
-  if (!waiter.attached) {
-    return;
-  }
-  waiter.attached = false;
-  if (!Planted(Bug::kWakesDetached)) {
-    resource.queue->attached.erase(std::pair(waiter.id, waiter_slot));
-  }
-  waiter.detach_at = context.now + PolicyOf(resource).detach_grace;
-  context.timers.Set(Timer{waiter.detach_at, TimerKind::kDetach, waiter.id, waiter_slot});
-}
-
-Done Locks::Run(Context& context, const Origin& /*from*/, const Detach& command) {
-  const auto found = waiter_by_id_.find(command.waiter);
-  if (found != waiter_by_id_.end() && waiters_[found->second].attachment == command.attachment) {
-    DetachWaiter(context, found->second);
-  }
-  return {};
-}
-
-void Locks::OnEpochStart(Context& context) {
-  for (const auto& [id, slot] : waiter_by_id_) {
-    DetachWaiter(context, slot);
-  }
 }
 
 }  // namespace holdfast::core

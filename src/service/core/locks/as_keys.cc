@@ -29,42 +29,39 @@ Refused RefusalAtLimit(RefusalCode code, const char* limit, std::uint64_t value)
 
 // After a recovery, a restored lease may already have been released. It must not be extended,
 // because some clients reacquire a lock by extending it.
-bool Locks::MayExtend(const Look& look, const Resource& resource) const {
-  const Lease& lease = *resource.lease;
-  const Duration hold_max = PolicyOf(resource).hold_max;
+bool Locks::MayExtend(const Look& look, const Lease& lease) const {
+  const Duration hold_max = namespaces_.At(look.name_space).policy.hold_max;
   return !GrantsBlocked(look.as_of) && RecoveryBlock(look.name_space, look.as_of) <= Duration{} &&
          !lease.revoking && (hold_max <= Duration{} || lease.granted_at + hold_max >= look.as_of);
 }
 
 KeyState Locks::ViewKey(const Look& look, const std::string& name) const {
-  const Slot slot = Find(look.name_space, name);
-  if (slot == kNoSlot || (!resources_[slot].held && !resources_[slot].delayed)) {
+  const Slot slot = resources_.Find(look.name_space, name);
+  if (slot == kNoSlot || resources_[slot].is_free()) {
     return {};
   }
   const Resource& resource = resources_[slot];
-  if (!resource.held || IsOver(look.floors, resource, look.as_of)) {
+  if (resource.key_value == nullptr ||
+      holds_.IsOver(look.floors, holds_[resource.lease], look.as_of)) {
     const ResourceView view = ViewShort(look.floors, resource, look.as_of);
+    if (view.state == ResourceState::kTaken) {
+      return {KeyStatus::kNative, {view.holder->token}, view.holder->left};
+    }
     return view.state == ResourceState::kFree
                ? KeyState{}
                : KeyState{KeyStatus::kDelayed, {resource.last_token}, view.delay_left};
   }
-  const Lease& lease = *resource.lease;
-  const Duration left = EndOf(look.floors, resource).at - look.as_of;
-  if (resource.key_value == nullptr) {
-    return {KeyStatus::kNative, {lease.token}, left};
-  }
-  return {.status = MayExtend(look, resource) ? KeyStatus::kHeld : KeyStatus::kEnding,
+  const Lease& lease = holds_[resource.lease];
+  return {.status = MayExtend(look, lease) ? KeyStatus::kHeld : KeyStatus::kEnding,
           .version = {lease.token, lease.deadline},
-          .left = left,
+          .left = holds_.EndOf(look.floors, lease).at - look.as_of,
           .value = *resource.key_value,
           .principal = namespaces_.TenantAt(lease.tenant).principal,
           .owner = lease.owner};
 }
 
 KeyState Locks::SettleKey(Context& context, NamespaceId id, const std::string& name) {
-  if (const Slot slot = Find(id, name); slot != kNoSlot) {
-    Settle(context, slot);
-  }
+  Settle(context, id, name);
   return ViewKey({context.floors, context.now, id}, name);
 }
 
@@ -97,12 +94,12 @@ std::optional<Refused> Locks::WhyNotGrant(Context& context, NamespaceId id, Slot
 
 void Locks::GrantKey(Context& context, Slot tenant, const KeyStep& step, const std::string& owner,
                      const Id128& lease_id) {
-  const Slot slot = FindOrAdd(namespaces_.TenantAt(tenant).name_space, step.resource);
+  const Slot slot = resources_.FindOrAdd(namespaces_.TenantAt(tenant).name_space, step.resource);
   Resource& resource = resources_[slot];
   // The grant time is kept, so that a holder cannot evade the hold limit by changing its value.
-  const Timestamp since = resource.held ? resource.lease->granted_at : context.now;
-  if (resource.held) {
-    End(context, slot, {context.now, Cause::kReleased});
+  const Timestamp since = resource.held() ? holds_[resource.lease].granted_at : context.now;
+  if (resource.held()) {
+    holds_.End(context, resource.lease, {context.now, Cause::kReleased}, /*may_delay=*/false);
   }
   std::vector<MetadataEntry> metadata;
   if (step.resource.find('%') != std::string::npos) {
@@ -112,35 +109,26 @@ void Locks::GrantKey(Context& context, Slot tenant, const KeyStep& step, const s
     }
   }
   const std::string no_proclamation;
-  const Duration lifetime = step.Lifetime(PolicyOf(resource).redis_endless_locks);
+  const Duration lifetime = step.Lifetime(resources_.PolicyOf(resource).redis_endless_locks);
   resource.key_value = std::make_unique<std::string>(step.value);
-  Begin(context, slot, {lease_id, tenant, kNoSlot, lifetime, &owner, &metadata, &no_proclamation},
-        Cause::kAcquired);
-  resource.lease->granted_at = since;
+  const Claim claim{lease_id, tenant, kNoSlot, lifetime, &owner, &metadata, &no_proclamation};
+  holds_.Backdate(holds_.Begin(context, slot, claim, ++last_token_, Cause::kAcquired), since);
 }
 
 void Locks::RetimeKey(Context& context, NamespaceId id, const KeyStep& step) {
-  const Slot slot = Find(id, step.resource);
-  Lease& lease = *resources_[slot].lease;
-  lease.ttl = step.Lifetime(PolicyOf(resources_[slot]).redis_endless_locks);
-  lease.promise = lease.ttl;
-  lease.renewed_at = context.now;
-  lease.deadline = context.now + lease.ttl;
-  if (lease.deadline < lease.timer_at) {
-    CancelLeaseTimer(context, slot);
-    SetLeaseTimer(context, slot, lease.deadline);
-  }
+  holds_.Retime(context, resources_[resources_.Find(id, step.resource)].lease,
+                step.Lifetime(namespaces_.At(id).policy.redis_endless_locks));
 }
 
 void Locks::EndKey(Context& context, NamespaceId id, const std::string& name) {
-  EndAndHandOver(context, Find(id, name), {context.now, Cause::kReleased}, /*delay=*/false);
+  EndNow(context, resources_[resources_.Find(id, name)].lease, Cause::kReleased);
 }
 
 void Locks::BreakKey(Context& context, NamespaceId id, const std::string& name,
                      const char* reason) {
-  const Slot slot = Find(id, name);
-  resources_[slot].lease->reason = reason;
-  EndAndHandOver(context, slot, {context.now, Cause::kBroken}, /*delay=*/false);
+  const Slot slot = resources_.Find(id, name);
+  holds_.Break(context, resources_[slot].lease, reason);
+  HandOver(context, slot);
 }
 
 KeyNamesView Locks::ListKeys(const Look& look, const ScanKeys& query,
@@ -149,7 +137,7 @@ KeyNamesView Locks::ListKeys(const Look& look, const ScanKeys& query,
   constexpr std::size_t kNameBytesPerPage = std::size_t{128} << 10U;
   std::string_view from = query.from;
   if (const auto slot = static_cast<Slot>(query.cursor % (1U << kCursorSlotBits));
-      resources_.IsValid(slot) && resources_[slot].name_space == look.name_space &&
+      resources_.slab().IsValid(slot) && resources_[slot].name_space == look.name_space &&
       ScanCursorOf(slot, resources_[slot]) == query.cursor) {
     from = resources_[slot].name;
   }
@@ -164,12 +152,13 @@ KeyNamesView Locks::ListKeys(const Look& look, const ScanKeys& query,
       const Resource& resource = resources_[at->second];
       // A cursor is valid only while its resource exists, and a free one may soon be forgotten.
       const bool is_full = view.names.size() == query.page_size || name_bytes >= kNameBytesPerPage;
-      if ((is_full && resource.held) || ++examined > kEntriesExaminedMax) {
+      if ((is_full && resource.held()) || ++examined > kEntriesExaminedMax) {
         view.next = resource.name;
         view.cursor = ScanCursorOf(at->second, resource);
         return view;
       }
-      if (resource.key_value != nullptr && !IsOver(look.floors, resource, look.as_of)) {
+      if (resource.key_value != nullptr &&
+          !holds_.IsOver(look.floors, holds_[resource.lease], look.as_of)) {
         name_bytes += resource.name.size();
         view.names.push_back(resource.name);
       }
@@ -187,7 +176,7 @@ Outcome Locks::Allot(Context& context, NamespaceId id, const std::string& name) 
   if (const KeyStatus status = SettleKey(context, id, name).status; status != KeyStatus::kFree) {
     return Refuse(context,
                   status == KeyStatus::kDelayed ? RefusalCode::kDelayed : RefusalCode::kHeld,
-                  Find(id, name), kNoSlot);
+                  resources_.Find(id, name), kNoSlot);
   }
   if (std::optional<Refused> refused = WhyNotGrant(context, id, kNoSlot, {.tokens = 1})) {
     return std::move(*refused);
@@ -196,7 +185,7 @@ Outcome Locks::Allot(Context& context, NamespaceId id, const std::string& name) 
 }
 
 void Locks::SaveKeyValues(Saver& saver) const {
-  for (const auto& [key, slot] : names_.InUse()) {
+  for (const auto& [key, slot] : resources_.names().InUse()) {
     if (const auto& value = resources_[slot].key_value; value != nullptr) {
       saver(key.first, key.second, *value);
     }
@@ -210,8 +199,9 @@ void Locks::LoadKeyValues(ArchiveReader& reader) {
     std::string name;
     auto value = std::make_unique<std::string>();
     reader(name, *value);
-    const Slot slot = Find(id, name);
-    if (slot == kNoSlot || !resources_[slot].held || resources_[slot].lease->session != kNoSlot) {
+    const Slot slot = resources_.Find(id, name);
+    if (slot == kNoSlot || resources_[slot].lease == kNoSlot ||
+        holds_[resources_[slot].lease].session != kNoSlot) {
       return reader.Fail();
     }
     resources_[slot].key_value = std::move(value);

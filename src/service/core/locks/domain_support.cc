@@ -42,7 +42,7 @@ std::optional<Refused> Locks::WhyBarred(Context& context, NamespaceId id, std::s
 // Returns false if the batch's budget is used up first; `next` then says where to continue.
 template <typename Act>
 bool Locks::Sweep(Context& context, NamespaceId id, std::string& next, const Act& act) {
-  const ResourcesByName& names = names_.AllOf(id);
+  const ResourcesByName& names = resources_.names().AllOf(id);
   while (true) {
     const auto at = names.lower_bound(ResourceKeyView(id, next));
     if (at == names.end() || at->first.first != id) {
@@ -64,23 +64,24 @@ bool Locks::Sweep(Context& context, NamespaceId id, std::string& next, const Act
 
 bool Locks::EndAll(Context& context, NamespaceId id, std::string& next) {
   return Sweep(context, id, next, [&](Slot slot) {
-    if (resources_[slot].held) {
-      End(context, slot, {context.now, Cause::kNamespaceDeleted});
-    } else if (resources_[slot].delayed) {
-      ClearDelay(context, slot);
+    while (resources_[slot].held()) {
+      holds_.End(context, Holds::Oldest(resources_[slot]), {context.now, Cause::kNamespaceDeleted},
+                 /*may_delay=*/false);
     }
-    ForgetIfIdle(slot);
+    holds_.EndDelays(context, slot, Timestamp::max());
+    resources_.ForgetIfIdle(slot);
   });
 }
 
 bool Locks::RevokeAll(Context& context, NamespaceId id, const std::string& reason,
                       std::string& next) {
   return Sweep(context, id, next, [&](Slot slot) {
-    const Resource& resource = resources_[slot];
-    if (resource.held && !resource.lease->revoking &&
-        !IsOver(context.floors, resource, context.now)) {
-      Revoke(context, slot, reason);
-    }
+    holds_.ForEachOf(resources_[slot], 0, [&](Slot lease) {
+      if (!holds_[lease].revoking && !holds_.IsOver(context.floors, holds_[lease], context.now)) {
+        holds_.Revoke(context, lease, reason);
+      }
+      return true;
+    });
   });
 }
 
@@ -90,14 +91,17 @@ Duration Locks::LongestTtlIn(NamespaceId id) const {
   if (entry.holds == 0 && entry.waiters == 0) {
     return longest;
   }
-  const ResourcesByName& names = names_.InUse();
+  const ResourcesByName& names = resources_.names().InUse();
   for (auto at = names.lower_bound(ResourceKeyView(id, {}));
        at != names.end() && at->first.first == id; ++at) {
     const Resource& resource = resources_[at->second];
-    longest = std::max(longest, resource.held ? resource.lease->ttl : Duration{});
+    holds_.ForEachOf(resource, 0, [&](Slot lease) {
+      longest = std::max(longest, holds_[lease].ttl);
+      return true;
+    });
     for (Slot waiter = resource.queue == nullptr ? kNoSlot : resource.queue->all.first;
-         waiter != kNoSlot; waiter = waiters_[waiter].in_queue.next) {
-      longest = std::max(longest, waiters_[waiter].ttl);
+         waiter != kNoSlot; waiter = queues_[waiter].in_queue.next) {
+      longest = std::max(longest, queues_[waiter].ttl);
     }
   }
   return longest;

@@ -20,19 +20,17 @@ std::string OwnerOfHolder(const std::string& holder) {
 }  // namespace
 
 std::optional<Locks::Hold> Locks::ViewHold(const Look& look, const std::string& name) const {
-  const Slot slot = Find(look.name_space, name);
-  if (slot == kNoSlot || !resources_[slot].held ||
-      IsOver(look.floors, resources_[slot], look.as_of)) {
+  const Lease* found = FindExclusive(look, name);
+  if (found == nullptr) {
     return std::nullopt;
   }
-  const Resource& resource = resources_[slot];
-  const Lease& lease = *resource.lease;
+  const Lease& lease = *found;
   const Timestamp renewed_at =
       lease.session == kNoSlot ? lease.renewed_at : sessions_.At(lease.session).renewed_at;
   return Hold{.token = lease.token,
               .lease_id = lease.id,
-              .of_kubernetes = lease.of_kubernetes,
-              .may_extend = MayExtend(look, resource),
+              .of_kubernetes = resources_[lease.resource].of_kubernetes,
+              .may_extend = MayExtend(look, lease),
               .principal = namespaces_.TenantAt(lease.tenant).principal,
               .owner = lease.owner,
               .since = lease.since,
@@ -42,21 +40,20 @@ std::optional<Locks::Hold> Locks::ViewHold(const Look& look, const std::string& 
 
 Token Locks::GrantForKubernetes(Context& context, Slot tenant, const WriteLease& command,
                                 Duration ttl) {
-  const Slot slot = FindOrAdd(namespaces_.TenantAt(tenant).name_space, command.resource);
-  HF_CHECK(slot != kNoSlot && !resources_[slot].delayed, "the caller has checked the grant");
+  const Slot slot = resources_.FindOrAdd(namespaces_.TenantAt(tenant).name_space, command.resource);
+  HF_CHECK(slot != kNoSlot && resources_[slot].is_free(), "the caller has checked the grant");
   const std::string owner = OwnerOfHolder(command.content.holder);
   const std::vector<MetadataEntry> metadata{{"kind", "Kubernetes Lease"}};
   // With the holder as its value, the lock is an election that native observers can follow.
-  return Begin(context, slot,
-               {command.lease_id, tenant, kNoSlot, ttl, &owner, &metadata, &command.content.holder,
-                /*of_kubernetes=*/true},
-               Cause::kAcquired)
-      .token;
+  const Claim claim{command.lease_id,       tenant, kNoSlot, ttl, &owner, &metadata,
+                    &command.content.holder};
+  resources_[slot].of_kubernetes = true;
+  return holds_[holds_.Begin(context, slot, claim, ++last_token_, Cause::kAcquired)].token;
 }
 
 void Locks::SaveKubernetesHolds(Saver& saver) const {
-  for (const auto& [key, slot] : names_.InUse()) {
-    if (resources_[slot].held && resources_[slot].lease->of_kubernetes) {
+  for (const auto& [key, slot] : resources_.names().InUse()) {
+    if (resources_[slot].of_kubernetes) {
       saver(key.first, key.second);
     }
   }
@@ -68,11 +65,11 @@ void Locks::LoadKubernetesHolds(ArchiveReader& reader) {
   for (reader(id); id != 0 && reader.ok(); reader(id)) {
     std::string name;
     reader(name);
-    const Slot slot = Find(id, name);
-    if (slot == kNoSlot || !resources_[slot].held) {
+    const Slot slot = resources_.Find(id, name);
+    if (slot == kNoSlot || resources_[slot].lease == kNoSlot) {
       return reader.Fail();
     }
-    resources_[slot].lease->of_kubernetes = true;
+    resources_[slot].of_kubernetes = true;
   }
 }
 

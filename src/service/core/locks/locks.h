@@ -1,31 +1,25 @@
-// Locks and elections: leases on resources, fair queues of waiters, tokens. Not thread-safe; driven
-// by Machine.
+// Locks and elections: who gets a lock, and what each command does to it. Not thread-safe; driven
+// by Machine. docs/reference/semantics.md has the effect and the outcomes of each command.
 //
-// Each verb's precondition, effect and outcomes: docs/reference/semantics.md. The files: locks.cc
-// begins and ends leases and hands over; acquire.cc takes requests in and out of the queue;
-// changes.cc has the verbs of holders and administrators; reads.cc answers queries; snapshot.cc
-// saves, loads and checks.
+// The state is in Resources, Holds and WaitQueues, which decide nothing. acquire.cc decides
+// requests, hand_over.cc moves the queues, changes.cc has the commands of holders and
+// administrators, and reads.cc answers queries.
 #pragma once
 
 #include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <string_view>
-#include <utility>
 #include <vector>
 
-#include "absl/container/btree_map.h"
 #include "service/core/context.h"
-#include "service/core/locks/history.h"
-#include "service/core/locks/indexes.h"
-#include "service/core/locks/name_order.h"
-#include "service/core/locks/resource.h"
+#include "service/core/locks/holds.h"
+#include "service/core/locks/resources.h"
+#include "service/core/locks/wait_queues.h"
 #include "service/core/namespaces/namespaces.h"
 #include "service/core/part.h"
 #include "service/core/requests/requests.h"
 #include "service/core/sessions/sessions.h"
-#include "service/core/slot_index.h"
 #include "service/core/view.h"
 
 namespace holdfast::core {
@@ -90,11 +84,11 @@ class Locks final : public Part {
   void EndKey(Context& context, NamespaceId id, const std::string& name);
   void BreakKey(Context& context, NamespaceId id, const std::string& name, const char* reason);
   KeyNamesView ListKeys(const Look& look, const ScanKeys& query) const {
-    return ListKeys(look, query, names_.InUse());
+    return ListKeys(look, query, resources_.names().InUse());
   }
   // The same for a command, whose page must end at the same resource on every node.
   KeyNamesView ListKeysForCommand(const Look& look, const ScanKeys& query) const {
-    return ListKeys(look, query, names_.AllOf(look.name_space));
+    return ListKeys(look, query, resources_.names().AllOf(look.name_space));
   }
   Token DrawToken();
   Outcome Allot(Context& context, NamespaceId id, const std::string& name);
@@ -130,12 +124,17 @@ class Locks final : public Part {
   // Of its leases and of those who wait.
   Duration LongestTtlIn(NamespaceId id) const;
 
+  // For Inspection, which only reads.
+  const Resources& resources() const { return resources_; }
+  const Holds& holds() const { return holds_; }
+  const WaitQueues& queues() const { return queues_; }
+  // Returns the state of a lock without its queue and its history.
+  ResourceView ViewShort(const EpochFloors& floors, const Resource& resource,
+                         Timestamp as_of) const;
+
   Token last_token() const { return last_token_; }
   bool GrantsBlocked(Timestamp now) const { return !(blocked_until_ < now); }
   Timestamp blocked_until() const { return blocked_until_; }
-  std::size_t resources() const { return resources_.size(); }
-  std::size_t holds() const { return holds_; }
-  std::size_t waiters() const { return waiters_.size(); }
 
   void Save(Saver& saver) const override;
   void Load(ArchiveReader& reader, Timers& timers) override;
@@ -144,47 +143,15 @@ class Locks final : public Part {
   std::string FindInconsistency(const Timers& timers, const EpochFloors& floors) const override;
 
  private:
-  friend class Inspection;  // It only reads.
-
-  // What a lease is begun from: an acquire that is granted at once, or a waiter.
-  struct Claim {
-    Id128 lease_id{};
+  // A request for a lock, with what has been looked up for it.
+  struct Request {
+    const Acquire& command;
     Slot tenant = kNoSlot;
+    Slot record = kNoSlot;
     Slot session = kNoSlot;
-    Duration ttl{};
-    const std::string* owner = nullptr;
-    const std::vector<MetadataEntry>* metadata = nullptr;
-    const std::string* value = nullptr;
-    bool of_kubernetes = false;
-  };
-  struct LeaseEnd {
-    Timestamp at{};
-    Cause cause = Cause::kNone;
+    Slot resource = kNoSlot;
   };
 
-  Slot Find(NamespaceId id, std::string_view name) const;
-  Slot FindOrAdd(NamespaceId id, const std::string& name);
-  void ForgetIfIdle(Slot slot);
-  const Policy& PolicyOf(const Resource& resource) const {
-    return namespaces_.At(resource.name_space).policy;
-  }
-
-  // locks.cc
-  LeaseEnd EndOf(const EpochFloors& floors, const Resource& resource) const;
-  bool IsOver(const EpochFloors& floors, const Resource& resource, Timestamp at) const {
-    return resource.held && (EndOf(floors, resource).at < at || OnEndedSession(*resource.lease));
-  }
-  // Until when the lock-delay after this end lasts; nothing if there is none, or if it is over at
-  // `at`.
-  std::optional<Timestamp> DelayAfter(const Resource& resource, const LeaseEnd& end,
-                                      Timestamp at) const;
-  // Whether its end is not simply that of its session.
-  static bool HasOwnEnd(const Lease& lease) {
-    return lease.session == kNoSlot || lease.frozen || lease.provisional;
-  }
-  static Timestamp OwnEnd(const EpochFloors& floors, const Lease& lease) {
-    return floors.Effective(lease.deadline, lease.renewed_at, lease.promise);
-  }
   // Its holder is told that it is over, while it stays until its session's promise has run out.
   bool OnRecoveredSession(const Lease& lease) const {
     return lease.session != kNoSlot &&
@@ -195,60 +162,50 @@ class Locks final : public Part {
     return recovery_.IsBlocking(now) ? recovery_.Left(namespaces_.At(id).name, now).locks
                                      : Duration{};
   }
-  // Marked as over, not drained yet.
-  bool OnEndedSession(const Lease& lease) const {
-    return lease.session != kNoSlot && sessions_.At(lease.session).ended != Cause::kNone;
-  }
-  // Brings one resource up to now, whether its timers were processed or not. Gives its slot,
-  // kNoSlot if it was idle then and is forgotten.
-  Slot Settle(Context& context, Slot slot);
-  Granted Begin(Context& context, Slot slot, const Claim& claim, Cause cause);
-  void End(Context& context, Slot slot, const LeaseEnd& end);
-  void EndAndHandOver(Context& context, Slot slot, const LeaseEnd& end, bool delay);
-  void HandOver(Context& context, Slot slot);
-  void ClearDelay(Context& context, Slot slot);
-  void SetLeaseTimer(Context& context, Slot slot, Timestamp at);
-  void CancelLeaseTimer(Context& context, Slot slot);
-  void OnLeaseTimer(Context& context, Slot slot);
-  void Freeze(Context& context, Slot slot);
-  void Note(Context& context, Slot slot, Cause cause, const std::string& reason);
-  void Emit(Context& context, const Resource& resource, EventKind kind, Cause cause, Slot tenant,
-            const std::string& owner);
-  Granted GrantOf(const Context& context, const Resource& resource) const;
-  bool BelowHoldLimit(Slot tenant) const;
 
-  // acquire.cc
-  Outcome Decide(Context& context, NamespaceId id, const core::Acquire& command, Slot tenant,
-                 Slot record);
-  Outcome Repeat(Context& context, NamespaceId id, const core::Acquire& command, Slot record);
-  Outcome RepeatGrant(Context& context, const Resource& resource, const Record& record) const;
-  Outcome Reattach(Context& context, Slot waiter);
-  Outcome RefuseOrQueue(Context& context, const core::Acquire& command, Slot resource, Slot tenant,
-                        Slot session, Slot record);
-  Outcome Enqueue(Context& context, const core::Acquire& command, Slot resource, Slot tenant,
-                  Slot session, Slot record);
-  // Remembers the refusal under `record`, unless that is kNoSlot.
-  Refused Refuse(Context& context, RefusalCode code, Slot resource, Slot record);
-  bool IsWaiting(Slot resource, Slot session) const;
-  // Takes a waiter out of its queue with this answer. The caller forgets the resource if it is idle
-  // then; Leave does.
+  // hand_over.cc
+  //
+  // Brings one resource up to now, whether its timers were processed or not. Returns its slot, or
+  // kNoSlot if the name has no resource afterwards.
+  Slot Settle(Context& context, NamespaceId id, const std::string& name);
+  // The same for one lease. Returns it if it is current, and otherwise kNoSlot.
+  Slot SettleLease(Context& context, NamespaceId id, const std::string& name,
+                   const Id128& lease_id);
+  // These end a lease and hand its lock over. After Expire, a lock-delay may come first.
+  void Expire(Context& context, Slot lease);
+  void EndNow(Context& context, Slot lease, Cause cause);
+  // Grants the lock to the waiters whose turn it is, and forgets the resource if it is idle.
+  void HandOver(Context& context, Slot slot);
+  void GrantOrRefuse(Context& context, Slot waiter);
+  // Begins a lease with the next token, and remembers it under `record`.
+  Granted Grant(Context& context, Slot resource, const Claim& claim, Cause cause, Slot record);
+  bool BelowHoldLimit(Slot tenant) const;
+  // Takes a waiter out of its queue with this response. The caller hands the lock over; Leave does.
   void RemoveWaiter(Context& context, Slot waiter, RefusalCode refusal, Cause cause);
   void Leave(Context& context, Slot waiter, RefusalCode refusal, Cause cause);
   // Removes a waiter whose time is over, whether its timers were processed or not; true if it did.
   bool RemoveIfOver(Context& context, Slot waiter);
-  void UnlinkWaiter(Context& context, Slot waiter);
-  void DetachWaiter(Context& context, Slot waiter);
 
-  // changes.cc
-  Cause HowItEnded(const Resource& resource, const Id128& lease_id) const;
-  NotRenewed NotCurrent(NamespaceId id, std::string_view name, const Id128& lease_id) const;
-  // Returns the owner of the first attached waiter that has not given up by `free_at`.
+  // acquire.cc
+  Outcome Decide(Context& context, NamespaceId id, Request request);
+  // Returns kAlreadyHeld, kAlreadyWaiting or kNone.
+  RefusalCode FindConflictOnSession(const Request& request, bool is_grantable) const;
+  Outcome RefuseOrQueue(Context& context, const Request& request);
+  Duration TtlOf(const Request& request) const;
+  Outcome Repeat(Context& context, NamespaceId id, const Acquire& command, Slot record);
+  Outcome RepeatGrant(Context& context, NamespaceId id, const Acquire& command, Slot record);
+  Outcome Reattach(Context& context, Slot waiter);
+  // Remembers the refusal under `record`, unless that is kNoSlot.
+  Refused Refuse(Context& context, RefusalCode code, Slot resource, Slot record);
+
+  // changes.cc. Returns the owner of the first attached waiter that has not given up by `free_at`.
   std::string NextOwner(const Resource& resource, Timestamp free_at) const;
-  // It is renewed no more, and ends when its promise does.
-  void Revoke(Context& context, Slot slot, const std::string& reason);
+
+  // reads.cc. Returns null unless the lock has an exclusive lease that is not over.
+  const Lease* FindExclusive(const Look& look, const std::string& name) const;
 
   // as_keys.cc. Whether a lease that its holder names by a value, not by its id, may be extended.
-  bool MayExtend(const Look& look, const Resource& resource) const;
+  bool MayExtend(const Look& look, const Lease& lease) const;
   KeyNamesView ListKeys(const Look& look, const ScanKeys& query,
                         const ResourcesByName& names) const;
 
@@ -260,38 +217,19 @@ class Locks final : public Part {
   template <typename Act>
   bool Sweep(Context& context, NamespaceId id, std::string& next, const Act& act);
 
-  // reads.cc
-  HolderView ViewHolder(const EpochFloors& floors, const Resource& resource, Timestamp as_of) const;
-  WaiterView ViewWaiter(const Waiter& waiter, Timestamp as_of) const;
-  ResourceView ViewShort(const EpochFloors& floors, const Resource& resource,
-                         Timestamp as_of) const;
-
   // snapshot.cc
-  void SaveResource(ArchiveWriter saver, const Resource& resource) const;
-  void SaveWaiters(ArchiveWriter saver, const Resource& resource) const;
   Slot LoadResource(ArchiveReader& reader, Timers& timers);
-  void LoadLease(ArchiveReader& reader, Timers& timers, Slot slot);
-  void LoadWaiters(ArchiveReader& reader, Timers& timers, Slot slot);
-  void LoadHistory(ArchiveReader& reader, const std::vector<Slot>& slots);
   void LoadSessionLists(ArchiveReader& reader, const std::vector<Slot>& slots);
-  std::string FindInconsistency(Slot slot, const Timers& timers, const EpochFloors& floors) const;
 
   Namespaces& namespaces_;
   Sessions& sessions_;
   Requests& requests_;
   const Recovery& recovery_;
-  Slab<Resource> resources_;
-  SlotIndex index_;  // look-up
-  // It is for lists and snapshots, which sort what they need. That changes nothing in the state.
-  mutable NameOrder names_{resources_};
-  Slab<Waiter> waiters_;
-  LockIndexes indexes_{resources_, waiters_};
-  absl::btree_map<WaiterId, Slot> waiter_by_id_;
-  History history_;
+  Resources resources_{namespaces_};
+  Holds holds_{namespaces_, sessions_, resources_};
+  WaitQueues queues_{namespaces_, sessions_, requests_, resources_};
   Token last_token_ = 0;
   Token ceiling_ = 0;  // of the tokens in namespaces of domains (G3)
-  WaiterId last_waiter_ = 0;
-  std::size_t holds_ = 0;
   Timestamp blocked_until_ = Timestamp::min();
 };
 

@@ -7,20 +7,10 @@
 #include "service/core/locks/locks.h"
 
 namespace holdfast::core {
-namespace {
-
-constexpr std::size_t kCacheLineBytes = 64;
-// Fewer resources than this stay in the cache anyway.
-constexpr std::size_t kCachedResources = 4096;
-
-void PrefetchResource(const Resource& resource) {
-  __builtin_prefetch(&resource);
-  __builtin_prefetch(reinterpret_cast<const char*>(&resource) + kCacheLineBytes);
-}
-
-}  // namespace
 
 void Locks::Prefetch(const Batch& batch) const {
+  // Fewer resources than this stay in the cache anyway.
+  constexpr std::size_t kCachedResources = 4096;
   if (resources_.size() < kCachedResources) {
     return;
   }
@@ -32,22 +22,12 @@ void Locks::Prefetch(const Batch& batch) const {
       continue;
     }
     const NamespaceId id = namespaces_.Find(command.name_space);
-    index_.Prefetch(hashes.emplace_back(Hash64(*subject, id)));
+    hashes.push_back(Hash64(*subject, id));
     if (const auto* acquire = std::get_if<Acquire>(&command.body); acquire != nullptr) {
       requests_.Prefetch(namespaces_.FindTenant(id, command.principal), acquire->request_id);
     }
   }
-  // In a full history, each new transition replaces the oldest, which changes that one's resource.
-  std::uint64_t oldest = history_.first();
-  for (const std::uint64_t hash : hashes) {
-    index_.Find(hash, [this](SlotIndex::Location location) {
-      PrefetchResource(resources_[static_cast<Slot>(location)]);
-      return true;
-    });
-    if (history_.full() && history_.Has(oldest)) {
-      PrefetchResource(resources_[history_.At(oldest++).resource]);
-    }
-  }
+  resources_.Prefetch(hashes);
 }
 
 }  // namespace holdfast::core

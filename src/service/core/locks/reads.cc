@@ -6,62 +6,55 @@
 #include "service/core/recovery/promises.h"
 
 namespace holdfast::core {
+namespace {
 
-HolderView Locks::ViewHolder(const EpochFloors& floors, const Resource& resource,
-                             Timestamp as_of) const {
-  const Lease& lease = *resource.lease;
-  HolderView view;
-  view.owner = lease.owner;
-  view.principal = namespaces_.TenantAt(lease.tenant).principal;
-  view.token = lease.token;
-  view.lease_id = lease.id;
-  view.held_for = as_of - lease.granted_at;
-  view.left = std::max(EndOf(floors, resource).at - as_of, Duration{});
-  view.since = lease.since;
-  view.provisional = lease.provisional;
-  view.revoking = lease.revoking;
-  view.metadata = lease.metadata;
-  if (lease.session != kNoSlot) {
-    view.session = sessions_.At(lease.session).id;
+// With long names or metadata, a page ends early so that it stays within the 4 MiB that gRPC
+// clients accept.
+constexpr std::size_t kTextBytesPerPage = std::size_t{512} << 10U;
+
+std::size_t PageSizeOf(std::uint32_t requested) {
+  return requested == 0 ? 100 : std::min<std::size_t>(requested, kListPageMax);
+}
+
+// Unlike Holds::View, this says why a lease is being revoked.
+HolderView ViewWithReason(const Holds& holds, const EpochFloors& floors, const Lease& lease,
+                          Timestamp as_of) {
+  HolderView view = holds.View(floors, lease, as_of);
+  if (lease.revoking) {
+    view.metadata.push_back({kBreakReasonKey, lease.reason});
   }
   return view;
 }
 
-WaiterView Locks::ViewWaiter(const Waiter& waiter, Timestamp as_of) const {
-  return {waiter.owner, namespaces_.TenantAt(waiter.tenant).principal, as_of - waiter.queued_at,
-          std::max(waiter.deadline - as_of, Duration{}), !waiter.attached};
-}
+}  // namespace
 
 ResourceView Locks::ViewShort(const EpochFloors& floors, const Resource& resource,
                               Timestamp as_of) const {
   ResourceView view;
   view.resource = resource.name;
-  view.guarantee = PolicyOf(resource).protection;
-  view.queue_length = resource.queue == nullptr ? 0 : resource.queue->all.size;
-  if (resource.held) {
-    const LeaseEnd end = EndOf(floors, resource);
-    if (!IsOver(floors, resource, as_of)) {
+  view.guarantee = resources_.PolicyOf(resource).protection;
+  view.queue_length = resource.queue_length();
+  std::optional<Timestamp> delayed_until = Holds::DelayedUntil(resource);
+  if (resource.held()) {
+    const Lease& lease = holds_[Holds::Oldest(resource)];
+    if (!holds_.IsOver(floors, lease, as_of)) {
       view.state = ResourceState::kTaken;
-      view.holder = std::make_unique<HolderView>(ViewHolder(floors, resource, as_of));
-      if (resource.lease->revoking) {
-        view.holder->metadata.push_back({kBreakReasonKey, resource.lease->reason});
-      }
-      view.value = resource.lease->value;
-    } else if (const auto until = DelayAfter(resource, end, as_of); until.has_value()) {
-      // Not processed yet, but nobody would be granted it either.
-      view.state = ResourceState::kDelayed;
-      view.delay_left = *until - as_of;
+      view.holder = std::make_unique<HolderView>(ViewWithReason(holds_, floors, lease, as_of));
+      view.value = lease.value;
+      return view;
     }
-  } else if (resource.delayed && !(resource.delay_until < as_of)) {
+    // Its end has not been processed yet, but nobody would be granted the lock either.
+    delayed_until = holds_.DelayAfter(lease, holds_.EndOf(floors, lease), as_of);
+  }
+  if (delayed_until.has_value() && !(*delayed_until < as_of)) {
     view.state = ResourceState::kDelayed;
-    view.delay_left = resource.delay_until - as_of;
+    view.delay_left = *delayed_until - as_of;
   }
   return view;
 }
 
 ResourceView Locks::Answer(const Look& look, const Describe& query) const {
-  const Timestamp as_of = look.as_of;
-  const Slot slot = Find(look.name_space, query.resource);
+  const Slot slot = resources_.Find(look.name_space, query.resource);
   if (slot == kNoSlot) {
     ResourceView view;
     view.resource = query.resource;
@@ -69,37 +62,25 @@ ResourceView Locks::Answer(const Look& look, const Describe& query) const {
     return view;
   }
   const Resource& resource = resources_[slot];
-  ResourceView view = ViewShort(look.floors, resource, as_of);
-  if (resource.queue != nullptr) {
-    for (Slot waiter_slot = resource.queue->all.first;
-         waiter_slot != kNoSlot && view.queue.size() < kWaitersShown;
-         waiter_slot = waiters_[waiter_slot].in_queue.next) {
-      view.queue.push_back(ViewWaiter(waiters_[waiter_slot], as_of));
-    }
+  ResourceView view = ViewShort(look.floors, resource, look.as_of);
+  for (Slot waiter = resource.queue == nullptr ? kNoSlot : resource.queue->all.first;
+       waiter != kNoSlot && view.queue.size() < kWaitersShown;
+       waiter = queues_[waiter].in_queue.next) {
+    view.queue.push_back(queues_.View(queues_[waiter], look.as_of));
   }
-  for (std::uint64_t position = resource.last_transition;
-       history_.Has(position) && view.transitions.size() < kTransitionsShown;
-       position = history_.At(position).previous) {
-    const Transition& transition = history_.At(position);
-    view.transitions.push_back(TransitionView{transition.index, transition.at, transition.cause,
-                                              transition.token, history_.OwnerOf(transition),
-                                              history_.ReasonOf(transition)});
-  }
+  view.transitions = resources_.ViewTransitions(resource);
   return view;
 }
 
 // Resources without holder, delay or waiters are only remembered for their history; a list does not
 // show them.
 ListView Locks::Answer(const Look& look, const List& query) const {
-  // With long names, a page ends early so that it stays within the 4 MiB that gRPC clients accept.
-  constexpr std::size_t kNameBytesPerPage = std::size_t{512} << 10U;
   ListView view;
   std::size_t name_bytes = 0;
-  const std::size_t page =
-      query.page_size == 0 ? 100 : std::min<std::size_t>(query.page_size, kListPageMax);
+  const std::size_t page = PageSizeOf(query.page_size);
   const std::string& start = std::max(query.prefix, query.after);
   std::size_t seen = 0;
-  const ResourcesByName& names = names_.InUse();
+  const ResourcesByName& names = resources_.names().InUse();
   for (auto at = names.lower_bound(ResourceKeyView(look.name_space, start)); at != names.end();
        ++at) {
     const auto& [name_space, name] = at->first;
@@ -110,7 +91,7 @@ ListView Locks::Answer(const Look& look, const List& query) const {
       continue;
     }
     // Bounds the work of one query; the page may be short, but never stops without `more`.
-    if (view.items.size() == page || name_bytes >= kNameBytesPerPage ||
+    if (view.items.size() == page || name_bytes >= kTextBytesPerPage ||
         ++seen > kEntriesExaminedMax) {
       view.more = true;
       view.last = std::prev(at)->first.second;
@@ -129,28 +110,32 @@ TokenView Locks::Answer(const Look& look, const CheckToken& query) const {
   if (query.token == 0 || query.token > last_token_) {
     return TokenView{TokenVerdict::kNeverIssued};
   }
-  const Slot slot = Find(look.name_space, query.resource);
-  const bool current = slot != kNoSlot && resources_[slot].held &&
-                       resources_[slot].lease->token == query.token &&
-                       !IsOver(look.floors, resources_[slot], look.as_of);
+  const Slot slot = resources_.Find(look.name_space, query.resource);
+  const Slot lease = slot == kNoSlot ? kNoSlot : holds_.FindByToken(resources_[slot], query.token);
+  const bool current = lease != kNoSlot && !holds_.IsOver(look.floors, holds_[lease], look.as_of);
   return TokenView{current ? TokenVerdict::kCurrent : TokenVerdict::kOld};
 }
 
-LeaderView Locks::Answer(const Look& look, const Leader& query) const {
-  LeaderView view;
-  const Slot slot = Find(look.name_space, query.resource);
-  if (slot == kNoSlot || !resources_[slot].held ||
-      IsOver(look.floors, resources_[slot], look.as_of)) {
-    return view;
+const Lease* Locks::FindExclusive(const Look& look, const std::string& name) const {
+  const Slot slot = resources_.Find(look.name_space, name);
+  if (slot == kNoSlot || resources_[slot].lease == kNoSlot) {
+    return nullptr;
   }
-  const Resource& resource = resources_[slot];
-  view.vacant = false;
-  view.value = resource.lease->value;
-  view.token = resource.lease->token;
-  view.owner = resource.lease->owner;
-  view.since = resource.lease->since;
-  view.left = std::max(EndOf(look.floors, resource).at - look.as_of, Duration{});
-  return view;
+  const Lease& lease = holds_[resources_[slot].lease];
+  return holds_.IsOver(look.floors, lease, look.as_of) ? nullptr : &lease;
+}
+
+LeaderView Locks::Answer(const Look& look, const Leader& query) const {
+  const Lease* lease = FindExclusive(look, query.resource);
+  if (lease == nullptr) {
+    return {};
+  }
+  return {.vacant = false,
+          .value = lease->value,
+          .token = lease->token,
+          .owner = lease->owner,
+          .since = lease->since,
+          .left = std::max(holds_.EndOf(look.floors, *lease).at - look.as_of, Duration{})};
 }
 
 void Locks::AddPromises(Promises& promises) const {
@@ -160,11 +145,11 @@ void Locks::AddPromises(Promises& promises) const {
 }
 
 Duration Locks::TimeLeft(const Look& look, const Renew& command) const {
-  const Slot slot = Find(look.name_space, command.resource);
-  if (slot == kNoSlot || !resources_[slot].held || resources_[slot].lease->id != command.lease_id) {
-    return Duration{};
-  }
-  return std::max(EndOf(look.floors, resources_[slot]).at - look.as_of, Duration{});
+  const Slot slot = resources_.Find(look.name_space, command.resource);
+  const Slot lease = slot == kNoSlot ? kNoSlot : holds_.Find(slot, command.lease_id);
+  return lease == kNoSlot
+             ? Duration{}
+             : std::max(holds_.EndOf(look.floors, holds_[lease]).at - look.as_of, Duration{});
 }
 
 }  // namespace holdfast::core

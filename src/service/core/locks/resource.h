@@ -1,4 +1,4 @@
-// The data of locks: what hangs on one resource. Plain structs; locks.h keeps them consistent.
+// The data of locks, as plain structs. Resources, Holds and WaitQueues each keep one kind of them.
 #pragma once
 
 #include <cstdint>
@@ -22,22 +22,24 @@ struct Lease {
   Token token = 0;
   std::string owner;
   std::vector<MetadataEntry> metadata;
-  Slot tenant = kNoSlot;
-  Slot session = kNoSlot;  // its deadline is the session's, unless frozen
   Duration ttl{};
   Duration promise{};  // length of the current promise: the ttl, or less while provisional
   Timestamp granted_at{};
   Timestamp renewed_at{};
   Timestamp deadline{};  // of its own promise; on a session only while provisional or frozen
   Timestamp timer_at{};  // of its timer, which may be earlier than the deadline
+  WallTime since{};
+  std::string reason;  // revoking: the administrator's words
+  std::string value;   // of an election
+  Slot resource = kNoSlot;
+  Slot tenant = kNoSlot;
+  Slot session = kNoSlot;  // its deadline is the session's, unless frozen
+  SlotLink on_session;
+  SlotLink by_age;  // Among all leases; see Holds::by_age.
   bool has_timer = false;
   bool provisional = false;
   bool revoking = false;
   bool frozen = false;  // on a session, but the session's keepalives do not extend it any more
-  bool of_kubernetes = false;  // It was taken through a Lease object (core/kubernetes).
-  WallTime since{};
-  std::string reason;  // revoking: the administrator's words
-  std::string value;   // of an election
 };
 
 struct Waiter {
@@ -60,8 +62,8 @@ struct Waiter {
   SlotLink on_session;
 };
 
-// The place of a queue in LockIndexes: the longest first, and then the one with the oldest waiter.
-// Unlike a slot, it is the same on every node.
+// The place of a queue among all queues: the longest first, and then the one with the oldest
+// waiter. Unlike a slot, it is the same on every node.
 struct QueueRank {
   std::uint32_t length = 0;
   WaiterId first_waiter = 0;
@@ -72,8 +74,8 @@ struct QueueRank {
 };
 
 struct WaitQueue {
-  QueueRank rank;  // LockIndexes keeps it up to date.
-  SlotList all;    // in log order
+  QueueRank rank;
+  SlotList all;  // in log order
   absl::btree_set<std::pair<WaiterId, Slot>>
       attached;  // who can be granted, first in log order first
 };
@@ -82,21 +84,22 @@ struct alignas(64) Resource {  // of a cache line, since each look-up fetches it
   std::string name;
   std::uint64_t hash = 0;  // of namespace and name, for the index
   NamespaceId name_space = 0;
-  bool held = false;
-  bool delayed = false;
-  // It is null unless the resource is held. Most resources are kept only for their history.
-  std::unique_ptr<Lease> lease;
+  Slot lease = kNoSlot;  // Most resources have none, and are kept only for their history.
   std::unique_ptr<std::string> key_value;  // while it is held as a key (core/keys)
+  std::unique_ptr<WaitQueue> queue;        // only while somebody waits
   Timestamp delay_until{};
   Token last_token = 0;
-  std::unique_ptr<WaitQueue> queue;   // only while somebody waits
   std::uint64_t last_transition = 0;  // position in History; 0: none
   std::uint32_t transitions = 0;      // how many History still holds
   std::uint32_t unsorted_at = 0;      // It is 0 once NameOrder has sorted the resource.
-  SlotLink on_session;
-  SlotLink by_age;  // Among the held resources; see LockIndexes.
+  bool delayed = false;
+  bool of_kubernetes = false;  // It is held through a Lease object (core/kubernetes).
 
-  bool in_use() const { return held || delayed || queue != nullptr; }
+  bool held() const { return lease != kNoSlot; }
+  // Whether it has neither a hold nor a lock-delay.
+  bool is_free() const { return lease == kNoSlot && !delayed; }
+  bool in_use() const { return !is_free() || queue != nullptr; }
+  std::uint32_t queue_length() const { return queue == nullptr ? 0 : queue->all.size; }
 };
 static_assert(sizeof(Resource) <= 128, "a resource takes two cache lines");
 

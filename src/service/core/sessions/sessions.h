@@ -30,7 +30,7 @@ struct Session {
   Timestamp ended_at{};
   // Holds that were frozen, or ended otherwise than by a release or with the session.
   std::uint64_t revocations = 0;
-  SlotList holds;  // Resource::on_session
+  SlotList holds;  // Lease::on_session
   SlotList waits;  // Waiter::on_session
 };
 

@@ -1,0 +1,161 @@
+#include "service/core/locks/resources.h"
+
+#include "common/base/check.h"
+#include "service/core/hash.h"
+#include "service/core/limits.h"
+
+namespace holdfast::core {
+namespace {
+
+void PrefetchResource(const Resource& resource) {
+  constexpr std::size_t kCacheLineBytes = 64;
+  __builtin_prefetch(&resource);
+  __builtin_prefetch(reinterpret_cast<const char*>(&resource) + kCacheLineBytes);
+}
+
+}  // namespace
+
+Slot Resources::Find(NamespaceId id, std::string_view name) const {
+  return static_cast<Slot>(index_.Find(Hash64(name, id), [&](SlotIndex::Location location) {
+    const Resource& resource = slab_[static_cast<Slot>(location)];
+    return resource.name_space == id && resource.name == name;
+  }));
+}
+
+Slot Resources::FindOrAdd(NamespaceId id, const std::string& name) {
+  if (const Slot known = Find(id, name); known != kNoSlot) {
+    return known;
+  }
+  if (slab_.size() >= kResourcesMax) {
+    return kNoSlot;
+  }
+  const Slot slot = slab_.Add();
+  Resource& resource = slab_[slot];
+  resource.name = name;
+  resource.name_space = id;
+  resource.hash = Hash64(name, id);
+  index_.Insert(resource.hash, slot);
+  names_.Add(slot);
+  namespaces_.Keep(id);
+  return slot;
+}
+
+void Resources::ForgetIfIdle(Slot slot) {
+  const Resource& resource = slab_[slot];
+  // Most have a history: then the rest of the resource is not even fetched from memory.
+  if (resource.transitions > 0 || resource.in_use()) {
+    return;
+  }
+  const NamespaceId id = resource.name_space;
+  index_.Erase(resource.hash, slot);
+  names_.Remove(slot);
+  slab_.Free(slot);
+  namespaces_.Drop(id);
+}
+
+void Resources::AddTransition(const Context& context, const Lease& lease, Cause cause) {
+  Resource& resource = slab_[lease.resource];
+  HF_CHECK(resource.in_use(), "a resource is not forgotten while it gets a transition");
+  if (history_.full()) {
+    const Slot oldest = history_.DropOldest();
+    --slab_[oldest].transitions;
+    ForgetIfIdle(oldest);
+  }
+  Transition transition{.index = context.index,
+                        .at = context.wall,
+                        .token = lease.token,
+                        .lease_id = lease.id,
+                        .previous = resource.last_transition,
+                        .resource = lease.resource,
+                        .cause = cause};
+  history_.Add(transition, lease.owner, lease.reason);
+  resource.last_transition = history_.last();
+  ++resource.transitions;
+}
+
+Cause Resources::HowItEnded(NamespaceId id, std::string_view name, const Id128& lease_id) const {
+  const Slot slot = Find(id, name);
+  std::uint64_t position = slot == kNoSlot ? 0 : slab_[slot].last_transition;
+  for (std::size_t seen = 0; seen < kTransitionsSearched && history_.Has(position); ++seen) {
+    const Transition& transition = history_.At(position);
+    if (transition.lease_id == lease_id) {
+      return transition.cause;
+    }
+    position = transition.previous;
+  }
+  return Cause::kNeverHeld;
+}
+
+std::vector<TransitionView> Resources::ViewTransitions(const Resource& resource) const {
+  std::vector<TransitionView> views;
+  for (std::uint64_t position = resource.last_transition;
+       history_.Has(position) && views.size() < kTransitionsShown;
+       position = history_.At(position).previous) {
+    const Transition& transition = history_.At(position);
+    views.push_back({transition.index, transition.at, transition.cause, transition.token,
+                     history_.OwnerOf(transition), history_.ReasonOf(transition)});
+  }
+  return views;
+}
+
+Event& Resources::Emit(Context& context, const Resource& resource, EventKind kind, Cause cause,
+                       Slot tenant, const std::string& owner) const {
+  Event& event = context.out.events.emplace_back();
+  event.kind = kind;
+  event.cause = cause;
+  event.name_space = namespaces_.At(resource.name_space).name;
+  event.resource = resource.name;
+  event.principal = namespaces_.TenantAt(tenant).principal;
+  event.owner = owner;
+  return event;
+}
+
+void Resources::Prefetch(const std::vector<std::uint64_t>& hashes) const {
+  for (const std::uint64_t hash : hashes) {
+    index_.Prefetch(hash);
+  }
+  // In a full history, each new transition replaces the oldest, which changes that one's resource.
+  std::uint64_t oldest = history_.first();
+  for (const std::uint64_t hash : hashes) {
+    index_.Find(hash, [this](SlotIndex::Location location) {
+      PrefetchResource(slab_[static_cast<Slot>(location)]);
+      return true;
+    });
+    if (history_.full() && history_.Has(oldest)) {
+      PrefetchResource(slab_[history_.At(oldest++).resource]);
+    }
+  }
+}
+
+void Resources::LoadHistory(ArchiveReader& reader, const std::vector<Slot>& slots) {
+  std::uint64_t first = 0;
+  std::uint64_t count = 0;
+  reader(first, count);
+  history_.Restore(first);
+  std::string owner;
+  std::string reason;
+  for (std::uint64_t i = 0; i < count && reader.ok(); ++i) {
+    Transition transition;
+    std::uint64_t ordinal = 0;
+    reader(transition.index, transition.at, transition.cause, transition.token, transition.lease_id,
+           owner, reason, ordinal, transition.previous);
+    if (history_.full() || ordinal >= slots.size() || !History::Fits(owner, reason)) {
+      return reader.Fail();
+    }
+    transition.resource = slots[ordinal];
+    history_.Add(transition, owner, reason);
+  }
+}
+
+std::string Resources::FindInconsistency(const std::vector<Slot>& all) const {
+  std::size_t transitions = 0;
+  for (const Slot slot : all) {
+    transitions += slab_[slot].transitions;
+  }
+  if (transitions != history_.size() || all.size() != size() || index_.size() != size()) {
+    return "transitions or resources are miscounted";
+  }
+  return names_.FindInconsistency();
+}
+
+}  // namespace holdfast::core
