@@ -15,6 +15,8 @@ export default defineConfig(
       "max-lines-per-function": ["error", 70],
     },
   },
+  // This file is generated, and grows with the API.
+  { files: ["**/src/wire.ts"], rules: { "max-lines": "off" } },
   {
     files: ["**/*.mjs"],
     languageOptions: { globals: Object.fromEntries(nodeGlobals.map((name) => [name, "readonly"])) },

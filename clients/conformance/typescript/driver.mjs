@@ -45,6 +45,10 @@ function lockOptions(command) {
   return { ...leaseOptions(command), ...times };
 }
 
+function shareOptions({ shared, limit, permits }) {
+  return { shared, limit, permits };
+}
+
 function clientOf(command) {
   return command.client === "rival" ? rival : ownClient;
 }
@@ -70,7 +74,7 @@ function describeLeader(leader) {
 function describeError(error) {
   if (error.name === "AbortError") return { error: "CANCELLED" };
   const code = error instanceof LostError ? "LOST" : (error.code ?? "INTERNAL");
-  return { error: code, message: error.message };
+  return { error: code, message: error.message, field: error.field };
 }
 
 async function follow(stream, report) {
@@ -104,7 +108,10 @@ const controls = {
 
 const operations = {
   async lock(command) {
-    return hold(command, await locker(command).acquire(command.name, lockOptions(command)));
+    const options = { ...lockOptions(command), ...shareOptions(command) };
+    const lock = await locker(command).acquire(command.name, options);
+    const { shared, slot = -1, slotFence = "" } = lock;
+    return { ...hold(command, lock), shared, slot, slot_fence: slotFence };
   },
   async lock_all(command) {
     const set = await locker(command).acquireAll(command.names, lockOptions(command));
@@ -154,16 +161,24 @@ const operations = {
     await handles.get(handle).close();
   },
   async describe({ name }, client) {
-    const { holder, queueLength } = await client.describe(name);
-    return { held: holder !== undefined, token: holder?.token ?? 0, queue_length: queueLength };
+    const { holder, queueLength, sharing } = await client.describe(name);
+    return {
+      held: holder !== undefined,
+      token: holder?.token ?? 0,
+      queue_length: queueLength,
+      holders: sharing?.holders ?? 0,
+      permits_in_use: sharing?.permitsInUse ?? 0,
+      limit: sharing?.limit ?? 0,
+    };
   },
   async leader({ name }, client) {
     return describeLeader(await client.leader(name));
   },
   async watch({ handle, prefix }, client) {
     const events = client.watch(prefix, { signal: cancellation(handle) });
-    const report = ({ type, kind, name, token }) => {
-      if (type !== "started") print({ event: type, handle, kind, name, token });
+    const report = ({ type, kind, name, token, share, slot = -1, holders = 0 }) => {
+      const change = { kind, name, token, shared: share !== undefined, slot, holders };
+      if (type !== "started") print({ event: type, handle, ...(type === "change" && change) });
     };
     report((await events.next()).value);
     void follow(events, report);

@@ -1,15 +1,44 @@
 // Acquires several locks in an order that all clients share, which prevents deadlocks (rule C8).
 import { acquire, checkLockOptions } from "./acquire.js";
+import { checkOptionNames, checkType } from "./config.js";
 import { InvalidArgumentError } from "./errors.js";
 import type { LockLease, Origin } from "./grant.js";
 import { escapeName, inLockOrder } from "./names.js";
-import type { LockOptions } from "./options.js";
+import type { LockItem, LockOptions, ShareOptions } from "./options.js";
+import { readShare, SHARE_OPTIONS, strongerShare } from "./share.js";
+import type { Share } from "./types.js";
 import { onAbort } from "./waiting.js";
+
+function nameOf(item: LockItem): string {
+  return typeof item === "string" ? item : item.name;
+}
+
+/** Returns the strongest mode in which each lock is wanted, by its escaped name. */
+function readModes(items: readonly LockItem[], options: ShareOptions) {
+  const common = readShare(options);
+  const modes = new Map<string, Share | undefined>();
+  for (const item of items) {
+    const given: unknown = item;
+    if (typeof given !== "string") {
+      if (typeof given !== "object" || given === null) checkType("name", given, "string");
+      checkOptionNames(given, ["name", ...SHARE_OPTIONS]);
+    }
+    const key = escapeName(nameOf(item));
+    const share = typeof item === "string" ? common : readShare(item);
+    modes.set(key, modes.has(key) ? strongerShare(modes.get(key), share) : share);
+  }
+  return modes;
+}
+
+function toOptions(share: Share | undefined): ShareOptions {
+  const permits = share?.limit === undefined ? undefined : share.permits;
+  return { shared: share !== undefined, limit: share?.limit, permits };
+}
 
 /** Returns a lease for each name, in the order of `names`. Duplicates share a lease. */
 export async function acquireAll(
   origin: Origin,
-  names: readonly string[],
+  names: readonly LockItem[],
   options: LockOptions,
   hasWork: boolean,
 ): Promise<LockLease[]> {
@@ -19,8 +48,9 @@ export async function acquireAll(
   }
   checkLockOptions(origin, options);
   options.signal?.throwIfAborted();
-  const sorted = inLockOrder(names, (name) => name);
-  const { maxHoldMs, ...shared } = options;
+  const modes = readModes(names, options);
+  const sorted = inLockOrder(names, nameOf).map(nameOf);
+  const { maxHoldMs, ...common } = options;
   const { now } = origin.scope;
   const end = now() + (options.waitMs ?? 0);
   const leases = new Map<string, LockLease>();
@@ -30,16 +60,18 @@ export async function acquireAll(
   const listeners = [onAbort([options.signal], abort)];
   try {
     for (const name of sorted) {
-      const rest = { ...shared, signal: controller.signal, waitMs: Math.max(end - now(), 0) };
+      const key = escapeName(name);
+      const waitMs = Math.max(end - now(), 0);
+      const rest = { ...common, ...toOptions(modes.get(key)), signal: controller.signal, waitMs };
       const lease = await acquire(origin, { name, options: rest, hasWork });
-      leases.set(escapeName(name), lease);
+      leases.set(key, lease);
       listeners.push(onAbort([lease.signal], abort));
     }
     for (const lease of leases.values()) {
       lease.check();
       lease.limitHold(maxHoldMs);
     }
-    return names.flatMap((name) => leases.get(escapeName(name)) ?? []);
+    return names.flatMap((item) => leases.get(escapeName(nameOf(item))) ?? []);
   } catch (error) {
     const released = Promise.all([...leases.values()].map((lease) => lease.release()));
     if (options.signal?.aborted !== true) await released;

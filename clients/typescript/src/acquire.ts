@@ -2,16 +2,23 @@
 import { checkDuration, checkOptionNames, checkType } from "./config.js";
 import { confirm } from "./confirm.js";
 import { formatDuration, parseDuration, toRefusedError } from "./convert.js";
-import { InvalidArgumentError, RefusedError, UnknownOutcomeError } from "./errors.js";
+import {
+  explainSupport,
+  InvalidArgumentError,
+  RefusedError,
+  UnknownOutcomeError,
+} from "./errors.js";
 import { cleanupOptions, Grant, LockLease, type LockRequest, type Origin } from "./grant.js";
 import type { LockOptions } from "./options.js";
 import { type CallOptions, isTransient, type Reply } from "./rpc.js";
 import { checkLeaseTimes, LEASE_OPTIONS } from "./session-lease.js";
+import { readShare, SHARE_OPTIONS } from "./share.js";
 import { backoffMs, type Signals, sleep, throwIfAborted, waitAtMost } from "./waiting.js";
 import { warnOfSelfWait } from "./warnings.js";
 import type * as wire from "./wire.js";
 
-export const LOCK_OPTIONS = [...LEASE_OPTIONS, "waitMs", "metadata", "maxHoldMs"];
+export const EXCLUSIVE_OPTIONS = [...LEASE_OPTIONS, "waitMs", "metadata", "maxHoldMs"];
+const LOCK_OPTIONS = [...EXCLUSIVE_OPTIONS, ...SHARE_OPTIONS];
 
 // This is the default of a namespace's `wait_max`.
 const LONGEST_WAIT_MS = 3_600_000;
@@ -47,14 +54,15 @@ export function checkLockOptions({ session }: Origin, options: LockOptions): voi
 /** Returns a lease that is held and being renewed. */
 export function acquire(
   origin: Origin,
-  { name, value, options, hasWork }: Omit<LockRequest, "turn">,
+  { name, value, options, hasWork }: Omit<LockRequest, "share" | "turn">,
 ): Promise<LockLease> {
   checkType("name", name, "string");
   checkLockOptions(origin, options);
+  const share = readShare(options);
   const { waitMs = 0 } = options;
-  if (waitMs > 0) warnOfSelfWait(origin, name);
-  const turn = origin.session?.queue?.enter(name, waitMs > 0);
-  const request = { name, value, options, hasWork, turn };
+  if (waitMs > 0) warnOfSelfWait(origin, name, share !== undefined);
+  const turn = origin.session?.queue?.enter(name, waitMs > 0, share !== undefined);
+  const request = { name, value, options, hasWork, share, turn };
   const lease =
     waitMs === Infinity
       ? acquireEventually(origin, request)
@@ -133,7 +141,7 @@ async function acquireOnce(origin: Origin, request: LockRequest, waitMs: number)
   const { scope, session } = origin;
   const signals = [request.options.signal, scope.signal];
   const deadline = scope.now() + waitMs + scope.rpc.config.timeoutMs;
-  const cleanup = session?.pendingCleanup(request.name);
+  const cleanup = session?.pendingCleanup(request.name, request.share !== undefined);
   // Until that has ended, the service would say that the session already holds the lock.
   if (cleanup !== undefined) await waitAtMost(cleanup, deadline - scope.now(), { signals });
   session?.check();
@@ -234,7 +242,14 @@ class Acquisition {
 
   #send(options: CallOptions): Promise<Reply<wire.AcquireResponse>> {
     const { rpc } = this.#origin.scope;
-    const { value } = this.#request;
+    const { value, share } = this.#request;
+    if (share !== undefined) {
+      // The service rejects `permits` without a limit.
+      const message = share.limit === undefined ? this.#message : { ...this.#message, ...share };
+      return rpc
+        .call("locks/acquire-shared", message, options)
+        .catch((error: unknown) => explainSupport("a shared lock", error));
+    }
     return value === undefined
       ? rpc.call("locks/acquire", this.#message, options)
       : rpc.call("elections/campaign", { acquire: this.#message, value }, options);
@@ -243,7 +258,8 @@ class Acquisition {
   #withdrawInBackground(): void {
     const withdrawal = this.#withdraw().finally(this.#finish);
     this.#origin.scope.addCleanup(withdrawal);
-    this.#origin.session?.recordCleanup(this.#request.name, withdrawal);
+    const { name, share } = this.#request;
+    this.#origin.session?.recordCleanup(name, share !== undefined, withdrawal);
     delayExit(this.#origin, withdrawal);
   }
 

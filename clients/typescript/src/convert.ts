@@ -10,7 +10,7 @@ import {
   UnknownOutcomeError,
   UnsupportedError,
 } from "./errors.js";
-import type { Holder, Leader, LockChange, LockDescription } from "./types.js";
+import type { Holder, Leader, LockChange, LockDescription, Share, Sharing } from "./types.js";
 import type * as wire from "./wire.js";
 
 export function formatDuration(milliseconds: number): string {
@@ -72,10 +72,13 @@ export function toRefusedError(name: string, refusal: wire.Refusal): RefusedErro
   const holder = refusal.holder && toHolder(refusal.holder);
   const reason = code === "ENDED" || code === "CANCELLED" ? toCause(refusal.cause) : undefined;
   const limit = refusal.limit === "" ? undefined : refusal.limit;
-  const details = [code, holder && `held by "${holder.owner}"`, reason, limit];
+  const sharing = refusal.sharing && toSharing(refusal.sharing);
+  const usage = sharing?.limit && `${sharing.permitsInUse} of ${sharing.limit} permits in use`;
+  const details = [code, holder && `held by "${holder.owner}"`, usage, reason, limit];
   const message = `the lock "${name}" was not acquired: ${details.filter(Boolean).join(", ")}`;
   return new RefusedError(code, message, {
     holder,
+    sharing,
     reason,
     limit,
     queueLength: refusal.queue_length,
@@ -89,6 +92,19 @@ export function toName({ name, resource }: { name?: string; resource?: string })
   return name === undefined || name === "" ? (resource ?? "") : name;
 }
 
+function toShare({ limit = 0, permits = 1 }: wire.Share): Share {
+  return { limit: limit === 0 ? undefined : limit, permits };
+}
+
+function toSharing(sharing: wire.Sharing): Sharing {
+  return {
+    holders: sharing.holders ?? 0,
+    delayedHolds: sharing.delayed_holds ?? 0,
+    permitsInUse: sharing.permits_in_use ?? 0,
+    limit: sharing.limit === 0 ? undefined : sharing.limit,
+  };
+}
+
 function toHolder(holder: wire.Holder): Holder {
   return {
     owner: holder.owner ?? "",
@@ -99,6 +115,9 @@ function toHolder(holder: wire.Holder): Holder {
     provisional: holder.provisional ?? false,
     revoking: holder.revoking ?? false,
     metadata: holder.metadata ?? {},
+    share: holder.shared && toShare(holder.shared),
+    generation: holder.shared && Number(holder.shared.generation ?? 0),
+    slot: holder.slot,
   };
 }
 
@@ -106,6 +125,8 @@ export function toDescription(response: wire.DescribeResponse): LockDescription 
   return {
     name: toName(response),
     holder: response.holder && toHolder(response.holder),
+    holders: (response.holders ?? []).map(toHolder),
+    sharing: response.sharing && toSharing(response.sharing),
     delayLeftMs: parseDuration(response.delay_left),
     queueLength: response.queue_length ?? 0,
     queue: (response.queue ?? []).map((waiter) => ({
@@ -113,6 +134,8 @@ export function toDescription(response: wire.DescribeResponse): LockDescription 
       principal: waiter.principal ?? "",
       waitingForMs: parseDuration(waiter.waiting_for),
       detached: waiter.detached ?? false,
+      share: waiter.shared && toShare(waiter.shared),
+      blocksQueue: waiter.blocks_queue ?? false,
     })),
     transitions: (response.transitions ?? []).map((transition) => ({
       at: new Date(transition.at ?? 0),
@@ -120,6 +143,7 @@ export function toDescription(response: wire.DescribeResponse): LockDescription 
       token: Number(transition.fencing_token ?? 0),
       owner: transition.owner ?? "",
       reason: transition.reason ?? "",
+      holders: transition.holders,
     })),
     index: response.index ?? "0",
   };
@@ -145,6 +169,9 @@ export function toChange(event: wire.WatchEvent): LockChange {
     value: event.value ?? "",
     reason: event.reason ?? "",
     at: new Date(event.at ?? 0),
+    share: event.shared && toShare(event.shared),
+    slot: event.slot,
+    holders: event.holders,
     index: event.index ?? "0",
   };
 }

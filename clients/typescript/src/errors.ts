@@ -1,4 +1,4 @@
-import type { Holder } from "./types.js";
+import type { Holder, Sharing } from "./types.js";
 
 /** The base class of all errors of this library. */
 export class HoldfastError extends Error {
@@ -15,6 +15,7 @@ export class HoldfastError extends Error {
 /** What the service says about a refusal. Each field is present only where it applies. */
 export interface RefusalDetails {
   holder?: Holder | undefined;
+  sharing?: Sharing | undefined;
   queueLength?: number | undefined;
   retryAfterMs?: number | undefined;
   reason?: string | undefined;
@@ -23,8 +24,10 @@ export interface RefusalDetails {
 
 /** The service declined a lock or a session. `code` says why, such as `HELD` or `WAIT_TIMEOUT`. */
 export class RefusedError extends HoldfastError {
-  /** The client that holds the lock. */
+  /** The client that holds the lock, or the oldest of several. */
   readonly holder: Holder | undefined;
+  /** Is undefined unless the lock is shared. */
+  readonly sharing: Sharing | undefined;
   /** The number of clients that wait for the lock. */
   readonly queueLength: number;
   /** The time after which another try could succeed, if the service knows it. */
@@ -37,6 +40,7 @@ export class RefusedError extends HoldfastError {
   constructor(code: string, message: string, details: RefusalDetails = {}, options?: ErrorOptions) {
     super(code, message, options);
     this.holder = details.holder;
+    this.sharing = details.sharing;
     this.queueLength = details.queueLength ?? 0;
     this.retryAfterMs = details.retryAfterMs;
     this.reason = details.reason;
@@ -116,6 +120,14 @@ export class UnsupportedError extends HoldfastError {
   constructor(message: string) {
     super("UNSUPPORTED", message);
   }
+}
+
+/** Throws the error, and explains it if the service lacks the route or the level of a feature. */
+export function explainSupport(feature: string, error: unknown): never {
+  const isUnknownRoute = error instanceof NotFoundError && error.field === "path";
+  if (!isUnknownRoute && !(error instanceof UnsupportedError)) throw error;
+  const needs = "needs feature level 6, and servers and agents newer than 0.2.0";
+  throw new UnsupportedError(`${feature} ${needs}: ${error.message}`);
 }
 
 /** The job of `runOnce` has succeeded, but the service may not know that. `cause` says why. */

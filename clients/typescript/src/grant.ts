@@ -9,6 +9,7 @@ import type { LockOptions } from "./options.js";
 import type { CallOptions, Reply } from "./rpc.js";
 import type { Scope } from "./scope.js";
 import type { SessionLease } from "./session-lease.js";
+import type { Share } from "./types.js";
 import type * as wire from "./wire.js";
 
 /** Where a lock is requested: directly on a client, or on one of its sessions. */
@@ -24,6 +25,8 @@ export interface LockRequest {
   options: LockOptions;
   /** Whether a function is going to run under the lock. */
   hasWork: boolean;
+  /** Is undefined for an exclusive request. */
+  share: Share | undefined;
   /** The call's place among the others of a session that queues locally. */
   turn?: Turn | undefined;
 }
@@ -50,21 +53,29 @@ export class Grant {
   readonly owner: string;
   readonly token: number;
   readonly fence: string;
+  readonly shared: boolean;
+  readonly slot: number | undefined;
+  readonly slotFence: string | undefined;
   readonly #target: wire.RenewRequest;
 
   constructor(
     origin: Origin,
-    { name, value, options }: LockRequest,
+    { name, value, options, share }: LockRequest,
     response: wire.AcquireResponse,
   ) {
-    const { lease_id, fencing_token = "0", fence = "" } = response.granted ?? {};
+    const { lease_id, fencing_token = "0", fence = "", slot, slot_fence } = response.granted ?? {};
     this.origin = origin;
     this.kind = value === undefined ? "lock" : "leadership";
     this.name = toName(response);
     this.requestedName = name;
     this.owner = options.owner ?? origin.scope.rpc.config.owner;
     this.token = Number(fencing_token);
-    this.fence = fence === "" ? `${fencing_token}@${response.resource ?? name}` : fence;
+    this.shared = share !== undefined;
+    // An old server sends no fence. A reader's own token would make guards reject the other readers.
+    const isFromOldServer = fence === "" && !this.shared;
+    this.fence = isFromOldServer ? `${fencing_token}@${response.resource ?? name}` : fence;
+    this.slot = slot;
+    this.slotFence = slot_fence;
     this.#target = { namespace: origin.scope.rpc.config.namespace, resource: name, lease_id };
   }
 
@@ -84,7 +95,7 @@ export class Grant {
     const operation = this.kind === "lock" ? "locks/release" : "elections/resign";
     const reply = scope.rpc.call(operation, this.#target, cleanupOptions(this.origin, leaseEnd));
     scope.addCleanup(reply);
-    session?.recordCleanup(this.requestedName, reply);
+    session?.recordCleanup(this.requestedName, this.shared, reply);
     return reply;
   }
 

@@ -14,8 +14,8 @@ export {
   UnknownOutcomeError,
   UnsupportedError,
 } from "./errors.js";
-export { applyFence, fenceHeaders, isStaleFence } from "./fencing.js";
-export type { FenceOptions, PostgresConnection } from "./fencing.js";
+export { applyFence, fenceHeaders, isStaleFence, readFenced, slotFenceHeaders } from "./fencing.js";
+export type { FenceOptions, PostgresConnection, SlotOptions } from "./fencing.js";
 export type { Held, Leadership, Lock, LockSet, Releasable } from "./lock.js";
 export type { Locker, Work } from "./locker.js";
 export type * from "./options.js";

@@ -6,13 +6,20 @@ import { type Signals, waitAtMost } from "./waiting.js";
 
 /** The place of one call, from its start until it has failed or its lock has been released. */
 export interface Turn {
-  /** Returns true as soon as no call is ahead of this one, or false at the time `end`. */
+  /** Returns true as soon as no call ahead of this one conflicts with it, or false at the time `end`. */
   wait(end: number, signals: Signals): Promise<boolean>;
   leave(): void;
 }
 
 interface Place {
+  readonly isShared: boolean;
   poll(): void;
+}
+
+/** Returns how many calls may go to the service: the first, or all shared ones at the front. */
+function countAdmitted(line: readonly Place[]): number {
+  const exclusive = line.findIndex((place) => !place.isShared);
+  return exclusive < 0 ? line.length : Math.max(exclusive, 1);
 }
 
 export class LocalQueue {
@@ -31,19 +38,20 @@ export class LocalQueue {
   }
 
   /** A call that does not wait goes to the service at once, so it is ahead of all that do. */
-  enter(name: string, waits: boolean): Turn {
+  enter(name: string, waits: boolean, isShared = false): Turn {
     const key = escapeName(name);
     const line = this.#lines.get(key) ?? [];
-    const place: Place = { poll: () => undefined };
+    const place: Place = { isShared, poll: () => undefined };
     this.#lines.set(key, line);
     if (waits) line.push(place);
     else line.unshift(place);
+    const isNext = () => !waits || line.indexOf(place) < countAdmitted(line);
     return {
-      wait: (end, signals) => this.#wait(place, () => !waits || line[0] === place, end, signals),
+      wait: (end, signals) => this.#wait(place, isNext, end, signals),
       leave: () => {
         line.splice(line.indexOf(place), 1);
         if (line.length === 0) this.#lines.delete(key);
-        line[0]?.poll();
+        for (const next of line.slice(0, countAdmitted(line))) next.poll();
       },
     };
   }

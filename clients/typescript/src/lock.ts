@@ -4,7 +4,7 @@ import { checkType } from "./config.js";
 import { LostError } from "./errors.js";
 import type { LockLease } from "./grant.js";
 import { checkOnRead, type Lease } from "./lease.js";
-import type { RequestOptions } from "./options.js";
+import type { LockItem, RequestOptions } from "./options.js";
 import { allowExit, onAbort, preventExit } from "./waiting.js";
 import { runAsHolder, warnIfDropped } from "./warnings.js";
 
@@ -27,8 +27,16 @@ export interface Lock extends Held {
   readonly name: string;
   /** The fencing token, which is higher than that of every earlier holder. */
   readonly token: number;
-  /** The token and the lock, such as `42@orders/17`, in the form that guards accept. */
+  /**
+   * The token and the lock, such as `42@orders/17`, in the form that guards accept. Shared holders
+   * that overlap have the same fence, whose number is the token of the first of them.
+   */
   readonly fence: string;
+  readonly shared: boolean;
+  /** With a `limit` and one permit, a number below the limit that no other holder has now. */
+  readonly slot: number | undefined;
+  /** The holder's own token and its slot, such as `42@gpus/3`, for a guard of that slot. */
+  readonly slotFence: string | undefined;
 }
 
 export interface Leadership extends Lock {
@@ -37,7 +45,7 @@ export interface Leadership extends Lock {
 }
 
 /** Several locks. The set is lost as soon as one of them is. */
-export interface LockSet<Names extends readonly string[] = readonly string[]> extends Held {
+export interface LockSet<Names extends readonly LockItem[] = readonly LockItem[]> extends Held {
   /** The lock for each of the given names, in their order. */
   readonly locks: { readonly [Index in keyof Names]: Lock };
 }
@@ -53,11 +61,14 @@ export interface Releasable extends AsyncDisposable {
 
 /** The `signal` is a getter, so that work which never reads it does not pay for it. */
 export function toLock(lease: LockLease): Lock {
-  const { name, token, fence } = lease.grant;
+  const { name, token, fence, shared, slot, slotFence } = lease.grant;
   return {
     name,
     token,
     fence,
+    shared,
+    slot,
+    slotFence,
     get signal() {
       return lease.signal;
     },
@@ -75,7 +86,7 @@ export function toLeadership(lease: LockLease): Leadership {
   return { ...toLock(lease), proclaim };
 }
 
-export function toLockSet<Names extends readonly string[]>(leases: LockLease[]): LockSet<Names> {
+export function toLockSet<Names extends readonly LockItem[]>(leases: LockLease[]): LockSet<Names> {
   const controller = new AbortController();
   const signals = leases.map((lease) => lease.signal);
   const isHeld = () => leases.every((lease) => lease.isHeld());

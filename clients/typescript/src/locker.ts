@@ -1,5 +1,5 @@
 import { acquireAll } from "./acquire-all.js";
-import { acquire, LOCK_OPTIONS } from "./acquire.js";
+import { acquire, EXCLUSIVE_OPTIONS } from "./acquire.js";
 import { checkOptionNames, checkType } from "./config.js";
 import type { LockLease, Origin } from "./grant.js";
 import {
@@ -13,7 +13,7 @@ import {
   toLockSet,
   toReleasable,
 } from "./lock.js";
-import type { CampaignOptions, LockOptions, RunOnceOptions } from "./options.js";
+import type { CampaignOptions, LockItem, LockOptions, RunOnceOptions } from "./options.js";
 import { type Job, runOnce } from "./run-once.js";
 import type { Run } from "./types.js";
 import { sleep } from "./waiting.js";
@@ -46,6 +46,7 @@ export abstract class Locker {
    *
    * @returns The result of `work`.
    * @throws RefusedError if the lock was not granted.
+   * @throws UnsupportedError for a shared lock, if the service is too old or below feature level 6.
    * @throws LostError if the lock was lost before `work` ended, whatever `work` returned or threw.
    */
   async withLock<Result>(
@@ -58,7 +59,7 @@ export abstract class Locker {
   }
 
   /** Is `withLock` for several locks. It acquires them in an order that prevents deadlocks. */
-  async withLocks<const Names extends readonly string[], Result>(
+  async withLocks<const Names extends readonly LockItem[], Result>(
     names: Names,
     ...args: WorkArguments<LockOptions, Work<LockSet<Names>, Result>>
   ): Promise<Result> {
@@ -89,8 +90,11 @@ export abstract class Locker {
     return Object.assign(toLock(lease), toReleasable([lease]));
   }
 
-  /** Acquires all of the locks or none, in an order that prevents deadlocks, within one wait. */
-  async acquireAll<const Names extends readonly string[]>(
+  /**
+   * Acquires all of the locks or none, in an order that prevents deadlocks, within one wait. A
+   * repeated name is acquired once, in its strongest mode.
+   */
+  async acquireAll<const Names extends readonly LockItem[]>(
     names: Names,
     options: LockOptions = {},
   ): Promise<LockSet<Names> & Releasable> {
@@ -134,7 +138,7 @@ export abstract class Locker {
   }
 
   #campaign(name: string, campaign: CampaignOptions, hasWork: boolean): Promise<LockLease> {
-    checkOptionNames(campaign, [...LOCK_OPTIONS, "value"]);
+    checkOptionNames(campaign, [...EXCLUSIVE_OPTIONS, "value"]);
     const { value = "", waitMs = Infinity, ...rest } = campaign;
     checkType("value", value, "string");
     return acquire(this.#origin, { name, value, options: { ...rest, waitMs }, hasWork });

@@ -3,6 +3,7 @@ import type * as wire from "./wire.js";
 
 interface Messages {
   "locks/acquire": [wire.AcquireRequest, wire.AcquireResponse];
+  "locks/acquire-shared": [wire.AcquireSharedRequest, wire.AcquireResponse];
   "locks/renew": [wire.RenewRequest, wire.RenewResponse];
   "locks/release": [wire.ReleaseRequest, wire.ReleaseResponse];
   "locks/cancel": [wire.CancelRequest, wire.CancelResponse];
@@ -35,6 +36,7 @@ interface Traits {
 
 export const OPERATIONS: Readonly<Record<Operation, Traits>> = {
   "locks/acquire": { effect: "leases", lane: "request" },
+  "locks/acquire-shared": { effect: "leases", lane: "request" },
   "locks/renew": { effect: "leases", lane: "renewal" },
   "locks/release": { effect: "writes", lane: "request" },
   "locks/cancel": { effect: "writes", lane: "request" },

@@ -82,12 +82,13 @@ export interface LeaseOptions extends RequestOptions {
 export interface SessionOptions extends LeaseOptions {
   /**
    * Makes a call with a wait take its turn after the session's earlier calls for the same lock. By
-   * default, it fails with `ALREADY_HELD` or `ALREADY_WAITING`.
+   * default, it fails with `ALREADY_HELD` or `ALREADY_WAITING`. Shared calls overlap in both cases.
    */
   queueLocally?: boolean | undefined;
 }
 
-export interface LockOptions extends LeaseOptions {
+/** What locks, jobs and campaigns have in common. Jobs and campaigns are always exclusive. */
+export interface ExclusiveLockOptions extends LeaseOptions {
   /**
    * How long to wait in the queue. The default of 0 tries once. `Infinity` waits until the lock is
    * granted or `signal` aborts, also through outages.
@@ -102,8 +103,26 @@ export interface LockOptions extends LeaseOptions {
   maxHoldMs?: number | undefined;
 }
 
+/** How a lock is shared. Without these options, it is exclusive. */
+export interface ShareOptions {
+  /** Holds the lock together with other shared holders, but never with an exclusive one. */
+  shared?: boolean | undefined;
+  /**
+   * Makes the lock a semaphore: at most this many permits are in use while the caller holds it.
+   * It is from 1 to 1,000,000, and implies `shared`.
+   */
+  limit?: number | undefined;
+  /** How many permits the caller uses. It needs a `limit`. The default is 1. */
+  permits?: number | undefined;
+}
+
+export interface LockOptions extends ExclusiveLockOptions, ShareOptions {}
+
+/** One of several locks. A plain name has the mode of the call's options, and an object its own. */
+export type LockItem = string | ({ name: string } & ShareOptions);
+
 /** Set either `perMs`, or both `key` and `rememberMs`. */
-export interface RunOnceOptions extends LockOptions {
+export interface RunOnceOptions extends ExclusiveLockOptions {
   /** The length of a period, in whole seconds. The server's clock decides when a period begins. */
   perMs?: number | undefined;
   /** Names the run, such as a date or a migration. */
@@ -114,7 +133,7 @@ export interface RunOnceOptions extends LockOptions {
   waitMs?: number | undefined;
 }
 
-export interface CampaignOptions extends LockOptions {
+export interface CampaignOptions extends ExclusiveLockOptions {
   /** What the winner publishes, such as its address. */
   value?: string | undefined;
   /** How long to wait for the leadership. The default is `Infinity`. */

@@ -1,15 +1,14 @@
 // Runs a job until it has succeeded once in a period or for a key (rule C25).
 import { types } from "node:util";
 
-import { acquire, checkLockOptions, LOCK_OPTIONS } from "./acquire.js";
+import { acquire, checkLockOptions, EXCLUSIVE_OPTIONS } from "./acquire.js";
 import { checkDuration, checkOptionNames, checkType } from "./config.js";
 import { formatDuration, toRefusedError } from "./convert.js";
 import {
+  explainSupport,
   InvalidArgumentError,
-  NotFoundError,
   RefusedError,
   RunNotRecordedError,
-  UnsupportedError,
 } from "./errors.js";
 import type { LockLease, Origin } from "./grant.js";
 import { type Lock, runWork, toLock } from "./lock.js";
@@ -32,7 +31,7 @@ export async function runOnce<Result>(
   job: Job<Result>,
 ): Promise<Run<Result>> {
   checkType("name", name, "string");
-  checkOptionNames(given, [...LOCK_OPTIONS, "perMs", "key", "rememberMs"]);
+  checkOptionNames(given, [...EXCLUSIVE_OPTIONS, "perMs", "key", "rememberMs"]);
   checkType("job", job, "function");
   const { perMs, key, rememberMs, waitMs = Infinity, ...rest } = given;
   const options = { ...rest, waitMs };
@@ -91,7 +90,9 @@ async function checkRun(
   signals: Signals,
 ): Promise<Run<never> | wire.CheckRunResponseDue> {
   const request = { namespace: rpc.config.namespace, resource: name, ...schedule };
-  const { body } = await rpc.call("locks/check-run", request, { signals }).catch(explainSupport);
+  const { body } = await rpc
+    .call("locks/check-run", request, { signals })
+    .catch((error: unknown) => explainSupport("runOnce", error));
   const { done, due, refused = {} } = body;
   if (due !== undefined) return { key: due.key, remember: due.remember };
   if (done === undefined) throw toRefusedError(name, refused);
@@ -103,13 +104,6 @@ async function checkRun(
     token: Number(done.fencing_token ?? 0),
     succeededAt: done.succeeded_at === undefined ? undefined : new Date(done.succeeded_at),
   };
-}
-
-function explainSupport(error: unknown): never {
-  const isUnknownRoute = error instanceof NotFoundError && error.field === "path";
-  if (!isUnknownRoute && !(error instanceof UnsupportedError)) throw error;
-  const needs = "runOnce needs feature level 6, and servers and agents newer than 0.2.0";
-  throw new UnsupportedError(`${needs}: ${error.message}`);
 }
 
 /** Throws if the job has failed, and returns an error if only its record has. */

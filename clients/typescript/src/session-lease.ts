@@ -75,6 +75,10 @@ async function keepAlive(
   };
 }
 
+function cleanupKey(name: string, isShared: boolean): string {
+  return `${isShared ? "shared" : "exclusive"} ${escapeName(name)}`;
+}
+
 export class SessionLease extends Lease {
   /** The scope of the locks on this session. */
   readonly locks: Scope;
@@ -115,16 +119,20 @@ export class SessionLease extends Lease {
   }
 
   /** Records that a lock is being released or withdrawn, during which it cannot be requested. */
-  recordCleanup(name: string, task: Promise<unknown>): void {
-    const key = escapeName(name);
+  recordCleanup(name: string, isShared: boolean, task: Promise<unknown>): void {
+    const key = cleanupKey(name, isShared);
     const all = Promise.allSettled([this.#cleanups.get(key), task]).then(() => {
       if (this.#cleanups.get(key) === all) this.#cleanups.delete(key);
     });
     this.#cleanups.set(key, all);
   }
 
-  pendingCleanup(name: string): Promise<unknown> | undefined {
-    return this.#cleanups.get(escapeName(name));
+  /** Returns what a new request has to wait for. Shared claims of a session do not conflict. */
+  pendingCleanup(name: string, isShared: boolean): Promise<unknown> | undefined {
+    if (this.#cleanups.size === 0) return undefined;
+    const exclusive = this.#cleanups.get(cleanupKey(name, false));
+    const shared = isShared ? undefined : this.#cleanups.get(cleanupKey(name, true));
+    return exclusive && shared ? Promise.all([exclusive, shared]) : (exclusive ?? shared);
   }
 
   protected async renew(options: CallOptions): Promise<void> {

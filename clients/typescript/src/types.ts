@@ -1,7 +1,25 @@
 // The results of queries, streams and rate limit requests. A newer server may add values to the
 // fields that are spelled in capitals, so handle unknown ones.
 
-/** The client that holds a lock. */
+/** How one holder or waiter shares a lock. */
+export interface Share {
+  /** The most permits that may be in use while it holds the lock. */
+  limit: number | undefined;
+  permits: number;
+}
+
+/** The state of a lock that has shared holders, or lock-delays after them. */
+export interface Sharing {
+  holders: number;
+  /** These holds have expired, and keep their permits and slots for the lock-delay. */
+  delayedHolds: number;
+  /** It includes the permits of the delayed holds. */
+  permitsInUse: number;
+  /** The lowest limit of all these holds. */
+  limit: number | undefined;
+}
+
+/** A client that holds a lock. */
 export interface Holder {
   owner: string;
   /** The authenticated identity. */
@@ -15,6 +33,11 @@ export interface Holder {
   /** An administrator is breaking the lock. */
   revoking: boolean;
   metadata: Record<string, string>;
+  /** Is undefined for an exclusive holder. */
+  share: Share | undefined;
+  /** The token in the fence of a shared holder. */
+  generation: number | undefined;
+  slot: number | undefined;
 }
 
 /** A client in the queue of a lock. */
@@ -24,6 +47,10 @@ export interface Waiter {
   waitingForMs: number;
   /** The waiter has lost its connection, and keeps its place for a short time. */
   detached: boolean;
+  /** Is undefined for an exclusive waiter. */
+  share: Share | undefined;
+  /** Nobody behind this waiter is served before it. */
+  blocksQueue: boolean;
 }
 
 /** The grant or the end of a lease. */
@@ -35,13 +62,19 @@ export interface Transition {
   owner: string;
   /** The administrator's reason for a break. */
   reason: string;
+  /** For a shared lease, how many shared holders the lock had afterwards. */
+  holders: number | undefined;
 }
 
 /** The state of a lock. It can be out of date when it arrives, so it does not replace fencing. */
 export interface LockDescription {
   name: string;
-  /** Is undefined if the lock is not held. */
+  /** Is undefined if the lock is not held. Of a shared lock, it is the oldest holder. */
   holder: Holder | undefined;
+  /** The oldest 100 holders of a shared lock. It is empty for any other lock. */
+  holders: Holder[];
+  /** Is undefined unless the lock is shared. */
+  sharing: Sharing | undefined;
   /** The rest of the lock-delay, during which the lock is neither held nor granted. */
   delayLeftMs: number;
   queueLength: number;
@@ -77,6 +110,11 @@ export interface LockChange {
   /** The administrator's reason for a break. */
   reason: string;
   at: Date;
+  /** Is undefined if the holder or waiter is exclusive. */
+  share: Share | undefined;
+  slot: number | undefined;
+  /** With `share`, how many shared holders the lock has after this change. */
+  holders: number | undefined;
   /** The log position, which several changes can share. */
   index: string;
 }

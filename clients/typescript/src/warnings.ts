@@ -15,8 +15,10 @@ const IDLE_FRAMES_MAX = 256;
 const idleFrames: Frame[] = [];
 let frames = 0;
 
-/** The locks under which a function runs, each with the stack frame of that function. */
-const holders = new Map<string, { lease: LockLease; frame: Frame }>();
+const FRAME_NAMES = /holdfast_\d+_work/g;
+
+/** The leases under which functions run, by their lock and the name of the function's frame. */
+const holders = new Map<string, Map<string, LockLease>>();
 
 function createFrame(): Frame {
   const frame: Frame = async (work) => await work();
@@ -39,13 +41,16 @@ export async function runAsHolder<Result>(
   const frame = idleFrames.pop() ?? createFrame();
   const locks = leases.map((lease) => {
     const lock = identify(lease.grant.origin, lease.grant.requestedName);
-    holders.set(lock, { lease, frame });
+    holders.set(lock, (holders.get(lock) ?? new Map<string, LockLease>()).set(frame.name, lease));
     return lock;
   });
   try {
     return await frame(work);
   } finally {
-    for (const lock of locks) if (holders.get(lock)?.frame === frame) holders.delete(lock);
+    for (const lock of locks) {
+      const byFrame = holders.get(lock);
+      if (byFrame?.delete(frame.name) && byFrame.size === 0) holders.delete(lock);
+    }
     if (idleFrames.length < IDLE_FRAMES_MAX) idleFrames.push(frame);
   }
 }
@@ -60,16 +65,19 @@ function captureWholeStack(): string {
 }
 
 /** Call this before a wait for a lock (rule C22). */
-export function warnOfSelfWait(origin: Origin, name: string): void {
-  const holder = holders.get(identify(origin, name));
-  if (holder?.lease.isHeld() !== true) return;
-  const { grant } = holder.lease;
+export function warnOfSelfWait(origin: Origin, name: string, isShared: boolean): void {
+  const byFrame = holders.get(identify(origin, name));
+  if (byFrame === undefined) return;
+  const callers = captureWholeStack().match(FRAME_NAMES) ?? [];
+  const grant = callers.map((frame) => byFrame.get(frame)).find((lease) => lease?.isHeld())?.grant;
+  if (grant === undefined) return;
   const { session } = origin;
+  const areShared = isShared && grant.shared;
   // The service refuses such a request at once.
-  if (session && session === grant.origin.session && session.queue === undefined) return;
-  if (!captureWholeStack().includes(holder.frame.name)) return;
+  if (!areShared && session && session === grant.origin.session && !session.queue) return;
   const problem = `the function that holds the lock "${grant.name}" is waiting for it again`;
-  warn("HOLDFAST_SELF_WAIT", `${problem}, but locks are not reentrant`);
+  const danger = areShared ? ": a second request queues behind a waiting writer" : "";
+  warn("HOLDFAST_SELF_WAIT", `${problem}, but locks are not reentrant${danger}`);
 }
 
 const handles = new FinalizationRegistry<readonly Lease[]>((leases) => {

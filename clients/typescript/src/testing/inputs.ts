@@ -40,8 +40,13 @@ export interface Spellings {
 }
 
 export function readName(given = ""): Spellings {
+  checkText("resource", given, bytesOf(given).length, KEY_BYTES_MAX);
+  return spell(given);
+}
+
+/** Returns the spellings of a name of any length, such as that of a slot. */
+export function spell(given: string): Spellings {
   const bytes = bytesOf(given);
-  checkText("resource", given, bytes.length, KEY_BYTES_MAX);
   const resource = escapeName(given);
   const readable = bytes.replace(
     PRINTABLE_OR_BYTE,

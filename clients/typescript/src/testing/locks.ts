@@ -2,21 +2,29 @@
 // there, so it needs no memory of request IDs.
 import type { Clock } from "../clock.js";
 import { formatDuration } from "../convert.js";
+import type { Share } from "../types.js";
 import type * as wire from "../wire.js";
-import { readDuration, readName, type Spellings } from "./inputs.js";
+import { readDuration, readName, spell, type Spellings } from "./inputs.js";
+import { allot, describePortion, fits, type Portion, sharingOf } from "./sharing.js";
 
 const DEFAULT_TTL = "30s";
 const TRANSITIONS_MAX = 16;
+const LISTED_HOLDERS_MAX = 100;
 
 interface Expiry {
   ttlMs: number;
   at: number;
 }
 
-/** A request that waits for a lock or holds it. */
-interface Claim {
+interface Request {
   request: wire.AcquireRequest;
-  value: string;
+  value?: string;
+  /** Is undefined for an exclusive request. */
+  share?: Share | undefined;
+}
+
+/** A request that waits for a lock or holds it. */
+interface Claim extends Request {
   /** The locks on a session share the session's object. */
   expiry: Expiry;
   since: number;
@@ -27,7 +35,7 @@ interface Waiter extends Claim {
   respond: (response: wire.AcquireResponse) => void;
 }
 
-interface Hold extends Claim {
+interface Hold extends Claim, Portion {
   /** It is also the ID of the lease. */
   token: string;
   provisional: boolean;
@@ -36,7 +44,8 @@ interface Hold extends Claim {
 interface Lock extends Spellings {
   id: string;
   namespace: string;
-  hold: Hold | undefined;
+  /** The oldest is first. */
+  holds: Hold[];
   queue: Waiter[];
   transitions: wire.Transition[];
 }
@@ -70,7 +79,7 @@ export class Locks {
       ...spellings,
       id,
       namespace,
-      hold: undefined,
+      holds: [],
       queue: [],
       transitions: [],
     };
@@ -81,17 +90,15 @@ export class Locks {
   /** Returns the hold that has the lease ID, or else the cause of its end. */
   findHold(target: Target): { lock: Lock; hold?: Hold; cause?: wire.Cause } {
     const lock = this.find(target);
-    if (lock.hold?.token === target.lease_id) return { lock, hold: lock.hold };
+    const hold = lock.holds.find(({ token }) => token === target.lease_id);
+    if (hold !== undefined) return { lock, hold };
     const end = lock.transitions.find((one) => one.fencing_token === target.lease_id);
     return { lock, cause: end?.cause ?? "NEVER_HELD" };
   }
 
   /** Returns undefined if the request waits. It then gets its response through `respond`. */
-  acquire(
-    request: wire.AcquireRequest,
-    value: string,
-    respond: Waiter["respond"],
-  ): wire.AcquireResponse | undefined {
+  acquire(given: Request, respond: Waiter["respond"]): wire.AcquireResponse | undefined {
+    const { request, share } = given;
     const lock = this.find(request);
     const waitMs = readDuration("wait", request.wait);
     const { session_id: session } = request;
@@ -99,13 +106,16 @@ export class Locks {
       session === undefined ? this.#createExpiry(request) : this.#sessions.get(session);
     const refuse = (code: wire.RefusalCode) => this.#refusal(lock, code);
     if (expiry === undefined) return refuse("SESSION_ENDED");
-    const claim = { request, value, expiry, since: this.#now() };
-    if (lock.hold === undefined) return this.#grant(lock, claim, "ACQUIRED");
-    if (lock.hold.expiry === expiry) return refuse("ALREADY_HELD");
-    if (lock.queue.some((waiter) => waiter.expiry === expiry)) return refuse("ALREADY_WAITING");
+    const claim = { ...given, expiry, since: this.#now() };
+    // A session may have several claims on a lock only if all of them are shared (rule H9).
+    const conflicts = (other: Claim) => other.expiry === expiry && !(share && other.share);
+    if (lock.holds.some(conflicts)) return refuse("ALREADY_HELD");
+    if (lock.queue.some(conflicts)) return refuse("ALREADY_WAITING");
+    const isGrantable = lock.queue.length === 0 && fits(lock.holds, share);
+    if (isGrantable) return this.#grant(lock, claim, "ACQUIRED");
     if (waitMs === 0) return refuse("HELD");
     lock.queue.push({ ...claim, until: claim.since + waitMs, respond });
-    this.#publish(lock, { kind: "WAITING", owner: request.owner });
+    this.#publish(lock, { kind: "WAITING", owner: request.owner, shared: share });
     return undefined;
   }
 
@@ -119,7 +129,8 @@ export class Locks {
 
   release(target: Target): wire.ReleaseResponse {
     const { lock, hold, cause } = this.findHold(target);
-    if (hold !== undefined) this.#end(lock, hold, "RELEASED");
+    if (hold !== undefined) this.#end(lock, (one) => one === hold, "RELEASED");
+    this.#handOver(lock);
     return { released: hold !== undefined, cause };
   }
 
@@ -127,7 +138,8 @@ export class Locks {
     const lock = this.find(request);
     const isCancelled = (claim: Claim) => claim.request.request_id === request.request_id;
     this.#dismiss(lock, isCancelled, "ACQUIRE_CANCELLED", "CANCELLED");
-    if (lock.hold !== undefined && isCancelled(lock.hold)) this.#end(lock, lock.hold, "CANCELLED");
+    this.#end(lock, isCancelled, "CANCELLED");
+    this.#handOver(lock);
     return { outcome: "ALREADY_OVER" };
   }
 
@@ -140,24 +152,30 @@ export class Locks {
   }
 
   leader(target: Target): wire.LeaderResponse {
-    const { hold } = this.find(target);
+    const hold = this.find(target).holds.find(({ share }) => share === undefined);
     return { index: this.index, ...(hold === undefined ? { vacant: true } : describeHold(hold)) };
   }
 
   describe(target: Target): wire.DescribeResponse {
-    const { name, hold, queue, transitions } = this.find(target);
+    const { name, holds, queue, transitions } = this.find(target);
+    const sharing = sharingOf(holds);
+    const holders = holds.slice(0, LISTED_HOLDERS_MAX).map((hold) => ({
+      ...describeHold(hold),
+      held_for: formatDuration(this.#now() - hold.since),
+      lease_left: formatDuration(hold.expiry.at - this.#now()),
+      provisional: hold.provisional,
+      metadata: hold.request.metadata,
+    }));
     return {
       name,
-      holder: hold && {
-        ...describeHold(hold),
-        held_for: formatDuration(this.#now() - hold.since),
-        lease_left: formatDuration(hold.expiry.at - this.#now()),
-        provisional: hold.provisional,
-        metadata: hold.request.metadata,
-      },
-      queue: queue.map(({ request, since }) => ({
+      holder: holders[0],
+      holders: sharing && holders,
+      sharing,
+      queue: queue.map(({ request, since, share }, place) => ({
         owner: request.owner,
         waiting_for: formatDuration(this.#now() - since),
+        shared: share,
+        blocks_queue: place === 0,
       })),
       queue_length: queue.length,
       transitions,
@@ -184,21 +202,23 @@ export class Locks {
     const isOnSession = (claim: Claim) => claim.request.session_id === id;
     for (const lock of [...this.#inUse]) {
       this.#dismiss(lock, isOnSession, "SESSION_ENDED", cause);
-      if (lock.hold !== undefined && isOnSession(lock.hold)) this.#end(lock, lock.hold, cause);
+      this.#end(lock, isOnSession, cause);
+      this.#handOver(lock);
     }
     return { closed: this.#sessions.delete(id) };
   }
 
-  /** Returns the leases on the locks of that escaped name, in all namespaces. */
-  holdsOf(resource: string): Target[] {
-    const locks = [...this.#inUse].filter((lock) => lock.hold && lock.resource === resource);
-    return locks.map(({ namespace, hold }) => ({ namespace, resource, lease_id: hold?.token }));
+  /** Returns the tokens of the holds on the locks of that escaped name, in all namespaces. */
+  tokensOf(resource: string): string[] {
+    return this.#named(resource).flatMap((lock) => lock.holds.map((hold) => hold.token));
   }
 
-  /** Ends a lease as an administrator does. */
-  break(target: Target): void {
-    const { lock, hold } = this.findHold(target);
-    if (hold !== undefined) this.#end(lock, hold, "BROKEN");
+  /** Ends those holds as an administrator does. */
+  break(resource: string): void {
+    for (const lock of this.#named(resource)) {
+      this.#end(lock, () => true, "BROKEN");
+      this.#handOver(lock);
+    }
   }
 
   /** During an outage, waiters keep their places, but no lock passes to them. */
@@ -210,9 +230,8 @@ export class Locks {
   /** Returns the expiries of all leases and sessions, by their IDs. */
   expiries(): Map<string | undefined, Expiry> {
     const expiries = new Map(this.#sessions);
-    for (const { hold } of this.#inUse) {
-      if (hold !== undefined && hold.request.session_id === undefined)
-        expiries.set(hold.token, hold.expiry);
+    for (const { request, token, expiry } of [...this.#inUse].flatMap((lock) => lock.holds)) {
+      if (request.session_id === undefined) expiries.set(token, expiry);
     }
     return expiries;
   }
@@ -235,9 +254,13 @@ export class Locks {
     for (const [id, { at }] of this.#sessions)
       if (at <= now) this.endSession(id, "SESSION_EXPIRED");
     for (const lock of [...this.#inUse]) {
-      if (lock.hold !== undefined && lock.hold.expiry.at <= now)
-        this.#end(lock, lock.hold, "EXPIRED");
+      this.#end(lock, ({ expiry }) => expiry.at <= now, "EXPIRED");
+      this.#handOver(lock);
     }
+  }
+
+  #named(resource: string): Lock[] {
+    return [...this.#inUse].filter((lock) => lock.resource === resource);
   }
 
   #createExpiry({ ttl = DEFAULT_TTL }: { ttl?: string }): Expiry {
@@ -255,37 +278,49 @@ export class Locks {
   #grant(lock: Lock, claim: Claim, cause: wire.Cause): wire.AcquireResponse {
     const token = String(++this.#lastToken);
     const provisional = cause === "HANDED_OVER";
-    const hold = { ...claim, token, provisional, since: this.#now() };
-    lock.hold = hold;
+    const hold = {
+      ...claim,
+      ...allot(lock.holds, claim.share, token),
+      token,
+      provisional,
+      since: this.#now(),
+    };
+    lock.holds.push(hold);
     this.#inUse.add(lock);
     this.#publish(lock, { kind: "GRANTED", cause, ...describeHold(hold) });
-    const fence = `${token}@${lock.inFence}`;
+    const slot = hold.slot === undefined ? undefined : spell(`${lock.resource}/${hold.slot}`);
     const granted = {
       lease_id: token,
       fencing_token: token,
-      fence,
+      fence: `${hold.generation ?? token}@${lock.inFence}`,
+      slot_fence: slot && `${token}@${slot.inFence}`,
       provisional,
+      ...describePortion(hold),
       ...this.#promise(hold),
     };
     return { name: lock.name, granted };
   }
 
   #refusal(lock: Lock, code: wire.RefusalCode, cause?: wire.Cause): wire.AcquireResponse {
-    const { holder, queue_length } = this.describe(lock);
-    return { refused: { code, cause, holder, queue_length } };
+    const { holder, sharing, queue_length } = this.describe(lock);
+    return { refused: { code, cause, holder, sharing, queue_length } };
   }
 
-  #end(lock: Lock, hold: Hold, cause: wire.Cause): void {
-    lock.hold = undefined;
-    this.#publish(lock, { kind: "ENDED", cause, ...describeHold(hold) });
-    this.#handOver(lock);
+  #end(lock: Lock, ends: (hold: Hold) => boolean, cause: wire.Cause): void {
+    for (const hold of lock.holds.filter(ends)) {
+      lock.holds.splice(lock.holds.indexOf(hold), 1);
+      this.#publish(lock, { kind: "ENDED", cause, ...describeHold(hold) });
+    }
   }
 
+  /** Serves the waiters up to the first that does not fit. It follows each `#end` and `#dismiss`. */
   #handOver(lock: Lock): void {
-    if (lock.hold !== undefined || this.#isSuspended) return;
-    const next = lock.queue.shift();
-    if (next === undefined) this.#inUse.delete(lock);
-    else next.respond(this.#grant(lock, next, "HANDED_OVER"));
+    if (this.#isSuspended) return;
+    for (let next = lock.queue[0]; next && fits(lock.holds, next.share); next = lock.queue[0]) {
+      lock.queue.shift();
+      next.respond(this.#grant(lock, next, "HANDED_OVER"));
+    }
+    if (lock.holds.length === 0) this.#inUse.delete(lock);
   }
 
   #dismiss(
@@ -296,13 +331,15 @@ export class Locks {
   ) {
     for (const waiter of lock.queue.filter(leaves)) {
       lock.queue.splice(lock.queue.indexOf(waiter), 1);
-      this.#publish(lock, { kind: "WAITER_LEFT", cause, owner: waiter.request.owner });
+      const { request, share } = waiter;
+      this.#publish(lock, { kind: "WAITER_LEFT", cause, owner: request.owner, shared: share });
       waiter.respond(this.#refusal(lock, code, cause));
     }
   }
 
-  #publish({ namespace, resource, name, transitions }: Lock, change: wire.WatchEvent): void {
-    const event = { ...change, resource, name, at: new Date(this.#now()).toISOString() };
+  #publish({ namespace, resource, name, holds, transitions }: Lock, change: wire.WatchEvent): void {
+    const holders = change.shared && (sharingOf(holds)?.holders ?? 0);
+    const event = { ...change, resource, name, holders, at: new Date(this.#now()).toISOString() };
     this.changes.push({ namespace, event: { ...event, index: String(Number(this.index) + 1) } });
     if (change.kind !== "GRANTED" && change.kind !== "ENDED") return;
     transitions.unshift(event);
@@ -310,6 +347,7 @@ export class Locks {
   }
 }
 
-function describeHold({ token, request, value }: Hold) {
-  return { fencing_token: token, owner: request.owner, value };
+function describeHold(hold: Hold) {
+  const { token, request, value } = hold;
+  return { fencing_token: token, owner: request.owner, value, ...describePortion(hold) };
 }

@@ -57,7 +57,7 @@ export class MemoryService {
   }
 
   /**
-   * Tells the holder of a lock that it is lost with the reason `BROKEN`, and then passes it on.
+   * Tells each holder of a lock that it is lost with the reason `BROKEN`, and then passes it on.
    *
    * @throws NotFoundError if no client holds the lock.
    */
@@ -65,13 +65,11 @@ export class MemoryService {
     const resource = escapeName(name);
     await this.#settle();
     const { locks } = this.#transport;
-    const holds = locks.holdsOf(resource);
-    if (holds.length === 0) throw new NotFoundError(`nobody holds the lock "${name}"`);
+    const tokens = locks.tokensOf(resource);
+    if (tokens.length === 0) throw new NotFoundError(`nobody holds the lock "${name}"`);
     const leases = this.#heldLeases();
-    for (const hold of holds) {
-      leases.get(hold.lease_id)?.lose("BROKEN");
-      locks.break(hold);
-    }
+    for (const token of tokens) leases.get(token)?.lose("BROKEN");
+    locks.break(resource);
     this.#transport.poll();
     await this.#settle();
   }

@@ -5,6 +5,7 @@ import { Alarm } from "../alarm.js";
 import type { Clock } from "../clock.js";
 import { HoldfastError, InvalidArgumentError, UnavailableError } from "../errors.js";
 import type { Operation, RequestOf, ResponseOf } from "../operations.js";
+import { readShare } from "../share.js";
 import type { Exchange, HttpRequest, HttpResponse, Stream, Transport } from "../transport.js";
 import { allowExit, preventExit, setImmediate } from "../waiting.js";
 import { readName, readPrefix } from "./inputs.js";
@@ -37,7 +38,11 @@ function toProblem(error: HoldfastError): HttpResponse {
 
 function createRoutes(locks: Locks, runs: Runs): Routes {
   return {
-    "locks/acquire": (request, respond) => locks.acquire(request, "", respond),
+    "locks/acquire": (request, respond) => locks.acquire({ request }, respond),
+    "locks/acquire-shared": (request, respond) => {
+      const share = readShare({ shared: true, limit: request.limit, permits: request.permits });
+      return locks.acquire({ request, share }, respond);
+    },
     "locks/renew": (request) => locks.renew(request),
     "locks/release": (request) => locks.release(request),
     "locks/cancel": (request) => locks.cancel(request),
@@ -48,7 +53,7 @@ function createRoutes(locks: Locks, runs: Runs): Routes {
     "sessions/keep-alive": (request) => locks.keepAlive(request),
     "sessions/close": ({ session_id }) => locks.endSession(session_id, "SESSION_CLOSED"),
     "elections/campaign": ({ acquire = {}, value = "" }, respond) =>
-      locks.acquire(acquire, value, respond),
+      locks.acquire({ request: acquire, value }, respond),
     "elections/proclaim": (request) => locks.proclaim(request),
     "elections/resign": (request) => locks.release(request),
     "elections/leader": (request) => locks.leader(request),
