@@ -57,6 +57,34 @@ paths:
         "500": {$ref: "#/components/responses/UnknownOutcome"}
         "503": {$ref: "#/components/responses/Unavailable"}
         default: {$ref: "#/components/responses/OtherError"}
+  /v1/locks/acquire-shared:
+    post:
+      operationId: acquireSharedLock
+      tags: [locks]
+      summary: "Acquire a lock in shared mode, or permits of a semaphore"
+      description: >-
+        This works like an acquire, and its lease is renewed, released and cancelled in the same way. It needs feature
+        level 6.
+      parameters: [{$ref: "#/components/parameters/Holdfast-Linger"}]
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/AcquireSharedRequest"}}}
+      responses:
+        "200":
+          description: The service has decided the request.
+          headers:
+            Holdfast-Leader: {$ref: "#/components/headers/Holdfast-Leader"}
+            Holdfast-Home: {$ref: "#/components/headers/Holdfast-Home"}
+          content: {application/json: {schema: {$ref: "#/components/schemas/AcquireResponse"}}}
+        "400": {$ref: "#/components/responses/InvalidArgument"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/PermissionDenied"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/FailedPrecondition"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/UnknownOutcome"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/OtherError"}
   /v1/locks/renew:
     post:
       operationId: renewLock
@@ -180,6 +208,95 @@ paths:
             Holdfast-Leader: {$ref: "#/components/headers/Holdfast-Leader"}
             Holdfast-Home: {$ref: "#/components/headers/Holdfast-Home"}
           content: {application/json: {schema: {$ref: "#/components/schemas/DescribeResponse"}}}
+        "400": {$ref: "#/components/responses/InvalidArgument"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/PermissionDenied"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/FailedPrecondition"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/UnknownOutcome"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/OtherError"}
+  /v1/locks/holders:
+    get:
+      operationId: listHolders
+      tags: [locks]
+      summary: "List the holders of a lock, the oldest first"
+      parameters:
+        - {name: namespace, in: query, description: "The namespace. The default is `default`.", schema: {type: string}}
+        - name: resource
+          in: query
+          description: >-
+            The name of the lock, in case-sensitive UTF-8 without control characters. `%XX` stands for that byte, so a
+            literal `%` is `%25`. Responses have the escaped form of the name.
+          schema: {type: string}
+          required: true
+        - name: page_size
+          in: query
+          description: "The maximum number of results. The default is 100, and the limit is 1,000."
+          schema: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
+        - name: page_token
+          in: query
+          description: "The `next_page_token` of the previous page."
+          schema: {type: string}
+        - {$ref: "#/components/parameters/Holdfast-Linger"}
+      responses:
+        "200":
+          description: The service has decided the request.
+          headers:
+            Holdfast-Leader: {$ref: "#/components/headers/Holdfast-Leader"}
+            Holdfast-Home: {$ref: "#/components/headers/Holdfast-Home"}
+          content: {application/json: {schema: {$ref: "#/components/schemas/ListHoldersResponse"}}}
+        "400": {$ref: "#/components/responses/InvalidArgument"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/PermissionDenied"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/FailedPrecondition"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/UnknownOutcome"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/OtherError"}
+    post:
+      operationId: listHoldersByPost
+      tags: [locks]
+      summary: "List the holders of a lock, the oldest first"
+      parameters: [{$ref: "#/components/parameters/Holdfast-Linger"}]
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/ListHoldersRequest"}}}
+      responses:
+        "200":
+          description: The service has decided the request.
+          headers:
+            Holdfast-Leader: {$ref: "#/components/headers/Holdfast-Leader"}
+            Holdfast-Home: {$ref: "#/components/headers/Holdfast-Home"}
+          content: {application/json: {schema: {$ref: "#/components/schemas/ListHoldersResponse"}}}
+        "400": {$ref: "#/components/responses/InvalidArgument"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/PermissionDenied"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/FailedPrecondition"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/UnknownOutcome"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/OtherError"}
+  /v1/locks/break-holder:
+    post:
+      operationId: breakHolder
+      tags: [locks]
+      summary: Take a lock from one of its holders
+      description: "This operation needs the role `admin`."
+      parameters: [{$ref: "#/components/parameters/Holdfast-Linger"}]
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/BreakHolderRequest"}}}
+      responses:
+        "200":
+          description: The service has decided the request.
+          headers:
+            Holdfast-Leader: {$ref: "#/components/headers/Holdfast-Leader"}
+            Holdfast-Home: {$ref: "#/components/headers/Holdfast-Home"}
+          content: {application/json: {schema: {$ref: "#/components/schemas/BreakResponse"}}}
         "400": {$ref: "#/components/responses/InvalidArgument"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/PermissionDenied"}
@@ -1647,6 +1764,46 @@ components:
         granted: {$ref: "#/components/schemas/Grant"}
         refused: {$ref: "#/components/schemas/Refusal"}
         name: {type: string, description: "The readable spelling of `resource`. Older servers omit it."}
+    AcquireSharedRequest:
+      type: object
+      required: [resource]
+      properties:
+        namespace: {type: string, description: "The namespace. The default is `default`."}
+        resource:
+          type: string
+          description: >-
+            The name of the lock, in case-sensitive UTF-8 without control characters. `%XX` stands for that byte, so a
+            literal `%` is `%25`. Responses have the escaped form of the name.
+        request_id:
+          type: string
+          description: >-
+            Identifies one logical request, and makes it safe to retry. It has 1 to 64 characters from ! to ~.
+        owner: {type: string, description: A label of at most 128 bytes that tells people who the client is.}
+        ttl:
+          $ref: "#/components/schemas/Duration"
+          description: >-
+            How long the lease or session lasts after each renewal. The namespace sets its default and its limits.
+        session_id: {type: string, description: "Holds the lock for as long as this session lives. It excludes `ttl`."}
+        wait: {$ref: "#/components/schemas/Duration"}
+        metadata:
+          type: object
+          additionalProperties: {type: string}
+          description: "Labels of the lease. There are at most 16, with 1,024 bytes in total."
+        client: {$ref: "#/components/schemas/ClientContext"}
+        limit:
+          type: integer
+          format: int64
+          minimum: 0
+          maximum: 4294967295
+          description: >-
+            The most permits that may be in use while this request holds the lock, from 1 to 1,000,000. By default there
+            is no limit.
+        permits:
+          type: integer
+          format: int64
+          minimum: 0
+          maximum: 4294967295
+          description: "How many permits the request uses. It needs a `limit`, and the default is 1."
     AllotTokenRequest:
       type: object
       required: [resource]
@@ -1684,6 +1841,23 @@ components:
       type: string
       enum: [take, check, charge, refund, reset]
     AllowResponse: {type: object, required: [allowed], properties: {allowed: {type: boolean}}}
+    BreakHolderRequest:
+      type: object
+      required: [resource, reason, fencing_token]
+      properties:
+        namespace: {type: string, description: "The namespace. The default is `default`."}
+        resource:
+          type: string
+          description: >-
+            The name of the lock, in case-sensitive UTF-8 without control characters. `%XX` stands for that byte, so a
+            literal `%` is `%25`. Responses have the escaped form of the name.
+        reason: {type: string}
+        dry_run: {type: boolean}
+        now: {type: boolean}
+        unsafe: {type: boolean}
+        fencing_token:
+          $ref: "#/components/schemas/Uint64"
+          description: A number that increases with each grant. The protected resource must reject older tokens.
     BreakRequest:
       type: object
       required: [resource, reason]
@@ -1712,6 +1886,8 @@ components:
           description: >-
             The name of the lock, in case-sensitive UTF-8 without control characters. `%XX` stands for that byte, so a
             literal `%` is `%25`. Responses have the escaped form of the name.
+        sharing: {$ref: "#/components/schemas/Sharing"}
+        holders: {type: array, items: {$ref: "#/components/schemas/Holder"}}
     BreakResponseOutcome:
       type: string
       enum: [OUTCOME_UNSPECIFIED, REVOKING_STARTED, ENDED_NOW, WOULD_BREAK, NOT_TAKEN, UNSAFE_REFUSED]
@@ -1943,6 +2119,9 @@ components:
         domain: {type: string}
         region: {type: string}
         name: {type: string, description: "The readable spelling of `resource`. Older servers omit it."}
+        mode: {$ref: "#/components/schemas/LockMode"}
+        sharing: {$ref: "#/components/schemas/Sharing"}
+        holders: {type: array, items: {$ref: "#/components/schemas/Holder"}}
     DescribeResponseState:
       description: "`IN_DELAY` means that the lock is not held, but its lock-delay is still running."
       type: string
@@ -2020,6 +2199,17 @@ components:
         fence:
           type: string
           description: "The token and the lock as `TOKEN@LOCK`, to be sent to a guard unchanged. Older servers omit it."
+        shared: {$ref: "#/components/schemas/Share"}
+        slot:
+          type: integer
+          format: int64
+          minimum: 0
+          maximum: 4294967295
+          description: >-
+            A number below the limit that no other holder has. Only a hold with a limit and one permit has one.
+        slot_fence:
+          type: string
+          description: "`TOKEN@LOCK/SLOT` with the hold's own token, for a guard of what the slot stands for."
     Guarantee:
       description: >-
         `FENCED` means that the namespace's resources reject old tokens. With `ADVISORY`, a paused holder may still act
@@ -2061,6 +2251,14 @@ components:
           $ref: "#/components/schemas/Process"
           description: The process that asked for the lock. It is absent unless an agent has reported it.
         break_reason: {type: string}
+        shared: {$ref: "#/components/schemas/Share"}
+        slot:
+          type: integer
+          format: int64
+          minimum: 0
+          maximum: 4294967295
+          description: >-
+            A number below the limit that no other holder has. Only a hold with a limit and one permit has one.
     Int64: {description: A signed 64-bit integer., type: string, pattern: "^-?[0-9]+$", examples: ["-42"]}
     KeepAliveRequest:
       type: object
@@ -2154,6 +2352,34 @@ components:
       properties:
         pools: {type: array, items: {$ref: "#/components/schemas/CentralPool"}}
         next_page_token: {type: string, description: Requests the next page. It is empty on the last page.}
+    ListHoldersRequest:
+      type: object
+      required: [resource]
+      properties:
+        namespace: {type: string, description: "The namespace. The default is `default`."}
+        resource:
+          type: string
+          description: >-
+            The name of the lock, in case-sensitive UTF-8 without control characters. `%XX` stands for that byte, so a
+            literal `%` is `%25`. Responses have the escaped form of the name.
+        page_size:
+          type: integer
+          format: int64
+          minimum: 0
+          maximum: 4294967295
+          description: "The maximum number of results. The default is 100, and the limit is 1,000."
+        page_token: {type: string, description: "The `next_page_token` of the previous page."}
+    ListHoldersResponse:
+      type: object
+      required: [resource, holders, next_page_token]
+      properties:
+        resource:
+          type: string
+          description: >-
+            The name of the lock, in case-sensitive UTF-8 without control characters. `%XX` stands for that byte, so a
+            literal `%` is `%25`. Responses have the escaped form of the name.
+        holders: {type: array, items: {$ref: "#/components/schemas/Holder"}}
+        next_page_token: {type: string, description: Requests the next page. It is empty on the last page.}
     ListPoolsRequest:
       type: object
       properties:
@@ -2203,6 +2429,7 @@ components:
         holder: {$ref: "#/components/schemas/Holder"}
         queue_length: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
         name: {type: string, description: "The readable spelling of `resource`. Older servers omit it."}
+        sharing: {$ref: "#/components/schemas/Sharing"}
     ListSessionsRequest:
       type: object
       properties:
@@ -2290,6 +2517,8 @@ components:
         waiter: {$ref: "#/components/schemas/Waiter"}
         holder_owner: {type: string, description: The owner of the holder. It is empty while nobody holds the lock.}
         queue_length: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
+        sharing: {$ref: "#/components/schemas/Sharing"}
+    LockMode: {type: string, enum: [LOCK_MODE_UNSPECIFIED, EXCLUSIVE, SHARED]}
     OpenSessionRequest:
       type: object
       properties:
@@ -2512,6 +2741,7 @@ components:
         limit: {type: string}
         domain: {type: string}
         region: {type: string}
+        sharing: {$ref: "#/components/schemas/Sharing"}
     RefusalCode:
       description: Why the lock was not granted. docs/reference/errors.md says what to do about each code.
       type: string
@@ -2663,6 +2893,7 @@ components:
           type: string
           description: "The value that the leader of an election has published. It has at most 1,024 bytes."
         match: {$ref: "#/components/schemas/SearchLocksResponseMatch"}
+        sharing: {$ref: "#/components/schemas/Sharing"}
     SearchLocksResponseMatch: {type: object, properties: {waiter: {$ref: "#/components/schemas/Waiter"}}}
     SetCentralPoolRequest:
       type: object
@@ -2688,6 +2919,25 @@ components:
       type: object
       required: [accepted, limit]
       properties: {accepted: {type: boolean}, limit: {type: string}, in_force: {$ref: "#/components/schemas/QuotaSize"}}
+    Share:
+      description: >-
+        How a hold or a waiter shares its lock. A `limit` of 0 means none. The `generation` of a hold is the token in
+        its fence.
+      type: object
+      required: [limit, permits, generation]
+      properties:
+        limit: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
+        permits: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
+        generation: {$ref: "#/components/schemas/Uint64"}
+    Sharing:
+      description: The state of a shared lock. The permits and the limit include holds that are in their lock-delay.
+      type: object
+      required: [holders, delayed_holds, permits_in_use, limit]
+      properties:
+        holders: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
+        delayed_holds: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
+        permits_in_use: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
+        limit: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
     TakeRequest:
       type: object
       required: [prices]
@@ -2759,6 +3009,7 @@ components:
           description: A number that increases with each grant. The protected resource must reject older tokens.
         owner: {type: string, description: A label of at most 128 bytes that tells people who the client is.}
         reason: {type: string}
+        holders: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
     Uint64: {description: An unsigned 64-bit integer., type: string, pattern: "^[0-9]+$", examples: ["42"]}
     Waiter:
       type: object
@@ -2772,6 +3023,8 @@ components:
         process:
           $ref: "#/components/schemas/Process"
           description: "The process that waits. Only `/v1/locks/waits` has it, and only if an agent has reported it."
+        shared: {$ref: "#/components/schemas/Share"}
+        blocks_queue: {type: boolean}
     WatchEvent:
       type: object
       required: [index, kind, resource, fencing_token, owner, cause, value, reason]
@@ -2794,6 +3047,16 @@ components:
         reason: {type: string}
         at: {type: string, format: date-time}
         name: {type: string, description: "The readable spelling of `resource`. Older servers omit it."}
+        mode: {$ref: "#/components/schemas/LockMode"}
+        shared: {$ref: "#/components/schemas/Share"}
+        slot:
+          type: integer
+          format: int64
+          minimum: 0
+          maximum: 4294967295
+          description: >-
+            A number below the limit that no other holder has. Only a hold with a limit and one permit has one.
+        holders: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
     WatchEventKind:
       type: string
       enum: [KIND_UNSPECIFIED, GRANTED, ENDED, REVOKED, WAITING, WAITER_LEFT, PROCLAIMED, RENEWED_CONFIRMED]

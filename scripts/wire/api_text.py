@@ -46,6 +46,10 @@ ROUTES = (
     Route("/v1/locks/acquire", "acquireLock", "Locks.Acquire", "post", "Acquire a lock",
           "With `wait`, this is a long poll that ends when the lock is granted or the wait is over. After an unknown "
           "outcome, send the same request with the same `request_id`. After a refusal, use a new one."),
+    Route("/v1/locks/acquire-shared", "acquireSharedLock", "Locks.AcquireShared", "post",
+          "Acquire a lock in shared mode, or permits of a semaphore",
+          "This works like an acquire, and its lease is renewed, released and cancelled in the same way. It needs "
+          "feature level 6."),
     Route("/v1/locks/renew", "renewLock", "Locks.Renew", "post", "Renew a lease",
           "Renew after a third of the TTL. A renewal also confirms a provisional grant. It is safe to retry."),
     Route("/v1/locks/release", "releaseLock", "Locks.Release", "post", "Release a lock",
@@ -55,6 +59,10 @@ ROUTES = (
           "to get the lease ID, and release the lock."),
     Route("/v1/locks/describe", "describeLock", "Locks.Describe", "get post",
           "Get the holder, queue and recent history of a lock"),
+    Route("/v1/locks/holders", "listHolders", "Locks.ListHolders", "get post",
+          "List the holders of a lock, the oldest first"),
+    Route("/v1/locks/break-holder", "breakHolder", "Locks.BreakHolder", "post", "Take a lock from one of its holders",
+          ADMIN),
     Route("/v1/locks/list", "listLocks", "Locks.List", "get post", "List the locks with a prefix"),
     Route("/v1/locks/search", "searchLocks", "Inspection.SearchLocks", "get post",
           "Filter and sort the locks of all namespaces", SEARCH),
@@ -113,11 +121,12 @@ ROUTES = (
 
 # A request must have these fields, apart from the exceptions. A row names a field of any message, or Message.field.
 REQUIRED = {"resource", "lease_id", "session_id", "pool", "spec", "prices", "acquire", "CancelRequest.request_id",
-            "BreakRequest.reason"}
-NOT_REQUIRED = {"AcquireRequest.session_id"}
+            "BreakRequest.reason", "BreakHolderRequest.reason", "BreakHolderRequest.fencing_token"}
+NOT_REQUIRED = {"AcquireRequest.session_id", "AcquireSharedRequest.session_id"}
 # A response omits these fields if they do not apply, or if the server is older than they are.
 OMITTED = {"AcquireResponse.name", "DescribeResponse.name", "ListResponseItem.name", "WatchEvent.name", "Grant.fence",
-           "Problem.field", "Problem.limit", "Problem.violated-policies"}
+           "DescribeResponse.mode", "DescribeResponse.holders", "WatchEvent.mode", "Waiter.blocks_queue",
+           "BreakResponse.holders", "Problem.field", "Problem.limit", "Problem.violated-policies"}
 
 ALL_NAMESPACES = "Searches only this namespace. By default, the search covers all that the caller may use."
 FOUND_NAMESPACE = "The namespace, by the name that the caller uses for it."
@@ -153,9 +162,17 @@ DESCRIPTIONS = {
     "retry_after": "The time after which another attempt can succeed.",
     "pool": "The name of the pool.",
     "key": "Selects the bucket of a per-key pool. Any other pool rejects a key.",
+    "slot": "A number below the limit that no other holder has. Only a hold with a limit and one permit has one.",
+    "Share": "How a hold or a waiter shares its lock. A `limit` of 0 means none. The `generation` of a hold is the "
+             "token in its fence.",
+    "Sharing": "The state of a shared lock. The permits and the limit include holds that are in their lock-delay.",
     "shadow": "The pool admits and counts the requests that it would otherwise refuse.",
     "AcquireRequest.session_id": "Holds the lock for as long as this session lives. It excludes `ttl`.",
     "AcquireRequest.wait": "How long to wait in the queue. By default, a lock that is held is refused immediately.",
+    "AcquireSharedRequest.limit": "The most permits that may be in use while this request holds the lock, from 1 to "
+                                  "1,000,000. By default there is no limit.",
+    "AcquireSharedRequest.permits": "How many permits the request uses. It needs a `limit`, and the default is 1.",
+    "AcquireSharedRequest.session_id": "Holds the lock for as long as this session lives. It excludes `ttl`.",
     "AllowRequest.cost": "The number of tokens, with up to three decimals. The default is 1.",
     "AllowRequestAction": "`take` is the default. `check` takes nothing, `charge` may leave a debt, `refund` returns "
                           "the cost, and `reset` fills the bucket. The last two need a pool that allows refunds.",
@@ -176,6 +193,7 @@ DESCRIPTIONS = {
     "Grant.fence": "The token and the lock as `TOKEN@LOCK`, to be sent to a guard unchanged. Older servers omit it.",
     "Grant.provisional": "The grant came from the queue. Renew it immediately, and use the lock only after that "
                          "renewal has succeeded.",
+    "Grant.slot_fence": "`TOKEN@LOCK/SLOT` with the hold's own token, for a guard of what the slot stands for.",
     "Guarantee": "`FENCED` means that the namespace's resources reject old tokens. With `ADVISORY`, a paused holder "
                  "may still act after its lease has ended.",
     "KeepAliveResponse.revocations": "Counts the locks that keepalives no longer renew. If it has increased, renew "

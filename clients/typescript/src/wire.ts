@@ -24,6 +24,12 @@ export type Guarantee =
   | "ADVISORY"
   | "FENCED";
 
+export interface Share {
+  limit?: number;
+  permits?: number;
+  generation?: string;
+}
+
 export interface Grant {
   lease_id?: string;
   fencing_token?: string;
@@ -34,6 +40,9 @@ export interface Grant {
   expires_at?: string;
   lease_fp?: string;
   fence?: string;
+  shared?: Share;
+  slot?: number;
+  slot_fence?: string;
 }
 
 export type RefusalCode =
@@ -75,6 +84,8 @@ export interface Holder {
   metadata?: Record<string, string>;
   process?: Process;
   break_reason?: string;
+  shared?: Share;
+  slot?: number;
 }
 
 export type Cause =
@@ -95,6 +106,13 @@ export type Cause =
   | "HOLD_LIMIT"
   | "REVOKING";
 
+export interface Sharing {
+  holders?: number;
+  delayed_holds?: number;
+  permits_in_use?: number;
+  limit?: number;
+}
+
 export interface Refusal {
   code?: RefusalCode;
   holder?: Holder;
@@ -104,6 +122,7 @@ export interface Refusal {
   limit?: string;
   domain?: string;
   region?: string;
+  sharing?: Sharing;
 }
 
 export interface AcquireResponse {
@@ -192,6 +211,8 @@ export interface Waiter {
   wait_left?: string;
   detached?: boolean;
   process?: Process;
+  shared?: Share;
+  blocks_queue?: boolean;
 }
 
 export interface Transition {
@@ -201,7 +222,13 @@ export interface Transition {
   fencing_token?: string;
   owner?: string;
   reason?: string;
+  holders?: number;
 }
+
+export type LockMode =
+  | "LOCK_MODE_UNSPECIFIED"
+  | "EXCLUSIVE"
+  | "SHARED";
 
 export interface DescribeResponse {
   resource?: string;
@@ -218,6 +245,9 @@ export interface DescribeResponse {
   domain?: string;
   region?: string;
   name?: string;
+  mode?: LockMode;
+  sharing?: Sharing;
+  holders?: Holder[];
 }
 
 export interface ListRequest {
@@ -233,6 +263,7 @@ export interface ListResponseItem {
   holder?: Holder;
   queue_length?: number;
   name?: string;
+  sharing?: Sharing;
 }
 
 export interface ListResponse {
@@ -286,6 +317,10 @@ export interface WatchEvent {
   reason?: string;
   at?: string;
   name?: string;
+  mode?: LockMode;
+  shared?: Share;
+  slot?: number;
+  holders?: number;
 }
 
 export interface WatchResponseGap {
@@ -338,6 +373,60 @@ export interface RecordRunResponse {
   recorded?: boolean;
   cause?: Cause;
   refused?: Refusal;
+}
+
+export interface AcquireSharedRequest {
+  namespace?: string;
+  resource?: string;
+  request_id?: string;
+  owner?: string;
+  ttl?: string;
+  session_id?: string;
+  wait?: string;
+  metadata?: Record<string, string>;
+  client?: ClientContext;
+  limit?: number;
+  permits?: number;
+}
+
+export interface ListHoldersRequest {
+  namespace?: string;
+  resource?: string;
+  page_size?: number;
+  page_token?: string;
+}
+
+export interface ListHoldersResponse {
+  resource?: string;
+  holders?: Holder[];
+  next_page_token?: string;
+}
+
+export interface BreakHolderRequest {
+  namespace?: string;
+  resource?: string;
+  reason?: string;
+  dry_run?: boolean;
+  now?: boolean;
+  unsafe?: boolean;
+  fencing_token?: string;
+}
+
+export type BreakResponseOutcome =
+  | "OUTCOME_UNSPECIFIED"
+  | "REVOKING_STARTED"
+  | "ENDED_NOW"
+  | "WOULD_BREAK"
+  | "NOT_TAKEN"
+  | "UNSAFE_REFUSED";
+
+export interface BreakResponse {
+  outcome?: BreakResponseOutcome;
+  holder?: Holder;
+  next_owner?: string;
+  resource?: string;
+  sharing?: Sharing;
+  holders?: Holder[];
 }
 
 export interface CampaignRequest {

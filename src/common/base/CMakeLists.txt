@@ -1,5 +1,5 @@
 holdfast_module(base
-  SOURCES build_commit.cc bytes.cc check.cc clock.cc crc32c.cc endpoints.cc escape.cc id.cc lock_name.cc log.cc
+  SOURCES build_commit.cc bytes.cc check.cc clock.cc crc32c.cc endpoints.cc escape.cc id.cc lock_name.cc share.cc log.cc
           names.cc openssl_lifetime.cc planted.cc result.cc sha1.cc suggest.cc text_file.cc time_text.cc utf8.cc
           value_text.cc environment.cc openssl_check.cc
   LIBS fmt::fmt spdlog::spdlog OpenSSL::Crypto

@@ -229,6 +229,11 @@ std::string AbbreviatedLockName(std::string_view name) {
   return Abbreviate(ReadableLockName(name), kShortLockNameBytesMax);
 }
 
+std::string FenceOfSlot(std::uint64_t token, std::string_view name, std::uint32_t slot) {
+  return std::to_string(token) + '@' +
+         FenceNameOfKey(KeyOfLockName(name) + '/' + std::to_string(slot));
+}
+
 std::string FenceOfLock(std::uint64_t token, std::string_view name) {
   std::string fence = std::to_string(token);
   fence += '@';

@@ -61,5 +61,7 @@ std::string ReadableLockName(std::string_view name);
 std::string AbbreviatedLockName(std::string_view name);
 // Returns the fence of a grant: the token, an @, and the fence name.
 std::string FenceOfLock(std::uint64_t token, std::string_view name);
+// Returns the fence for one slot of a semaphore, whose name is the lock's, a slash and the number.
+std::string FenceOfSlot(std::uint64_t token, std::string_view name, std::uint32_t slot);
 
 }  // namespace holdfast

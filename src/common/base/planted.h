@@ -136,6 +136,14 @@ enum class Bug {
   kIgnoresRecovery,         // a machine keeps serving a cluster that a recovery has replaced
   kRemovalIgnoresQuorum,    // a healthy member is removed although the others lack a quorum
   kDefragmentsBesideFault,  // a member is defragmented while another one is down
+  kReaderOvertakesWriter,   // a new shared request that fits is granted ahead of attached waiters
+  kQueueStallsWhenHeadLeaves,  // the waiters behind one that gives up are not served
+  kSlotReusedDuringDelay,      // a shared hold that expires frees its slot before its lock-delay
+  kReaderFenceIsOwnToken,      // every shared hold starts a generation of its own
+  kIgnoresOtherLimits,         // a shared request is compared only with its own limit
+  kRestoredReaderRenews,       // a recovery leaves the restored shared holds renewable
+  kRestoreKeepsGeneration,     // a grant after a recovery joins the restored generation
+  kAgentDropsShare,            // an agent sends a shared request on as an exclusive one
 };
 
 #ifdef HOLDFAST_PLANTED_BUGS

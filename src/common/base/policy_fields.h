@@ -51,7 +51,9 @@ inline constexpr Duration kPolicyDay = Seconds(86'400);
   VALUE(bool, redis_endless_locks, false, false, true, 5,                                          \
         "Keep a Redis lock without an expiry until it is released, instead of for 24 hours")       \
   VALUE(std::uint32_t, runs_per_tenant, 10'000, 0, 1'000'000, 6,                                   \
-        "Maximum number of successful runs that are remembered per identity")
+        "Maximum number of successful runs that are remembered per identity")                      \
+  VALUE(std::uint32_t, holders_per_resource, 10'000, 1, 100'000, 6,                                \
+        "Maximum number of shared holds of one lock")
 // clang-format on
 
 template <typename T>

@@ -37,6 +37,8 @@ class CoordinatorThread;
 namespace holdfast::v1 {
 class AcquireRequest;
 class AcquireResponse;
+class AcquireSharedRequest;
+class BreakHolderRequest;
 class BreakRequest;
 class BreakResponse;
 class CampaignRequest;
@@ -63,6 +65,8 @@ class KeepAliveRequest;
 class KeepAliveResponse;
 class LeaderRequest;
 class LeaderResponse;
+class ListHoldersRequest;
+class ListHoldersResponse;
 class ListHotResourcesRequest;
 class ListHotResourcesResponse;
 class ListMembersResponse;
@@ -115,6 +119,9 @@ extern const Verb<v1::ListRequest, v1::ListResponse> kList;
 extern const Verb<v1::CheckTokenRequest, v1::CheckTokenResponse> kCheckToken;
 extern const Verb<v1::AllotTokenRequest, v1::AllotTokenResponse> kAllotToken;
 extern const Verb<v1::BreakRequest, v1::BreakResponse> kBreak;
+extern const Verb<v1::AcquireSharedRequest, v1::AcquireResponse> kAcquireShared;
+extern const Verb<v1::ListHoldersRequest, v1::ListHoldersResponse> kListHolders;
+extern const Verb<v1::BreakHolderRequest, v1::BreakResponse> kBreakHolder;
 
 extern const Verb<v1::OpenSessionRequest, v1::OpenSessionResponse> kOpenSession;
 extern const Verb<v1::KeepAliveRequest, v1::KeepAliveResponse> kKeepAlive;
@@ -180,6 +187,7 @@ void WriteProblemResult(const v1::Operation& operation, const Error& error,
 // Whether its answer may take as long as its caller is willing to wait.
 bool MayWait(const v1::Operation& operation);
 bool MayWait(const v1::AcquireRequest& request);
+bool MayWait(const v1::AcquireSharedRequest& request);
 bool MayWait(const v1::CampaignRequest& request);
 
 struct WatchStart {

@@ -11,13 +11,14 @@
 namespace holdfast::api {
 namespace {
 
-Result<EngineRequest> ReadAcquireAs(v1::AcquireRequest& request, const std::string& principal,
-                                    bool campaign, const std::string& value) {
+// `acquire` has what only this kind of request says.
+template <typename Request>
+Result<EngineRequest> ReadAcquireAs(Request& request, const std::string& principal,
+                                    core::Acquire&& acquire) {
   SetDefaultNamespace(request);
   EscapeResource(request);
   SetRequestId(request);
   FieldReader reader;
-  core::Acquire acquire;
   acquire.resource = request.resource();
   acquire.request_id = request.request_id();
   acquire.owner = request.owner();
@@ -36,21 +37,35 @@ Result<EngineRequest> ReadAcquireAs(v1::AcquireRequest& request, const std::stri
   }
   std::sort(acquire.metadata.begin(), acquire.metadata.end(),
             [](const auto& a, const auto& b) { return a.key < b.key; });
-  acquire.campaign = campaign;
-  acquire.value = value;
   acquire.client = ReadClient(request.client());
   return reader.Finish(core::Command{principal, request.namespace_(), std::move(acquire)});
 }
 
 Result<EngineRequest> ReadAcquire(v1::AcquireRequest& request, const std::string& principal) {
-  return ReadAcquireAs(request, principal, false, {});
+  return ReadAcquireAs(request, principal, {});
+}
+
+Result<EngineRequest> ReadAcquireShared(v1::AcquireSharedRequest& request,
+                                        const std::string& principal) {
+  const Result<core::Share> share =
+      core::MakeShare(request.has_limit() ? std::optional(request.limit()) : std::nullopt,
+                      request.has_permits() ? std::optional(request.permits()) : std::nullopt);
+  if (!share.ok()) {
+    return share.error();
+  }
+  core::Acquire acquire;
+  acquire.share = *share;
+  return ReadAcquireAs(request, principal, std::move(acquire));
 }
 
 Result<EngineRequest> ReadCampaign(v1::CampaignRequest& request, const std::string& principal) {
-  return ReadAcquireAs(*request.mutable_acquire(), principal, true, request.value());
+  core::Acquire acquire;
+  acquire.campaign = true;
+  acquire.value = request.value();
+  return ReadAcquireAs(*request.mutable_acquire(), principal, std::move(acquire));
 }
 
-void WriteGrant(const core::Granted& granted, v1::Grant& out) {
+void WriteGrant(const core::Granted& granted, const std::string& resource, v1::Grant& out) {
   out.set_lease_id(ToHex(granted.lease_id));
   out.set_lease_fp(Fingerprint(out.lease_id()));
   out.set_fencing_token(granted.token);
@@ -59,10 +74,15 @@ void WriteGrant(const core::Granted& granted, v1::Grant& out) {
   out.set_provisional(granted.provisional);
   out.set_guarantee(static_cast<v1::Guarantee>(granted.guarantee));
   WriteTime(granted.expires_at, *out.mutable_expires_at());
+  WriteSharedHold(granted.shared, out);
+  out.set_fence(FenceOfLock(granted.shared ? granted.shared->generation : granted.token, resource));
+  if (out.has_slot()) {
+    out.set_slot_fence(FenceOfSlot(granted.token, resource, out.slot()));
+  }
 }
 
-Status WriteAcquire(const v1::AcquireRequest& request, engine::Reply& reply,
-                    v1::AcquireResponse& response) {
+template <typename Request>
+Status WriteAcquire(const Request& request, engine::Reply& reply, v1::AcquireResponse& response) {
   const auto outcome = OutcomeIn(reply, request.namespace_());
   if (!outcome.ok()) {
     return outcome.error();
@@ -71,8 +91,7 @@ Status WriteAcquire(const v1::AcquireRequest& request, engine::Reply& reply,
   response.set_name(ReadableLockName(request.resource()));
   response.set_request_id(request.request_id());
   if (const auto* granted = std::get_if<core::Granted>(*outcome)) {
-    WriteGrant(*granted, *response.mutable_granted());
-    response.mutable_granted()->set_fence(FenceOfLock(granted->token, request.resource()));
+    WriteGrant(*granted, request.resource(), *response.mutable_granted());
   } else if (const auto* refused = std::get_if<core::Refused>(*outcome)) {
     WriteRefusal(*refused, *response.mutable_refused());
     WriteHome(reply, *response.mutable_refused());
@@ -169,7 +188,8 @@ Status WriteCancel(const v1::CancelRequest& request, engine::Reply& reply,
   return {};
 }
 
-Result<EngineRequest> ReadBreak(v1::BreakRequest& request, const std::string& principal) {
+template <typename Request>
+Result<EngineRequest> ReadBreak(Request& request, const std::string& principal) {
   SetDefaultNamespace(request);
   EscapeResource(request);
   FieldReader reader;
@@ -178,11 +198,15 @@ Result<EngineRequest> ReadBreak(v1::BreakRequest& request, const std::string& pr
                       .dry_run = request.dry_run(),
                       .now = request.now(),
                       .unsafe = request.unsafe()};
+  if constexpr (requires { request.fencing_token(); }) {
+    command.token = request.fencing_token();
+    reader.Require(command.token != 0, "fencing_token", "the token of a holder", "is required");
+  }
   return reader.Finish(core::Command{principal, request.namespace_(), std::move(command)});
 }
 
-Status WriteBreak(const v1::BreakRequest& request, engine::Reply& reply,
-                  v1::BreakResponse& response) {
+template <typename Request>
+Status WriteBreak(const Request& request, engine::Reply& reply, v1::BreakResponse& response) {
   const auto outcome = OutcomeIn(reply, request.namespace_());
   if (!outcome.ok()) {
     return outcome.error();
@@ -194,6 +218,10 @@ Status WriteBreak(const v1::BreakRequest& request, engine::Reply& reply,
   response.set_outcome(static_cast<v1::BreakResponse::Outcome>(broken->result));
   if (broken->holder != nullptr) {
     WriteHolder(*broken->holder, *response.mutable_holder());
+  }
+  WriteSharing(broken->sharing, response);
+  for (const core::HolderView& holder : broken->holders) {
+    WriteHolder(holder, *response.add_holders());
   }
   response.set_next_owner(std::move(broken->next_owner));
   response.set_resource(request.resource());
@@ -237,6 +265,7 @@ void WriteRefusal(const core::Refused& refused, v1::Refusal& out) {
   }
   out.set_cause(static_cast<v1::Cause>(refused.cause));
   out.set_limit(refused.limit);
+  WriteSharing(refused.sharing, out);
 }
 
 constinit const Verb<v1::AllotTokenRequest, v1::AllotTokenResponse> kAllotToken{
@@ -255,7 +284,14 @@ constinit const Verb<v1::CancelRequest, v1::CancelResponse> kCancel{"Cancel", Ac
                                                                     ReadCancel, WriteCancel};
 constinit const Verb<v1::BreakRequest, v1::BreakResponse> kBreak{"Break", Access::kAdmin, ReadBreak,
                                                                  WriteBreak};
+constinit const Verb<v1::AcquireSharedRequest, v1::AcquireResponse> kAcquireShared{
+    "AcquireShared", Access::kUser, ReadAcquireShared, WriteAcquire};
+constinit const Verb<v1::BreakHolderRequest, v1::BreakResponse> kBreakHolder{
+    "BreakHolder", Access::kAdmin, ReadBreak, WriteBreak};
 
+bool MayWait(const v1::AcquireSharedRequest& request) {
+  return request.wait().seconds() > 0 || request.wait().nanos() > 0;
+}
 bool MayWait(const v1::AcquireRequest& request) {
   return request.wait().seconds() > 0 || request.wait().nanos() > 0;
 }

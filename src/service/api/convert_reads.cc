@@ -1,4 +1,5 @@
 // Reading locks: describe, list, check-token, watch, and an election's leader.
+#include <charconv>
 #include <utility>
 
 #include "common/base/lock_name.h"
@@ -24,6 +25,9 @@ void WriteTransition(core::TransitionView& transition, v1::Transition& out) {
   out.set_fencing_token(transition.token);
   out.set_owner(std::move(transition.owner));
   out.set_reason(std::move(transition.reason));
+  if (transition.shared_holders.has_value()) {
+    out.set_holders(*transition.shared_holders);
+  }
 }
 
 Status WriteDescribe(const v1::DescribeRequest& request, engine::Reply& reply,
@@ -42,12 +46,20 @@ Status WriteDescribe(const v1::DescribeRequest& request, engine::Reply& reply,
   response.set_state(static_cast<v1::DescribeResponse::State>(resource->state));
   if (resource->holder != nullptr) {
     WriteHolder(*resource->holder, *response.mutable_holder());
+    response.set_mode(resource->sharing.has_value() ? v1::SHARED : v1::EXCLUSIVE);
+  }
+  WriteSharing(resource->sharing, response);
+  for (const core::HolderView& holder : resource->holders) {
+    WriteHolder(holder, *response.add_holders());
   }
   if (resource->state == core::ResourceState::kDelayed) {
     WriteDuration(resource->delay_left, *response.mutable_delay_left());
   }
+  bool is_blocked = false;
   for (const core::WaiterView& waiter : resource->queue) {
-    WriteWaiter(waiter, *response.add_queue());
+    v1::Waiter& out = *response.add_queue();
+    WriteWaiter(waiter, out);
+    out.set_blocks_queue(!waiter.detached && !std::exchange(is_blocked, true));
   }
   response.set_queue_length(resource->queue_length);
   for (core::TransitionView& transition : resource->transitions) {
@@ -57,6 +69,35 @@ Status WriteDescribe(const v1::DescribeRequest& request, engine::Reply& reply,
   response.set_value(std::move(resource->value));
   WriteHome(reply, response);
   response.set_index(reply.index);
+  return {};
+}
+
+Result<EngineRequest> ReadListHolders(v1::ListHoldersRequest& request,
+                                      const std::string& /*principal*/) {
+  SetDefaultNamespace(request);
+  EscapeResource(request);
+  core::ListHolders query{request.namespace_(), request.resource(), request.page_size()};
+  const std::string_view token = request.page_token();
+  const auto [end, error] = std::from_chars(token.begin(), token.end(), query.after);
+  FieldReader reader;
+  reader.Require(token.empty() || (error == std::errc() && end == token.end()), "page_token",
+                 "next_page_token of the previous page", "was not issued by this service");
+  return reader.Finish(core::Query(std::move(query)));
+}
+
+Status WriteListHolders(const v1::ListHoldersRequest& request, engine::Reply& reply,
+                        v1::ListHoldersResponse& response) {
+  const auto page = ViewOf<core::HoldersView>(reply, request.namespace_(), "ListHolders");
+  if (!page.ok()) {
+    return page.error();
+  }
+  response.set_resource(request.resource());
+  for (const core::HolderView& holder : (*page)->holders) {
+    WriteHolder(holder, *response.add_holders());
+  }
+  if ((*page)->more && !(*page)->holders.empty()) {
+    response.set_next_page_token(std::to_string((*page)->holders.back().token));
+  }
   return {};
 }
 
@@ -93,6 +134,7 @@ Status WriteList(const v1::ListRequest& request, engine::Reply& reply, v1::ListR
       WriteHolder(*item.holder, *out.mutable_holder());
     }
     out.set_queue_length(item.queue_length);
+    WriteSharing(item.sharing, out);
   }
   return {};
 }
@@ -155,6 +197,8 @@ constinit const Verb<v1::DescribeRequest, v1::DescribeResponse> kDescribe{
     "Describe", Access::kUser, ReadDescribe, WriteDescribe};
 constinit const Verb<v1::ListRequest, v1::ListResponse> kList{"List", Access::kUser, ReadList,
                                                               WriteList};
+constinit const Verb<v1::ListHoldersRequest, v1::ListHoldersResponse> kListHolders{
+    "ListHolders", Access::kUser, ReadListHolders, WriteListHolders};
 constinit const Verb<v1::CheckTokenRequest, v1::CheckTokenResponse> kCheckToken{
     "CheckToken", Access::kUser, ReadCheckToken, WriteCheckToken};
 constinit const Verb<v1::LeaderRequest, v1::LeaderResponse> kLeader{"Leader", Access::kUser,
@@ -203,6 +247,14 @@ void WriteWatchItem(const engine::WatchItem& item, v1::WatchResponse& response) 
   out.set_value(event.value);
   out.set_reason(event.reason);
   WriteTime(watched.at, *out.mutable_at());
+  out.set_mode(event.shared.has_value() ? v1::SHARED : v1::EXCLUSIVE);
+  if (event.shared.has_value()) {
+    WriteShare(event.shared->share, *out.mutable_shared());
+    if (event.shared->slot.has_value()) {
+      out.set_slot(*event.shared->slot);
+    }
+    out.set_holders(event.shared->holders);
+  }
 }
 
 }  // namespace holdfast::api

@@ -20,6 +20,8 @@ Result<EngineRequest> ReadOperation(v1::Operation& operation, const std::string&
   switch (operation.request_case()) {
     case v1::Operation::kAcquire:
       return kAcquire.read(*operation.mutable_acquire(), principal);
+    case v1::Operation::kAcquireShared:
+      return kAcquireShared.read(*operation.mutable_acquire_shared(), principal);
     case v1::Operation::kRenew:
       return kRenew.read(*operation.mutable_renew(), principal);
     case v1::Operation::kRelease:
@@ -55,6 +57,9 @@ void WriteResult(const v1::Operation& operation, engine::Reply& reply,
   switch (operation.request_case()) {
     case v1::Operation::kAcquire:
       return Write(kAcquire, operation.acquire(), reply, *result.mutable_acquire(), result);
+    case v1::Operation::kAcquireShared:
+      return Write(kAcquireShared, operation.acquire_shared(), reply, *result.mutable_acquire(),
+                   result);
     case v1::Operation::kRenew:
       return Write(kRenew, operation.renew(), reply, *result.mutable_renew(), result);
     case v1::Operation::kRelease:
@@ -93,6 +98,7 @@ void WriteProblemResult(const v1::Operation& operation, const Error& error,
 
 bool MayWait(const v1::Operation& operation) {
   return (operation.has_acquire() && MayWait(operation.acquire())) ||
+         (operation.has_acquire_shared() && MayWait(operation.acquire_shared())) ||
          (operation.has_campaign() && MayWait(operation.campaign()));
 }
 

@@ -105,6 +105,7 @@ void WriteHolder(const core::HolderView& holder, v1::Holder& out) {
   WriteTime(holder.since, *out.mutable_since());
   out.set_provisional(holder.provisional);
   out.set_revoking(holder.revoking);
+  WriteSharedHold(holder.shared, out);
   if (!IsZero(holder.session)) {
     out.set_on_session_fp(Fingerprint(holder.session));
   }
@@ -126,6 +127,14 @@ void WriteWaiter(const core::WaiterView& waiter, v1::Waiter& out) {
   WriteDuration(waiter.waiting_for, *out.mutable_waiting_for());
   WriteDuration(waiter.wait_left, *out.mutable_wait_left());
   out.set_detached(waiter.detached);
+  if (waiter.share.has_value()) {
+    WriteShare(*waiter.share, *out.mutable_shared());
+  }
+}
+
+void WriteShare(const core::Share& share, v1::Share& out) {
+  out.set_limit(share.limit);
+  out.set_permits(share.permits);
 }
 
 void WriteProcess(const core::Process& process, v1::Process& out) {

@@ -24,6 +24,7 @@ class ClientContext;
 class Holder;
 class Process;
 class Refusal;
+class Share;
 class Waiter;
 }  // namespace holdfast::v1
 
@@ -59,6 +60,28 @@ core::ClientContext ReadClient(const v1::ClientContext& client);
 void WriteDuration(Duration value, google::protobuf::Duration& out);
 void WriteTime(WallTime value, google::protobuf::Timestamp& out);
 void WriteHolder(const core::HolderView& holder, v1::Holder& out);
+void WriteShare(const core::Share& share, v1::Share& out);
+// Writes the fields `shared` and `slot` of a grant or a holder, unless it is exclusive.
+template <typename Message>
+void WriteSharedHold(const std::optional<core::SharedHold>& hold, Message& out) {
+  if (hold.has_value()) {
+    WriteShare(hold->share, *out.mutable_shared());
+    out.mutable_shared()->set_generation(hold->generation);
+    if (hold->slot.has_value()) {
+      out.set_slot(*hold->slot);
+    }
+  }
+}
+// Writes the field `sharing`, unless the lock is not shared.
+template <typename Message>
+void WriteSharing(const std::optional<core::SharingView>& sharing, Message& out) {
+  if (sharing.has_value()) {
+    out.mutable_sharing()->set_holders(sharing->holders);
+    out.mutable_sharing()->set_delayed_holds(sharing->delayed);
+    out.mutable_sharing()->set_permits_in_use(sharing->permits);
+    out.mutable_sharing()->set_limit(sharing->limit);
+  }
+}
 void WriteRefusal(const core::Refused& refused, v1::Refusal& out);
 // Writes everything but the process, which only some views have.
 void WriteWaiter(const core::WaiterView& waiter, v1::Waiter& out);

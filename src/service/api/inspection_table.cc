@@ -73,6 +73,7 @@ void AddRow(const v1::SearchLocksRequest& request, const core::LockRow& row,
   }
   out.set_queue_length(row.lock.queue_length);
   out.set_value(row.lock.value);
+  WriteSharing(row.lock.sharing, out);
   if (!request.contains().empty()) {
     v1::SearchLocksResponse::Match& match = *out.mutable_match();
     if (row.matching_waiter.has_value()) {
@@ -90,6 +91,7 @@ void AddRow(const v1::ListWaitsRequest& /*request*/, const core::WaitRow& row,
   WriteWaiterWithProcess(row.waiter, row.metadata, *out.mutable_waiter());
   out.set_holder_owner(row.holder_owner);
   out.set_queue_length(row.queue_length);
+  WriteSharing(row.sharing, out);
 }
 
 void AddRow(const v1::ListSessionsRequest& /*request*/, const core::SessionRow& row,

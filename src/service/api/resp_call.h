@@ -30,6 +30,7 @@ struct RespCall {
 };
 
 extern const RespCall kAcquireCall;
+extern const RespCall kAcquireSharedCall;
 extern const RespCall kReleaseCall;
 extern const RespCall kRenewCall;
 extern const RespCall kCancelCall;
@@ -38,6 +39,8 @@ extern const RespCall kListCall;
 extern const RespCall kCheckCall;
 extern const RespCall kAllotCall;
 extern const RespCall kBreakCall;
+extern const RespCall kBreakHolderCall;
+extern const RespCall kHoldersCall;
 extern const RespCall kCampaignCall;
 extern const RespCall kProclaimCall;
 extern const RespCall kResignCall;

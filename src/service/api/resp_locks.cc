@@ -32,10 +32,16 @@ bool TakeAcquireOption(ArgumentReader& reader, core::Acquire& acquire) {
   return true;
 }
 
-template <bool kCampaign>
+enum class AcquireKind : std::uint8_t { kExclusive, kShared, kCampaign };
+
+template <AcquireKind kKind>
 Result<RespRequest> ReadRespAcquire(ArgumentReader& reader, const std::string& principal) {
+  constexpr bool kCampaign = kKind == AcquireKind::kCampaign;
+  constexpr bool kShared = kKind == AcquireKind::kShared;
   core::Acquire acquire;
   bool async = false;
+  std::optional<std::uint64_t> limit;
+  std::optional<std::uint64_t> permits;
   acquire.resource = EscapedLockName(reader.Text("resource"));
   acquire.campaign = kCampaign;
   std::string name_space = reader.Options([&] {
@@ -43,11 +49,22 @@ Result<RespRequest> ReadRespAcquire(ArgumentReader& reader, const std::string& p
       async = true;
     } else if (kCampaign && reader.Take("VALUE")) {
       acquire.value = std::string(reader.Text("value"));
+    } else if (kShared && reader.Take("LIMIT")) {
+      limit = reader.Number("limit");
+    } else if (kShared && reader.Take("PERMITS")) {
+      permits = reader.Number("permits");
     } else {
       return TakeAcquireOption(reader, acquire);
     }
     return true;
   });
+  if constexpr (kShared) {
+    if (const Result<core::Share> share = core::MakeShare(limit, permits); share.ok()) {
+      acquire.share = *share;
+    } else {
+      reader.Fail(share.error());
+    }
+  }
   if (acquire.ttl != Duration{} && !IsZero(acquire.session)) {
     reader.Fail(InvalidArgument("ttl", "absent where a session is given",
                                 "TTL and SESSION cannot be used together"));
@@ -102,9 +119,16 @@ Result<engine::Request> ReadRespCancel(ArgumentReader& reader, const std::string
   return reader.Finish(core::Command{principal, name_space, std::move(cancel)});
 }
 
+template <bool kOneHolder>
 Result<engine::Request> ReadRespBreak(ArgumentReader& reader, const std::string& principal) {
   core::Break command;
   command.resource = EscapedLockName(reader.Text("resource"));
+  if constexpr (kOneHolder) {
+    command.token = reader.Number("fencing_token");
+    if (command.token == 0) {
+      reader.Fail(InvalidArgument("fencing_token", "the token of a holder", "fencing_token is 0"));
+    }
+  }
   const std::string name_space = reader.Options([&] {
     if (reader.Take("REASON")) {
       command.reason = std::string(reader.Text("reason"));
@@ -122,19 +146,38 @@ Result<engine::Request> ReadRespBreak(ArgumentReader& reader, const std::string&
   return reader.Finish(core::Command{principal, name_space, std::move(command)});
 }
 
+std::uint32_t ReadPageSize(ArgumentReader& reader) {
+  const std::uint64_t limit = reader.Number("limit");
+  if (limit > core::kListPageMax) {
+    reader.Fail(InvalidArgument("limit", "0 to " + std::to_string(core::kListPageMax),
+                                "limit is " + std::to_string(limit)));
+  }
+  return static_cast<std::uint32_t>(std::min<std::uint64_t>(limit, core::kListPageMax));
+}
+
+Result<engine::Request> ReadRespHolders(ArgumentReader& reader, const std::string& /*principal*/) {
+  core::ListHolders list;
+  list.resource = EscapedLockName(reader.Text("resource"));
+  list.name_space = reader.Options([&] {
+    if (reader.Take("LIMIT")) {
+      list.page_size = ReadPageSize(reader);
+    } else if (reader.Take("AFTER")) {
+      list.after = reader.Number("after");
+    } else {
+      return false;
+    }
+    return true;
+  });
+  return reader.Finish(core::Query(std::move(list)));
+}
+
 Result<engine::Request> ReadRespList(ArgumentReader& reader, const std::string& /*principal*/) {
   core::List list;
   const std::string name_space = reader.Options([&] {
     if (reader.Take("PREFIX")) {
       list.prefix = EscapedLockPrefix(reader.Text("prefix"));
     } else if (reader.Take("LIMIT")) {
-      const std::uint64_t limit = reader.Number("limit");
-      if (limit > core::kListPageMax) {
-        reader.Fail(InvalidArgument("limit", "0 to " + std::to_string(core::kListPageMax),
-                                    "limit is " + std::to_string(limit)));
-      }
-      list.page_size =
-          static_cast<std::uint32_t>(std::min<std::uint64_t>(limit, core::kListPageMax));
+      list.page_size = ReadPageSize(reader);
     } else if (reader.Take("AFTER")) {
       // The position need not be a whole name, so it is escaped like a prefix.
       list.after = EscapedLockPrefix(reader.Text("after"));
@@ -174,7 +217,11 @@ constexpr const char* kAcquireUsage =
     "name [TTL ms | SESSION id] [WAIT ms] [ASYNC] [OWNER o] [REQUEST id] [META key value ...] "
     "[CLIENT id sequence answered_below] [NAMESPACE ns]";
 
-constinit const RespCall kAcquireCall{"HOLDFAST.ACQUIRE", kAcquireUsage, 1, ReadRespAcquire<false>};
+constinit const RespCall kAcquireCall{"HOLDFAST.ACQUIRE", kAcquireUsage, 1,
+                                      ReadRespAcquire<AcquireKind::kExclusive>};
+constinit const RespCall kAcquireSharedCall{"HOLDFAST.ACQUIRESHARED",
+                                            "name [LIMIT n [PERMITS n]], then as HOLDFAST.ACQUIRE",
+                                            1, ReadRespAcquire<AcquireKind::kShared>};
 constinit const RespCall kReleaseCall{"HOLDFAST.RELEASE", "name lease_id [NAMESPACE ns]", 2,
                                       Plain<ReadLease<core::Release>>};
 constinit const RespCall kRenewCall{"HOLDFAST.RENEW", "name lease_id [NAMESPACE ns]", 2,
@@ -193,9 +240,16 @@ constinit const RespCall kCheckCall{"HOLDFAST.CHECK", "name fencing_token [NAMES
 constinit const RespCall kAllotCall{"HOLDFAST.ALLOT", "name [NAMESPACE ns]", 1, Plain<ReadAllot>};
 constinit const RespCall kBreakCall{"HOLDFAST.BREAK",
                                     "name REASON text [DRYRUN] [NOW] [UNSAFE] [NAMESPACE ns]", 1,
-                                    Plain<ReadRespBreak>};
-constinit const RespCall kCampaignCall{
-    "HOLDFAST.CAMPAIGN", "name VALUE v, then as HOLDFAST.ACQUIRE", 1, ReadRespAcquire<true>};
+                                    Plain<ReadRespBreak<false>>};
+constinit const RespCall kBreakHolderCall{"HOLDFAST.BREAKHOLDER",
+                                          "name fencing_token, then as HOLDFAST.BREAK", 2,
+                                          Plain<ReadRespBreak<true>>};
+constinit const RespCall kHoldersCall{"HOLDFAST.HOLDERS",
+                                      "name [LIMIT n] [AFTER fencing_token] [NAMESPACE ns]", 1,
+                                      Plain<ReadRespHolders>, true};
+constinit const RespCall kCampaignCall{"HOLDFAST.CAMPAIGN",
+                                       "name VALUE v, then as HOLDFAST.ACQUIRE", 1,
+                                       ReadRespAcquire<AcquireKind::kCampaign>};
 constinit const RespCall kProclaimCall{"HOLDFAST.PROCLAIM", "name lease_id value [NAMESPACE ns]", 3,
                                        Plain<ReadRespProclaim>};
 constinit const RespCall kResignCall{"HOLDFAST.RESIGN", "name lease_id [NAMESPACE ns]", 2,

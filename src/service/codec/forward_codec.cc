@@ -50,14 +50,14 @@ void EncodeRequest(const ForwardRequest& request, ByteWriter& out) {
   }
 }
 
-void EncodeAnswer(const ForwardAnswer& answer, ByteWriter& out) {
+void EncodeAnswer(const ForwardAnswer& answer, ByteWriter& out, std::uint32_t reader_level) {
   ArchiveWriter writer(out);
   if (const auto* outcome = std::get_if<core::Outcome>(&answer); outcome != nullptr) {
     writer(Kind::kOutcome);
-    WriteVariant(writer, *outcome, core::Messages::kOutcomeNumbers);
+    WriteVariant(writer, *outcome, core::Messages::kOutcomeNumbers, reader_level);
   } else if (const auto* view = std::get_if<core::View>(&answer); view != nullptr) {
     writer(Kind::kView);
-    WriteVariant(writer, *view, core::Messages::kViewNumbers);
+    WriteVariant(writer, *view, core::Messages::kViewNumbers, reader_level);
   } else {
     writer(Kind::kError, std::get<Error>(answer));
   }

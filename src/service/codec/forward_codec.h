@@ -11,6 +11,7 @@
 #include "common/base/bytes.h"
 #include "holdfast/result.h"
 #include "service/core/command.h"
+#include "service/core/limits.h"
 #include "service/core/outcome.h"
 #include "service/core/view.h"
 
@@ -20,7 +21,10 @@ using ForwardRequest = std::variant<core::Command, core::Query>;
 using ForwardAnswer = std::variant<core::Outcome, core::View, Error>;
 
 void EncodeRequest(const ForwardRequest& request, ByteWriter& out);
-void EncodeAnswer(const ForwardAnswer& answer, ByteWriter& out);
+// `reader_level` is the highest feature level that the receiver knows. It gets the answer without
+// the fields that were added later, so an earlier release sees a shared lock as simply held.
+void EncodeAnswer(const ForwardAnswer& answer, ByteWriter& out,
+                  std::uint32_t reader_level = core::kFeatureLevelMax);
 
 // kCorrupt or kUnsupported. What they read must be the rest of `in`.
 Result<ForwardRequest> DecodeRequest(ByteReader& in);

@@ -24,12 +24,15 @@ concept HasAddedFields = requires(const Message& message) {
   message.AddedFieldsLevel();
 };
 
+// Added fields that are newer than `reader_level` are left out, so only a response may lower it.
 template <typename Writer, typename... T>
 void WriteVariant(Writer& writer, const std::variant<T...>& variant,
-                  const Numbers<sizeof...(T)>& numbers) {
+                  const Numbers<sizeof...(T)>& numbers,
+                  std::uint32_t reader_level = core::kFeatureLevelMax) {
   std::visit(
       [&]<typename Message>(const Message& message) {
-        const std::uint32_t level = core::AddedFieldsLevelOf(message);
+        const std::uint32_t added = core::AddedFieldsLevelOf(message);
+        const std::uint32_t level = added <= reader_level ? added : 0;
         writer(numbers[variant.index()] + (level << kTagBits), message);
         if constexpr (HasAddedFields<Message>) {
           ArchiveAdded(writer, const_cast<Message&>(message), level);  // A writer only reads it.

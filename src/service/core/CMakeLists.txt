@@ -7,7 +7,7 @@ holdfast_module(core
           inspection/case_folding.cc inspection/text_filter.cc
           inspection/search_scope.cc keys/keys.cc keys/messages.cc locks/acquire.cc locks/as_keys.cc
           locks/changes.cc locks/hand_over.cc locks/holds.cc locks/holds_snapshot.cc locks/resources.cc
-          locks/wait_queues.cc locks/messages.cc locks/process.cc locks/reads.cc
+          locks/shared_holds.cc locks/wait_queues.cc locks/messages.cc locks/process.cc locks/reads.cc
           kubernetes/lease_changes.cc kubernetes/lease_objects.cc kubernetes/messages.cc kubernetes/recent_holders.cc
           locks/domain_support.cc locks/for_kubernetes.cc locks/name_order.cc locks/prefetch.cc locks/snapshot.cc
           locks/locks_image.cc requests/record_runs.cc
@@ -18,7 +18,7 @@ holdfast_module(core
           runs/messages.cc runs/runs.cc sessions/messages.cc sessions/sessions.cc
   DEPS base
   LIBS absl::btree absl::flat_hash_map absl::flat_hash_set
-  TESTS central/central_quota_test.cc inspection/inspection_test.cc
+  TESTS central/central_quota_test.cc inspection/inspection_test.cc locks/shared_holds_test.cc
         domains/domains_test.cc grace_test.cc hash_test.cc machine_test.cc quota/quota_test.cc
         recovery/recovery_test.cc representation_test.cc requests_test.cc slab_test.cc slot_index_test.cc
         runs/runs_test.cc snapshot_test.cc timers_test.cc validate_test.cc)

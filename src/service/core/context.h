@@ -8,6 +8,7 @@
 #include "common/base/time.h"
 #include "service/core/event.h"
 #include "service/core/grace.h"
+#include "service/core/limits.h"
 #include "service/core/terms.h"
 #include "service/core/timers.h"
 
@@ -26,6 +27,7 @@ struct Context {
   // The feature level at the start of the batch. A changed effect of a released command depends on
   // it, so that existing logs replay as they were written.
   std::uint32_t feature_level = 0;
+  std::size_t hand_overs_left = kHandOversPerBatchMax;
 };
 
 // Whose command it is, and the namespace that it goes to, which exists; 0 if it has none.

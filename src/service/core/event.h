@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -13,6 +14,15 @@
 namespace holdfast::core {
 
 const char* EventKindName(EventKind kind);  // "GRANTED"
+
+// What an event says about a shared hold or waiter.
+struct SharedEvent {
+  Share share;
+  std::optional<std::uint32_t> slot = {};
+  std::uint32_t holders = 0;  // The shared holds of the lock after the event.
+
+  bool operator==(const SharedEvent&) const = default;
+};
 
 struct Event {
   EventKind kind = EventKind::kGranted;
@@ -32,6 +42,7 @@ struct Event {
   bool of_key = false;  // of a lease that is a key (core/keys) or a Kubernetes Lease
   // For a published message, these are the locks that it may reveal something about.
   std::vector<std::string> keys = {};
+  std::optional<SharedEvent> shared = {};
 };
 
 // See service/core/fields.h.
@@ -48,6 +59,13 @@ void ShowWithoutKind(S& s, const Event& event) {
     s.IfAny("value", event.value);
   }
   s.IfAny("reason", event.reason);
+  if (event.shared.has_value()) {
+    Show(s, event.shared->share);
+    if (event.shared->slot.has_value()) {
+      s("slot", *event.shared->slot);
+    }
+    s("shared_holders", event.shared->holders);
+  }
 }
 
 // The late answer to a request that was Queued.
@@ -63,6 +81,7 @@ struct Applied {
   std::vector<Resolution> resolutions;
   std::vector<Event> events;
   std::uint64_t central_keys = 0;  // The buckets of central pools that have state after the batch.
+  std::uint64_t shared_holds = 0;  // The shared holds of all locks after the batch.
 
   void Clear() {
     outcomes.clear();

@@ -38,12 +38,17 @@ inline constexpr std::size_t kTransitionsMax =
 inline constexpr std::size_t kTransitionsShown = 16;
 inline constexpr std::size_t kTransitionsSearched = 256;  // of one resource, for how a lease ended
 inline constexpr std::size_t kWaitersShown = 100;
+inline constexpr std::size_t kHoldersShown = 100;
 inline constexpr std::size_t kListPageMax = 1000;
 // The entries that one query may look at. It bounds how long a list can delay commands.
 inline constexpr std::size_t kEntriesExaminedMax = 10'000;
 
 // Work of one batch beyond its commands: expiries, session drains, forgotten request ids.
 inline constexpr std::size_t kDuePerBatchMax = 4096;
+
+// The shared waiters that one batch serves beyond the first of each hand-over. Each gets a
+// response, which takes several times as long as an expiry.
+inline constexpr std::size_t kHandOversPerBatchMax = 128;
 
 // A grant out of a queue lives this long unless it is renewed.
 inline constexpr Duration kProvisionalMax = Seconds(5);

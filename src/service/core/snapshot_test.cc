@@ -22,6 +22,7 @@ struct How {
   Duration wait{};
   Id128 session{};
   Duration ttl{};
+  std::optional<Share> share = {};
 };
 
 // A state with something in every table: holds and waiters with and without sessions, attached and
@@ -58,6 +59,21 @@ class Example {
     Run("default", {}, Release{"handed-over", IdOf(11)});
     Run({}, {}, EpochStart{2, Seconds(5)});
     AcquireIn("default", "held", "r2", 15, {Seconds(60)});
+  }
+
+  // Adds shared holds with and without slots and sessions, one in its lock-delay, and their
+  // waiters.
+  Example& WithSharedLocks() {
+    Run({}, {}, SetFeatureLevel{kSharedLocksLevel});
+    AcquireIn("default", "shared", "h1", 21, {{}, {}, Seconds(1), Share{.limit = 4}});
+    AcquireIn("default", "shared", "h2", 22, {{}, IdOf(2), {}, Share{}});
+    AcquireIn("default", "shared", "h3", 23, {{}, IdOf(2), {}, Share{.limit = 5}});
+    AcquireIn("default", "shared", "h4", 24,
+              {Seconds(60), {}, {}, Share{.limit = 4, .permits = 2}});
+    AcquireIn("default", "shared", "h5", 25, {Seconds(60)});
+    Run({}, Seconds(1), {});
+    Run({}, Seconds(1), {});
+    return *this;
   }
 
   std::string Bytes() const {
@@ -100,6 +116,7 @@ class Example {
     acquire.wait = how.wait;
     acquire.session = how.session;
     acquire.ttl = how.ttl;
+    acquire.share = how.share;
     acquire.metadata = {{"k", "v"}};
     acquire.client = {"c", lease, 0};
     acquire.lease_id = IdOf(lease);
@@ -119,7 +136,7 @@ TEST(Snapshot, TheExampleHasSomethingInEveryTable) {
 
 TEST(Snapshot, TheCopySavesToTheSameBytesAndGoesOnAlike) {
   Example example;
-  const std::string bytes = example.Bytes();
+  const std::string bytes = example.WithSharedLocks().Bytes();
   Result<std::unique_ptr<Machine>> copy = Machine::Load(bytes);
   ASSERT_TRUE(copy.ok()) << copy.error().message;
   std::string again;
@@ -167,6 +184,20 @@ TEST(Snapshot, NoBitFlipCrashes) {
       std::string damaged = bytes;
       damaged[at] = static_cast<char>(static_cast<unsigned char>(damaged[at]) ^
                                       (1U << static_cast<unsigned>(bit)));
+      LoadDamaged(damaged);
+    }
+  }
+}
+
+TEST(Snapshot, NoDamageToSharedLocksCrashes) {
+  const std::string bytes = Example().WithSharedLocks().Bytes();
+  const std::size_t begin = bytes.find("shared");
+  ASSERT_NE(begin, std::string::npos);
+  for (std::size_t at = begin; at < bytes.size(); ++at) {
+    ASSERT_FALSE(Machine::Load(std::string_view(bytes).substr(0, at)).ok()) << at;
+    for (const unsigned flipped : {1U, 2U, 64U}) {
+      std::string damaged = bytes;
+      damaged[at] = static_cast<char>(static_cast<unsigned char>(damaged[at]) ^ flipped);
       LoadDamaged(damaged);
     }
   }

@@ -144,6 +144,7 @@ void EmbeddedRunner::AddObserver(Observer& observer) {
 void EmbeddedRunner::Drive() {
   for (int round = 0; round < kRoundsMax;) {
     bool left_over = false;
+    bool has_backlog = false;
     {
       const std::unique_lock lock(drive_mutex_, std::try_to_lock);
       if (!lock.owns_lock()) {
@@ -153,6 +154,10 @@ void EmbeddedRunner::Drive() {
         ++round;
       }
       left_over = accepting_writes_ && engine_->WantsBatch();
+      has_backlog = accepting_writes_ && engine_->HasBacklog();
+    }
+    if (has_backlog) {
+      break;  // The ticker goes on with it, so that this thread can send its responses.
     }
     if (inbox_size_ == 0 && !left_over) {
       return;
@@ -271,7 +276,7 @@ void EmbeddedRunner::TickLoop() {
   }
 }
 
-// Expiries that did not fit into the last batch do not wait for the next tick.
+// Expiries and hand-overs that did not fit into the last batch do not wait for the next tick.
 bool EmbeddedRunner::Catchup() {
   if (!engine_->HasBacklog() || !accepting_writes_) {
     return false;

@@ -128,6 +128,22 @@ class RunnerTest : public ::testing::Test {
   SystemClock clock_;
 };
 
+TEST_F(RunnerTest, AHandOverToManyReadersDoesNotWaitForTicks) {
+  RunnerOptions options = Options();
+  options.tick = Seconds(3600);
+  const std::unique_ptr<Runner> runner = Start(options);
+  Client client(*runner);
+  const auto writer = client.Call<core::Granted>(AcquireOf("a", "writer"));
+  std::uint64_t last = 0;
+  for (std::size_t i = 0; i < 2 * core::kHandOversPerBatchMax + 2; ++i) {
+    core::Acquire reader = AcquireOf("a", "r" + std::to_string(i), Seconds(30), Seconds(600));
+    reader.share = core::Share{};
+    last = client.Send(reader);
+  }
+  client.Call<core::Released>(core::Release{"a", writer.lease_id});
+  EXPECT_TRUE(core::Succeeded(std::get<core::Outcome>(client.front().Await(last).answer)));
+}
+
 TEST_F(RunnerTest, WhatWasAnsweredIsThereAfterARestartAndTokensGoOnRising) {
   core::Granted granted;
   {

@@ -32,6 +32,10 @@ const char* MissingTargetOf(const core::Command& command, std::uint32_t level) {
       core::SubjectOf(command)->size() > kShortLockNameBytesMax) {
     return "lock with such a name";
   }
+  if (const auto* broken = std::get_if<core::Break>(&command.body);
+      level < core::kSharedLocksLevel && broken != nullptr && broken->token != 0) {
+    return "shared lock";
+  }
   if (level < core::QuotaMessages::kFirstLevel &&
       HasBody<core::DropPool, core::OfferQuota, core::RenewQuota, core::LeaveQuota>(command)) {
     return "leased pool";

@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <ctime>
 #include <iterator>
+#include <map>
 #include <optional>
 #include <system_error>
 #include <utility>
@@ -27,6 +28,13 @@ void WriteIfAny(json::JsonWriter& out, const char* key, std::string_view text) {
   if (!text.empty()) {
     out.Name(key);
     out.String(text);
+  }
+}
+
+void WriteIfSet(json::JsonWriter& out, const char* key, std::optional<std::uint32_t> number) {
+  if (number.has_value()) {
+    out.Name(key);
+    out.Unsigned(*number);
   }
 }
 
@@ -129,8 +137,46 @@ AuditRecord RecordOf(const core::Command& command, const core::Outcome& outcome)
   fields.TakeOutcome();
   std::visit([&](const auto& any) { Show(fields, any); }, outcome);
   record.outcome = core::NameIn(core::kAuditNames, record.outcome);
+  if (const auto* acquire = std::get_if<core::Acquire>(&command.body)) {
+    record.share = acquire->share;
+  }
   return record;
 }
+
+void AddSharedEvent(const core::SharedEvent& event, AuditRecord& record) {
+  record.share = event.share;
+  record.slot = event.slot;
+  record.shared_holders = event.holders;
+}
+
+// The grants and releases of shared holds in one batch. The log has their commands instead of these
+// events, but only the events know the slot and the number of holders.
+class SharedChanges {
+ public:
+  explicit SharedChanges(const std::vector<core::Event>& events) {
+    for (const core::Event& event : events) {
+      if (event.shared.has_value() &&
+          (event.cause == core::Cause::kAcquired || event.cause == core::Cause::kReleased)) {
+        by_lease_.emplace(std::pair(event.capability, event.cause), &*event.shared);
+      }
+    }
+  }
+
+  void Complete(const core::Command& command, AuditRecord& record) {
+    const bool is_release = std::holds_alternative<core::Release>(command.body);
+    if (!is_release && !record.share.has_value()) {
+      return;
+    }
+    // It is taken out, because a retry in the same batch has changed nothing.
+    if (const auto change = by_lease_.extract(
+            {record.lease, is_release ? core::Cause::kReleased : core::Cause::kAcquired})) {
+      AddSharedEvent(*change.mapped(), record);
+    }
+  }
+
+ private:
+  std::map<std::pair<Id128, core::Cause>, const core::SharedEvent*> by_lease_;
+};
 
 // Takes are too many to be logged, except for refunds and resets, which create tokens. Their keys
 // often identify people and are left out.
@@ -187,6 +233,9 @@ AuditRecord RecordOf(const core::Event& event) {
   record.owner = event.owner;
   record.reason = event.reason;
   (event.kind == core::EventKind::kSessionEnded ? record.session : record.lease) = event.capability;
+  if (event.shared.has_value()) {
+    AddSharedEvent(*event.shared, record);
+  }
   return record;
 }
 
@@ -215,6 +264,14 @@ std::string AuditLine(const AuditRecord& record) {
   WriteIfAny(out, "cause", record.cause);
   if (record.token != 0) {
     WriteIfAny(out, "token", std::to_string(record.token));
+  }
+  if (record.share.has_value()) {
+    WriteIfAny(out, "mode", "SHARED");
+    WriteIfSet(out, "limit",
+               record.share->limit == 0 ? std::nullopt : std::optional(record.share->limit));
+    WriteIfSet(out, "permits", record.share->permits);
+    WriteIfSet(out, "slot", record.slot);
+    WriteIfSet(out, "holders", record.shared_holders);
   }
   WriteIfAny(out, "owner", record.owner);
   WriteIfAny(out, "reason", record.reason);
@@ -253,6 +310,7 @@ AuditLog::~AuditLog() {
 
 void AuditLog::OnApplied(const core::Batch& batch, const core::Applied& applied) {
   std::vector<AuditRecord> records;
+  SharedChanges shared(applied.events);
   for (std::size_t i = 0; i < batch.commands.size(); ++i) {
     const core::Command& command = batch.commands[i];
     if (std::holds_alternative<core::TakeTokens>(command.body)) {
@@ -268,7 +326,7 @@ void AuditLog::OnApplied(const core::Batch& batch, const core::Applied& applied)
     // That a connection is gone was asked by nobody.
     if (!std::holds_alternative<core::Detach>(command.body) &&
         (!only_extends || options_.renewals)) {
-      records.push_back(RecordOf(command, applied.outcomes[i]));
+      shared.Complete(command, records.emplace_back(RecordOf(command, applied.outcomes[i])));
     }
   }
   for (const core::Event& event : applied.events) {

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <thread>
@@ -48,6 +49,11 @@ struct AuditRecord {
   Id128 lease{};
   Id128 session{};
   std::string request_id;
+  // These are set only for a shared hold or request. The last is how many shared holds its lock has
+  // afterwards, and is missing if the record is about a command that changed nothing.
+  std::optional<core::Share> share;
+  std::optional<std::uint32_t> slot;
+  std::optional<std::uint32_t> shared_holders;
 };
 
 // An administrator's reason for a request whose command has no field for one.

@@ -201,7 +201,8 @@ void AddState(Families& families, const v1::GetStatusResponse& status,
   families.Gauge("holdfast_resources",
                  "Resources that are held, waited for, in lock-delay, or kept in the history.",
                  status.resources());
-  families.Gauge("holdfast_holds", "Locks that are held.", status.holds());
+  families.Gauge("holdfast_holds", "Holds of locks. A shared lock has one for each holder.",
+                 status.holds());
   families.Gauge("holdfast_waiters", "Requests that are waiting in the queue of a lock.",
                  status.waiters());
   families.Gauge("holdfast_sessions", "Sessions that are open.", status.sessions());
@@ -300,6 +301,11 @@ void AddLeases(Families& families, const Telemetry& telemetry) {
   ByCause(families, "holdfast_grants_total",
           "Leases that were granted, either immediately or from the queue of a lock.",
           counts.grants, {Cause::kAcquired, Cause::kHandedOver});
+  families.Counter("holdfast_shared_grants_total",
+                   "The grants of holdfast_grants_total that were in shared mode.",
+                   counts.shared_grants);
+  families.Gauge("holdfast_shared_holds", "The holds of holdfast_holds that are in shared mode.",
+                 counts.shared_holds);
   ByCause(families, "holdfast_leases_ended_total", "Leases that ended, by cause.",
           counts.leases_ended,
           {Cause::kReleased, Cause::kExpired, Cause::kSessionClosed, Cause::kSessionExpired,

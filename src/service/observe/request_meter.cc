@@ -8,12 +8,16 @@ namespace holdfast::observe {
 namespace {
 
 constexpr std::size_t kCommands = core::CommandBody::kSize;
+// Two kinds of acquire are counted as verbs of their own.
+constexpr std::size_t kCampaign = kCommands;
+constexpr std::size_t kAcquireShared = kCommands + 1;
+constexpr std::size_t kFirstQuery = kCommands + 2;
 
-// In the order of the variants, campaigns between them; null for what no front can send.
+// In the order of the variants, with those two between them; null for what no front can send.
 template <typename... Body, typename... Any>
 constexpr auto NamesOf(core::Types<Body...> /*commands*/, core::Types<Any...> /*queries*/) {
-  return std::array<const char*, sizeof...(Body) + 1 + sizeof...(Any)>{
-      (Body::kFacts.engine_only ? nullptr : Body::kFacts.name)..., "campaign",
+  return std::array<const char*, kFirstQuery + sizeof...(Any)>{
+      (Body::kFacts.engine_only ? nullptr : Body::kFacts.name)..., "campaign", "acquire_shared",
       (Any::kFacts.nodes_only ? nullptr : Any::kFacts.name)...};
 }
 constexpr auto kVerbNames = NamesOf(core::Messages::Commands{}, core::Messages::Queries{});
@@ -46,7 +50,8 @@ std::size_t PlaceOfOutcome(const core::Outcome& outcome) {
 }
 
 bool IsAcquire(std::size_t verb) {
-  return std::string_view(kVerbNames[verb]) == core::Acquire::kFacts.name || verb == kCommands;
+  return std::string_view(kVerbNames[verb]) == core::Acquire::kFacts.name || verb == kCampaign ||
+         verb == kAcquireShared;
 }
 
 // Whether the pair is worth a series of its own before it has ever occurred.
@@ -72,12 +77,12 @@ void Add(const HistogramData& from, HistogramData& to) {
 
 MeterVerb MeterVerbOf(const engine::Request& request) {
   if (const auto* query = std::get_if<core::Query>(&request)) {
-    return static_cast<MeterVerb>(kCommands + 1 + query->index());
+    return static_cast<MeterVerb>(kFirstQuery + query->index());
   }
   const core::CommandBody& body = std::get<core::Command>(request).body;
   if (const auto* acquire = std::get_if<core::Acquire>(&body);
-      acquire != nullptr && acquire->campaign) {
-    return static_cast<MeterVerb>(kCommands);
+      acquire != nullptr && (acquire->campaign || acquire->share.has_value())) {
+    return static_cast<MeterVerb>(acquire->campaign ? kCampaign : kAcquireShared);
   }
   return static_cast<MeterVerb>(body.index());
 }
@@ -127,7 +132,7 @@ void RequestMeter::Record(MeterVerb verb, const engine::Reply& reply, Duration t
 HistogramData RequestMeter::SumCommandLatencies(const std::vector<const RequestMeter*>& meters) {
   HistogramData sum = Histogram().Read();
   for (const RequestMeter* meter : meters) {
-    for (std::size_t verb = 0; verb <= kCommands; ++verb) {  // The last one is the campaign.
+    for (std::size_t verb = 0; verb < kFirstQuery; ++verb) {
       Add(meter->latencies_[verb].Read(), sum);
     }
   }

@@ -58,8 +58,8 @@ class RequestMeter {
   static HistogramData SumCommandLatencies(const std::vector<const RequestMeter*>& meters);
 
  private:
-  // The kinds of commands, campaigns, and the kinds of queries.
-  static constexpr std::size_t kVerbs = core::CommandBody::kSize + 1 + core::Query::kSize;
+  // The kinds of commands, campaigns, shared acquires, and the kinds of queries.
+  static constexpr std::size_t kVerbs = core::CommandBody::kSize + 2 + core::Query::kSize;
   // Done, granted, refusals by code, refused otherwise, errors by code.
   static constexpr std::size_t kOutcomes = 2 +
                                            static_cast<std::size_t>(core::RefusalCode::kStateFull) +

@@ -44,6 +44,7 @@ void Telemetry::OnApplied(const core::Batch& batch, const core::Applied& applied
   for (const core::Resolution& resolution : applied.resolutions) {
     OnOutcome(batch, applied, resolution.outcome);
   }
+  shared_holds_.store(applied.shared_holds, std::memory_order_relaxed);
   CountHot(batch, applied);
   central_.OnApplied(batch, applied);
   throttled_.OnApplied(batch, applied);
@@ -68,6 +69,9 @@ HistogramData Telemetry::CommandLatencies() const {
 void Telemetry::OnEvent(const core::Event& event) {
   switch (event.kind) {
     case core::EventKind::kGranted:
+      if (event.shared.has_value()) {
+        Histogram::Bump(shared_grants_, std::uint64_t{1});
+      }
       return Count(grants_, event.cause);
     case core::EventKind::kEnded:
       Count(leases_ended_, event.cause);
@@ -191,6 +195,8 @@ TelemetryCounts Telemetry::Counts() const {
   counts.sessions_opened = sessions_opened_.load(std::memory_order_relaxed);
   counts.revocations = revocations_.load(std::memory_order_relaxed);
   counts.short_ttl_grants = short_ttl_grants_.load(std::memory_order_relaxed);
+  counts.shared_grants = shared_grants_.load(std::memory_order_relaxed);
+  counts.shared_holds = shared_holds_.load(std::memory_order_relaxed);
   counts.keys_without_expiry = keys_without_expiry_.load(std::memory_order_relaxed);
   for (std::size_t i = 0; i < lease_writes_.size(); ++i) {
     counts.lease_writes[i] = lease_writes_[i].load(std::memory_order_relaxed);

@@ -50,6 +50,8 @@ struct TelemetryCounts {
   std::array<std::uint64_t, core::kLeaseResults>
       lease_writes{};  // By core::LeaseResult, from 1 on.
   std::uint64_t short_ttl_grants = 0;
+  std::uint64_t shared_grants = 0;
+  std::uint64_t shared_holds = 0;  // After the last batch.
   std::uint64_t keys_without_expiry = 0;
   HistogramData lease_overrun_seconds;
 };
@@ -110,6 +112,8 @@ class Telemetry : public engine::Observer {
   Counter revocations_{0};
   std::array<Counter, core::kLeaseResults> lease_writes_{};
   Counter short_ttl_grants_{0};
+  Counter shared_grants_{0};
+  Counter shared_holds_{0};
   Counter keys_without_expiry_{0};
   Histogram lease_overrun_;
 

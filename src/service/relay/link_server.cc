@@ -45,25 +45,37 @@ bool IsRedisDatabase(std::string_view name) {
                             : number.size() == 2 && number >= "10" && number <= "15";
 }
 
-void MaskIds(const std::unique_ptr<core::HolderView>& holder) {
-  if (holder != nullptr) {
-    holder->lease_id = Veiled(holder->lease_id);
-    holder->session = Veiled(holder->session);
+void MaskIds(core::HolderView& holder) {
+  holder.lease_id = Veiled(holder.lease_id);
+  holder.session = Veiled(holder.session);
+}
+
+// Hides the lease and session ids of holders, in any outcome or view that has such members.
+template <typename Message>
+void MaskIdsIn(Message& message) {
+  if constexpr (requires { MaskIds(*message.holder); }) {
+    if (message.holder != nullptr) {
+      MaskIds(*message.holder);
+    }
+  }
+  if constexpr (requires { MaskIds(message.holders.front()); }) {
+    for (core::HolderView& holder : message.holders) {
+      MaskIds(holder);
+    }
+  }
+  if constexpr (std::is_same_v<Message, core::ListView>) {
+    for (core::ResourceView& item : message.items) {
+      MaskIdsIn(item);
+    }
   }
 }
 
-// Hides the lease and session ids of holders, in every kind of reply that can contain them.
 void MaskHolderIds(engine::Reply& reply) {
-  if (const auto* refused = OutcomeAs<core::Refused>(reply)) {
-    MaskIds(refused->holder);
-  } else if (const auto* broken = OutcomeAs<core::Broken>(reply)) {
-    MaskIds(broken->holder);
-  } else if (const auto* resource = ViewAs<core::ResourceView>(reply)) {
-    MaskIds(resource->holder);
-  } else if (const auto* list = ViewAs<core::ListView>(reply)) {
-    for (const core::ResourceView& item : list->items) {
-      MaskIds(item.holder);
-    }
+  const auto mask = [](auto& message) { MaskIdsIn(message); };
+  if (auto* outcome = std::get_if<core::Outcome>(&reply.answer)) {
+    std::visit(mask, *outcome);
+  } else if (auto* view = std::get_if<core::View>(&reply.answer)) {
+    std::visit(mask, *view);
   }
 }
 

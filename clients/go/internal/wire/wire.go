@@ -31,6 +31,12 @@ const (
 	GuaranteeFenced      Guarantee = "FENCED"
 )
 
+type Share struct {
+	Limit      uint32 `json:"limit,omitempty"`
+	Permits    uint32 `json:"permits,omitempty"`
+	Generation uint64 `json:"generation,omitempty,string"`
+}
+
 type Grant struct {
 	LeaseID      string     `json:"lease_id,omitempty"`
 	FencingToken uint64     `json:"fencing_token,omitempty,string"`
@@ -41,6 +47,9 @@ type Grant struct {
 	ExpiresAt    *time.Time `json:"expires_at,omitempty"`
 	LeaseFP      string     `json:"lease_fp,omitempty"`
 	Fence        string     `json:"fence,omitempty"`
+	Shared       *Share     `json:"shared,omitempty"`
+	Slot         *uint32    `json:"slot,omitempty"`
+	SlotFence    *string    `json:"slot_fence,omitempty"`
 }
 
 type RefusalCode string
@@ -85,6 +94,8 @@ type Holder struct {
 	Metadata     map[string]string `json:"metadata,omitempty"`
 	Process      *Process          `json:"process,omitempty"`
 	BreakReason  string            `json:"break_reason,omitempty"`
+	Shared       *Share            `json:"shared,omitempty"`
+	Slot         *uint32           `json:"slot,omitempty"`
 }
 
 type Cause string
@@ -108,6 +119,13 @@ const (
 	CauseRevoking         Cause = "REVOKING"
 )
 
+type Sharing struct {
+	Holders      uint32 `json:"holders,omitempty"`
+	DelayedHolds uint32 `json:"delayed_holds,omitempty"`
+	PermitsInUse uint32 `json:"permits_in_use,omitempty"`
+	Limit        uint32 `json:"limit,omitempty"`
+}
+
 type Refusal struct {
 	Code        RefusalCode `json:"code,omitempty"`
 	Holder      *Holder     `json:"holder,omitempty"`
@@ -117,6 +135,7 @@ type Refusal struct {
 	Limit       string      `json:"limit,omitempty"`
 	Domain      string      `json:"domain,omitempty"`
 	Region      string      `json:"region,omitempty"`
+	Sharing     *Sharing    `json:"sharing,omitempty"`
 }
 
 type AcquireResponse struct {
@@ -205,12 +224,14 @@ const (
 )
 
 type Waiter struct {
-	Owner      string   `json:"owner,omitempty"`
-	Principal  string   `json:"principal,omitempty"`
-	WaitingFor Duration `json:"waiting_for,omitempty"`
-	WaitLeft   Duration `json:"wait_left,omitempty"`
-	Detached   bool     `json:"detached,omitempty"`
-	Process    *Process `json:"process,omitempty"`
+	Owner       string   `json:"owner,omitempty"`
+	Principal   string   `json:"principal,omitempty"`
+	WaitingFor  Duration `json:"waiting_for,omitempty"`
+	WaitLeft    Duration `json:"wait_left,omitempty"`
+	Detached    bool     `json:"detached,omitempty"`
+	Process     *Process `json:"process,omitempty"`
+	Shared      *Share   `json:"shared,omitempty"`
+	BlocksQueue bool     `json:"blocks_queue,omitempty"`
 }
 
 type Transition struct {
@@ -220,7 +241,16 @@ type Transition struct {
 	FencingToken uint64     `json:"fencing_token,omitempty,string"`
 	Owner        string     `json:"owner,omitempty"`
 	Reason       string     `json:"reason,omitempty"`
+	Holders      *uint32    `json:"holders,omitempty"`
 }
+
+type LockMode string
+
+const (
+	LockModeUnspecified LockMode = "LOCK_MODE_UNSPECIFIED"
+	LockModeExclusive   LockMode = "EXCLUSIVE"
+	LockModeShared      LockMode = "SHARED"
+)
 
 type DescribeResponse struct {
 	Resource    string                `json:"resource,omitempty"`
@@ -237,6 +267,9 @@ type DescribeResponse struct {
 	Domain      string                `json:"domain,omitempty"`
 	Region      string                `json:"region,omitempty"`
 	Name        string                `json:"name,omitempty"`
+	Mode        LockMode              `json:"mode,omitempty"`
+	Sharing     *Sharing              `json:"sharing,omitempty"`
+	Holders     []*Holder             `json:"holders,omitempty"`
 }
 
 type ListRequest struct {
@@ -252,6 +285,7 @@ type ListResponseItem struct {
 	Holder      *Holder               `json:"holder,omitempty"`
 	QueueLength uint32                `json:"queue_length,omitempty"`
 	Name        string                `json:"name,omitempty"`
+	Sharing     *Sharing              `json:"sharing,omitempty"`
 }
 
 type ListResponse struct {
@@ -311,6 +345,10 @@ type WatchEvent struct {
 	Reason       string         `json:"reason,omitempty"`
 	At           *time.Time     `json:"at,omitempty"`
 	Name         string         `json:"name,omitempty"`
+	Mode         LockMode       `json:"mode,omitempty"`
+	Shared       *Share         `json:"shared,omitempty"`
+	Slot         *uint32        `json:"slot,omitempty"`
+	Holders      *uint32        `json:"holders,omitempty"`
 }
 
 type WatchResponseGap struct {
@@ -363,6 +401,63 @@ type RecordRunResponse struct {
 	Recorded bool     `json:"recorded,omitempty"`
 	Cause    Cause    `json:"cause,omitempty"`
 	Refused  *Refusal `json:"refused,omitempty"`
+}
+
+type AcquireSharedRequest struct {
+	Namespace string            `json:"namespace,omitempty"`
+	Resource  string            `json:"resource,omitempty"`
+	RequestID string            `json:"request_id,omitempty"`
+	Owner     string            `json:"owner,omitempty"`
+	TTL       Duration          `json:"ttl,omitempty"`
+	SessionID string            `json:"session_id,omitempty"`
+	Wait      Duration          `json:"wait,omitempty"`
+	Metadata  map[string]string `json:"metadata,omitempty"`
+	Client    *ClientContext    `json:"client,omitempty"`
+	Limit     *uint32           `json:"limit,omitempty"`
+	Permits   *uint32           `json:"permits,omitempty"`
+}
+
+type ListHoldersRequest struct {
+	Namespace string `json:"namespace,omitempty"`
+	Resource  string `json:"resource,omitempty"`
+	PageSize  uint32 `json:"page_size,omitempty"`
+	PageToken string `json:"page_token,omitempty"`
+}
+
+type ListHoldersResponse struct {
+	Resource      string    `json:"resource,omitempty"`
+	Holders       []*Holder `json:"holders,omitempty"`
+	NextPageToken string    `json:"next_page_token,omitempty"`
+}
+
+type BreakHolderRequest struct {
+	Namespace    string `json:"namespace,omitempty"`
+	Resource     string `json:"resource,omitempty"`
+	Reason       string `json:"reason,omitempty"`
+	DryRun       bool   `json:"dry_run,omitempty"`
+	Now          bool   `json:"now,omitempty"`
+	Unsafe       bool   `json:"unsafe,omitempty"`
+	FencingToken uint64 `json:"fencing_token,omitempty,string"`
+}
+
+type BreakResponseOutcome string
+
+const (
+	BreakResponseOutcomeUnspecified     BreakResponseOutcome = "OUTCOME_UNSPECIFIED"
+	BreakResponseOutcomeRevokingStarted BreakResponseOutcome = "REVOKING_STARTED"
+	BreakResponseOutcomeEndedNow        BreakResponseOutcome = "ENDED_NOW"
+	BreakResponseOutcomeWouldBreak      BreakResponseOutcome = "WOULD_BREAK"
+	BreakResponseOutcomeNotTaken        BreakResponseOutcome = "NOT_TAKEN"
+	BreakResponseOutcomeUnsafeRefused   BreakResponseOutcome = "UNSAFE_REFUSED"
+)
+
+type BreakResponse struct {
+	Outcome   BreakResponseOutcome `json:"outcome,omitempty"`
+	Holder    *Holder              `json:"holder,omitempty"`
+	NextOwner string               `json:"next_owner,omitempty"`
+	Resource  string               `json:"resource,omitempty"`
+	Sharing   *Sharing             `json:"sharing,omitempty"`
+	Holders   []*Holder            `json:"holders,omitempty"`
 }
 
 type CampaignRequest struct {

@@ -29,6 +29,12 @@ Guarantee = Literal[
 ]
 
 
+class Share(TypedDict, total=False):
+    limit: int
+    permits: int
+    generation: str
+
+
 class Grant(TypedDict, total=False):
     lease_id: str
     fencing_token: str
@@ -39,6 +45,9 @@ class Grant(TypedDict, total=False):
     expires_at: str
     lease_fp: str
     fence: str
+    shared: Share
+    slot: int
+    slot_fence: str
 
 
 RefusalCode = Literal[
@@ -82,6 +91,8 @@ class Holder(TypedDict, total=False):
     metadata: dict[str, str]
     process: Process
     break_reason: str
+    shared: Share
+    slot: int
 
 
 Cause = Literal[
@@ -104,6 +115,13 @@ Cause = Literal[
 ]
 
 
+class Sharing(TypedDict, total=False):
+    holders: int
+    delayed_holds: int
+    permits_in_use: int
+    limit: int
+
+
 class Refusal(TypedDict, total=False):
     code: RefusalCode
     holder: Holder
@@ -113,6 +131,7 @@ class Refusal(TypedDict, total=False):
     limit: str
     domain: str
     region: str
+    sharing: Sharing
 
 
 class AcquireResponse(TypedDict, total=False):
@@ -205,6 +224,8 @@ class Waiter(TypedDict, total=False):
     wait_left: str
     detached: bool
     process: Process
+    shared: Share
+    blocks_queue: bool
 
 
 class Transition(TypedDict, total=False):
@@ -214,6 +235,14 @@ class Transition(TypedDict, total=False):
     fencing_token: str
     owner: str
     reason: str
+    holders: int
+
+
+LockMode = Literal[
+    "LOCK_MODE_UNSPECIFIED",
+    "EXCLUSIVE",
+    "SHARED",
+]
 
 
 class DescribeResponse(TypedDict, total=False):
@@ -231,6 +260,9 @@ class DescribeResponse(TypedDict, total=False):
     domain: str
     region: str
     name: str
+    mode: LockMode
+    sharing: Sharing
+    holders: list[Holder]
 
 
 class ListRequest(TypedDict, total=False):
@@ -246,6 +278,7 @@ class ListResponseItem(TypedDict, total=False):
     holder: Holder
     queue_length: int
     name: str
+    sharing: Sharing
 
 
 class ListResponse(TypedDict, total=False):
@@ -303,6 +336,10 @@ class WatchEvent(TypedDict, total=False):
     reason: str
     at: str
     name: str
+    mode: LockMode
+    shared: Share
+    slot: int
+    holders: int
 
 
 class WatchResponseGap(TypedDict, total=False):
@@ -355,6 +392,62 @@ class RecordRunResponse(TypedDict, total=False):
     recorded: bool
     cause: Cause
     refused: Refusal
+
+
+class AcquireSharedRequest(TypedDict, total=False):
+    namespace: str
+    resource: str
+    request_id: str
+    owner: str
+    ttl: str
+    session_id: str
+    wait: str
+    metadata: dict[str, str]
+    client: ClientContext
+    limit: int
+    permits: int
+
+
+class ListHoldersRequest(TypedDict, total=False):
+    namespace: str
+    resource: str
+    page_size: int
+    page_token: str
+
+
+class ListHoldersResponse(TypedDict, total=False):
+    resource: str
+    holders: list[Holder]
+    next_page_token: str
+
+
+class BreakHolderRequest(TypedDict, total=False):
+    namespace: str
+    resource: str
+    reason: str
+    dry_run: bool
+    now: bool
+    unsafe: bool
+    fencing_token: str
+
+
+BreakResponseOutcome = Literal[
+    "OUTCOME_UNSPECIFIED",
+    "REVOKING_STARTED",
+    "ENDED_NOW",
+    "WOULD_BREAK",
+    "NOT_TAKEN",
+    "UNSAFE_REFUSED",
+]
+
+
+class BreakResponse(TypedDict, total=False):
+    outcome: BreakResponseOutcome
+    holder: Holder
+    next_owner: str
+    resource: str
+    sharing: Sharing
+    holders: list[Holder]
 
 
 class CampaignRequest(TypedDict, total=False):

@@ -98,7 +98,7 @@ void Domains::UpdateDomain(Context& context, const Domain& domain, const Domain*
   next_floor_ = std::max(next_floor_, domain.floor);
   for (const DomainNamespace& entry : domain.namespaces) {
     if (const NamespaceId id = namespaces_.Find(entry.name); id != 0) {
-      namespaces_.At(id).policy = entry.policy;
+      namespaces_.SetPolicy(id, entry.policy);
     } else if (before == nullptr || FindByName(before->namespaces, entry.name) == nullptr) {
       // The namespace is new. One that `before` lists was deleted here, and stays deleted.
       Tenure tenure{.epoch = domain.epoch};

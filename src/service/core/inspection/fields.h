@@ -37,6 +37,11 @@ void Archive(A& a, ListSessions& q) {
 template <typename A>
 void Archive(A& a, LockRow& r) {
   a(r.name_space, r.lock, r.matching_waiter, r.waiter_metadata);
+  // A search never leaves its node, so its rows have no older form.
+  ArchiveAdded(a, r.lock, kSharedLocksLevel);
+  if (r.matching_waiter.has_value()) {
+    a(r.matching_waiter->share);
+  }
 }
 template <typename S>
 void Show(S& s, const LockRow& r) {
@@ -46,7 +51,8 @@ void Show(S& s, const LockRow& r) {
 
 template <typename A>
 void Archive(A& a, WaitRow& r) {
-  a(r.name_space, r.resource, r.waiter, r.metadata, r.holder_owner, r.queue_length);
+  a(r.name_space, r.resource, r.waiter, r.metadata, r.holder_owner, r.queue_length, r.waiter.share,
+    r.sharing);
 }
 template <typename S>
 void Show(S& s, const WaitRow& r) {

@@ -453,6 +453,9 @@ View Inspection::Answer(const Look& look, const ListWaits& query) const {
                            queues.View(waiter, look.as_of), waiter.metadata,
                            holder != nullptr ? holder->owner : std::string(),
                            resource.queue->all.size});
+      if (resource.shared != nullptr) {
+        page.rows.back().sharing = resource.shared->View();
+      }
     }
   }
   return page;

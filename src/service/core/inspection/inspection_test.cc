@@ -117,6 +117,55 @@ class InspectionTest : public testing::Test {
   Timestamp now_{};
 };
 
+TEST_F(InspectionTest, ASharedLockIsOneRowWithTheHolderThatMatches) {
+  Apply(SetFeatureLevel{kSharedLocksLevel});
+  const Id128 session = Open("threads");
+  for (const char* owner : {"web-1", "web-2", "cron"}) {
+    Acquire acquire = AcquireOf("gpus", owner);
+    acquire.share = Share{.limit = 4};
+    acquire.session = owner[0] == 'w' ? session : Id128{};
+    Apply(acquire);
+  }
+  const auto owners = [&](const SearchLocks& search) {
+    std::string found;
+    for (const LockRow& row : AllPages<LockRow>(search)) {
+      EXPECT_EQ(row.lock.sharing, (SharingView{.holders = 3, .permits = 3, .limit = 4}));
+      found += row.lock.holder->owner + " ";
+    }
+    return found;
+  };
+  for (const LockOrder order : {LockOrder::kName, LockOrder::kAge}) {
+    SearchLocks search;
+    search.order = order;
+    EXPECT_EQ(owners(search), "web-1 ");
+    search.contains = "GPU CRON";
+    EXPECT_EQ(owners(search), "cron ");
+    search.owner = "web-2";
+    EXPECT_EQ(owners(search), "");
+    search.contains = "";
+    EXPECT_EQ(owners(search), "web-2 ");
+  }
+  SearchLocks of_session;
+  of_session.order = LockOrder::kAge;
+  of_session.session_number = 1;
+  of_session.page_size = 1;
+  EXPECT_EQ(owners(of_session), "web-1 web-2 ");
+}
+
+TEST_F(InspectionTest, ASearchGetsPastALockWithMoreHoldersThanOnePageMayExamine) {
+  Apply(SetFeatureLevel{kSharedLocksLevel});
+  for (std::size_t i = 0; i < kEntriesExaminedMax; ++i) {
+    Acquire acquire = AcquireOf("a");
+    acquire.share = Share{};
+    Apply(acquire);
+  }
+  Apply(AcquireOf("b", "cron"));
+  SearchLocks search;
+  search.contains = "cron";
+  EXPECT_EQ(Names(search), std::vector<std::string>{"default:b"});
+  EXPECT_EQ(cursors_.size(), 1U);
+}
+
 class RandomInspectionTest : public InspectionTest, public testing::WithParamInterface<unsigned> {
  protected:
   template <typename T>

@@ -102,6 +102,7 @@ struct WaitRow {
   std::vector<MetadataEntry> metadata;
   std::string holder_owner;
   std::uint32_t queue_length = 0;
+  std::optional<SharingView> sharing = {};
 };
 
 struct SessionRow {

@@ -96,7 +96,10 @@ Outcome Locks::Decide(Context& context, NamespaceId id, Request request) {
     return Refuse(context, RefusalCode::kStateFull, kNoSlot, request.record);
   }
   const Resource& resource = resources_[request.resource];
-  const bool is_grantable = resource.is_free();
+  // Nobody overtakes an attached waiter (H3).
+  const bool is_first =
+      WaitQueues::FirstAttached(resource) == kNoSlot || Planted(Bug::kReaderOvertakesWriter);
+  const bool is_grantable = is_first && holds_.Fits(resource, command.share);
   if (request.session != kNoSlot) {
     if (const RefusalCode conflict = FindConflictOnSession(request, is_grantable);
         conflict != RefusalCode::kNone) {
@@ -112,7 +115,7 @@ Outcome Locks::Decide(Context& context, NamespaceId id, Request request) {
     return refused;
   }
   Claim claim{command.lease_id, request.tenant,    request.session, TtlOf(request),
-              &command.owner,   &command.metadata, &command.value};
+              &command.owner,   &command.metadata, &command.value,  command.share};
 #ifdef HOLDFAST_PLANTED_BUGS
   if (Planted(Bug::kPolicyFromNode) && request.session == kNoSlot) {
     claim.ttl += Seconds(PlantedNode());
@@ -131,16 +134,22 @@ Duration Locks::TtlOf(const Request& request) const {
              : std::clamp(request.command.ttl, policy.ttl_min, policy.ttl_max);
 }
 
+// A session may have several shared claims on a lock, but no other claim beside an exclusive one
+// (H9). Its waiters for one lock therefore all have the same mode, and the first stands for all.
 RefusalCode Locks::FindConflictOnSession(const Request& request, bool is_grantable) const {
-  if (is_grantable) {
-    return RefusalCode::kNone;
-  }
-  if (holds_.FindOfSession(request.resource, request.session) != kNoSlot) {
+  const bool is_shared = request.command.share.has_value();
+  const bool shares_holds = is_shared && resources_[request.resource].shared != nullptr;
+  if (!shares_holds && holds_.FindOfSession(request.resource, request.session) != kNoSlot) {
     return RefusalCode::kAlreadyHeld;
   }
-  return queues_.FindOfSession(request.resource, request.session) != kNoSlot
-             ? RefusalCode::kAlreadyWaiting
-             : RefusalCode::kNone;
+  const Slot waiter = queues_.FindOfSession(request.resource, request.session);
+  if (waiter == kNoSlot) {
+    return RefusalCode::kNone;
+  }
+  // A detached exclusive waiter has never kept its session from taking a free lock.
+  const bool conflicts =
+      queues_[waiter].share.has_value() != is_shared || (!is_shared && !is_grantable);
+  return conflicts ? RefusalCode::kAlreadyWaiting : RefusalCode::kNone;
 }
 
 Refused Locks::Refuse(Context& context, RefusalCode code, Slot slot, Slot record) {
@@ -171,6 +180,12 @@ Refused Locks::Refuse(Context& context, RefusalCode code, Slot slot, Slot record
     refused.retry_after = std::max(at_least, refused.holder->left);
   } else if (const std::optional<Timestamp> until = Holds::DelayedUntil(resource)) {
     refused.retry_after = std::max({at_least, *until - context.now, Duration{}});
+  }
+  if (resource.shared != nullptr) {
+    refused.sharing = resource.shared->View();
+    if (resource.shared->IsFull(policy.holders_per_resource)) {
+      refused.limit = "holders_per_resource=" + std::to_string(policy.holders_per_resource);
+    }
   }
   if (code == RefusalCode::kQueueFull) {
     refused.limit = "waiters_per_resource=" + std::to_string(policy.waiters_per_resource);
@@ -206,6 +221,7 @@ Outcome Locks::RefuseOrQueue(Context& context, const Request& request) {
   waiter.owner = command.owner;
   waiter.metadata = command.metadata;
   waiter.value = command.value;
+  waiter.share = command.share;
   waiter.ttl = TtlOf(request);
   waiter.lease_id = command.lease_id;
   waiter.queued_at = context.now;

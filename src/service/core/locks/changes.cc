@@ -78,6 +78,9 @@ Cause Locks::WhyNotHeld(Context& context, NamespaceId id, const std::string& nam
   if (lease == kNoSlot) {
     return resources_.HowItEnded(id, name, lease_id);
   }
+  if (resources_[holds_[lease].resource].shared != nullptr) {
+    return Cause::kNeverHeld;
+  }
   return OnRecoveredSession(holds_[lease]) ? Cause::kSessionExpired : Cause::kNone;
 }
 
@@ -109,11 +112,16 @@ Broken Locks::Run(Context& context, const Origin& from, const Break& command) {
   }
   const Resource& resource = resources_[slot];
   std::vector<Slot> leases;
+  std::vector<Slot> overdue;
   Timestamp free_at = context.now;
-  holds_.ForEachOf(resource, 0, [&](Slot lease) {
-    leases.push_back(lease);
-    const LeaseEnd end{holds_.EndOf(context.floors, holds_[lease]).at, Cause::kBroken};
-    free_at = holds_.DelayAfter(holds_[lease], end, context.now).value_or(end.at);
+  holds_.ForEachOf(resource, command.token == 0 ? 0 : command.token - 1, [&](Slot at) {
+    const Lease& lease = holds_[at];
+    if (command.token != 0 && lease.token != command.token) {
+      return false;
+    }
+    const LeaseEnd end{holds_.EndOf(context.floors, lease).at, Cause::kBroken};
+    free_at = std::max(free_at, holds_.DelayAfter(lease, end, context.now).value_or(end.at));
+    (holds_.IsOver(context.floors, lease, context.now) ? overdue : leases).push_back(at);
     return true;
   });
   if (leases.empty()) {
@@ -124,7 +132,15 @@ Broken Locks::Run(Context& context, const Origin& from, const Break& command) {
   broken.holder =
       std::make_unique<HolderView>(holds_.View(context.floors, holds_[leases[0]], context.now));
   broken.next_owner = NextOwner(resource, command.now ? context.now : free_at);
-  const bool is_fenced = resources_.PolicyOf(resource).protection == Guarantee::kFenced;
+  bool is_fenced = resources_.PolicyOf(resource).protection == Guarantee::kFenced;
+  if (resource.shared != nullptr) {
+    broken.sharing = resource.shared->View();
+    for (std::size_t i = 0; i < std::min(leases.size(), kHoldersShown); ++i) {
+      broken.holders.push_back(holds_.View(context.floors, holds_[leases[i]], context.now));
+    }
+    // The generation outlives one holder, so only the guard of a slot would reject it (H7, H8).
+    is_fenced = is_fenced && (command.token == 0 || broken.holder->shared->slot.has_value());
+  }
   if (command.now && !is_fenced && !command.unsafe) {
     broken.result = BreakResult::kUnsafeRefused;
     return broken;
@@ -139,6 +155,10 @@ Broken Locks::Run(Context& context, const Origin& from, const Break& command) {
     } else {
       holds_.Revoke(context, lease, command.reason);
     }
+  }
+  // All holds end before the hand-over, so that the next one starts a generation.
+  for (const Slot lease : overdue) {
+    holds_.End(context, lease, holds_.EndOf(context.floors, holds_[lease]), /*may_delay=*/true);
   }
   HandOver(context, slot);
   return broken;

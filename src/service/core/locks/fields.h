@@ -9,9 +9,59 @@
 namespace holdfast::core {
 
 template <typename A>
+void Archive(A& a, Share& v) {
+  a(v.limit, v.permits);
+}
+template <typename S>
+void Show(S& s, const Share& v) {
+  s("mode", "SHARED");
+  s.IfAny("limit", v.limit);
+  s("permits", v.permits);
+}
+
+template <typename A>
+void Archive(A& a, SharedHold& v) {
+  a(v.share, v.generation, v.slot);
+}
+template <typename S>
+void Show(S& s, const SharedHold& v) {
+  Show(s, v.share);
+  s("generation", v.generation);
+  if (v.slot.has_value()) {
+    s("slot", *v.slot);
+  }
+}
+
+template <typename A>
+void Archive(A& a, SharingView& v) {
+  a(v.holders, v.delayed, v.permits, v.limit);
+}
+template <typename S>
+void Show(S& s, const SharingView& v) {
+  s("shared_holders", v.holders);
+  s.IfAny("delayed_holds", v.delayed);
+  s("permits_in_use", v.permits);
+  s.IfAny("effective_limit", v.limit);
+}
+
+// Nothing about sharing is shown for an exclusive lock.
+template <typename S, typename T>
+void ShowIfShared(S& s, const std::optional<T>& value) {
+  if (value.has_value()) {
+    Show(s, *value);
+  }
+}
+
+template <typename A>
 void Archive(A& a, Acquire& c) {
   a(c.resource, c.request_id, c.owner, c.ttl, c.session, c.wait, c.metadata, c.campaign, c.value,
     c.client, c.lease_id);
+}
+template <typename A>
+void ArchiveAdded(A& a, Acquire& c, std::uint32_t level) {
+  if (level >= kSharedLocksLevel) {
+    a(c.share);
+  }
 }
 template <typename S>
 void Show(S& s, const Acquire& c) {
@@ -22,6 +72,7 @@ void Show(S& s, const Acquire& c) {
   s.IfAny("ttl", c.ttl);
   s.IfAny("wait", c.wait);
   s.IfAny("value", c.value);
+  ShowIfShared(s, c.share);
   s.Texts("metadata", c.metadata);
 }
 
@@ -67,8 +118,17 @@ template <typename A>
 void Archive(A& a, Break& c) {
   a(c.resource, c.reason, c.dry_run, c.now, c.unsafe);
 }
+template <typename A>
+void ArchiveAdded(A& a, Break& c, std::uint32_t level) {
+  if (level >= kSharedLocksLevel) {
+    a(c.token);
+  }
+}
 template <typename S>
 void Show(S& s, const Break& c) {
+  if (c.token != 0) {
+    s.Token("fencing_token", c.token);
+  }
   s.IfAny("reason", c.reason);
   s.IfAny("now", c.now);
   s.IfAny("unsafe", c.unsafe);
@@ -107,6 +167,15 @@ void Show(S& s, const HolderView& v) {
   s("left", v.left);
   s.IfAny("provisional", v.provisional);
   s.IfAny("revoking", v.revoking);
+  ShowIfShared(s, v.shared);
+}
+// Archives a list that only releases with shared locks read.
+template <typename A>
+void ArchiveHolders(A& a, std::vector<HolderView>& holders) {
+  a(holders);
+  for (HolderView& holder : holders) {
+    a(holder.shared);
+  }
 }
 
 template <typename A>
@@ -120,6 +189,14 @@ void Archive(A& a, std::unique_ptr<HolderView>& holder) {
     a(*holder);
   }
 }
+template <typename A>
+void ArchiveSharing(A& a, std::optional<SharingView>& sharing,
+                    std::unique_ptr<HolderView>& holder) {
+  a(sharing);
+  if (holder != nullptr) {
+    a(holder->shared);
+  }
+}
 template <typename S>
 void ShowHolder(S& s, const std::unique_ptr<HolderView>& holder) {
   if (holder != nullptr) {
@@ -131,6 +208,12 @@ template <typename A>
 void Archive(A& a, Granted& o) {
   a(o.lease_id, o.token, o.ttl, o.remaining, o.provisional, o.guarantee, o.expires_at);
 }
+template <typename A>
+void ArchiveAdded(A& a, Granted& o, std::uint32_t level) {
+  if (level >= kSharedLocksLevel) {
+    a(o.shared);
+  }
+}
 template <typename S>
 void Show(S& s, const Granted& o) {
   s.Word("outcome", "GRANTED");
@@ -140,11 +223,18 @@ void Show(S& s, const Granted& o) {
   s("remaining", o.remaining);
   s("guarantee", GuaranteeName(o.guarantee));
   s.IfAny("provisional", o.provisional);
+  ShowIfShared(s, o.shared);
 }
 
 template <typename A>
 void Archive(A& a, Refused& o) {
   a(o.code, o.cause, o.queue_length, o.retry_after, o.limit, o.holder);
+}
+template <typename A>
+void ArchiveAdded(A& a, Refused& o, std::uint32_t level) {
+  if (level >= kSharedLocksLevel) {
+    ArchiveSharing(a, o.sharing, o.holder);
+  }
 }
 template <typename S>
 void Show(S& s, const Refused& o) {
@@ -156,6 +246,7 @@ void Show(S& s, const Refused& o) {
     s("retry_after", *o.retry_after);
   }
   s.IfAny("limit", o.limit);
+  ShowIfShared(s, o.sharing);
 }
 
 template <typename A>
@@ -216,11 +307,22 @@ template <typename A>
 void Archive(A& a, Broken& o) {
   a(o.result, o.next_owner, o.holder);
 }
+template <typename A>
+void ArchiveAdded(A& a, Broken& o, std::uint32_t level) {
+  if (level >= kSharedLocksLevel) {
+    ArchiveSharing(a, o.sharing, o.holder);
+    ArchiveHolders(a, o.holders);
+  }
+}
 template <typename S>
 void Show(S& s, const Broken& o) {
   s.Word("outcome", BreakResultName(o.result));
   ShowHolder(s, o.holder);
   s.IfAny("next_owner", o.next_owner);
+  if (o.sharing.has_value()) {
+    Show(s, *o.sharing);
+    s.List("holders", o.holders);
+  }
 }
 
 template <typename A>
@@ -236,6 +338,10 @@ void Show(S& s, const Proclaimed& o) {
 template <typename A>
 void Archive(A& a, Describe& q) {
   a(q.name_space, q.resource);
+}
+template <typename A>
+void Archive(A& a, ListHolders& q) {
+  a(q.name_space, q.resource, q.page_size, q.after);
 }
 template <typename A>
 void Archive(A& a, List& q) {
@@ -261,6 +367,7 @@ void Show(S& s, const WaiterView& v) {
   s("waiting_for", v.waiting_for);
   s("wait_left", v.wait_left);
   s("detached", v.detached);
+  ShowIfShared(s, v.share);
 }
 
 template <typename A>
@@ -275,12 +382,30 @@ void Show(S& s, const TransitionView& v) {
   s.Token("fencing_token", v.token);
   s("owner", v.owner);
   s.IfAny("reason", v.reason);
+  if (v.shared_holders.has_value()) {
+    s("mode", "SHARED");
+    s("shared_holders", *v.shared_holders);
+  }
 }
 
 template <typename A>
 void Archive(A& a, ResourceView& v) {
   a(v.resource, v.state, v.delay_left, v.queue_length, v.queue, v.transitions, v.guarantee, v.value,
     v.holder);
+}
+template <typename A>
+void ArchiveAdded(A& a, ResourceView& v, std::uint32_t level) {
+  if (level < kSharedLocksLevel) {
+    return;
+  }
+  ArchiveSharing(a, v.sharing, v.holder);
+  ArchiveHolders(a, v.holders);
+  for (WaiterView& waiter : v.queue) {
+    a(waiter.share);
+  }
+  for (TransitionView& transition : v.transitions) {
+    a(transition.shared_holders);
+  }
 }
 template <typename S>
 void ShowState(S& s, const ResourceView& v) {
@@ -290,19 +415,42 @@ void ShowState(S& s, const ResourceView& v) {
     s("delay_left", v.delay_left);
   }
   s("queue_length", v.queue_length);
+  ShowIfShared(s, v.sharing);
 }
 template <typename S>
 void Show(S& s, const ResourceView& v) {
   ShowState(s, v);
   s("guarantee", GuaranteeName(v.guarantee));
   s.IfAny("value", v.value);
+  if (v.sharing.has_value()) {
+    s.List("holders", v.holders);
+  }
   s.List("queue", v.queue);
   s.List("transitions", v.transitions);
 }
 
 template <typename A>
+void Archive(A& a, HoldersView& v) {
+  ArchiveHolders(a, v.holders);
+  a(v.more);
+}
+template <typename S>
+void Show(S& s, const HoldersView& v) {
+  s.List("holders", v.holders);
+  if (v.more && !v.holders.empty()) {
+    s.Token("next", v.holders.back().token);
+  }
+}
+
+template <typename A>
 void Archive(A& a, ListView& v) {
   a(v.items, v.more, v.last);
+}
+template <typename A>
+void ArchiveAdded(A& a, ListView& v, std::uint32_t level) {
+  for (ResourceView& item : v.items) {
+    ArchiveAdded(a, item, level);
+  }
 }
 struct ListedResource {  // A row of a list has the name, but no history.
   const ResourceView& view;

@@ -20,11 +20,15 @@ std::string OwnerOfHolder(const std::string& holder) {
 }  // namespace
 
 std::optional<Locks::Hold> Locks::ViewHold(const Look& look, const std::string& name) const {
-  const Lease* found = FindExclusive(look, name);
-  if (found == nullptr) {
+  const Slot slot = resources_.Find(look.name_space, name);
+  if (slot == kNoSlot || !resources_[slot].held()) {
     return std::nullopt;
   }
-  const Lease& lease = *found;
+  const Lease& lease = holds_[Holds::Oldest(resources_[slot])];
+  const bool is_shared = resources_[slot].shared != nullptr;
+  if (!is_shared && holds_.IsOver(look.floors, lease, look.as_of)) {
+    return std::nullopt;
+  }
   const Timestamp renewed_at =
       lease.session == kNoSlot ? lease.renewed_at : sessions_.At(lease.session).renewed_at;
   return Hold{.token = lease.token,
@@ -32,7 +36,7 @@ std::optional<Locks::Hold> Locks::ViewHold(const Look& look, const std::string& 
               .of_kubernetes = resources_[lease.resource].of_kubernetes,
               .may_extend = MayExtend(look, lease),
               .principal = namespaces_.TenantAt(lease.tenant).principal,
-              .owner = lease.owner,
+              .owner = is_shared ? "(shared)" : lease.owner,
               .since = lease.since,
               .renewed = lease.since + std::max(renewed_at - lease.granted_at, Duration{}),
               .ttl = lease.ttl};

@@ -32,7 +32,13 @@ Slot Locks::Settle(Context& context, NamespaceId id, const std::string& name) {
 Slot Locks::SettleLease(Context& context, NamespaceId id, const std::string& name,
                         const Id128& lease_id) {
   const Slot slot = Settle(context, id, name);
-  return slot == kNoSlot ? kNoSlot : holds_.Find(slot, lease_id);
+  const Slot lease = slot == kNoSlot ? kNoSlot : holds_.Find(slot, lease_id);
+  if (lease != kNoSlot && resources_[slot].shared != nullptr &&
+      holds_.IsOver(context.floors, holds_[lease], context.now)) {
+    Expire(context, lease);
+    return kNoSlot;
+  }
+  return lease;
 }
 
 void Locks::Expire(Context& context, Slot lease) {
@@ -47,10 +53,28 @@ void Locks::EndNow(Context& context, Slot lease, Cause cause) {
   HandOver(context, resource);
 }
 
+bool Locks::CanHandOver(const Resource& resource) const {
+  const Slot first = WaitQueues::FirstAttached(resource);
+  return first != kNoSlot && holds_.Fits(resource, queues_[first].share);
+}
+
 // Only the waiters that are granted or refused get a response. The others hear nothing.
+//
+// The first waiter is served in this very batch, like the command or timer that made room for it.
+// Further shared ones share the batch's budget, so that thousands of readers delay no other lock.
 void Locks::HandOver(Context& context, Slot slot) {
   Resource& resource = resources_[slot];
-  while (resource.is_free() && WaitQueues::FirstAttached(resource) != kNoSlot) {
+  if (resource.queue == nullptr) {
+    return resources_.ForgetIfIdle(slot);
+  }
+  queues_.Resume(resource);
+  for (bool is_first = true; CanHandOver(resource); is_first = false) {
+    if (!is_first && resource.shared != nullptr) {
+      if (context.hand_overs_left == 0) {
+        return queues_.Postpone(slot);
+      }
+      --context.hand_overs_left;
+    }
     GrantOrRefuse(context, WaitQueues::FirstAttached(resource));
   }
   resources_.ForgetIfIdle(slot);
@@ -72,7 +96,7 @@ void Locks::GrantOrRefuse(Context& context, Slot slot) {
     return RemoveWaiter(context, slot, RefusalCode::kTenantLimit, Cause::kNone);
   }
   const Claim claim{waiter.lease_id, waiter.tenant,    waiter.session, waiter.ttl,
-                    &waiter.owner,   &waiter.metadata, &waiter.value};
+                    &waiter.owner,   &waiter.metadata, &waiter.value,  waiter.share};
   const Granted granted = Grant(context, waiter.resource, claim, Cause::kHandedOver, waiter.record);
   requests_.Touch(context, waiter.record);
   context.out.resolutions.push_back(Resolution{waiter.id, waiter.attachment, granted});
@@ -117,6 +141,9 @@ bool Locks::RemoveIfOver(Context& context, Slot slot) {
 void Locks::Leave(Context& context, Slot waiter, RefusalCode refusal, Cause cause) {
   const Slot resource = queues_[waiter].resource;
   RemoveWaiter(context, waiter, refusal, cause);
+  if (Planted(Bug::kQueueStallsWhenHeadLeaves)) {
+    return resources_.ForgetIfIdle(resource);
+  }
   HandOver(context, resource);
 }
 
@@ -124,6 +151,7 @@ Done Locks::Run(Context& context, const Origin& /*from*/, const Detach& command)
   const auto found = queues_.by_id().find(command.waiter);
   if (found != queues_.by_id().end() && queues_[found->second].attachment == command.attachment) {
     queues_.Detach(context, found->second);
+    HandOver(context, queues_[found->second].resource);
   }
   return {};
 }
@@ -149,6 +177,22 @@ void Locks::OnRecovery(Context& context) {
     const Slot resource = queues_[waiter].resource;
     RemoveWaiter(context, waiter, RefusalCode::kGrantsBlocked, Cause::kNone);
     resources_.ForgetIfIdle(resource);
+  }
+  const std::string reason = "the service was restored, which ends all shared holds";
+  for (Slot slot = holds_.by_age().first; slot != kNoSlot; slot = holds_[slot].by_age.next) {
+    const Lease& lease = holds_[slot];
+    SharedHolds* shared = resources_[lease.resource].shared.get();
+    if (shared == nullptr) {
+      continue;
+    }
+    // Guards may have seen tokens of the lost log, and would reject the restored generation.
+    if (!Planted(Bug::kRestoreKeepsGeneration)) {
+      shared->EndGeneration();
+    }
+    if (!lease.revoking && !holds_.IsOver(context.floors, lease, context.now) &&
+        !Planted(Bug::kRestoredReaderRenews)) {
+      holds_.Revoke(context, slot, reason);
+    }
   }
 }
 
@@ -190,6 +234,26 @@ void Locks::Drain(Context& context) {
     } else {
       Leave(context, session.waits.first, RefusalCode::kSessionEnded, session.ended);
     }
+  }
+  ContinueHandOvers(context);
+}
+
+void Locks::ContinueHandOvers(Context& context) {
+  // A higher holders_per_resource makes room without any command about the lock. A search that
+  // finds nothing changes nothing, so the counter need not be the same on every node.
+  if (std::exchange(policy_changes_seen_, namespaces_.policy_changes()) !=
+      namespaces_.policy_changes()) {
+    for (const auto& [rank, slot] : queues_.by_rank()) {
+      const Resource& resource = resources_[slot];
+      if (resource.shared != nullptr && resource.queue->postponed_at == 0 &&
+          CanHandOver(resource)) {
+        queues_.Postpone(slot);
+      }
+    }
+  }
+  while (context.hand_overs_left > 0 && queues_.FirstPostponed() != kNoSlot) {
+    --context.hand_overs_left;
+    HandOver(context, queues_.FirstPostponed());
   }
 }
 

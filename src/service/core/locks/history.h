@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -20,6 +21,9 @@
 namespace holdfast::core {
 
 struct Transition {
+  // A snapshot adds this to the cause of a shared hold, and appends the number of holders.
+  static constexpr std::uint8_t kStoredAsShared = 64;
+
   std::uint64_t index = 0;  // of the batch
   WallTime at{};
   Token token = 0;
@@ -27,10 +31,21 @@ struct Transition {
   std::uint64_t previous = 0;  // position of the resource's transition before, 0: none
   Slot resource = kNoSlot;
   Cause cause = Cause::kNone;  // kAcquired and kHandedOver begin a lease, the others end it
+  // It is 0 for an exclusive hold, and otherwise one more than shared_holders().
+  std::uint32_t holders_plus_one : 24 = 0;
   // History keeps the owner, and after it the reason of a break, outside of the transition.
   std::uint16_t owner_bytes = 0;
   std::uint16_t reason_bytes = 0;
   std::uint32_t text_at = 0;
+
+  // For a shared hold, returns how many there were after the transition.
+  std::optional<std::uint32_t> shared_holders() const {
+    return holders_plus_one == 0 ? std::nullopt
+                                 : std::optional<std::uint32_t>(holders_plus_one - 1);
+  }
+  void SetSharedHolders(std::optional<std::uint32_t> holders) {
+    holders_plus_one = holders.has_value() ? (*holders + 1) & 0xff'ffffU : 0;
+  }
 };
 static_assert(sizeof(Transition) <= 64, "a transition takes one cache line");
 

@@ -4,6 +4,7 @@
 
 #include "common/base/check.h"
 #include "common/base/planted.h"
+#include "service/core/hash.h"
 #include "service/core/limits.h"
 
 namespace holdfast::core {
@@ -15,9 +16,28 @@ bool IsRevocation(Cause cause) {
          cause != Cause::kSessionClosed && cause != Cause::kSessionExpired;
 }
 
+std::uint64_t HashOfLeaseId(const Id128& id) {
+  return Hash64({reinterpret_cast<const char*>(id.data()), id.size()});
+}
+
+std::optional<std::uint32_t> SharedHoldersOf(const Resource& resource) {
+  return resource.shared == nullptr ? std::nullopt : std::optional(resource.shared->holders());
+}
+
+void AddSharedHold(const SharedHold& hold, const Resource& resource, Event& event) {
+  event.shared = SharedEvent{hold.share, hold.slot, resource.shared->holders()};
+}
+
 }  // namespace
 
 Slot Holds::Find(Slot resource, const Id128& lease_id) const {
+  if (resources_[resource].shared != nullptr) {
+    return static_cast<Slot>(
+        shared_by_id_.Find(HashOfLeaseId(lease_id), [&](SlotIndex::Location location) {
+          const Lease& lease = leases_[static_cast<Slot>(location)];
+          return lease.id == lease_id && lease.resource == resource;
+        }));
+  }
   const Slot slot = resources_[resource].lease;
   return slot != kNoSlot && leases_[slot].id == lease_id ? slot : kNoSlot;
 }
@@ -32,6 +52,15 @@ Slot Holds::FindByToken(const Resource& resource, Token token) const {
 }
 
 Slot Holds::FindOfSession(Slot resource, Slot session) const {
+  // This looks through the shorter of the two lists that would have the lease.
+  const SlotList& holds = sessions_.At(session).holds;
+  if (holds.size < SharedHoldersOf(resources_[resource]).value_or(0)) {
+    Slot slot = holds.first;
+    while (slot != kNoSlot && leases_[slot].resource != resource) {
+      slot = leases_[slot].on_session.next;
+    }
+    return slot;
+  }
   Slot found = kNoSlot;
   ForEachOf(resources_[resource], 0, [&](Slot slot) {
     found = leases_[slot].session == session ? slot : kNoSlot;
@@ -41,13 +70,28 @@ Slot Holds::FindOfSession(Slot resource, Slot session) const {
 }
 
 Slot Holds::Oldest(const Resource& resource) {
+  if (resource.shared != nullptr && resource.shared->holders() > 0) {
+    return resource.shared->current().begin()->second.lease;
+  }
   return resource.lease;
+}
+
+std::optional<SharedHold> Holds::SharedHoldOf(const Lease& lease) const {
+  const SharedHolds* shared = resources_[lease.resource].shared.get();
+  return shared == nullptr ? std::nullopt : std::optional(shared->current().at(lease.token).hold);
+}
+
+bool Holds::Fits(const Resource& resource, const std::optional<Share>& share) const {
+  if (resource.shared == nullptr || !share.has_value()) {
+    return resource.is_free();
+  }
+  return resource.shared->Fits(*share, resources_.PolicyOf(resource).holders_per_resource);
 }
 
 Slot Holds::Begin(Context& context, Slot resource_slot, const Claim& claim, Token token,
                   Cause cause) {
   Resource& resource = resources_[resource_slot];
-  HF_CHECK(resource.is_free(), "a lease begins on a free resource");
+  HF_CHECK(Fits(resource, claim.share), "a lease begins only if it fits");
   const Slot slot = leases_.Add();
   Lease& lease = leases_[slot];
   lease.id = claim.lease_id;
@@ -70,7 +114,14 @@ Slot Holds::Begin(Context& context, Slot resource_slot, const Claim& claim, Toke
   if (resource.is_free()) {
     resources_.names().OnInUse(resource_slot);
   }
-  resource.lease = slot;
+  if (claim.share.has_value()) {
+    if (resource.shared == nullptr) {
+      resource.shared = std::make_unique<SharedHolds>();
+    }
+    resource.shared->Add(lease.token, slot, *claim.share);
+  } else {
+    resource.lease = slot;
+  }
   resource.last_token = lease.token;
   Register(slot);
   PushBack<Lease, &Lease::by_age>(leases_, by_age_, slot);
@@ -83,7 +134,7 @@ Slot Holds::Begin(Context& context, Slot resource_slot, const Claim& claim, Toke
              hold_max > Duration{}) {
     StartTimer(context, slot, lease.granted_at + hold_max);
   }
-  resources_.AddTransition(context, lease, cause);
+  resources_.AddTransition(context, lease, cause, SharedHoldersOf(resource));
   Emit(context, lease, EventKind::kGranted, cause);
   return slot;
 }
@@ -97,6 +148,9 @@ void Holds::Register(Slot slot) {
   if (!lease.value.empty()) {
     elections_.emplace(ResourceKey(resource.name_space, resource.name), lease.resource);
   }
+  if (resource.shared != nullptr) {
+    shared_by_id_.Insert(HashOfLeaseId(lease.id), slot);
+  }
 }
 
 void Holds::Unregister(Slot slot) {
@@ -107,6 +161,9 @@ void Holds::Unregister(Slot slot) {
   namespaces_.Unreference(lease.tenant);
   if (!lease.value.empty()) {
     elections_.erase(ResourceKeyView(resource.name_space, resource.name));
+  }
+  if (resource.shared != nullptr) {
+    shared_by_id_.Erase(HashOfLeaseId(lease.id), slot);
   }
 }
 
@@ -130,14 +187,21 @@ void Holds::End(Context& context, Slot slot, const LeaseEnd& end, bool may_delay
   if (!lease.reason.empty()) {
     event.reason = lease.reason;
   }
-  resources_.AddTransition(context, lease, end.cause);
+  if (resource.shared != nullptr) {
+    AddSharedHold(resource.shared->Remove(lease.token, until), resource, event);
+  }
+  resources_.AddTransition(context, lease, end.cause, SharedHoldersOf(resource));
   Unregister(slot);
   Unlink<Lease, &Lease::by_age>(leases_, by_age_, slot);
-  resource.lease = kNoSlot;
-  resource.key_value = nullptr;
-  resource.of_kubernetes = false;
-  resource.delayed = until.has_value();
-  resource.delay_until = until.value_or(resource.delay_until);
+  if (resource.shared == nullptr) {
+    resource.lease = kNoSlot;
+    resource.key_value = nullptr;
+    resource.of_kubernetes = false;
+    resource.delayed = until.has_value();
+    resource.delay_until = until.value_or(resource.delay_until);
+  } else if (resource.shared->empty()) {
+    resource.shared = nullptr;
+  }
   if (until.has_value()) {
     RegisterDelay(context.timers, lease.resource, *until, lease.token);
     if (Tenure& tenure = namespaces_.At(resource.name_space).tenure; tenure.epoch != 0) {
@@ -182,6 +246,17 @@ bool Holds::EndDelays(Context& context, Slot slot, Timestamp at) {
     unregister(resource.delay_until, resource.last_token);
     resource.delayed = false;
   }
+  while (resource.shared != nullptr && !resource.shared->delays().empty()) {
+    const auto [until, token] = resource.shared->delays().begin()->first;
+    if (!(until < at)) {
+      break;
+    }
+    unregister(until, token);
+    resource.shared->EndFirstDelay();
+    if (resource.shared->empty()) {
+      resource.shared = nullptr;
+    }
+  }
   if (has_ended && !DelayedUntil(resource).has_value()) {
     delayed_.erase(slot);
   }
@@ -189,6 +264,9 @@ bool Holds::EndDelays(Context& context, Slot slot, Timestamp at) {
 }
 
 std::optional<Timestamp> Holds::DelayedUntil(const Resource& resource) {
+  if (resource.shared != nullptr && !resource.shared->delays().empty()) {
+    return resource.shared->delays().rbegin()->first.first;
+  }
   return resource.delayed ? std::optional(resource.delay_until) : std::nullopt;
 }
 
@@ -341,6 +419,10 @@ Event& Holds::Emit(Context& context, const Lease& lease, EventKind kind, Cause c
   event.capability = lease.id;
   event.value = lease.value;
   event.of_key = resource.key_value != nullptr || resource.of_kubernetes;
+  // End adds this itself, because the event counts the holds that remain.
+  if (resource.shared != nullptr && kind != EventKind::kEnded) {
+    AddSharedHold(resource.shared->current().at(lease.token).hold, resource, event);
+  }
   return event;
 }
 
@@ -352,7 +434,8 @@ Granted Holds::GrantOf(const Context& context, const Lease& lease) const {
           .remaining = remaining,
           .provisional = lease.provisional,
           .guarantee = resources_.PolicyOf(resources_[lease.resource]).protection,
-          .expires_at = context.wall + remaining};
+          .expires_at = context.wall + remaining,
+          .shared = SharedHoldOf(lease)};
 }
 
 HolderView Holds::View(const EpochFloors& floors, const Lease& lease, Timestamp as_of) const {
@@ -370,6 +453,7 @@ HolderView Holds::View(const EpochFloors& floors, const Lease& lease, Timestamp 
   if (lease.session != kNoSlot) {
     view.session = sessions_.At(lease.session).id;
   }
+  view.shared = SharedHoldOf(lease);
   return view;
 }
 

@@ -26,6 +26,7 @@ struct Claim {
   const std::string* owner = nullptr;
   const std::vector<MetadataEntry>* metadata = nullptr;
   const std::string* value = nullptr;
+  std::optional<Share> share = {};
 };
 
 struct LeaseEnd {
@@ -42,6 +43,7 @@ class Holds {
   [[gnu::always_inline]] const Lease& operator[](Slot lease) const { return leases_[lease]; }
   const Slab<Lease>& slab() const { return leases_; }
   std::size_t size() const { return leases_.size(); }
+  std::size_t shared_size() const { return shared_by_id_.size(); }
 
   // These return a lease of the resource, or kNoSlot. The lease may be past its end.
   Slot Find(Slot resource, const Id128& lease_id) const;
@@ -53,7 +55,10 @@ class Holds {
   template <typename Visit>
   void ForEachOf(const Resource& resource, Token after, const Visit& visit) const;
 
-  // The resource must be free, and the token must be new. A grant from the queue is provisional.
+  // Whether a hold with this share, or an exclusive one, may begin now (H1, H2, H6). Both a new
+  // request and a hand-over are decided by this.
+  bool Fits(const Resource& resource, const std::optional<Share>& share) const;
+  // The claim must fit, and the token must be new. A grant from the queue is provisional.
   Slot Begin(Context& context, Slot resource, const Claim& claim, Token token, Cause cause);
   // Frees the slot of the lease. With `may_delay`, a lock-delay follows if the cause requires it.
   void End(Context& context, Slot slot, const LeaseEnd& end, bool may_delay);
@@ -118,11 +123,14 @@ class Holds {
   void CancelTimer(Context& context, Lease& lease);
   void Freeze(Context& context, Slot slot);
   Event& Emit(Context& context, const Lease& lease, EventKind kind, Cause cause) const;
+  // Returns nothing for an exclusive lease.
+  std::optional<SharedHold> SharedHoldOf(const Lease& lease) const;
 
   Namespaces& namespaces_;
   Sessions& sessions_;
   Resources& resources_;
   Slab<Lease> leases_;
+  SlotIndex shared_by_id_;  // An exclusive lease is found through its resource instead.
   SlotList by_age_;
   ResourcesByName elections_;
   absl::btree_set<Slot> delayed_;
@@ -132,6 +140,14 @@ template <typename Visit>
 void Holds::ForEachOf(const Resource& resource, Token after, const Visit& visit) const {
   if (resource.lease != kNoSlot && leases_[resource.lease].token > after) {
     visit(resource.lease);
+  }
+  if (resource.shared != nullptr) {
+    const SharedHolds::Holders& holders = resource.shared->current();
+    for (auto at = holders.upper_bound(after); at != holders.end(); ++at) {
+      if (!visit(at->second.lease)) {
+        return;
+      }
+    }
   }
 }
 

@@ -4,24 +4,38 @@
 #include <utility>
 
 #include "absl/container/btree_map.h"
+#include "service/core/locks/fields.h"
 
 namespace holdfast::core {
 namespace {
 
 // The first stored field of a resource.
-enum class StoredHolds : std::uint8_t { kNone = 0, kExclusive = 1 };
+enum class StoredHolds : std::uint8_t { kNone = 0, kExclusive = 1, kShared = 2 };
 constexpr bool EnumInRange(StoredHolds holds) {
-  return holds <= StoredHolds::kExclusive;
+  return holds <= StoredHolds::kShared;
 }
 
 }  // namespace
 
 void HoldsSnapshot::Save(const Holds& holds, const Resource& resource, ArchiveWriter& out) {
-  const StoredHolds kind = resource.lease != kNoSlot ? StoredHolds::kExclusive : StoredHolds::kNone;
+  const StoredHolds kind = resource.shared != nullptr  ? StoredHolds::kShared
+                           : resource.lease != kNoSlot ? StoredHolds::kExclusive
+                                                       : StoredHolds::kNone;
   out(kind, resource.delayed, resource.delay_until, resource.last_token, resource.last_transition,
       resource.transitions);
   if (kind == StoredHolds::kExclusive) {
     SaveLease(holds, holds[resource.lease], out);
+  }
+  if (kind == StoredHolds::kShared) {
+    const SharedHolds& shared = *resource.shared;
+    out(shared.generation(), shared.current().size(), shared.delays().size());
+    for (const auto& [token, current] : shared.current()) {
+      SaveLease(holds, holds[current.lease], out);
+      out(current.hold);
+    }
+    for (const auto& [key, hold] : shared.delays()) {
+      out(key.first, key.second, hold);
+    }
   }
 }
 
@@ -44,6 +58,9 @@ void HoldsSnapshot::Load(Holds& holds, Slot slot, ArchiveReader& reader, Timers&
   }
   if (kind == StoredHolds::kExclusive) {
     resource.lease = LoadLease(holds, slot, reader, timers);
+  }
+  if (kind == StoredHolds::kShared) {
+    LoadShared(holds, slot, reader, timers);
   }
   if (resource.delayed) {
     holds.RegisterDelay(timers, slot, resource.delay_until, resource.last_token);
@@ -70,6 +87,35 @@ Slot HoldsSnapshot::LoadLease(Holds& holds, Slot resource, ArchiveReader& reader
     timers.Set(Timer{lease.timer_at, TimerKind::kLease, lease.token, slot});
   }
   return slot;
+}
+
+void HoldsSnapshot::LoadShared(Holds& holds, Slot resource, ArchiveReader& reader, Timers& timers) {
+  SharedHolds& shared = *(holds.resources_[resource].shared = std::make_unique<SharedHolds>());
+  Token generation = 0;
+  std::uint32_t holders = 0;
+  std::uint32_t delays = 0;
+  reader(generation, holders, delays);
+  shared.RestoreGeneration(generation);
+  for (std::uint32_t i = 0; i < holders && reader.ok(); ++i) {
+    SharedHolds::Current current{.lease = LoadLease(holds, resource, reader, timers), .hold = {}};
+    reader(current.hold);
+    if (!shared.RestoreHolder(holds[current.lease].token, current)) {
+      return reader.Fail();
+    }
+  }
+  for (std::uint32_t i = 0; i < delays && reader.ok(); ++i) {
+    Timestamp until{};
+    Token token = 0;
+    SharedHold hold;
+    reader(until, token, hold);
+    if (!shared.RestoreDelay(until, token, hold)) {
+      return reader.Fail();
+    }
+    holds.RegisterDelay(timers, resource, until, token);
+  }
+  if (shared.empty()) {
+    reader.Fail();
+  }
 }
 
 bool HoldsSnapshot::LinkToSession(Holds& holds, Slot lease, Slot session) {
@@ -128,6 +174,17 @@ std::string HoldsSnapshot::CheckResource(const Holds& holds, Slot slot, const Ti
   }
   bool has_timers =
       !resource.delayed || timers.Has(resource.delay_until, TimerKind::kDelay, resource.last_token);
+  if (resource.shared != nullptr) {
+    if (resource.lease != kNoSlot || resource.delayed) {
+      return resource.name + " is both shared and exclusive";
+    }
+    if (const char* wrong = resource.shared->FindInconsistency(); wrong != nullptr) {
+      return "the shared holds of " + resource.name + " " + wrong;
+    }
+    for (const auto& [key, hold] : resource.shared->delays()) {
+      has_timers = has_timers && timers.Has(key.first, TimerKind::kDelay, key.second);
+    }
+  }
   if (!has_timers) {
     return "lock-delay of " + resource.name + " has no timer";
   }

@@ -29,6 +29,7 @@ class HoldsSnapshot {
  private:
   static void SaveLease(const Holds& holds, const Lease& lease, ArchiveWriter& out);
   static Slot LoadLease(Holds& holds, Slot resource, ArchiveReader& reader, Timers& timers);
+  static void LoadShared(Holds& holds, Slot resource, ArchiveReader& reader, Timers& timers);
   static std::string CheckLease(const Holds& holds, Slot slot, const Timers& timers,
                                 const EpochFloors& floors);
   static std::string CheckResource(const Holds& holds, Slot slot, const Timers& timers);

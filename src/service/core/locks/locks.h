@@ -53,19 +53,25 @@ class Locks final : public Part {
   // Every waiter is detached.
   void OnEpochStart(Context& context) override;
   bool OnTimer(Context& context, const Timer& timer) override;
-  // Ends what hangs on sessions that are over.
+  // Ends what hangs on sessions that are over, and continues the hand-overs that were postponed.
   void Drain(Context& context) override;
+  bool HasToDrain() const override { return queues_.FirstPostponed() != kNoSlot; }
+  void OnBatchEnd(Context& context) override { context.out.shared_holds = holds_.shared_size(); }
   void AddPromises(Promises& promises) const override;
-  // Every waiter leaves. Leases stay: one that is renewed in time cannot have had a successor.
+  // Every waiter leaves. Exclusive leases stay, because one that is renewed in time cannot have had
+  // a successor. Shared leases are revoked, because the lost log may have granted others beside
+  // them.
   void OnRecovery(Context& context) override;
 
   ResourceView Answer(const Look& look, const Describe& query) const;
+  HoldersView Answer(const Look& look, const ListHolders& query) const;
   ListView Answer(const Look& look, const List& query) const;
   TokenView Answer(const Look& look, const CheckToken& query) const;
   LeaderView Answer(const Look& look, const Leader& query) const;
   Duration TimeLeft(const Look& look, const Renew& command) const;
 
   // Returns how the lease has ended, or kNone if its holder may still act with it.
+  // Only an exclusive lease may, and a shared one counts as never held.
   Cause WhyNotHeld(Context& context, NamespaceId id, const std::string& name,
                    const Id128& lease_id);
 
@@ -108,6 +114,7 @@ class Locks final : public Part {
     Duration ttl{};
   };
   // Returns nothing if the lock is not held, or if its lease is over at the time of `look`.
+  // For a shared lock it returns the oldest hold, with an owner that names no client.
   std::optional<Hold> ViewHold(const Look& look, const std::string& name) const;
   Token GrantForKubernetes(Context& context, Slot tenant, const WriteLease& command, Duration ttl);
   // The objects cannot tell which leases these are, because those of a domain that has ended are
@@ -167,6 +174,7 @@ class Locks final : public Part {
   //
   // Brings one resource up to now, whether its timers were processed or not. Returns its slot, or
   // kNoSlot if the name has no resource afterwards.
+  // Of its shared leases, only the timers and SettleLease end those that are over.
   Slot Settle(Context& context, NamespaceId id, const std::string& name);
   // The same for one lease. Returns it if it is current, and otherwise kNoSlot.
   Slot SettleLease(Context& context, NamespaceId id, const std::string& name,
@@ -177,6 +185,9 @@ class Locks final : public Part {
   // Grants the lock to the waiters whose turn it is, and forgets the resource if it is idle.
   void HandOver(Context& context, Slot slot);
   void GrantOrRefuse(Context& context, Slot waiter);
+  // Whether the first attached waiter fits.
+  bool CanHandOver(const Resource& resource) const;
+  void ContinueHandOvers(Context& context);
   // Begins a lease with the next token, and remembers it under `record`.
   Granted Grant(Context& context, Slot resource, const Claim& claim, Cause cause, Slot record);
   bool BelowHoldLimit(Slot tenant) const;
@@ -203,6 +214,8 @@ class Locks final : public Part {
 
   // reads.cc. Returns null unless the lock has an exclusive lease that is not over.
   const Lease* FindExclusive(const Look& look, const std::string& name) const;
+  HoldersView ViewHolders(const Look& look, const Resource& resource, Token after,
+                          std::size_t count) const;
 
   // as_keys.cc. Whether a lease that its holder names by a value, not by its id, may be extended.
   bool MayExtend(const Look& look, const Lease& lease) const;
@@ -231,6 +244,7 @@ class Locks final : public Part {
   Token last_token_ = 0;
   Token ceiling_ = 0;  // of the tokens in namespaces of domains (G3)
   Timestamp blocked_until_ = Timestamp::min();
+  std::uint64_t policy_changes_seen_ = 0;  // It is compared with Namespaces::policy_changes().
 };
 
 }  // namespace holdfast::core

@@ -26,8 +26,11 @@ void LocksImage::Write(Saver& saver) const {
   WriteHistory(saver, positions);
   for (const SessionLists& session : sessions_) {
     saver(std::uint64_t{session.holds.size()}, std::uint64_t{session.waits.size()});
-    for (const Slot slot : session.holds) {
-      saver(positions[slot]);
+    for (const SessionLists::Hold& hold : session.holds) {
+      saver(positions[hold.resource]);
+      if (hold.shared_token != 0) {
+        saver(hold.shared_token);
+      }
     }
     for (const WaiterId waiter : session.waits) {
       saver(waiter);
@@ -63,9 +66,15 @@ void LocksImage::WriteHistory(Saver& saver, const Positions& positions) const {
   saver(history_.first(), std::uint64_t{history_.size()});
   for (std::uint64_t position = history_.first(); history_.Has(position); ++position) {
     const Transition& transition = history_.At(position);
-    saver(transition.index, transition.at, transition.cause, transition.token, transition.lease_id,
-          history_.OwnerOf(transition), history_.ReasonOf(transition),
+    const std::optional<std::uint32_t> holders = transition.shared_holders();
+    const int cause =
+        static_cast<int>(transition.cause) + (holders ? Transition::kStoredAsShared : 0);
+    saver(transition.index, transition.at, static_cast<std::uint8_t>(cause), transition.token,
+          transition.lease_id, history_.OwnerOf(transition), history_.ReasonOf(transition),
           positions[transition.resource], transition.previous);
+    if (holders.has_value()) {
+      saver(*holders);
+    }
   }
 }
 

@@ -20,7 +20,11 @@ class LocksImage {
  public:
   // The holds and the waiters of one session, each in the order in which they are drained.
   struct SessionLists {
-    std::vector<Slot> holds;
+    struct Hold {
+      Slot resource = kNoSlot;
+      Token shared_token = 0;  // It tells the holds of a shared lock apart, and is 0 otherwise.
+    };
+    std::vector<Hold> holds;
     std::vector<WaiterId> waits;
   };
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/base/lock_name.h"
+#include "common/base/share.h"
 #include "service/core/checks.h"
 #include "service/core/hash.h"
 #include "service/core/limits.h"
@@ -98,7 +99,42 @@ const char* TokenVerdictName(TokenVerdict verdict) {
   return "NEVER_ISSUED";
 }
 
+Result<Share> MakeShare(std::optional<std::uint64_t> limit, std::optional<std::uint64_t> permits) {
+  if (const Status valid = CheckShareOptions(limit, permits); !valid.ok()) {
+    return valid.error();
+  }
+  return Share{static_cast<std::uint32_t>(limit.value_or(0)),
+               static_cast<std::uint32_t>(permits.value_or(1))};
+}
+
+std::uint32_t ResourceView::AddedFieldsLevel() const {
+  return LevelIfShared(sharing.has_value() ||
+                       std::any_of(queue.begin(), queue.end(),
+                                   [](const auto& one) { return one.share.has_value(); }) ||
+                       std::any_of(transitions.begin(), transitions.end(),
+                                   [](const auto& one) { return one.shared_holders.has_value(); }));
+}
+
+std::uint32_t ListView::AddedFieldsLevel() const {
+  return LevelIfShared(std::any_of(items.begin(), items.end(), [](const ResourceView& item) {
+    return item.AddedFieldsLevel() != 0;
+  }));
+}
+
+Status Check(const Share& share) {
+  return CheckShareOptions(share.limit == 0 ? std::nullopt : std::optional(share.limit),
+                           share.permits == 1 ? std::nullopt : std::optional(share.permits));
+}
+
 Status Check(const Acquire& command) {
+  if (command.share.has_value()) {
+    if (command.campaign || !command.value.empty()) {
+      return InvalidArgument("mode", "exclusive in an election", "an election has only one leader");
+    }
+    if (Status valid = Check(*command.share); !valid.ok()) {
+      return valid;
+    }
+  }
   if (command.ttl != Duration{} && !IsZero(command.session)) {
     return InvalidArgument(
         "ttl", "absent with a session",
@@ -132,8 +168,9 @@ Status Check(const Break& command) {
   if (command.reason.empty()) {
     return InvalidArgument("reason", "1 to 256 bytes", "breaking a lock requires a reason");
   }
-  return First(
-      {ValidateLockName(command.resource), CheckText(command.reason, kReasonBytesMax, "reason")});
+  return First({ValidateLockName(command.resource),
+                CheckText(command.reason, kReasonBytesMax, "reason"),
+                CheckTokenRange(command.token, "fencing_token")});
 }
 
 Status Check(const Proclaim& command) {
@@ -143,6 +180,12 @@ Status Check(const Proclaim& command) {
 
 Status Check(const Describe& query) {
   return ValidateLockName(query.resource);
+}
+
+Status Check(const ListHolders& query) {
+  return First({ValidateLockName(query.resource),
+                CheckRange(query.page_size, 0, kListPageMax, "page_size"),
+                CheckTokenRange(query.after, "page_token")});
 }
 
 Status Check(const List& query) {
@@ -173,6 +216,10 @@ std::uint64_t FingerprintOf(const Acquire& command) {
   }
   if (command.campaign) {
     hash = Hash64(command.value, hash ^ 2);
+  }
+  if (command.share.has_value()) {
+    // A share has at least one permit, so it always changes the hash.
+    hash = Mix64(hash ^ (std::uint64_t{command.share->limit} << 32U | command.share->permits));
   }
   return hash | 1U;
 }

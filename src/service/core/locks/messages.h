@@ -17,6 +17,45 @@
 
 namespace holdfast::core {
 
+// The first feature level with shared locks.
+inline constexpr std::uint32_t kSharedLocksLevel = 6;
+
+// Returns the result of AddedFieldsLevel() for a message that may say something about shared locks.
+constexpr std::uint32_t LevelIfShared(bool is_shared) {
+  return is_shared ? kSharedLocksLevel : 0;
+}
+
+// How a request or a hold shares its lock. Wherever it is optional, nothing means exclusive.
+struct Share {
+  std::uint32_t limit = 0;  // The most permits that may be in use beside it. 0 means no limit.
+  std::uint32_t permits = 1;
+
+  bool HasSlot() const { return limit != 0 && permits == 1; }
+  bool operator==(const Share&) const = default;
+};
+
+// Returns the share for the options as a caller gave them, or an error that names the wrong one.
+Result<Share> MakeShare(std::optional<std::uint64_t> limit, std::optional<std::uint64_t> permits);
+
+struct SharedHold {
+  Share share;
+  Token generation = 0;                    // The token in its fence (H7).
+  std::optional<std::uint32_t> slot = {};  // It is set if the share has one (H8).
+
+  bool operator==(const SharedHold&) const = default;
+};
+
+// The state of a lock that has shared holds, or lock-delays after them.
+struct SharingView {
+  std::uint32_t holders = 0;
+  std::uint32_t delayed = 0;
+  // These two include the holds that are in their lock-delay.
+  std::uint32_t permits = 0;
+  std::uint32_t limit = 0;  // The lowest, or 0 if no hold has one.
+
+  bool operator==(const SharingView&) const = default;
+};
+
 // Commands.
 
 // Acquires a lock. If `campaign` is set, it campaigns in an election, and `value` is what the
@@ -40,8 +79,13 @@ struct Acquire {
   std::string value;
   ClientContext client;
   Id128 lease_id{};  // The engine generates it. It becomes the lease's id if the lock is granted.
+  // With it, the command is stored and sent under a tag that earlier releases reject.
+  std::optional<Share> share = {};
 
-  const char* Name() const { return campaign ? "campaign" : kFacts.name; }
+  std::uint32_t AddedFieldsLevel() const { return LevelIfShared(share.has_value()); }
+  const char* Name() const {
+    return campaign ? "campaign" : share.has_value() ? "acquire_shared" : kFacts.name;
+  }
   const std::string* Subject() const { return &resource; }
   Id128& DrawnId() { return lease_id; }
 };
@@ -103,7 +147,9 @@ struct Break {
   bool dry_run = false;
   bool now = false;
   bool unsafe = false;
+  Token token = 0;  // The one holder to break. 0 means all.
 
+  std::uint32_t AddedFieldsLevel() const { return LevelIfShared(token != 0); }
   const std::string* Subject() const { return &resource; }
 };
 
@@ -144,6 +190,7 @@ struct HolderView {
   bool revoking = false;
   Id128 session{};  // Fronts print only its fingerprint.
   std::vector<MetadataEntry> metadata;
+  std::optional<SharedHold> shared = {};
 };
 
 struct Granted {
@@ -154,7 +201,9 @@ struct Granted {
   bool provisional = false;
   Guarantee guarantee = Guarantee::kAdvisory;
   WallTime expires_at{};  // For display only.
+  std::optional<SharedHold> shared = {};
 
+  std::uint32_t AddedFieldsLevel() const { return LevelIfShared(shared.has_value()); }
   bool Succeeded() const { return true; }
 };
 
@@ -165,7 +214,9 @@ struct Refused {
   std::optional<Duration> retry_after;
   std::unique_ptr<HolderView> holder;  // For kHeld, kWaitTimeout and kAlreadyHeld.
   std::string limit;  // For kQueueFull, kTenantLimit and kStateFull: the limit and its value.
+  std::optional<SharingView> sharing = {};  // If it is set, `holder` is the oldest.
 
+  std::uint32_t AddedFieldsLevel() const { return LevelIfShared(sharing.has_value()); }
   bool Succeeded() const { return false; }
 };
 
@@ -239,7 +290,12 @@ struct Broken {
   BreakResult result = BreakResult::kNotTaken;
   std::unique_ptr<HolderView> holder;
   std::string next_owner;
+  // For a shared lock: its state before the break, and the first holders to which the break
+  // applies.
+  std::optional<SharingView> sharing = {};
+  std::vector<HolderView> holders = {};
 
+  std::uint32_t AddedFieldsLevel() const { return LevelIfShared(sharing.has_value()); }
   bool Succeeded() const {
     return result != BreakResult::kNotTaken && result != BreakResult::kUnsafeRefused;
   }
@@ -258,6 +314,16 @@ struct Describe {
   static constexpr QueryFacts kFacts{.name = "describe", .at_agent = AtAgent::kForward};
   std::string name_space;
   std::string resource;
+
+  const std::string* Subject() const { return &resource; }
+};
+struct ListHolders {
+  static constexpr QueryFacts kFacts{
+      .name = "list_holders", .at_agent = AtAgent::kForward, .first_level = kSharedLocksLevel};
+  std::string name_space;
+  std::string resource;
+  std::uint32_t page_size = 0;  // 0 means 100.
+  Token after = 0;              // The page has the holders with higher tokens.
 
   const std::string* Subject() const { return &resource; }
 };
@@ -300,6 +366,7 @@ struct WaiterView {
   Duration waiting_for{};
   Duration wait_left{};
   bool detached = false;
+  std::optional<Share> share = {};
 };
 
 struct TransitionView {
@@ -309,6 +376,8 @@ struct TransitionView {
   Token token = 0;
   std::string owner;
   std::string reason;
+  // It is set for a shared hold, and says how many there were after the transition.
+  std::optional<std::uint32_t> shared_holders = {};
 };
 
 struct ResourceView {
@@ -321,12 +390,23 @@ struct ResourceView {
   std::vector<TransitionView> transitions;  // Only Describe fills it, newest first.
   Guarantee guarantee = Guarantee::kAdvisory;
   std::string value;
+  std::optional<SharingView> sharing = {};  // If it is set, `holder` is the oldest.
+  std::vector<HolderView> holders = {};     // Only Describe fills it, and only for a shared lock.
+
+  std::uint32_t AddedFieldsLevel() const;
+};
+
+struct HoldersView {
+  std::vector<HolderView> holders;  // The oldest first.
+  bool more = false;
 };
 
 struct ListView {
   std::vector<ResourceView> items;
   bool more = false;
   std::string last;  // If `more` is set, the next page starts after this resource.
+
+  std::uint32_t AddedFieldsLevel() const;
 };
 
 enum class TokenVerdict : std::uint8_t { kCurrent = 1, kOld = 2, kNeverIssued = 3 };
@@ -350,6 +430,7 @@ struct LeaderView {
 
 // These validate a message without the state. kInvalidArgument names the field and its limit.
 Status CheckMetadata(const std::vector<MetadataEntry>& metadata);
+Status Check(const Share& share);
 Status Check(const Acquire& command);
 Status Check(const Renew& command);
 Status Check(const Release& command);
@@ -358,6 +439,7 @@ Status Check(const Detach& command);
 Status Check(const Break& command);
 Status Check(const Proclaim& command);
 Status Check(const Describe& query);
+Status Check(const ListHolders& query);
 Status Check(const List& query);
 Status Check(const CheckToken& query);
 Status Check(const Leader& query);
@@ -374,9 +456,10 @@ struct LockMessages {
   using Outcomes = Tagged<Tag<1, Done>, Tag<2, Granted>, Tag<3, Refused>, Tag<4, Queued>,
                           Tag<5, Renewed>, Tag<6, NotRenewed>, Tag<7, Released>, Tag<8, Cancelled>,
                           Tag<9, Broken>, Tag<10, Proclaimed>>;
-  using Queries = Tagged<Tag<1, Describe>, Tag<2, List>, Tag<3, CheckToken>, Tag<4, Leader>>;
-  using Views =
-      Tagged<Tag<1, ResourceView>, Tag<2, ListView>, Tag<3, TokenView>, Tag<4, LeaderView>>;
+  using Queries = Tagged<Tag<1, Describe>, Tag<2, List>, Tag<3, CheckToken>, Tag<4, Leader>,
+                         Tag<200, ListHolders>>;
+  using Views = Tagged<Tag<1, ResourceView>, Tag<2, ListView>, Tag<3, TokenView>,
+                       Tag<4, LeaderView>, Tag<200, HoldersView>>;
   static const char* EventName(EventKind kind);
 };
 

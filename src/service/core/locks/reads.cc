@@ -35,9 +35,13 @@ ResourceView Locks::ViewShort(const EpochFloors& floors, const Resource& resourc
   view.guarantee = resources_.PolicyOf(resource).protection;
   view.queue_length = resource.queue_length();
   std::optional<Timestamp> delayed_until = Holds::DelayedUntil(resource);
+  if (resource.shared != nullptr) {
+    view.sharing = resource.shared->View();
+  }
   if (resource.held()) {
     const Lease& lease = holds_[Holds::Oldest(resource)];
-    if (!holds_.IsOver(floors, lease, as_of)) {
+    // A shared hold is shown until a batch ends it, because there may be too many to examine.
+    if (resource.shared != nullptr || !holds_.IsOver(floors, lease, as_of)) {
       view.state = ResourceState::kTaken;
       view.holder = std::make_unique<HolderView>(ViewWithReason(holds_, floors, lease, as_of));
       view.value = lease.value;
@@ -69,6 +73,35 @@ ResourceView Locks::Answer(const Look& look, const Describe& query) const {
     view.queue.push_back(queues_.View(queues_[waiter], look.as_of));
   }
   view.transitions = resources_.ViewTransitions(resource);
+  if (resource.shared != nullptr) {
+    view.holders = ViewHolders(look, resource, 0, kHoldersShown).holders;
+  }
+  return view;
+}
+
+HoldersView Locks::Answer(const Look& look, const ListHolders& query) const {
+  const Slot slot = resources_.Find(look.name_space, query.resource);
+  if (slot == kNoSlot ||
+      (resources_[slot].shared == nullptr && FindExclusive(look, query.resource) == nullptr)) {
+    return {};
+  }
+  return ViewHolders(look, resources_[slot], query.after, PageSizeOf(query.page_size));
+}
+
+HoldersView Locks::ViewHolders(const Look& look, const Resource& resource, Token after,
+                               std::size_t count) const {
+  HoldersView view;
+  std::size_t bytes = 0;
+  holds_.ForEachOf(resource, after, [&](Slot slot) {
+    view.more = view.holders.size() == count || bytes >= kTextBytesPerPage;
+    if (!view.more) {
+      view.holders.push_back(ViewWithReason(holds_, look.floors, holds_[slot], look.as_of));
+      for (const MetadataEntry& entry : view.holders.back().metadata) {
+        bytes += entry.key.size() + entry.value.size();
+      }
+    }
+    return !view.more;
+  });
   return view;
 }
 

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -11,6 +12,7 @@
 #include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
 #include "common/base/id.h"
+#include "service/core/locks/shared_holds.h"
 #include "service/core/namespaces/namespaces.h"
 #include "service/core/outcome.h"
 #include "service/core/slab.h"
@@ -51,6 +53,7 @@ struct Waiter {
   std::string owner;
   std::vector<MetadataEntry> metadata;
   std::string value;  // of a campaign
+  std::optional<Share> share;
   Duration ttl{};
   Id128 lease_id{};  // what its lease will be called
   Timestamp queued_at{};
@@ -77,14 +80,18 @@ struct WaitQueue {
   QueueRank rank;
   SlotList all;  // in log order
   absl::btree_set<std::pair<WaiterId, Slot>>
-      attached;  // who can be granted, first in log order first
+      attached;               // who can be granted, first in log order first
+  WaiterId postponed_at = 0;  // The waiter at which its hand-over was postponed, or 0.
 };
 
 struct alignas(64) Resource {  // of a cache line, since each look-up fetches it from memory
   std::string name;
   std::uint64_t hash = 0;  // of namespace and name, for the index
   NamespaceId name_space = 0;
-  Slot lease = kNoSlot;  // Most resources have none, and are kept only for their history.
+  // At most one of `lease`, `delayed` and `shared` is set (H1). Most resources have none of them,
+  // and are kept only for their history.
+  Slot lease = kNoSlot;  // The exclusive hold.
+  std::unique_ptr<SharedHolds> shared;
   std::unique_ptr<std::string> key_value;  // while it is held as a key (core/keys)
   std::unique_ptr<WaitQueue> queue;        // only while somebody waits
   Timestamp delay_until{};
@@ -92,12 +99,12 @@ struct alignas(64) Resource {  // of a cache line, since each look-up fetches it
   std::uint64_t last_transition = 0;  // position in History; 0: none
   std::uint32_t transitions = 0;      // how many History still holds
   std::uint32_t unsorted_at = 0;      // It is 0 once NameOrder has sorted the resource.
-  bool delayed = false;
-  bool of_kubernetes = false;  // It is held through a Lease object (core/kubernetes).
+  bool delayed = false;               // The lock-delay after an exclusive hold is running.
+  bool of_kubernetes = false;         // It is held through a Lease object (core/kubernetes).
 
-  bool held() const { return lease != kNoSlot; }
+  bool held() const { return lease != kNoSlot || (shared != nullptr && shared->holders() > 0); }
   // Whether it has neither a hold nor a lock-delay.
-  bool is_free() const { return lease == kNoSlot && !delayed; }
+  bool is_free() const { return lease == kNoSlot && !delayed && shared == nullptr; }
   bool in_use() const { return !is_free() || queue != nullptr; }
   std::uint32_t queue_length() const { return queue == nullptr ? 0 : queue->all.size; }
 };

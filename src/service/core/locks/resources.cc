@@ -53,7 +53,8 @@ void Resources::ForgetIfIdle(Slot slot) {
   namespaces_.Drop(id);
 }
 
-void Resources::AddTransition(const Context& context, const Lease& lease, Cause cause) {
+void Resources::AddTransition(const Context& context, const Lease& lease, Cause cause,
+                              std::optional<std::uint32_t> shared_holders) {
   Resource& resource = slab_[lease.resource];
   HF_CHECK(resource.in_use(), "a resource is not forgotten while it gets a transition");
   if (history_.full()) {
@@ -68,6 +69,7 @@ void Resources::AddTransition(const Context& context, const Lease& lease, Cause 
                         .previous = resource.last_transition,
                         .resource = lease.resource,
                         .cause = cause};
+  transition.SetSharedHolders(shared_holders);
   history_.Add(transition, lease.owner, lease.reason);
   resource.last_transition = history_.last();
   ++resource.transitions;
@@ -94,6 +96,7 @@ std::vector<TransitionView> Resources::ViewTransitions(const Resource& resource)
     const Transition& transition = history_.At(position);
     views.push_back({transition.index, transition.at, transition.cause, transition.token,
                      history_.OwnerOf(transition), history_.ReasonOf(transition)});
+    views.back().shared_holders = transition.shared_holders();
   }
   return views;
 }
@@ -137,8 +140,18 @@ void Resources::LoadHistory(ArchiveReader& reader, const std::vector<Slot>& slot
   for (std::uint64_t i = 0; i < count && reader.ok(); ++i) {
     Transition transition;
     std::uint64_t ordinal = 0;
-    reader(transition.index, transition.at, transition.cause, transition.token, transition.lease_id,
-           owner, reason, ordinal, transition.previous);
+    std::uint8_t cause = 0;
+    reader(transition.index, transition.at, cause, transition.token, transition.lease_id, owner,
+           reason, ordinal, transition.previous);
+    if (cause >= Transition::kStoredAsShared) {
+      std::uint32_t holders = 0;
+      reader(holders);
+      transition.SetSharedHolders(holders);
+    }
+    transition.cause = static_cast<Cause>(cause % Transition::kStoredAsShared);
+    if (!EnumInRange(transition.cause)) {
+      return reader.Fail();
+    }
     if (history_.full() || ordinal >= slots.size() || !History::Fits(owner, reason)) {
       return reader.Fail();
     }

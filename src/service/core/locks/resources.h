@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -39,7 +40,9 @@ class Resources {
 
   // Records that a lease has begun or ended. Its resource must still be in use, because this may
   // drop the oldest transition, and forget the resource of that.
-  void AddTransition(const Context& context, const Lease& lease, Cause cause);
+  // `shared_holders` is set for a shared hold, and says how many there are afterwards.
+  void AddTransition(const Context& context, const Lease& lease, Cause cause,
+                     std::optional<std::uint32_t> shared_holders);
   // Returns the cause of the lease's newest transition, or kNeverHeld if it is not remembered.
   Cause HowItEnded(NamespaceId id, std::string_view name, const Id128& lease_id) const;
   // Returns the newest transitions of a resource, newest first.

@@ -25,7 +25,9 @@ void Locks::Save(Saver& saver) const {
     const Session& session = sessions_.At(session_slot);
     LocksImage::SessionLists lists;
     for (Slot slot = session.holds.first; slot != kNoSlot; slot = holds_[slot].on_session.next) {
-      lists.holds.push_back(holds_[slot].resource);
+      const Lease& lease = holds_[slot];
+      lists.holds.push_back(
+          {lease.resource, slab[lease.resource].shared != nullptr ? lease.token : 0});
     }
     for (Slot slot = session.waits.first; slot != kNoSlot; slot = queues_[slot].on_session.next) {
       lists.waits.push_back(queues_[slot].id);
@@ -85,7 +87,12 @@ void Locks::LoadSessionLists(ArchiveReader& reader, const std::vector<Slot>& slo
         return reader.Fail();
       }
       const Resource& resource = resources_[slots[ordinal]];
-      const Slot lease = resource.lease;
+      Slot lease = resource.lease;
+      if (resource.shared != nullptr) {
+        Token token = 0;
+        reader(token);
+        lease = holds_.FindByToken(resource, token);
+      }
       if (!HoldsSnapshot::LinkToSession(holds_, lease, session)) {
         return reader.Fail();
       }
@@ -113,8 +120,8 @@ std::string Locks::FindInconsistency(const Timers& timers, const EpochFloors& fl
     if (resource.held() && resource.last_token > last_token_) {
       return "token of " + resource.name + " is above the last one";
     }
-    if (resource.is_free() && WaitQueues::FirstAttached(resource) != kNoSlot) {
-      return resource.name + " is free while an attached waiter waits";
+    if (CanHandOver(resource) && resource.queue->postponed_at == 0) {
+      return resource.name + " has room for an attached waiter that still waits";
     }
   }
   return {};

@@ -5,8 +5,16 @@
 
 #include "common/base/check.h"
 #include "common/base/planted.h"
+#include "service/core/locks/fields.h"
 
 namespace holdfast::core {
+namespace {
+
+// The bits of one stored field of a waiter. Below feature level 6 it is the boolean `attached`.
+constexpr std::uint8_t kStoredAttached = 1;
+constexpr std::uint8_t kStoredShareFollows = 2;
+
+}  // namespace
 
 // This looks through the shorter of the two lists that would have the waiter.
 Slot WaitQueues::FindOfSession(Slot resource, Slot session) const {
@@ -72,6 +80,7 @@ void WaitQueues::Remove(Context& context, Slot slot) {
   Unlink<Waiter, &Waiter::in_queue>(waiters_, resource.queue->all, slot);
   UpdateRank(waiter.resource);
   if (resource.queue->all.empty()) {
+    Resume(resource);
     resource.queue = nullptr;
   }
   if (waiter.session != kNoSlot) {
@@ -120,8 +129,29 @@ void WaitQueues::Detach(Context& context, Slot slot) {
   context.timers.Set(Timer{waiter.detach_at, TimerKind::kDetach, waiter.id, slot});
 }
 
+void WaitQueues::Postpone(Slot slot) {
+  Resource& resource = resources_[slot];
+  const Slot first = FirstAttached(resource);
+  HF_CHECK(first != kNoSlot && resource.shared != nullptr,
+           "only a hand-over to further shared holders is postponed");
+  Resume(resource);
+  resource.queue->postponed_at = waiters_[first].id;
+  postponed_.emplace(waiters_[first].id, slot);
+}
+
+void WaitQueues::Resume(Resource& resource) {
+  if (resource.queue != nullptr && resource.queue->postponed_at != 0) {
+    postponed_.erase(std::exchange(resource.queue->postponed_at, 0));
+  }
+}
+
 void WaitQueues::Emit(Context& context, const Waiter& waiter, EventKind kind, Cause cause) const {
-  resources_.Emit(context, resources_[waiter.resource], kind, cause, waiter.tenant, waiter.owner);
+  const Resource& resource = resources_[waiter.resource];
+  Event& event = resources_.Emit(context, resource, kind, cause, waiter.tenant, waiter.owner);
+  if (waiter.share.has_value()) {
+    event.shared = SharedEvent{*waiter.share, std::nullopt,
+                               resource.shared == nullptr ? 0 : resource.shared->holders()};
+  }
 }
 
 WaiterView WaitQueues::View(const Waiter& waiter, Timestamp as_of) const {
@@ -129,7 +159,8 @@ WaiterView WaitQueues::View(const Waiter& waiter, Timestamp as_of) const {
           .principal = namespaces_.TenantAt(waiter.tenant).principal,
           .waiting_for = as_of - waiter.queued_at,
           .wait_left = std::max(waiter.deadline - as_of, Duration{}),
-          .detached = !waiter.attached};
+          .detached = !waiter.attached,
+          .share = waiter.share};
 }
 
 void WaitQueues::Save(const Resource& resource, ArchiveWriter& out) const {
@@ -145,7 +176,15 @@ void WaitQueues::Save(const Resource& resource, ArchiveWriter& out) const {
     out(waiter.id, namespaces_.TenantAt(waiter.tenant).principal, session,
         requests_.At(waiter.record).request_id, waiter.owner, waiter.metadata, waiter.value,
         waiter.ttl, waiter.lease_id, waiter.queued_at, waiter.deadline, waiter.attachment);
-    out(waiter.attached, waiter.detach_at);
+    const auto flags = static_cast<std::uint8_t>((waiter.attached ? kStoredAttached : 0) |
+                                                 (waiter.share ? kStoredShareFollows : 0));
+    out(flags, waiter.detach_at);
+    if (waiter.share.has_value()) {
+      out(*waiter.share);
+    }
+  }
+  if (resource.shared != nullptr) {
+    out(resource.queue->postponed_at);
   }
 }
 
@@ -161,7 +200,16 @@ void WaitQueues::Load(Slot resource_slot, ArchiveReader& reader, Timers& timers)
     std::uint64_t session = 0;
     reader(waiter.id, principal, session, request_id, waiter.owner, waiter.metadata, waiter.value,
            waiter.ttl, waiter.lease_id, waiter.queued_at, waiter.deadline, waiter.attachment);
-    reader(waiter.attached, waiter.detach_at);
+    std::uint8_t flags = 0;
+    reader(flags, waiter.detach_at);
+    waiter.attached = (flags & kStoredAttached) != 0;
+    if ((flags & kStoredShareFollows) != 0) {
+      reader(waiter.share.emplace());
+    }
+    if (flags > (kStoredAttached | kStoredShareFollows) ||
+        !Check(waiter.share.value_or(Share{})).ok()) {
+      return reader.Fail();
+    }
     waiter.resource = resource_slot;
     waiter.tenant = namespaces_.TenantOf(resource.name_space, principal);
     waiter.record = requests_.Find(waiter.tenant, request_id);
@@ -172,6 +220,13 @@ void WaitQueues::Load(Slot resource_slot, ArchiveReader& reader, Timers& timers)
       return reader.Fail();
     }
     Register(timers, slot);
+  }
+  if (resource.queue != nullptr && resource.shared != nullptr) {
+    WaiterId& postponed_at = resource.queue->postponed_at;
+    reader(postponed_at);
+    if (postponed_at != 0 && !postponed_.emplace(postponed_at, resource_slot).second) {
+      reader.Fail();
+    }
   }
 }
 
@@ -210,6 +265,10 @@ std::string WaitQueues::CheckQueue(const Resource& resource, const Timers& timer
   }
   if (attached != queue.attached.size()) {
     return "attached waiters of " + resource.name + " are miscounted";
+  }
+  if (queue.postponed_at != 0 &&
+      (resource.shared == nullptr || !postponed_.contains(queue.postponed_at))) {
+    return "the postponed hand-over of " + resource.name + " would be lost";
   }
   return by_rank_.contains({queue.all.size, waiters_[queue.all.first].id})
              ? ""

@@ -49,6 +49,13 @@ class WaitQueues {
   // if the waiter is detached already.
   void Detach(Context& context, Slot slot);
 
+  // Notes that the hand-over to this resource's attached waiters is to continue in a later batch.
+  void Postpone(Slot resource);
+  // It does nothing if the hand-over is not postponed.
+  void Resume(Resource& resource);
+  // Returns the resource whose hand-over was postponed at the oldest waiter, or kNoSlot.
+  Slot FirstPostponed() const { return postponed_.empty() ? kNoSlot : postponed_.begin()->second; }
+
   void Emit(Context& context, const Waiter& waiter, EventKind kind, Cause cause) const;
   WaiterView View(const Waiter& waiter, Timestamp as_of) const;
 
@@ -75,6 +82,7 @@ class WaitQueues {
   Slab<Waiter> waiters_;
   absl::btree_map<WaiterId, Slot> by_id_;
   absl::btree_map<QueueRank, Slot> by_rank_;
+  absl::btree_map<WaiterId, Slot> postponed_;  // Resources by WaitQueue::postponed_at.
   WaiterId last_id_ = 0;
 };
 

@@ -79,7 +79,7 @@ NamespaceChanged Namespaces::Run(Context& context, const Origin& /*from*/,
         return NamespaceChanged{NamespaceResult::kLimit,
                                 entry.policy};  // another change came in between
       }
-      entry.policy = patched;
+      SetPolicy(id, patched);
       return NamespaceChanged{NamespaceResult::kOk, entry.policy};
     }
     case NamespaceVerb::kDelete:
@@ -98,6 +98,11 @@ NamespaceChanged Namespaces::Create(const ChangeNamespace& command) {
   }
   Open(command.name, policy, {});
   return NamespaceChanged{NamespaceResult::kOk, policy};
+}
+
+void Namespaces::SetPolicy(NamespaceId id, const Policy& policy) {
+  policy_changes_ += At(id).policy == policy ? 0 : 1;
+  At(id).policy = policy;
 }
 
 void Namespaces::Open(const std::string& name, const Policy& policy, const Tenure& tenure) {

@@ -77,6 +77,9 @@ class Namespaces final : public Part {
   void Close(NamespaceId id);
   // Counts the calls of Close since this object was created. It is not a part of the state.
   std::uint64_t closed() const { return closed_; }
+  void SetPolicy(NamespaceId id, const Policy& policy);
+  // Counts the calls of SetPolicy that changed something. It is not a part of the state either.
+  std::uint64_t policy_changes() const { return policy_changes_; }
   bool IsEmpty(NamespaceId id, Timestamp now) const;
   // Whether a command may close it: it is empty and, from kStrictRulesLevel on, has no lock-delay.
   bool MayClose(const Context& context, NamespaceId id) const;
@@ -147,6 +150,7 @@ class Namespaces final : public Part {
   absl::btree_map<std::string, NamespaceId, std::less<>> by_name_;
   NamespaceId last_id_ = 0;
   std::uint64_t closed_ = 0;
+  std::uint64_t policy_changes_ = 0;
   Aliases aliases_;  // names that are taken, and what they stand for
   FormerAliases former_aliases_;
   Slab<Tenant> tenants_;

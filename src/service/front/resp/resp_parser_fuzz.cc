@@ -15,9 +15,9 @@ void ReadAsEveryCall(const std::vector<std::string_view>& arguments) {
   for (const api::RespCall* call :
        {&api::kAcquireCall, &api::kReleaseCall, &api::kRenewCall, &api::kCancelCall,
         &api::kDescribeCall, &api::kListCall, &api::kCheckCall, &api::kBreakCall,
-        &api::kCampaignCall, &api::kProclaimCall, &api::kResignCall, &api::kLeaderCall,
-        &api::kOpenSessionCall, &api::kKeepAliveCall, &api::kCloseSessionCall,
-        &api::kDescribeSessionCall}) {
+        &api::kAcquireSharedCall, &api::kBreakHolderCall, &api::kHoldersCall, &api::kCampaignCall,
+        &api::kProclaimCall, &api::kResignCall, &api::kLeaderCall, &api::kOpenSessionCall,
+        &api::kKeepAliveCall, &api::kCloseSessionCall, &api::kDescribeSessionCall}) {
     api::ArgumentReader reader(arguments);
     const auto read = call->read(reader, "fuzz");
     if (!read.ok() && read.error().field.empty()) {

@@ -460,7 +460,8 @@ struct Policy {
   // Servers of releases without feature level 5 do not report these two.
   std::optional<Duration> redis_ttl_max = std::nullopt;
   std::optional<bool> redis_endless_locks = std::nullopt;
-  std::optional<std::uint32_t> runs_per_tenant = std::nullopt;  // From feature level 6.
+  std::optional<std::uint32_t> runs_per_tenant = std::nullopt;       // From feature level 6.
+  std::optional<std::uint32_t> holders_per_resource = std::nullopt;  // From feature level 6.
 };
 
 enum class NamespaceOutcome { kUnspecified, kOk, kNotFound, kExists, kNotEmpty, kLimit };
