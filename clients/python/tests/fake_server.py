@@ -156,6 +156,10 @@ class FakeServer:
         # Each ID ends with the TTL of its lease, so that the server needs no state.
         ttl = fields.get("ttl") or fields.get("lease_id", fields.get("session_id", "30s")).rpartition(" ")[2]
         times, secret = {"ttl": ttl, "remaining": ttl}, f"secret {fields.get('resource')} {ttl}"
+        if request.operation == "locks/acquire-shared":
+            return {"resource": fields["resource"],
+                    "granted": {"lease_id": secret, "fencing_token": "42", "fence": "40@" + fields["resource"],
+                                **times}}
         if request.operation in ("locks/acquire", "elections/campaign"):
             return {"resource": fields["resource"], "from_a_newer_server": 1,
                     "granted": {"lease_id": secret, "fencing_token": "42", "provisional": self.provisional, **times}}

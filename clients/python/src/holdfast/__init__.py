@@ -15,11 +15,13 @@ from ._client import Client
 from ._decorator import current_lock
 from ._errors import (Cancelled, ClientClosed, HoldfastError, InvalidArgument, LockLost, NotFound, PermissionDenied,
                       Refused, RunNotRecorded, SessionLost, Unauthenticated, Unavailable, UnknownOutcome, Unsupported)
-from ._fencing import fence_headers, fence_transaction, fence_transaction_async, is_stale_fence
+from ._fencing import (fence_headers, fence_transaction, fence_transaction_async, fenced_read, fenced_read_async,
+                       is_stale_fence)
 from ._handles import BaseLock
 from ._hooks import Attempt, StateChange
 from ._locks import Leadership, Lock, LockSet, Session
-from ._results import Change, Decision, Description, Gap, Holder, Leader, Run, Waiter
+from ._results import Change, Decision, Description, Gap, Holder, Leader, Run, Share, Sharing, Waiter
+from ._sharing import LockRequest
 from ._stream import Stream
 from ._time import now
 
@@ -31,8 +33,9 @@ __version__ = "0.2.0"
 __all__ = [
     "AsyncClient", "AsyncLeadership", "AsyncLock", "AsyncLockSet", "AsyncSession", "AsyncStream", "Attempt", "BaseLock",
     "Cancellation", "Cancelled", "Change", "Client", "ClientClosed", "Decision", "Description", "Gap", "Holder",
-    "HoldfastError", "InvalidArgument", "Leader", "Leadership", "Lock", "LockLost", "LockSet", "NotFound", "Pending",
-    "PermissionDenied", "Refused", "Run", "RunNotRecorded", "Session", "SessionLost", "StateChange", "Stream",
-    "Unauthenticated", "Unavailable", "UnknownOutcome", "Unsupported", "Waiter", "current_lock", "fence_headers",
-    "fence_transaction", "fence_transaction_async", "is_stale_fence", "now",
+    "HoldfastError", "InvalidArgument", "Leader", "Leadership", "Lock", "LockLost", "LockRequest", "LockSet",
+    "NotFound", "Pending", "PermissionDenied", "Refused", "Run", "RunNotRecorded", "Session", "SessionLost", "Share",
+    "Sharing", "StateChange", "Stream", "Unauthenticated", "Unavailable", "UnknownOutcome", "Unsupported", "Waiter",
+    "current_lock", "fence_headers", "fence_transaction", "fence_transaction_async", "fenced_read", "fenced_read_async",
+    "is_stale_fence", "now",
 ]

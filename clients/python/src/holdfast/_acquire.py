@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import math
 import os
 import re
@@ -17,7 +18,9 @@ from ._hold import LockHold, Renewal, SessionHold, read_keepalive, read_renewal,
 from ._hooks import logger
 from ._lease import Lease, Promise, check_stop_time, local_deadline, renewal_timeout
 from ._names import escape_name
-from ._responses import read_refusal
+from ._responses import needing_level_6, read_refusal
+from ._results import Share
+from ._sharing import LockRequest, check_combined, read_share_options, strongest
 from ._steps import sleep
 from ._time import backoff, format_duration, now, parse_duration
 from ._transport import RETRYABLE, Request, Response
@@ -27,7 +30,7 @@ from ._turns import Turn
 CONFIRMATION_TIME = 5.0
 # Without a session, an abandoned acquire is withdrawn for its TTL, and at least for this long.
 WITHDRAWAL_TIME = 30.0
-# The service refuses a session's second request for one lock with these codes.
+# The service refuses a session's second request for one lock with these codes, unless both are shared.
 _SESSION_CONFLICTS = {"ALREADY_HELD", "ALREADY_WAITING"}
 # An endless wait ends at these refusals, because trying again cannot help.
 _PERMANENT_REFUSALS = {"FENCING_REQUIRED", "SESSION_ENDED", *_SESSION_CONFLICTS}
@@ -49,6 +52,8 @@ class LockOptions(NamedTuple):
     session: SessionHold | None
     #: The value of a campaign, or None for a lock.
     value: str | None = None
+    #: This is None for an exclusive lock.
+    share: Share | None = None
 
 
 async def acquire(core: Core, name: str, options: LockOptions, caller: object, cancel: Cancellation | None) -> LockHold:
@@ -56,12 +61,10 @@ async def acquire(core: Core, name: str, options: LockOptions, caller: object, c
     return await _Acquisition(core, name, options, options.wait, caller).run(cancel)
 
 
-async def acquire_all(core: Core, names: Iterable[str], options: LockOptions, caller: object,
+async def acquire_all(core: Core, names: Iterable[str | LockRequest], options: LockOptions, caller: object,
                       cancel: Cancellation | None) -> dict[str, LockHold]:
     """Returns the lock of each name. Different spellings of a name share one lock."""
-    keys = {} if isinstance(names, str) else {name: escape_name(check_name(name)) for name in names}
-    if not keys:
-        raise InvalidArgument("names must be a list with at least one name", field="names", limit="a list of names")
+    keys, shares = _combine(names)
     ordered = sorted(keys, key=keys.__getitem__)
     end = core.wait_clock() + options.wait
     unlimited = options._replace(max_hold=math.inf)  # The maximum hold begins when the caller has all of the locks.
@@ -70,7 +73,8 @@ async def acquire_all(core: Core, names: Iterable[str], options: LockOptions, ca
         for name in ordered:
             if keys[name] not in holds:
                 wait = max(end - core.wait_clock(), 0)
-                holds[keys[name]] = await _Acquisition(core, name, unlimited, wait, caller).run(cancel)
+                own = unlimited._replace(share=shares[keys[name]])
+                holds[keys[name]] = await _Acquisition(core, name, own, wait, caller).run(cancel)
         for hold in holds.values():
             if loss := hold.loss():  # It was lost while a later lock was being awaited.
                 raise loss
@@ -82,6 +86,22 @@ async def acquire_all(core: Core, names: Iterable[str], options: LockOptions, ca
             release_all_later(list(holds.values()))
         raise
     return {name: holds[keys[name]] for name in ordered}
+
+
+def _combine(items: Iterable[str | LockRequest]) -> tuple[dict[str, bytes], dict[bytes, Share | None]]:
+    """Returns the escaped form of each name, and the strongest mode in which each lock is listed."""
+    keys: dict[str, bytes] = {}
+    shares: dict[bytes, Share | None] = {}
+    for item in () if isinstance(items, (str, LockRequest)) else items:
+        request = item if isinstance(item, LockRequest) else LockRequest(item)
+        key = keys[request.name] = escape_name(check_name(request.name))
+        share = read_share_options(request.shared, request.limit, request.permits)
+        shares[key] = strongest(shares.get(key, share), share)
+    if not keys:
+        raise InvalidArgument("names must be a list with at least one name", field="names", limit="a list of names")
+    for name, key in keys.items():
+        check_combined(name, shares[key])
+    return keys, shares
 
 
 async def open_session(core: Core, ttl: float | None, stop_time: float, owner: str, queue_locally: bool,
@@ -138,28 +158,45 @@ class _Acquisition:
         self._options = options
         self._wait = wait
         self._caller = caller
-        own = core.locks.get(escape_name(name)) if wait else None
-        if own is not None and own.is_used_by(caller):
-            logger.warning("waiting for the lock %r, which this thread or task holds itself; locks are not reentrant",
-                           name)
-        self._turn = options.session.queue(name, waits=wait > 0) if options.session else None
+        shared = options.share is not None
+        if wait and core.is_held_by(name, caller):
+            logger.warning("waiting for the lock %r, which this thread or task holds itself; locks are not reentrant%s",
+                           name, ": a second request queues behind a waiting writer" if shared else "")
+        self._turn = options.session.queue(name, waits=wait > 0, shared=shared) if options.session else None
+        #: A shared request may fit beside what this client is cleaning up, so it waits for that only after a refusal.
+        self._awaits_cleanup = not shared
 
     async def run(self, cancel: Cancellation | None) -> LockHold:
         core, options, session = self._core, self._options, self._options.session
         try:
             with Operation(core, cancel, session.ended if session else None) as operation:
                 core.runtime.prepare()
-                if core.is_cleaning_up(self._name):
-                    await core.wait_for_cleanup(self._name, core.wait_clock() + core.config.attempt_timeout, operation)
                 if session and options.stop_time:
                     session.allow_stop_time(options.stop_time)
-                if self._wait == math.inf:
-                    return await self._acquire_eventually(operation)
-                return await self._acquire_within(self._wait, operation)
+                if not self._awaits_cleanup and core.is_cleaning_up(self._name):
+                    try:
+                        return await self._acquire(operation)
+                    except Refused as error:
+                        if error.code not in ("HELD", *_SESSION_CONFLICTS):
+                            raise
+                    self._awaits_cleanup = True
+                return await self._acquire(operation)
         except BaseException:
             if self._turn is not None:
                 self._turn.finish()
             raise
+
+    @property
+    def _is_behind_cleanup(self) -> bool:
+        return self._awaits_cleanup and self._core.is_cleaning_up(self._name)
+
+    async def _acquire(self, cancel: Cancellation) -> LockHold:
+        core = self._core
+        if self._is_behind_cleanup:
+            await core.wait_for_cleanup(self._name, core.wait_clock() + core.config.attempt_timeout, cancel)
+        if self._wait == math.inf:
+            return await self._acquire_eventually(cancel)
+        return await self._acquire_within(self._wait, cancel)
 
     async def _acquire_within(self, wait: float, cancel: Cancellation) -> LockHold:
         """Queues again under a new request ID for as long as the waiter loses its place and has time left (C19)."""
@@ -185,11 +222,12 @@ class _Acquisition:
     async def _wait_for_session(self, end: float, cancel: Cancellation) -> bool:
         """Waits while the session has an earlier request or lease for the lock, and returns whether it has had to."""
         core, turn = self._core, self._turn
-        if not self._options.session or not (core.is_cleaning_up(self._name) or (turn and not turn.is_first)):
+        if not self._options.session or not (self._is_behind_cleanup or (turn and not turn.is_due)):
             return False
         if turn and not await turn.wait(end, cancel):
             raise self._timeout()
-        await core.wait_for_cleanup(self._name, end, cancel)
+        if self._is_behind_cleanup:
+            await core.wait_for_cleanup(self._name, end, cancel)
         return True
 
     def _timeout(self) -> Refused:
@@ -254,8 +292,8 @@ class _Acquire:
         self._turn = turn
         self._session = options.session
         self._revocations = self._session.lease.revocations if self._session else 0
-        self._fields: _wire.AcquireRequest = {"namespace": core.config.namespace, "resource": name,
-                                              "request_id": os.urandom(16).hex(), "owner": options.owner}
+        self._fields: _wire.AcquireSharedRequest = {"namespace": core.config.namespace, "resource": name,
+                                                    "request_id": os.urandom(16).hex(), "owner": options.owner}
         if wait:
             self._fields["wait"] = format_duration(wait)
         if options.ttl is not None:
@@ -264,7 +302,11 @@ class _Acquire:
             self._fields["session_id"] = self._session.identity["session_id"]
         if options.metadata:
             self._fields["metadata"] = dict(options.metadata)
-        if options.value is None:
+        if options.share is not None:
+            if options.share.limit is not None:
+                self._fields["limit"], self._fields["permits"] = options.share.limit, options.share.permits
+            self._request = Request("locks/acquire-shared", self._fields, wait)
+        elif options.value is None:
             self._request = Request("locks/acquire", self._fields, wait)
         else:
             self._request = Request("elections/campaign", {"acquire": self._fields, "value": options.value}, wait)
@@ -274,7 +316,8 @@ class _Acquire:
     async def run(self, caller: object, cancel: Cancellation) -> LockHold:
         context = self._fields["client"] = self._core.watermark.begin()
         try:
-            response = await self._send(cancel)
+            with needing_level_6("a shared lock") if self._options.share else contextlib.nullcontext():
+                response = await self._send(cancel)
             self._hold = await self._make_hold(response, cancel)
             self._hold.assign_to(caller)
             cancel._check()
@@ -321,13 +364,16 @@ class _Acquire:
             renewal = await _confirm(self._core, Request("locks/renew", identity), read_renewal, ttl, stop_time, cancel)
             promise = renewal.promise
         token = int(grant["fencing_token"])
+        # Older servers send no fence, but they grant only exclusive locks, whose fence has the holder's own token.
+        fence = grant["fence"] if self._options.share else grant.get("fence") or f"{token}@{body['resource']}"
         with self._core.mutex:
             lease = Lease(promise, ttl, stop_time, self._core.jitter(), session.lease if session else None,
                           self._revocations)
         lease.hold_until = now() + self._options.max_hold
         return LockHold(self._core, "lock" if self._options.value is None else "leadership",
                         body.get("name") or body.get("resource") or self._name, lease, identity, token=token,
-                        fence=grant.get("fence") or f"{token}@{body['resource']}", session=session, turn=self._turn)
+                        fence=fence, shared=self._options.share is not None, slot=grant.get("slot"),
+                        slot_fence=grant.get("slot_fence"), session=session, turn=self._turn)
 
     def _identify(self, grant: _wire.Grant) -> dict[str, Any]:
         return {"namespace": self._core.config.namespace, "resource": self._name, "lease_id": grant["lease_id"]}

@@ -21,6 +21,7 @@ from ._hooks import logger
 from ._quota import Action, allow
 from ._results import Change, Decision, Description, Gap, Leader, Run
 from ._run_once import RunOnce
+from ._sharing import LockRequest, read_share_options
 from ._steps import Steps, resume_in_loop, run_blocking, run_in_loop, sleep
 from ._stream import Stream
 from ._time import Seconds, pause_between_terms
@@ -37,19 +38,22 @@ class AsyncClient(BaseClient):
 
     def lock(self, name: str, *, wait: Seconds = 0, ttl: Seconds | None = None, stop_time: Seconds = 0,
              max_hold: Seconds | None = None, session: AsyncSession | None = None, owner: str | None = None,
-             metadata: Mapping[str, str] | None = None, on_lost: OnLost | None = None) -> Pending[AsyncLock]:
+             metadata: Mapping[str, str] | None = None, on_lost: OnLost | None = None,
+             shared: bool = False, limit: int | None = None, permits: int | None = None) -> Pending[AsyncLock]:
         """Acquires a lock. Use the call in an `async with` statement, or await it and release the lock later."""
-        options = self._lock_options(ttl, wait, stop_time, max_hold, owner, metadata, session)
+        options = self._lock_options(ttl, wait, stop_time, max_hold, owner, metadata, session,
+                                     share=read_share_options(shared, limit, permits))
         return Pending(acquire_async(AsyncLock, self._core, name, options, on_lost), lambda function: self.locked(
             name, wait=wait, ttl=ttl, stop_time=stop_time, max_hold=max_hold, session=session, owner=owner,
-            metadata=metadata, on_lost=on_lost)(function))
+            metadata=metadata, on_lost=on_lost, shared=shared, limit=limit, permits=permits)(function))
 
-    def lock_all(self, names: Iterable[str], *, wait: Seconds = 0, ttl: Seconds | None = None, stop_time: Seconds = 0,
-                 max_hold: Seconds | None = None, session: AsyncSession | None = None, owner: str | None = None,
-                 metadata: Mapping[str, str] | None = None, on_lost: OnLost | None = None) -> Pending[AsyncLockSet]:
+    def lock_all(self, names: Iterable[str | LockRequest], *, wait: Seconds = 0, ttl: Seconds | None = None,
+                 stop_time: Seconds = 0, max_hold: Seconds | None = None, session: AsyncSession | None = None,
+                 owner: str | None = None, metadata: Mapping[str, str] | None = None,
+                 on_lost: OnLost | None = None) -> Pending[AsyncLockSet]:
         """Acquires all of the locks within one `wait`, or none. All clients use one order, so they cannot deadlock."""
         options = self._lock_options(ttl, wait, stop_time, max_hold, owner, metadata, session)
-        names = names if isinstance(names, str) else list(names)
+        names = names if isinstance(names, (str, LockRequest)) else list(names)
 
         async def run() -> AsyncLockSet:
             core = self._core
@@ -138,7 +142,7 @@ class AsyncClient(BaseClient):
         return Pending(self._open_stream(lambda: self._watch(prefix, exact, after_index, None)))
 
     async def describe(self, name: str) -> Description:
-        """Returns the holder and the queue of a lock."""
+        """Returns the holders and the queue of a lock."""
         return await run_call(self._core, self._describe(name, None))
 
     async def allow(self, pool: str, key: str | int | None = None, *, cost: float = 1,

@@ -22,7 +22,8 @@ from ._hooks import Attempt, StateChange
 from ._lease import check_stop_time
 from ._locks import Lock, Session
 from ._responses import read_description, read_leader
-from ._results import Change, Description, Gap, Leader
+from ._results import Change, Description, Gap, Leader, Share
+from ._sharing import read_share_options
 from ._steps import run_blocking
 from ._stream import Stream
 from ._time import Seconds, to_seconds
@@ -73,6 +74,7 @@ class BaseClient:
     def locked(self, name: Name, *, wait: Seconds = 0, ttl: Seconds | None = None, stop_time: Seconds = 0,
                max_hold: Seconds | None = None, session: Session | AsyncSession | None = None,
                owner: str | None = None, metadata: Mapping[str, str] | None = None,
+               shared: bool = False, limit: int | None = None, permits: int | None = None,
                on_lost: OnLost | None = None) -> Callable[[F], F]:
         """Returns a decorator that runs each call of a plain or an async function under a lock.
 
@@ -80,7 +82,8 @@ class BaseClient:
         call, `holdfast.current_lock()` returns the lock.
         """
         def options() -> LockOptions:
-            return self._lock_options(ttl, wait, stop_time, max_hold, owner, metadata, session)
+            return self._lock_options(ttl, wait, stop_time, max_hold, owner, metadata, session,
+                                      share=read_share_options(shared, limit, permits))
 
         def lock(name: str) -> Lock:
             hold = run_blocking(acquire(self._core, name, options(), threading.current_thread(), None))
@@ -106,13 +109,13 @@ class BaseClient:
 
     def _lock_options(self, ttl: Seconds | None, wait: Seconds, stop_time: Seconds, max_hold: Seconds | None,
                       owner: str | None, metadata: Mapping[str, str] | None, session: Handle | None,
-                      value: str | None = None) -> LockOptions:
+                      value: str | None = None, share: Share | None = None) -> LockOptions:
         options = LockOptions(
             ttl=None if ttl is None else to_seconds(ttl, "ttl", allow_zero=False),
             wait=to_seconds(wait, "wait", allow_infinite=True), stop_time=to_seconds(stop_time, "stop_time"),
             max_hold=math.inf if max_hold is None else to_seconds(max_hold, "max_hold", allow_zero=False),
             owner=self._core.owner if owner is None else owner, metadata=dict(metadata or {}),
-            session=None if session is None else self._own_session(session), value=value)
+            session=None if session is None else self._own_session(session), value=value, share=share)
         if options.session and options.ttl is not None:
             raise InvalidArgument("a lock on a session has no TTL of its own", field="ttl", limit="none with a session")
         if options.session and max_hold is not None:

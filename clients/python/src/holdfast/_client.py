@@ -18,6 +18,7 @@ from ._locks import Leadership, Lock, LockSet, Session
 from ._quota import Action, allow
 from ._results import Change, Decision, Description, Gap, Leader, Run
 from ._run_once import RunOnce
+from ._sharing import LockRequest, read_share_options
 from ._steps import run_blocking
 from ._stream import Stream
 from ._time import Seconds, pause_between_terms
@@ -35,6 +36,7 @@ class Client(BaseClient):
     def lock(self, name: str, *, wait: Seconds = 0, ttl: Seconds | None = None, stop_time: Seconds = 0,
              max_hold: Seconds | None = None, session: Session | None = None, owner: str | None = None,
              metadata: Mapping[str, str] | None = None, on_lost: OnLost | None = None,
+             shared: bool = False, limit: int | None = None, permits: int | None = None,
              cancel: Cancellation | None = None) -> Lock:
         """Acquires a lock. Use the result in a `with` statement, or call its `release`.
 
@@ -48,20 +50,28 @@ class Client(BaseClient):
             owner: The name under which others see the holder. The default is that of the client.
             metadata: Further text about the holder, which `describe` shows.
             on_lost: This is called once, on another thread, if the lock is lost.
+            shared: Whether other shared holders may hold the lock too. An exclusive request waits for all of them.
+            limit: The most permits that may be in use while this lock is held. It implies `shared`.
+            permits: How many permits of `limit` this holder uses. With the default of 1, it gets a `slot`.
             cancel: This ends the wait. The request is then withdrawn, as it is after a `KeyboardInterrupt`.
 
         Raises:
             Refused: The lock was not granted, for example with the code `HELD` or `WAIT_TIMEOUT`.
         """
-        options = self._lock_options(ttl, wait, stop_time, max_hold, owner, metadata, session)
+        options = self._lock_options(ttl, wait, stop_time, max_hold, owner, metadata, session,
+                                     share=read_share_options(shared, limit, permits))
         hold = run_blocking(acquire(self._core, name, options, threading.current_thread(), cancel))
         return Lock(hold)._listen(on_lost)
 
-    def lock_all(self, names: Iterable[str], *, wait: Seconds = 0, ttl: Seconds | None = None, stop_time: Seconds = 0,
-                 max_hold: Seconds | None = None, session: Session | None = None, owner: str | None = None,
-                 metadata: Mapping[str, str] | None = None, on_lost: OnLost | None = None,
+    def lock_all(self, names: Iterable[str | LockRequest], *, wait: Seconds = 0, ttl: Seconds | None = None,
+                 stop_time: Seconds = 0, max_hold: Seconds | None = None, session: Session | None = None,
+                 owner: str | None = None, metadata: Mapping[str, str] | None = None, on_lost: OnLost | None = None,
                  cancel: Cancellation | None = None) -> LockSet:
-        """Acquires all of the locks within one `wait`, or none. All clients use one order, so they cannot deadlock."""
+        """Acquires all of the locks within one `wait`, or none. All clients use one order, so they cannot deadlock.
+
+        A plain name is exclusive. A repeated lock is acquired once: exclusively if any item says so, and otherwise with
+        the lowest limit and the most permits.
+        """
         options = self._lock_options(ttl, wait, stop_time, max_hold, owner, metadata, session)
         holds = run_blocking(acquire_all(self._core, names, options, threading.current_thread(), cancel))
         return LockSet(holds)._listen(on_lost)
@@ -105,8 +115,8 @@ class Client(BaseClient):
                 cancel: Cancellation | None = None) -> Session:
         """Opens a session, whose one keepalive renews any number of locks.
 
-        The service refuses a session's second request for one lock. With `queue_locally`, a call that has a `wait`
-        instead waits in this process until the earlier calls have failed or been released.
+        The service refuses a session's second request for one lock, unless both are shared. With `queue_locally`, a
+        call that has a `wait` instead waits in this process until the earlier calls have failed or been released.
         """
         hold = run_blocking(self._open_session(ttl, stop_time, owner, queue_locally, cancel))
         return Session([hold])._listen(on_lost)
@@ -156,7 +166,7 @@ class Client(BaseClient):
         return run_blocking(self._watch(prefix, exact, after_index, cancel))
 
     def describe(self, name: str, *, cancel: Cancellation | None = None) -> Description:
-        """Returns the holder and the queue of a lock."""
+        """Returns the holders and the queue of a lock."""
         return run_blocking(self._describe(name, cancel))
 
     def allow(self, pool: str, key: str | int | None = None, *, cost: float = 1, action: Action = "take",

@@ -121,8 +121,8 @@ class Core:
         self.mutex = shared_mutex()
         #: The leases and sessions that have not been released. Their timers keep those alive that are held.
         self.holds: weakref.WeakSet[Held] = weakref.WeakSet()
-        #: The latest lease of each lock, by its escaped name, until it is lost or released.
-        self.locks: dict[bytes, Held] = {}
+        #: The leases of each lock, by its escaped name, until they are lost or released.
+        self.locks: dict[bytes, set[Held]] = {}
         #: The endpoints that have turned out to be agents of earlier releases, which accept no namespace in `allow`.
         self.old_agents: set[Endpoint] = set()
         #: This is cancelled when the client is closed.
@@ -228,6 +228,10 @@ class Core:
                 if key in self._cleaned:
                     self._cleaned.pop(key).cancel()
                 self._changed.notify_all()
+
+    def is_held_by(self, lock_name: str, caller: object) -> bool:
+        with self.mutex:
+            return any(hold.is_used_by(caller) for hold in self.locks.get(escape_name(lock_name), ()))
 
     def is_cleaning_up(self, lock_name: str) -> bool:
         return escape_name(lock_name) in self._tasks

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from ._results import Holder
+from ._results import Holder, Sharing
 
 
 class HoldfastError(Exception):
@@ -29,8 +29,10 @@ class Refused(HoldfastError):
     """The service declined a lock or a session. `code` says why, for example `HELD` or `WAIT_TIMEOUT`."""
 
     code = "REFUSED"
-    #: The current holder of the lock, if the service named one.
+    #: The current holder of the lock, or the oldest of several, if the service named one.
     holder: Holder | None = None
+    #: The holders and permits of a shared lock.
+    sharing: Sharing | None = None
     #: The number of waiters for the lock.
     queue_length = 0
     #: For the code `ENDED`, why the lease ended before it could be used.

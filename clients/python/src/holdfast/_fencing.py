@@ -7,12 +7,16 @@ import importlib
 import inspect
 import string
 import urllib.parse
-from collections.abc import Iterable
-from typing import Any, Union
+from collections.abc import Awaitable, Iterable
+from typing import Any, Callable, TypeVar, Union
 
 from ._errors import InvalidArgument
 from ._handles import BaseLock
 from ._names import escape_name
+from ._work import check_function, check_result
+
+T = TypeVar("T")
+C = TypeVar("C")
 
 #: A lock, the result of `lock_all`, or several of either.
 Locks = Union[BaseLock, Iterable["Locks"]]
@@ -22,15 +26,19 @@ _SET_FENCE = "SELECT set_config('holdfast.fence', {0}, true)"
 # Outside of a transaction, the setting ends with its statement. Reading it back detects that with every driver.
 _FIND_FENCE = "SELECT 1 WHERE current_setting('holdfast.fence', true) = {0}"
 _CHECK_FENCE = "SELECT holdfast.check_fence({0})"
+# This form needs no setting, and so also works for a connection that commits each statement by itself.
+_CHECK_GIVEN_FENCE = ("SELECT holdfast.check_fence(substr(fence, strpos(fence, '@') + 1), fence) "
+                      "FROM (SELECT CAST({0} AS text) AS fence) AS given")
+# A check writes the guard's row. At a stricter level, the checks of overlapping readers would fail to serialize.
+_PREPARE_CHECK = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED, READ WRITE"
 
 
-def fence_headers(lock: BaseLock) -> dict[str, str]:
-    """Returns the `Holdfast-Fence` header for a request to a guarded service. Raises `LockLost` if not held."""
-    lock.check()
-    return {"Holdfast-Fence": urllib.parse.quote(lock.fence, safe=string.punctuation)}
+def fence_headers(lock: BaseLock, *, slot: bool = False) -> dict[str, str]:
+    """Returns the `Holdfast-Fence` header with the lock's fence, or that of its slot. Raises `LockLost` if not held."""
+    return {"Holdfast-Fence": urllib.parse.quote(_fences(lock, slot)[0], safe=string.punctuation)}
 
 
-def fence_transaction(connection: Any, lock: Locks, *, check: bool = False) -> None:
+def fence_transaction(connection: Any, lock: Locks, *, check: bool = False, slot: bool = False) -> None:
     """Makes the current PostgreSQL transaction write with the fence of `lock`, instead of any earlier one.
 
     Args:
@@ -38,22 +46,58 @@ def fence_transaction(connection: Any, lock: Locks, *, check: bool = False) -> N
         lock: The lock that guards the data, the result of `lock_all`, or a list of locks.
         check: Whether to present the fence to the guard now. Do so before you read data that you will change,
             because the previous holder can write until the guard has seen the new token.
+        slot: Whether to use `slot_fence` instead of `fence`, for each lock that has a slot.
 
     Raises:
         LockLost: A lock is not held.
         InvalidArgument: The connection is in autocommit mode outside of a transaction, where the fence has no effect.
     """
-    if inspect.iscoroutinefunction(getattr(connection, "execute", None)):
-        raise InvalidArgument("an asynchronous connection needs fence_transaction_async", field="connection",
-                              limit="a blocking connection")
-    for statement, parameter in _statements(lock, check):
+    _require_blocking(connection, "fence_transaction_async")
+    for statement, parameter in _statements(lock, check, slot):
         _require_row(_fetch_row(connection, statement, parameter))
 
 
-async def fence_transaction_async(connection: Any, lock: Locks, *, check: bool = False) -> None:
+async def fence_transaction_async(connection: Any, lock: Locks, *, check: bool = False, slot: bool = False) -> None:
     """Like `fence_transaction`, for asyncpg and for the asynchronous classes of psycopg 3 and SQLAlchemy."""
-    for statement, parameter in _statements(lock, check):
+    for statement, parameter in _statements(lock, check, slot):
         _require_row(await _fetch_row_async(connection, statement, parameter))
+
+
+def fenced_read(connection: C, lock: Locks, read: Callable[[C], T]) -> T:
+    """Returns what `read(connection)` returns, if no newer holder has reached the PostgreSQL guard by its end.
+
+    It commits three transactions: a check of the fence, the read, and a second check. A check locks the guard's row
+    until its transaction ends, so readers that checked within their reads would run one at a time. If a check fails,
+    the driver's error is raised, which `is_stale_fence` recognizes.
+
+    Args:
+        connection: A connection of psycopg2 or psycopg 3, or a connection or session of SQLAlchemy.
+        lock: The lock that guards the data, the result of `lock_all`, or a list of locks.
+        read: It must return plain data, and not a cursor or an object that loads its fields after the second check.
+
+    Raises:
+        LockLost: A lock is not held.
+        InvalidArgument: The connection is in a transaction already.
+    """
+    _require_blocking(connection, "fenced_read_async")
+    check_function(read, "read")
+    locks = _flatten(lock)
+    _check_alone(connection, locks)
+    with _begin(connection):
+        result = check_result(read(connection), "read")
+    _check_alone(connection, locks)
+    return result
+
+
+async def fenced_read_async(connection: C, lock: Locks, read: Callable[[C], Awaitable[T]]) -> T:
+    """Like `fenced_read`, for asyncpg and for the asynchronous classes of psycopg 3 and SQLAlchemy."""
+    check_function(read, "read")
+    locks = _flatten(lock)
+    await _check_alone_async(connection, locks)
+    async with _begin(connection):
+        result = check_result(await read(connection), "read")
+    await _check_alone_async(connection, locks)
+    return result
 
 
 def is_stale_fence(error: BaseException) -> bool:
@@ -76,18 +120,72 @@ def _flatten(locks: Any) -> list[Any]:
     return [lock for part in locks for lock in _flatten(part)]
 
 
-def _statements(lock: Locks, check: bool) -> list[tuple[str, str]]:
+def _fences(lock: Locks, slot: bool = False) -> list[str]:
+    """Returns the distinct fences of locks that are held."""
     locks = _flatten(lock)
     if not locks:
         raise InvalidArgument("the list of locks is empty", field="lock", limit="a lock or several locks")
+    if slot and not any(each.slot_fence for each in locks):
+        raise InvalidArgument("only a lock with a limit and one permit has a slot", field="slot",
+                              limit="False for a lock without a slot")
+
+    def name_of(each: Any) -> bytes:
+        return escape_name(f"{each.name}/{each.slot}" if slot and each.slot_fence else each.name)
+
     if len(locks) > 1:  # All transactions check in one order, so that they cannot deadlock at the guard (C8).
-        locks.sort(key=lambda each: escape_name(each.name))
+        locks.sort(key=name_of)
     for each in locks:
         each.check()
-    fences = list(dict.fromkeys(each.fence for each in locks))
+    return list(dict.fromkeys(each.slot_fence if slot and each.slot_fence else each.fence for each in locks))
+
+
+def _statements(lock: Locks, check: bool, slot: bool) -> list[tuple[str, str]]:
+    fences = _fences(lock, slot)
     setting = "\n".join(fences)
     checks = [(_CHECK_FENCE, fence.partition("@")[2]) for fence in fences] if check else []
     return [(_SET_FENCE, setting), (_FIND_FENCE, setting), *checks]
+
+
+def _check_alone(connection: Any, lock: Locks) -> None:
+    fences = _fences(lock)
+    with _begin(connection):
+        if (text := _as_sqlalchemy_text(connection, _PREPARE_CHECK)) is not None:
+            connection.execute(text)
+        else:
+            with connection.cursor() as cursor:
+                cursor.execute(_PREPARE_CHECK)
+        for fence in fences:
+            _fetch_row(connection, _CHECK_GIVEN_FENCE, fence)
+
+
+async def _check_alone_async(connection: Any, lock: Locks) -> None:
+    fences = _fences(lock)
+    async with _begin(connection):
+        text = _as_sqlalchemy_text(connection, _PREPARE_CHECK)
+        await connection.execute(_PREPARE_CHECK if text is None else text)
+        for fence in fences:
+            await _fetch_row_async(connection, _CHECK_GIVEN_FENCE, fence)
+
+
+def _begin(connection: Any) -> Any:
+    """Returns the driver's context manager for a new transaction."""
+    if hasattr(connection, "in_transaction"):  # SQLAlchemy
+        if not connection.in_transaction():
+            return connection.begin()
+    elif hasattr(connection, "is_in_transaction"):  # asyncpg
+        if not connection.is_in_transaction():
+            return connection.transaction()
+    elif hasattr(connection, "info") and not connection.info.transaction_status:
+        # A connection of psycopg2 is such a context manager itself.
+        return connection.transaction() if hasattr(connection, "transaction") else connection
+    raise InvalidArgument("a fenced read commits transactions of its own, so it needs a connection that is not in one",
+                          field="connection", limit="an open connection outside of a transaction")
+
+
+def _require_blocking(connection: Any, alternative: str) -> None:
+    if inspect.iscoroutinefunction(getattr(connection, "execute", None)):
+        raise InvalidArgument(f"an asynchronous connection needs {alternative}", field="connection",
+                              limit="a blocking connection")
 
 
 def _require_row(row: object) -> None:

@@ -107,8 +107,26 @@ class BaseLock(SingleHandle):
 
     @property
     def fence(self) -> str:
-        """The token and the name in the form that guards accept, such as `42@orders/17`."""
+        """The token and the name in the form that guards accept, such as `42@orders/17`.
+
+        For a shared lock it has the generation instead of `token`, so that overlapping holders pass the same guard.
+        """
         return self._hold.fence
+
+    @property
+    def shared(self) -> bool:
+        """Whether others can hold the lock at the same time."""
+        return self._hold.shared
+
+    @property
+    def slot(self) -> int | None:
+        """A number from 0 and below `limit` that no other holder has. It needs a limit and a single permit."""
+        return self._hold.slot
+
+    @property
+    def slot_fence(self) -> str | None:
+        """The fence for the thing that `slot` stands for, such as `42@gpus/3`, or None without a slot."""
+        return self._hold.slot_fence
 
     def _end_term(self, loss: LockLost) -> None:
         """Lets the loop of a leader go on, unless its work has lost some other lock or has forked."""

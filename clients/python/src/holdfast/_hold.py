@@ -309,11 +309,15 @@ class LockHold(Hold):
     renew_operation = "locks/renew"
 
     def __init__(self, core: Core, kind: Kind, name: str, lease: Lease, identity: dict[str, Any], *, token: int,
-                 fence: str, session: SessionHold | None, turn: Turn | None) -> None:
+                 fence: str, shared: bool, slot: int | None, slot_fence: str | None,
+                 session: SessionHold | None, turn: Turn | None) -> None:
         super().__init__(core, kind, name, lease, identity)
         self.release_operation = "elections/resign" if kind == "leadership" else "locks/release"
         self.token = token
         self.fence = fence
+        self.shared = shared
+        self.slot = slot
+        self.slot_fence = slot_fence
         self._session = session
         self._turn = turn
 
@@ -347,8 +351,10 @@ class LockHold(Hold):
         if state in ("lost", "released"):
             key = escape_name(self.name)
             with self.core.mutex:
-                if self.core.locks.get(key) is self:
-                    del self.core.locks[key]
+                holds = self.core.locks.get(key, set())
+                holds.discard(self)
+                if not holds:
+                    self.core.locks.pop(key, None)
         super()._report(state)
 
     def _release_limit(self) -> Callable[[], float]:
@@ -359,7 +365,7 @@ class LockHold(Hold):
             self._session.ended._check()
             self._session.locks.add(self)
             self.lease.follow_session(now())
-        self.core.locks[escape_name(self.name)] = self
+        self.core.locks.setdefault(escape_name(self.name), set()).add(self)
         super()._register()
 
     def _unregister(self) -> None:
@@ -391,9 +397,9 @@ class SessionHold(Hold):
         self.ended = Cancellation()
         self._close_deferred = False
 
-    def queue(self, name: str, waits: bool) -> Turn | None:
+    def queue(self, name: str, waits: bool, shared: bool) -> Turn | None:
         """Returns the place of a new call for a lock, if the session queues locally."""
-        return None if self._queues is None else Turn(self.core, self._queues, name, waits)
+        return None if self._queues is None else Turn(self.core, self._queues, name, waits, shared)
 
     def allow_stop_time(self, stop_time: float) -> None:
         """Sends the keepalives early enough for a lock with this stop time."""

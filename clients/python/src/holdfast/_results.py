@@ -11,6 +11,29 @@ T = TypeVar("T")
 
 
 @dataclass(frozen=True)
+class Share:
+    """How a holder or a waiter shares a lock."""
+
+    #: The most permits that may be in use while it holds the lock, or None for any number.
+    limit: int | None
+    #: How many of them it uses.
+    permits: int
+
+
+@dataclass(frozen=True)
+class Sharing:
+    """The state of a lock that has shared holds, or lock-delays after them."""
+
+    holders: int
+    #: The holds that have expired, and keep their permits and slots for the lock-delay.
+    delayed_holds: int
+    #: This includes the permits of the delayed holds.
+    permits_in_use: int
+    #: The lowest limit of all these holds, or None if none of them has one.
+    limit: int | None
+
+
+@dataclass(frozen=True)
 class Holder:
     """The holder of a lock. Times are in seconds."""
 
@@ -23,6 +46,11 @@ class Holder:
     #: Whether an administrator is breaking the lock.
     revoking: bool
     metadata: Mapping[str, str]
+    #: This is None for an exclusive holder.
+    share: Share | None = None
+    slot: int | None = None
+    #: The token in the fence of a shared holder, or 0.
+    generation: int = 0
 
 
 @dataclass(frozen=True)
@@ -33,6 +61,10 @@ class Waiter:
     principal: str
     waiting_for: float
     wait_left: float
+    #: This is None if it waits for an exclusive lock.
+    share: Share | None = None
+    #: Whether it is the first attached waiter, which nobody behind it overtakes.
+    blocks_queue: bool = False
 
 
 @dataclass(frozen=True)
@@ -42,6 +74,7 @@ class Description:
     name: str
     #: `FREE`, `TAKEN`, or `IN_DELAY` during a lock-delay.
     state: str
+    #: The oldest holder, if the lock is shared.
     holder: Holder | None
     #: The first 100 waiters, in order.
     queue: tuple[Waiter, ...]
@@ -49,6 +82,10 @@ class Description:
     index: int
     #: The value that the holder has published, if the lock is an election.
     value: str = ""
+    #: This is None unless the lock is shared.
+    sharing: Sharing | None = None
+    #: The oldest 100 holders of a shared lock.
+    holders: tuple[Holder, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -75,6 +112,11 @@ class Change:
     value: str
     #: The position in the log, which several changes can share.
     index: int
+    #: This is None if the lease or the waiter is exclusive.
+    share: Share | None = None
+    slot: int | None = None
+    #: With `share`, how many holders the lock has after this change.
+    holders: int = 0
 
 
 @dataclass(frozen=True)

@@ -10,10 +10,10 @@ from . import _wire
 from ._acquire import LockOptions, acquire, check_name
 from ._cancellation import Cancellation
 from ._core import Core
-from ._errors import HoldfastError, InvalidArgument, NotFound, Refused, RunNotRecorded, UnknownOutcome, Unsupported
+from ._errors import HoldfastError, InvalidArgument, Refused, RunNotRecorded, UnknownOutcome
 from ._handles import BaseLock
 from ._hold import LockHold
-from ._responses import read_cause, read_refusal, read_run
+from ._responses import needing_level_6, read_cause, read_refusal, read_run
 from ._results import Run
 from ._time import Seconds, format_duration, now, to_seconds
 from ._transport import RETRYABLE, Request
@@ -91,13 +91,8 @@ class RunOnce:
         return Run(ran=True, key=self.key, result=result, owner=owner, token=hold.token, succeeded_at=None)
 
     async def _check(self, cancel: Cancellation | None) -> Run[Any] | None:
-        try:
+        with needing_level_6("run_once"):
             body: _wire.CheckRunResponse = await self._core.call(Request("locks/check-run", self._query), cancel)
-        except (NotFound, Unsupported) as error:
-            if isinstance(error, NotFound) and error.field != "path":
-                raise
-            raise Unsupported(f"run_once needs feature level 6, and servers and agents newer than 0.2.0: {error}",
-                              field=error.field, limit=error.limit) from error
         if "done" in body:
             return read_run(body["done"])
         if "refused" in body:

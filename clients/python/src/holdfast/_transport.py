@@ -42,7 +42,7 @@ RETRYABLE = (Unavailable, UnknownOutcome)
 
 _DECODER = json.JSONDecoder()
 _ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, check_circular=False, separators=(",", ":"))
-_MAY_QUEUE = {"locks/acquire", "elections/campaign"}
+_MAY_QUEUE = {"locks/acquire", "locks/acquire-shared", "elections/campaign"}
 _EXTEND_LEASE = {"locks/renew", "sessions/keep-alive"}
 _OBTAIN_OR_EXTEND_LEASE = {"sessions/open", *_MAY_QUEUE, *_EXTEND_LEASE}
 _READ_ONLY = {"locks/describe", "locks/check-run", "locks/watch", "elections/leader", "elections/observe"}

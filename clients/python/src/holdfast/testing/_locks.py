@@ -7,6 +7,8 @@ import secrets
 from dataclasses import dataclass, field
 from typing import Any
 
+from .._names import escape_name
+from .._results import Share
 from .._time import format_duration, parse_duration
 from . import _names
 
@@ -19,6 +21,7 @@ DEFAULT_TTL = 30.0
 MIN_TTL = 1
 MAX_TTL = 600
 MAX_WAIT = 3600
+MAX_HOLDERS = 10_000
 
 PRINCIPAL = "anonymous"
 
@@ -44,8 +47,13 @@ class Claim:
     key: Key | None = None
     session: Claim | None = None
     value: str = ""
+    #: This is None for an exclusive claim.
+    share: Share | None = None
     id: str = field(default_factory=lambda: secrets.token_hex(16))
     token: int = 0
+    #: The token in the fence. Overlapping shared holders have that of the first one.
+    generation: int = 0
+    slot: int | None = None
     #: When the wait or the lease ends. A lease on a session has no end of its own.
     end: float = math.inf
     #: The response to the request, once it is decided.
@@ -54,6 +62,19 @@ class Claim:
     @property
     def ttl(self) -> float:
         return self.session.ttl if self.session else parse_duration(self.request.get("ttl")) or DEFAULT_TTL
+
+    def share_fields(self) -> Json:
+        """Returns what a grant, a holder, a waiter and a change say about a shared claim."""
+        if self.share is None:
+            return {}
+        shared = {"limit": self.share.limit or 0, "permits": self.share.permits, "generation": self.generation}
+        return {"shared": shared} if self.slot is None else {"shared": shared, "slot": self.slot}
+
+
+def _sharing(claims: list[Claim]) -> Json:
+    shares = [claim.share for claim in claims if claim.share]
+    return {"holders": len(shares), "permits_in_use": sum(share.permits for share in shares),
+            "limit": min((share.limit for share in shares if share.limit), default=0)}
 
 
 class Locks:
@@ -66,7 +87,8 @@ class Locks:
         #: The sessions, leases and waiters by their IDs, and how those that are over have ended.
         self.claims: dict[str, Claim] = {}
         self.ended: dict[str, str] = {}
-        self.holders: dict[Key, Claim] = {}
+        #: The holders of each lock that has any, the oldest first.
+        self.holders: dict[Key, list[Claim]] = {}
         self._last_token = 0
 
     @property
@@ -81,9 +103,13 @@ class Locks:
                 self._refuse(claim, "WAIT_TIMEOUT", "WAIT_TIMED_OUT")
             else:
                 self.end(claim, "EXPIRED" if claim.key else "SESSION_EXPIRED")
+        blocked: set[Key | None] = set()  # Nobody overtakes a waiter that does not fit.
         for claim in list(self.claims.values()) if grant else []:
-            if claim.outcome is None and claim.key not in self.holders:
-                self._grant(claim)
+            if claim.outcome is None and claim.key not in blocked:
+                if self._fits(claim):
+                    self._grant(claim)
+                else:
+                    blocked.add(claim.key)
 
     def extend(self, claim: Claim) -> Json:
         if claim.session is None:
@@ -95,27 +121,30 @@ class Locks:
             return
         self.ended[claim.id] = cause
         if claim.key is not None:
-            del self.holders[claim.key]
+            self.holders[claim.key].remove(claim)
+            if not self.holders[claim.key]:
+                del self.holders[claim.key]
             self._log("ENDED", claim, cause)
-            self.log[-1]["handed_over"] = any(each.key == claim.key for each in self.claims.values())
+            self.log[-1]["has_next_leader"] = any(each.share is None for each in self._queue(claim.key)[:1])
         for each in [each for each in self.claims.values() if each.session is claim]:
             if each.outcome is None:
                 self._refuse(each, "SESSION_ENDED", cause)
             else:
                 self.end(each, cause)
 
-    def acquire(self, request: Json, value: str = "") -> Claim:
+    def acquire(self, request: Json, value: str = "", share: Share | None = None) -> Claim:
         """Returns a claim that has no outcome while it waits."""
         _check_policy(request)
         key, wait = key_of(request), parse_duration(request.get("wait"))
         session = self.claims.get(request.get("session_id", ""))
-        claim = Claim(request, self.time, key, session, value, end=self.time + wait)
-        same = [each for each in self.claims.values() if session and each.session is session and each.key == key]
+        claim = Claim(request, self.time, key, session, value, share, end=self.time + wait)
+        conflicts = [each for each in self.claims.values()
+                     if session and each.session is session and each.key == key and not (share and each.share)]
         if "session_id" in request and session is None:
             self._refuse(claim, "SESSION_ENDED")
-        elif same:
-            self._refuse(claim, "ALREADY_HELD" if same[0].token else "ALREADY_WAITING")
-        elif key not in self.holders:
+        elif conflicts:
+            self._refuse(claim, "ALREADY_HELD" if conflicts[0].token else "ALREADY_WAITING")
+        elif self._fits(claim) and not self._queue(key):
             self._grant(claim)
         elif wait:
             self.claims[claim.id] = claim
@@ -123,6 +152,9 @@ class Locks:
         else:
             self._refuse(claim, "HELD")
         return claim
+
+    def acquire_shared(self, request: Json) -> Claim:
+        return self.acquire(request, share=Share(request.get("limit"), request.get("permits", 1)))
 
     def cancel(self, request: Json) -> Json:
         for claim in self.claims.values():
@@ -170,24 +202,40 @@ class Locks:
 
     def describe(self, request: Json) -> Json:
         key = key_of(request)
-        holder = self.holders.get(key)
+        holders = self.holders.get(key)
         queue = [{"owner": each.request["owner"], "principal": PRINCIPAL, "wait_left": self._time_left(each),
-                  "waiting_for": format_duration(self.time - each.since)}
-                 for each in self.claims.values() if each.key == key and each.outcome is None]
+                  "waiting_for": format_duration(self.time - each.since), "blocks_queue": place == 0,
+                  **each.share_fields()} for place, each in enumerate(self._queue(key))]
         body = {"name": _names.readable(key[1]), "state": "FREE", "queue": queue[:100], "queue_length": len(queue),
                 "index": self.index}
-        if holder is None:
+        if holders is None:
             return body
-        return {**body, "state": "TAKEN", "value": holder.value, "holder": {
-            "owner": holder.request["owner"], "principal": PRINCIPAL, "fencing_token": holder.token,
-            "held_for": format_duration(self.time - holder.since), "lease_left": self._time_left(holder),
-            "metadata": holder.request.get("metadata", {})}}
+        views = [{"owner": each.request["owner"], "principal": PRINCIPAL, "fencing_token": each.token,
+                  "held_for": format_duration(self.time - each.since), "lease_left": self._time_left(each),
+                  "metadata": each.request.get("metadata", {}), **each.share_fields()} for each in holders[:100]]
+        body.update(state="TAKEN", value=holders[0].value, holder=views[0])
+        return {**body, "sharing": _sharing(holders), "holders": views} if holders[0].share else body
 
     def leader(self, request: Json) -> Json:
-        if holder := self.holders.get(key_of(request)):
-            return {"value": holder.value, "fencing_token": holder.token, "owner": holder.request["owner"],
-                    "index": self.index}
-        return {"vacant": True, "index": self.index}
+        holders = self.holders.get(key_of(request))
+        if holders is None or holders[0].share:
+            return {"vacant": True, "index": self.index}
+        return {"value": holders[0].value, "fencing_token": holders[0].token, "owner": holders[0].request["owner"],
+                "index": self.index}
+
+    def _queue(self, key: Key) -> list[Claim]:
+        return [each for each in self.claims.values() if each.key == key and each.outcome is None]
+
+    def _fits(self, claim: Claim) -> bool:
+        """Returns whether the claim can hold its lock beside the present holders, within the limits of all of them."""
+        assert claim.key is not None
+        holders = self.holders.get(claim.key)
+        if holders is None:
+            return True
+        if claim.share is None or holders[0].share is None or len(holders) >= MAX_HOLDERS:
+            return False
+        together = _sharing([*holders, claim])
+        return not together["limit"] or together["permits_in_use"] <= together["limit"]
 
     def _time_left(self, claim: Claim) -> str:
         return format_duration((claim.session if claim.session and claim.token else claim).end - self.time)
@@ -196,10 +244,17 @@ class Locks:
         assert claim.key is not None
         self._last_token += 1
         claim.token, claim.since, claim.end = self._last_token, self.time, math.inf
-        self.claims[claim.id] = self.holders[claim.key] = claim
-        claim.outcome = {"name": _names.readable(claim.key[1]), "granted": {
-            "lease_id": claim.id, "fencing_token": claim.token,
-            "fence": f"{claim.token}@{_names.in_fence(claim.key[1])}", **self.extend(claim)}}
+        holders = self.holders.setdefault(claim.key, [])
+        claim.generation = holders[0].generation if holders else claim.token
+        grant = {"lease_id": claim.id, "fencing_token": claim.token,
+                 "fence": f"{claim.generation}@{_names.in_fence(claim.key[1])}", **self.extend(claim)}
+        if claim.share and claim.share.limit and claim.share.permits == 1:
+            claim.slot = min(set(range(len(holders) + 1)) - {holder.slot for holder in holders})
+            slot_name = escape_name(f"{claim.key[1]}/{claim.slot}").decode()
+            grant["slot_fence"] = f"{claim.token}@{_names.in_fence(slot_name)}"
+        holders.append(claim)
+        self.claims[claim.id] = claim
+        claim.outcome = {"name": _names.readable(claim.key[1]), "granted": {**grant, **claim.share_fields()}}
         self._log("GRANTED", claim)
 
     def _refuse(self, claim: Claim, code: str, cause: str = "") -> None:
@@ -207,11 +262,13 @@ class Locks:
             self._log("WAITER_LEFT", claim, cause)
         lock = self.describe(claim.request)
         claim.outcome = {"refused": {"code": code, "holder": lock.get("holder"), "queue_length": lock["queue_length"],
-                                     "cause": "" if code == "WAIT_TIMEOUT" else cause}}
+                                     "sharing": lock.get("sharing"), "cause": "" if code == "WAIT_TIMEOUT" else cause}}
 
     def _log(self, kind: str, claim: Claim, cause: str = "") -> None:
         assert claim.key is not None
         namespace, name = claim.key
         self.log.append({"index": len(self.log), "kind": kind, "namespace": namespace, "resource": name,
                          "name": _names.readable(name), "fencing_token": claim.token, "owner": claim.request["owner"],
-                         "cause": cause, "value": claim.value})
+                         "cause": cause, "value": claim.value, **claim.share_fields()})
+        if claim.share:
+            self.log[-1]["holders"] = _sharing(self.holders.get(claim.key, []))["holders"]

@@ -46,19 +46,21 @@ class MemoryService(ClientSource):
         self._holds: dict[str, Held] = {}
 
     def lose(self, name: str, *, namespace: str = "default") -> None:
-        """Ends the lease of a lock's holder with the cause `BROKEN`. The holder is told before a waiter gets it."""
+        """Ends the leases of all holders of a lock with the cause `BROKEN`. They are told before a waiter gets it."""
         model = self._model
         with model.mutex:
-            claim = model.locks.holders.get(key_of({"namespace": namespace, "resource": name}))
-            if claim is None:
+            claims = list(model.locks.holders.get(key_of({"namespace": namespace, "resource": name}), []))
+            if not claims:
                 raise NotFound(f"nobody holds the lock {name!r} in the namespace {namespace!r}", field="name")
-            hold = self._holds.get(claim.id)
-            if hold is None:  # The grant is still on its way to the client, which `_adopt` will tell.
-                model.locks.end(claim, "BROKEN")
-        if hold is not None:
+            holds = [self._holds[claim.id] for claim in claims if claim.id in self._holds]
+            for claim in claims:
+                if claim.id not in self._holds:  # The grant is still on its way to the client, which `_adopt` tells.
+                    model.locks.end(claim, "BROKEN")
+        for hold in holds:
             hold.lose("BROKEN")
         with model.mutex:
-            model.locks.end(claim, "BROKEN")
+            for claim in claims:
+                model.locks.end(claim, "BROKEN")
             model.settle()
 
     def advance(self, duration: Seconds) -> None:

@@ -35,8 +35,8 @@ class Model:
         self._changed = Cancellation()
         runs = Runs(locks)
         self._routes: dict[str, Callable[[Json], Json | Claim]] = {
-            "locks/acquire": locks.acquire, "locks/cancel": locks.cancel, "locks/renew": locks.renew,
-            "locks/release": locks.release, "locks/describe": locks.describe,
+            "locks/acquire": locks.acquire, "locks/acquire-shared": locks.acquire_shared, "locks/cancel": locks.cancel,
+            "locks/renew": locks.renew, "locks/release": locks.release, "locks/describe": locks.describe,
             "locks/check-run": runs.check, "locks/record-run": runs.record,
             "elections/campaign": lambda request: locks.acquire(request["acquire"], request["value"]),
             "elections/proclaim": locks.proclaim, "elections/resign": locks.release, "elections/leader": locks.leader,
@@ -97,9 +97,10 @@ class Model:
             if isinstance(change, Step):
                 yield change
                 continue
-            # A leadership that passes straight to a waiter is never vacant.
-            vacant = change["kind"] == "ENDED" and not change.get("handed_over")
-            if change["resource"] == name and (vacant or change["kind"] in ("GRANTED", "PROCLAIMED")):
+            # A leadership that passes straight to an exclusive waiter is never vacant. Shared holders never lead.
+            vacant = change["kind"] == "ENDED" and not change["has_next_leader"]
+            is_of_leader = change["resource"] == name and "shared" not in change
+            if is_of_leader and (vacant or change["kind"] in ("GRANTED", "PROCLAIMED")):
                 yield Event("leader", json.dumps({**change, "vacant": vacant}), "")
 
     def _follow(self, namespace: str, index: int, cancel: Cancellation) -> Iterator[Json | Step]:
