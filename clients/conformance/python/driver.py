@@ -19,6 +19,8 @@ import holdfast.testing
 
 Json = dict[str, Any]
 
+OPTIONS = ("ttl", "stop_time", "max_hold", "queue_locally", "shared", "limit", "permits")
+
 _output = threading.Lock()
 
 
@@ -41,13 +43,22 @@ def emit_error(command: Json, error: BaseException) -> None:
     else:
         code = "DRIVER_FAILED"
         traceback.print_exc()
-    emit({"id": command["id"], "error": code, "message": str(error)})
+    emit({"id": command["id"], "error": code, "message": str(error), "field": getattr(error, "field", "")})
+
+
+def format_slot(slot: int | None) -> int:
+    return -1 if slot is None else slot
+
+
+def read_names(command: Json) -> list[holdfast.LockRequest | str]:
+    return [item if isinstance(item, str) else holdfast.LockRequest(**item) for item in command["names"]]
 
 
 def emit_item(command: Json, item: object) -> None:
     event: Json
     if isinstance(item, holdfast.Change):
-        event = {"event": "change", "kind": item.kind, "name": item.name, "token": item.token}
+        event = {"event": "change", "kind": item.kind, "name": item.name, "token": item.token,
+                 "shared": item.share is not None, "slot": format_slot(item.slot), "holders": item.holders}
     elif isinstance(item, holdfast.Gap):
         event = {"event": "gap"}
     else:
@@ -58,14 +69,17 @@ def emit_item(command: Json, item: object) -> None:
 def format_result(command: Json, result: Any) -> Json:
     op = command["op"]
     if op in ("lock", "campaign"):
-        return {"token": result.token, "fence": result.fence}
+        return {"token": result.token, "fence": result.fence, "shared": result.shared,
+                "slot": format_slot(result.slot), "slot_fence": result.slot_fence or ""}
     if op == "lock_all":
-        return {"tokens": [result[name].token for name in command["names"]]}
+        return {"tokens": [result[item if isinstance(item, str) else item.name].token for item in read_names(command)]}
     if op == "run_once":
         return {"ran": result.ran, "key": result.key}
     if op == "describe":
+        sharing = result.sharing or holdfast.Sharing(0, 0, 0, None)
         return {"held": result.holder is not None, "token": result.holder.token if result.holder else 0,
-                "queue_length": result.queue_length, "value": result.value}
+                "queue_length": result.queue_length, "value": result.value, "holders": sharing.holders,
+                "permits_in_use": sharing.permits_in_use, "limit": sharing.limit or 0}
     if op in ("leader", "observe"):
         return {"vacant": result is None, "value": result.value if result else "",
                 "token": result.token if result else 0}
@@ -146,7 +160,7 @@ class Driver:
         """Calls the library. With the asynchronous API, the result must be awaited."""
         op, handle, is_rival = command["op"], command.get("handle", ""), command.get("client") == "rival"
         client = self.rival if is_rival else self.client
-        options = {name: command[name] for name in ("ttl", "stop_time", "max_hold", "queue_locally") if name in command}
+        options = {name: command[name] for name in OPTIONS if name in command}
         options.update(cancel)
         if op == "open_session":
             return client.session(**options)
@@ -160,7 +174,7 @@ class Driver:
                 options["on_lost"] = lambda loss: emit({"event": "lost", "handle": handle, "cause": loss.cause})
         calls: dict[str, Callable[[], Any]] = {
             "lock": lambda: client.lock(command["name"], **options),
-            "lock_all": lambda: client.lock_all(command["names"], **options),
+            "lock_all": lambda: client.lock_all(read_names(command), **options),
             "campaign": lambda: client.campaign(command["name"], command.get("value", ""), **options),
             "release": lambda: self.handles[handle].release(),
             "proclaim": lambda: self.handles[handle].proclaim(command["value"]),

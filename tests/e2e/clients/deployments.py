@@ -11,6 +11,7 @@ import ssl
 import struct
 import subprocess
 import threading
+import types
 
 from clients import rivals
 from lib import agents
@@ -72,7 +73,8 @@ class Deployment:
         lock = self.post("/v1/locks/describe", resource=name)
         holder = lock.get("holder", {})
         return {"held": lock["state"] == "TAKEN", "queue_length": lock["queue_length"], "value": lock["value"],
-                "token": int(holder.get("fencing_token", 0)), "provisional": holder.get("provisional")}
+                "token": int(holder.get("fencing_token", 0)), "provisional": holder.get("provisional"),
+                "holders": lock.get("sharing", {}).get("holders", 0)}
 
     def locks_in_use(self, _names):
         return self.post("/v1/locks/list", page_size=5)["items"]
@@ -106,10 +108,12 @@ class Deployment:
 class OneServer(Deployment):
     """One server, which the client reaches through the fault proxy."""
 
+    links_class = Links
+
     def __init__(self, case, *words, env=None):
         super().__init__(case)
         self.address = self.start_service(*words, env=env)
-        self.links = Links()
+        self.links = self.links_class()
         case.addCleanup(self.links.close)
         listener = self.links.add(self.address)
         self.link = listener.links[None]
@@ -190,6 +194,29 @@ class ForeignResponses(OneServer):
             count -= 1
             return pattern.sub(rb"\1z", data)
         self.links.rewrite_responses(self.link, forge)
+
+
+class MisspellingLinks(Links):
+    """Changes the name of the method in each shared acquire, over HTTP and gRPC, and counts those requests."""
+
+    count = 0
+
+    async def _pass(self, link, direction, reader, writer, pair):
+        async def read(size):
+            data, count = re.subn(rb"(acquire-share|AcquireShare)d", rb"\1z", await reader.read(size))
+            self.count += count
+            return data
+        await super()._pass(link, direction, types.SimpleNamespace(read=read) if direction == "out" else reader,
+                            writer, pair)
+
+
+class WithoutSharedLocks(OneServer):
+    """The server does not know the method of a shared acquire, and answers as an earlier release does."""
+
+    links_class = MisspellingLinks
+
+    def count(self, verb):
+        return self.links.count if verb == "unknown" else super().count(verb)
 
 
 class FewDescriptors(OneServer):
@@ -331,4 +358,4 @@ class TwoRegions(Deployment):
 BY_NAME = {"server": OneServer, "dead-endpoints": DeadEndpoints, "shifted-wall-clock": ShiftedWallClock,
            "after-suspend": AfterSuspend, "secured": Secured, "agent": BehindAgent, "cluster": OverEtcd,
            "regions": TwoRegions, "foreign-responses": ForeignResponses, "few-descriptors": FewDescriptors,
-           "feature-level-5": AtFeatureLevel5}
+           "feature-level-5": AtFeatureLevel5, "without-shared-locks": WithoutSharedLocks}

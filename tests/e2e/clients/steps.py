@@ -13,8 +13,12 @@ THREADS_MAX = 40
 
 
 def check_fields(actual, expected):
-    """A list in `expected` allows any of its values. A missing field counts as false, so an error must be expected."""
-    for field, wanted in {"error": False, **expected}.items():
+    """A list in `expected` allows any of its values. A missing field counts as false, so an error must be expected.
+    Of a `message`, only a part is expected."""
+    expected = {"error": False, **expected}
+    part = expected.pop("message", "")
+    assert part in actual.get("message", ""), f"expected {part!r} in the message of {actual}"
+    for field, wanted in expected.items():
         allowed = wanted if isinstance(wanted, list) else [wanted]
         assert actual.get(field, False) in allowed, f"expected {field} = {wanted!r} in {actual}"
 
@@ -30,7 +34,8 @@ class Steps:
 
     def run(self, step):
         (kind, value), *others = step.items()
-        self.names.update(step.get("names", [step["name"]] if "name" in step else []))
+        items = step.get("names", [step] if "name" in step else [])
+        self.names.update(item if isinstance(item, str) else item["name"] for item in items)
         getattr(self, "step_" + kind)(value, **dict(others))
 
     def step_call(self, op, expect=None, **fields):

@@ -17,7 +17,7 @@ SCENARIOS_AT_ONCE = 5
 ATTEMPTS = 3
 COUNT_INTERVAL_SECONDS = 0.2
 # These deployments need several regions, an older feature level, or traffic without TLS.
-UNSUPPORTED_DEPLOYMENTS = ("regions", "feature-level-5", "foreign-responses")
+UNSUPPORTED_DEPLOYMENTS = ("regions", "feature-level-5", "foreign-responses", "without-shared-locks")
 
 
 class Balanced(fixture.BehindBalancer):
