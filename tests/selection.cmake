@@ -24,7 +24,7 @@ holdfast_pattern(HOLDFAST_TESTS_OF_regions region core[.] cluster[.] sim.regions
   e2e.rights_paths e2e.run_once)
 holdfast_pattern(HOLDFAST_TESTS_OF_fencing guard redis_locks kubernetes e2e.kubernetes e2e.guard e2e.redis_ e2e.redlock)
 holdfast_pattern(HOLDFAST_TESTS_OF_clients clients[.] e2e.client_ e2e.conformance_ e2e.openapi e2e.one_address
-  e2e.deployed_conformance e2e.deployed_faults)
+  e2e.deployed_conformance e2e.deployed_faults e2e.guards_shared)
 holdfast_pattern(HOLDFAST_TESTS_OF_orders orders aws csv sim.orders e2e.orders e2e.manual_carts e2e.manual_.*order
   e2e.manual_stock e2e.manual_webhooks e2e.rotation e2e.shortage_stores)
 holdfast_pattern(HOLDFAST_TESTS_OF_dynamodb values expression keyspace items dynamodb json http[.] e2e.dynamodb
