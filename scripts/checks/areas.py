@@ -28,7 +28,7 @@ AREAS = (
     Area("the generated pages", r"scripts/(reference/|generate_docs)", "e2e.(manual_reference|reference_pages)"),
     Area("the formal models", r"models/|scripts/check_models", "lint.check_models model.formal"),
     Area("the deployed cluster", r"examples/haproxy/|tests/e2e/deployed/|console/test/browser/deployed",
-         "e2e.deployed_(smoke|faults) e2e.deployed_conformance"),
+         "e2e.deployed_(smoke|faults|shared_locks) e2e.deployed_conformance"),
     # These need no direct checks. The fixed part runs the unit tests, and plan.py finds changed end-to-end tests.
     Area("other tests", r"tests/(e2e|cluster|crash|model|scenario|trial_part)/|.*_test\.cc$|tests/[^/]*\.(txt|py)$"),
     Area("the order simulator", r"src/tools/orders_sim/", "sim.orders"),
@@ -64,7 +64,7 @@ AREAS = (
          "integration_etcd e2e.cluster_(access|etcd_life|faults_etcd|etcd_upgrade)$ "
          "e2e.(cluster|rotation|secure_cluster)$ e2e.cluster_(went_back|day_two|faults_links)$", "locks regions"),
     Area("replication", r"src/service/replication/", "e2e.cluster(?!_sessions) sim.seeds_201 e2e.chaos$ asan.model "
-         "e2e.deployed_faults",
+         "e2e.deployed_(faults|shared_locks) e2e.regions_shared_locks",
          "locks regions"),
     Area("the journal", r"src/(service/(journal|codec)|common/storage)/",
          "e2e.(journal|durability|directory|faults_restart|restore|live_files) sim.seeds_201 fuzz", EVERYTHING),
