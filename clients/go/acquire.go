@@ -57,7 +57,7 @@ func (c *Client) obtain(ctx context.Context, name string, o options) (*Lock, *Er
 	if err != nil {
 		return nil, err
 	}
-	lock := &Lock{lockState: state, name: state.name, fence: state.fence, token: state.token}
+	lock := &Lock{lockState: state, name: state.name, token: state.token, fencing: state.fencing}
 	if !o.scoped && o.session == nil {
 		runtime.SetFinalizer(lock, (*Lock).warnIfDropped)
 	}
@@ -204,11 +204,16 @@ func (a *acquisition) call() *call {
 	call := &call{operation: "locks/acquire", ownsLease: true, wait: wait, until: c.now() + wait + c.timeout}
 	if a.options.campaign != nil {
 		call.operation = "elections/campaign"
+	} else if a.options.mode.shared {
+		call.operation = "locks/acquire-shared"
 	}
 	call.body = func() any {
 		a.message.Client = c.watermark.context(a.sequence)
 		if value := a.options.campaign; value != nil {
 			return wire.CampaignRequest{Acquire: &a.message, Value: *value}
+		}
+		if a.options.mode.shared {
+			return a.options.mode.sharedRequest(&a.message)
 		}
 		return &a.message
 	}
@@ -236,10 +241,14 @@ func (a *acquisition) run(ctx context.Context, call *call) (*lockState, *Error) 
 	c := a.client
 	err := c.send(ctx, call)
 	if err != nil && !err.refusal && (call.uncertain || a.mayBeQueued) {
-		c.cleanUp(a.options.session, a.message.Resource, longer(a.options.ttl, defaultTTL), a.withdraw)
+		left := claim{a.message.Resource, a.options.mode.shared}
+		c.cleanUp(a.options.session, left, longer(a.options.ttl, defaultTTL), a.withdraw)
 		return nil, err
 	}
 	c.watermark.finish(a.sequence)
+	if err != nil && a.options.mode.shared {
+		err = explainOldService("a shared lock", err)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -306,10 +315,15 @@ func (a *acquisition) newLock() *lockState {
 			kind:   kindLock,
 			name:   readableName(a.result.Name, a.result.Resource),
 			token:  grant.FencingToken,
+			shared: a.options.mode.shared,
 			parent: a.options.session,
 			done:   make(chan struct{}),
 		},
-		fence:       grant.Fence,
+		fencing: fencing{
+			fence:     grant.Fence,
+			slotFence: valueOf(grant.SlotFence),
+			share:     shareOf(grant.Shared, grant.Slot),
+		},
 		resource:    a.message.Resource,
 		leaseID:     grant.LeaseID,
 		scoped:      a.options.scoped,
@@ -321,7 +335,8 @@ func (a *acquisition) newLock() *lockState {
 	if a.options.campaign != nil {
 		lock.kind = kindLeadership
 	}
-	if lock.fence == "" {
+	// An old server sends no fence. A reader's own token would make guards reject the other readers.
+	if lock.fence == "" && !lock.shared {
 		lock.fence = strconv.FormatUint(grant.FencingToken, 10) + "@" + a.result.Resource
 	}
 	return lock
@@ -358,6 +373,7 @@ func refusalError(name string, refusal *wire.Refusal) *Error {
 		Limit:       refusal.Limit,
 		Cause:       optionalCause(refusal.Cause),
 		Holder:      holderOf(refusal.Holder),
+		Sharing:     sharingOf(refusal.Sharing),
 		QueueLength: int(refusal.QueueLength),
 		RetryAfter:  time.Duration(refusal.RetryAfter),
 		refusal:     true,
@@ -366,6 +382,8 @@ func refusalError(name string, refusal *wire.Refusal) *Error {
 		err.Code = codeCancelled
 	}
 	switch {
+	case err.Holder != nil && err.Sharing != nil && err.Sharing.Limit != 0:
+		err.Message = fmt.Sprintf("lock %q has %d of %d permits in use", name, err.Sharing.PermitsInUse, err.Sharing.Limit)
 	case err.Holder != nil:
 		err.Message = fmt.Sprintf("lock %q is held by %q", name, err.Holder.Owner)
 	case err.Code == codeDelayed:

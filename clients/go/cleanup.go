@@ -7,6 +7,15 @@ import (
 	"example.com/holdfast/internal/lockname"
 )
 
+// claim is a request for a lock, or its lease.
+type claim struct {
+	name   string
+	shared bool
+}
+
+// cleanups are the running cleanups of one lock on a session. Each channel is closed at the end.
+type cleanups map[chan struct{}]claim
+
 // cleanUp runs, in the background, the requests that remove what a caller has left of a lock
 // (rules C7 and C11). The caller must be a task of the client.
 //
@@ -14,13 +23,13 @@ import (
 // timeout, whichever is longer. The keepalives of a session would keep a lock forever, so there the
 // cleanup lasts as long as the session.
 func (c *Client) cleanUp(
-	session *sessionState, name string, ttl time.Duration, requests func(send func(*call) *Error),
+	session *sessionState, left claim, ttl time.Duration, requests func(send func(*call) *Error),
 ) {
 	onSession := session != nil && session.check() == nil
 	ctx, until, finish := c.background, c.now()+longer(ttl, c.timeout), func() {}
 	if onSession {
 		until = never
-		ctx, finish = session.beginCleanup(name)
+		ctx, finish = session.beginCleanup(left)
 	}
 	c.tasks.Add(1)
 	go func() {
@@ -44,41 +53,52 @@ func (c *Client) cleanUp(
 }
 
 // beginCleanup returns the context of a cleanup on the session, and a function that ends it.
-func (s *sessionState) beginCleanup(name string) (context.Context, func()) {
+func (s *sessionState) beginCleanup(left claim) (context.Context, func()) {
 	c := s.client
 	ctx, cancel := s.context(c.background)
-	key, done := lockname.Decode(name), make(chan struct{})
+	key, done := lockname.Decode(left.name), make(chan struct{})
 	c.mu.Lock()
-	s.cleanups[key] = done
+	if s.cleanups[key] == nil {
+		s.cleanups[key] = cleanups{}
+	}
+	s.cleanups[key][done] = left
 	c.unlock()
 	return ctx, func() {
 		cancel()
 		c.mu.Lock()
 		defer c.unlock()
 		close(done)
-		if s.cleanups[key] == done {
+		if delete(s.cleanups[key], done); len(s.cleanups[key]) == 0 {
 			delete(s.cleanups, key)
 		}
 	}
 }
 
-// awaitCleanup waits for a cleanup of the same lock on the session, if there is one. A new request
-// that overtook it would be refused, because the session would still hold the lock or wait for it.
+// awaitCleanup waits for the cleanups of the same lock on the session that would make the service
+// refuse a new request. Shared claims do not conflict, unless a call without a wait needs their permits.
 func (o options) awaitCleanup(ctx context.Context, name string) {
 	s := o.session
 	if s == nil {
 		return
 	}
+	mayOverlap := o.mode.shared && (o.maxWait > 0 || o.mode.limit == nil)
+	var conflicts []chan struct{}
 	s.client.mu.Lock()
-	done := s.cleanups[lockname.Decode(name)]
+	for done, left := range s.cleanups[lockname.Decode(name)] {
+		if !mayOverlap || !left.shared {
+			conflicts = append(conflicts, done)
+		}
+	}
 	s.client.unlock()
-	if done == nil {
+	if conflicts == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.client.timeout)
 	defer cancel()
-	select {
-	case <-done:
-	case <-ctx.Done():
+	for _, done := range conflicts {
+		select {
+		case <-done:
+		case <-ctx.Done():
+		}
 	}
 }

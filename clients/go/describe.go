@@ -12,8 +12,12 @@ import (
 type Description struct {
 	// Name is the lock's name in its readable spelling.
 	Name string
-	// Holder is nil if the lock is not held.
+	// Holder is nil if the lock is not held. Of a shared lock, it is the oldest holder.
 	Holder *Holder
+	// Holders lists the oldest 100 holders of a shared lock. It is empty for any other lock.
+	Holders []Holder
+	// Sharing is nil unless the lock is shared.
+	Sharing *Sharing
 	// DelayLeft is the rest of the lock-delay, during which the lock is neither held nor granted.
 	DelayLeft time.Duration
 	// Queue lists the first 100 waiters in order.
@@ -50,6 +54,8 @@ type Holder struct {
 	Session string
 	// Metadata is what the holder attached with [Metadata].
 	Metadata map[string]string
+	// Share is nil for an exclusive holder.
+	Share *Share
 }
 
 // Waiter describes a client in a lock's queue.
@@ -60,6 +66,10 @@ type Waiter struct {
 	WaitingFor time.Duration
 	// Detached is true if the waiter has lost its connection.
 	Detached bool
+	// Share is nil for an exclusive waiter.
+	Share *Share
+	// BlocksQueue is true for the first attached waiter. Nobody behind it is served before it.
+	BlocksQueue bool
 }
 
 // Transition is the grant or the end of a lease.
@@ -74,9 +84,11 @@ type Transition struct {
 	Reason string
 	// At is the server's wall-clock time.
 	At time.Time
+	// Holders is the number of shared holders after the grant or the end of a shared lease.
+	Holders int
 }
 
-// Describe returns the holder, the queue and the recent history of a lock.
+// Describe returns the holders, the queue and the recent history of a lock.
 func (c *Client) Describe(ctx context.Context, name string) (Description, error) {
 	var r wire.DescribeResponse
 	if err := query(ctx, c, "locks/describe", name, wire.DescribeRequest{Namespace: c.namespace, Resource: name}, &r); err != nil {
@@ -85,20 +97,26 @@ func (c *Client) Describe(ctx context.Context, name string) (Description, error)
 	d := Description{
 		Name:        readableName(r.Name, r.Resource),
 		Holder:      holderOf(r.Holder),
+		Sharing:     sharingOf(r.Sharing),
 		DelayLeft:   time.Duration(r.DelayLeft),
 		QueueLength: int(r.QueueLength),
 		Value:       r.Value,
 		Fenced:      r.Guarantee == wire.GuaranteeFenced,
 		Index:       r.Index,
 	}
+	for _, h := range r.Holders {
+		d.Holders = append(d.Holders, valueOf(holderOf(h)))
+	}
 	for _, w := range r.Queue {
 		d.Queue = append(d.Queue, Waiter{
 			Owner: w.Owner, Principal: w.Principal, WaitingFor: time.Duration(w.WaitingFor), Detached: w.Detached,
+			Share: shareOf(w.Shared, nil), BlocksQueue: w.BlocksQueue,
 		})
 	}
 	for _, t := range r.Transitions {
 		d.Transitions = append(d.Transitions, Transition{
-			Cause: string(t.Cause), Token: t.FencingToken, Owner: t.Owner, Reason: t.Reason, At: timeOf(t.At),
+			Cause: string(t.Cause), Token: t.FencingToken, Owner: t.Owner, Reason: t.Reason, At: valueOf(t.At),
+			Holders: int(valueOf(t.Holders)),
 		})
 	}
 	return d, nil
@@ -130,6 +148,7 @@ func holderOf(h *wire.Holder) *Holder {
 		Revoking:    h.Revoking,
 		Session:     h.OnSessionFP,
 		Metadata:    h.Metadata,
+		Share:       shareOf(h.Shared, h.Slot),
 	}
 }
 
@@ -148,9 +167,10 @@ func optionalCause(cause wire.Cause) string {
 	return string(cause)
 }
 
-func timeOf(t *time.Time) time.Time {
-	if t == nil {
-		return time.Time{}
+// valueOf returns an optional field of a message, or the zero value if it is absent.
+func valueOf[T any](field *T) (value T) {
+	if field != nil {
+		value = *field
 	}
-	return *t
+	return value
 }

@@ -98,5 +98,5 @@ func (c *Client) Leader(ctx context.Context, name string) (Leader, error) {
 }
 
 func leaderOf(r wire.LeaderResponse) Leader {
-	return Leader{Vacant: r.Vacant, Value: r.Value, Token: r.FencingToken, Owner: r.Owner, Since: timeOf(r.Since)}
+	return Leader{Vacant: r.Vacant, Value: r.Value, Token: r.FencingToken, Owner: r.Owner, Since: valueOf(r.Since)}
 }

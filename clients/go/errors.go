@@ -101,8 +101,11 @@ type Error struct {
 	// Cause says why a lease ended, such as "EXPIRED" or "BROKEN". It is "CLIENT_CLOSED" after
 	// [Client.Close].
 	Cause string
-	// Holder describes who held the lock when it was refused. It is nil if nobody did.
+	// Holder describes who held the lock when it was refused. It is nil if nobody did, and the
+	// oldest holder if several did.
 	Holder *Holder
+	// Sharing is nil unless the lock was shared when it was refused.
+	Sharing *Sharing
 	// QueueLength is the number of clients that were waiting when the lock was refused.
 	QueueLength int
 	// RetryAfter is the time after which a new request may succeed, or 0 if that is unknown.
@@ -155,6 +158,15 @@ func invalidArgument(field, limit, format string, args ...any) *Error {
 	err := newError(codeInvalidArgument, format, args...)
 	err.Field, err.Limit = field, limit
 	return err
+}
+
+// explainOldService treats a service that lacks a feature's route like one that lacks its level.
+func explainOldService(feature string, err *Error) *Error {
+	if err.Code != codeUnsupported && (err.Code != codeNotFound || err.Field != "path") {
+		return err
+	}
+	return newError(codeUnsupported,
+		"%s needs feature level 6, and servers and agents newer than 0.2.0: %s", feature, err.Message)
 }
 
 // contextError returns nil while ctx has not ended.

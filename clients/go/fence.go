@@ -17,12 +17,26 @@ const FenceHeader = "Holdfast-Fence"
 
 // FenceRequest adds the lock's fence to a request for a service behind holdfast guard. It fails if
 // the lock is not held.
-func (l *Lock) FenceRequest(request *http.Request) error {
+func (l *Lock) FenceRequest(request *http.Request) error { return l.setHeader(request, l.fence) }
+
+// FenceSlotRequest is [Lock.FenceRequest] with [Lock.SlotFence]. It fails if the lock has no slot.
+func (l *Lock) FenceSlotRequest(request *http.Request) error {
+	if l.slotFence == "" {
+		return errNoSlot()
+	}
+	return l.setHeader(request, l.slotFence)
+}
+
+func errNoSlot() *Error {
+	return invalidArgument("slot", "a lock with a limit and one permit", "no lock has a slot")
+}
+
+func (l *Lock) setHeader(request *http.Request, fence string) error {
 	if err := l.check(); err != nil {
 		return err
 	}
 	var encoded strings.Builder
-	for _, b := range []byte(l.fence) {
+	for _, b := range []byte(fence) {
 		// A space is encoded too, because HTTP drops one at the end of a header.
 		if b <= ' ' || b > '~' {
 			fmt.Fprintf(&encoded, "%%%02X", b)
@@ -55,12 +69,17 @@ type FenceOption func(*fenceOptions)
 
 type fenceOptions struct {
 	check bool
+	slot  bool
 	locks []*Lock
 }
 
 // CheckFence makes the guard check the fence at once, and not only at the first write. Use it when
 // the transaction reads data that it then changes, so that no earlier holder can write in between.
 func CheckFence() FenceOption { return func(o *fenceOptions) { o.check = true } }
+
+// FenceSlot uses the [Lock.SlotFence] of each lock that has one, for a resource that is divided by
+// slot. At least one lock must have a slot.
+func FenceSlot() FenceOption { return func(o *fenceOptions) { o.slot = true } }
 
 // AlsoFence applies the fences of further locks. Use it instead of a second call, which would replace
 // the fences of the first.
@@ -92,12 +111,19 @@ func FenceSetPgxTx[Result any](ctx context.Context, set *LockSet, tx PgxTx[Resul
 
 type execFunc[Result any] func(ctx context.Context, query string, args ...any) (Result, error)
 
-func applyFences[Result any](ctx context.Context, locks []*Lock, exec execFunc[Result], options []FenceOption) error {
+const checkStatement = "SELECT holdfast.check_fence($1, $2)"
+
+func readFenceOptions(locks []*Lock, options []FenceOption) fenceOptions {
 	o := fenceOptions{locks: locks}
 	for _, apply := range options {
 		apply(&o)
 	}
-	fences, invalid := sortedFences(o.locks)
+	return o
+}
+
+func applyFences[Result any](ctx context.Context, locks []*Lock, exec execFunc[Result], options []FenceOption) error {
+	o := readFenceOptions(locks, options)
+	fences, invalid := o.sortedFences()
 	if invalid != nil {
 		return invalid
 	}
@@ -107,30 +133,38 @@ func applyFences[Result any](ctx context.Context, locks []*Lock, exec execFunc[R
 	}
 	_, err := exec(ctx, statement, args...)
 	for i := 1; o.check && err == nil && i < len(fences); i++ {
-		_, err = exec(ctx, "SELECT holdfast.check_fence($1, $2)", nameInFence(fences[i]), fences[i])
+		_, err = exec(ctx, checkStatement, nameInFence(fences[i]), fences[i])
 	}
 	return err
 }
 
 // sortedFences returns the fences of held locks in the order of rule C8. Each check locks a row of
 // the guard, so two transactions could deadlock in any other order.
-func sortedFences(locks []*Lock) ([]string, *Error) {
-	if len(locks) == 0 {
+func (o fenceOptions) sortedFences() ([]string, *Error) {
+	if len(o.locks) == 0 {
 		return nil, invalidArgument("locks", "held locks", "the set has no locks")
 	}
 	var fences []string
 	escapedNames := map[string]string{}
-	for _, lock := range locks {
+	hasSlot := false
+	for _, lock := range o.locks {
 		if lock == nil {
 			return nil, invalidArgument("locks", "held locks", "a lock is nil")
 		}
 		if err := lock.check(); err != nil {
 			return nil, err
 		}
-		if _, seen := escapedNames[lock.fence]; !seen {
-			escapedNames[lock.fence] = lockname.Escape(lock.resource)
-			fences = append(fences, lock.fence)
+		fence, name := lock.fence, lock.resource
+		if slot, ok := lock.Slot(); ok && o.slot {
+			fence, name, hasSlot = lock.slotFence, fmt.Sprintf("%s/%d", name, slot), true
 		}
+		if _, seen := escapedNames[fence]; !seen {
+			escapedNames[fence] = lockname.Escape(name)
+			fences = append(fences, fence)
+		}
+	}
+	if o.slot && !hasSlot {
+		return nil, errNoSlot()
 	}
 	sort.SliceStable(fences, func(i, j int) bool { return escapedNames[fences[i]] < escapedNames[fences[j]] })
 	return fences, nil
@@ -141,9 +175,11 @@ func nameInFence(fence string) string {
 	return name
 }
 
-// IsStaleFence reports whether PostgreSQL's guard has rejected a write because it has seen a later
-// holder of the lock. Do not retry such a write. It recognizes the errors of lib/pq and of pgx.
-func IsStaleFence(err error) bool {
+// IsStaleFence reports whether PostgreSQL's guard has rejected a fence because it has seen a later
+// holder of the lock. Do not retry with that fence. It recognizes the errors of lib/pq and of pgx.
+func IsStaleFence(err error) bool { return hasSQLState(err, "LF004") }
+
+func hasSQLState(err error, state string) bool {
 	var failure interface{ SQLState() string }
-	return errors.As(err, &failure) && failure.SQLState() == "LF004"
+	return errors.As(err, &failure) && failure.SQLState() == state
 }

@@ -38,6 +38,7 @@ type keeper struct {
 	kind   string
 	name   string
 	token  uint64
+	shared bool
 	parent *sessionState // The session of a lock, or nil.
 	done   chan struct{}
 	send   renewFunc

@@ -15,15 +15,22 @@ const briefWait = time.Second
 type Lock struct {
 	*lockState
 	// These copies let the zero value, which programs use as a stub in tests, describe itself.
-	name, fence string
-	token       uint64
+	name  string
+	token uint64
+	fencing
+}
+
+// fencing is what a grant has for guards.
+type fencing struct {
+	fence, slotFence string
+	share            *Share // It is nil for an exclusive lock.
 }
 
 // lockState is what the client keeps of a lock. Only the caller has the Lock itself, so that the
 // client can notice when the caller has dropped it.
 type lockState struct {
 	keeper
-	fence    string
+	fencing
 	resource string // The name as the caller spelled it.
 	leaseID  string
 	scoped   bool
@@ -61,6 +68,7 @@ func (c *Client) WithLock(ctx context.Context, name string, work func(ctx contex
 // service. A call that fails leaves no lock and no place in the queue behind.
 //
 // Locks are not reentrant. A second call for the same name waits for the first lock's release.
+// If both are [Shared], it queues behind any writer that waits for the first.
 func (c *Client) Lock(ctx context.Context, name string, options ...Option) (*Lock, error) {
 	lock, err := c.acquire(ctx, name, c.readOptions(options))
 	return lock, err.orNil()
@@ -72,7 +80,8 @@ func (l *Lock) Name() string { return l.name }
 // Token returns the fencing token, which is higher than that of every earlier holder.
 func (l *Lock) Token() uint64 { return l.token }
 
-// Fence returns the text that a guard checks, such as "42@orders/17".
+// Fence returns the text that a guard checks, such as "42@orders/17". Shared holders that overlap
+// have the same fence, whose number is the token of the first of them.
 func (l *Lock) Fence() string { return l.fence }
 
 // String returns the fence. It keeps the secret lease ID out of logs.
@@ -221,7 +230,7 @@ func (l *lockState) releaseCall(result *wire.ReleaseResponse) *call {
 }
 
 func (l *lockState) releaseInBackground(ttl time.Duration) {
-	l.client.cleanUp(l.parent, l.resource, ttl, func(send func(*call) *Error) {
+	l.client.cleanUp(l.parent, claim{l.resource, l.shared}, ttl, func(send func(*call) *Error) {
 		send(l.releaseCall(new(wire.ReleaseResponse)))
 	})
 }

@@ -16,9 +16,20 @@ type LockSet struct {
 // WithLocks is like [Client.WithLock] for several locks, which it acquires as [Client.LockAll]
 // does. The context of work ends when any of them is lost.
 func (c *Client) WithLocks(ctx context.Context, names []string, work func(ctx context.Context, locks *LockSet) error, options ...Option) error {
+	return c.withLocks(ctx, names, nil, work, options)
+}
+
+// WithLockItems is like [Client.WithLocks], but acquires the locks as [Client.LockItems] does.
+func (c *Client) WithLockItems(ctx context.Context, items []LockItem, work func(ctx context.Context, locks *LockSet) error, options ...Option) error {
+	return c.withLocks(ctx, nil, items, work, options)
+}
+
+func (c *Client) withLocks(
+	ctx context.Context, names []string, items []LockItem, work func(context.Context, *LockSet) error, options []Option,
+) error {
 	o := c.readOptions(options)
 	o.scoped = true
-	set, err := c.acquireAll(ctx, names, o)
+	set, err := c.acquireAll(ctx, names, items, o)
 	if err != nil {
 		return err
 	}
@@ -27,9 +38,17 @@ func (c *Client) WithLocks(ctx context.Context, names []string, work func(ctx co
 
 // LockAll acquires several locks one after the other. All Holdfast libraries use the same order, so
 // two calls cannot deadlock. A name that is repeated counts once, and [MaxWait] limits the total
-// wait. If one lock cannot be acquired, LockAll releases the others.
+// wait. If one lock cannot be acquired, LockAll releases the others. [Shared], [Limit] and [Permits]
+// apply to each of the locks.
 func (c *Client) LockAll(ctx context.Context, names []string, options ...Option) (*LockSet, error) {
-	set, err := c.acquireAll(ctx, names, c.readOptions(options))
+	set, err := c.acquireAll(ctx, names, nil, c.readOptions(options))
+	return set, err.orNil()
+}
+
+// LockItems is like [Client.LockAll], but each lock has its own mode. A repeated name is acquired
+// exclusively if any of its items is exclusive, and otherwise with the lowest limit and the most permits.
+func (c *Client) LockItems(ctx context.Context, items []LockItem, options ...Option) (*LockSet, error) {
+	set, err := c.acquireAll(ctx, nil, items, c.readOptions(options))
 	return set, err.orNil()
 }
 
@@ -59,9 +78,10 @@ func (s *LockSet) Release(ctx context.Context) error { return releaseAll(ctx, s.
 func (s *LockSet) check() *Error { return checkAll(keepersOf(s.locks)...) }
 
 // acquireAll implements rule C8.
-func (c *Client) acquireAll(ctx context.Context, names []string, o options) (*LockSet, *Error) {
-	if len(names) == 0 {
-		return nil, invalidArgument("names", "at least one", "the list of locks is empty")
+func (c *Client) acquireAll(ctx context.Context, names []string, items []LockItem, o options) (*LockSet, *Error) {
+	plan, err := planLocks(names, items, o.mode)
+	if err != nil {
+		return nil, err
 	}
 	set := &LockSet{byName: map[string]*Lock{}}
 	start, maxWait := c.waitClock(), o.maxWait
@@ -69,13 +89,13 @@ func (c *Client) acquireAll(ctx context.Context, names []string, o options) (*Lo
 	// of the whole set for each lock would take quadratic time.
 	waitCtx, cancel := withCancelCause(ctx)
 	defer cancel(nil)
-	var err *Error
-	for _, name := range sortedNames(names) {
+	for _, next := range plan {
 		var lock *Lock
-		if lock, err = c.obtain(waitCtx, name, o); err != nil {
+		o.mode = next.mode
+		if lock, err = c.obtain(waitCtx, next.name, o); err != nil {
 			break
 		}
-		set.locks, set.byName[lockname.Decode(name)] = append(set.locks, lock), lock
+		set.locks, set.byName[lockname.Decode(next.name)] = append(set.locks, lock), lock
 		c.mu.Lock()
 		lock.contexts.add(&cancel)
 		c.unlock()
@@ -101,20 +121,49 @@ func (c *Client) acquireAll(ctx context.Context, names []string, o options) (*Lo
 	return set, nil
 }
 
-// sortedNames sorts names by their escaped form, and keeps one spelling of each.
-func sortedNames(names []string) []string {
-	spellings := map[string]string{}
-	var sorted []string
+// plannedLock is one lock of a set that is yet to be acquired.
+type plannedLock struct {
+	name string
+	mode mode
+}
+
+// planLocks returns the locks in the order of their escaped names. Each appears once, with its first
+// spelling and its strongest mode. The names have the mode of the options, and the items their own.
+func planLocks(names []string, items []LockItem, ofOptions mode) ([]plannedLock, *Error) {
+	if len(items) > 0 && ofOptions.shared {
+		return nil, invalidArgument("options", "no Shared, Limit or Permits", "each item has its own mode")
+	}
+	var given []plannedLock
 	for _, name := range names {
-		key := lockname.Escape(name)
-		if _, seen := spellings[key]; !seen {
-			spellings[key] = name
-			sorted = append(sorted, key)
+		given = append(given, plannedLock{name, ofOptions})
+	}
+	for _, item := range items {
+		given = append(given, plannedLock{item.Name, item.mode()})
+	}
+	if len(given) == 0 {
+		return nil, invalidArgument("names", "at least one", "the list of locks is empty")
+	}
+	byKey := map[string]plannedLock{}
+	var keys []string
+	for _, next := range given {
+		if err := next.mode.check(); err != nil {
+			return nil, err
+		}
+		key := lockname.Escape(next.name)
+		if first, seen := byKey[key]; seen {
+			next = plannedLock{first.name, first.mode.stronger(next.mode)}
+		} else {
+			keys = append(keys, key)
+		}
+		byKey[key] = next
+	}
+	sort.Strings(keys)
+	plan := make([]plannedLock, len(keys))
+	for i, key := range keys {
+		plan[i] = byKey[key]
+		if err := plan[i].mode.check(); err != nil {
+			return nil, err
 		}
 	}
-	sort.Strings(sorted)
-	for i, key := range sorted {
-		sorted[i] = spellings[key]
-	}
-	return sorted
+	return plan, nil
 }

@@ -71,6 +71,9 @@ func (c *Client) RunOnce(ctx context.Context, name string, once Once, job Job, o
 	if err := o.checkLock(c, name); err != nil {
 		return Run{}, err
 	}
+	if err := o.mode.checkExclusive("the lock of a job"); err != nil {
+		return Run{}, err
+	}
 	if err := once.check(); err != nil {
 		return Run{}, err
 	}
@@ -128,9 +131,9 @@ func (c *Client) checkRun(ctx context.Context, name string, once Once) (Run, *wi
 	}, &result)
 	switch done := result.Done; {
 	case err != nil:
-		return Run{}, nil, explainOldService(err)
+		return Run{}, nil, explainOldService("running a job once", err)
 	case done != nil && done.Key != "":
-		run := Run{Key: done.Key, Owner: done.Owner, Token: done.FencingToken, SucceededAt: timeOf(done.SucceededAt)}
+		run := Run{Key: done.Key, Owner: done.Owner, Token: done.FencingToken, SucceededAt: valueOf(done.SucceededAt)}
 		return run, nil, nil
 	case result.Due != nil && result.Due.Key != "":
 		return Run{}, result.Due, nil
@@ -138,15 +141,6 @@ func (c *Client) checkRun(ctx context.Context, name string, once Once) (Run, *wi
 		return Run{}, nil, refusalError(name, result.Refused)
 	}
 	return Run{}, nil, errInvalidResponse().withCode(codeUnavailable)
-}
-
-// explainOldService treats a service that lacks the route like one that lacks the feature level.
-func explainOldService(err *Error) *Error {
-	if err.Code != codeUnsupported && (err.Code != codeNotFound || err.Field != "path") {
-		return err
-	}
-	return newError(codeUnsupported,
-		"running a job once needs feature level 6, and servers and agents newer than 0.2.0: %s", err.Message)
 }
 
 // recordRun records a success while the lock is held. Without the record the job runs again, so

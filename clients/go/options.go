@@ -17,6 +17,7 @@ type options struct {
 	metadata     map[string]string
 	session      *sessionState
 	queueLocally bool
+	mode         mode
 
 	// The method sets these fields, and no Option does.
 	scoped   bool    // The library knows when the work ends.
@@ -73,7 +74,8 @@ func OnSession(session *Session) Option {
 
 // QueueLocally is an option of [Client.OpenSession]. It makes calls that want the same lock on the
 // session wait for each other within the process, in order of arrival. Without it, and for a call
-// with [NoWait], the service refuses the second call with ALREADY_HELD or ALREADY_WAITING.
+// with [NoWait], the service refuses the second call with ALREADY_HELD or ALREADY_WAITING. Calls
+// with [Shared] overlap in both cases.
 func QueueLocally() Option { return func(o *options) { o.queueLocally = true } }
 
 func (c *Client) readOptions(list []Option) options {
@@ -120,6 +122,12 @@ func (o options) checkLock(c *Client, name string) *Error {
 		if err := checkUTF8("value", *o.campaign); err != nil {
 			return err
 		}
+		if err := o.mode.checkExclusive("a leadership"); err != nil {
+			return err
+		}
+	}
+	if err := o.mode.check(); err != nil {
+		return err
 	}
 	return o.check(c)
 }

@@ -33,7 +33,7 @@ type sessionState struct {
 	nextExpiry  time.Duration // No lock has an earlier deadline.
 	unchecked   []*lockState  // These locks wait for a renewal of their own.
 	checkers    int
-	cleanups    map[string]chan struct{}
+	cleanups    map[string]cleanups
 	turns       map[string][]*turn // The local queue of each lock that is in use.
 	closed      chan struct{}      // It is nil until closing begins, and is closed after closeErr is set.
 	closeErr    *Error
@@ -43,7 +43,7 @@ type sessionState struct {
 // governs only the opening. The options [TTL], [StopTime], [Owner] and [QueueLocally] apply.
 func (c *Client) OpenSession(ctx context.Context, options ...Option) (*Session, error) {
 	o := c.readOptions(options)
-	if o.maxWait != never || o.maxHold != never || o.metadata != nil || o.session != nil {
+	if o.maxWait != never || o.maxHold != never || o.metadata != nil || o.session != nil || o.mode.shared {
 		return nil, invalidArgument("options", "TTL, StopTime, Owner and QueueLocally",
 			"an option does not apply to a session")
 	}
@@ -72,7 +72,7 @@ func (c *Client) openSession(ctx context.Context, o options) (*Session, *Error) 
 		latest:       granted,
 		locks:        map[*lockState]struct{}{},
 		nextExpiry:   never,
-		cleanups:     map[string]chan struct{}{},
+		cleanups:     map[string]cleanups{},
 		turns:        map[string][]*turn{},
 	}
 	s.send, s.onRenewal, s.onTick, s.onEnd = s.keepAlive, s.extendLocks, s.expireLocks, s.loseLocks
@@ -86,7 +86,7 @@ func (c *Client) openSession(ctx context.Context, o options) (*Session, *Error) 
 		err = s.start()
 	}
 	if err != nil {
-		c.cleanUp(nil, "", 0, func(send func(*call) *Error) { send(s.closeCall()) })
+		c.cleanUp(nil, claim{}, 0, func(send func(*call) *Error) { send(s.closeCall()) })
 		return nil, err
 	}
 	session := &Session{sessionState: s, name: s.name}

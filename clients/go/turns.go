@@ -9,19 +9,33 @@ import (
 )
 
 // turn is a call's place in the local queue of a lock on a session (rule C21). It lasts until the
-// call has failed or its lock has been released. Only the first in the queue may ask the service.
+// call has failed or its lock has been released.
 type turn struct {
 	session  *sessionState
 	key      string
+	shared   bool
 	deadline time.Duration // The end of the wait, on the client's waitClock.
 	changed  chan struct{} // It tells the call to look at the queue and the clock again.
 	// overtaken is set when a call without a wait has gone ahead. The client's mutex guards it.
 	overtaken bool
 }
 
+// admitted returns the calls that may ask the service: the first, or all shared ones at the front.
+func admitted(queue []*turn) []*turn {
+	for i, t := range queue {
+		if !t.shared && i == 0 {
+			return queue[:1]
+		}
+		if !t.shared {
+			return queue[:i]
+		}
+	}
+	return queue
+}
+
 // acquireInTurn is acquireInRounds for a session that queues locally.
 func (c *Client) acquireInTurn(ctx context.Context, name string, o options) (lock *lockState, err *Error) {
-	t := o.session.join(name, o.maxWait)
+	t := o.session.join(name, o.maxWait, o.mode.shared)
 	defer func() {
 		if lock == nil {
 			t.leave()
@@ -48,14 +62,19 @@ func (c *Client) acquireInTurn(ctx context.Context, name string, o options) (loc
 
 // join adds a call to the queue. A call without a wait goes to the front, because it asks the
 // service at once and may get the lock.
-func (s *sessionState) join(name string, wait time.Duration) *turn {
+func (s *sessionState) join(name string, wait time.Duration, shared bool) *turn {
 	c := s.client
-	t := &turn{session: s, key: lockname.Decode(name), deadline: c.waitClock() + wait, changed: make(chan struct{}, 1)}
+	t := &turn{
+		session: s, key: lockname.Decode(name), shared: shared,
+		deadline: c.waitClock() + wait, changed: make(chan struct{}, 1),
+	}
 	c.mu.Lock()
 	defer c.unlock()
 	queue := s.turns[t.key]
 	if wait == 0 && len(queue) > 0 {
-		queue[0].overtaken = true
+		for _, other := range admitted(queue) {
+			other.overtaken = true
+		}
 		s.turns[t.key] = append([]*turn{t}, queue...)
 	} else {
 		s.turns[t.key] = append(queue, t)
@@ -63,13 +82,15 @@ func (s *sessionState) join(name string, wait time.Duration) *turn {
 	return t
 }
 
-// await returns when the call is the first in the queue.
+// await returns when the call may ask the service.
 func (t *turn) await(ctx context.Context, name string) *Error {
 	c := t.session.client
 	for hasWaited := false; ctx.Err() == nil; hasWaited = true {
 		c.mu.Lock()
-		queue := t.session.turns[t.key]
-		isFirst := len(queue) > 0 && queue[0] == t
+		isAdmitted := false
+		for _, other := range admitted(t.session.turns[t.key]) {
+			isAdmitted = isAdmitted || other == t
+		}
 		t.overtaken = false
 		c.unlock()
 		left := t.deadline - c.waitClock()
@@ -77,7 +98,7 @@ func (t *turn) await(ctx context.Context, name string) *Error {
 			message := fmt.Sprintf("lock %q is in use by another call on the same session", name)
 			return &Error{Code: codeWaitTimeout, Message: message, refusal: true}
 		}
-		if isFirst {
+		if isAdmitted {
 			return nil
 		}
 		timer := time.NewTimer(left)
@@ -114,7 +135,9 @@ func (t *turn) leave() {
 		return
 	}
 	s.turns[t.key] = queue
-	queue[0].wake()
+	for _, next := range admitted(queue) {
+		next.wake()
+	}
 }
 
 func (t *turn) wake() {

@@ -8,8 +8,9 @@ import (
 )
 
 // warnOfSelfWait warns if ctx is the context of work under the lock that is wanted (rule C22). That
-// context ends with the lock, so the wait cannot succeed on any goroutine. A context that was
-// detached from it has its values, but does not end.
+// context ends with the lock, so the wait cannot succeed on any goroutine, or for two shared
+// requests only while no writer waits. A context that was detached from it has its values, but does
+// not end.
 func (c *Client) warnOfSelfWait(ctx context.Context, name string, o options) {
 	if o.maxWait == 0 || ctx.Done() == nil {
 		return
@@ -20,12 +21,17 @@ func (c *Client) warnOfSelfWait(ctx context.Context, name string, o options) {
 			if k.client != c || k.kind == kindSession || lockname.Decode(k.name) != key {
 				continue
 			}
-			isRefusedAtOnce := k.parent != nil && k.parent == o.session && !k.parent.queueLocally
-			if !isRefusedAtOnce && k.check() == nil {
-				log.Printf("holdfast: waiting for %s %q, which the caller holds itself; locks are not reentrant",
-					k.kind, k.name)
-				return
+			areShared := k.shared && o.mode.shared
+			isRefusedAtOnce := !areShared && k.parent != nil && k.parent == o.session && !k.parent.queueLocally
+			if isRefusedAtOnce || k.check() != nil {
+				continue
 			}
+			problem := "locks are not reentrant"
+			if areShared {
+				problem += ": a second request queues behind a waiting writer"
+			}
+			log.Printf("holdfast: waiting for %s %q, which the caller holds itself; %s", k.kind, k.name, problem)
+			return
 		}
 	}
 }

@@ -51,6 +51,10 @@ type Event struct {
 	Reason string
 	// At is the server's wall-clock time.
 	At time.Time
+	// Share is nil if the lease or the waiter is exclusive.
+	Share *Share
+	// Holders is the number of shared holders after this event. It is set only with Share.
+	Holders int
 }
 
 // WatchOption changes what a watch reports.
@@ -155,14 +159,16 @@ func (w *Watcher) complete(last Event) {
 
 func eventOf(e *wire.WatchEvent) Event {
 	return Event{
-		Kind:   EventKind(e.Kind),
-		Index:  e.Index,
-		Name:   readableName(e.Name, e.Resource),
-		Token:  e.FencingToken,
-		Owner:  e.Owner,
-		Cause:  optionalCause(e.Cause),
-		Value:  e.Value,
-		Reason: e.Reason,
-		At:     timeOf(e.At),
+		Kind:    EventKind(e.Kind),
+		Index:   e.Index,
+		Name:    readableName(e.Name, e.Resource),
+		Token:   e.FencingToken,
+		Owner:   e.Owner,
+		Cause:   optionalCause(e.Cause),
+		Value:   e.Value,
+		Reason:  e.Reason,
+		At:      valueOf(e.At),
+		Share:   shareOf(e.Shared, e.Slot),
+		Holders: int(valueOf(e.Holders)),
 	}
 }

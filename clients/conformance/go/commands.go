@@ -91,6 +91,15 @@ func (c command) options() []holdfast.Option {
 	if c.QueueLocally {
 		options = append(options, holdfast.QueueLocally())
 	}
+	if c.Shared {
+		options = append(options, holdfast.Shared())
+	}
+	if c.Limit != nil {
+		options = append(options, holdfast.Limit(*c.Limit))
+	}
+	if c.Permits != nil {
+		options = append(options, holdfast.Permits(*c.Permits))
+	}
 	return options
 }
 
@@ -103,7 +112,10 @@ func (d *driver) acquire(ctx context.Context, c command, session *holdfast.Sessi
 			return nil, err
 		}
 		d.hold(c, lock)
-		return fields{"token": lock.Token(), "fence": lock.Fence()}, nil
+		return fields{
+			"token": lock.Token(), "fence": lock.Fence(),
+			"shared": lock.Shared(), "slot": slotField(lock.Slot()), "slot_fence": lock.SlotFence(),
+		}, nil
 	case "campaign":
 		term, err := d.clientOf(c).Campaign(ctx, c.Name, c.Value, options...)
 		if err != nil {
@@ -112,16 +124,39 @@ func (d *driver) acquire(ctx context.Context, c command, session *holdfast.Sessi
 		d.hold(c, term)
 		return fields{"token": term.Token(), "fence": term.Fence()}, nil
 	}
-	set, err := d.clientOf(c).LockAll(ctx, c.Names, options...)
+	set, err := lockAll(ctx, d.clientOf(c), c.Names, options)
 	if err != nil {
 		return nil, err
 	}
 	d.hold(c, set)
 	var tokens []uint64
-	for _, name := range c.Names {
-		tokens = append(tokens, set.Get(name).Token())
+	for _, each := range c.Names {
+		tokens = append(tokens, set.Get(each.Name).Token())
 	}
 	return fields{"tokens": tokens}, nil
+}
+
+// lockAll calls LockAll where that suffices, so that the scenarios cover both forms.
+func lockAll(ctx context.Context, client *holdfast.Client, given []item, options []holdfast.Option) (*holdfast.LockSet, error) {
+	var names []string
+	var items []holdfast.LockItem
+	for _, each := range given {
+		items = append(items, each.LockItem)
+		if each.LockItem == (holdfast.LockItem{Name: each.Name}) {
+			names = append(names, each.Name)
+		}
+	}
+	if len(names) == len(items) {
+		return client.LockAll(ctx, names, options...)
+	}
+	return client.LockItems(ctx, items, options...)
+}
+
+func slotField(slot int, ok bool) int {
+	if !ok {
+		return -1
+	}
+	return slot
 }
 
 // hold stores a handle, and reports its loss as soon as the context for its work ends.
@@ -188,6 +223,11 @@ func (d *driver) describe(ctx context.Context, c command) (fields, error) {
 	if state.Holder != nil {
 		result["token"] = state.Holder.Token
 	}
+	var sharing holdfast.Sharing
+	if state.Sharing != nil {
+		sharing = *state.Sharing
+	}
+	result["holders"], result["permits_in_use"], result["limit"] = sharing.Holders, sharing.PermitsInUse, sharing.Limit
 	return result, err
 }
 
@@ -210,11 +250,22 @@ func (d *driver) watch(ctx context.Context, c command) error {
 			if event.Kind == holdfast.EventGap {
 				d.print(fields{"event": "gap", "handle": c.Handle})
 			} else {
-				d.print(fields{"event": "change", "handle": c.Handle, "kind": event.Kind, "name": event.Name, "token": event.Token})
+				d.print(changeFields(c.Handle, event))
 			}
 		}
 	}()
 	return nil
+}
+
+func changeFields(handle string, event holdfast.Event) fields {
+	line := fields{
+		"event": "change", "handle": handle, "kind": event.Kind, "name": event.Name, "token": event.Token,
+		"shared": event.Share != nil, "slot": -1, "holders": event.Holders,
+	}
+	if event.Share != nil {
+		line["slot"] = slotField(event.Share.Slot, event.Share.HasSlot)
+	}
+	return line
 }
 
 func (d *driver) observe(ctx context.Context, c command) error {

@@ -22,12 +22,48 @@ type seconds float64
 
 func (s seconds) duration() time.Duration { return time.Duration(float64(s) * float64(time.Second)) }
 
+// sharing has the options of a shared lock. A nil field is absent from the command.
+type sharing struct {
+	Shared  bool `json:"shared"`
+	Limit   *int `json:"limit"`
+	Permits *int `json:"permits"`
+}
+
+// item is an element of a command's names, which is a string or an object.
+type item struct{ holdfast.LockItem }
+
+func (i *item) UnmarshalJSON(data []byte) error {
+	if json.Unmarshal(data, &i.Name) == nil {
+		return nil
+	}
+	var object struct {
+		Name string `json:"name"`
+		sharing
+	}
+	err := json.Unmarshal(data, &object)
+	i.LockItem = holdfast.LockItem{
+		Name: object.Name, Shared: object.Shared, Limit: itemCount(object.Limit), Permits: itemCount(object.Permits),
+	}
+	return err
+}
+
+// itemCount turns a given 0 into another invalid value, because a LockItem takes 0 for an absent one.
+func itemCount(count *int) int {
+	switch {
+	case count == nil:
+		return 0
+	case *count == 0:
+		return -1
+	}
+	return *count
+}
+
 type command struct {
 	ID           json.RawMessage `json:"id"`
 	Op           string          `json:"op"`
 	Handle       string          `json:"handle"`
 	Name         string          `json:"name"`
-	Names        []string        `json:"names"`
+	Names        []item          `json:"names"`
 	Session      string          `json:"session"`
 	Value        string          `json:"value"`
 	Prefix       string          `json:"prefix"`
@@ -43,6 +79,7 @@ type command struct {
 	Remember     seconds         `json:"remember"`
 	Fail         bool            `json:"fail"`
 	QueueLocally bool            `json:"queue_locally"`
+	sharing
 
 	// These fields are for the in-memory service.
 	Client    string  `json:"client"`
@@ -128,7 +165,7 @@ func (d *driver) respond(ctx context.Context, c command) {
 	var failure *holdfast.Error
 	switch {
 	case errors.As(err, &failure):
-		result = fields{"error": failure.Code, "message": failure.Message}
+		result = fields{"error": failure.Code, "message": failure.Message, "field": failure.Field}
 	case errors.Is(err, errJobFailed):
 		result = fields{"error": "JOB_FAILED"}
 	case err != nil:

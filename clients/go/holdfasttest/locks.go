@@ -30,18 +30,24 @@ func orDefault(namespace string) string {
 
 type lock struct {
 	lockID
-	holder *request
-	queue  []*request
-	runs   map[string]run
+	holders []*request // The oldest is first.
+	queue   []*request
+	runs    map[string]run
 }
 
-// requests returns the waiters and the holder.
+// requests returns the waiters and the holders.
 func (l *lock) requests() []*request {
-	all := append([]*request(nil), l.queue...)
-	if l.holder != nil {
-		all = append(all, l.holder)
+	return append(append([]*request(nil), l.queue...), l.holders...)
+}
+
+func without(requests []*request, r *request) []*request {
+	var rest []*request
+	for _, other := range requests {
+		if other != r {
+			rest = append(rest, other)
+		}
 	}
-	return all
+	return rest
 }
 
 // request is an acquire or a campaign, from its arrival to the end of its lease.
@@ -51,18 +57,21 @@ type request struct {
 	session *session // It is nil for a lease with a TTL of its own.
 	ttl     time.Duration
 	value   string
+	share   *wire.Share // It is nil for an exclusive request.
 
 	since       time.Duration // The start of the wait, and later of the lease.
 	deadline    time.Duration // The end of the wait, and later of the lease.
 	decided     chan struct{} // It is closed when token or refusal is set.
 	token       uint64
+	generation  uint64
+	slot        *uint32
 	refusal     *wire.Refusal
 	provisional bool
 	ended       wire.Cause // It is set when the lease has ended.
 }
 
 func (r *request) expire(s *MemoryService) {
-	if r.lock.holder == r {
+	if r.token != 0 {
 		s.endLease(r, wire.CauseExpired)
 	} else {
 		s.removeWaiter(r, wire.RefusalCodeWaitTimeout, wire.CauseWaitTimedOut)
@@ -79,11 +88,14 @@ func (s *MemoryService) lock(namespace, resource string) *lock {
 }
 
 func (s *MemoryService) acquire(m wire.AcquireRequest) any {
-	return s.campaign(wire.CampaignRequest{Acquire: &m})
+	return s.submit(m, "", nil)
 }
 
-func (s *MemoryService) campaign(campaign wire.CampaignRequest) any {
-	m := campaign.Acquire
+func (s *MemoryService) campaign(m wire.CampaignRequest) any {
+	return s.submit(*m.Acquire, m.Value, nil)
+}
+
+func (s *MemoryService) submit(m wire.AcquireRequest, value string, share *wire.Share) any {
 	if problem := firstProblem(checkName(m.Resource), checkLease(m.Owner, m.TTL)); problem != nil {
 		return problem
 	}
@@ -92,14 +104,14 @@ func (s *MemoryService) campaign(campaign wire.CampaignRequest) any {
 	}
 	l := s.lock(m.Namespace, m.Resource)
 	r := &request{
-		AcquireRequest: *m, lock: l, session: s.sessions[m.SessionID], ttl: ttlOf(m.TTL), value: campaign.Value,
+		AcquireRequest: m, lock: l, session: s.sessions[m.SessionID], ttl: ttlOf(m.TTL), value: value, share: share,
 		since: s.now(), deadline: s.now() + time.Duration(m.Wait), decided: make(chan struct{}),
 	}
 	s.requests[m.RequestID] = r
 	switch code := r.sessionConflict(); {
 	case code != "":
 		s.refuse(r, code, "")
-	case l.holder == nil:
+	case len(l.queue) == 0 && r.fits():
 		s.grant(r, wire.CauseAcquired)
 	case m.Wait == 0:
 		s.refuse(r, wire.RefusalCodeHeld, "")
@@ -124,14 +136,18 @@ func ttlOf(requested wire.Duration) time.Duration {
 func (s *MemoryService) refuse(r *request, code wire.RefusalCode, cause wire.Cause) {
 	r.refusal = &wire.Refusal{Code: code, Cause: cause, QueueLength: uint32(len(r.lock.queue))}
 	if code == wire.RefusalCodeHeld || code == wire.RefusalCodeWaitTimeout || code == wire.RefusalCodeAlreadyHeld {
-		r.refusal.Holder = s.holderOf(r.lock)
+		r.refusal.Holder, r.refusal.Sharing = s.oldestHolder(r.lock), r.lock.sharing()
 	}
 	close(r.decided)
 }
 
 func (s *MemoryService) grant(r *request, cause wire.Cause) {
 	s.token++
-	r.lock.holder, r.token, r.since, r.deadline = r, s.token, s.now(), s.now()+r.ttl
+	r.token, r.since, r.deadline = s.token, s.now(), s.now()+r.ttl
+	if r.share != nil {
+		r.allot()
+	}
+	r.lock.holders = append(r.lock.holders, r)
 	r.provisional = cause == wire.CauseHandedOver
 	if r.session != nil {
 		r.ttl, r.deadline = r.session.ttl, never
@@ -140,30 +156,33 @@ func (s *MemoryService) grant(r *request, cause wire.Cause) {
 	close(r.decided)
 }
 
+// handOver serves the waiters up to the first that does not fit, or that is leaving with its session.
 func (s *MemoryService) handOver(l *lock) {
-	if l.holder == nil && len(l.queue) > 0 && !s.down {
+	for len(l.queue) > 0 && !s.down {
 		next := l.queue[0]
+		if !next.fits() || next.session != nil && next.session.ended != "" {
+			return
+		}
 		l.queue = l.queue[1:]
 		s.grant(next, wire.CauseHandedOver)
 	}
 }
 
-func (s *MemoryService) endLease(r *request, cause wire.Cause) {
-	r.lock.holder, r.ended = nil, cause
+func (s *MemoryService) removeHolder(r *request, cause wire.Cause) {
+	r.lock.holders, r.ended = without(r.lock.holders, r), cause
 	s.record(r, wire.WatchEventKindEnded, cause)
+}
+
+func (s *MemoryService) endLease(r *request, cause wire.Cause) {
+	s.removeHolder(r, cause)
 	s.handOver(r.lock)
 }
 
 func (s *MemoryService) removeWaiter(r *request, code wire.RefusalCode, cause wire.Cause) {
-	var rest []*request
-	for _, waiter := range r.lock.queue {
-		if waiter != r {
-			rest = append(rest, waiter)
-		}
-	}
-	r.lock.queue = rest
+	r.lock.queue = without(r.lock.queue, r)
 	s.record(r, wire.WatchEventKindWaiterLeft, cause)
 	s.refuse(r, code, cause)
+	s.handOver(r.lock)
 }
 
 // outcome returns the response to a request that has been decided.
@@ -179,7 +198,8 @@ func (s *MemoryService) outcome(r *request) wire.AcquireResponse {
 		response.Refused = &wire.Refusal{Code: wire.RefusalCodeEnded, Cause: r.ended}
 	default:
 		response.Granted = &wire.Grant{
-			LeaseID: r.RequestID, FencingToken: r.token, Fence: fmt.Sprintf("%d@%s", r.token, lockname.InFence(name)),
+			LeaseID: r.RequestID, FencingToken: r.token, Shared: r.heldShare(), Slot: r.slot,
+			Fence: fmt.Sprintf("%d@%s", r.fenceToken(), lockname.InFence(name)), SlotFence: r.slotFence(),
 			TTL: wire.Duration(r.ttl), Remaining: s.remaining(r), Provisional: r.provisional,
 		}
 	}

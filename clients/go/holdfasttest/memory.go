@@ -84,7 +84,7 @@ func (s *MemoryService) Client(config holdfast.Config) *holdfast.Client {
 	return client
 }
 
-// Lose ends the lease of a lock or a leadership, in every namespace. When it returns, the holder has
+// Lose ends the leases of a lock or a leadership, in every namespace. When it returns, each holder has
 // been told of the loss, whose cause is BROKEN. The next waiter gets the lock only after that.
 // It fails if nobody holds the lock.
 func (s *MemoryService) Lose(name string) error {
@@ -92,13 +92,17 @@ func (s *MemoryService) Lose(name string) error {
 	defer s.leave()
 	err := fmt.Errorf("holdfasttest: nobody holds lock %q", name)
 	for _, l := range s.locks {
-		if l.name == lockname.Escape(name) && l.holder != nil {
+		if l.name != lockname.Escape(name) {
+			continue
+		}
+		for _, holder := range l.holders {
 			for _, control := range s.controls {
-				control.Break(l.holder.RequestID)
+				control.Break(holder.RequestID)
 			}
-			s.endLease(l.holder, wire.CauseBroken)
+			s.removeHolder(holder, wire.CauseBroken)
 			err = nil
 		}
+		s.handOver(l)
 	}
 	return err
 }
@@ -155,8 +159,10 @@ func (s *MemoryService) renewDuring(d time.Duration) {
 		}
 	}
 	for _, l := range s.locks {
-		if r := l.holder; r != nil && r.session == nil {
-			extend(r.RequestID, &r.deadline, r.ttl)
+		for _, r := range l.holders {
+			if r.session == nil {
+				extend(r.RequestID, &r.deadline, r.ttl)
+			}
 		}
 	}
 	for id, session := range s.sessions {

@@ -23,13 +23,21 @@ func (r *request) sessionConflict() wire.RefusalCode {
 		return ""
 	case r.session.ended != "":
 		return wire.RefusalCodeSessionEnded
-	case r.lock.holder != nil && r.lock.holder.session == r.session:
-		return wire.RefusalCodeAlreadyHeld
 	}
-	for _, waiter := range r.lock.queue {
-		if waiter.session == r.session {
-			return wire.RefusalCodeAlreadyWaiting
+	// A session may have several claims on a lock only if all of them are shared (rule H9).
+	conflicts := func(others []*request) bool {
+		for _, other := range others {
+			if other.session == r.session && (r.share == nil || other.share == nil) {
+				return true
+			}
 		}
+		return false
+	}
+	switch {
+	case conflicts(r.lock.holders):
+		return wire.RefusalCodeAlreadyHeld
+	case conflicts(r.lock.queue):
+		return wire.RefusalCodeAlreadyWaiting
 	}
 	return ""
 }
@@ -68,7 +76,7 @@ func (s *MemoryService) endSession(e *session, cause wire.Cause) {
 		for _, r := range l.requests() {
 			switch {
 			case r.session != e:
-			case r == l.holder:
+			case r.token != 0:
 				s.endLease(r, cause)
 			default:
 				s.removeWaiter(r, wire.RefusalCodeSessionEnded, cause)

@@ -27,8 +27,12 @@ func (s *MemoryService) record(r *request, kind wire.WatchEventKind, cause wire.
 	e := entry{lock: l, WatchEvent: wire.WatchEvent{
 		Index: s.index() + 1, Kind: kind, Resource: l.name, Name: lockname.Readable(l.name),
 		FencingToken: r.token, Owner: r.Owner, Cause: cause, Value: r.value, At: wallTime(s.now()),
+		Shared: r.share, Slot: r.slot,
 	}}
-	if l.holder != nil || len(l.queue) == 0 {
+	if sharing := l.sharing(); r.share != nil && sharing != nil {
+		e.Holders = &sharing.Holders
+	}
+	if len(l.holders) > 0 || len(l.queue) == 0 {
 		leader := s.leaderOf(l)
 		e.leader = &leader
 	}
