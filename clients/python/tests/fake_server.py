@@ -159,7 +159,7 @@ class FakeServer:
         if request.operation == "locks/acquire-shared":
             return {"resource": fields["resource"],
                     "granted": {"lease_id": secret, "fencing_token": "42", "fence": "40@" + fields["resource"],
-                                **times}}
+                                "shared": {"generation": "40"}, **times}}
         if request.operation in ("locks/acquire", "elections/campaign"):
             return {"resource": fields["resource"], "from_a_newer_server": 1,
                     "granted": {"lease_id": secret, "fencing_token": "42", "provisional": self.provisional, **times}}

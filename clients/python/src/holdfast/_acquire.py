@@ -372,7 +372,7 @@ class _Acquire:
         lease.hold_until = now() + self._options.max_hold
         return LockHold(self._core, "lock" if self._options.value is None else "leadership",
                         body.get("name") or body.get("resource") or self._name, lease, identity, token=token,
-                        fence=fence, shared=self._options.share is not None, slot=grant.get("slot"),
+                        fence=fence, shared="shared" in grant, slot=grant.get("slot"),
                         slot_fence=grant.get("slot_fence"), session=session, turn=self._turn)
 
     def _identify(self, grant: _wire.Grant) -> dict[str, Any]:
