@@ -120,6 +120,8 @@ export interface Policy {
   redis_ttl_max: Duration;
   redis_endless_locks: boolean;
   runs_per_tenant: number;
+  /** A node of an older release omits it. */
+  holders_per_resource?: number;
 }
 
 export interface Namespace {

@@ -2,7 +2,7 @@
 import { chain, type Source } from "../logic/paging";
 import type { Api } from "./client";
 import { toApiError } from "./error";
-import type { Lock, Session, Wait } from "./locks";
+import type { Holder, Lock, Session, Wait } from "./locks";
 import type { Query } from "./query";
 import type { CentralPool, LeasedPool } from "./quota";
 
@@ -16,6 +16,13 @@ export function locks(api: Api, query: Query): Source<Lock> {
       api.requests += REQUESTS_PER_LONG_SCAN - 1;
     }
     return { rows: page.locks, next: page.next_page_token };
+  };
+}
+
+export function holders(api: Api, query: Query): Source<Holder> {
+  return async (page_token, page_size) => {
+    const page = await api.get("/v1/locks/holders", { ...query, page_token, page_size });
+    return { rows: page.holders, next: page.next_page_token };
   };
 }
 

@@ -1,4 +1,5 @@
 // The fields that the console uses of locks.proto, types.proto and inspection.proto.
+// A node of an older release omits all fields about shared locks, so they are optional.
 import type { Duration, Int64, Timestamp } from "./scalars";
 
 export type Guarantee = "ADVISORY" | "FENCED";
@@ -9,6 +10,23 @@ export interface Process {
   uid: number;
   pid: number;
   program: string;
+}
+
+/** How a hold or a request shares its lock. An exclusive one has none. */
+export interface Share {
+  /** 0 means no limit. */
+  limit: number;
+  permits: number;
+}
+
+/** The state of a lock that has shared holds, or lock-delays after them. */
+export interface Sharing {
+  holders: number;
+  delayed_holds: number;
+  /** It includes the permits of the delayed holds. */
+  permits_in_use: number;
+  /** The lowest limit of all holds, or 0 if none has one. */
+  limit: number;
 }
 
 export interface Holder {
@@ -26,6 +44,8 @@ export interface Holder {
   on_session_fp: string;
   metadata: Record<string, string>;
   process?: Process;
+  shared?: Share;
+  slot?: number;
 }
 
 export interface Waiter {
@@ -35,6 +55,8 @@ export interface Waiter {
   wait_left: Duration;
   detached: boolean;
   process?: Process;
+  shared?: Share;
+  blocks_queue?: boolean;
 }
 
 export interface Transition {
@@ -44,6 +66,17 @@ export interface Transition {
   fencing_token: Int64;
   owner: string;
   reason: string;
+  /** Only for a shared hold: how many there were afterwards. */
+  holders?: number;
+}
+
+/** Who holds a lock, or to whom a break applies. */
+export interface Holding {
+  /** Of a shared lock, it is the oldest holder, or in a search the oldest that matches. */
+  holder?: Holder;
+  sharing?: Sharing;
+  /** The oldest 100 holders of a shared lock. A search does not have them. */
+  holders?: Holder[];
 }
 
 /** `resource` is the escaped form for requests and links, and `name` is for display. */
@@ -53,9 +86,8 @@ export interface LockName {
   name: string;
 }
 
-export interface Lock extends LockName {
+export interface Lock extends LockName, Holding {
   state: LockState;
-  holder?: Holder;
   queue_length: number;
   value: string;
   /** A search for words names the waiter in which it has found them. */
@@ -74,6 +106,7 @@ export interface LockDescription extends Lock {
 export interface Wait extends LockName {
   waiter: Waiter;
   holder_owner: string;
+  sharing?: Sharing;
   queue_length: number;
 }
 
@@ -90,8 +123,7 @@ export interface Session {
   waits: number;
 }
 
-export interface BreakResult {
+export interface BreakResult extends Holding {
   outcome: "REVOKING_STARTED" | "ENDED_NOW" | "WOULD_BREAK" | "NOT_TAKEN" | "UNSAFE_REFUSED";
-  holder?: Holder;
   next_owner: string;
 }

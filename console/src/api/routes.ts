@@ -10,6 +10,7 @@ export interface GetRoutes {
   "/v1/hot-resources": { resources: admin.HotResource[]; window: Duration };
   "/v1/leader-changes": { changes: admin.LeaderChange[] };
   "/v1/locks/describe": locks.LockDescription;
+  "/v1/locks/holders": Paged & { holders: locks.Holder[] };
   "/v1/locks/search": Paged & { locks: locks.Lock[] };
   "/v1/locks/waits": Paged & { waits: locks.Wait[] };
   "/v1/members": { members: admin.Member[] };
@@ -29,6 +30,7 @@ export interface PostRoutes {
   "/ui/login": { key: string };
   "/ui/logout": unknown;
   "/v1/locks/break": locks.BreakResult;
+  "/v1/locks/break-holder": locks.BreakResult;
   "/v1/quota/central/set": quota.SetPoolResult;
   "/v1/quota/set": quota.SetPoolResult;
   "/v1/regions/plan-move": regions.MovePlan;

@@ -1,7 +1,9 @@
 // The tables and cells about locks that several views share.
 import type { ComponentChildren } from "preact";
-import type { Holder, Lock, LockName, Process, Wait, Waiter } from "../api/locks";
+import type { Holder, Lock, LockName, Process, Share, Sharing, Wait, Waiter } from "../api/locks";
 import { formatCount, NONE } from "../logic/format";
+import { distinctKeys } from "../logic/group";
+import { describeShare, describeSharing } from "../logic/sharing";
 import { Badge, Detail } from "./layout";
 import { LockLink } from "./link";
 import { type Column, Table } from "./table";
@@ -34,10 +36,12 @@ export function ProcessName({ process }: { process: Process }) {
 }
 
 /** A holder or a waiter. The second line names its process if that is known, or its identity. */
-export function ClientCell({ client }: { client: Holder | Waiter }) {
+export function ClientCell(props: { client: Holder | Waiter; badges?: ComponentChildren }) {
+  const { client, badges } = props;
   return (
     <>
       <Owner name={client.owner} />
+      {badges}
       {"revoking" in client && client.revoking && <Badge tone="danger">Being broken</Badge>}
       {"detached" in client && client.detached && <Badge tone="warning">Disconnected</Badge>}
       <Detail>
@@ -49,6 +53,43 @@ export function ClientCell({ client }: { client: Holder | Waiter }) {
       </Detail>
     </>
   );
+}
+
+export function ModeBadge({ shared }: { shared: Share | Sharing | undefined }) {
+  return shared ? <Badge tone="info">Shared</Badge> : <Badge tone="neutral">Exclusive</Badge>;
+}
+
+/** The permits and the limit of a request, if it has a limit. */
+export function ShareDetail({ share }: { share: Share | undefined }) {
+  return share?.limit ? <Detail>{describeShare(share)}</Detail> : null;
+}
+
+/** The second line names the holder to which the row's times and token belong. */
+function SharingCell({ sharing, holder }: { sharing: Sharing; holder?: Holder }) {
+  return (
+    <>
+      <ModeBadge shared={sharing} /> {describeSharing(sharing)}
+      {holder && (
+        <Detail>
+          Including <Owner name={holder.owner} />
+          {holder.slot !== undefined && ` in slot ${holder.slot}`}
+          {holder.process && (
+            <>
+              , <ProcessName process={holder.process} />
+            </>
+          )}
+          {holder.revoking && ", which is being broken"}
+        </Detail>
+      )}
+    </>
+  );
+}
+
+function HolderCell({ lock }: { lock: Lock }) {
+  if (lock.sharing) {
+    return <SharingCell sharing={lock.sharing} holder={lock.holder} />;
+  }
+  return lock.holder ? <ClientCell client={lock.holder} /> : <StateBadge lock={lock} />;
 }
 
 /** Says why a search has found a lock whose name and holder do not match. */
@@ -72,10 +113,11 @@ export function StateBadge({ lock }: { lock: Lock }) {
       <Badge tone={delayed ? "warning" : "neutral"}>{delayed ? "In lock-delay" : "Free"}</Badge>
     );
   }
-  if (lock.holder.revoking) {
+  // The state of one shared holder is not that of the lock.
+  if (!lock.sharing && lock.holder.revoking) {
     return <Badge tone="danger">Being broken</Badge>;
   }
-  return lock.holder.provisional ? (
+  return !lock.sharing && lock.holder.provisional ? (
     <Badge tone="info">Handing over</Badge>
   ) : (
     <Badge tone="good">Held</Badge>
@@ -103,7 +145,7 @@ export const lockColumns = {
     title: "Holder",
     cell: (lock) => (
       <>
-        {lock.holder ? <ClientCell client={lock.holder} /> : <StateBadge lock={lock} />}
+        <HolderCell lock={lock} />
         {lock.match?.waiter && <MatchingWaiter waiter={lock.match.waiter} />}
       </>
     ),
@@ -141,11 +183,12 @@ export const lockColumns = {
 
 export function LockTable({ locks, empty }: { locks: Lock[]; empty: ComponentChildren }) {
   const columns = Object.values(lockColumns);
-  return <Table label="Locks" columns={columns} rows={locks} keyOf={lockKey} empty={empty} />;
+  // A session has a row for each of its shared holds, so a name may repeat.
+  const keyOf = distinctKeys(lockKey);
+  return <Table label="Locks" columns={columns} rows={locks} keyOf={keyOf} empty={empty} />;
 }
 
-export const waiterColumns: Column<{ waiter: Waiter }>[] = [
-  { title: "Waiter", cell: ({ waiter }) => <ClientCell client={waiter} /> },
+export const waitTimeColumns: Column<{ waiter: Waiter }>[] = [
   {
     title: "Waiting for",
     width: 7.5,
@@ -162,8 +205,23 @@ export const waiterColumns: Column<{ waiter: Waiter }>[] = [
 
 const waitColumns: Column<Wait>[] = [
   { title: "Lock", cell: (wait) => <LockCell lock={wait} /> },
-  { title: "Held by", cell: (wait) => <Text value={wait.holder_owner} fallback={NONE} /> },
-  ...waiterColumns,
+  {
+    title: "Held by",
+    cell: ({ sharing, holder_owner }) =>
+      sharing ? <SharingCell sharing={sharing} /> : <Text value={holder_owner} fallback={NONE} />,
+  },
+  { title: "Waiter", cell: ({ waiter }) => <ClientCell client={waiter} /> },
+  {
+    title: "Requested mode",
+    width: 9,
+    cell: ({ waiter }) => (
+      <>
+        <ModeBadge shared={waiter.shared} />
+        <ShareDetail share={waiter.shared} />
+      </>
+    ),
+  },
+  ...waitTimeColumns,
 ];
 
 /** A narrow card names the holder below the lock, and leaves out when the waiter gives up. */
@@ -172,7 +230,8 @@ const briefWaitColumns: Column<Wait>[] = [
     title: "Lock",
     cell: (wait) => (
       <LockCell lock={wait}>
-        {wait.holder_owner !== "" && (
+        {wait.sharing && `, ${describeSharing(wait.sharing)}`}
+        {!wait.sharing && wait.holder_owner !== "" && (
           <>
             , held by <Text value={wait.holder_owner} />
           </>
@@ -180,17 +239,18 @@ const briefWaitColumns: Column<Wait>[] = [
       </LockCell>
     ),
   },
-  ...waiterColumns.slice(0, -1),
+  {
+    title: "Waiter",
+    cell: ({ waiter }) => (
+      <ClientCell client={waiter} badges={waiter.shared && <ModeBadge shared={waiter.shared} />} />
+    ),
+  },
+  ...waitTimeColumns.slice(0, -1),
 ];
 
 export function WaitTable(props: { waits: Wait[]; empty: ComponentChildren; brief?: boolean }) {
   // A wait has no ID, and one owner can wait for a lock several times.
-  const seen = new Map<string, number>();
-  const keyOf = (wait: Wait) => {
-    const key = `${lockKey(wait)} ${wait.waiter.owner}`;
-    seen.set(key, (seen.get(key) ?? 0) + 1);
-    return `${seen.get(key) ?? 0} ${key}`;
-  };
+  const keyOf = distinctKeys((wait: Wait) => `${lockKey(wait)} ${wait.waiter.owner}`);
   const columns = props.brief ? briefWaitColumns : waitColumns;
   return (
     <Table label="Waits" columns={columns} rows={props.waits} keyOf={keyOf} empty={props.empty} />

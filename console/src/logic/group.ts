@@ -12,6 +12,17 @@ export function groupBy<Item>(items: Item[], keyOf: (item: Item) => string): Map
   return groups;
 }
 
+/** Returns a function for one pass over a list, which numbers the keys that repeat. */
+export function distinctKeys<Item>(keyOf: (item: Item) => string): (item: Item) => string {
+  const seen = new Map<string, number>();
+  return (item) => {
+    const key = keyOf(item);
+    const count = (seen.get(key) ?? 0) + 1;
+    seen.set(key, count);
+    return `${count} ${key}`;
+  };
+}
+
 export interface ProcessUse {
   key: string;
   /** It is absent for the locks and waits whose process the agent has not reported. */

@@ -1,66 +1,36 @@
 import { BreakDialog } from "../actions/break_lock";
 import { ActionButton } from "../actions/host";
+import type { Api } from "../api/client";
+import * as lists from "../api/lists";
 import type { Holder, LockDescription, Transition, Waiter } from "../api/locks";
-import { Card, Empty, Fact, Note, PageHeader, Tile, WordBadge } from "../components/layout";
+import { Badge, Card, Empty, Fact, Note, PageHeader, WordBadge } from "../components/layout";
 import { SessionLink } from "../components/link";
 import { Loaded } from "../components/loaded";
-import { LeaseCountdown, ProcessName, StateBadge, waiterColumns } from "../components/lock_tables";
-import { type Column, Table } from "../components/table";
+import {
+  ClientCell,
+  ModeBadge,
+  ProcessName,
+  ShareDetail,
+  StateBadge,
+  waitTimeColumns,
+} from "../components/lock_tables";
+import { type Column, Paged, Table } from "../components/table";
 import { Owner, Text } from "../components/text";
-import { Age, Countdown, Time } from "../components/time";
 import { Timeline, type TimelineEvent } from "../components/timeline";
-import { formatCount, NONE, plural } from "../logic/format";
+import { plural } from "../logic/format";
+import type { Page } from "../logic/paging";
 import { mayAdminister } from "../logic/rights";
+import { describeTransition, findBlocker, firstHolders, involvesSharing } from "../logic/sharing";
 import { readableName } from "../logic/text";
-import { guaranteeWords, transitionWords } from "../logic/words";
+import { guaranteeWords } from "../logic/words";
 import { usePoll } from "../state/polling";
 import { useRoute } from "../state/router";
 import { useService } from "../state/service";
+import { HolderTable, metadataOf } from "./lock_holders";
+import { LockTiles } from "./lock_tiles";
 
-function LeaseTile({ lock }: { lock: LockDescription }) {
-  const { holder } = lock;
-  if (lock.state === "IN_DELAY") {
-    return (
-      <Tile label="Lock-delay left" hint="Nobody gets the lock before then">
-        <Countdown large left={lock.delay_left} />
-      </Tile>
-    );
-  }
-  const hint = holder?.revoking ? "It can no longer be renewed" : "Unless it is renewed";
-  return (
-    <Tile label="Lease left" hint={holder && hint}>
-      {holder ? <LeaseCountdown large holder={holder} /> : NONE}
-    </Tile>
-  );
-}
-
-function Tiles({ lock }: { lock: LockDescription }) {
-  const { holder, queue } = lock;
-  const since = holder?.since && (
-    <>
-      Since <Time value={holder.since} />
-    </>
-  );
-  const longest = queue[0] && (
-    <>
-      The first for <Age value={queue[0].waiting_for} />
-    </>
-  );
-  return (
-    <dl class="tiles">
-      <Tile label="Held for" hint={since}>
-        {holder ? <Age value={holder.held_for} /> : NONE}
-      </Tile>
-      <LeaseTile lock={lock} />
-      <Tile label="Fencing token" hint={holder && "It rises with each grant"}>
-        {holder?.fencing_token ?? NONE}
-      </Tile>
-      <Tile label="Waiting" hint={longest} tone={queue.length > 0 ? "warning" : undefined}>
-        {formatCount(lock.queue_length)}
-      </Tile>
-    </dl>
-  );
-}
+// This is as many as a description has.
+const HOLDER_ROWS = 100;
 
 function HolderFacts({ holder, value }: { holder: Holder; value: string }) {
   return (
@@ -91,22 +61,44 @@ function HolderFacts({ holder, value }: { holder: Holder; value: string }) {
       <Fact label="Lease fingerprint">
         <span class="mono">{holder.lease_fp}</span>
       </Fact>
-      {Object.entries(holder.metadata)
-        // The server sends a map in no fixed order.
-        .sort(([a], [b]) => (a < b ? -1 : 1))
-        .map(([key, text]) => (
-          <Fact key={key} label={<Text mono value={key} />}>
-            <Text value={text} />
-          </Fact>
-        ))}
+      {metadataOf(holder).map(([key, text]) => (
+        <Fact key={key} label={<Text mono value={key} />}>
+          <Text value={text} />
+        </Fact>
+      ))}
     </dl>
   );
 }
 
-const queueColumns: Column<{ waiter: Waiter }>[] = [
-  { title: "Place", width: 4, cell: (_, position) => position + 1 },
-  ...waiterColumns,
-];
+function RequestedMode({ waiter }: { waiter: Waiter }) {
+  return (
+    <>
+      <span class="badges">
+        <ModeBadge shared={waiter.shared} />
+        {waiter.blocks_queue && <Badge tone="warning">Blocks the queue</Badge>}
+      </span>
+      <ShareDetail share={waiter.shared} />
+    </>
+  );
+}
+
+function queueColumns(lock: LockDescription): Column<{ waiter: Waiter }>[] {
+  // If all requests are exclusive, their modes and the order of the queue need no explanation.
+  const showsModes = involvesSharing(lock);
+  return [
+    { title: "Place", width: 4, cell: (_, position) => position + 1 },
+    {
+      title: "Waiter",
+      cell: ({ waiter }) => (
+        <>
+          <ClientCell client={waiter} />
+          {showsModes && <RequestedMode waiter={waiter} />}
+        </>
+      ),
+    },
+    ...waitTimeColumns,
+  ];
+}
 
 function Queue({ lock }: { lock: LockDescription }) {
   const cut = lock.queue_length > lock.queue.length;
@@ -117,7 +109,7 @@ function Queue({ lock }: { lock: LockDescription }) {
     >
       <Table
         label="Queue"
-        columns={queueColumns}
+        columns={queueColumns(lock)}
         rows={lock.queue.map((waiter) => ({ waiter }))}
         keyOf={(_, position) => String(position)}
         empty={<Empty icon="wait" title="Nobody is waiting" />}
@@ -126,11 +118,23 @@ function Queue({ lock }: { lock: LockDescription }) {
   );
 }
 
+function BlockerNote({ lock }: { lock: LockDescription }) {
+  const blocker = findBlocker(lock);
+  return blocker === undefined ? null : (
+    <Note tone="warning">
+      <strong>
+        <Owner name={blocker.waiter.owner} /> blocks the queue.
+      </strong>{" "}
+      {blocker.explanation}
+    </Note>
+  );
+}
+
 function toEvent(transition: Transition): TimelineEvent {
   return {
     key: `${transition.fencing_token} ${transition.cause}`,
     at: transition.at,
-    words: transitionWords(transition.cause),
+    words: describeTransition(transition),
     subject: <Owner name={transition.owner} />,
     tag: `token ${transition.fencing_token}`,
     reason: transition.reason,
@@ -151,21 +155,28 @@ function PendingBreak({ holder }: { holder: Holder }) {
   );
 }
 
-function Details({ lock }: { lock: LockDescription }) {
+function Details({ lock, holders }: { lock: LockDescription; holders: Page<Holder> }) {
   const { identity } = useService();
+  const nobody = <Empty icon="lock" title="Nobody holds this lock" />;
   return (
     <div class="stack">
-      {lock.holder?.revoking && <PendingBreak holder={lock.holder} />}
-      <Tiles lock={lock} />
+      {!lock.sharing && lock.holder?.revoking && <PendingBreak holder={lock.holder} />}
+      <LockTiles lock={lock} />
+      <BlockerNote lock={lock} />
+      {lock.sharing && (
+        <Card title="Holders" hint="The oldest first">
+          <Paged page={holders} noun="holder">
+            <HolderTable lock={lock} holders={holders.rows} empty={nobody} />
+          </Paged>
+        </Card>
+      )}
       <div class="columns top">
         <div class="stack">
-          <Card title="Holder">
-            {lock.holder ? (
-              <HolderFacts holder={lock.holder} value={lock.value} />
-            ) : (
-              <Empty icon="lock" title="Nobody holds this lock" />
-            )}
-          </Card>
+          {!lock.sharing && (
+            <Card title="Holder">
+              {lock.holder ? <HolderFacts holder={lock.holder} value={lock.value} /> : nobody}
+            </Card>
+          )}
           <Queue lock={lock} />
         </div>
         <Card title="Hand-overs" hint="The last 16 grants and ends">
@@ -182,17 +193,25 @@ function Details({ lock }: { lock: LockDescription }) {
   );
 }
 
+/** A description has the first page of holders, so only a later page needs a second request. */
+async function loadLock(api: Api, target: { namespace: string; resource: string }, page: string) {
+  const lock = await api.get("/v1/locks/describe", target);
+  const later = page !== "" && lock.sharing !== undefined;
+  const holders = later ? await lists.holders(api, target)(page, HOLDER_ROWS) : firstHolders(lock);
+  return { lock, holders };
+}
+
 export function LockPage() {
   const { identity } = useService();
-  const { namespace = "default", name = "" } = useRoute().params;
-  const polled = usePoll([namespace, name], (api) =>
-    api.get("/v1/locks/describe", { namespace, resource: name }),
+  const { namespace = "default", name = "", page = "" } = useRoute().params;
+  const polled = usePoll([namespace, name, page], (api) =>
+    loadLock(api, { namespace, resource: name }, page),
   );
-  const lock = polled.data;
+  const lock = polled.data?.lock;
   // The button stays while the lock is free, so that a busy lock does not take the focus from it.
   const action = lock && mayAdminister(identity, lock.resource) && (
     <ActionButton danger dialog={<BreakDialog lock={lock} />}>
-      Break lock…
+      {lock.sharing ? "Break all holders…" : "Break lock…"}
     </ActionButton>
   );
   return (
@@ -203,13 +222,14 @@ export function LockPage() {
         actions={action}
       >
         {lock && <StateBadge lock={lock} />}
+        {lock && (lock.holder ?? lock.sharing) && <ModeBadge shared={lock.sharing} />}
         {lock && <WordBadge words={guaranteeWords(lock.guarantee)} />}
         <span>
           Namespace <Text value={namespace} />
           {lock?.region && <Text value={`, served by region ${lock.region}`} />}
         </span>
       </PageHeader>
-      <Loaded from={polled}>{(data) => <Details lock={data} />}</Loaded>
+      <Loaded from={polled}>{(data) => <Details {...data} />}</Loaded>
     </>
   );
 }

@@ -74,11 +74,12 @@ export class Service {
     return postOrFail(`${this.url}/v1/${path}`, body, this.headers);
   }
 
-  /** Returns what `release` needs, and the fencing token. */
-  async acquire(resource, owner, options = {}) {
+  /** Returns what `release` needs, and the fencing token. The option `limit` implies `shared`. */
+  async acquire(resource, owner, { shared = false, ...options } = {}) {
     const ttl = options.session_id ? undefined : "600s";
     const request = { resource, owner, ttl, ...options };
-    const response = await this.call("locks/acquire", request);
+    const path = shared || options.limit ? "locks/acquire-shared" : "locks/acquire";
+    const response = await this.call(path, request);
     assert.ok(response.granted, JSON.stringify(response));
     const { lease_id, fencing_token } = response.granted;
     return { lease: { namespace: options.namespace, resource, lease_id }, token: fencing_token };
