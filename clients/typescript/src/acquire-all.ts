@@ -27,6 +27,7 @@ function readModes(items: readonly LockItem[], options: ShareOptions) {
     const share = typeof item === "string" ? common : readShare(item);
     modes.set(key, modes.has(key) ? strongerShare(modes.get(key), share) : share);
   }
+  for (const share of modes.values()) readShare(toOptions(share));
   return modes;
 }
 

@@ -141,7 +141,10 @@ async function acquireOnce(origin: Origin, request: LockRequest, waitMs: number)
   const { scope, session } = origin;
   const signals = [request.options.signal, scope.signal];
   const deadline = scope.now() + waitMs + scope.rpc.config.timeoutMs;
-  const cleanup = session?.pendingCleanup(request.name, request.share !== undefined);
+  const { share } = request;
+  // Shared claims do not conflict, unless a request without a wait needs the other's permits.
+  const mayOverlap = share !== undefined && (waitMs > 0 || share.limit === undefined);
+  const cleanup = session?.pendingCleanup(request.name, mayOverlap);
   // Until that has ended, the service would say that the session already holds the lock.
   if (cleanup !== undefined) await waitAtMost(cleanup, deadline - scope.now(), { signals });
   session?.check();

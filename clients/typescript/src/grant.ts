@@ -60,17 +60,24 @@ export class Grant {
 
   constructor(
     origin: Origin,
-    { name, value, options, share }: LockRequest,
+    { name, value, options }: LockRequest,
     response: wire.AcquireResponse,
   ) {
-    const { lease_id, fencing_token = "0", fence = "", slot, slot_fence } = response.granted ?? {};
+    const {
+      lease_id,
+      fencing_token = "0",
+      fence = "",
+      shared,
+      slot,
+      slot_fence,
+    } = response.granted ?? {};
     this.origin = origin;
     this.kind = value === undefined ? "lock" : "leadership";
     this.name = toName(response);
     this.requestedName = name;
     this.owner = options.owner ?? origin.scope.rpc.config.owner;
     this.token = Number(fencing_token);
-    this.shared = share !== undefined;
+    this.shared = shared !== undefined;
     // An old server sends no fence. A reader's own token would make guards reject the other readers.
     const isFromOldServer = fence === "" && !this.shared;
     this.fence = isFromOldServer ? `${fencing_token}@${response.resource ?? name}` : fence;

@@ -127,11 +127,11 @@ export class SessionLease extends Lease {
     this.#cleanups.set(key, all);
   }
 
-  /** Returns what a new request has to wait for. Shared claims of a session do not conflict. */
-  pendingCleanup(name: string, isShared: boolean): Promise<unknown> | undefined {
+  /** Returns what a new request has to wait for. With `mayOverlap`, that is no shared claim. */
+  pendingCleanup(name: string, mayOverlap: boolean): Promise<unknown> | undefined {
     if (this.#cleanups.size === 0) return undefined;
     const exclusive = this.#cleanups.get(cleanupKey(name, false));
-    const shared = isShared ? undefined : this.#cleanups.get(cleanupKey(name, true));
+    const shared = mayOverlap ? undefined : this.#cleanups.get(cleanupKey(name, true));
     return exclusive && shared ? Promise.all([exclusive, shared]) : (exclusive ?? shared);
   }
 

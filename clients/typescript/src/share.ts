@@ -35,10 +35,13 @@ export function readShare({ shared, limit, permits }: ShareOptions): Share | und
   return { limit, permits: permits ?? 1 };
 }
 
-/** Returns the mode that satisfies two requests for one lock. Undefined stands for exclusive. */
+/**
+ * Returns the mode that satisfies two requests for one lock, in which the permits may exceed the
+ * limit. Undefined stands for exclusive.
+ */
 export function strongerShare(a: Share | undefined, b: Share | undefined): Share | undefined {
   if (a === undefined || b === undefined) return undefined;
   if (a.limit === undefined) return b;
   const limit = Math.min(a.limit, b.limit ?? Infinity);
-  return readShare({ limit, permits: Math.max(a.permits, b.permits) });
+  return { limit, permits: Math.max(a.permits, b.permits) };
 }

@@ -202,6 +202,8 @@ test("several locks have their own modes, and a repeated name its strongest", as
       { name: "c", limit: 3 },
       { name: "%63", limit: 5, permits: 2 },
       "c",
+      { name: "b", limit: 2 },
+      { name: "b", limit: 4, permits: 3 },
       { name: "b" },
       "b",
       { name: "a", limit: 2 },
@@ -210,9 +212,9 @@ test("several locks have their own modes, and a repeated name its strongest", as
   );
   assert.deepEqual(
     locks.map(({ token }) => token),
-    [4, 3, 3, 3, 2, 2, 1],
+    [4, 3, 3, 3, 2, 2, 2, 2, 1],
   );
-  assert.deepEqual([locks[0].shared, locks[5].shared, locks[6].slot], [true, false, 0]);
+  assert.deepEqual([locks[0].shared, locks[7].shared, locks[8].slot], [true, false, 0]);
   assert.deepEqual((await client.describe("c")).holder?.share, { limit: 3, permits: 2 });
 });
 
