@@ -42,13 +42,13 @@ def build_python(_folder: str) -> list[str]:
     return ["env", f"PYTHONPATH={library}", "/usr/bin/python3", os.path.join(SOURCES, "load.py")]
 
 
-def build_typescript(folder: str) -> list[str]:
+def build_typescript(folder: str, program: str = "load.mjs") -> list[str]:
     installed = node.install(SOURCES)
     link = os.path.join(installed, "node_modules", "holdfast-client")
     with contextlib.suppress(FileNotFoundError):
         os.unlink(link)
     os.symlink(drivers.build_typescript(folder, None).env["CONFORMANCE_LIBRARY"], link)
-    return ["node", os.path.join(installed, "load.mjs")]
+    return ["node", os.path.join(installed, program)]
 
 
 def build_go(folder: str) -> list[str]:
@@ -75,18 +75,26 @@ PEERS = {
 }
 
 
-def start_servers(stack: contextlib.ExitStack, folder: str) -> dict[str, str]:
-    """Returns the address of each system."""
-    server = harness.Server(os.path.join(folder, "holdfast"), "--set", "segment_bytes=32MiB",
+def start_holdfast(stack: contextlib.ExitStack, folder: str, *options: str) -> str:
+    server = harness.Server(os.path.join(folder, "holdfast"), "--set", "segment_bytes=32MiB", *options,
                             log=os.path.join(folder, "holdfast.log"))
     stack.callback(server.kill)
-    etcd = cluster.Etcd(folder, size=1)
-    stack.callback(etcd.close)
+    return str(server.address)
+
+
+def start_redis(stack: contextlib.ExitStack, folder: str) -> str:
     redis, port = harness.Daemon(os.path.join(folder, "redis.log")), harness.free_port()
     redis.launch(["redis-server", "--bind", "127.0.0.1", "--port", str(port), "--dir", folder, "--save", "",
                   "--appendonly", "yes", "--appendfsync", "always"], "Ready to accept connections")
     stack.callback(redis.kill)
-    return {"holdfast": server.address, "etcd": etcd.clients[0], "redis": f"127.0.0.1:{port}"}
+    return f"127.0.0.1:{port}"
+
+
+def start_servers(stack: contextlib.ExitStack, folder: str) -> dict[str, str]:
+    """Returns the address of each system."""
+    etcd = cluster.Etcd(folder, size=1)
+    stack.callback(etcd.close)
+    return {"holdfast": start_holdfast(stack, folder), "etcd": etcd.clients[0], "redis": start_redis(stack, folder)}
 
 
 @dataclasses.dataclass

@@ -210,6 +210,51 @@ void HandOver(benchmark::State& state) {
 }
 BENCHMARK(HandOver)->Arg(1)->Arg(100)->Arg(999)->UseManualTime();
 
+// A writer releases its lock to 1,000 waiting readers, in as many batches as that takes.
+void HandOverToReaders(benchmark::State& state) {
+  constexpr std::size_t kReaders = 1000;
+  double longest = 0;
+  std::size_t batches = 0;
+  for (auto _ : state) {
+    CoreLoad load(100'000, Memory::kRemembered);
+    Machine machine;
+    Applied applied;
+    Batch batch = load.Tick(Millis(1));
+    batch.commands.push_back({"anonymous", "", core::SetFeatureLevel{core::kSharedLocksLevel}});
+    machine.Apply(batch, applied);
+
+    batch = load.Acquires(1 + kReaders, Seconds(30));
+    const auto writer = std::get<core::Acquire>(batch.commands.front().body);
+    for (std::size_t i = 1; i <= kReaders; ++i) {
+      auto& reader = std::get<core::Acquire>(batch.commands[i].body);
+      reader.resource = writer.resource;
+      reader.wait = Seconds(60);
+      reader.share.emplace();
+    }
+    machine.Apply(batch, applied);
+
+    batch = load.Tick(Millis(1));
+    batch.commands.push_back(
+        {"anonymous", "default", core::Release{writer.resource, writer.lease_id}});
+    double total = 0;
+    for (std::size_t granted = 0; granted < kReaders; batch = load.Tick(Millis(1))) {
+      const double took = SecondsOf([&] { machine.Apply(batch, applied); });
+      longest = std::max(longest, took);
+      total += took;
+      ++batches;
+      granted += applied.resolutions.size();
+      HF_CHECK(!applied.resolutions.empty() &&
+                   std::holds_alternative<core::Granted>(applied.resolutions.back().outcome),
+               "each batch grants the lock to more readers");
+    }
+    state.SetIterationTime(total);
+  }
+  state.SetItemsProcessed(state.iterations() * static_cast<std::int64_t>(kReaders));
+  state.counters["longest_batch_ms"] = longest * 1000;
+  state.counters["batches"] = {static_cast<double>(batches), benchmark::Counter::kAvgIterations};
+}
+BENCHMARK(HandOverToReaders)->UseManualTime()->Unit(benchmark::kMillisecond);
+
 const Machine& FullMachine() {
   static const Machine* machine = [] {
     auto* filled = new Machine;  // lives as long as the process

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Figures that need a server under a special load: queues, mass expiry, leaks, a steady open loop.
+"""Figures that need a server under a special load: queues, mass expiry, leaks, memory, a steady open loop.
 
-usage: bench/figures.py HOLDFAST [steady|waiters|expiry|leak ...] [--json FILE]
+usage: bench/figures.py HOLDFAST [steady|waiters|expiry|leak|held ...] [--json FILE]
 
 Each figure starts a server of its own with small limits lifted. Standard library only; the load goes
 over RESP, or is `holdfast bench locks`.
@@ -278,7 +278,28 @@ def leak(binary, folder, names=1_000_000, waits=10_000):
                 "resident_growth_percent": (after["resident_mb"] / begin["resident_mb"] - 1) * 100}
 
 
-FIGURES = {"steady": steady, "waiters": waiters, "expiry": expiry, "leak": leak}
+def held(binary: str, folder: str, locks: int = 300_000) -> dict[str, float]:
+    """The resident memory of a held exclusive lock, in both copies of the state."""
+    with tempfile.TemporaryDirectory(dir=folder) as place:
+        server = Server(binary, place)
+
+        def settled_mb() -> float:
+            while server.metrics()["holdfast_shadow_lag_entries"] > 1:
+                time.sleep(0.2)
+            # The allocator keeps freed pages for 10 s, and the server returns them every 10 s.
+            time.sleep(25)
+            return server.resident_mb()
+
+        empty = settled_mb()
+        connection = Connection(server)
+        connection.all_of(LEASE, [connection.acquire(b"held/%d" % n, 600_000) for n in range(locks)])
+        full, holds = settled_mb(), server.metrics()["holdfast_holds"]
+        server.stop()
+        return {"holds": holds, "empty_mb": empty, "full_mb": full,
+                "bytes_per_lock": (full - empty) * 1e6 / holds}
+
+
+FIGURES = {"steady": steady, "waiters": waiters, "expiry": expiry, "leak": leak, "held": held}
 
 
 def main():

@@ -1,10 +1,15 @@
 #!/usr/bin/env python3
 """Counts the instructions that a server executes per lock operation, rate limit decision, order and DynamoDB put.
 
-usage: bench/instructions.py BUILD_DIRECTORY [locks|http|https|allow|allow-tls|orders|puts ...]
+usage: bench/instructions.py BUILD_DIRECTORY
+                             [locks|reused|shared|semaphore|http|https|allow|allow-tls|orders|puts ...]
 
-`locks` pipelines 64 locks over RESP. `http` and `https` send one request for a lock on each of 64 connections before
-they read the responses, and `allow` and `allow-tls` do the same with /v1/allow.
+`locks` pipelines 64 locks over RESP, each under a new name. `shared` instead takes shared locks of one name that has
+10,000 other holders, and `semaphore` adds a limit, so that each hold has a slot. Compare those two with `reused`, which
+takes exclusive locks of the same 64 names in each round, at the same feature level.
+
+`http` and `https` send one request for a lock on each of 64 connections before they read the responses, and `allow` and
+`allow-tls` do the same with /v1/allow.
 
 Each server runs under callgrind (Debian's valgrind), which counts all of its threads, but not the kernel.
 Counting starts after a warm-up. Timer-driven work is counted too, so compare two builds on a
@@ -12,6 +17,7 @@ machine that is equally busy.
 """
 
 import contextlib
+import functools
 import http.client
 import json
 import os
@@ -32,6 +38,9 @@ from lib import harness  # type: ignore[import]  # noqa: E402
 from lib.kubernetes import make_certificate  # type: ignore[import]  # noqa: E402
 
 PIPELINE = 64  # locks or decisions per round
+OTHER_HOLDERS = 10_000
+# The loads over RESP have a second listener here, for the command line.
+API_ADDRESS = f"127.0.0.1:{harness.free_port()}"
 
 # A round sends its requests and returns the number of operations.
 Round = Callable[[int], int]
@@ -50,19 +59,37 @@ def resp_array(command: str) -> str:
 
 
 @contextlib.contextmanager
-def locks(server: Server) -> Iterator[Round]:
+def locks(server: Server, pattern: str = "lock/{round}/{i}", verb: str = "ACQUIRE", options: str = "",
+          other_holders: int = 0) -> Iterator[Round]:
     with socket.create_connection(("127.0.0.1", server.port)) as connection, connection.makefile("rb") as replies:
         def call(commands: list[str]) -> bytes:
             connection.sendall("".join(map(resp_array, [*commands, "PING"])).encode())
             return b"".join(iter(replies.readline, b"+PONG\r\n"))
 
-        def one_round(number: int) -> int:
-            names = [f"lock/{number}/{i}" for i in range(PIPELINE)]
-            granted = call([f"HOLDFAST.ACQUIRE {name} TTL 60000 OWNER me" for name in names])
+        def acquire(names: list[str], ttl_ms: int) -> list[bytes]:
+            granted = call([f"HOLDFAST.{verb} {name} {options} TTL {ttl_ms} OWNER me" for name in names])
             leases = re.findall(rb"lease_id\r\n\$\d+\r\n(\S+)", granted)
+            if len(leases) != len(names):
+                sys.exit(f"a lock was not granted: {granted[-500:]!r}")
+            return leases
+
+        def one_round(number: int) -> int:
+            names = [pattern.format(round=number, i=i) for i in range(PIPELINE)]
+            leases = acquire(names, 60_000)
             call([f"HOLDFAST.RELEASE {name} {lease.decode()}" for name, lease in zip(names, leases, strict=True)])
             return 2 * PIPELINE
+
+        for held in range(0, other_holders, PIPELINE):
+            acquire([pattern] * min(PIPELINE, other_holders - held), 3_600_000)
         yield one_round
+
+
+def shared_locks(server: Server, options: str = "") -> contextlib.AbstractContextManager[Round]:
+    # The other holders do not renew, so their leases must outlast the slowest run.
+    subprocess.run([server.program, "namespace", "set", "default", "--holders-per-resource", str(2 * OTHER_HOLDERS),
+                    "--ttl-max", "1h", "--endpoints", API_ADDRESS, "--timeout", "60s"],
+                   check=True, stdout=subprocess.DEVNULL)
+    return locks(server, "lock/shared", "ACQUIRESHARED", options, OTHER_HOLDERS)
 
 
 @contextlib.contextmanager
@@ -167,8 +194,12 @@ class Load(NamedTuple):
 
 
 HOLDFAST = ["holdfast", "server", "--log-level", "error", "--listen"]
+RESP_AT_LATEST_LEVEL = [*HOLDFAST, API_ADDRESS, "--set", "initial_feature_level=latest", "--resp"]
 LOADS = {
-    "locks": Load(locks, [*HOLDFAST, f"127.0.0.1:{harness.free_port()}", "--resp"]),
+    "locks": Load(locks, [*HOLDFAST, API_ADDRESS, "--resp"]),
+    "reused": Load(functools.partial(locks, pattern="lock/reuse{i}"), RESP_AT_LATEST_LEVEL),
+    "shared": Load(shared_locks, RESP_AT_LATEST_LEVEL),
+    "semaphore": Load(functools.partial(shared_locks, options=f"LIMIT {2 * OTHER_HOLDERS}"), RESP_AT_LATEST_LEVEL),
     "http": Load(http_locks, HOLDFAST, rounds=50),
     "https": Load(http_locks, HOLDFAST, rounds=50, tls=True),
     "allow": Load(allow, HOLDFAST, rounds=100),
