@@ -9,6 +9,7 @@
 #include "client/library/hold_impl.h"
 #include "client/library/observe.h"
 #include "client/library/quota_impl.h"
+#include "client/library/sharing.h"
 #include "client/library/wire.h"
 #include "client/library/wire_central.h"
 #include "client/library/wire_inspection.h"
@@ -38,11 +39,19 @@ Client::Client(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 Client::~Client() = default;
 
 Result<AcquireResult> Client::Acquire(const AcquireRequest& request) {
+  if (const Status valid = CheckLockMode(request, /*is_campaign=*/false); !valid.ok()) {
+    return valid.error();
+  }
   AcquireRequest copy = request;
-  return impl_->Acquire(copy, [&] { return Encode(copy); });
+  auto result = impl_->Acquire(copy, [&] { return Encode(copy); });
+  return result.ok() || !request.is_shared() ? std::move(result)
+                                             : ExplainMissingSharedLocks(result.error());
 }
 
 Result<AcquireResult> Client::Campaign(const CampaignRequest& request) {
+  if (const Status valid = CheckLockMode(request.acquire, /*is_campaign=*/true); !valid.ok()) {
+    return valid.error();
+  }
   CampaignRequest copy = request;
   return impl_->Acquire(copy.acquire, [&] { return Encode(copy); });
 }
@@ -83,6 +92,13 @@ Result<ListResult> Client::List(const ListRequest& request) {
   return impl_->Ask<ListResult>(Repeat::kRead, EncodeList(copy), DecodeList);
 }
 
+Result<ListHoldersResult> Client::ListHolders(const ListHoldersRequest& request) {
+  ListHoldersRequest copy = request;
+  copy.namespace_name = impl_->NamespaceOr(request.namespace_name);
+  auto result = impl_->Ask(Repeat::kRead, EncodeListHolders(copy), DecodeListHolders);
+  return result.ok() ? std::move(result) : ExplainMissingSharedLocks(result.error());
+}
+
 Result<CheckTokenResult> Client::CheckToken(const std::string& resource,
                                             std::uint64_t fencing_token,
                                             const std::string& namespace_name) {
@@ -106,8 +122,11 @@ Result<BreakResult> Client::Break(const BreakRequest& request) {
   BreakRequest copy = request;
   copy.namespace_name = impl_->NamespaceOr(request.namespace_name);
   // Repeated blindly it could break the next holder.
-  return impl_->Ask<BreakResult>(request.dry_run ? Repeat::kRead : Repeat::kOnce, EncodeBreak(copy),
-                                 DecodeBreak);
+  auto result =
+      impl_->Ask(request.dry_run ? Repeat::kRead : Repeat::kOnce, EncodeBreak(copy), DecodeBreak);
+  return result.ok() || !request.fencing_token.has_value()
+             ? std::move(result)
+             : ExplainMissingSharedLocks(result.error());
 }
 
 Status Client::Watch(const WatchRequest& request,

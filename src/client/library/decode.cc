@@ -30,25 +30,6 @@ Guarantee From(v1::Guarantee guarantee) {
   return EnumOrUnspecified(guarantee, Guarantee::kFenced);
 }
 
-template <typename Map>
-std::map<std::string, std::string> FromMap(const Map& from) {
-  return {from.begin(), from.end()};
-}
-
-Holder From(const v1::Holder& from) {
-  return Holder{.owner = from.owner(),
-                .principal = from.principal(),
-                .fencing_token = from.fencing_token(),
-                .lease_fp = from.lease_fp(),
-                .held_for = From(from.held_for()),
-                .lease_left = From(from.lease_left()),
-                .since = From(from.since()),
-                .provisional = from.provisional(),
-                .revoking = from.revoking(),
-                .on_session_fp = from.on_session_fp(),
-                .metadata = FromMap(from.metadata())};
-}
-
 Grant From(const v1::Grant& from) {
   return Grant{.lease_id = from.lease_id(),
                .fencing_token = from.fencing_token(),
@@ -57,19 +38,19 @@ Grant From(const v1::Grant& from) {
                .provisional = from.provisional(),
                .guarantee = From(from.guarantee()),
                .expires_at = From(from.expires_at()),
-               .lease_fp = from.lease_fp()};
+               .lease_fp = from.lease_fp(),
+               .shared = ShareIn(from),
+               .slot = SlotIn(from)};
 }
 
 Refusal From(const v1::Refusal& from) {
   Refusal to{.code = EnumOrUnspecified(from.code(), RefusalCode::kStateFull),
-             .holder = {},
+             .holder = HolderIn(from),
              .queue_length = from.queue_length(),
              .retry_after = {},
              .cause = From(from.cause()),
-             .limit = from.limit()};
-  if (from.has_holder()) {
-    to.holder = From(from.holder());
-  }
+             .limit = from.limit(),
+             .sharing = SharingIn(from)};
   if (from.has_retry_after()) {
     to.retry_after = From(from.retry_after());
   }
@@ -85,7 +66,11 @@ WatchEvent From(const v1::WatchEvent& from) {
                     .cause = From(from.cause()),
                     .value = from.value(),
                     .reason = from.reason(),
-                    .at = From(from.at())};
+                    .at = From(from.at()),
+                    .mode = EnumOrUnspecified(from.mode(), LockMode::kShared),
+                    .shared = ShareIn(from),
+                    .slot = SlotIn(from),
+                    .holders = HolderCountIn(from)};
 }
 
 NamespaceResult From(const v1::NamespaceResponse& from) {
@@ -117,15 +102,6 @@ Refusal RefusalOf(const v1::Refusal& from) {
 
 WallTime TimeOf(const google::protobuf::Timestamp& from) {
   return From(from);
-}
-
-Holder HolderOf(const v1::Holder& from) {
-  return From(from);
-}
-
-Waiter WaiterOf(const v1::Waiter& from) {
-  return {from.owner(), from.principal(), From(from.waiting_for()), From(from.wait_left()),
-          from.detached()};
 }
 
 Duration DurationOf(const google::protobuf::Duration& from) {
@@ -208,9 +184,10 @@ Result<DescribeResult> DecodeDescribe(std::string_view body) {
   to.resource = from.resource();
   to.namespace_name = from.namespace_();
   to.state = EnumOrUnspecified(from.state(), ResourceState::kInDelay);
-  if (from.has_holder()) {
-    to.holder = From(from.holder());
-  }
+  to.holder = HolderIn(from);
+  to.mode = EnumOrUnspecified(from.mode(), LockMode::kShared);
+  to.sharing = SharingIn(from);
+  to.holders = HoldersIn(from);
   to.delay_left = From(from.delay_left());
   for (const v1::Waiter& waiter : from.queue()) {
     to.queue.push_back(WaiterOf(waiter));
@@ -222,7 +199,8 @@ Result<DescribeResult> DecodeDescribe(std::string_view body) {
                                         .cause = From(transition.cause()),
                                         .fencing_token = transition.fencing_token(),
                                         .owner = transition.owner(),
-                                        .reason = transition.reason()});
+                                        .reason = transition.reason(),
+                                        .holders = HolderCountIn(transition)});
   }
   to.guarantee = From(from.guarantee());
   to.value = from.value();
@@ -241,9 +219,8 @@ Result<ListResult> DecodeList(std::string_view body) {
     added.resource = item.resource();
     added.state = EnumOrUnspecified(item.state(), ResourceState::kInDelay);
     added.queue_length = item.queue_length();
-    if (item.has_holder()) {
-      added.holder = From(item.holder());
-    }
+    added.holder = HolderIn(item);
+    added.sharing = SharingIn(item);
   }
   to.next_page_token = from.next_page_token();
   return to;
@@ -273,14 +250,12 @@ Result<BreakResult> DecodeBreak(std::string_view body) {
   if (!Parse(body, from)) {
     return Unreadable("break");
   }
-  BreakResult to{.resource = from.resource(),
-                 .outcome = EnumOrUnspecified(from.outcome(), BreakOutcome::kUnsafeRefused),
-                 .holder = {},
-                 .next_owner = from.next_owner()};
-  if (from.has_holder()) {
-    to.holder = From(from.holder());
-  }
-  return to;
+  return BreakResult{.resource = from.resource(),
+                     .outcome = EnumOrUnspecified(from.outcome(), BreakOutcome::kUnsafeRefused),
+                     .holder = HolderIn(from),
+                     .next_owner = from.next_owner(),
+                     .sharing = SharingIn(from),
+                     .holders = HoldersIn(from)};
 }
 
 Result<WatchItem> DecodeWatch(std::string_view body) {

@@ -2,8 +2,11 @@
 #pragma once
 
 #include <algorithm>
+#include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "client/library/machine.h"
 #include "common/base/lock_name.h"
@@ -18,7 +21,10 @@ class Timestamp;
 
 namespace holdfast::v1 {
 class Holder;
+class Process;
 class Refusal;
+class Share;
+class Sharing;
 class Waiter;
 }  // namespace holdfast::v1
 
@@ -31,6 +37,41 @@ WallTime TimeOf(const google::protobuf::Timestamp& from);
 Holder HolderOf(const v1::Holder& from);
 Refusal RefusalOf(const v1::Refusal& from);
 Waiter WaiterOf(const v1::Waiter& from);
+ProcessInfo ProcessOf(const v1::Process& from);
+LockShare ShareOf(const v1::Share& from);
+LockSharing SharingOf(const v1::Sharing& from);
+
+// Each of these reads a field that several messages have under the same name.
+template <typename Message>
+std::optional<Holder> HolderIn(const Message& from) {
+  return from.has_holder() ? std::optional(HolderOf(from.holder())) : std::nullopt;
+}
+template <typename Message>
+std::vector<Holder> HoldersIn(const Message& from) {
+  std::vector<Holder> holders(from.holders().size());
+  std::transform(from.holders().begin(), from.holders().end(), holders.begin(), HolderOf);
+  return holders;
+}
+template <typename Message>
+std::optional<std::uint32_t> HolderCountIn(const Message& from) {
+  return from.has_holders() ? std::optional(from.holders()) : std::nullopt;
+}
+template <typename Message>
+std::optional<ProcessInfo> ProcessIn(const Message& from) {
+  return from.has_process() ? std::optional(ProcessOf(from.process())) : std::nullopt;
+}
+template <typename Message>
+std::optional<LockShare> ShareIn(const Message& from) {
+  return from.has_shared() ? std::optional(ShareOf(from.shared())) : std::nullopt;
+}
+template <typename Message>
+std::optional<LockSharing> SharingIn(const Message& from) {
+  return from.has_sharing() ? std::optional(SharingOf(from.sharing())) : std::nullopt;
+}
+template <typename Message>
+std::optional<std::uint32_t> SlotIn(const Message& from) {
+  return from.has_slot() ? std::optional(from.slot()) : std::nullopt;
+}
 
 // The enumerators have the numbers of the API. A newer server may send one that this build does not
 // know, which becomes the unspecified one.

@@ -3,6 +3,7 @@
 
 #include "client/library/decode_parts.h"
 #include "client/library/wire.h"
+#include "common/base/check.h"
 #include "common/base/lock_name.h"
 #include "common/base/policy_fields.h"
 #include "holdfast/v1/admin.pb.h"
@@ -32,8 +33,9 @@ void Put(const ClientContext& from, v1::ClientContext& to) {
 }
 
 // Lock names are sent in their escaped form, which servers and agents of every release accept.
-v1::AcquireRequest ToWire(const AcquireRequest& from) {
-  v1::AcquireRequest to;
+template <typename Message>
+Message AcquireMessage(const AcquireRequest& from) {
+  Message to;
   to.set_namespace_(from.namespace_name);
   to.set_resource(EscapedLockName(from.resource));
   to.set_request_id(from.request_id);
@@ -89,6 +91,16 @@ Message SessionMessage(const std::string& namespace_name, const std::string& ses
   return to;
 }
 
+template <typename Message>
+Message BreakMessage(const BreakRequest& from) {
+  auto to = ResourceMessage<Message>(from.namespace_name, from.resource);
+  to.set_reason(from.reason);
+  to.set_dry_run(from.dry_run);
+  to.set_now(from.now);
+  to.set_unsafe(from.unsafe);
+  return to;
+}
+
 v1::CancelRequest ToWire(const CancelRequest& from) {
   v1::CancelRequest to;
   to.set_namespace_(from.namespace_name);
@@ -141,11 +153,24 @@ RawRequest AsAcquire(RawRequest request, const AcquireRequest& from) {
 
 struct Encoder {
   RawRequest operator()(const AcquireRequest& from) const {
-    return AsAcquire(Raw("/holdfast.v1.Locks/Acquire", ToWire(from)), from);
+    if (!from.is_shared()) {
+      return AsAcquire(Raw("/holdfast.v1.Locks/Acquire", AcquireMessage<v1::AcquireRequest>(from)),
+                       from);
+    }
+    // An older server rejects this method, whereas it would ignore new fields of Acquire.
+    auto to = AcquireMessage<v1::AcquireSharedRequest>(from);
+    if (from.limit.has_value()) {
+      to.set_limit(*from.limit);
+    }
+    if (from.permits.has_value()) {
+      to.set_permits(*from.permits);
+    }
+    return AsAcquire(Raw("/holdfast.v1.Locks/AcquireShared", to), from);
   }
   RawRequest operator()(const CampaignRequest& from) const {
+    HF_CHECK(!from.acquire.is_shared(), "a shared campaign is rejected before it is encoded");
     v1::CampaignRequest to;
-    *to.mutable_acquire() = ToWire(from.acquire);
+    *to.mutable_acquire() = AcquireMessage<v1::AcquireRequest>(from.acquire);
     to.set_value(from.value);
     return AsAcquire(Raw("/holdfast.v1.Elections/Campaign", to), from.acquire);
   }
@@ -215,12 +240,13 @@ RawRequest EncodeAllotToken(const std::string& namespace_name, const std::string
 }
 
 RawRequest EncodeBreak(const BreakRequest& request) {
-  auto to = ResourceMessage<v1::BreakRequest>(request.namespace_name, request.resource);
-  to.set_reason(request.reason);
-  to.set_dry_run(request.dry_run);
-  to.set_now(request.now);
-  to.set_unsafe(request.unsafe);
-  return Expecting<v1::BreakResponse>(Raw("/holdfast.v1.Locks/Break", to), request.resource);
+  if (!request.fencing_token.has_value()) {
+    return Expecting<v1::BreakResponse>(
+        Raw("/holdfast.v1.Locks/Break", BreakMessage<v1::BreakRequest>(request)), request.resource);
+  }
+  auto to = BreakMessage<v1::BreakHolderRequest>(request);
+  to.set_fencing_token(*request.fencing_token);
+  return Expecting<v1::BreakResponse>(Raw("/holdfast.v1.Locks/BreakHolder", to), request.resource);
 }
 
 RawRequest EncodeWatch(const WatchRequest& request) {

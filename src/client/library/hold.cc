@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "client/library/hold_impl.h"
+#include "client/library/sharing.h"
 #include "common/base/lock_name.h"
 
 namespace holdfast::client {
@@ -12,15 +13,14 @@ void StartFlow(const std::shared_ptr<Hold::Impl>& hold, const LockGoal& goal,
   Runner& runner = hold->runner;
   if (goal.max_hold.has_value() &&
       (*goal.max_hold <= Duration::zero() || !goal.acquire.session_id.empty())) {
-    LockUpdate update;
-    update.state = LockState::kNotAcquired;
-    update.resource = goal.acquire.resource;
-    update.error = InvalidArgument("max_hold", "more than 0, and absent on a session",
-                                   goal.acquire.session_id.empty()
-                                       ? "max_hold is not positive"
-                                       : "a lock on a session cannot have a max_hold, because the "
-                                         "session's keepalives would keep it");
-    return hold->Publish(update);
+    return hold->Reject(InvalidArgument(
+        "max_hold", "more than 0, and absent on a session",
+        goal.acquire.session_id.empty() ? "max_hold is not positive"
+                                        : "a lock on a session cannot have a max_hold, because the "
+                                          "session's keepalives would keep it"));
+  }
+  if (const Status valid = CheckLockMode(goal.acquire, goal.value.has_value()); !valid.ok()) {
+    return hold->Reject(valid.error());
   }
   const std::weak_ptr<SessionFlow> local_queue =
       session != nullptr && session->queues_locally() ? session : nullptr;
@@ -33,9 +33,10 @@ void StartFlow(const std::shared_ptr<Hold::Impl>& hold, const LockGoal& goal,
         if (const auto ended = hold->flow.lock()) {
           hold->runner.Touch(*ended);
         }
-        const auto queue = local_queue.lock();
-        if (LockFlow* next = queue ? queue->FirstFor(KeyOfLockName(hold->resource)) : nullptr) {
-          hold->runner.Touch(*next);
+        if (const auto queue = local_queue.lock()) {
+          for (LockFlow* next : queue->NextInQueue(KeyOfLockName(hold->resource))) {
+            hold->runner.Touch(*next);
+          }
         }
       });
     }
@@ -64,6 +65,14 @@ void Hold::Impl::Publish(const LockUpdate& update) {
   published.Publish(update);
 }
 
+void Hold::Impl::Reject(const Error& error) {
+  LockUpdate update;
+  update.state = LockState::kNotAcquired;
+  update.resource = resource;
+  update.error = error;
+  Publish(update);
+}
+
 bool Hold::Impl::IsHeld() const {
   const LockUpdate update = published.Current();
   const bool held = update.state == LockState::kHeld || update.state == LockState::kRevoking;
@@ -75,8 +84,14 @@ std::string Hold::Impl::Fence() const {
   if (!update.grant.has_value()) {
     return {};
   }
-  return FenceOfLock(update.grant->fencing_token,
+  return FenceOfLock(update.grant->fence_token(),
                      resource_is_key ? LockNameOfKey(resource) : resource);
+}
+
+std::string Hold::Impl::SlotFence() const {
+  const Grant grant = GrantOrEmpty();
+  return grant.slot.has_value() ? FenceOfSlot(grant.fencing_token, resource, *grant.slot)
+                                : std::string();
 }
 
 bool Hold::Impl::BeginWork() {
@@ -144,12 +159,23 @@ bool Hold::EnsureHeld() const {
 }
 
 std::uint64_t Hold::fencing_token() const {
-  const LockUpdate update = Current();
-  return update.grant.has_value() ? update.grant->fencing_token : 0;
+  return impl_->GrantOrEmpty().fencing_token;
 }
 
 std::string Hold::fence() const {
   return impl_->Fence();
+}
+
+bool Hold::shared() const {
+  return impl_->GrantOrEmpty().shared.has_value();
+}
+
+std::optional<std::uint32_t> Hold::slot() const {
+  return impl_->GrantOrEmpty().slot;
+}
+
+std::string Hold::slot_fence() const {
+  return impl_->SlotFence();
 }
 
 LockUpdate Hold::Current() const {
@@ -209,6 +235,18 @@ std::uint64_t Work::fencing_token() const {
 
 std::string Work::fence() const {
   return impl_->Fence();
+}
+
+bool Work::shared() const {
+  return impl_->GrantOrEmpty().shared.has_value();
+}
+
+std::optional<std::uint32_t> Work::slot() const {
+  return impl_->GrantOrEmpty().slot;
+}
+
+std::string Work::slot_fence() const {
+  return impl_->SlotFence();
 }
 
 const std::string& Work::resource() const {

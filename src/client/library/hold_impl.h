@@ -102,10 +102,14 @@ class Hold::Impl : public std::enable_shared_from_this<Hold::Impl> {
 
   // By the background thread, for each change.
   void Publish(const LockUpdate& update);
+  // Ends a hold whose goal is invalid, before anything is sent. It runs on the background thread.
+  void Reject(const Error& error);
   // Whether the lock may be used, whatever its user wants.
   bool IsHeld() const;
   // Returns the fence of the grant, or an empty string if there is none yet.
   std::string Fence() const;
+  std::string SlotFence() const;
+  Grant GrantOrEmpty() const { return published.Current().grant.value_or(Grant()); }
 
   // False if it is released already, or not held.
   bool BeginWork();

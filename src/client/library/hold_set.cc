@@ -6,16 +6,51 @@
 
 #include "client/library/acquire_all.h"
 #include "common/base/lock_name.h"
+#include "common/base/share.h"
 
 namespace holdfast::client {
 namespace {
 
-LockUpdate Refuse(std::string field, std::string limit) {
-  LockUpdate update;
-  update.state = LockState::kNotAcquired;
-  std::string message = field + " must be " + limit;
-  update.error = InvalidArgument(std::move(field), std::move(limit), std::move(message));
-  return update;
+// Makes `kept` strong enough for `other`, which is a valid item for the same lock.
+void Strengthen(LockItem& kept, const LockItem& other) {
+  if (!kept.shared || !other.shared) {
+    kept = {kept.resource};
+    return;
+  }
+  if (!kept.limit.has_value() || (other.limit.has_value() && other.limit < kept.limit)) {
+    kept.limit = other.limit;
+  }
+  kept.permits = std::max(kept.permits, other.permits);
+}
+
+// Returns each lock once, by its escaped name. All callers must agree on the order, however they
+// spell the names.
+Result<std::map<std::string, LockItem>> LocksOf(const AcquireAllGoal& goal) {
+  if (goal.resources.empty() && goal.items.empty()) {
+    return InvalidArgument("resources", "at least one", "resources must be at least one");
+  }
+  if (!goal.acquire.resource.empty() || !goal.acquire.request_id.empty()) {
+    const std::string limit = "without resource and request_id, which are set for each lock";
+    return InvalidArgument("acquire", limit, "acquire must be " + limit);
+  }
+  std::vector<LockItem> items = goal.items;
+  for (const std::string& name : goal.resources) {
+    items.push_back({name, goal.acquire.shared, goal.acquire.limit, goal.acquire.permits});
+  }
+  std::map<std::string, LockItem> locks;
+  for (LockItem& item : items) {
+    if (const Status valid = CheckShareOptions(item.limit, item.permits); !valid.ok()) {
+      return valid.error().WithContext(ReadableLockName(item.resource));
+    }
+    item.shared |= item.limit.has_value();
+    Strengthen(locks.emplace(EscapedLockName(item.resource), item).first->second, item);
+  }
+  for (const auto& [escaped, item] : locks) {
+    if (const Status valid = CheckShareOptions(item.limit, item.permits); !valid.ok()) {
+      return valid.error().WithContext(ReadableLockName(item.resource) + " is repeated");
+    }
+  }
+  return locks;
 }
 
 }  // namespace
@@ -39,28 +74,24 @@ void HoldSet::Release() {
 
 AcquireAllResult AcquireInOrder(const AcquireAllGoal& goal, const std::function<BootTime()>& now,
                                 const std::function<std::unique_ptr<Hold>(const LockGoal&)>& lock) {
-  if (goal.resources.empty()) {
-    return {nullptr, Refuse("resources", "at least one")};
+  LockUpdate failed;
+  const auto locks = LocksOf(goal);
+  if (!locks.ok()) {
+    failed.state = LockState::kNotAcquired;
+    failed.error = locks.error();
+    return {nullptr, failed};
   }
-  if (!goal.acquire.resource.empty() || !goal.acquire.request_id.empty()) {
-    return {nullptr,
-            Refuse("acquire", "without resource and request_id, which are set for each lock")};
-  }
-  // All callers must agree on the order, however they spell the names.
-  std::map<std::string, std::string> by_escaped_name;
-  for (const std::string& name : goal.resources) {
-    by_escaped_name.emplace(EscapedLockName(name), name);
-  }
-
   const BootTime deadline = now() + goal.acquire.wait;
   std::vector<std::unique_ptr<Hold>> holds;
-  LockUpdate failed;
-  for (const auto& [escaped, name] : by_escaped_name) {
+  for (const auto& [escaped, item] : *locks) {
     LockGoal one{.acquire = goal.acquire,
                  .value = {},
                  .stop_time = goal.stop_time,
                  .max_hold = goal.max_hold};
-    one.acquire.resource = name;
+    one.acquire.resource = item.resource;
+    one.acquire.shared = item.shared;
+    one.acquire.limit = item.limit;
+    one.acquire.permits = item.permits;
     one.acquire.wait = std::max(deadline - now(), Duration::zero());
     holds.push_back(lock(one));
     if (const LockUpdate update = holds.back()->WaitUntilAcquired(); IsFinal(update.state)) {

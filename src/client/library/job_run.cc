@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "client/library/lost_place.h"
+#include "client/library/sharing.h"
 #include "common/base/check.h"
 #include "common/base/clock.h"
 
@@ -33,6 +34,10 @@ bool JobRun::Check() {
   if (once_.period != Duration::zero() && !once_.key.empty() && due_.key.empty()) {
     result_.lock.error =
         InvalidArgument("key", "absent with a period", "a run has either a period or a key");
+    return false;
+  }
+  if (const Status valid = RequireExclusive(lock_, "a job that runs once"); !valid.ok()) {
+    result_.lock.error = valid.error();
     return false;
   }
   if (!lock_.request_id.empty()) {

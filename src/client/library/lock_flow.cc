@@ -5,6 +5,7 @@
 
 #include "client/library/lost_place.h"
 #include "client/library/session_flow.h"
+#include "client/library/sharing.h"
 #include "common/base/lock_name.h"
 
 namespace holdfast::client {
@@ -19,7 +20,7 @@ LockFlow::LockFlow(CallShared& shared, const LockGoal& goal, const FlowOptions& 
       wait_ends_(now + BoundedWait(goal.acquire.wait)),
       key_(KeyOfLockName(goal.acquire.resource)) {
   if (session_ != nullptr && session_->queues_locally() && now < wait_ends_ &&
-      goal.acquire.request_id.empty() && session_->FirstFor(key_) != nullptr) {
+      goal.acquire.request_id.empty() && session_->HasEarlierConflict(*this)) {
     phase_ = Phase::kQueued;
     current_.resource = goal.acquire.resource;
   } else {
@@ -42,7 +43,7 @@ void LockFlow::AdvanceQueued(BootTime now) {
     Refuse(RefusalCode::kSessionEnded);
   } else if (now >= wait_ends_) {
     Refuse(RefusalCode::kWaitTimeout);
-  } else if (session_->FirstFor(key_) == this) {
+  } else if (!session_->HasEarlierConflict(*this)) {
     goal_.acquire.wait = std::max<Duration>(wait_ends_ - now, Millis(1));
     phase_ = Phase::kAsking;
     StartRequest(now);
@@ -257,7 +258,7 @@ void LockFlow::OnAcquireFailed(BootTime now) {
       shared_.identity.Answered(sequence_);  // nothing was done, and it is not asked again
     }
     LockUpdate update = current_;
-    update.error = ask_->error();
+    update.error = is_shared() ? ExplainMissingSharedLocks(*ask_->error()) : *ask_->error();
     NotAcquired(std::move(update));
   }
 }

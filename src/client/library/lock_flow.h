@@ -53,6 +53,9 @@ class LockFlow : public HoldMachine {
 
   const LockUpdate& current() const { return current_; }
   const std::string& key() const { return key_; }
+  bool is_shared() const { return goal_.acquire.is_shared(); }
+  // Whether it waits in this process for other flows of its session.
+  bool is_queued() const { return phase_ == Phase::kQueued; }
 
  private:
   enum class Phase {

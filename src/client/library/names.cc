@@ -34,6 +34,11 @@ const char* Name(Cause cause) {
   return NameIn(kNames, cause);
 }
 
+const char* Name(LockMode mode) {
+  static constexpr std::array<const char*, 3> kNames = {"UNSPECIFIED", "EXCLUSIVE", "SHARED"};
+  return NameIn(kNames, mode);
+}
+
 const char* Name(RefusalCode code) {
   static constexpr std::array<const char*, 16> kNames = {
       "UNSPECIFIED", "HELD",          "WAIT_TIMEOUT",     "QUEUE_FULL",      "TENANT_LIMIT",
@@ -113,7 +118,14 @@ std::string ReadableName(const std::string& resource) {
 }
 
 std::string AcquireResult::fence() const {
-  return granted() == nullptr ? std::string() : FenceOfLock(granted()->fencing_token, resource);
+  return granted() == nullptr ? std::string() : FenceOfLock(granted()->fence_token(), resource);
+}
+
+std::string AcquireResult::slot_fence() const {
+  const Grant* grant = granted();
+  return grant == nullptr || !grant->slot.has_value()
+             ? std::string()
+             : FenceOfSlot(grant->fencing_token, resource, *grant->slot);
 }
 
 }  // namespace holdfast::client

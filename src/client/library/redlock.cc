@@ -4,6 +4,7 @@
 
 #include "client/library/hold_impl.h"
 #include "client/library/redis_master.h"
+#include "client/library/sharing.h"
 
 namespace holdfast::client {
 
@@ -64,6 +65,9 @@ class VoteCollector : public std::enable_shared_from_this<VoteCollector> {
 // This runs on the background thread.
 void StartRedlockFlow(Redlock::Impl redlock, const std::shared_ptr<Hold::Impl>& hold,
                       const LockGoal& goal) {
+  if (const Status valid = RequireExclusive(goal.acquire, "a Redlock lock"); !valid.ok()) {
+    return hold->Reject(valid.error());
+  }
   Runner& runner = redlock.runner;
   const auto self = std::make_shared<std::weak_ptr<RedlockFlow>>();
   redlock.options.broadcast = [&runner, self,

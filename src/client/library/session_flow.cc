@@ -275,11 +275,30 @@ void SessionFlow::Attach(LockFlow& flow) {
   holds_.push_back(&flow);
 }
 
-LockFlow* SessionFlow::FirstFor(const std::string& key) const {
-  const auto first = std::find_if(holds_.begin(), holds_.end(), [&](const LockFlow* flow) {
-    return flow->key() == key && !IsFinal(flow->current().state);
-  });
-  return first == holds_.end() ? nullptr : *first;
+bool SessionFlow::HasEarlierConflict(const LockFlow& flow) const {
+  for (const LockFlow* other : holds_) {
+    if (other == &flow) {
+      break;
+    }
+    if (other->key() == flow.key() && !IsFinal(other->current().state) &&
+        !(other->is_shared() && flow.is_shared())) {
+      return true;
+    }
+  }
+  return false;
+}
+
+std::vector<LockFlow*> SessionFlow::NextInQueue(const std::string& key) const {
+  std::vector<LockFlow*> next;
+  for (LockFlow* flow : holds_) {
+    if (flow->is_queued() && flow->key() == key) {
+      if (HasEarlierConflict(*flow)) {
+        break;  // Every later flow conflicts with this one, or with the one that it waits for.
+      }
+      next.push_back(flow);
+    }
+  }
+  return next;
 }
 
 void SessionFlow::Detach(LockFlow& flow) {

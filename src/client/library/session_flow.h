@@ -45,8 +45,11 @@ class SessionFlow : public Machine {
   const std::string& namespace_name() const { return goal_.open.namespace_name; }
   const std::vector<LockFlow*>& holds() const { return holds_; }
   bool queues_locally() const { return goal_.queue_locally; }
-  // Returns the oldest flow for the lock with this key that has not ended, or null.
-  LockFlow* FirstFor(const std::string& key) const;
+  // Returns whether an older flow for the same lock has not ended, and one of the two is exclusive.
+  // A flow that is not attached yet counts as the newest.
+  bool HasEarlierConflict(const LockFlow& flow) const;
+  // Returns the queued flows for the lock with this key that no longer have such a conflict.
+  std::vector<LockFlow*> NextInQueue(const std::string& key) const;
 
   // For the flows of its holds: take part in what happens to the session; be told how it stands
   // after a grant; have a lost lease released when that is safe and useful.

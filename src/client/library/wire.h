@@ -21,6 +21,7 @@ namespace holdfast::client {
 RawRequest Encode(const Request& request);
 RawRequest EncodeDescribe(const std::string& namespace_name, const std::string& resource);
 RawRequest EncodeList(const ListRequest& request);
+RawRequest EncodeListHolders(const ListHoldersRequest& request);
 RawRequest EncodeAllotToken(const std::string& namespace_name, const std::string& resource);
 RawRequest EncodeCheckToken(const std::string& namespace_name, const std::string& resource,
                             std::uint64_t fencing_token);
@@ -62,6 +63,7 @@ Result<ReleaseResult> DecodeRelease(std::string_view body);
 Result<CancelResult> DecodeCancel(std::string_view body);
 Result<DescribeResult> DecodeDescribe(std::string_view body);
 Result<ListResult> DecodeList(std::string_view body);
+Result<ListHoldersResult> DecodeListHolders(std::string_view body);
 Result<AllotResult> DecodeAllotToken(std::string_view body);
 Result<CheckTokenResult> DecodeCheckToken(std::string_view body);
 Result<BreakResult> DecodeBreak(std::string_view body);

@@ -20,15 +20,6 @@ Request BeginSearch(const Search& search) {
   return request;
 }
 
-// `from` is a holder or a waiter.
-template <typename Message>
-std::optional<ProcessInfo> ProcessOf(const Message& from) {
-  const v1::Process& process = from.process();
-  return from.has_process() ? std::optional(ProcessInfo{process.host(), process.uid(),
-                                                        process.pid(), process.program()})
-                            : std::nullopt;
-}
-
 }  // namespace
 
 RawRequest EncodeWhoAmI() {
@@ -85,17 +76,17 @@ Result<SearchPage<FoundLock>> DecodeFoundLocks(std::string_view body) {
   }
   SearchPage<FoundLock> page{{}, from.next_page_token()};
   for (const v1::SearchLocksResponse::Lock& lock : from.locks()) {
-    page.rows.push_back(
-        {lock.namespace_(),
-         {.resource = lock.resource(),
-          .state = EnumOrUnspecified(lock.state(), ResourceState::kInDelay),
-          .holder = lock.has_holder() ? std::optional(HolderOf(lock.holder())) : std::nullopt,
-          .queue_length = lock.queue_length()},
-         lock.value(),
-         ProcessOf(lock.holder()),
-         lock.has_match(),
-         lock.match().has_waiter() ? std::optional(WaiterOf(lock.match().waiter()))
-                                   : std::nullopt});
+    page.rows.push_back({lock.namespace_(),
+                         {.resource = lock.resource(),
+                          .state = EnumOrUnspecified(lock.state(), ResourceState::kInDelay),
+                          .holder = HolderIn(lock),
+                          .queue_length = lock.queue_length(),
+                          .sharing = SharingIn(lock)},
+                         lock.value(),
+                         ProcessIn(lock.holder()),
+                         lock.has_match(),
+                         lock.match().has_waiter() ? std::optional(WaiterOf(lock.match().waiter()))
+                                                   : std::nullopt});
   }
   return page;
 }
@@ -108,7 +99,8 @@ Result<SearchPage<FoundWait>> DecodeFoundWaits(std::string_view body) {
   SearchPage<FoundWait> page{{}, from.next_page_token()};
   for (const v1::ListWaitsResponse::Wait& wait : from.waits()) {
     page.rows.push_back({wait.namespace_(), wait.resource(), WaiterOf(wait.waiter()),
-                         ProcessOf(wait.waiter()), wait.holder_owner(), wait.queue_length()});
+                         ProcessIn(wait.waiter()), wait.holder_owner(), wait.queue_length(),
+                         SharingIn(wait)});
   }
   return page;
 }
@@ -147,7 +139,7 @@ Result<DetailedDescription> DecodeDetailedDescription(std::string_view body) {
   if (!lock.ok() || !Parse(body, from)) {
     return lock.ok() ? Unreadable("describe") : lock.error();
   }
-  return DetailedDescription{std::move(*lock), ProcessOf(from.holder()),
+  return DetailedDescription{std::move(*lock), ProcessIn(from.holder()),
                              from.holder().break_reason()};
 }
 

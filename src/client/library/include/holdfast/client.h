@@ -78,6 +78,7 @@ class HOLDFAST_API Client {
   Result<DescribeResult> Describe(const std::string& resource,
                                   const std::string& namespace_name = {});
   Result<ListResult> List(const ListRequest& request);
+  Result<ListHoldersResult> ListHolders(const ListHoldersRequest& request);
   Result<CheckTokenResult> CheckToken(const std::string& resource, std::uint64_t fencing_token,
                                       const std::string& namespace_name = {});
   Result<BreakResult> Break(const BreakRequest& request);

@@ -34,8 +34,16 @@ class HOLDFAST_API Hold {
   bool EnsureHeld() const;
   // To be sent with everything that is done under the lock; 0 before it is granted.
   std::uint64_t fencing_token() const;
-  // Returns TOKEN@LOCK, which a guard checks. It is empty before the lock is granted.
+  // Returns TOKEN@LOCK, which a guard checks. It is empty before the lock is granted. For a shared
+  // hold, TOKEN is its generation.
   std::string fence() const;
+  // Whether the lock was granted in shared mode.
+  bool shared() const;
+  // A hold with a limit and one permit has a number below its limit, which no other hold has at the
+  // same time.
+  std::optional<std::uint32_t> slot() const;
+  // Returns TOKEN@LOCK/SLOT, for a guard of what the slot stands for. It is empty without a slot.
+  std::string slot_fence() const;
   LockUpdate Current() const;
 
   // For work that must not be cut off by a Release in another thread: nothing if EnsureHeld() says
@@ -68,8 +76,11 @@ class HOLDFAST_API Work {
   // Gate for each further step: false at or after the local deadline. A Release does not change it.
   bool EnsureHeld() const;
   std::uint64_t fencing_token() const;
-  // As Hold::fence.
+  // These four are as in Hold.
   std::string fence() const;
+  bool shared() const;
+  std::optional<std::uint32_t> slot() const;
+  std::string slot_fence() const;
   const std::string& resource() const;
   // As Hold::stop_token.
   std::stop_token stop_token() const;

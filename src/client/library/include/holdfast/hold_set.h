@@ -2,7 +2,9 @@
 // escaped names, so that two callers who want the same locks cannot block each other for ever.
 #pragma once
 
+#include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -12,12 +14,23 @@
 
 namespace holdfast::client {
 
+// A lock with a mode of its own. The options are those of AcquireRequest.
+struct LockItem {
+  std::string resource;
+  bool shared = false;
+  std::optional<std::uint32_t> limit = std::nullopt;
+  std::optional<std::uint32_t> permits = std::nullopt;
+};
+
+// It needs at least one lock in `resources` or `items`. A repeated name is taken once, in its
+// strongest mode: exclusive if any is, and otherwise with the lowest limit and the most permits.
 struct AcquireAllGoal {
-  std::vector<std::string> resources;  // at least one; a name that comes twice counts once
+  std::vector<std::string> resources;  // These are taken in the mode of `acquire`.
   // For each of them; `resource` and `request_id` stay empty. `wait` is the time for all together.
   AcquireRequest acquire;
   Duration stop_time{};                             // as in LockGoal
   std::optional<Duration> max_hold = std::nullopt;  // As in LockGoal, from the grant of each lock.
+  std::vector<LockItem> items = {};
 };
 
 // Methods are thread-safe.

@@ -15,14 +15,6 @@
 
 namespace holdfast::client {
 
-// A process behind an agent, as that agent has seen it on its Unix socket.
-struct ProcessInfo {
-  std::string host;
-  std::uint32_t uid = 0;
-  std::uint32_t pid = 0;
-  std::string program;  // The name of the program, without its arguments.
-};
-
 struct DetailedDescription {
   DescribeResult lock;
   std::optional<ProcessInfo> holder_process;
@@ -90,6 +82,7 @@ struct FoundWait {
   std::optional<ProcessInfo> process;
   std::string holder_owner;  // Empty while nobody holds the lock.
   std::uint32_t queue_length = 0;
+  std::optional<LockSharing> sharing = std::nullopt;  // With it, `holder_owner` is the oldest.
 };
 
 struct SessionSearch : Search {

@@ -83,8 +83,9 @@ struct SessionGoal {
   Duration stop_time{};  // of the slowest work on its holds
   // How long a session in jeopardy is asked for before it counts as expired.
   Duration jeopardy = Seconds(45);
-  // The service refuses a session's second request for one lock. With this option, a Lock that has
-  // a wait and no request id of its own waits in this process for the earlier ones instead.
+  // The service refuses a session's second request for one lock, unless both are shared. With this
+  // option, a Lock that has a wait and no request id of its own waits in this process for the
+  // earlier ones instead.
   bool queue_locally = false;
 };
 

@@ -42,6 +42,34 @@ enum class Cause {
 HOLDFAST_API const char* Name(Guarantee guarantee);
 HOLDFAST_API const char* Name(Cause cause);
 
+enum class LockMode { kUnspecified, kExclusive, kShared };
+HOLDFAST_API const char* Name(LockMode mode);
+
+// How one hold or waiter shares a lock.
+struct LockShare {
+  std::uint32_t limit = 0;  // 0 means no limit.
+  std::uint32_t permits = 1;
+  // The token in the fence, which overlapping holds have in common. It is 0 for a waiter and in
+  // events.
+  std::uint64_t generation = 0;
+};
+
+// The state of a lock that has shared holds, or lock-delays after them.
+struct LockSharing {
+  std::uint32_t holders = 0;
+  std::uint32_t delayed_holds = 0;   // These have expired, but still use their permits and slots.
+  std::uint32_t permits_in_use = 0;  // It includes those of the delayed holds.
+  std::uint32_t limit = 0;           // The lowest limit of these holds, or 0 if none has one.
+};
+
+// A process behind an agent, as that agent has seen it on its Unix socket.
+struct ProcessInfo {
+  std::string host;
+  std::uint32_t uid = 0;
+  std::uint32_t pid = 0;
+  std::string program;  // The name of the program, without its arguments.
+};
+
 struct Holder {
   std::string owner;
   std::string principal;
@@ -54,6 +82,10 @@ struct Holder {
   bool revoking = false;
   std::string on_session_fp;
   std::map<std::string, std::string> metadata;
+  std::optional<LockShare> shared = std::nullopt;
+  std::optional<std::uint32_t> slot = std::nullopt;
+  std::optional<ProcessInfo> process = std::nullopt;
+  std::string break_reason = {};  // Why the lease is being ended, while it is `revoking`.
 };
 
 // Lets the service forget answered request ids early; filled by the client, see watermark.h.
@@ -80,6 +112,16 @@ struct AcquireRequest {
   Duration wait{};              // 0: try once
   std::map<std::string, std::string> metadata;
   std::optional<ClientContext> context;
+  // Whether other shared requests may hold the lock at the same time. This needs feature level 6.
+  // Elections, jobs that run once and Redlock are always exclusive, and reject these three options.
+  bool shared = false;
+  // The most permits that may be in use while this request holds the lock, from 1 to 1,000,000. It
+  // implies `shared`, and makes the lock a semaphore.
+  std::optional<std::uint32_t> limit = std::nullopt;
+  // How many permits this request uses, from 1 (the default) to `limit`, which it needs.
+  std::optional<std::uint32_t> permits = std::nullopt;
+
+  bool is_shared() const { return shared || limit.has_value() || permits.has_value(); }
 };
 
 struct Grant {
@@ -91,6 +133,14 @@ struct Grant {
   Guarantee guarantee = Guarantee::kUnspecified;
   WallTime expires_at{};  // for display
   std::string lease_fp;
+  std::optional<LockShare> shared = std::nullopt;
+  // A hold with a limit and one permit has a number below its limit, which no other hold has at the
+  // same time.
+  std::optional<std::uint32_t> slot = std::nullopt;
+
+  // Returns the token of the fence. Shared holders use their generation, so that a guard does not
+  // reject one of them because of another.
+  std::uint64_t fence_token() const { return shared ? shared->generation : fencing_token; }
 };
 
 enum class RefusalCode {
@@ -120,6 +170,7 @@ struct Refusal {
   std::optional<Duration> retry_after;
   Cause cause = Cause::kUnspecified;
   std::string limit;
+  std::optional<LockSharing> sharing = std::nullopt;  // With it, `holder` is the oldest.
 };
 
 // Returns the spelling of a lock's name for people. It accepts the `resource` of any result, and
@@ -137,6 +188,8 @@ struct AcquireResult {
   const Refusal* refused() const { return std::get_if<Refusal>(&outcome); }
   // Returns TOKEN@LOCK, which a guard checks. It is empty if the lock was refused.
   HOLDFAST_API std::string fence() const;
+  // Returns TOKEN@LOCK/SLOT, for a guard of what the slot stands for. It is empty without a slot.
+  HOLDFAST_API std::string slot_fence() const;
 };
 
 struct RenewRequest {
@@ -211,6 +264,8 @@ struct Waiter {
   Duration waiting_for{};
   Duration wait_left{};
   bool detached = false;
+  std::optional<LockShare> shared = std::nullopt;
+  bool blocks_queue = false;  // Describe sets it for the waiter that has to be served first.
 };
 
 struct Transition {
@@ -220,6 +275,8 @@ struct Transition {
   std::uint64_t fencing_token = 0;
   std::string owner;
   std::string reason;
+  // For a shared hold, how many of them there were after this transition.
+  std::optional<std::uint32_t> holders = std::nullopt;
 };
 
 struct DescribeResult {
@@ -234,6 +291,23 @@ struct DescribeResult {
   Guarantee guarantee = Guarantee::kUnspecified;
   std::string value;
   std::uint64_t index = 0;
+  LockMode mode = LockMode::kUnspecified;  // A lock that is not held has none.
+  std::optional<LockSharing> sharing = std::nullopt;
+  // The oldest 100 holders of a shared lock, of which `holder` is the first. ListHolders has all.
+  std::vector<Holder> holders = {};
+};
+
+struct ListHoldersRequest {
+  std::string namespace_name = {};
+  std::string resource = {};
+  std::uint32_t page_size = 0;  // 0 means 100, and the maximum is 1000.
+  std::string page_token = {};  // It is empty for the first page.
+};
+
+struct ListHoldersResult {
+  std::string resource;
+  std::vector<Holder> holders;  // The oldest comes first.
+  std::string next_page_token;  // It is empty on the last page.
 };
 
 struct ListRequest {
@@ -248,6 +322,7 @@ struct ListItem {
   ResourceState state = ResourceState::kUnspecified;
   std::optional<Holder> holder;
   std::uint32_t queue_length = 0;
+  std::optional<LockSharing> sharing = std::nullopt;
 };
 
 struct ListResult {
@@ -276,6 +351,8 @@ struct BreakRequest {
   bool dry_run = false;
   bool now = false;
   bool unsafe = false;
+  // Breaks only the holder with this token, and not all of them. This needs feature level 6.
+  std::optional<std::uint64_t> fencing_token = std::nullopt;
 };
 
 enum class BreakOutcome {
@@ -293,6 +370,9 @@ struct BreakResult {
   BreakOutcome outcome = BreakOutcome::kUnspecified;
   std::optional<Holder> holder;
   std::string next_owner;
+  std::optional<LockSharing> sharing = std::nullopt;  // As it was before the break.
+  // The oldest 100 shared holders to which the break applies.
+  std::vector<Holder> holders = {};
 };
 
 struct WatchRequest {
@@ -324,6 +404,11 @@ struct WatchEvent {
   std::string value;
   std::string reason;
   WallTime at{};
+  LockMode mode = LockMode::kUnspecified;  // That of the hold or waiter which the event is about.
+  std::optional<LockShare> shared = std::nullopt;
+  std::optional<std::uint32_t> slot = std::nullopt;
+  // In the mode kShared, how many holds the lock has after this event.
+  std::optional<std::uint32_t> holders = std::nullopt;
 };
 
 struct WatchGap {
