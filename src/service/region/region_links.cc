@@ -49,11 +49,8 @@ void RegionLinks::Queue(Channel& channel, engine::EngineInput&& input,
   if (level <= core::DomainMessages::kFirstLevel || (is_known && level <= channel.peer_level)) {
     channel.forwarder.Accept(std::move(input), output);
   } else if (is_known) {
-    const Error too_old{ErrorCode::kUnsupported,
-                        "the region that owns the domain runs a release that does not support this "
-                        "request",
-                        "level",
-                        {}};
+    const Error too_old =
+        engine::ReceiverTooOldError(input.proposal.request, "the region that owns the domain");
     output.replies.emplace_back(input.front, engine::Reply{input.proposal.tag, too_old});
   } else {
     channel.awaiting_level.push_back(std::move(input));

@@ -24,14 +24,15 @@ class RegionLinksTest : public testing::Test, public Transport {
                  std::string frame) override {
     const Result<engine::Forwarded> forwarded = engine::DecodeForwarded(frame);
     for (const engine::Proposal& proposal : forwarded->proposals) {
-      sent_.emplace_back(core::NameOf(std::get<core::Query>(proposal.request)));
+      std::visit([this](const auto& any) { sent_.emplace_back(core::NameOf(any)); },
+                 proposal.request);
     }
   }
   void CloseLink(const std::string& /*region*/) override {}
 
-  void Forward(std::uint64_t tag, core::Query query) {
+  void Forward(std::uint64_t tag, engine::Request request) {
     links_.Forward({.name = "b", .addresses = {"b:1"}},
-                   {engine::EngineInput::Kind::kPropose, 1, {tag, std::move(query)}}, output_);
+                   {engine::EngineInput::Kind::kPropose, 1, {tag, std::move(request)}}, output_);
     links_.Flush({}, output_);
   }
   void AnswerHandshake(std::uint32_t level) {
@@ -71,6 +72,21 @@ TEST_F(RegionLinksTest, AnOlderReleaseGetsOnlyWhatItKnows) {
   Forward(3, plan_);
   EXPECT_EQ(sent_, (std::vector<std::string>{"get_status", "describe"}));
   EXPECT_EQ(Errors(), std::vector(2, ErrorCode::kUnsupported));
+}
+
+TEST_F(RegionLinksTest, AReleaseWithoutSharedLocksGetsNoRequestForThem) {
+  core::Acquire acquire;
+  acquire.share = core::Share{};
+  Forward(1, core::Command{"p", "eu.default", acquire});
+  AnswerHandshake(5);
+  Forward(
+      2, core::Command{"p", "eu.default", core::Break{.resource = "a", .reason = "b", .token = 7}});
+  Forward(3, core::ListHolders{"eu.default", "a"});
+  EXPECT_EQ(sent_, std::vector<std::string>{"get_status"});
+  ASSERT_EQ(Errors(), std::vector(3, ErrorCode::kUnsupported));
+  const Error& error = std::get<Error>(output_.replies[0].second.answer);
+  EXPECT_EQ(error.field, "level");
+  EXPECT_NE(error.message.find("needs feature level 6"), std::string::npos);
 }
 
 TEST_F(RegionLinksTest, AWaitingRequestFailsWithItsLinkUnlessItWasAbandoned) {

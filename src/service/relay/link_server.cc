@@ -24,6 +24,12 @@ bool IsOneOf(const engine::Request& request) {
   return ((RequestAs<Body>(request) != nullptr) || ...);
 }
 
+// After a restart, an agent asks for each of its shared holds at once, with a page of one holder.
+bool IsList(const engine::Request& request) {
+  const auto* holders = RequestAs<core::ListHolders>(request);
+  return IsOneOf<core::List>(request) || (holders != nullptr && holders->page_size != 1);
+}
+
 // Higher feature levels have added nothing that a node sends to an agent unasked. This matters
 // because the first use of a central pool raises the level, which must not cut off older agents.
 constexpr std::uint32_t kLastLevelOnLinks = 4;
@@ -86,19 +92,6 @@ void HideOtherNamespaces(const auth::Caller& caller, AnyView& view) {
   if constexpr (requires { view.namespaces; }) {
     std::erase_if(view.namespaces,
                   [&](const auto& one) { return !auth::MayUse(caller, one.name); });
-  }
-}
-
-// An agent cannot decode a policy that has fields of a feature level which it does not know.
-void HidePoliciesAbove(std::uint32_t level, engine::Reply& reply) {
-  if (auto* changed = OutcomeAs<core::NamespaceChanged>(reply)) {
-    core::ResetFieldsAbove(level, changed->policy);
-  } else if (auto* one = ViewAs<core::NamespaceView>(reply)) {
-    core::ResetFieldsAbove(level, one->policy);
-  } else if (auto* all = ViewAs<core::NamespacesView>(reply)) {
-    for (core::NamespaceView& each : all->namespaces) {
-      core::ResetFieldsAbove(level, each.policy);
-    }
   }
 }
 
@@ -184,7 +177,8 @@ void LinkServer::FinishHandshake(const engine::Reply& counts) {
                                      view->feature_level, agent_level_));
   } else {
     welcomed_ = true;
-    unsent_.welcome = {options_.caller.principal, options_.cluster(), options_.caller};
+    unsent_.welcome = {options_.caller.principal, options_.cluster(), options_.caller,
+                       core::kFeatureLevelMax};
   }
 }
 
@@ -200,7 +194,7 @@ Status LinkServer::OnRequest(const RequestMessage& message, BootTime now) {
              held_.size() < kNamespacesMax) {
     HoldKeepAlive(message.id, std::get<core::Command>(std::move(*request)), message.hold, now);
   } else {
-    if (IsOneOf<core::List>(*request)) {
+    if (IsList(*request)) {
       lists_.insert(message.id);
     } else if (IsOneOf<core::ChangeKeys>(*request)) {
       open_[message.id].database = std::get<core::Command>(*request).name_space;
@@ -234,7 +228,7 @@ Result<engine::Request> LinkServer::Admit(const RequestMessage& message) {
     return InvalidArgument("sha1", "the SHA-1 digest of the script",
                            "sha1 does not match the script");
   }
-  if (IsOneOf<core::List>(*request) && lists_.size() >= kListsMax) {
+  if (IsList(*request) && lists_.size() >= kListsMax) {
     return OverloadedError("this agent has too many pending list requests");
   }
   auth::NarrowScan(options_.caller, *request);
@@ -349,7 +343,6 @@ void LinkServer::OnReply(MessageId id, engine::Reply&& reply) {
     }
   }
   MaskHolderIds(reply);
-  HidePoliciesAbove(agent_level_, reply);
   if (auto* view = std::get_if<core::View>(&reply.answer)) {
     std::visit([this](auto& any) { HideOtherNamespaces(options_.caller, any); }, *view);
   }
@@ -361,7 +354,7 @@ void LinkServer::Respond(MessageId id, const engine::Reply& reply) {
   if (open == open_.end()) {
     return;  // The agent has abandoned the request in the meantime.
   }
-  ResponseMessage& response = unsent_.responses.emplace_back(PackReply(id, reply));
+  ResponseMessage& response = unsent_.responses.emplace_back(PackReply(id, reply, agent_level_));
   response.held = open->second.held;
   response.revoked = std::move(open->second.revoked);
   unsent_bytes_ += sizeof response + response.answer.size();

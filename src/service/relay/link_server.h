@@ -32,7 +32,7 @@ class LinkServer {
   // This limits the subscriptions and, separately, the held keepalives.
   static constexpr std::size_t kNamespacesMax = 1024;
   static constexpr Duration kKeepAliveHoldMax = Seconds(60);
-  // Responses to List may be large, so only this many may be open or unsent.
+  // Responses to List and ListHolders may be large, so only this many may be open or unsent.
   static constexpr std::size_t kListsMax = 64;
 
   // Every field must be set.

@@ -34,6 +34,51 @@ Id128 MakeId(std::uint8_t byte) {
   return id;
 }
 
+// Two holders of a shared lock, whose secret ids consist of the bytes 1 to 4.
+std::vector<core::HolderView> MakeHolders() {
+  std::vector<core::HolderView> holders(2);
+  std::uint8_t byte = 0;
+  for (core::HolderView& holder : holders) {
+    holder.owner = "reader";
+    holder.lease_id = MakeId(++byte);
+    holder.session = MakeId(++byte);
+    holder.shared = core::SharedHold{};
+  }
+  return holders;
+}
+
+template <typename Message>
+Message OfSharedLock() {
+  Message message;
+  if constexpr (requires { message.sharing; }) {
+    message.sharing = core::SharingView{.holders = 2};
+    message.holder = std::make_unique<core::HolderView>(MakeHolders().front());
+  }
+  if constexpr (requires { message.holders; }) {
+    message.holders = MakeHolders();
+  }
+  return message;
+}
+
+// Returns one reply of each kind that earlier releases know, and that can describe a shared lock.
+std::vector<engine::Reply> MakeRepliesAboutSharedLock() {
+  core::ListView list;
+  list.items.push_back(OfSharedLock<core::ResourceView>());
+  std::vector<engine::Reply> replies;
+  replies.push_back({.answer = core::Outcome(OfSharedLock<core::Refused>())});
+  replies.push_back({.answer = core::Outcome(OfSharedLock<core::Broken>())});
+  replies.push_back({.answer = core::View(OfSharedLock<core::ResourceView>())});
+  replies.push_back({.answer = core::View(std::move(list))});
+  return replies;
+}
+
+std::uint32_t AddedFieldsLevelIn(const engine::Reply& reply) {
+  const auto level = [](const auto& any) { return core::AddedFieldsLevelOf(any); };
+  const auto* outcome = std::get_if<core::Outcome>(&reply.answer);
+  return outcome != nullptr ? std::visit(level, *outcome)
+                            : std::visit(level, std::get<core::View>(reply.answer));
+}
+
 class LinkServerTest : public ::testing::Test {
  protected:
   NodeFrame Handshake(const Hello& hello, std::uint32_t level) {
@@ -64,6 +109,12 @@ class LinkServerTest : public ::testing::Test {
     EXPECT_TRUE(Send(request).ok());
     EXPECT_THAT(server_.TakeProposals(), IsEmpty());
     return std::get<Error>(UnpackReply(TakeNodeFrame().responses.at(0))->answer).code;
+  }
+  // Returns the message in which the agent gets this reply.
+  ResponseMessage Deliver(engine::Reply&& reply) {
+    EXPECT_TRUE(Send(core::Query(core::Describe{"default", "r"})).ok());
+    server_.OnReply(id_, std::move(reply));
+    return TakeNodeFrame().responses.at(0);
   }
   void Publish(core::Cause cause, const std::string& principal, const std::string& resource) {
     std::vector<core::Event> events(1);
@@ -210,15 +261,69 @@ TEST_F(LinkServerTest, TellsTheAgentTheRightsOfItsCaller) {
   EXPECT_FALSE(rights.scripts);
 }
 
-TEST(RelayMessages, AWelcomeOfAnOlderNodeHasNoRights) {
+TEST_F(LinkServerTest, TellsTheAgentItsHighestFeatureLevel) {
+  EXPECT_EQ(Handshake({.level = 4}, 1).welcome.value().level, core::kFeatureLevelMax);
+}
+
+TEST(RelayMessages, AWelcomeOfAnOlderNodeHasNoRightsAndNoLevel) {
   NodeFrame frame;
-  frame.welcome = {"app", "c"};
+  frame.welcome = {"app", "c", std::nullopt, core::kFeatureLevelMax};
   std::string bytes = Encode(frame);
-  bytes.pop_back();  // This byte says whether rights follow.
+  bytes.resize(bytes.size() - 2);  // One byte says whether rights follow, and one is the level.
   const Result<NodeFrame> decoded = DecodeNodeFrame(bytes);
   ASSERT_TRUE(decoded.ok());
   EXPECT_EQ(decoded->welcome.value().principal, "app");
   EXPECT_FALSE(decoded->welcome.value().rights.has_value());
+  EXPECT_EQ(decoded->welcome.value().level, kUnstatedLevel);
+}
+
+TEST(RelayMessages, WhatEventsSayAboutSharedLocksFollowsAllThatOlderAgentsRead) {
+  NodeFrame frame;
+  frame.event_batches.assign(2, {"default", 1, {}, std::vector<core::Event>(2), {}});
+  frame.responses.push_back(PackReply(1, {.answer = core::Outcome(core::Done{})}));
+  const std::string exclusive = Encode(frame);
+  const core::SharedEvent shared{{.limit = 4}, 2, 3};
+  frame.event_batches[1].events[0].shared = shared;
+  const std::string bytes = Encode(frame);
+  EXPECT_TRUE(bytes.starts_with(exclusive));
+  const std::vector<core::Event> events = DecodeNodeFrame(bytes).value().event_batches.at(1).events;
+  EXPECT_TRUE(events.at(0).shared == shared);
+  EXPECT_FALSE(events.at(1).shared.has_value());
+  EXPECT_FALSE(DecodeNodeFrame(bytes.substr(0, bytes.size() - 1)).ok());
+}
+
+TEST_F(LinkServerTest, ShowsAReleasedAgentASharedLockAsHeldByItsOldestHolder) {
+  Handshake({.level = 5}, core::kSharedLocksLevel);
+  for (engine::Reply& reply : MakeRepliesAboutSharedLock()) {
+    const ResponseMessage message = Deliver(std::move(reply));
+    EXPECT_THAT(message.answer, HasSubstr("reader"));
+    EXPECT_EQ(AddedFieldsLevelIn(UnpackReply(message).value()), 0U);
+  }
+}
+
+TEST_F(LinkServerTest, ShowsTheHoldersOfASharedLockWithoutTheirCapabilities) {
+  Connect();
+  std::vector<engine::Reply> replies = MakeRepliesAboutSharedLock();
+  replies.push_back({.answer = core::View(OfSharedLock<core::HoldersView>())});
+  for (engine::Reply& reply : replies) {
+    const std::uint32_t level = AddedFieldsLevelIn(reply);
+    const ResponseMessage message = Deliver(std::move(reply));
+    EXPECT_EQ(AddedFieldsLevelIn(UnpackReply(message).value()), level);
+    EXPECT_THAT(message.answer, HasSubstr("reader"));
+    for (char byte = 1; byte <= 4; ++byte) {
+      EXPECT_EQ(message.answer.find(std::string(sizeof(Id128), byte)), std::string::npos);
+    }
+  }
+}
+
+TEST_F(LinkServerTest, LimitsTheOpenPagesOfHoldersUnlessTheyHaveOnlyOne) {
+  Connect();
+  for (std::size_t i = 0; i < LinkServer::kListsMax; ++i) {
+    ASSERT_TRUE(Send(core::Query(core::ListHolders{"default", "r"})).ok());
+  }
+  ASSERT_TRUE(Send(core::Query(core::ListHolders{"default", "r", 1})).ok());
+  EXPECT_EQ(server_.TakeProposals().size(), LinkServer::kListsMax + 1);
+  EXPECT_EQ(SendRefused(core::Query(core::ListHolders{"default", "r"})), ErrorCode::kOverloaded);
 }
 
 TEST_F(LinkServerTest, ShowsFingerprintsAndNoCapabilities) {

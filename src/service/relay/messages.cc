@@ -2,6 +2,7 @@
 // format (docs/internals/formats/agent.md).
 #include "service/relay/messages.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "common/base/archive.h"
@@ -28,6 +29,11 @@ void Archive(A& a, Event& event) {
   if (event.kind == KeyMessages::kPublished) {
     a(event.keys);
   }
+}
+
+template <typename A>
+void Archive(A& a, SharedEvent& event) {
+  a(event.share, event.slot, event.holders);
 }
 
 }  // namespace core
@@ -93,6 +99,21 @@ Error UndecodableFrameError() {
   return CorruptError("cannot decode a frame between the agent and the node");
 }
 
+bool HasSharedEvent(const EventBatch& batch) {
+  return std::any_of(batch.events.begin(), batch.events.end(),
+                     [](const core::Event& event) { return event.shared.has_value(); });
+}
+
+// Archives what the events say about shared locks, with one entry for each event of the frame.
+template <typename A, typename Frame>
+void ArchiveSharedEvents(A& a, Frame& frame) {
+  for (auto& batch : frame.event_batches) {
+    for (auto& event : batch.events) {
+      a(event.shared);
+    }
+  }
+}
+
 }  // namespace
 
 // A hello or a rejection comes first in its frame, and the decoder reads nothing after it. That way
@@ -119,8 +140,12 @@ std::string Encode(const NodeFrame& frame) {
   ByteWriter out;
   ArchiveWriter writer(out);
   writer(frame.rejection, frame.welcome, frame.event_batches, frame.responses);
+  // Older agents ignore the rest of a frame.
   if (frame.welcome.has_value()) {
-    writer.Later(frame.welcome->rights);  // Older agents ignore the rest of a frame.
+    writer(frame.welcome->rights, frame.welcome->level);
+  }
+  if (std::any_of(frame.event_batches.begin(), frame.event_batches.end(), HasSharedEvent)) {
+    ArchiveSharedEvents(writer, frame);
   }
   return out.Take();
 }
@@ -146,6 +171,10 @@ Result<NodeFrame> DecodeNodeFrame(std::string_view bytes) {
   }
   if (frame.welcome.has_value()) {
     reader.Later(frame.welcome->rights);
+    reader.Later(frame.welcome->level);
+  }
+  if (!in.AtEnd()) {
+    ArchiveSharedEvents(reader, frame);
   }
   return in.ok() ? Result<NodeFrame>(std::move(frame)) : UndecodableFrameError();
 }
@@ -167,9 +196,9 @@ Result<engine::Request> UnpackRequest(const RequestMessage& message) {
   return request;
 }
 
-ResponseMessage PackReply(MessageId id, const engine::Reply& reply) {
+ResponseMessage PackReply(MessageId id, const engine::Reply& reply, std::uint32_t agent_level) {
   ByteWriter out;
-  codec::EncodeAnswer(reply.answer, out);
+  codec::EncodeAnswer(reply.answer, out, agent_level);
   return {.id = id,
           .answer = out.Take(),
           .index = reply.index,

@@ -16,6 +16,7 @@
 #include "common/base/time.h"
 #include "holdfast/result.h"
 #include "service/core/event.h"
+#include "service/core/limits.h"
 #include "service/engine/front.h"
 
 namespace holdfast::relay {
@@ -24,6 +25,9 @@ namespace holdfast::relay {
 inline constexpr std::uint32_t kVersion = 1;
 // An agent starts a new frame at this size. A node accepts frames of up to 4 MiB.
 inline constexpr std::size_t kFrameBytes = std::size_t{1} << 20U;
+
+// Releases up to 0.2.0 do not tell an agent their highest feature level. It is at most this one.
+inline constexpr std::uint32_t kUnstatedLevel = 5;
 
 // Matches a response to its request. It is unique among the open requests of a link, and never 0.
 using MessageId = std::uint32_t;
@@ -65,6 +69,7 @@ struct Welcome {
   std::string cluster;  // As engine::ClusterOf returns it.
   // The rights of the principal. Nodes of release 98848d7 do not send them.
   std::optional<auth::Caller> rights = std::nullopt;
+  std::uint32_t level = kUnstatedLevel;  // The highest feature level that the node supports.
 };
 
 // The events of one namespace at one log position. Batches arrive in the order of the log.
@@ -107,7 +112,9 @@ Result<NodeFrame> DecodeNodeFrame(std::string_view bytes);
 // These convert between the engine's requests and replies and their messages.
 RequestMessage PackRequest(MessageId id, const engine::Request& request, Duration hold);
 Result<engine::Request> UnpackRequest(const RequestMessage& message);
-ResponseMessage PackReply(MessageId id, const engine::Reply& reply);
+// The message lacks the added fields that an agent of `agent_level` could not decode.
+ResponseMessage PackReply(MessageId id, const engine::Reply& reply,
+                          std::uint32_t agent_level = core::kFeatureLevelMax);
 Result<engine::Reply> UnpackReply(const ResponseMessage& message);
 
 // These return the body of a request or reply if it has the type `Body`, and null otherwise.

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <memory>
 
+#include <fmt/core.h>
+
 #include "common/base/archive.h"
 #include "service/codec/forward_codec.h"
 #include "service/core/quota/agent_report.h"
@@ -70,6 +72,15 @@ std::uint32_t LevelToDecode(const Request& request) {
                : core::LevelOf(*command);
   }
   return core::LevelOf(std::get<core::Query>(request));
+}
+
+Error ReceiverTooOldError(const Request& request, std::string_view receiver) {
+  return {ErrorCode::kUnsupported,
+          fmt::format("{} runs a release that does not support this request, which needs feature "
+                      "level {}: upgrade it",
+                      receiver, LevelToDecode(request)),
+          "level",
+          {}};
 }
 
 void Forwarder::Accept(EngineInput&& input, EngineOutput& output) {
@@ -213,12 +224,12 @@ Result<Forwarded> DecodeForwarded(std::string_view frame) {
   return forwarded;
 }
 
-std::string EncodeReplies(const std::vector<Reply>& replies) {
+std::string EncodeReplies(const std::vector<Reply>& replies, std::uint32_t peer_level) {
   ByteWriter out;
   ArchiveWriter writer(out);
   for (const Reply& reply : replies) {
     ByteWriter body;
-    codec::EncodeAnswer(reply.answer, body);
+    codec::EncodeAnswer(reply.answer, body, peer_level);
     writer(reply.tag, reply.index, reply.waited, body.Take());
   }
   return out.Take();

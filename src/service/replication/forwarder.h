@@ -14,6 +14,7 @@
 
 #include "common/base/bytes.h"
 #include "holdfast/result.h"
+#include "service/core/limits.h"
 #include "service/engine/engine.h"
 #include "service/engine/front.h"
 
@@ -22,6 +23,9 @@ namespace holdfast::engine {
 // Returns the feature level that a node must support in order to decode the request. An older node
 // would close the link, and so fail the other requests on it.
 std::uint32_t LevelToDecode(const Request& request);
+// Returns the error for a request that is not forwarded for that reason. `receiver` is the subject
+// of a sentence, such as "the leader".
+Error ReceiverTooOldError(const Request& request, std::string_view receiver);
 
 // A node can decode agents' reports if its release supports this level. The log's level is
 // irrelevant, because reports are not written to the log.
@@ -72,6 +76,8 @@ struct Forwarded {
 };
 // kCorrupt: the link has to be broken off.
 Result<Forwarded> DecodeForwarded(std::string_view frame);
-std::string EncodeReplies(const std::vector<Reply>& replies);
+// The frame lacks the added fields that a node of `peer_level` could not decode.
+std::string EncodeReplies(const std::vector<Reply>& replies,
+                          std::uint32_t peer_level = core::kFeatureLevelMax);
 
 }  // namespace holdfast::engine

@@ -138,6 +138,25 @@ TEST(Forwarder, AFrameForAnOlderNodeHasNoTraceOfAReport) {
   EXPECT_EQ(with_report.TakeFrame(/*with_reports=*/true), "");
 }
 
+TEST(Forwarder, AReplyForAnOlderNodeHasNoTraceOfSharing) {
+  std::vector<Reply> replies;
+  replies.push_back(Reply{1, core::View(core::ResourceView{}), 7});
+  const std::string exclusive = EncodeReplies(replies);
+  std::get<core::ResourceView>(std::get<core::View>(replies[0].answer)).sharing.emplace();
+  EXPECT_EQ(EncodeReplies(replies, core::kSharedLocksLevel - 1), exclusive);
+  EXPECT_NE(EncodeReplies(replies, core::kSharedLocksLevel), exclusive);
+}
+
+TEST(Forwarder, APolicyForAnOlderNodeLacksTheLaterFields) {
+  std::vector<Reply> replies;
+  replies.push_back(Reply{1, core::View(core::NamespaceView{}), 7});
+  const std::string plain = EncodeReplies(replies);
+  std::get<core::NamespaceView>(std::get<core::View>(replies[0].answer))
+      .policy.holders_per_resource = 7;
+  EXPECT_EQ(EncodeReplies(replies, core::kSharedLocksLevel - 1), plain);
+  EXPECT_NE(EncodeReplies(replies, core::kSharedLocksLevel), plain);
+}
+
 TEST(Forwarder, DamagedFramesAreRefused) {
   Forwarder forwarder;
   EngineOutput output;

@@ -126,13 +126,7 @@ void Router::Forward(EngineInput&& input, Source source, EngineOutput& output) {
   if (!member_.LeaderKnows(LevelToDecode(request))) {
     // It would break the link, with the requests of all others on it.
     output.replies.emplace_back(
-        input.front,
-        Reply{input.proposal.tag,
-              Error{ErrorCode::kUnsupported,
-                    "the leader runs a release that does not support that feature level",
-                    "level",
-                    {}},
-              0});
+        input.front, Reply{input.proposal.tag, ReceiverTooOldError(request, "the leader"), 0});
     return;
   }
   // Such an agent would wait for ever. It has nothing to lose, and the error makes it try another

@@ -16,6 +16,7 @@
 #include "common/grpc/frame_link.h"
 #include "common/grpc/open_calls.h"
 #include "holdfast/internal/v1/peer.grpc.pb.h"
+#include "service/core/limits.h"
 #include "service/replication/snapshot_transfer.h"
 
 namespace holdfast::peers {
@@ -75,6 +76,7 @@ class GrpcPeerPort : public engine::PeerPort {
     auto made = std::make_shared<Link>(
         open_links_,
         [this, stub](grpc::ClientContext& context) {
+          context.AddMetadata(kCallerLevel, std::to_string(core::kFeatureLevelMax));
           if (!from_region_.empty()) {
             context.AddMetadata(kFromRegion, from_region_);
           }

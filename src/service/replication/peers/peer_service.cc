@@ -16,6 +16,7 @@
 
 #include "common/base/errors.h"
 #include "common/base/log.h"
+#include "common/base/value_text.h"
 #include "common/grpc/completion.h"
 #include "common/grpc/grpc_listener.h"
 #include "common/grpc/open_calls.h"
@@ -31,6 +32,19 @@ namespace {
 namespace pb = internal::v1;
 
 constexpr int kFrameBytesMax = 64 << 20;
+
+// Returns the highest feature level that both ends of a link support. A region of an earlier
+// release may ask about a lock that is shared here, and would close the link if it got the details.
+std::uint32_t LevelOfCaller(const grpc::ServerContext& context) {
+  constexpr std::uint64_t kLevelOfSilentCaller = 5;
+  const auto found = context.client_metadata().find(kCallerLevel);
+  const std::optional<std::uint64_t> level =
+      found == context.client_metadata().end()
+          ? std::nullopt
+          : ParseCount(std::string_view(found->second.data(), found->second.size()));
+  return static_cast<std::uint32_t>(
+      std::min<std::uint64_t>(level.value_or(kLevelOfSilentCaller), core::kFeatureLevelMax));
+}
 
 // Streams of requests are served by the process's queue. A snapshot is read from the disk: that has
 // threads of its own, which gRPC makes when they are needed.
@@ -95,7 +109,7 @@ class ForwardCall : public engine::Front {
     }
     const std::lock_guard lock(mutex_);
     if (!ended_) {
-      frames_.emplace_back().set_body(engine::EncodeReplies(replies));
+      frames_.emplace_back().set_body(engine::EncodeReplies(replies, peer_level_));
       if (frames_.size() == 1) {
         stream_.Write(frames_.front(), written_.tag());
       }
@@ -111,6 +125,7 @@ class ForwardCall : public engine::Front {
     }
     new ForwardCall(links_);  // waits for the next one
     const bool abroad = context_.client_metadata().count(kFromRegion) > 0;
+    peer_level_ = LevelOfCaller(context_);
     front_ = links_.runner.AttachPeer(
         *this, abroad ? engine::Source::kOtherRegion : engine::Source::kPeerNode);
     stream_.Read(&in_, read_.tag());  // from here on it may be gone
@@ -195,6 +210,7 @@ class ForwardCall : public engine::Front {
   rpc::Event<ForwardCall> written_{*this, &ForwardCall::OnWritten};
   rpc::Event<ForwardCall> done_{*this, &ForwardCall::OnDone};
   engine::FrontId front_ = 0;
+  std::uint32_t peer_level_ = 0;  // It is set before the first reply can arrive.
   pb::Frame in_;
   bool reading_ = true;
   bool done_has_come_ = false;
