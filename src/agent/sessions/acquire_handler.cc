@@ -41,14 +41,13 @@ Disposition AcquireHandler::Handle(const RequestContext& context, const core::Ac
   if (session != nullptr && session->HasEnded()) {
     return requests_.Respond(context, MakeRefusal(core::RefusalCode::kSessionEnded));
   }
-  if (session == nullptr || !session->holds.contains(command.resource)) {
-    return HandleFirstAttempt(context, command, session);
+  if (session != nullptr) {
+    if (const core::RefusalCode conflict = holds_.FindConflict(*session, command);
+        conflict != core::RefusalCode::kNone) {
+      return HandleRetry(context, holds_.CreateRefused(session->shared, command, conflict));
+    }
   }
-  // A session can claim a resource only once.
-  const core::RefusalCode code = holds_.Get(session->holds.at(command.resource)).IsGranted()
-                                     ? core::RefusalCode::kAlreadyHeld
-                                     : core::RefusalCode::kAlreadyWaiting;
-  return HandleRetry(context, holds_.CreateRefused(session->shared, command, code));
+  return HandleFirstAttempt(context, command, session);
 }
 
 // `session` is the local session that the acquire names, or null.
@@ -187,15 +186,22 @@ void AcquireHandler::OnNotGranted(Hold& hold, const core::Refused* refused) {
 }
 
 // The service reports a lock as held while the agent waits out its lock-delay before the release.
-// This turns that refusal into the one that a server would give during a lock-delay.
+// This turns that refusal into the one that a server would give during a lock-delay. As at a
+// server, a shared lock stays held for as long as it has any other holder.
 void AcquireHandler::ReportLockDelay(core::Refused& refused) const {
   if (refused.code != core::RefusalCode::kHeld || refused.holder == nullptr) {
     return;
   }
-  if (const std::optional<BootTime> until = holds_.FindLockDelay(refused.holder->token)) {
-    refused.code = core::RefusalCode::kDelayed;
-    refused.holder.reset();
-    refused.retry_after = std::max(*until - timers_.now(), Duration{});
+  const std::optional<BootTime> until = holds_.FindLockDelay(
+      refused.holder->token, refused.sharing.has_value() ? refused.sharing->holders : 1);
+  if (!until.has_value()) {
+    return;
+  }
+  refused.code = core::RefusalCode::kDelayed;
+  refused.holder.reset();
+  refused.retry_after = std::max(*until - timers_.now(), Duration{});
+  if (refused.sharing.has_value()) {
+    refused.sharing->delayed += std::exchange(refused.sharing->holders, 0);
   }
 }
 
@@ -206,7 +212,8 @@ core::Granted AcquireHandler::MakeGrant(const Hold& hold, Duration remaining) {
           .remaining = remaining,
           .provisional = hold.provisional,
           .guarantee = hold.guarantee,
-          .expires_at = clock_.Wall() + remaining};
+          .expires_at = clock_.Wall() + remaining,
+          .shared = hold.granted_share};
 }
 
 Disposition AcquireHandler::Handle(const RequestContext& context, const core::Cancel& command) {

@@ -50,6 +50,39 @@ TEST_F(AcquireHandlerTest, AProcessThatReturnsTooLateLearnsThatItOnlyLostItsPlac
   EXPECT_EQ(LastResponse<core::Refused>()->cause, core::Cause::kDetachedTooLong);
 }
 
+// The node of the fixture states no feature level, like a released one.
+class SharedRequestAtReleasedNode : public AcquireHandlerTest {
+ protected:
+  SharedRequestAtReleasedNode() {
+    core::Acquire shared = acquire_;
+    shared.share = core::Share{};
+    SubmitTo(handler_, shared);
+  }
+  void FailAcquire(ErrorCode code) {
+    Reply(ExpectSent<core::Acquire>(), {.answer = Error{code, "cannot decode", {}, {}}});
+  }
+};
+
+TEST_F(SharedRequestAtReleasedNode, FailsWithTheReasonAndLeavesNothingBehind) {
+  FailAcquire(ErrorCode::kUnsupported);
+  const Error& error = std::get<Error>(out_.responses.replies.back().second.answer);
+  EXPECT_EQ(error.field, "level");
+  EXPECT_THAT(error.message, ::testing::HasSubstr("upgrade the server"));
+  EXPECT_TRUE(shared_->holds.empty() && shared_->claims.empty());
+  EXPECT_TRUE(identity_.up);
+  EXPECT_TRUE(TakeSent().empty());
+}
+
+TEST_F(SharedRequestAtReleasedNode, AGrantThatCannotBeReleasedThereEndsWithTheSession) {
+  FailAcquire(ErrorCode::kUnknownOutcome);
+  Pass(shared_->policy().detach_grace);
+  reconciler_.Reconcile(holds_.Get(*shared_->holds.begin()));
+  ReplyWith(ExpectSent<core::Cancel>(), core::Cancelled{core::CancelResult::kStillGranted});
+  FailAcquire(ErrorCode::kUnsupported);
+  EXPECT_TRUE(shared_->holds.empty());
+  EXPECT_EQ(shared_->lease.state(), SessionState::kExpired);
+}
+
 class LeaseHandlerTest : public TableFixture {
  protected:
   HoldReconciler reconciler_{timers_, links_, requests_, shared_sessions_, holds_};

@@ -28,6 +28,25 @@ BootTime NextRenewalOf(const Hold& hold) {
              : kNever;
 }
 
+// Returns the query that finds a granted hold at the service. Earlier releases know only Describe,
+// which does not list every holder of a shared lock.
+core::Query QueryFor(const Hold& hold) {
+  const std::string& name_space = hold.shared->name_space;
+  if (hold.granted_share.has_value()) {
+    return core::ListHolders{name_space, hold.acquire.resource, 1, hold.token - 1};
+  }
+  return core::Describe{name_space, hold.acquire.resource};
+}
+
+// Returns the first holder in the reply to that query, or null.
+const core::HolderView* FirstHolderIn(const engine::Reply& reply) {
+  if (const auto* page = relay::ViewAs<core::HoldersView>(reply)) {
+    return page->holders.empty() ? nullptr : &page->holders.front();
+  }
+  const auto* view = relay::ViewAs<core::ResourceView>(reply);
+  return view != nullptr ? view->holder.get() : nullptr;
+}
+
 }  // namespace
 
 void HoldReconciler::Reconcile(Hold& hold) {
@@ -151,9 +170,13 @@ void HoldReconciler::OnReleaseResponse(Hold& hold, Response& response) {
   const auto* released = relay::OutcomeAs<core::Released>(response.reply);
   const auto* error = std::get_if<Error>(&response.reply.answer);
   const PendingId waiting = std::exchange(hold.waiting_request, 0);
-  if (error != nullptr && error->code == ErrorCode::kPermissionDenied) {
-    // The identity has lost its right to the lock, which would stay on the session forever. The
-    // only way to free it is to let that session expire.
+  const bool lacks_level =
+      error != nullptr && error->code == ErrorCode::kUnsupported && error->field == "level";
+  if ((error != nullptr && error->code == ErrorCode::kPermissionDenied) ||
+      (lacks_level && hold.granted_despite_cancel && !hold.IsGranted())) {
+    // The identity has lost its right to the lock, or the node is too old to repeat the acquire.
+    // The lock would stay on the session forever. The only way to free it is to let that session
+    // expire.
     if (hold.IsOnSharedSession()) {
       shared_sessions_.Expire(*hold.shared);
     }
@@ -161,8 +184,7 @@ void HoldReconciler::OnReleaseResponse(Hold& hold, Response& response) {
     return holds_.Finish(hold, hold.end_cause);
   }
   // A service whose feature level is too low for the lock's name cannot have granted it.
-  if (error != nullptr && error->code == ErrorCode::kUnsupported && error->field == "level" &&
-      !hold.IsGranted()) {
+  if (lacks_level && !hold.IsGranted()) {
     requests_.Respond(waiting, std::move(response.reply));
     return holds_.Finish(hold, hold.end_cause);
   }
@@ -219,17 +241,16 @@ void HoldReconciler::QueryGrantTimeIfUnknown(Hold& hold) {
   }
   hold.needs_grant_time = false;
   links_.Send(
-      *identity, core::Query(core::Describe{hold.shared->name_space, hold.acquire.resource}), {},
+      *identity, QueryFor(hold), {},
       [this, handle = hold.handle](Response& response) {
         Hold* described = holds_.Find(handle);
         if (described == nullptr || described->HasEnded()) {
           return;
         }
-        const auto* view = relay::ViewAs<core::ResourceView>(response.reply);
-        described->needs_grant_time = view == nullptr;
-        if (view != nullptr && view->holder != nullptr && view->holder->token == described->token) {
-          described->granted_at =
-              std::min(described->granted_at, timers_.now() - view->holder->held_for);
+        described->needs_grant_time = !std::holds_alternative<core::View>(response.reply.answer);
+        const core::HolderView* holder = FirstHolderIn(response.reply);
+        if (holder != nullptr && holder->token == described->token) {
+          described->granted_at = std::min(described->granted_at, timers_.now() - holder->held_for);
           timers_.WakeNow(handle);
         }
       },

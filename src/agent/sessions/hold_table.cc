@@ -56,13 +56,10 @@ void HoldTable::Restore(std::map<Id128, Hold> saved) {
     hold.hold_max = shared.HoldMax();
     hold.needs_renewal = hold.IsRenewable();
     shared.holds.insert(handle);
-    if (hold.IsOnSharedSession()) {
-      shared.claimed.insert(hold.acquire.resource);
-    }
     if (hold.HasEnded()) {
       hold.local_session = {};
     } else if (hold.HasLocalSession()) {
-      local_sessions_.Get(hold.local_session).holds[hold.acquire.resource] = handle;
+      local_sessions_.Get(hold.local_session).holds.emplace(hold.acquire.resource, handle);
     }
     request_index_.Add(MakeRequestKey(shared, hold.acquire.request_id), handle);
     timers_.WakeNow(handle);
@@ -86,6 +83,9 @@ Hold& HoldTable::Create(const std::shared_ptr<SharedSession>& shared, const core
   HF_CHECK(shared->IsSafe(), "a hold starts on a safe shared session");
   const core::Policy& policy = shared->policy();
   Hold& hold = Insert(shared, command);
+  if (Planted(Bug::kAgentDropsShare)) {
+    hold.acquire.share.reset();
+  }
   // The hold's fingerprint does not include the process, so another one may retry the request.
   if (process != nullptr) {
     core::AddProcess(*process, hold.acquire.metadata);
@@ -97,7 +97,7 @@ Hold& HoldTable::Create(const std::shared_ptr<SharedSession>& shared, const core
   // the service could forget that id first, the lock needs a separate lease that expires by itself.
   const bool on_shared_session =
       policy.request_memory > 2 * shared->ttl + grace_ + policy.detach_grace &&
-      shared->claimed.insert(command.resource).second;
+      shared->AddClaim(hold.acquire);
   hold.acquire.session = on_shared_session ? shared->session_id : Id128{};
   hold.acquire.ttl =
       on_shared_session ? Duration{} : std::clamp(shared->ttl, policy.ttl_min, policy.ttl_max);
@@ -110,8 +110,9 @@ Hold& HoldTable::Create(const std::shared_ptr<SharedSession>& shared, const core
   shared->holds.insert(hold.handle);
   if (hold.HasLocalSession()) {
     LocalSession& session = local_sessions_.Get(hold.local_session);
-    const bool is_new = session.holds.emplace(command.resource, hold.handle).second;
-    HF_CHECK(is_new && !session.HasEnded(), "a live local session claims a resource only once");
+    HF_CHECK(!session.HasEnded() && FindConflict(session, command) == core::RefusalCode::kNone,
+             "a live local session has several claims to a resource only if all are shared");
+    session.holds.emplace(command.resource, hold.handle);
   }
   out_.saves.emplace_back(hold.handle, EncodeRecord(hold));
   return hold;
@@ -137,10 +138,29 @@ Hold& HoldTable::Get(const Id128& handle) {
   return *hold;
 }
 
+// The claims of a session to one resource all have the same mode.
+core::RefusalCode HoldTable::FindConflict(const LocalSession& session,
+                                          const core::Acquire& command) const {
+  core::RefusalCode conflict = core::RefusalCode::kNone;
+  for (auto at = session.holds.lower_bound({command.resource, {}});
+       at != session.holds.end() && at->first == command.resource; ++at) {
+    const Hold& hold = holds_.at(at->second);
+    if (hold.acquire.share.has_value() && command.share.has_value()) {
+      break;
+    }
+    if (hold.IsGranted()) {
+      return core::RefusalCode::kAlreadyHeld;
+    }
+    conflict = core::RefusalCode::kAlreadyWaiting;
+  }
+  return conflict;
+}
+
 void HoldTable::RecordGrant(Hold& hold, const core::Granted& granted, const Timing& timing) {
   HF_CHECK(!hold.finished, "the record of a finished hold is not written again");
   hold.lease_id = granted.lease_id;
   hold.token = granted.token;
+  hold.granted_share = granted.shared;
   hold.guarantee = granted.guarantee;
   hold.provisional = granted.provisional;
   hold.promised_until = PromisedUntil(timing, granted.remaining);
@@ -204,7 +224,7 @@ void HoldTable::End(Hold& hold, core::Cause cause) {
   }
   if (hold.HasLocalSession()) {
     LocalSession& session = local_sessions_.Get(hold.local_session);
-    session.holds.erase(hold.acquire.resource);
+    session.holds.erase({hold.acquire.resource, hold.handle});
     ++session.releasing;
   }
   connections_.ClearOwner(hold.handle);
@@ -215,7 +235,7 @@ void HoldTable::End(Hold& hold, core::Cause cause) {
 void HoldTable::StartLockDelay(Hold& hold) {
   hold.send_after = timers_.now() + hold.lock_delay;
   if (hold.lock_delay > Duration{}) {
-    lock_delays_[hold.token] = hold.send_after;
+    lock_delays_[hold.token] = {&hold, hold.send_after};
   }
 }
 
@@ -229,11 +249,13 @@ void HoldTable::Finish(Hold& hold, core::Cause cause) {
   links_.Abandon(std::exchange(hold.in_flight, 0));
   requests_.Respond(std::exchange(hold.waiting_request, 0),
                     {.answer = core::Outcome(core::Released{false, cause})});
-  lock_delays_.erase(hold.token);
+  if (hold.lock_delay > Duration{}) {
+    lock_delays_.erase(hold.token);
+  }
   hold.shared->holds.erase(hold.handle);
   hold.shared->used_at = timers_.now();
   if (hold.IsOnSharedSession()) {
-    hold.shared->claimed.erase(hold.acquire.resource);
+    hold.shared->RemoveClaim(hold.acquire);
   }
   MarkDecided(hold);
   if (LocalSession* session = local_sessions_.Find(hold.local_session)) {
@@ -304,9 +326,22 @@ bool HoldTable::CanReportEnd(const Hold& hold) const {
   return hold.finished || timers_.now() < hold.send_after || timers_.IsWaitingForLink(hold.handle);
 }
 
-std::optional<BootTime> HoldTable::FindLockDelay(core::Token token) const {
-  const auto found = lock_delays_.find(token);
-  return found != lock_delays_.end() ? std::optional(found->second) : std::nullopt;
+std::optional<BootTime> HoldTable::FindLockDelay(core::Token oldest, std::uint32_t holders) const {
+  const auto first = lock_delays_.find(oldest);
+  if (first == lock_delays_.end()) {
+    return std::nullopt;
+  }
+  const Hold& of_lock = *first->second.hold;
+  BootTime until{};
+  for (auto at = first; at != lock_delays_.end() && holders > 0; ++at) {
+    const Hold& hold = *at->second.hold;
+    if (hold.acquire.resource == of_lock.acquire.resource &&
+        hold.shared->name_space == of_lock.shared->name_space) {
+      until = std::max(until, at->second.until);
+      --holders;
+    }
+  }
+  return holders == 0 ? std::optional(until) : std::nullopt;
 }
 
 }  // namespace holdfast::sessions

@@ -60,6 +60,9 @@ class HoldTable {
   Hold* Find(const Id128& handle);
   // Returns a hold that must exist, such as one that a session lists.
   Hold& Get(const Id128& handle);
+  // Returns the refusal that an acquire gets because of the other claims of its local session, or
+  // kNone (rule H9).
+  core::RefusalCode FindConflict(const LocalSession& session, const core::Acquire& command) const;
 
   // Records the service's grant.
   void RecordGrant(Hold& hold, const core::Granted& granted, const Timing& timing);
@@ -85,10 +88,16 @@ class HoldTable {
   Duration LimitPromise(const Hold& hold, Duration at_most) const;
   // Whether a process may be told that this ended hold is over.
   bool CanReportEnd(const Hold& hold) const;
-  // If the hold with this token has ended and is waiting out its lock-delay, returns until when.
-  std::optional<BootTime> FindLockDelay(core::Token token) const;
+  // Takes the token of a lock's oldest holder and the number of its holders at the service. If all
+  // of those have ended here and are waiting out their lock-delays, returns when the last one ends.
+  std::optional<BootTime> FindLockDelay(core::Token oldest, std::uint32_t holders = 1) const;
 
  private:
+  struct LockDelay {
+    const Hold* hold = nullptr;  // It is not finished, so it cannot be evicted.
+    BootTime until{};
+  };
+
   Hold& Insert(const std::shared_ptr<SharedSession>& shared, const core::Acquire& command);
   void StartLockDelay(Hold& hold);
   void MarkDecided(const Hold& hold);
@@ -106,7 +115,7 @@ class HoldTable {
   const Duration grace_;
 
   std::map<Id128, Hold> holds_;
-  std::map<core::Token, BootTime> lock_delays_;
+  std::map<core::Token, LockDelay> lock_delays_;
   // The agent numbers its acquires as a client does, under an id that is new with each start. The
   // lowest undecided number is the watermark below which the service may forget them.
   const std::string client_id_;

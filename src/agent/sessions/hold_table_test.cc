@@ -20,6 +20,17 @@ TEST_F(HoldTableTest, OnlyTheFirstClaimToAResourceIsOnTheSharedSession) {
   EXPECT_TRUE(Grant("3").IsOnSharedSession());
 }
 
+TEST_F(HoldTableTest, OnlyClaimsOfOneModeAreOnTheSharedSessionTogether) {
+  Hold& first = Grant("1", {}, core::Share{});
+  Hold& second = Grant("2", {}, core::Share{.limit = 5});
+  EXPECT_TRUE(first.IsOnSharedSession() && second.IsOnSharedSession());
+  holds_.Finish(first, core::Cause::kReleased);
+  EXPECT_FALSE(Grant("3").IsOnSharedSession());
+  holds_.Finish(second, core::Cause::kReleased);
+  EXPECT_TRUE(Grant("4").IsOnSharedSession());
+  EXPECT_FALSE(Grant("5", {}, core::Share{}).IsOnSharedSession());
+}
+
 TEST_F(HoldTableTest, PromisesNoMoreThanTheSharedSessionHasLeft) {
   Hold& hold = Grant("1");
   hold.promised_until = kNever;
@@ -37,6 +48,19 @@ TEST_F(HoldTableTest, OnlyAnInvoluntaryEndHasALockDelay) {
   EXPECT_FALSE(holds_.FindLockDelay(released.token).has_value());
   EXPECT_TRUE(holds_.CanReportEnd(expired));
   EXPECT_FALSE(holds_.CanReportEnd(released)) << "the service still has it";
+}
+
+TEST_F(HoldTableTest, ASharedLockIsDelayedOnceAllOfItsHoldsAre) {
+  Hold& first = Grant("1", {}, core::Share{});
+  Hold& second = Grant("2", {}, core::Share{});
+  Hold& of_another_lock = Grant("3");
+  of_another_lock.acquire.resource = "other";
+  holds_.End(first, core::Cause::kExpired);
+  holds_.End(of_another_lock, core::Cause::kExpired);
+  EXPECT_FALSE(holds_.FindLockDelay(first.token, 2).has_value());
+  Pass(Seconds(1));
+  holds_.End(second, core::Cause::kExpired);
+  EXPECT_EQ(holds_.FindLockDelay(first.token, 2), now() + shared_->policy().lock_delay);
 }
 
 TEST_F(HoldTableTest, TheWatermarkStaysAtTheOldestUndecidedAcquire) {
@@ -81,6 +105,30 @@ TEST_F(HoldTableTest, SavedRecordsDecodeOnlyIfTheyAreComplete) {
     partial.erase(missing);
     EXPECT_FALSE(DecodeRecords(partial, kTestGrace).ok());
   }
+}
+
+// Released agents accept only the kinds 1 to 4, which are the first byte of a record.
+TEST_F(HoldTableTest, OnlyASharedHoldIsSavedAsAKindThatReleasedAgentsReject) {
+  const core::Share share{.limit = 4};
+  const Hold& hold = Grant("1", {}, share);
+  EXPECT_EQ(EncodeRecord(hold).front(), 5);
+  EXPECT_EQ(EncodeRecord(Grant("2")).front(), 3);
+  const SavedState saved =
+      DecodeRecords({{shared_->key, EncodeRecord(*shared_)}, {hold.handle, EncodeRecord(hold)}},
+                    kTestGrace)
+          .value();
+  const Hold& restored = saved.holds.at(hold.handle);
+  EXPECT_TRUE(restored.acquire.share == share);
+  EXPECT_TRUE(restored.granted_share == (core::SharedHold{share, 1, 3}));
+  EXPECT_FALSE(restored.shared->AddClaim(MakeAcquire("3"))) << "it has a shared claim";
+}
+
+TEST_F(HoldTableTest, ASavedPolicyHasNoFieldThatReleasedAgentsReject) {
+  const std::string plain = EncodeRecord(*shared_);
+  core::Policy policy = shared_->policy();
+  policy.holders_per_resource = 7;
+  shared_->policy_cache.Restore(policy);
+  EXPECT_EQ(EncodeRecord(*shared_), plain);
 }
 
 }  // namespace

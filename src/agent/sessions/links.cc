@@ -31,6 +31,15 @@ BootTime ProbeTimeOf(const Identity& identity) {
              : kNever;
 }
 
+Error OlderReleaseError(const std::string& address, std::uint32_t level) {
+  return {ErrorCode::kUnsupported,
+          fmt::format("this request needs feature level {}, which the release of the server at {} "
+                      "does not support: upgrade the server",
+                      level, address),
+          "level",
+          {}};
+}
+
 }  // namespace
 
 Links::Links(Options options, Hooks hooks, Output& out)
@@ -104,7 +113,8 @@ MessageId Links::Send(Identity& identity, const engine::Request& request, Durati
                                now,
                                deadline,
                                std::holds_alternative<core::Query>(request),
-                               is_waiter};
+                               is_waiter,
+                               std::visit([](const auto& any) { return LevelOf(any); }, request)};
   return last_message_;
 }
 
@@ -168,6 +178,7 @@ void Links::OnWelcome(Identity& identity, const relay::Welcome& welcome, BootTim
   cluster_ = welcome.cluster;
   identity.principal = welcome.principal;
   identity.rights = welcome.rights;
+  identity.node_level = welcome.level;
   identity.up = true;
   identity.error.reset();
   hooks_.on_change(identity);
@@ -184,7 +195,12 @@ Status Links::OnResponse(Identity& identity, relay::ResponseMessage& message, Bo
     return reply.error();
   }
   const InFlight request = TakeRequest(found);
-  const Error* error = std::get_if<Error>(&reply->answer);
+  Error* error = std::get_if<Error>(&reply->answer);
+  if (error != nullptr && error->code == ErrorCode::kUnsupported &&
+      request.level > identity.node_level) {
+    // The node could not decode the request, so its own error cannot say what is missing.
+    *error = OlderReleaseError(identity.address, request.level);
+  }
   const bool failed = error != nullptr && (error->code == ErrorCode::kUnavailable ||
                                            error->code == ErrorCode::kUnknownOutcome);
   // A single address may be that of a load balancer, where a new link reaches another node.

@@ -48,6 +48,7 @@ struct Identity {
   // From the latest handshake; absent if the node is too old to send them. The agent never denies a
   // request itself. It uses the rights to avoid answering one that the service would deny.
   std::optional<auth::Caller> rights;
+  std::uint32_t node_level = 0;  // From the latest handshake, as in relay::Welcome.
   bool up = false;
   std::optional<Error> error;  // Why the link is not up.
 
@@ -138,6 +139,7 @@ class Links {
     BootTime deadline{};
     bool is_query = false;
     bool is_waiter = false;
+    std::uint32_t level = 0;  // The feature level that the request needs.
   };
   using InFlightMap = std::unordered_map<MessageId, InFlight>;
 

@@ -96,7 +96,7 @@ void LocalSessions::End(LocalSession& session, core::Cause cause) {
   }
   session.end_cause = cause;
   // This iterates over a copy, because each hold removes itself.
-  for (const auto& [resource, handle] : std::map(session.holds)) {
+  for (const auto& [resource, handle] : std::set(session.holds)) {
     end_hold_(handle, cause);
   }
   HF_CHECK(session.holds.empty(), "the holds of a local session end with it");

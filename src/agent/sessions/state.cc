@@ -18,6 +18,12 @@ constexpr std::uint32_t kSharedSessionRecord = 1;
 constexpr std::uint32_t kLocalSessionRecord = 2;
 constexpr std::uint32_t kHoldRecord = 3;
 constexpr std::uint32_t kPassThroughRecord = 4;  // This kind has no key of a shared session.
+// Releases without shared locks reject a file that has this kind. If it were a kHoldRecord with
+// more fields, they could take the hold for an exclusive one.
+constexpr std::uint32_t kSharedHoldRecord = 5;
+
+// A saved policy has the fields up to this feature level.
+constexpr std::uint32_t kSavedPolicyLevel = 4;
 
 template <typename A, typename T, typename Policy>
 void SharedSessionFields(A& a, T& x, Policy& policy) {
@@ -31,6 +37,11 @@ template <typename A, typename T>
 void HoldFields(A& a, T& x) {
   a(x.acquire, x.fingerprint, x.local_session, x.ttl, x.lease_id, x.token, x.guarantee,
     x.provisional, x.end_cause, x.lock_delay);
+}
+template <typename A, typename T>
+void SharedHoldFields(A& a, T& x) {
+  HoldFields(a, x);
+  a(x.acquire.share, x.granted_share);
 }
 
 // A record consists of its kind, the key of its shared session, and its fields.
@@ -59,6 +70,24 @@ Duration SharedSession::HoldMax() const {
   return Planted(Bug::kAgentIgnoresHoldMax) ? Duration{} : policy().hold_max;
 }
 
+bool SharedSession::AddClaim(const core::Acquire& acquire) {
+  Claims& known = claims[acquire.resource];
+  if (known.count > 0 && !(known.are_shared && acquire.share.has_value())) {
+    return false;
+  }
+  known = {acquire.share.has_value(), known.count + 1};
+  return true;
+}
+
+void SharedSession::RemoveClaim(const core::Acquire& acquire) {
+  const auto found = claims.find(acquire.resource);
+  HF_CHECK(found != claims.end() && found->second.are_shared == acquire.share.has_value(),
+           "a shared session counts each claim that it has at the service");
+  if (--found->second.count == 0) {
+    claims.erase(found);
+  }
+}
+
 core::Cause Hold::WhyNotRenewed(BootTime now) const {
   const Duration limit = shared->HoldMax();
   const bool is_past_limit = limit > Duration{} && now >= granted_at + limit;
@@ -66,9 +95,13 @@ core::Cause Hold::WhyNotRenewed(BootTime now) const {
 }
 
 std::string EncodeRecord(const SharedSession& shared) {
-  return WriteRecord(kSharedSessionRecord, shared, [&](ArchiveWriter& writer) {
-    SharedSessionFields(writer, shared, shared.policy_cache.policy());
-  });
+  // Only the service enforces the later fields, and an earlier release could not read them.
+  std::optional<core::Policy> policy = shared.policy_cache.policy();
+  if (policy.has_value()) {
+    core::ResetFieldsAbove(kSavedPolicyLevel, *policy);
+  }
+  return WriteRecord(kSharedSessionRecord, shared,
+                     [&](ArchiveWriter& writer) { SharedSessionFields(writer, shared, policy); });
 }
 
 std::string EncodeRecord(const LocalSession& session) {
@@ -77,6 +110,10 @@ std::string EncodeRecord(const LocalSession& session) {
 }
 
 std::string EncodeRecord(const Hold& hold) {
+  if (hold.acquire.share.has_value()) {
+    return WriteRecord(kSharedHoldRecord, *hold.shared,
+                       [&](ArchiveWriter& writer) { SharedHoldFields(writer, hold); });
+  }
   return WriteRecord(kHoldRecord, *hold.shared,
                      [&](ArchiveWriter& writer) { HoldFields(writer, hold); });
 }
@@ -118,13 +155,15 @@ Result<SavedState> DecodeRecords(const std::map<Id128, std::string>& records, Du
       session.id = key;
       session.shared = shared;
       LocalSessionFields(reader, session);
-    } else if (kind == kHoldRecord) {
+    } else if (kind == kHoldRecord || kind == kSharedHoldRecord) {
       Hold& hold = state.holds[key];
       hold.handle = key;
       hold.shared = shared;
-      HoldFields(reader, hold);
+      kind == kHoldRecord ? HoldFields(reader, hold) : SharedHoldFields(reader, hold);
+    } else {
+      valid = false;
     }
-    valid = valid && in.ok() && in.AtEnd() && kind >= kSharedSessionRecord && kind <= kHoldRecord;
+    valid = valid && in.ok() && in.AtEnd();
   }
   for (const auto& [key, shared] : state.shared_sessions) {
     valid = valid && shared->policy_cache.policy().has_value();
@@ -132,6 +171,7 @@ Result<SavedState> DecodeRecords(const std::map<Id128, std::string>& records, Du
   for (const auto& [handle, hold] : state.holds) {
     valid = valid && (!hold.HasLocalSession() || hold.HasEnded() ||
                       state.local_sessions.contains(hold.local_session));
+    valid = valid && (!hold.IsOnSharedSession() || hold.shared->AddClaim(hold.acquire));
   }
   if (!valid) {
     return CorruptError("the saved sessions are damaged or inconsistent");

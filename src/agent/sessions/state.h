@@ -15,6 +15,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 
 #include "agent/sessions/links.h"
 #include "agent/sessions/policy_cache.h"
@@ -26,6 +27,13 @@ namespace holdfast::sessions {
 
 // Identifies an unanswered request of a process. Ids increase with arrival, and 0 means none.
 using PendingId = std::uint64_t;
+
+// The holds and waiters that a shared session has for one resource. As at the service, they are
+// either one exclusive claim or any number of shared ones (rule H9).
+struct Claims {
+  bool are_shared = false;
+  std::size_t count = 0;
+};
 
 // The session to the service that all local processes of one principal share in one namespace.
 struct SharedSession {
@@ -49,7 +57,7 @@ struct SharedSession {
   BootTime used_at{};
   std::set<Id128> holds;  // The holds that the service may still have.
   std::set<Id128> local_sessions;
-  std::set<std::string> claimed;  // The resources that this session holds or waits for.
+  std::map<std::string, Claims> claims;  // The key is the resource.
 
   bool IsSafe() const { return lease.state() == SessionState::kSafe; }
   // The policy of the namespace. The session must have been open at some time.
@@ -59,6 +67,10 @@ struct SharedSession {
   bool CanManageTtl(Duration wanted) const;
   // The hold_max of the policy. Zero means no limit.
   Duration HoldMax() const;
+  // Counts a claim. Returns false instead if the service would refuse it because of another one.
+  bool AddClaim(const core::Acquire& acquire);
+  // Undoes a successful AddClaim.
+  void RemoveClaim(const core::Acquire& acquire);
 };
 
 // A session of a local process. The service never learns of it.
@@ -75,8 +87,9 @@ struct LocalSession {
   BootTime expires_at{};
   bool disconnected = false;  // Its connection has closed, and `expires_at` ends its linger.
   core::Cause end_cause = core::Cause::kNone;
-  std::map<std::string, Id128> holds;  // The locks that it holds or waits for, by resource.
-  std::size_t releasing = 0;           // How many holds have ended but are still at the service.
+  // The resource and the handle of each lock that it holds or waits for.
+  std::set<std::pair<std::string, Id128>> holds;
+  std::size_t releasing = 0;  // How many holds have ended but are still at the service.
 
   bool HasEnded() const { return end_cause != core::Cause::kNone; }
 };
@@ -86,9 +99,9 @@ struct LocalSession {
 //   requested --> granted --+--> ended (for the process) --> finished (at the service too)
 //       +-------------------+
 //
-// At the service the lock normally belongs to the shared session. A session can claim a resource
-// only once, so a second local claim to the same resource gets a separate lease, which the agent
-// renews. Both claims then have their own place in the service's queue.
+// At the service the lock normally belongs to the shared session. A session can have several claims
+// to a resource only if all are in shared mode. Any other further claim gets a separate lease,
+// which the agent renews. Each claim has its own place in the service's queue.
 struct Hold {
   // These are saved until the hold is finished.
   //
@@ -106,6 +119,7 @@ struct Hold {
   bool provisional = false;  // It was granted after a wait, and no renewal has confirmed it yet.
   core::Cause end_cause = core::Cause::kNone;
   Duration lock_delay{};  // The time between its end and its release at the service.
+  std::optional<core::SharedHold> granted_share;  // The generation and slot of a shared grant.
 
   // When it ends for the process. Its local session, if it has one, may end earlier.
   BootTime expires_at = kNever;
@@ -172,8 +186,9 @@ struct SavedState {
   std::map<Id128, PassThroughLease> pass_through_leases;
 };
 
-// Decodes all records, or fails with kCorrupt. A partial result would be unsafe: a session that is
-// resumed without one of its holds would keep that lock forever.
+// Decodes all records and counts the claims of each shared session, or fails with kCorrupt. A
+// partial result would be unsafe: a session that is resumed without one of its holds would keep
+// that lock forever.
 Result<SavedState> DecodeRecords(const std::map<Id128, std::string>& records, Duration grace);
 
 }  // namespace holdfast::sessions

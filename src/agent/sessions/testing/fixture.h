@@ -140,11 +140,17 @@ class TableFixture : public LinkFixture {
   LocalSession& OpenLocalSession() {
     return local_sessions_.Create(shared_, {"open", "owner", kTtl, {}}, kTtl);
   }
-  // Returns a hold that the service has just granted.
-  Hold& Grant(const std::string& request_id, const Id128& session = {}) {
-    Hold& hold = holds_.Create(shared_, MakeAcquire(request_id, session), kTtl);
-    holds_.RecordGrant(hold, {clock_.NewId(), ++last_token_, kTestSessionTtl, kTestSessionTtl},
-                       {now(), {}, now()});
+  // Returns a hold that the service has just granted. A shared one has generation 1 and slot 3.
+  Hold& Grant(const std::string& request_id, const Id128& session = {},
+              std::optional<core::Share> share = {}) {
+    core::Acquire acquire = MakeAcquire(request_id, session);
+    acquire.share = share;
+    Hold& hold = holds_.Create(shared_, acquire, kTtl);
+    core::Granted granted{clock_.NewId(), ++last_token_, kTestSessionTtl, kTestSessionTtl};
+    if (share.has_value()) {
+      granted.shared = {*share, 1, 3};
+    }
+    holds_.RecordGrant(hold, granted, {now(), {}, now()});
     hold.expires_at = IsZero(session) ? now() + kTtl : kNever;
     return hold;
   }
