@@ -85,6 +85,7 @@ std::vector<std::pair<std::string, std::string>> World::Resources() {
 }
 
 core::Batch World::FirstBatch(std::uint32_t feature_level) {
+  shares_ = feature_level >= core::kSharedLocksLevel;
   core::PolicyPatch patch;
   patch.protection = core::Guarantee::kFenced;
   patch.request_memory = Seconds(5);
@@ -162,6 +163,13 @@ core::CommandBody World::AcquireOf(const Step& step) {
   acquire.campaign = step.choice % 5 == 0;
   acquire.value = acquire.campaign ? "v" + std::to_string(step.which) : "";
   acquire.client = ClientOf(step);
+  // One lock is mostly shared, one half of the time, and one never.
+  const int shared_of_4 = acquire.resource == "a" ? 3 : acquire.resource == "b" ? 2 : 0;
+  if (shares_ && !acquire.campaign && step.which / 16 < shared_of_4) {
+    constexpr std::array<core::Share, 8> kShares = {
+        {{0, 1}, {0, 1}, {1, 1}, {2, 1}, {3, 1}, {3, 1}, {3, 2}, {4, 3}}};
+    acquire.share = Pick(kShares, step.which / 2);
+  }
   return acquire;
 }
 
@@ -231,6 +239,11 @@ core::CommandBody World::BodyOf(const Step& step) {
       return core::Detach{waiting.waiter, waiting.attachment - (step.choice % 8 == 0 ? 1 : 0)};
     }
     case Verb::kBreak:
+      if (shares_ && step.which >= 32) {
+        return core::Break{
+            at,         "one", step.choice % 4 == 0, step.choice % 2 == 0, step.choice % 3 == 0,
+            lease.token};
+      }
       return core::Break{Pick(kResources, step.what / 2), "reason", step.choice % 4 == 0,
                          step.choice % 2 == 0, step.choice % 3 == 0};
     case Verb::kProclaim:
@@ -260,6 +273,10 @@ core::ChangeNamespace World::ChangeOf(const Step& step) {
   core::ChangeNamespace change{core::NamespaceVerb::kSet, Pick(kNamespaces, step.what), {}};
   core::PolicyPatch& patch = change.patch;
   const auto amount = static_cast<std::uint32_t>(step.choice % 4);
+  if (shares_ && step.which >= 50) {
+    patch.holders_per_resource = amount == 0 ? 100 : amount;
+    return change;
+  }
   switch (step.which % 10) {
     case 0:
       patch.hold_max = Seconds(amount);
@@ -307,7 +324,8 @@ void World::Observe(const core::Batch& batch, const core::Applied& applied) {
       asked_.push_back(command);
       if (const auto* granted = std::get_if<core::Granted>(&applied.outcomes[i]);
           granted != nullptr) {
-        leases_.push_back(Known{command.name_space, acquire->resource, granted->lease_id});
+        leases_.push_back(
+            Known{command.name_space, acquire->resource, granted->lease_id, granted->token});
       } else if (const auto* queued = std::get_if<core::Queued>(&applied.outcomes[i]);
                  queued != nullptr) {
         waiting_.push_back(Waiting{queued->waiter, queued->attachment});
@@ -322,7 +340,7 @@ void World::Observe(const core::Batch& batch, const core::Applied& applied) {
   for (const core::Resolution& resolution : applied.resolutions) {
     if (const auto* granted = std::get_if<core::Granted>(&resolution.outcome); granted != nullptr) {
       const auto& [name_space, resource] = waiter_at_[resolution.waiter];
-      leases_.push_back(Known{name_space, resource, granted->lease_id});
+      leases_.push_back(Known{name_space, resource, granted->lease_id, granted->token});
     }
   }
 }

@@ -49,6 +49,7 @@ class World {
     std::string name_space;
     std::string resource;
     Id128 lease{};
+    core::Token token = 0;
   };
   struct Waiting {
     core::WaiterId waiter = 0;
@@ -77,6 +78,7 @@ class World {
   std::uint64_t epoch_ = 1;
   Timestamp now_{};
   bool wants_snapshot_ = false;
+  bool shares_ = false;  // Whether the feature level allows shared locks.
 };
 
 }  // namespace holdfast::model

@@ -263,7 +263,13 @@ INSTANTIATE_TEST_SUITE_P(
                     std::pair(Bug::kForgetsRefusals, "ForgetsRefusals"),
                     std::pair(Bug::kGraceUnbounded, "GraceUnbounded"),
                     std::pair(Bug::kLateCancelEndsLease, "LateCancelEndsLease"),
-                    std::pair(Bug::kSnapshotForgetsRequests, "SnapshotForgetsRequests")),
+                    std::pair(Bug::kSnapshotForgetsRequests, "SnapshotForgetsRequests"),
+                    std::pair(Bug::kReaderOvertakesWriter, "ReaderOvertakesWriter"),
+                    std::pair(Bug::kQueueStallsWhenHeadLeaves, "QueueStallsWhenHeadLeaves"),
+                    std::pair(Bug::kSlotReusedDuringDelay, "SlotReusedDuringDelay"),
+                    std::pair(Bug::kReaderFenceIsOwnToken, "ReaderFenceIsOwnToken"),
+                    std::pair(Bug::kIgnoresOtherLimits, "IgnoresOtherLimits"),
+                    std::pair(Bug::kRestoreKeepsGeneration, "RestoreKeepsGeneration")),
     BugName);
 #endif
 

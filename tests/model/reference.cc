@@ -52,6 +52,7 @@ void Reference::Apply(const core::Batch& batch, core::Applied& out) {
     }
   }
   DrainSessions();
+  HandOverAfterPolicyChange();
 }
 
 // An epoch that starts while the promise is alive gives it until min(start, deadline) + grace.
@@ -145,7 +146,9 @@ void Reference::RunDue(int kind, std::uint64_t number) {
     Lease& lease = *std::find_if(leases_.begin(), leases_.end(),
                                  [&](const Lease& l) { return l.token == number; });
     if (IsZero(lease.session) || lease.provisional || lease.frozen) {
-      EndLease(Key(lease.at), EndOf(lease), true);
+      const Key at = lease.at;
+      EndLease(lease, EndOf(lease), true);
+      HandOver(at);
     } else {
       RunLimit(lease);
     }
@@ -153,15 +156,16 @@ void Reference::RunDue(int kind, std::uint64_t number) {
     Session& session = *std::find_if(sessions_.begin(), sessions_.end(),
                                      [&](const Session& s) { return s.number == number; });
     EndSession(session, Cause::kSessionExpired, EndOf(session));
-  } else if (kind == 2) {
-    Leave(number, RefusalCode::kWaitTimeout, Cause::kWaitTimedOut);
-  } else if (kind == 3) {
-    Leave(number, RefusalCode::kCancelled, Cause::kDetachedTooLong);
+  } else if (kind == 2 || kind == 3) {
+    const Key at = WaiterOf(number)->at;
+    Leave(number, kind == 2 ? RefusalCode::kWaitTimeout : RefusalCode::kCancelled,
+          kind == 2 ? Cause::kWaitTimedOut : Cause::kDetachedTooLong);
+    HandOver(at);
   } else {
     const auto delay = std::find_if(delays_.begin(), delays_.end(),
                                     [&](const Delay& d) { return d.token == number; });
     const Key at = delay->at;
-    delays_.erase(delay);
+    std::erase_if(delays_, [&](const Delay& d) { return d.at == at && d.until < now_; });
     HandOver(at);
   }
 }
@@ -200,12 +204,16 @@ void Reference::DrainSessions() {
     const auto on_session = [&](const Lease& lease) { return lease.session == session->id; };
     for (auto at = leases_.begin();
          (at = std::find_if(leases_.begin(), leases_.end(), on_session)) != leases_.end();) {
-      EndLease(Key(at->at), End{session->ended_at, session->ended}, true);
+      const Key key = at->at;
+      EndLease(*at, End{session->ended_at, session->ended}, true);
+      HandOver(key);
     }
     const auto waits = [&](const Waiter& waiter) { return waiter.session == session->id; };
     for (auto at = waiters_.begin();
          (at = std::find_if(waiters_.begin(), waiters_.end(), waits)) != waiters_.end();) {
+      const Key key = at->at;
       Leave(at->id, RefusalCode::kSessionEnded, session->ended);
+      HandOver(key);
     }
   }
   draining_.clear();
@@ -219,10 +227,19 @@ void Reference::EndSession(Session& session, Cause cause, Timestamp at) {
 }
 
 void Reference::Settle(const Key& at) {
-  if (const Lease* lease = LeaseAt(at);
-      lease != nullptr && (EndOf(*lease).at < now_ || OnEndedSession(*lease))) {
-    EndLease(at, EndOf(*lease), true);
+  if (const Lease* lease = LeaseAt(at); lease != nullptr && !lease->shared && IsOver(*lease)) {
+    EndLease(*lease, EndOf(*lease), true);
+    HandOver(at);
   }
+}
+
+Reference::Lease* Reference::SettleLease(const Key& at, const Id128& id) {
+  Settle(at);
+  if (const Lease* lease = LeaseWith(at, id); lease != nullptr && IsOver(*lease)) {
+    EndLease(*lease, EndOf(*lease), true);
+    HandOver(at);
+  }
+  return LeaseWith(at, id);
 }
 
 core::Granted Reference::Describe(const Lease& lease) const {
@@ -233,6 +250,7 @@ core::Granted Reference::Describe(const Lease& lease) const {
   granted.remaining = EndOf(lease).at - now_;
   granted.provisional = lease.provisional;
   granted.guarantee = PolicyOf(lease.at).protection;
+  granted.shared = lease.shared;
   return granted;
 }
 
@@ -255,42 +273,62 @@ core::Granted Reference::Grant(const Waiter& claim, Cause cause) {
   if (!lease.provisional && !IsZero(lease.session) && hold_max > Duration{}) {
     lease.limit_at = now_ + hold_max;
   }
+  if (claim.share.has_value()) {
+    lease.shared = NewSharedHold(claim.at, *claim.share, lease.token);
+    // A restored holder that remains keeps the new generation going too.
+    for (Lease& other : leases_) {
+      other.successors_join =
+          other.at == claim.at ? lease.shared->generation : other.successors_join;
+    }
+    lease.successors_join = lease.shared->generation;
+  }
   leases_.push_back(lease);
-  history_.push_back(Transition{index_, lease.at, lease.id, cause, lease.token, lease.owner, {}});
+  history_.push_back(
+      Transition{index_,
+                 lease.at,
+                 lease.id,
+                 cause,
+                 lease.token,
+                 lease.owner,
+                 {},
+                 lease.shared ? std::optional(SharedHoldersAt(lease.at)) : std::nullopt});
   Emit(EventKind::kGranted, cause, lease);
   return Describe(leases_.back());
 }
 
-void Reference::EndLease(const Key& at, End end, bool delay) {
-  const auto found = std::find_if(leases_.begin(), leases_.end(),
-                                  [&](const Lease& lease) { return lease.at == at; });
-  const Lease lease = *found;
-  leases_.erase(found);
+void Reference::EndLease(const Lease& ending, End end, bool delay) {
+  const Lease lease = ending;
+  const Key& at = lease.at;
+  std::erase_if(leases_, [&](const Lease& other) { return other.token == lease.token; });
   const bool expected = end.cause == Cause::kReleased || end.cause == Cause::kCancelled ||
                         end.cause == Cause::kSessionClosed || end.cause == Cause::kSessionExpired;
   if (!IsZero(lease.session) && !expected) {
     ++SessionOf(lease.at.first, lease.session)->revocations;
   }
-  history_.push_back(
-      Transition{index_, at, lease.id, end.cause, lease.token, lease.owner, lease.reason});
+  history_.push_back(Transition{index_, at, lease.id, end.cause, lease.token, lease.owner,
+                                lease.reason,
+                                lease.shared ? std::optional(SharedHoldersAt(at)) : std::nullopt});
   Emit(EventKind::kEnded, end.cause, lease);
   out_->events.back().reason = lease.reason;
   const bool vanished = end.cause == Cause::kExpired || end.cause == Cause::kSessionExpired ||
                         end.cause == Cause::kBroken;
   const Timestamp until = end.at + PolicyOf(at).lock_delay;
   if (delay && vanished && until > end.at && until >= now_) {
-    delays_.push_back(Delay{at, until, lease.token});
-    return;
+    delays_.push_back(Delay{at, until, lease.token, lease.shared});
   }
-  HandOver(at);
+}
+
+void Reference::Revoke(Lease& lease, const std::string& reason) {
+  lease.reason = reason;
+  Freeze(lease);
+  lease.revoking = true;
+  Emit(EventKind::kRevoking, Cause::kBroken, lease);
+  out_->events.back().reason = reason;
 }
 
 void Reference::HandOver(const Key& at) {
-  for (auto next = waiters_.begin(); next != waiters_.end();) {
-    const Waiter waiter = *next++;
-    if (waiter.at != at || waiter.detach_at.has_value()) {
-      continue;
-    }
+  while (FirstAttachedAt(at) != nullptr && Fits(at, FirstAttachedAt(at)->share)) {
+    const Waiter waiter = *FirstAttachedAt(at);
     if (LeaveIfSessionOver(waiter.id)) {
       continue;
     }
@@ -306,7 +344,6 @@ void Reference::HandOver(const Key& at) {
       request.expires_at = now_ + PolicyOf(at).request_memory;
       out_->resolutions.push_back(core::Resolution{waiter.id, waiter.attachment, granted});
       std::erase_if(waiters_, [&](const Waiter& w) { return w.id == waiter.id; });
-      return;
     }
   }
 }
@@ -371,6 +408,10 @@ core::Refused Reference::Refusal(RefusalCode code, const Key& at, bool with_reso
   } else if (const Delay* delay = DelayAt(at); delay != nullptr) {
     refused.retry_after = std::max({before, delay->until - now_, Duration{}});
   }
+  refused.sharing = SharingAt(at);
+  if (SharedHoldsAt(at).size() >= PolicyOf(at).holders_per_resource) {
+    refused.limit = "holders_per_resource=" + std::to_string(PolicyOf(at).holders_per_resource);
+  }
   if (code == RefusalCode::kQueueFull) {
     refused.limit = "waiters_per_resource=" + std::to_string(PolicyOf(at).waiters_per_resource);
   } else if (code == RefusalCode::kTenantLimit) {
@@ -389,6 +430,7 @@ core::HolderView Reference::HolderOf(const Lease& lease) const {
   view.left = std::max(EndOf(lease).at - now_, Duration{});
   view.provisional = lease.provisional;
   view.revoking = lease.revoking;
+  view.shared = lease.shared;
   return view;
 }
 
@@ -407,18 +449,30 @@ core::ResourceView Reference::Describe(const std::string& name_space,
     view.state = core::ResourceState::kDelayed;
     view.delay_left = delay->until - now_;
   }
+  view.sharing = SharingAt(at);
+  for (const Lease& lease : leases_) {
+    if (lease.at == at && lease.shared.has_value()) {
+      view.holders.push_back(HolderOf(lease));
+    }
+  }
   for (const Waiter& waiter : waiters_) {
     if (waiter.at == at) {
-      view.queue.push_back(core::WaiterView{
-          waiter.owner, waiter.tenant.second, now_ - waiter.queued_at,
-          std::max(waiter.deadline - now_, Duration{}), waiter.detach_at.has_value()});
+      view.queue.push_back(core::WaiterView{waiter.owner, waiter.tenant.second,
+                                            now_ - waiter.queued_at,
+                                            std::max(waiter.deadline - now_, Duration{}),
+                                            waiter.detach_at.has_value(), waiter.share});
     }
   }
   for (auto past = history_.rbegin(); past != history_.rend() && view.transitions.size() < 16;
        ++past) {
     if (past->at == at) {
-      view.transitions.push_back(core::TransitionView{
-          past->index, {}, past->cause, past->token, past->owner, past->reason});
+      view.transitions.push_back(core::TransitionView{past->index,
+                                                      {},
+                                                      past->cause,
+                                                      past->token,
+                                                      past->owner,
+                                                      past->reason,
+                                                      past->shared_holders});
     }
   }
   return view;
@@ -468,6 +522,9 @@ void Reference::Emit(EventKind kind, Cause cause, const Lease& lease) {
                     lease.id,
                     lease.value,
                     {}};
+  if (lease.shared.has_value()) {
+    event.shared = {lease.shared->share, lease.shared->slot, SharedHoldersAt(lease.at)};
+  }
   out_->events.push_back(std::move(event));
 }
 
@@ -475,6 +532,9 @@ void Reference::EmitWaiter(EventKind kind, Cause cause, const Waiter& waiter) {
   core::Event event{
       kind, cause, 0, waiter.at.first, waiter.at.second, waiter.tenant.second, waiter.owner,
       {},   {},    {}};
+  if (waiter.share.has_value()) {
+    event.shared = {*waiter.share, std::nullopt, SharedHoldersAt(waiter.at)};
+  }
   out_->events.push_back(std::move(event));
 }
 

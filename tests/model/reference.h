@@ -63,6 +63,9 @@ class Reference {
     bool frozen = false;
     std::string reason;
     std::string value;
+    std::optional<core::SharedHold> shared;
+    // The generation that a new shared hold joins while this one is current, or 0 after a restore.
+    core::Token successors_join = 0;
   };
   struct Waiter {
     core::WaiterId id = 0;
@@ -78,11 +81,13 @@ class Reference {
     std::uint64_t attachment = 1;
     std::optional<Timestamp> detach_at;
     std::string value;
+    std::optional<core::Share> share;
   };
   struct Delay {
     Key at;
     Timestamp until{};
     core::Token token = 0;
+    std::optional<core::SharedHold> shared;
   };
   struct Transition {
     std::uint64_t index = 0;  // of the batch
@@ -92,6 +97,7 @@ class Reference {
     core::Token token = 0;
     std::string owner;
     std::string reason;
+    std::optional<std::uint32_t> shared_holders;
   };
   enum class Fate { kUndecided, kWaiting, kGranted, kRefused, kCancelled, kSession };
   struct Request {
@@ -140,13 +146,29 @@ class Reference {
   void Settle(const Key& at);
   core::Granted Grant(const Waiter& claim, core::Cause cause);
   core::Granted Describe(const Lease& lease) const;
-  void EndLease(const Key& at, End end, bool delay);
+  // Returns the lease with this ID if it is current after the resource has been settled.
+  Lease* SettleLease(const Key& at, const Id128& id);
+  // The caller hands the lock over.
+  void EndLease(const Lease& ending, End end, bool delay);
+  void Revoke(Lease& lease, const std::string& reason);
+  bool IsOver(const Lease& lease) const { return EndOf(lease).at < now_ || OnEndedSession(lease); }
   void HandOver(const Key& at);
   void Freeze(Lease& lease);
   void Leave(core::WaiterId id, core::RefusalCode code, core::Cause cause);
   bool LeaveIfSessionOver(core::WaiterId id);
   core::Refused Refusal(core::RefusalCode code, const Key& at, bool with_resource) const;
   bool OnEndedSession(const Lease& lease) const;
+
+  // reference_shared.cc
+  // Returns the shared holds of a resource, with those that are in their lock-delay.
+  std::vector<core::SharedHold> SharedHoldsAt(const Key& at) const;
+  std::optional<core::SharingView> SharingAt(const Key& at) const;
+  std::uint32_t SharedHoldersAt(const Key& at) const;
+  bool Fits(const Key& at, const std::optional<core::Share>& share) const;
+  core::SharedHold NewSharedHold(const Key& at, const core::Share& share, core::Token token) const;
+  Waiter* FirstAttachedAt(const Key& at);
+  core::RefusalCode ConflictOnSession(const Waiter& claim, bool is_grantable) const;
+  void HandOverAfterPolicyChange();
 
   // reference_commands.cc
   core::Outcome Run(const core::Command& command);
@@ -171,6 +193,8 @@ class Reference {
   core::Cause HowItEnded(const Key& at, const Id128& lease_id) const;
   core::HolderView HolderOf(const Lease& lease) const;
 
+  Lease* LeaseWith(const Key& at, const Id128& id);
+  // Returns the oldest lease, and the lock-delay that ends last.
   Lease* LeaseAt(const Key& at);
   const Lease* LeaseAt(const Key& at) const { return const_cast<Reference*>(this)->LeaseAt(at); }
   Delay* DelayAt(const Key& at);

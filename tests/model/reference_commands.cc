@@ -18,6 +18,9 @@ std::string ParametersOf(const core::Acquire& c) {
   for (const core::MetadataEntry& entry : c.metadata) {
     text += "|" + entry.key + "=" + entry.value;
   }
+  if (c.share.has_value()) {
+    text += "|shared " + std::to_string(c.share->limit) + " " + std::to_string(c.share->permits);
+  }
   return text + (c.campaign ? "|campaign " + c.value : "");
 }
 
@@ -46,6 +49,7 @@ core::Outcome Reference::Run(const core::Command& command) {
         if (Waiter* waiter = WaiterOf(c.waiter);
             waiter != nullptr && waiter->attachment == c.attachment) {
           DetachOne(*waiter);
+          HandOver(Key(waiter->at));
         }
         return core::Done{};
       },
@@ -54,6 +58,12 @@ core::Outcome Reference::Run(const core::Command& command) {
         blocked_until_ = std::max(blocked_until_, now_ + c.block);
         while (!waiters_.empty()) {
           Leave(waiters_.front().id, RefusalCode::kGrantsBlocked, Cause::kNone);
+        }
+        for (Lease& lease : leases_) {
+          lease.successors_join = 0;
+          if (lease.shared.has_value() && !lease.revoking && !IsOver(lease)) {
+            Revoke(lease, "the service was restored, which ends all shared holds");
+          }
         }
         return core::Done{};
       },
@@ -139,7 +149,13 @@ core::Outcome Reference::Decide(const Key& tenant, const core::Acquire& c) {
   claim.queued_at = now_;
   claim.deadline = now_ + std::min(c.wait, policy.wait_max);
   claim.value = c.value;
-  if (lease == nullptr && DelayAt(at) == nullptr) {
+  claim.share = c.share;
+  const bool is_grantable = FirstAttachedAt(at) == nullptr && Fits(at, c.share);
+  if (const RefusalCode conflict = ConflictOnSession(claim, is_grantable);
+      session != nullptr && conflict != RefusalCode::kNone) {
+    return refuse(Refusal(conflict, at, true));
+  }
+  if (is_grantable) {
     if (HoldsOf(tenant) >= policy.holds_per_tenant) {
       return refuse(Refusal(RefusalCode::kTenantLimit, at, true));
     }
@@ -147,13 +163,6 @@ core::Outcome Reference::Decide(const Key& tenant, const core::Acquire& c) {
     RequestOf(tenant, c.request_id)->fate = Fate::kGranted;
     RequestOf(tenant, c.request_id)->capability = granted.lease_id;
     return granted;
-  }
-  if (session != nullptr && lease != nullptr && lease->session == c.session) {
-    return refuse(Refusal(RefusalCode::kAlreadyHeld, at, true));
-  }
-  const auto waits_already = [&](const Waiter& w) { return w.at == at && w.session == c.session; };
-  if (session != nullptr && std::any_of(waiters_.begin(), waiters_.end(), waits_already)) {
-    return refuse(Refusal(RefusalCode::kAlreadyWaiting, at, true));
   }
   if (c.wait == Duration{}) {
     return refuse(Refusal(lease != nullptr ? RefusalCode::kHeld : RefusalCode::kDelayed, at, true));
@@ -186,6 +195,7 @@ core::Outcome Reference::Repeat(const Request& request, const core::Acquire& c) 
   switch (request.fate) {
     case Fate::kWaiting: {
       if (LeaveIfSessionOver(request.waiter)) {
+        HandOver(at);
         break;
       }
       Waiter& waiter = *WaiterOf(request.waiter);
@@ -194,14 +204,11 @@ core::Outcome Reference::Repeat(const Request& request, const core::Acquire& c) 
       const core::Queued queued{waiter.id, waiter.attachment,
                                 static_cast<std::uint32_t>(QueueLength(at))};
       Settle(at);
-      if (WaiterOf(queued.waiter) != nullptr && LeaseAt(at) == nullptr && DelayAt(at) == nullptr) {
-        HandOver(at);
-      }
+      HandOver(at);
       return queued;
     }
     case Fate::kGranted:
-      Settle(at);
-      if (const Lease* lease = LeaseAt(at); lease != nullptr && lease->id == request.capability) {
+      if (const Lease* lease = SettleLease(at, request.capability); lease != nullptr) {
         return Describe(*lease);
       }
       return Plain(RefusalCode::kEnded, HowItEnded(at, request.capability));
@@ -222,8 +229,8 @@ core::Outcome Reference::Repeat(const Request& request, const core::Acquire& c) 
 
 core::Outcome Reference::Renew(const std::string& name_space, const core::Renew& c) {
   const Key at(name_space, c.resource);
-  Lease* lease = LeaseAt(at);
-  if (lease == nullptr || lease->id != c.lease_id) {
+  Lease* lease = LeaseWith(at, c.lease_id);
+  if (lease == nullptr) {
     return core::NotRenewed{HowItEnded(at, c.lease_id), {}, {}};
   }
   const End end = EndOf(*lease);
@@ -255,13 +262,13 @@ core::Outcome Reference::Renew(const std::string& name_space, const core::Renew&
 
 core::Outcome Reference::Release(const std::string& name_space, const core::Release& c) {
   const Key at(name_space, c.resource);
-  Settle(at);
-  const Lease* lease = LeaseAt(at);
-  if (lease == nullptr || lease->id != c.lease_id) {
+  const Lease* lease = SettleLease(at, c.lease_id);
+  if (lease == nullptr) {
     const Cause cause = HowItEnded(at, c.lease_id);
     return core::Released{cause == Cause::kReleased, cause};
   }
-  EndLease(at, End{now_, Cause::kReleased}, false);
+  EndLease(*lease, End{now_, Cause::kReleased}, false);
+  HandOver(at);
   return core::Released{true, Cause::kReleased};
 }
 
@@ -282,71 +289,86 @@ core::Outcome Reference::Cancel(const Key& tenant, const core::Cancel& c) {
   if (known->canceller != c.resource + "|" + c.owner || known->fate == Fate::kSession) {
     return core::Cancelled{CancelResult::kNotYours};
   }
-  if (known->fate == Fate::kWaiting) {
-    if (LeaveIfSessionOver(known->waiter)) {
-      return core::Cancelled{CancelResult::kAlreadyOver};
-    }
-    Leave(known->waiter, RefusalCode::kCancelled, Cause::kCancelled);
-    return core::Cancelled{CancelResult::kWaiterRemoved};
-  }
-  if (known->fate != Fate::kGranted) {
-    return core::Cancelled{CancelResult::kAlreadyOver};
-  }
   const Key at(tenant.first, c.resource);
-  const Id128 id = known->capability;
-  Settle(at);
-  const Lease* lease = LeaseAt(at);
-  if (lease == nullptr || lease->id != id) {
+  if (known->fate == Fate::kWaiting) {
+    const bool was_over = LeaveIfSessionOver(known->waiter);
+    if (!was_over) {
+      Leave(known->waiter, RefusalCode::kCancelled, Cause::kCancelled);
+    }
+    HandOver(at);
+    return core::Cancelled{was_over ? CancelResult::kAlreadyOver : CancelResult::kWaiterRemoved};
+  }
+  const Lease* lease = known->fate == Fate::kGranted ? SettleLease(at, known->capability) : nullptr;
+  if (lease == nullptr) {
     return core::Cancelled{CancelResult::kAlreadyOver};
   }
   if (!lease->provisional) {
     return core::Cancelled{CancelResult::kStillGranted};
   }
-  EndLease(at, End{now_, Cause::kCancelled}, false);
+  EndLease(*lease, End{now_, Cause::kCancelled}, false);
+  HandOver(at);
   return core::Cancelled{CancelResult::kProvisionalReleased};
 }
 
 core::Outcome Reference::Break(const std::string& name_space, const core::Break& c) {
   const Key at(name_space, c.resource);
   Settle(at);
-  Lease* lease = LeaseAt(at);
+  std::vector<Lease*> targets;
+  std::vector<Lease*> overdue;
+  Timestamp free_at = now_;
   core::Broken broken;
-  if (lease == nullptr) {
+  for (Lease& lease : leases_) {
+    if (lease.at == at && (c.token == 0 || c.token == lease.token)) {
+      (IsOver(lease) ? overdue : targets).push_back(&lease);
+      free_at = c.now ? now_ : std::max(free_at, EndOf(lease).at + PolicyOf(at).lock_delay);
+    }
+  }
+  if (targets.empty()) {
     return broken;
   }
-  broken.holder = std::make_unique<core::HolderView>(HolderOf(*lease));
-  const Timestamp free_at = c.now ? now_ : EndOf(*lease).at + PolicyOf(at).lock_delay;
+  broken.holder = std::make_unique<core::HolderView>(HolderOf(*targets[0]));
+  broken.sharing = SharingAt(at);
+  for (const Lease* lease : targets) {
+    broken.holders.push_back(HolderOf(*lease));
+  }
   for (const Waiter& waiter : waiters_) {
     if (waiter.at == at && !waiter.detach_at.has_value() && waiter.deadline >= free_at) {
       broken.next_owner = waiter.owner;
       break;
     }
   }
-  if (c.now && PolicyOf(at).protection != core::Guarantee::kFenced && !c.unsafe) {
+  const bool keeps_its_fence = c.token != 0 && targets[0]->shared && !targets[0]->shared->slot;
+  if (c.now && !c.unsafe &&
+      (PolicyOf(at).protection != core::Guarantee::kFenced || keeps_its_fence)) {
     broken.result = core::BreakResult::kUnsafeRefused;
-  } else if (c.dry_run) {
-    broken.result = core::BreakResult::kWouldBreak;
-  } else if (c.now) {
-    broken.result = core::BreakResult::kEndedNow;
-    lease->reason = c.reason;
-    EndLease(at, End{now_, Cause::kBroken}, false);
-  } else {
-    broken.result = core::BreakResult::kRevoking;
-    lease->reason = c.reason;
-    Freeze(*lease);
-    lease->revoking = true;
-    Emit(EventKind::kRevoking, Cause::kBroken, *lease);
-    out_->events.back().reason = c.reason;
+    return broken;
   }
+  if (c.dry_run) {
+    broken.result = core::BreakResult::kWouldBreak;
+    return broken;
+  }
+  broken.result = c.now ? core::BreakResult::kEndedNow : core::BreakResult::kRevoking;
+  for (Lease* lease : targets) {
+    if (c.now) {
+      lease->reason = c.reason;
+      EndLease(*lease, End{now_, Cause::kBroken}, false);
+    } else {
+      Revoke(*lease, c.reason);
+    }
+  }
+  for (const Lease* lease : overdue) {
+    EndLease(*lease, EndOf(*lease), true);
+  }
+  HandOver(at);
   return broken;
 }
 
 core::Outcome Reference::Proclaim(const std::string& name_space, const core::Proclaim& c) {
   const Key at(name_space, c.resource);
-  Settle(at);
-  Lease* lease = LeaseAt(at);
-  if (lease == nullptr || lease->id != c.lease_id) {
-    return core::Proclaimed{false, HowItEnded(at, c.lease_id)};
+  Lease* lease = SettleLease(at, c.lease_id);
+  if (lease == nullptr || lease->shared.has_value()) {
+    return core::Proclaimed{false,
+                            lease == nullptr ? HowItEnded(at, c.lease_id) : Cause::kNeverHeld};
   }
   lease->value = c.value;
   Emit(EventKind::kProclaimed, Cause::kNone, *lease);
@@ -504,10 +526,19 @@ Reference::Lease* Reference::LeaseAt(const Key& at) {
   return found == leases_.end() ? nullptr : &*found;
 }
 
+Reference::Lease* Reference::LeaseWith(const Key& at, const Id128& id) {
+  const auto found = std::find_if(leases_.begin(), leases_.end(), [&](const Lease& lease) {
+    return lease.at == at && lease.id == id;
+  });
+  return found == leases_.end() ? nullptr : &*found;
+}
+
 Reference::Delay* Reference::DelayAt(const Key& at) {
-  const auto found = std::find_if(delays_.begin(), delays_.end(),
-                                  [&](const Delay& delay) { return delay.at == at; });
-  return found == delays_.end() ? nullptr : &*found;
+  Delay* last = nullptr;
+  for (Delay& delay : delays_) {
+    last = delay.at == at && (last == nullptr || last->until < delay.until) ? &delay : last;
+  }
+  return last;
 }
 
 Reference::Session* Reference::SessionOf(const std::string& name_space, const Id128& id) {

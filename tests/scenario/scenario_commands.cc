@@ -39,8 +39,8 @@ core::ClientContext ParseClient(const Line& line) {
 }
 
 core::Break ParseBreak(const Line& line) {
-  return core::Break{line.Text("lock"), line.Text("reason"), line.Has("dry_run"), line.Has("now"),
-                     line.Has("unsafe")};
+  return core::Break{line.Text("lock"), line.Text("reason"), line.Has("dry_run"),
+                     line.Has("now"),   line.Has("unsafe"),  line.Number("token")};
 }
 
 }  // namespace
@@ -74,6 +74,10 @@ core::Acquire Scenario::ParseAcquire(const Line& line) {
   acquire.campaign = line.word(0) == "campaign";
   acquire.value = line.Text("value");
   acquire.client = ParseClient(line);
+  if (line.Has("shared") || line.Has("limit") || line.Has("permits")) {
+    acquire.share = core::Share{static_cast<std::uint32_t>(line.Number("limit")),
+                                static_cast<std::uint32_t>(line.Number("permits", 1))};
+  }
   acquire.lease_id = FreshId();
   return acquire;
 }
@@ -160,6 +164,9 @@ bool Scenario::RunQuery(const Line& line) {
   core::Query query;
   if (verb == "describe") {
     query = core::Describe{name_space, lock};
+  } else if (verb == "holders") {
+    query = core::ListHolders{name_space, lock, static_cast<std::uint32_t>(line.Number("page")),
+                              line.Number("after")};
   } else if (verb == "list") {
     query = core::List{name_space, line.Text("prefix"),
                        static_cast<std::uint32_t>(line.Number("page")), line.Text("after")};
