@@ -89,10 +89,12 @@ Outcome Locks::Decide(Context& context, NamespaceId id, Request request) {
   if (std::optional<Refused> barred = WhyBarred(context, id, 1, request.record)) {
     return std::move(*barred);
   }
-  if (request.resource == kNoSlot && last_token_ < kTokenMax) {
+  const bool is_full = last_token_ >= kTokenMax ||
+                       (command.share.has_value() && holds_.shared_size() >= kResourcesMax);
+  if (request.resource == kNoSlot && !is_full) {
     request.resource = resources_.FindOrAdd(id, command.resource);
   }
-  if (request.resource == kNoSlot || last_token_ >= kTokenMax) {
+  if (request.resource == kNoSlot || is_full) {
     return Refuse(context, RefusalCode::kStateFull, kNoSlot, request.record);
   }
   const Resource& resource = resources_[request.resource];
@@ -164,8 +166,9 @@ Refused Locks::Refuse(Context& context, RefusalCode code, Slot slot, Slot record
     refused.retry_after = blocked_until_ - context.now;
   }
   if (code == RefusalCode::kStateFull) {
+    const char* table = holds_.shared_size() >= kResourcesMax ? "shared_holds=" : "resources=";
     refused.limit = last_token_ >= kTokenMax ? "fencing_tokens=" + std::to_string(kTokenMax)
-                                             : "resources=" + std::to_string(kResourcesMax);
+                                             : table + std::to_string(kResourcesMax);
   }
   if (slot == kNoSlot) {
     return refused;

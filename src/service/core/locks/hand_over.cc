@@ -86,7 +86,8 @@ void Locks::GrantOrRefuse(Context& context, Slot slot) {
   }
   const Waiter& waiter = queues_[slot];
   const Resource& resource = resources_[waiter.resource];
-  if (last_token_ >= kTokenMax) {
+  if (last_token_ >= kTokenMax ||
+      (waiter.share.has_value() && holds_.shared_size() >= kResourcesMax)) {
     return RemoveWaiter(context, slot, RefusalCode::kStateFull, Cause::kNone);
   }
   if (BarredFor(context.now, resource.name_space, 1).has_value()) {
