@@ -91,6 +91,12 @@ func main() {
         fmt.Print(verdict(err), " ")
         pgxTx.Rollback(ctx)
 
+        read := func(context.Context) (int, error) { return 0, nil }
+        _, err = holdfast.ReadFenced(ctx, lock, db, read)
+        fmt.Print(verdict(err), " ")
+        _, err = holdfast.ReadFencedPgx[pgconn.CommandTag](ctx, lock, conn, read)
+        fmt.Print(verdict(err), " ")
+
         request := must(http.NewRequest("PUT", url, nil))
         must(0, lock.FenceRequest(request))
         fmt.Println(must(http.DefaultClient.Do(request)).StatusCode)
@@ -333,7 +339,7 @@ class Fences(GoTestCase):
         url = self.start_guard("/stock/{id}=Stock/{id}") + urllib.parse.quote("/stock/Zoë@例え")
         answer = self.start(self.build_writer(), self.server(), harness.BINARY, database.url + "?sslmode=disable", url,
                             name).wait()
-        self.assertEqual((answer.code, answer.out), (0, 2 * (5 * "ok " + "204\n") + 5 * "stale " + "409"), answer)
+        self.assertEqual((answer.code, answer.out), (0, 2 * (7 * "ok " + "204\n") + 7 * "stale " + "409"), answer)
         self.assertEqual(guard_stores.call(*database.client, "-c", "SELECT amount FROM stock"), "222")
 
 

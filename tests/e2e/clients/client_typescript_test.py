@@ -32,7 +32,7 @@ declare function schedule(signal: AbortSignal): Promise<void>;
 PRELUDE = """
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { applyFence, Client, fenceHeaders, isStaleFence } from "holdfast-client";
+import { applyFence, Client, fenceHeaders, isStaleFence, readFenced } from "holdfast-client";
 const client = new Client();
 """
 # This program mixes `import` and `require`, which must not give it two copies of the library.
@@ -332,6 +332,32 @@ class Fencing(TestCase):
             db.release();
             await pool.end();""", DATABASE_URL=self.database.url)
         self.assertEqual(self.sql("-c", "SELECT value FROM counters"), "2")
+
+    def test_readers_overlap_and_the_former_holder_of_a_slot_is_rejected(self):
+        self.script("""
+            const { default: pg } = await import("pg");
+            // At this level, simultaneous checks fail to serialize and must be repeated.
+            const options = "-c default_transaction_isolation=serializable";
+            const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL, options });
+            const acquire = (options) => client.acquire("counters/1", options);
+            const readers = await Promise.all([1, 2, 3, 4, 5, 6].map(() => acquire({ shared: true })));
+            let reading = 0, finish;
+            const allRead = new Promise((resolve) => (finish = resolve));
+            const read = () => (++reading === readers.length && finish(reading), allRead);
+            assert.deepEqual(await Promise.all(readers.map((lock) => readFenced(pool, lock, read))), Array(6).fill(6));
+            await assert.rejects(readFenced(pool, { fence: readers[0].fence, check() {} }, async () => {
+              await Promise.all(readers.map((lock) => lock.release()));
+              await readFenced(pool, await acquire(), () => 0);
+            }), isStaleFence);
+
+            const takeSlot = () => client.acquire("gpus", { limit: 2 });
+            const useSlot = (lock) => readFenced(pool, { ...lock, check() {} }, () => 0, { slot: true });
+            const [former, other] = [await takeSlot(), await takeSlot()];
+            await former.release();
+            await useSlot(await takeSlot());
+            await useSlot(other);
+            await assert.rejects(useSlot(former), isStaleFence);
+            await pool.end();""", DATABASE_URL=self.database.url)
 
     def test_the_http_guard_rejects_an_old_holder(self):
         self.service.json("feature-level", "5")  # The longest of the names needs it.
