@@ -45,7 +45,7 @@ AREAS = (
     Area("the client libraries", r"clients/|examples/|scripts/(wire|generate_wire)",
          "e2e.conformance e2e.client_ e2e.deployed_faults e2e.examples e2e.openapi e2e.guards_shared", "clients"),
     Area("the C++ client", r"src/client/", "integration_library e2e.conformance_cpp e2e.(lock|terminal|library)$ "
-         "e2e.deployed_faults",
+         "e2e.lock_shared e2e.deployed_faults",
          "clients locks agent quota"),
     Area("the guards", r"guards/|src/guard/", "e2e.guard asan.slow", "fencing"),
     Area("the agent", r"src/(agent|gossip|service/relay)/", "e2e.(agent|gossip|limiter) e2e.shortage_agent sim.mixed "
@@ -84,7 +84,8 @@ AREAS = (
          "integration_s e2e.(http|openapi|bad_input|config|one_address|rights_paths|cluster$|exit|shortage_server) "
          "e2e.(http2_clients|revocation|slow_readers|cluster_drain) e2e.deployed_(smoke|faults) asan.slow", EVERYTHING),
     Area("the command line", r"src/(programs/holdfast|common/(cmdline|settings)|tools/(verify|demo))/",
-         "e2e.(verbs|lock|arguments|flag_convention|config|quota_.*cli|manual_reference|verify|demo)$", EVERYTHING),
+         "e2e.(verbs|lock|arguments|flag_convention|config|quota_.*cli|manual_reference|verify|demo)$ "
+         "e2e.lock_shared", EVERYTHING),
     Area("packaging", r"deploy/|scripts/(release/|make_release)|src/programs/launcher/",
          "e2e.(deploy|release|chart|compose|image|tarball|package|secure_cluster)"),
     Area("the build", r"cmake/|CMake", "e2e.(library|embed|package)", EVERYTHING),

@@ -29,6 +29,8 @@ struct ToSupervisor {
   // kStart
   StopTimes times;
   std::uint64_t fencing_token = 0;
+  std::uint64_t fence_token = 0;  // For a shared hold, this is its generation.
+  std::optional<std::uint32_t> slot;
   char lease_id[kLeaseIdSize] = {};  // with a 0 behind it
   char run_key[kRunKeySize] = {};    // The same. It is empty unless the command runs once.
 };

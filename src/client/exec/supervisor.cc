@@ -22,6 +22,7 @@
 #include "common/base/check.h"
 #include "common/base/clock.h"
 #include "common/base/environment.h"
+#include "common/base/lock_name.h"
 
 namespace holdfast::exec {
 namespace {
@@ -31,15 +32,21 @@ std::vector<std::string> EnvironmentOf(const Command& command, const ToSuperviso
   std::vector<std::string> added = {
       "HOLDFAST_RESOURCE=" + command.resource,
       "HOLDFAST_FENCING_TOKEN=" + std::to_string(start.fencing_token),
-      "HOLDFAST_FENCE=" + std::to_string(start.fencing_token) + "@" + command.fence_name,
+      "HOLDFAST_FENCE=" + std::to_string(start.fence_token) + "@" + command.fence_name,
       std::string("HOLDFAST_LEASE_ID=") + start.lease_id};
   if (start.run_key[0] != 0) {
     added.push_back(std::string("HOLDFAST_RUN_KEY=") + start.run_key);
   }
+  if (start.slot.has_value()) {
+    added.push_back("HOLDFAST_SLOT=" + std::to_string(*start.slot));
+    added.push_back("HOLDFAST_SLOT_FENCE=" +
+                    FenceOfSlot(start.fencing_token, command.resource, *start.slot));
+  }
   std::vector<std::string> all = added;
   for (const std::string& text : InheritedEnvironment()) {
     const std::string name = text.substr(0, text.find('=') + 1);
-    bool replaced = false;
+    // The slot of an outer lock would look like one of this lock.
+    bool replaced = name == "HOLDFAST_SLOT=" || name == "HOLDFAST_SLOT_FENCE=";
     for (const std::string& ours : added) {
       replaced = replaced || (!name.empty() && ours.starts_with(name));
     }

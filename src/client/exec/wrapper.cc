@@ -244,6 +244,8 @@ class Wrapper::Holding {
     message.deadline = update.deadline;
     message.times = times_;
     message.fencing_token = update.grant->fencing_token;
+    message.fence_token = update.grant->fence_token();
+    message.slot = update.grant->slot;
     const std::string& id = update.grant->lease_id;
     HF_CHECK(id.size() < ToSupervisor::kLeaseIdSize, "the size of a lease id");
     id.copy(message.lease_id, id.size());

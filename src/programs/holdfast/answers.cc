@@ -1,5 +1,6 @@
 #include "programs/holdfast/answers.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/core.h>
@@ -10,6 +11,7 @@
 #include "common/base/overloaded.h"
 #include "common/base/time_text.h"
 #include "programs/holdfast/inspection_output.h"
+#include "programs/holdfast/sharing_output.h"
 
 namespace holdfast::cli {
 namespace {
@@ -23,17 +25,78 @@ Object MetadataOf(const std::map<std::string, std::string>& metadata) {
 }
 
 Object HolderOf(const client::Holder& holder) {
-  return {{"owner", holder.owner},
-          {"principal", holder.principal},
-          {"fencing_token", Token(holder.fencing_token)},
-          {"lease_fp", holder.lease_fp},
-          {"held_for_ms", ToMillis(holder.held_for)},
-          {"lease_left_ms", ToMillis(holder.lease_left)},
-          {"since", FormatRfc3339(holder.since)},
-          {"provisional", holder.provisional},
-          {"revoking", holder.revoking},
-          {"session_fp", holder.on_session_fp},
-          {"metadata", MetadataOf(holder.metadata)}};
+  Object object = {{"owner", holder.owner},
+                   {"principal", holder.principal},
+                   {"fencing_token", Token(holder.fencing_token)},
+                   {"lease_fp", holder.lease_fp},
+                   {"held_for_ms", ToMillis(holder.held_for)},
+                   {"lease_left_ms", ToMillis(holder.lease_left)},
+                   {"since", FormatRfc3339(holder.since)},
+                   {"provisional", holder.provisional},
+                   {"revoking", holder.revoking},
+                   {"session_fp", holder.on_session_fp},
+                   {"metadata", MetadataOf(holder.metadata)}};
+  AppendShare(holder.shared, holder.slot, object);
+  return object;
+}
+
+Object DetailedHolderOf(const client::Holder& holder) {
+  Object object = HolderOf(holder);
+  AppendProcess(holder.process, object);
+  if (!holder.break_reason.empty()) {
+    object.push_back({"break_reason", holder.break_reason});
+  }
+  return object;
+}
+
+// Returns the columns that fit a table of several holders.
+Object HolderRowOf(const client::Holder& holder) {
+  Object row = {{"owner", holder.owner},
+                {"fencing_token", Token(holder.fencing_token)},
+                {"held_for_ms", ToMillis(holder.held_for)},
+                {"lease_left_ms", ToMillis(holder.lease_left)},
+                {"revoking", holder.revoking}};
+  AppendShareCells(Format::kText, holder.shared, holder.slot, row);
+  std::erase_if(row, [](const Field& field) { return field.key == "shared"; });  // They all are.
+  if (holder.process.has_value()) {
+    AppendProcessCell(Format::kText, holder.process, row);
+  }
+  return row;
+}
+
+void AppendHolders(Format format, const std::vector<client::Holder>& holders, bool has_more,
+                   Object& object) {
+  std::vector<Object> rows(holders.size());
+  std::transform(holders.begin(), holders.end(), rows.begin(),
+                 format == Format::kJson ? DetailedHolderOf : HolderRowOf);
+  object.push_back({"holders", std::move(rows)});
+  if (format == Format::kJson) {
+    object.push_back({"more_holders", has_more});
+  } else if (has_more) {
+    object.push_back({"more_holders", "`holdfast describe --all-holders` lists all of them"});
+  }
+}
+
+// Text shows the modes and the blocking waiter only if the lock or a waiter is shared.
+std::vector<Object> QueueOf(Format format, const client::DescribeResult& lock) {
+  const bool is_shared =
+      lock.sharing.has_value() ||
+      std::any_of(lock.queue.begin(), lock.queue.end(),
+                  [](const client::Waiter& waiter) { return waiter.shared.has_value(); });
+  std::vector<Object> queue;
+  for (const client::Waiter& waiter : lock.queue) {
+    queue.push_back({{"owner", waiter.owner},
+                     {"principal", waiter.principal},
+                     {"waiting_for_ms", ToMillis(waiter.waiting_for)},
+                     {"wait_left_ms", ToMillis(waiter.wait_left)},
+                     {"detached", waiter.detached},
+                     {"blocks_queue", waiter.blocks_queue, /*json_only=*/!is_shared}});
+    if (format == Format::kText && is_shared && !waiter.shared.has_value()) {
+      queue.back().push_back({"shared", false});
+    }
+    AppendShareCells(format, waiter.shared, std::nullopt, queue.back());
+  }
+  return queue;
 }
 
 void Append(Object& object, Object more) {
@@ -61,8 +124,10 @@ Object GrantOf(const client::Grant& grant) {
 Object RefusalOf(const client::Refusal& refusal) {
   Object object;
   if (refusal.holder.has_value()) {
-    object.push_back({"holder", HolderOf(*refusal.holder)});
+    object.push_back(
+        {"holder", HolderOf(*refusal.holder), /*json_only=*/refusal.sharing.has_value()});
   }
+  AppendSharing(refusal.sharing, object);
   object.push_back({"queue_length", refusal.queue_length});
   if (refusal.retry_after.has_value()) {
     object.push_back({"retry_after_ms", ToMillis(*refusal.retry_after)});
@@ -89,6 +154,10 @@ Object AcquireAnswer(const client::AcquireResult& result) {
   Append(answer, refusal != nullptr ? RefusalOf(*refusal) : GrantOf(*result.granted()));
   if (refusal == nullptr) {
     answer.push_back({"fence", result.fence()});
+    AppendShare(result.granted()->shared, result.granted()->slot, answer);
+    if (result.granted()->slot.has_value()) {
+      answer.push_back({"slot_fence", result.slot_fence()});
+    }
   }
   return answer;
 }
@@ -100,12 +169,17 @@ Object WithHome(Object answer, const std::optional<client::Home>& home) {
   return answer;
 }
 
-std::string InWords(const std::string& resource, const client::Refusal& refusal) {
+std::string InWords(const std::string& resource, const client::AcquireRequest& request,
+                    const client::Refusal& refusal) {
   const std::string name = ReadableLockName(resource);
   const std::string later =
       refusal.retry_after.has_value() ? ShowDuration(*refusal.retry_after) : std::string();
   const bool held = refusal.code == client::RefusalCode::kHeld;
   if (held || refusal.code == client::RefusalCode::kWaitTimeout) {
+    const char* ending = held ? "; use --wait TIME to wait for it" : ", and the wait timed out";
+    if (refusal.sharing.has_value()) {
+      return fmt::format("{} {}{}", name, WhySharedLockIsBusy(request, refusal), ending);
+    }
     std::string who = "another client";
     if (refusal.holder.has_value()) {
       const client::Holder& holder = *refusal.holder;
@@ -114,8 +188,7 @@ std::string InWords(const std::string& resource, const client::Refusal& refusal)
                                         : "lease " + holder.lease_fp;
       who += fmt::format(" for {}, token {}", ShowDuration(holder.held_for), holder.fencing_token);
     }
-    return fmt::format("{} is held by {}{}", name, who,
-                       held ? "; use --wait TIME to wait for it" : ", and the wait timed out");
+    return fmt::format("{} is held by {}{}", name, who, ending);
   }
   if (refusal.code == client::RefusalCode::kDelayed) {
     return fmt::format(
@@ -163,40 +236,40 @@ Object ReleaseAnswer(const client::ReleaseResult& result, const std::string& lea
   return answer;
 }
 
-Object BreakAnswer(const client::BreakResult& result) {
+Object BreakAnswer(Format format, const client::BreakResult& result, bool is_for_all) {
   Object answer = {{"outcome", Name(result.outcome)}, {"resource", result.resource}};
   if (result.holder.has_value()) {
-    answer.push_back({"holder", HolderOf(*result.holder)});
+    answer.push_back(
+        {"holder", HolderOf(*result.holder), /*json_only=*/result.sharing.has_value()});
+  }
+  if (result.sharing.has_value()) {
+    AppendSharing(result.sharing, answer);
+    AppendHolders(format, result.holders,
+                  is_for_all && result.holders.size() < result.sharing->holders, answer);
   }
   answer.push_back({"next_owner", result.next_owner});
   return answer;
 }
 
-Object DescribeAnswer(const client::DetailedDescription& description) {
-  const client::DescribeResult& result = description.lock;
+Object DescribeAnswer(Format format, const client::DescribeResult& result, bool has_more_holders) {
   Object answer = {{"resource", result.resource},
                    NameField(result.resource),
                    {"namespace", result.namespace_name},
                    {"state", Name(result.state)},
                    {"guarantee", Name(result.guarantee)}};
+  const bool is_shared = result.sharing.has_value();
+  if (result.mode != client::LockMode::kUnspecified) {
+    answer.push_back({"mode", Name(result.mode), /*json_only=*/!is_shared});
+  }
   if (result.holder.has_value()) {
-    Object holder = HolderOf(*result.holder);
-    AppendProcess(description.holder_process, holder);
-    if (!description.break_reason.empty()) {
-      holder.push_back({"break_reason", description.break_reason});
-    }
-    answer.push_back({"holder", std::move(holder)});
+    answer.push_back({"holder", DetailedHolderOf(*result.holder), /*json_only=*/is_shared});
+  }
+  if (is_shared) {
+    AppendSharing(result.sharing, answer);
+    AppendHolders(format, result.holders, has_more_holders, answer);
   }
   if (result.state == client::ResourceState::kInDelay) {
     answer.push_back({"delay_left_ms", ToMillis(result.delay_left)});
-  }
-  std::vector<Object> queue;
-  for (const client::Waiter& waiter : result.queue) {
-    queue.push_back({{"owner", waiter.owner},
-                     {"principal", waiter.principal},
-                     {"waiting_for_ms", ToMillis(waiter.waiting_for)},
-                     {"wait_left_ms", ToMillis(waiter.wait_left)},
-                     {"detached", waiter.detached}});
   }
   std::vector<Object> transitions;
   for (const client::Transition& transition : result.transitions) {
@@ -206,16 +279,19 @@ Object DescribeAnswer(const client::DetailedDescription& description) {
                            {"owner", transition.owner},
                            {"reason", transition.reason},
                            {"index", transition.index}});
+    if (transition.holders.has_value()) {
+      transitions.back().push_back({"holders", *transition.holders});
+    }
   }
   Append(answer, {{"value", result.value},
                   {"queue_length", result.queue_length},
-                  {"queue", std::move(queue)},
+                  {"queue", QueueOf(format, result)},
                   {"transitions", std::move(transitions)},
                   {"index", result.index}});
   return answer;
 }
 
-Object ListRow(const client::ListItem& item) {
+Object ListRow(Format format, const client::ListItem& item) {
   Object row = {{"resource", item.resource},
                 NameField(item.resource),
                 {"state", Name(item.state)},
@@ -230,10 +306,11 @@ Object ListRow(const client::ListItem& item) {
                  {"lease_left_ms", ToMillis(holder.lease_left)},
                  {"revoking", holder.revoking}});
   }
+  AppendSharingCell(format, item.sharing, row);
   return row;
 }
 
-Object WatchLine(const client::WatchItem& item) {
+Object WatchLine(Format format, const client::WatchItem& item) {
   return std::visit(Overloaded{
                         [](const client::WatchStarted& started) -> Object {
                           return {{"kind", "STARTED"}, {"resource", ""}, {"index", started.index}};
@@ -246,7 +323,7 @@ Object WatchLine(const client::WatchItem& item) {
                                    "events were lost: read the current state again; the following "
                                    "events are complete"}};
                         },
-                        [](const client::WatchEvent& event) -> Object {
+                        [format](const client::WatchEvent& event) -> Object {
                           Object line = {{"kind", Name(event.kind)},
                                          {"resource", event.resource},
                                          NameField(event.resource)};
@@ -255,6 +332,13 @@ Object WatchLine(const client::WatchItem& item) {
                           }
                           line.push_back({"owner", event.owner});
                           AppendCause(line, event.cause);
+                          if (event.mode != client::LockMode::kUnspecified) {
+                            line.push_back({"mode", Name(event.mode), /*json_only=*/true});
+                          }
+                          AppendShareCells(format, event.shared, event.slot, line);
+                          if (event.holders.has_value()) {
+                            line.push_back({"holders", *event.holders});
+                          }
                           Append(line, {{"value", event.value},
                                         {"reason", event.reason},
                                         {"at", FormatRfc3339(event.at)},

@@ -22,13 +22,15 @@ Object AcquireAnswer(const client::AcquireResult& result);
 // With domain and region, if the answer was about a namespace of a domain.
 Object WithHome(Object answer, const std::optional<client::Home>& home);
 // Why a lock was not had and what to do, in a sentence for people.
-std::string InWords(const std::string& resource, const client::Refusal& refusal);
+std::string InWords(const std::string& resource, const client::AcquireRequest& request,
+                    const client::Refusal& refusal);
 Object RenewAnswer(const client::RenewResult& result, const std::string& lease_id);
 Object ReleaseAnswer(const client::ReleaseResult& result, const std::string& lease_id);
-Object BreakAnswer(const client::BreakResult& result);
-Object DescribeAnswer(const client::DetailedDescription& description);
-Object ListRow(const client::ListItem& item);
-Object WatchLine(const client::WatchItem& item);
+// `is_for_all` is false if the break has named one holder.
+Object BreakAnswer(Format format, const client::BreakResult& result, bool is_for_all);
+Object DescribeAnswer(Format format, const client::DescribeResult& result, bool has_more_holders);
+Object ListRow(Format format, const client::ListItem& item);
+Object WatchLine(Format format, const client::WatchItem& item);
 Object OpenSessionAnswer(const client::OpenSessionResult& result);
 Object SessionAnswer(const client::SessionDescription& session);
 Object LeaderAnswer(const std::string& resource, const client::LeaderInfo& leader);

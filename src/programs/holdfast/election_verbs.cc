@@ -205,10 +205,10 @@ int Elect(const Invocation& invocation, const ElectOptions& options) {
     client::LockGoal goal = GoalOf(options);
     goal.acquire.wait = wait;
     client.SetLinger(goal.stop_time);
-    LevelNotice level_notice(invocation, client, LevelOfLockName(goal.acquire.resource));
+    LevelNotice level_notice(invocation, client, LevelOfLock(goal.acquire));
     client::LockUpdate end = Campaign(invocation, client, signals, goal, level_notice);
     if (end.error.has_value() && NeedsLevel(*end.error) && !signals.came()) {
-      if (const Status raised = RaiseLevelForLongName(invocation, client, *end.error);
+      if (const Status raised = RaiseLevelForLock(invocation, client, goal.acquire, *end.error);
           !raised.ok()) {
         return Fail(invocation, raised.error());
       }
@@ -248,7 +248,8 @@ void AddElect(CommandLine& line) {
                  "change of state, such as CAMPAIGNING, LEADING, REVOKING, LOST or RESIGNED. Act "
                  "as the leader only while the last line is LEADING or REVOKING; REVOKING means "
                  "that the leadership ends soon. Ctrl-C or SIGTERM resigns. If a command follows "
-                 "`--`, it is run while this process leads, as with `holdfast lock`.")
+                 "`--`, it is run while this process leads, as with `holdfast lock`. An election "
+                 "is always exclusive.")
       .Text("NAME", options->resource, "Name of the election")
       .Required()
       .Command(options->command, " [-- COMMAND [ARGUMENT]...]")

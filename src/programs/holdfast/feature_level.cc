@@ -10,6 +10,7 @@
 #include "client/connect/service.h"
 #include "common/base/lock_name.h"
 #include "programs/holdfast/verbs.h"
+#include "service/core/locks/messages.h"
 
 namespace holdfast::cli {
 namespace {
@@ -30,8 +31,12 @@ int SetLevel(const Invocation& invocation, std::uint64_t level) {
 
 }  // namespace
 
-std::uint32_t LevelOfLockName(std::string_view name) {
-  return EscapedLockName(name).size() > kShortLockNameBytesMax ? kLongLockNamesLevel : 1;
+std::uint32_t LevelOfLock(const client::AcquireRequest& request) {
+  if (request.is_shared()) {
+    return core::kSharedLocksLevel;
+  }
+  return EscapedLockName(request.resource).size() > kShortLockNameBytesMax ? kLongLockNamesLevel
+                                                                           : 1;
 }
 
 LevelNotice::LevelNotice(const Invocation& invocation, client::Client& client, std::uint32_t needed)
@@ -84,9 +89,9 @@ Status RaiseLevel(const Invocation& invocation, client::Client& client, std::uin
   return raised.ok() ? Status() : Status(raised.error());
 }
 
-Status RaiseLevelForLongName(const Invocation& invocation, client::Client& client,
-                             const Error& refusal) {
-  Status raised = RaiseLevel(invocation, client, kLongLockNamesLevel, refusal);
+Status RaiseLevelForLock(const Invocation& invocation, client::Client& client,
+                         const client::AcquireRequest& request, const Error& refusal) {
+  Status raised = RaiseLevel(invocation, client, LevelOfLock(request), refusal);
   if (raised.ok() || NeedsLevel(raised.error())) {
     return raised;
   }
@@ -101,7 +106,8 @@ void AddFeatureLevelCommand(CommandLine& line) {
                  "data afterwards. `holdfast status` shows the current level.")
       .Number("LEVEL", *level,
               "Level to enable. 2: quota; 3: Redis locks and tokens for Redlock; 4: regions; 5: "
-              "central pools, Kubernetes Leases and long lock names; 6: jobs that run once, "
+              "central pools, Kubernetes Leases and long lock names; 6: shared locks, jobs that "
+              "run once, "
               "lifting a promotion block, and the cause of a dropped waiter")
       .Required()
       .Example("holdfast feature-level 2")

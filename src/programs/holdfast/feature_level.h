@@ -4,15 +4,14 @@
 
 #include <atomic>
 #include <cstdint>
-#include <string_view>
 
 #include "common/cmdline/command_line.h"
 #include "holdfast/client.h"
 
 namespace holdfast::cli {
 
-// Returns the feature level that a lock of this name needs. The name may have any spelling.
-std::uint32_t LevelOfLockName(std::string_view name);
+// Returns the feature level that a request needs because of its mode or its name.
+std::uint32_t LevelOfLock(const client::AcquireRequest& request);
 
 // Tells the user that a request has raised the feature level. Create it before the request.
 class LevelNotice {
@@ -40,8 +39,8 @@ bool NeedsLevel(const Error& error);
 Status RaiseLevel(const Invocation& invocation, client::Client& client, std::uint32_t level,
                   const Error& refusal);
 
-// Does the same after a lock was refused because of its long name.
-Status RaiseLevelForLongName(const Invocation& invocation, client::Client& client,
-                             const Error& refusal);
+// Does the same after a lock was refused because of its mode or its long name.
+Status RaiseLevelForLock(const Invocation& invocation, client::Client& client,
+                         const client::AcquireRequest& request, const Error& refusal);
 
 }  // namespace holdfast::cli

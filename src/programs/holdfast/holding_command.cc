@@ -82,7 +82,7 @@ int SayNotAcquired(const Invocation& invocation, const HoldingCommand& holding,
   answer.push_back({"resource", holding.goal.acquire.resource});
   Say(invocation,
       fmt::format("not acquired ({}): {}{}", Name(refusal.code),
-                  InWords(LockNameOf(holding), refusal),
+                  InWords(LockNameOf(holding), holding.goal.acquire, refusal),
                   home ? " (domain " + home->domain + ", region " + home->region + ")" : ""),
       WithHome(answer, home));
   return code;
@@ -341,7 +341,7 @@ int Run(const Invocation& invocation, const HoldingCommand& holding, exec::Wrapp
   const exec::Notices notices = NoticesOf(invocation, holding);
   std::optional<LevelNotice> level_notice;
   wrapper.Interruptible(
-      [&] { level_notice.emplace(invocation, client, LevelOfLockName(LockNameOf(holding))); });
+      [&] { level_notice.emplace(invocation, client, LevelOfLock(goal.acquire)); });
   const auto begin = [&](client::LockCallback on_update) {
     return client.Lock(goal, level_notice->PrintOnGrant(std::move(on_update)));
   };
@@ -351,7 +351,7 @@ int Run(const Invocation& invocation, const HoldingCommand& holding, exec::Wrapp
     if (LacksLevel(end) && !std::exchange(raised_level, true)) {
       Status raised;
       wrapper.Interruptible(
-          [&] { raised = RaiseLevelForLongName(invocation, client, *end.lock.error); });
+          [&] { raised = RaiseLevelForLock(invocation, client, goal.acquire, *end.lock.error); });
       if (!raised.ok()) {
         return SayError(invocation, raised.error());
       }

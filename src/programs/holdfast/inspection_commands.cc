@@ -10,6 +10,7 @@
 #include "client/connect/service.h"
 #include "programs/holdfast/answers.h"
 #include "programs/holdfast/inspection_output.h"
+#include "programs/holdfast/sharing_output.h"
 #include "programs/holdfast/verbs.h"
 
 namespace holdfast::cli {
@@ -61,6 +62,8 @@ Object FoundLockRow(const client::FoundLock& found, Format format) {
              {"session_fp", holder.on_session_fp},
              {"value", found.value}};
   AppendProcessCell(format, found.holder_process, row);
+  AppendSharingCell(format, found.lock.sharing, row);
+  AppendShareCells(format, holder.shared, holder.slot, row);
   if (found.matched) {
     row.push_back({"matching_waiter", found.matching_waiter.value_or(client::Waiter{}).owner});
   }
@@ -75,6 +78,8 @@ Object FoundWaitRow(const client::FoundWait& found, Format format) {
       {"detached", found.waiter.detached}, {"holder", found.holder_owner},
       {"queue_length", found.queue_length}};
   AppendProcessCell(format, found.process, row);
+  AppendSharingCell(format, found.sharing, row);
+  AppendShareCells(format, found.waiter.shared, std::nullopt, row);
   return row;
 }
 

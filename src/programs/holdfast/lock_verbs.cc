@@ -11,6 +11,7 @@
 #include "client/library/lost_place.h"
 #include "common/base/id.h"
 #include "common/base/lock_name.h"
+#include "common/base/share.h"
 #include "programs/holdfast/answers.h"
 #include "programs/holdfast/feature_level.h"
 #include "programs/holdfast/holding_command.h"
@@ -23,6 +24,33 @@ namespace {
 constexpr const char* kChapter = "Locks";
 constexpr Duration kWithdrawal = Seconds(2);
 
+// The options of `acquire` and `lock` that make a request shared.
+struct ModeOptions {
+  bool shared = false;
+  std::optional<std::uint64_t> limit;
+  std::optional<std::uint64_t> permits;
+};
+
+void AddModeOptions(Verb& verb, ModeOptions& options) {
+  verb.Flag("--shared", options.shared,
+            "Hold the lock together with other shared holders, and never with an exclusive one")
+      .Number("--limit", options.limit,
+              "Share the lock as a semaphore with this many permits, from 1 to 1000000 (no limit)")
+      .Number("--permits", options.permits,
+              "How many of the permits to use; a holder of one permit gets a numbered slot (1)");
+}
+
+Status SetMode(const ModeOptions& options, client::AcquireRequest& request) {
+  // The check comes first, because the request has narrower numbers.
+  Status valid = CheckShareOptions(options.limit, options.permits);
+  if (valid.ok()) {
+    request.shared = options.shared;
+    request.limit = options.limit;
+    request.permits = options.permits;
+  }
+  return valid;
+}
+
 struct AcquireOptions {
   std::string resource;
   std::optional<Duration> ttl;
@@ -31,6 +59,7 @@ struct AcquireOptions {
   std::string request_id;
   std::string session;
   std::map<std::string, std::string> metadata;
+  ModeOptions mode;
 };
 
 int PrintGrant(const Invocation& invocation, const client::AcquireResult& result) {
@@ -109,7 +138,7 @@ Result<client::AcquireResult> SendAcquire(const Invocation& invocation, client::
   });
   auto result = client.Acquire(request);
   if (!result.ok() && NeedsLevel(result.error())) {
-    const Status raised = RaiseLevelForLongName(invocation, client, result.error());
+    const Status raised = RaiseLevelForLock(invocation, client, request, result.error());
     result = raised.ok() ? client.Acquire(request) : raised.error();
   }
   return result;
@@ -148,9 +177,12 @@ int Acquire(const Invocation& invocation, const AcquireOptions& options) {
       .wait = options.wait.value_or(Duration::zero()),
       .metadata = options.metadata,
       .context = {}};
+  if (const Status valid = SetMode(options.mode, request); !valid.ok()) {
+    return Fail(invocation, valid.error());
+  }
   SignalWatch signals;  // before the client, whose threads must not take the signals
   const int code = WithClient(invocation, [&](client::Client& client) {
-    LevelNotice level_notice(invocation, client, LevelOfLockName(request.resource));
+    LevelNotice level_notice(invocation, client, LevelOfLock(request));
     auto result = options.request_id.empty()
                       ? AcquireWithinWait(invocation, client, signals, request)
                       : SendAcquire(invocation, client, signals, request);
@@ -162,7 +194,7 @@ int Acquire(const Invocation& invocation, const AcquireOptions& options) {
     if (const client::Refusal* refusal = result->refused()) {
       Object answer = WithHome(AcquireAnswer(*result), client.LastHome());
       if (invocation.format == Format::kText) {
-        answer.push_back({"why", InWords(result->resource, *refusal)});
+        answer.push_back({"why", InWords(result->resource, request, *refusal)});
       }
       Print(invocation.format, answer);
       return static_cast<int>(ExitCodeOf(*refusal));
@@ -181,12 +213,12 @@ int Acquire(const Invocation& invocation, const AcquireOptions& options) {
 
 void AddAcquire(CommandLine& line) {
   auto options = std::make_shared<AcquireOptions>();
-  line.OnService(
-          "acquire", kChapter,
-          "Acquire an exclusive lock. The lock is a lease, which expires after its TTL unless it "
-          "is renewed. Send its fencing token with each write to the protected resource, and have "
-          "the resource reject any token below the highest that it has seen.")
-      .Text("NAME", options->resource,
+  Verb verb = line.OnService(
+      "acquire", kChapter,
+      "Acquire an exclusive or a shared lock. The lock is a lease, which expires after its TTL "
+      "unless it is renewed. Send its fencing token with each write to the protected resource, "
+      "and have the resource reject any token below the highest that it has seen.");
+  verb.Text("NAME", options->resource,
             "Name of the lock: up to 1024 bytes of UTF-8, in which %XX stands for that byte")
       .Required()
       .Time("--ttl", options->ttl, "TTL of the lease (the namespace's default, 30s)")
@@ -198,8 +230,10 @@ void AddAcquire(CommandLine& line) {
             "new ID)")
       .Text("--session", options->session,
             "ID of a session; the lock lasts as long as the session instead of a TTL")
-      .Pairs("--metadata", options->metadata, "Metadata that `holdfast describe` shows; repeatable")
-      .Example("holdfast acquire orders/7 --ttl 30s --wait 10s -o json")
+      .Pairs("--metadata", options->metadata,
+             "Metadata that `holdfast describe` shows; repeatable");
+  AddModeOptions(verb, options->mode);
+  verb.Example("holdfast acquire orders/7 --ttl 30s --wait 10s -o json")
       .Exits({kOutcomeUnknown, kNotAcquired, kOwnershipLost})
       .Run([options](const Invocation& invocation) { return Acquire(invocation, *options); });
 }
@@ -307,6 +341,7 @@ struct BreakOptions {
   bool dry_run = false;
   bool now = false;
   bool unsafe = false;
+  std::optional<std::uint64_t> token;
 };
 
 int Break(const Invocation& invocation, const BreakOptions& options) {
@@ -316,14 +351,15 @@ int Break(const Invocation& invocation, const BreakOptions& options) {
                                       .reason = options.reason,
                                       .dry_run = options.dry_run,
                                       .now = options.now,
-                                      .unsafe = options.unsafe});
+                                      .unsafe = options.unsafe,
+                                      .fencing_token = options.token});
     if (!result.ok()) {
       return Fail(invocation, result.error(),
                   {.request_id = {},
                    .look_first = "describe " + EscapedLockName(options.resource),
                    .instead = {}});
     }
-    Print(invocation.format, BreakAnswer(*result));
+    Print(invocation.format, BreakAnswer(invocation.format, *result, !options.token.has_value()));
     const bool refused = result->outcome == client::BreakOutcome::kUnsafeRefused;
     return static_cast<int>(refused ? kNotPermitted : kDone);
   });
@@ -336,16 +372,20 @@ void AddBreak(CommandLine& line) {
           "Revoke a lock from its holder (administrators only). The holder is notified and can no "
           "longer renew. The next waiter gets the lock when the holder releases it or the lease "
           "expires. With --now, the next waiter gets it immediately, which is safe only if the "
-          "resource rejects old fencing tokens. The break is recorded in the audit log.")
+          "resource rejects old fencing tokens. A shared lock is revoked from all its holders, "
+          "unless "
+          "--token selects one. The break is recorded in the audit log.")
       .Text("NAME", options->resource, "Name of the lock")
       .Required()
       .Text("--reason", options->reason,
             "Reason, which is sent to the holder and recorded in the audit log")
       .Required()
+      .Number("--token", options->token, "Revoke only the holder with this fencing token (all)")
       .Flag("--dry-run", options->dry_run,
-            "Change nothing, and show the holder and the next waiter")
+            "Change nothing, and show the holders and the next waiter")
       .Flag("--now", options->now, "Do not wait for the lease to expire (fenced namespaces only)")
-      .Flag("--unsafe", options->unsafe, "Allow --now in an advisory namespace")
+      .Flag("--unsafe", options->unsafe,
+            "Allow --now in an advisory namespace, or for one shared holder without a slot")
       .Example("holdfast break orders/7 --reason 'host is gone' --dry-run")
       .Exits({kOutcomeUnknown})
       .Run([options](const Invocation& invocation) { return Break(invocation, *options); });
@@ -365,6 +405,7 @@ struct LockOptions {
   std::optional<Duration> once_per;
   std::optional<std::string> once_key;
   std::optional<Duration> remember;
+  ModeOptions mode;
 };
 
 // The service checks the values. This names the flags of a combination that makes no sense.
@@ -381,6 +422,12 @@ Status CheckOnceOptions(const LockOptions& options) {
   if (options.once_per == Duration::zero()) {
     return InvalidArgument("period", "1s to 366d", "--once-per is 0");
   }
+  if ((options.once_per.has_value() || options.once_key.has_value()) &&
+      (options.mode.shared || options.mode.limit.has_value())) {
+    return InvalidArgument(
+        options.mode.shared ? "shared" : "limit", "absent with --once-per or --once",
+        "a job that runs once needs an exclusive lock, so it cannot have --shared or --limit");
+  }
   return {};
 }
 
@@ -396,38 +443,37 @@ int Lock(const Invocation& invocation, const LockOptions& options) {
   } else {
     wait = wait.value_or(Duration::zero());
   }
-  return RunHolding(invocation,
-                    {.goal = {.acquire = {.namespace_name = {},
-                                          .resource = EscapedLockName(options.resource),
-                                          .request_id = {},
-                                          .owner = options.owner.value_or(DefaultOwner()),
-                                          .ttl = options.ttl,
-                                          .session_id = {},
-                                          .wait = {},
-                                          .metadata = options.metadata,
-                                          .context = {}},
-                              .value = {},
-                              .stop_time = {},
-                              .max_hold = options.max_hold},
-                     .wait = wait,
-                     .stop_time = options.stop_time,
-                     .conflict_exit_code = options.conflict_exit_code,
-                     .leave_daemons = options.leave_daemons,
-                     .command = options.command,
-                     .once = once});
+  client::LockGoal goal;
+  goal.acquire.resource = EscapedLockName(options.resource);
+  goal.acquire.owner = options.owner.value_or(DefaultOwner());
+  goal.acquire.ttl = options.ttl;
+  goal.acquire.metadata = options.metadata;
+  goal.max_hold = options.max_hold;
+  if (const Status valid = SetMode(options.mode, goal.acquire); !valid.ok()) {
+    return SayError(invocation, valid.error());
+  }
+  return RunHolding(invocation, {.goal = goal,
+                                 .wait = wait,
+                                 .stop_time = options.stop_time,
+                                 .conflict_exit_code = options.conflict_exit_code,
+                                 .leave_daemons = options.leave_daemons,
+                                 .command = options.command,
+                                 .once = once});
 }
 
 void AddLock(CommandLine& line) {
   auto options = std::make_shared<LockOptions>();
-  line.OnService("lock", kChapter,
-                 "Run a command while holding a lock. The lease is renewed in the background. If "
-                 "it cannot be renewed, the command and all processes that it started are stopped "
-                 "before another client can get the lock: first with SIGTERM, and after "
-                 "--stop-time with SIGKILL. They are also stopped if holdfast itself dies. Signals "
-                 "are forwarded to the command. Its environment contains HOLDFAST_RESOURCE, "
-                 "HOLDFAST_FENCING_TOKEN, HOLDFAST_LEASE_ID and HOLDFAST_FENCE. Send "
-                 "HOLDFAST_FENCE to the guard of the protected resource.")
-      .Text("NAME", options->resource,
+  Verb verb = line.OnService(
+      "lock", kChapter,
+      "Run a command while holding a lock. The lease is renewed in the background. If "
+      "it cannot be renewed, the command and all processes that it started are stopped "
+      "before another client can get the lock: first with SIGTERM, and after "
+      "--stop-time with SIGKILL. They are also stopped if holdfast itself dies. Signals "
+      "are forwarded to the command. Its environment contains HOLDFAST_RESOURCE, "
+      "HOLDFAST_FENCING_TOKEN, HOLDFAST_LEASE_ID and HOLDFAST_FENCE. Send "
+      "HOLDFAST_FENCE to the guard of the protected resource. With --limit and one permit, it "
+      "also has the number HOLDFAST_SLOT, and HOLDFAST_SLOT_FENCE for a guard of that slot.");
+  verb.Text("NAME", options->resource,
             "Name of the lock: up to 1024 bytes of UTF-8, in which %XX stands for that byte")
       .Required()
       .Command(options->command)
@@ -454,9 +500,12 @@ void AddLock(CommandLine& line) {
           "When the command exits, let the processes that it started keep running without the lock")
       .Text("--owner", options->owner,
             "Label that identifies the holder to other users (this host's name)")
-      .Pairs("--metadata", options->metadata, "Metadata that `holdfast describe` shows; repeatable")
-      .Example(
+      .Pairs("--metadata", options->metadata,
+             "Metadata that `holdfast describe` shows; repeatable");
+  AddModeOptions(verb, options->mode);
+  verb.Example(
           "holdfast lock backups/db --ttl 30s --wait 10m -- pg_dump -f db.dump db\n"
+          "  holdfast lock gpus --limit 4 --wait 1h -- ./train\n"
           "  holdfast lock reports --once-per 1h -- ./send-report")
       .Exits({kOutcomeUnknown, kNotAcquired, kOwnershipLost})
       .Note(kCommandExits)

@@ -18,28 +18,63 @@ namespace {
 
 constexpr const char* kChapter = "Inspection";
 
-int Describe(const Invocation& invocation, const std::string& resource) {
-  return WithClient(invocation, [&](client::Client& client) {
-    const auto result = client.DescribeInDetail(resource);
-    if (!result.ok()) {
-      return Fail(invocation, result.error());
+struct DescribeOptions {
+  std::string resource;
+  bool all_holders = false;
+};
+
+// The pages are read one after another, so holders may come and go in between.
+Result<std::vector<client::Holder>> ListAllHolders(client::Client& client,
+                                                   const std::string& resource) {
+  std::vector<client::Holder> holders;
+  client::ListHoldersRequest request{.resource = resource, .page_size = 1000};
+  do {
+    const auto page = client.ListHolders(request);
+    if (!page.ok()) {
+      return page.error();
     }
-    Print(invocation.format, WithHome(DescribeAnswer(*result), client.LastHome()));
+    holders.insert(holders.end(), page->holders.begin(), page->holders.end());
+    request.page_token = page->next_page_token;
+  } while (!request.page_token.empty());
+  return holders;
+}
+
+int Describe(const Invocation& invocation, const DescribeOptions& options) {
+  return WithClient(invocation, [&](client::Client& client) {
+    auto lock = client.Describe(options.resource);
+    if (!lock.ok()) {
+      return Fail(invocation, lock.error());
+    }
+    const bool has_more =
+        lock->sharing.has_value() && lock->holders.size() < lock->sharing->holders;
+    if (has_more && options.all_holders) {
+      auto holders = ListAllHolders(client, options.resource);
+      if (!holders.ok()) {
+        return Fail(invocation, holders.error());
+      }
+      lock->holders = std::move(*holders);
+    }
+    Print(invocation.format,
+          WithHome(DescribeAnswer(invocation.format, *lock, has_more && !options.all_holders),
+                   client.LastHome()));
     return static_cast<int>(kDone);
   });
 }
 
 void AddDescribe(CommandLine& line) {
-  auto resource = std::make_shared<std::string>();
+  auto options = std::make_shared<DescribeOptions>();
   line.OnService("describe", kChapter,
                  "Show a lock's holder, queue and recent history. The output includes the fencing "
                  "token, how long the lock has been held, the time left on the lease, and the "
-                 "cause of each recent change.")
-      .Text("NAME", *resource, "Name of the lock")
+                 "cause of each recent change. For a shared lock, it shows the permits in use, the "
+                 "holders with their slots, and the waiter that blocks the queue.")
+      .Text("NAME", options->resource, "Name of the lock")
       .Required()
+      .Flag("--all-holders", options->all_holders,
+            "List all holders of a shared lock, and not only the oldest 100")
       .Example("holdfast describe orders/7")
       .Exits({})
-      .Run([resource](const Invocation& invocation) { return Describe(invocation, *resource); });
+      .Run([options](const Invocation& invocation) { return Describe(invocation, *options); });
 }
 
 struct ListOptions {
@@ -63,7 +98,7 @@ int List(const Invocation& invocation, const ListOptions& options) {
         return Fail(invocation, result.error());
       }
       for (const client::ListItem& item : result->items) {
-        rows.push_back(ListRow(item));
+        rows.push_back(ListRow(invocation.format, item));
       }
       page = result->next_page_token;
     } while (!page.empty() && (limit == 0 || rows.size() < limit));
@@ -103,7 +138,7 @@ int Watch(const Invocation& invocation, const WatchOptions& options) {
          .exact = options.exact,
          .after_index = options.after.value_or(0)},
         [&](const client::WatchItem& item) {
-          PrintLine(invocation.format, WatchLine(item));
+          PrintLine(invocation.format, WatchLine(invocation.format, item));
           const bool counted = std::holds_alternative<client::WatchEvent>(item) && left > 0;
           return !counted || --left > 0;
         },

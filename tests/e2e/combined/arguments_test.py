@@ -54,17 +54,21 @@ class OptionOrder(Case):
             "--ttl": "3s", "--longest-ttl": "3s", "--wait": "20s", "--stop-time": "100ms", "--owner": "me",
             "--value": "v", "--conflict-exit-code": "9", "--metadata": "a=b", "--fence": "1@job",
             "--redis": redlock_test.Master(self.addCleanup).url, "--redis-timeout": "1s", "--max-hold": "1m",
-            "--once-per": "1h", "--once": "key", "--remember": "1m"}
+            "--once-per": "1h", "--once": "key", "--remember": "1m", "--limit": "3", "--permits": "2"}
+        sharing = {"--shared", "--limit", "--permits"}
         helps = {subcommand: one for subcommand, one in pages_test.all_verbs().items() if "COMMAND [" in one.usage}
         self.assertLessEqual({"lock", "elect", "redlock", "fence check"}, set(helps))
         for subcommand, one in sorted(helps.items()):
             options = {name: kind for name, kind, _ in OPTION.findall(one.text)}
             self.assertEqual(one.options, set(options))
             items = [(name, samples[name]) if kind else (name,) for name, kind in options.items() if name != "--help"]
+            # --once-per, --once and sharing exclude each other, and a job that is done would not run again.
+            variants = [(["--"], {"--once-per"} | sharing), ([], {"--once", "--remember"} | sharing)]
+            if sharing & set(options):
+                variants.append(([], {"--once-per", "--once", "--remember"}))
             for number, order in enumerate(balanced_orders([("NAME",), *items])):
-                # --once-per and --once exclude each other, and a job that is done would not run again.
                 name = self.path("file") if subcommand == "fence check" else f"{subcommand}/{number}"
-                for dashes, omitted in ((["--"], {"--once-per"}), ([], {"--once", "--remember"})):
+                for dashes, omitted in variants:
                     given = [name if word == "NAME" else word for item in order if not omitted & set(item)
                              for word in item]
                     words = [*subcommand.split(), *given, *dashes]
