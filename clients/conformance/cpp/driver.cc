@@ -42,7 +42,7 @@ Duration TimeOf(const Json& command, const char* field) {
 }
 
 Json Failure(const Error& error) {
-  return {{"error", ErrorCodeName(error.code)}, {"message", error.message}};
+  return {{"error", ErrorCodeName(error.code)}, {"message", error.message}, {"field", error.field}};
 }
 
 Json Failure(const LockUpdate& update) {
@@ -92,11 +92,37 @@ std::optional<Duration> OptionalTimeOf(const Json& command, const char* field) {
   return command.contains(field) ? std::optional(TimeOf(command, field)) : std::nullopt;
 }
 
+// `to` is a request or an item of a set.
+template <typename Options>
+void ReadMode(const Json& from, Options& to) {
+  to.shared = from.value("shared", false);
+  if (from.contains("limit")) {
+    to.limit = from["limit"].get<std::uint32_t>();
+  }
+  if (from.contains("permits")) {
+    to.permits = from["permits"].get<std::uint32_t>();
+  }
+}
+
+LockItem ItemOf(const Json& name) {
+  if (name.is_string()) {
+    return {name.get<std::string>()};
+  }
+  LockItem item{name["name"].get<std::string>()};
+  ReadMode(name, item);
+  return item;
+}
+
+Json SlotOf(std::optional<std::uint32_t> slot) {
+  return slot.has_value() ? Json(*slot) : Json(-1);
+}
+
 AcquireRequest RequestOf(const Json& command) {
   AcquireRequest request;
   request.resource = command.value("name", "");
   request.wait = TimeOf(command, "wait");
   request.ttl = OptionalTimeOf(command, "ttl");
+  ReadMode(command, request);
   return request;
 }
 
@@ -182,21 +208,27 @@ class Driver {
       if (update.state != LockState::kHeld) {
         return Failure(hold->WaitUntilOver());
       }
-      return {{"token", hold->fencing_token()}, {"fence", hold->fence()}};
+      return {{"token", hold->fencing_token()},
+              {"fence", hold->fence()},
+              {"shared", hold->shared()},
+              {"slot", SlotOf(hold->slot())},
+              {"slot_fence", hold->slot_fence()}};
     };
   }
 
   Json LockAll(const Json& command) {
-    const auto names = command["names"].get<std::vector<std::string>>();
-    AcquireAllResult result =
-        client_.AcquireAll({names, RequestOf(command), {}, OptionalTimeOf(command, "max_hold")});
+    AcquireAllGoal goal{{}, RequestOf(command), {}, OptionalTimeOf(command, "max_hold")};
+    for (const Json& name : command["names"]) {
+      goal.items.push_back(ItemOf(name));
+    }
+    AcquireAllResult result = client_.AcquireAll(goal);
     if (result.held == nullptr) {
       return Failure(result.failed);
     }
     Json tokens = Json::array();
-    for (const std::string& name : names) {
+    for (const LockItem& item : goal.items) {
       for (const auto& hold : result.held->holds()) {
-        if (KeyOfLockName(hold->Current().resource) == KeyOfLockName(name)) {
+        if (KeyOfLockName(hold->Current().resource) == KeyOfLockName(item.resource)) {
           tokens.push_back(hold->fencing_token());
         }
       }
@@ -300,10 +332,14 @@ class Driver {
     if (!lock.ok()) {
       return Failure(lock.error());
     }
+    const LockSharing sharing = lock->sharing.value_or(LockSharing());
     return {{"held", lock->state == ResourceState::kTaken},
             {"token", lock->holder.value_or(Holder()).fencing_token},
             {"queue_length", lock->queue_length},
-            {"value", lock->value}};
+            {"value", lock->value},
+            {"holders", sharing.holders},
+            {"permits_in_use", sharing.permits_in_use},
+            {"limit", sharing.limit}};
   }
 
   Json Leader(const Json& command) {
@@ -330,7 +366,10 @@ class Driver {
                  {"handle", command["handle"]},
                  {"kind", Name(event->kind)},
                  {"name", ReadableNameOfKey(KeyOfLockName(event->resource))},
-                 {"token", event->fencing_token}});
+                 {"token", event->fencing_token},
+                 {"shared", event->shared.has_value()},
+                 {"slot", SlotOf(event->slot)},
+                 {"holders", event->holders.value_or(0)}});
         } else if (std::holds_alternative<WatchGap>(item)) {
           Print({{"event", "gap"}, {"handle", command["handle"]}});
         } else if (!std::exchange(has_started, true)) {
