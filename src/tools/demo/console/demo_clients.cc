@@ -132,6 +132,22 @@ void SendLogins(const std::stop_token& stop, client::Client& client) {
   } while (Pause(Millis(RandomBetween(20, 120)), stop));
 }
 
+// Six jobs compete for four GPUs, and a migration now and then waits for the readers of a catalog.
+void StartSharedJobs(client::Client& client, std::vector<std::jthread>& threads) {
+  for (int i = 1; i <= 6; ++i) {
+    client::LockGoal job = GoalFor(kShop, "gpus", fmt::format("training@ml-{}", i));
+    job.acquire.limit = 4;
+    threads.emplace_back(RepeatJob, std::ref(client), std::move(job), Seconds(12));
+  }
+  for (int i = 1; i <= 3; ++i) {
+    client::LockGoal reader = GoalFor(kShop, "catalog/schema", fmt::format("export@batch-{}", i));
+    reader.acquire.shared = true;
+    threads.emplace_back(RepeatJob, std::ref(client), std::move(reader), Seconds(10));
+  }
+  threads.emplace_back(RepeatJob, std::ref(client),
+                       GoalFor(kShop, "catalog/schema", "migrate@db-1"), Seconds(2));
+}
+
 template <typename T>
 Status StatusOf(const Result<T>& result) {
   return result.ok() ? Status() : Status(result.error());
@@ -140,7 +156,7 @@ Status StatusOf(const Result<T>& result) {
 }  // namespace
 
 Status SetUpService(client::Client& admin) {
-  constexpr std::uint32_t kLevelOfCentralPools = 5;
+  constexpr std::uint32_t kLevelOfSharedLocks = 6;
   client::Policy fenced;
   fenced.protection = client::Guarantee::kFenced;
   fenced.lock_delay = Duration{};
@@ -151,7 +167,7 @@ Status SetUpService(client::Client& admin) {
   }
   const client::LimitSpec logins{
       .tokens = kOneRequest, .period_seconds = 1, .burst = 5 * kOneRequest, .per_key = true};
-  for (const Status& status : {StatusOf(admin.SetFeatureLevel(kLevelOfCentralPools)),
+  for (const Status& status : {StatusOf(admin.SetFeatureLevel(kLevelOfSharedLocks)),
                                StatusOf(admin.CreateNamespace(kShop, fenced)),
                                StatusOf(admin.CreateNamespace(kBilling, {})),
                                StatusOf(admin.SetPool(kLeasedPool, payments, kShop)),
@@ -180,6 +196,7 @@ std::vector<std::jthread> StartClients(client::Client& server, client::Client& a
                        Seconds(600));
   threads.emplace_back(RepeatJob, std::ref(server),
                        GoalFor(kShop, "reports/nightly", "reports@batch-1"), Seconds(5));
+  StartSharedJobs(server, threads);
   threads.emplace_back(RepeatCrashingJob, std::ref(server));
   threads.emplace_back(RunImporter, std::ref(server), 1);
   threads.emplace_back(RunImporter, std::ref(server), 2);
