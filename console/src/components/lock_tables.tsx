@@ -1,7 +1,7 @@
 // The tables and cells about locks that several views share.
 import type { ComponentChildren } from "preact";
 import type { Holder, Lock, LockName, Process, Share, Sharing, Wait, Waiter } from "../api/locks";
-import { formatCount, NONE } from "../logic/format";
+import { formatCount, NONE, plural } from "../logic/format";
 import { distinctKeys } from "../logic/group";
 import { describeShare, describeSharing } from "../logic/sharing";
 import { Badge, Detail } from "./layout";
@@ -65,7 +65,7 @@ export function ShareDetail({ share }: { share: Share | undefined }) {
 }
 
 /** The second line names the holder to which the row's times and token belong. */
-function SharingCell({ sharing, holder }: { sharing: Sharing; holder?: Holder }) {
+function SharingCell({ sharing, holder }: { sharing: Sharing; holder: Holder | undefined }) {
   return (
     <>
       <ModeBadge shared={sharing} /> {describeSharing(sharing)}
@@ -80,6 +80,9 @@ function SharingCell({ sharing, holder }: { sharing: Sharing; holder?: Holder })
           )}
           {holder.revoking && ", which is being broken"}
         </Detail>
+      )}
+      {sharing.delayed_holds > 0 && (
+        <Detail>{plural(sharing.delayed_holds, "earlier hold")} in lock-delay</Detail>
       )}
     </>
   );
@@ -208,7 +211,7 @@ const waitColumns: Column<Wait>[] = [
   {
     title: "Held by",
     cell: ({ sharing, holder_owner }) =>
-      sharing ? <SharingCell sharing={sharing} /> : <Text value={holder_owner} fallback={NONE} />,
+      sharing ? describeSharing(sharing) : <Text value={holder_owner} fallback={NONE} />,
   },
   { title: "Waiter", cell: ({ waiter }) => <ClientCell client={waiter} /> },
   {

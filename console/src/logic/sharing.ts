@@ -14,14 +14,9 @@ import type { Page } from "./paging";
 import { transitionWords, type Wording } from "./words";
 
 /** Returns "3 holders, 3 of 4 permits". */
-export function describeSharing(sharing: Sharing): string {
-  const { holders, delayed_holds, permits_in_use, limit } = sharing;
-  const parts = [
-    plural(holders, "holder"),
-    delayed_holds > 0 && `${formatCount(delayed_holds)} in lock-delay`,
-    limit > 0 && `${formatCount(permits_in_use)} of ${plural(limit, "permit")}`,
-  ];
-  return parts.filter(Boolean).join(", ");
+export function describeSharing({ holders, permits_in_use, limit }: Sharing): string {
+  const permits = limit > 0 ? `, ${formatCount(permits_in_use)} of ${plural(limit, "permit")}` : "";
+  return plural(holders, "holder") + permits;
 }
 
 export function describeShare({ permits, limit }: Share): string {
@@ -56,7 +51,7 @@ function explainExclusiveWait({ holders, delayed_holds }: Sharing): string {
     holders > 0 && `${plural(holders, "shared holder")} to leave`,
     delayed_holds > 0 && `${plural(delayed_holds, "lock-delay")} to end`,
   ];
-  return `It needs the lock exclusively, and waits for ${parts.filter(Boolean).join(" and ")}.`;
+  return `It is exclusive, and waits for ${parts.filter(Boolean).join(" and ")}.`;
 }
 
 function explainSharedWait(share: Share, { permits_in_use, limit }: Sharing): string {

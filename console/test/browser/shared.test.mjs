@@ -65,7 +65,7 @@ browserTest("lists and pages show holders, permits, and who blocks the queue", a
   await lists(page, ["db/schema", "db/schema"]);
 
   await page.goto("/ui/waits");
-  await shows(rows(page), "migrate@deploy-7", "Shared 3 holders", "Exclusive");
+  await shows(rows(page), "migrate@deploy-7", "3 holders", "Exclusive");
   await shows(rows(page), "finetune@gpu-4", "Shared", "2 permits, limit 4");
   await checkLook(page, "shared-waits");
   await page.goto(`/ui/namespaces?name=${namespace}`);
@@ -80,6 +80,8 @@ browserTest("an expired hold keeps its permit, and a reader sees no actions", as
   await shows(tile(page, "Permits in use"), "2 of 2");
   assert.equal(await holders(page).count(), 1);
   assert.equal(await main(page).getByRole("button").count(), 0);
+  await page.goto("/ui/locks?prefix=ports");
+  await shows(rows(page), "1 holder, 2 of 2 permits", "1 earlier hold in lock-delay");
 });
 
 browserTest("holders beyond the first 100 are on the next page", async (page) => {

@@ -40,7 +40,7 @@ test("a summary has the permits only if there is a limit", () => {
   assert.equal(describeSharing(sharingOf(3, { limit: 4 })), "3 holders, 3 of 4 permits");
   assert.equal(
     describeSharing(sharingOf(0, { delayed_holds: 1, permits_in_use: 1, limit: 1 })),
-    "0 holders, 1 in lock-delay, 1 of 1 permit",
+    "0 holders, 1 of 1 permit",
   );
 });
 
