@@ -685,5 +685,166 @@ TEST_F(PolicyBehindAgent, AChangedDetachGraceApplies) {
   EXPECT_EQ(Describe().queue_length, 0U);
 }
 
+class SharingBehindAgent : public PolicyBehindAgent {
+ protected:
+  static constexpr std::uint32_t kLimit = 2;
+
+  SharingBehindAgent() {
+    Get<core::FeatureLevelSet>("direct", core::SetFeatureLevel{core::kSharedLocksLevel});
+  }
+
+  core::Acquire MakeShared(const std::string& owner, Duration wait = {}) {
+    core::Acquire acquire = MakeAcquire(owner, Seconds(10), wait);
+    acquire.share = core::Share{.limit = kLimit};
+    return acquire;
+  }
+  core::Granted TakeSlot(const std::string& process) {
+    return Get<core::Granted>(process, MakeShared(process));
+  }
+  static core::Acquire On(const Id128& session, core::Acquire acquire) {
+    acquire.session = session;
+    acquire.ttl = {};
+    return acquire;
+  }
+  core::Granted AwaitGrant(const FutureReply& answer) {
+    engine::Reply reply = Await(answer);
+    const auto* granted = OutcomeAs<core::Granted>(reply);
+    EXPECT_NE(granted, nullptr);
+    return granted != nullptr ? *granted : core::Granted();
+  }
+};
+
+TEST_F(SharingBehindAgent, ReadersRideOnOneSessionAndAWriterQueuesBehindThem) {
+  const core::Granted a = TakeSlot("a");
+  const core::Granted b = TakeSlot("b");
+  EXPECT_TRUE(b.shared == (core::SharedHold{{kLimit, 1}, a.token, 1}));
+  const std::size_t before = commands_;
+  for (int i = 0; i < 30; ++i) {
+    RenewFor("a", a, 1);
+    RenewFor("b", b, 1);
+  }
+  EXPECT_EQ(commands_, before + 4) << "only the keepalives of the session";
+
+  const FutureReply writer = Send("c", MakeAcquire("c", Seconds(10), Seconds(60)));
+  const FutureReply reader = Send("d", MakeShared("d", Seconds(60)));
+  agent_->CloseConnection("a");
+  EXPECT_EQ(Describe().queue_length, 2U);
+  agent_->CloseConnection("b");
+  EXPECT_FALSE(AwaitGrant(writer).shared.has_value());
+  agent_->CloseConnection("c");
+  const core::Granted d = AwaitGrant(reader);
+  EXPECT_TRUE(d.shared == (core::SharedHold{{kLimit, 1}, d.token, 0}));
+}
+
+TEST_F(SharingBehindAgent, EachSessionHasClaimsOfOneModeAsAtANode) {
+  for (const std::string process : {"direct", "a"}) {
+    SCOPED_TRACE(process);
+    const auto refusal = [&](const Id128& session, const core::Acquire& acquire) {
+      return Get<core::Refused>(process, On(session, acquire)).code;
+    };
+    const Id128 reader = OpenLocalSession(process);
+    const Id128 writer = OpenLocalSession(process);
+    const Id128 waiter = OpenLocalSession(process);
+    Get<core::Granted>(process, On(reader, MakeShared(process)));
+    Get<core::Granted>(process, On(reader, MakeShared(process)));
+    EXPECT_EQ(refusal(writer, MakeAcquire(process)), RefusalCode::kHeld);
+    const FutureReply write = Send(process, On(writer, MakeAcquire(process, {}, Seconds(60))));
+    for (const Id128& session : {reader, waiter, waiter}) {
+      Send(process, On(session, MakeShared(process, Seconds(60))));
+    }
+    EXPECT_EQ(Describe().queue_length, 4U);
+    EXPECT_EQ(refusal(reader, MakeAcquire(process)), RefusalCode::kAlreadyHeld);
+    EXPECT_EQ(refusal(waiter, MakeAcquire(process)), RefusalCode::kAlreadyWaiting);
+    EXPECT_EQ(refusal(writer, MakeShared(process)), RefusalCode::kAlreadyWaiting);
+    Get<core::SessionClosed>(process, core::CloseSession{reader});
+    AwaitGrant(write);
+    EXPECT_EQ(refusal(writer, MakeShared(process)), RefusalCode::kAlreadyHeld);
+    Get<core::SessionClosed>(process, core::CloseSession{waiter});
+    Get<core::SessionClosed>(process, core::CloseSession{writer});
+    EXPECT_EQ(Describe().state, core::ResourceState::kFree);
+  }
+}
+
+TEST_F(SharingBehindAgent, AnExpiredHoldKeepsItsSlotForTheLockDelayAsAtANode) {
+  for (const std::string process : {"direct", "a"}) {
+    SCOPED_TRACE(process);
+    TakeSlot(process);
+    RenewFor(process, TakeSlot(process), 4);
+    cluster_.RunFor(Seconds(7));
+    EXPECT_EQ(Get<core::Refused>(process, MakeShared(process)).code, RefusalCode::kHeld);
+    cluster_.RunFor(Seconds(4));
+    const auto refused = Get<core::Refused>(process, MakeShared(process));
+    EXPECT_EQ(refused.code, RefusalCode::kDelayed);
+    EXPECT_TRUE(refused.sharing == (core::SharingView{0, kLimit, kLimit, kLimit}));
+    EXPECT_GT(refused.retry_after, Seconds(8));
+    cluster_.RunFor(Seconds(5));
+    EXPECT_EQ(TakeSlot(process).shared.value().slot, 0U);
+    EXPECT_EQ(Get<core::Refused>(process, MakeShared(process)).code, RefusalCode::kHeld);
+    AwaitFree();
+  }
+}
+
+TEST_F(SharingBehindAgent, HoldsAndWaitersKeepTheirModeOverARestart) {
+  const core::Granted first = TakeSlot("direct");
+  const core::Acquire holder = MakeShared("a");
+  const core::Acquire waiter = MakeShared("b", Seconds(60));
+  const auto granted = Get<core::Granted>("a", holder);
+  Send("b", waiter);
+  agent_->Kill(0);
+  agent_->Start(0);
+  EXPECT_TRUE(Get<core::Granted>("a", holder).shared == granted.shared);
+  EXPECT_EQ(Get<core::Refused>("c", MakeAcquire("c")).code, RefusalCode::kHeld);
+  const FutureReply waiting = Send("b", waiter);
+  Get<core::Released>("direct", core::Release{"r", first.lease_id});
+  EXPECT_TRUE(AwaitGrant(waiting).shared == first.shared);
+}
+
+TEST_F(SharingBehindAgent, HoldMaxCountsFromTheOwnGrantAfterARestart) {
+  SetHoldMax(Millis(9500));
+  TakeSlot("direct");
+  cluster_.RunFor(Seconds(1));
+  const core::Granted granted = TakeSlot("a");
+  RenewFor("a", granted, 6);
+  agent_->Kill(0);
+  agent_->Start(0);
+  EXPECT_EQ(RenewUntilHoldLimit("a", granted), 3);
+}
+
+TEST_F(SharingBehindAgent, BreakingOneHolderLeavesTheOthersOfItsSession) {
+  const core::Granted a = TakeSlot("a");
+  const core::Granted b = TakeSlot("b");
+  cluster_.RunFor(Seconds(1));
+  Get<core::Broken>("direct", core::Break{.resource = "r", .reason = "stuck", .token = b.token});
+  EXPECT_EQ(Get<core::NotRenewed>("b", Renew(b)).cause, Cause::kRevoking);
+  RenewFor("a", a, 60);
+  EXPECT_TRUE(Describe().sharing == (core::SharingView{1, 0, 1, kLimit}));
+}
+
+TEST_F(SharingBehindAgent, TheLeaderCacheNeverShowsASharedHolder) {
+  sessions::Options options;
+  options.caches_leaders = true;
+  Start(options);
+  for (const std::string process : {"a", "direct"}) {
+    TakeSlot(process);
+    for (int i = 0; i < 2; ++i) {
+      EXPECT_TRUE(Get<core::LeaderView>("b", core::Leader{"default", "r"}).vacant);
+    }
+  }
+  EXPECT_EQ(agent_->GetStats().cached_reads, 2U);
+}
+
+TEST_F(SharingBehindAgent, AReleasedAgentSeesTheOldestHolder) {
+  sessions::Options options;
+  options.level = core::kSharedLocksLevel - 1;
+  Start(options);
+  const core::Token oldest = TakeSlot("direct").token;
+  TakeSlot("direct");
+  const auto view = Get<core::ResourceView>("a", core::Describe{"default", "r"});
+  ASSERT_NE(view.holder, nullptr);
+  EXPECT_EQ(view.holder->token, oldest);
+  EXPECT_EQ(view.AddedFieldsLevel(), 0U);
+  EXPECT_EQ(Get<core::Refused>("a", MakeAcquire("a")).AddedFieldsLevel(), 0U);
+}
+
 }  // namespace
 }  // namespace holdfast::sim

@@ -39,7 +39,7 @@ class BehindAgent(agents.TestCase):
         self.assertEqual(second["slot_fence"], f"{token_of(second)}@gpus/1")
         holders = self.local.call("holders", "gpus")["holders"]
         self.assertEqual(holders[0]["process"]["pid"], process.process.pid)
-        self.assertEqual(holders[0]["session_fp"], holders[1]["session_fp"])
+        self.assertEqual(holders[0]["on_session_fp"], holders[1]["on_session_fp"])
         for route, fields in (("acquire-shared", {"limit": 2}), ("acquire", {})):
             refused = self.local.call(route, "gpus", **fields)["refused"]
             self.assertEqual((refused["code"], refused["sharing"]["permits_in_use"]), ("HELD", 2))
