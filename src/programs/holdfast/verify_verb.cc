@@ -23,6 +23,7 @@ struct VerifyOptions {
   std::optional<std::uint64_t> resources;
   std::optional<std::uint64_t> seed;
   std::optional<std::uint64_t> operations_max;
+  std::optional<bool> shared;
   std::string prefix;
   std::string json;
   std::string history;
@@ -48,6 +49,7 @@ Result<verify::Report> RunAndJudge(const Invocation& invocation, const VerifyOpt
   workload.ttl = options.ttl.value_or(workload.ttl);
   workload.seed = options.seed.value_or(workload.seed);
   workload.operations_max = options.operations_max.value_or(workload.operations_max);
+  workload.shared = options.shared;
   workload.stop = stop;
   workload.progress = options.quiet ? nullptr : stderr;
   auto result = verify::RunWorkload(workload);
@@ -115,6 +117,9 @@ void AddVerifyVerb(CommandLine& line) {
       .Number("--max-operations", options->operations_max,
               "End the run after this many operations, which are recorded in memory, 100 to "
               "5000000 (500000)")
+      .Flag("--shared,!--no-shared", options->shared,
+            "Whether to check shared locks and semaphores too. The default is to check them if the "
+            "service is at feature level 6. --shared raises a single server to that level")
       .Path("--history", options->history, "Write the clients' history to this file as JSON lines")
       .Path("--check", options->check, "Check the history in this file instead of running a load")
       .Path("--json", options->json, "Write the report to this file as JSON")

@@ -25,6 +25,7 @@ bool SaysCurrent(const ClientOp& op) {
     case ClientOpKind::kObserve:
     case ClientOpKind::kHoldState:
     case ClientOpKind::kSessionState:
+    case ClientOpKind::kSeenWaiting:
       break;
   }
   return false;
@@ -70,6 +71,28 @@ ClientBook::ClientBook(const std::vector<ClientOp>& history, const ClientCheckOp
     std::stable_sort(
         resource.leases.begin(), resource.leases.end(),
         [&](std::size_t a, std::size_t b) { return leases_[a].token < leases_[b].token; });
+    FindSuccessors(resource);
+  }
+}
+
+void ClientBook::FindSuccessors(const ResourceEntry& resource) {
+  const auto earlier = [this](std::size_t a, std::size_t b) {
+    return a == kNoPlace || (b != kNoPlace && leases_[b].answered < leases_[a].answered) ? b : a;
+  };
+  std::size_t any = kNoPlace;
+  std::size_t exclusive = kNoPlace;
+  std::map<std::uint32_t, std::size_t> by_slot;
+  for (auto place = resource.leases.rbegin(); place != resource.leases.rend(); ++place) {
+    LeaseEntry& lease = leases_[*place];
+    lease.successor = lease.hold.has_value() ? exclusive : any;
+    any = earlier(any, *place);
+    if (!lease.hold.has_value()) {
+      exclusive = earlier(exclusive, *place);
+    } else if (lease.hold->slot.has_value()) {
+      std::size_t& in_slot = by_slot.try_emplace(*lease.hold->slot, kNoPlace).first->second;
+      lease.successor = earlier(lease.successor, in_slot);
+      in_slot = earlier(in_slot, *place);
+    }
   }
 }
 
@@ -98,15 +121,25 @@ Duration ClientBook::Sure(Duration remaining) const {
 void ClientBook::Promise(LeaseEntry& lease, std::size_t number) {
   const ClientOp& op = history_[number];
   lease.promised_plain = std::max(lease.promised_plain, SentAt(op) + op.remaining);
-  if (const BootTime until = SentAt(op) + Sure(op.remaining); until > lease.promised) {
+  const BootTime until = SentAt(op) + Sure(op.remaining);
+  if (until > lease.promised) {
     lease.promised = until;
     lease.promise_op = number;
+  }
+  const bool follows_on =
+      number == lease.grant_op || op.answered.value_or(op.invoked) < lease.unbroken;
+  if (follows_on && until > lease.unbroken) {
+    lease.unbroken = until;
+    lease.unbroken_op = number;
   }
 }
 
 void ClientBook::AddAcquire(std::size_t number) {
   const ClientOp& op = history_[number];
   const std::size_t resource = ResourceOf(op);
+  if (op.share.has_value() || op.hold.has_value()) {
+    resources_[resource].has_shared = true;
+  }
   // A request without an id can be asked only once.
   const std::string id = op.request_id.empty() ? "#" + std::to_string(number) : op.request_id;
   auto [found, added] = request_at_.try_emplace({op.name_space, id}, requests_.size());
@@ -139,6 +172,7 @@ void ClientBook::AddGrant(std::size_t number, std::size_t request) {
     lease.id = op.lease;
     lease.session = op.session;
     lease.token = op.token;
+    lease.hold = op.hold;
     lease.resource = resource;
     lease.grant_op = number;
     lease.invoked = history_[requests_[request].asks.front()].invoked;
@@ -146,6 +180,7 @@ void ClientBook::AddGrant(std::size_t number, std::size_t request) {
     lease.promise_op = number;
     lease.proven_until = lease.answered;
     lease.proven_op = number;
+    lease.unbroken_op = number;
     leases_.push_back(std::move(lease));
     resources_[resource].leases.push_back(found->second);
   }
@@ -185,7 +220,8 @@ void ClientBook::AddOp(std::size_t number) {
       AddToLease(number);
       return;
     case ClientOpKind::kCancel:
-      AddCancel(number);
+    case ClientOpKind::kSeenWaiting:
+      AddToRequest(number);
       return;
     case ClientOpKind::kBreakNow:
       if (op.answer != ClientAnswer::kNo) {
@@ -221,9 +257,11 @@ void ClientBook::AddToLease(std::size_t number) {
   }
   LeaseEntry& lease = leases_[found->second];
   lease.ops.push_back(number);
+  lease.expired = lease.expired || op.cause == core::Cause::kExpired;
   if (SaysCurrent(op)) {
     Promise(lease, number);
     if (op.answer == ClientAnswer::kYes) {
+      lease.renewal_op = number;
       lease.confirmed = std::min(lease.confirmed, op.answered.value_or(op.invoked));
     }
     if (op.invoked > lease.proven_until) {
@@ -240,11 +278,16 @@ void ClientBook::AddToLease(std::size_t number) {
   }
 }
 
-void ClientBook::AddCancel(std::size_t number) {
+void ClientBook::AddToRequest(std::size_t number) {
   const ClientOp& op = history_[number];
   if (const auto found = request_at_.find({op.name_space, op.request_id});
       found != request_at_.end()) {
-    requests_[found->second].cancels.push_back(number);
+    RequestEntry& request = requests_[found->second];
+    if (op.kind == ClientOpKind::kCancel) {
+      request.cancels.push_back(number);
+    } else if (op.answer == ClientAnswer::kYes && op.answered.has_value()) {
+      request.seen_waiting.push_back(number);
+    }
   }
 }
 

@@ -35,6 +35,15 @@ struct LeaseEntry {
   std::size_t proven_op = 0;
   BootTime confirmed = BootTime::max();  // not provisional from here on
   std::vector<std::size_t> ops;          // that name it, but for the grant
+  std::optional<core::SharedHold> hold;  // It is empty for an exclusive lease.
+  // Like `promised`, but only of promises that each arrived before the previous one had ended. A
+  // restore can bring back a lease that had expired, so a later promise says nothing about the gap.
+  BootTime unbroken{};
+  std::size_t unbroken_op = 0;
+  std::size_t renewal_op = kNoPlace;  // The last renewal that succeeded.
+  bool expired = false;               // A response said that it ended as EXPIRED.
+  // Of the later leases that cannot exist beside this one, the one whose grant was received first.
+  std::size_t successor = kNoPlace;
 
   BootTime SurelyUntil() const { return promised < may_end ? promised : may_end; }
 };
@@ -43,6 +52,7 @@ struct RequestEntry {
   std::size_t resource = 0;       // of an acquire
   std::vector<std::size_t> asks;  // acquires, or openings of a session, in order of `invoked`
   std::vector<std::size_t> cancels;
+  std::vector<std::size_t> seen_waiting;  // These are in order of `invoked`.
   std::size_t lease = kNoPlace;
   bool of_session = false;
 };
@@ -63,6 +73,7 @@ struct ResourceEntry {
   std::vector<std::size_t> requests;
   std::vector<std::size_t> writes;   // in order of `invoked`
   std::vector<std::size_t> leaders;  // queries and observations, in order of `invoked`
+  bool has_shared = false;           // It was requested or granted in shared mode.
 };
 
 // Refers to the history, which must outlive it.
@@ -81,8 +92,13 @@ class ClientBook {
     return states_;
   }
   const LeaseEntry* FindLease(const ClientOp& op) const;
+  const LeaseEntry* SuccessorOf(const LeaseEntry& lease) const {
+    return lease.successor == kNoPlace ? nullptr : &leases_[lease.successor];
+  }
 
   static BootTime SentAt(const ClientOp& op) { return op.sent.value_or(op.invoked); }
+  // Returns how long a time of the service lasts at least on the clock of the history.
+  Duration Sure(Duration remaining) const;
 
  private:
   using Key = std::pair<std::string, std::string>;
@@ -91,14 +107,14 @@ class ClientBook {
   void AddAcquire(std::size_t number);
   void AddGrant(std::size_t number, std::size_t request);
   void AddToLease(std::size_t number);
-  void AddCancel(std::size_t number);
+  void AddToRequest(std::size_t number);
   void AddToSession(std::size_t number);
   void EndBySession(const SessionEntry& session);
   void EndByCancel(const RequestEntry& request);
   void PromiseBySession(const SessionEntry& session);
   void JoinLeasesToSessions();
   void Promise(LeaseEntry& lease, std::size_t number);
-  Duration Sure(Duration remaining) const;
+  void FindSuccessors(const ResourceEntry& resource);
   std::size_t ResourceOf(const ClientOp& op);
 
   const std::vector<ClientOp>& history_;

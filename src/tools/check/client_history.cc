@@ -35,6 +35,8 @@ const char* ClientOpKindName(ClientOpKind kind) {
       return "hold-state";
     case ClientOpKind::kSessionState:
       return "session-state";
+    case ClientOpKind::kSeenWaiting:
+      return "seen-waiting";
   }
   return "";
 }
@@ -61,6 +63,18 @@ const char* ClientRuleName(ClientRule rule) {
       return "election";
     case ClientRule::kLinearizable:
       return "linearizable";
+    case ClientRule::kMode:
+      return "mode";
+    case ClientRule::kCompatibility:
+      return "compatibility";
+    case ClientRule::kLimit:
+      return "limit";
+    case ClientRule::kSlot:
+      return "slot";
+    case ClientRule::kOrder:
+      return "order";
+    case ClientRule::kFence:
+      return "fence";
   }
   return "";
 }
@@ -111,6 +125,10 @@ ClientVerdict JudgeClientHistory(const std::vector<ClientOp>& history,
   CheckSessions(book, findings);
   CheckElections(book, findings);
   CheckLinearizable(book, findings);
+  CheckModes(book, findings);
+  CheckSharedHolds(book, findings);
+  CheckGenerations(book, findings);
+  CheckOrder(book, findings);
   return verdict;
 }
 

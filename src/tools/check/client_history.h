@@ -2,7 +2,7 @@
 // asked and answered. It knows nothing of the service's log or state, so that it serves real
 // clusters (`holdfast verify`), simulated ones and recorded histories alike. Each rule has a name:
 //
-//   I1 two leases of one resource were proven current at once
+//   I1 two exclusive leases of one resource were proven current at once
 //   I2 tokens: none twice, and a grant that was asked for after another one was answered has the
 //      larger, over all resources
 //   I3 a protected resource that took a token takes none below it, and refuses no other
@@ -13,6 +13,15 @@
 //   session   what is over is never safe again
 //   election  the tokens of leaders that one observer sees rise, and no query goes back in time
 //   linearizable  there is one order that explains all answers about a resource (linearizability.h)
+//
+// These rules are about shared locks:
+//
+//   mode           A grant has the mode, the limit and the permits that were requested.
+//   compatibility  An exclusive hold and a shared one never exist together.
+//   limit          The permits in use exceed no holder's limit.
+//   slot           A slot is below its limit, has one holder at a time, and its tokens rise.
+//   order          A later request does not overtake a waiter that is attached.
+//   fence          Overlapping readers have one generation, which lies between the writers' tokens.
 //
 // What an operation without an answer did is open: it may take effect at any later time, or never.
 // No I/O, clock or threads.
@@ -44,8 +53,9 @@ enum class ClientOpKind : std::uint8_t {
   kObserve,       // a stream showed a leader; it may come late
   kHoldState,     // what the client's library says of a lease
   kSessionState,  // and of a session
+  kSeenWaiting,   // A query showed the acquire with this request ID as an attached waiter.
 };
-inline constexpr std::size_t kClientOpKinds = 13;
+inline constexpr std::size_t kClientOpKinds = 14;
 const char* ClientOpKindName(ClientOpKind kind);  // "acquire"
 
 enum class ClientAnswer : std::uint8_t {
@@ -90,6 +100,12 @@ struct ClientOp {
   bool checked = false;  // kWrite: the client checked its lease after `invoked`, and may write
   std::uint64_t position = 0;  // kWrite: counts what its resource has decided; 0: not known
   ClientState state = ClientState::kWanted;
+  std::optional<core::Share> share = {};  // What an acquire requested. Nothing means exclusive.
+  // What an acquire was granted, if that is shared. The generation is the token in its fence.
+  std::optional<core::SharedHold> hold = {};
+  std::optional<core::Token> slot_token = {};  // The token in the grant's slot fence, if recorded.
+  // A write with this goes to the guard of that slot, and not to the guard of the whole lock.
+  std::optional<std::uint32_t> guard_slot = {};
 };
 
 enum class ClientRule : std::uint8_t {
@@ -103,8 +119,16 @@ enum class ClientRule : std::uint8_t {
   kSession,
   kElection,
   kLinearizable,
+  kMode,
+  kCompatibility,
+  kLimit,
+  kSlot,
+  kOrder,
+  kFence,
 };
-inline constexpr std::size_t kClientRules = 10;
+inline constexpr std::size_t kClientRules = 16;
+// The rules from this position on are about shared locks.
+inline constexpr std::size_t kFirstSharedClientRule = static_cast<std::size_t>(ClientRule::kMode);
 const char* ClientRuleName(ClientRule rule);  // "I1"
 
 struct ClientViolation {
@@ -137,6 +161,7 @@ struct ClientCheckOptions {
   // Of the search for one resource.
   std::uint64_t steps_max = 5'000'000;
   std::size_t states_max = 200'000;
+  Duration lock_delay{};  // The lock-delay of every namespace in the history is at least this.
 };
 
 struct ClientVerdict {

@@ -3,6 +3,7 @@
 #include "tools/check/client_history.h"
 
 #include <chrono>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -44,6 +45,13 @@ class Clients {
     op.lease = "l" + std::to_string(token);
     op.token = token;
     op.ttl = op.remaining = Seconds(10);
+    return op;
+  }
+  ClientOp& GrantShared(core::Token token, const core::SharedHold& hold, std::int64_t from,
+                        std::int64_t to) {
+    ClientOp& op = Grant(token, from, to);
+    op.share = hold.share;
+    op.hold = hold;
     return op;
   }
   ClientOp& Refuse(core::RefusalCode code, std::int64_t from, std::int64_t to) {
@@ -102,8 +110,8 @@ class Clients {
     return JudgeClientHistory(history_, options);
   }
   // Names of the rules that are broken, each once.
-  std::vector<std::string> Broken() const {
-    const ClientVerdict verdict = Judge();
+  std::vector<std::string> Broken(const ClientCheckOptions& options = {}) const {
+    const ClientVerdict verdict = Judge(options);
     std::vector<std::string> names;
     for (std::size_t rule = 0; rule < kClientRules; ++rule) {
       if (verdict.rules[rule].violated > 0) {
@@ -428,6 +436,218 @@ TEST(ClientHistory, TimesThatRunBackwardsDoNoHarm) {
   clients.Write(1, true, 50, 40);
   clients.Release(1, 30, 20);
   EXPECT_EQ(clients.Judge().operations, 3U);
+}
+
+core::SharedHold Reader(core::Token generation) {
+  return {.share = {}, .generation = generation};
+}
+
+core::SharedHold InSlot(std::uint32_t slot, std::uint32_t limit, core::Token generation) {
+  return {.share = {.limit = limit}, .generation = generation, .slot = slot};
+}
+
+TEST(SharedClientHistory, ReadersOverlapBetweenWriters) {
+  Clients clients;
+  clients.Grant(1, 0, 10);
+  clients.Release(1, 20, 30);
+  clients.GrantShared(2, InSlot(0, 3, 2), 15, 45);
+  clients.GrantShared(3, InSlot(1, 4, 2), 16, 40).slot_token = 3;
+  clients.GrantShared(4, Reader(2), 50, 60);
+  clients.Refuse(core::RefusalCode::kHeld, 70, 80);
+  clients.Renew(2, 70, 80);
+  ClientOp& to_slot = clients.Write(3, true, 81, 82);
+  to_slot.guard_slot = 1;
+  to_slot.checked = true;
+  ClientOp& read = clients.Write(2, true, 83, 84);
+  read.lease = "l4";
+  read.checked = true;
+  for (const core::Token token : {2, 3, 4}) {
+    clients.Release(token, 90, 100);
+  }
+  clients.Grant(5, 85, 95);
+  EXPECT_EQ(clients.Broken(), None());
+  EXPECT_EQ(clients.Judge().of(ClientRule::kCompatibility).checked, 5U);
+  EXPECT_EQ(clients.Judge().of(ClientRule::kLimit).checked, 3U);
+}
+
+TEST(SharedClientHistory, AGrantHasTheRequestedMode) {
+  const std::optional<core::Share> requests[] = {std::nullopt, core::Share{.limit = 3},
+                                                 core::Share{.limit = 2, .permits = 2}};
+  for (const std::optional<core::Share>& share : requests) {
+    Clients clients;
+    clients.GrantShared(1, InSlot(0, 2, 1), 0, 10).share = share;
+    EXPECT_THAT(clients.Broken(), UnorderedElementsAre("mode"));
+  }
+  Clients clients;
+  clients.Grant(1, 0, 10).share = core::Share{};
+  EXPECT_THAT(clients.Judge().First(), HasSubstr("requested as shared, but granted as exclusive"));
+}
+
+TEST(SharedClientHistory, NoWriterIsBesideAReader) {
+  Clients writer_second;
+  writer_second.GrantShared(1, Reader(1), 0, 10);
+  writer_second.Grant(2, 20, 30);
+  EXPECT_THAT(writer_second.Broken(), UnorderedElementsAre("compatibility"));
+  writer_second.Release(1, 25, 40);
+  EXPECT_EQ(writer_second.Broken(), None());
+
+  Clients reader_second;
+  reader_second.Grant(1, 0, 10);
+  reader_second.GrantShared(2, Reader(2), 20, 30);
+  EXPECT_THAT(reader_second.Broken(), UnorderedElementsAre("compatibility"));
+}
+
+TEST(SharedClientHistory, EveryHoldersLimitHolds) {
+  Clients clients;
+  clients.GrantShared(1, InSlot(0, 3, 1), 0, 10);
+  clients.GrantShared(2, {.share = {.limit = 9, .permits = 2}, .generation = 1}, 20, 30);
+  EXPECT_EQ(clients.Broken(), None());
+  clients.GrantShared(3, Reader(1), 40, 50);
+  EXPECT_THAT(clients.Broken(), UnorderedElementsAre("limit"));
+  EXPECT_THAT(clients.Judge().First(), HasSubstr("to 4, although a hold had the limit 3"));
+  // A release without a response may have made room.
+  clients.About(ClientOpKind::kRelease, 1, ClientAnswer::kNone, 45, 45);
+  EXPECT_EQ(clients.Broken(), None());
+}
+
+TEST(SharedClientHistory, ALaterTokenShowsWhenALateResponseWasDecided) {
+  Clients clients;
+  clients.GrantShared(1, Reader(1), 0, 10);
+  clients.GrantShared(2, InSlot(0, 1, 1), 20, 60'000).remaining = {};
+  EXPECT_EQ(clients.Broken(), None());
+  clients.GrantShared(3, Reader(1), 30, 40);
+  EXPECT_THAT(clients.Broken(), UnorderedElementsAre("limit"));
+}
+
+TEST(SharedClientHistory, ASlotFitsItsGrant) {
+  const core::SharedHold holds[] = {
+      InSlot(2, 2, 7),
+      InSlot(0, 0, 7),
+      {.share = {.limit = 2}, .generation = 7},
+      {.share = {.limit = 2, .permits = 2}, .generation = 7, .slot = 0}};
+  for (const core::SharedHold& hold : holds) {
+    Clients clients;
+    clients.GrantShared(7, hold, 0, 10);
+    EXPECT_THAT(clients.Broken(), UnorderedElementsAre("slot"));
+  }
+}
+
+TEST(SharedClientHistory, TheTokensOfASlotRise) {
+  Clients clients;
+  clients.GrantShared(1, Reader(1), 0, 10);
+  clients.GrantShared(2, InSlot(0, 2, 1), 20, 30).slot_token = 2;
+  clients.Release(2, 40, 50);
+  clients.GrantShared(3, InSlot(0, 2, 1), 60, 70).slot_token = 1;
+  EXPECT_THAT(clients.Broken(), UnorderedElementsAre("slot"));
+}
+
+TEST(SharedClientHistory, ASlotHasOneHolder) {
+  Clients clients;
+  clients.GrantShared(1, InSlot(0, 2, 1), 0, 10);
+  clients.GrantShared(2, InSlot(0, 2, 1), 20, 30);
+  EXPECT_THAT(clients.Broken(), UnorderedElementsAre("slot"));
+}
+
+TEST(SharedClientHistory, AnExpiredHoldKeepsItsSlotForTheLockDelay) {
+  Clients clients;
+  clients.GrantShared(1, InSlot(0, 2, 1), 0, 10);
+  clients.GrantShared(2, InSlot(0, 2, 2), 12'000, 12'010);
+  EXPECT_EQ(clients.Broken({.lock_delay = Seconds(5)}), None());
+  clients.NotRenewed(1, core::Cause::kExpired, 13'000, 13'010);
+  EXPECT_THAT(clients.Judge({.lock_delay = Seconds(5)}).First(),
+              HasSubstr("slot 0 a second time, during the lock-delay of the lease with token 1"));
+  EXPECT_EQ(clients.Broken({.lock_delay = Seconds(2)}), None());
+}
+
+TEST(SharedClientHistory, OverlappingReadersHaveOneGeneration) {
+  Clients clients;
+  clients.GrantShared(1, Reader(1), 0, 10);
+  clients.GrantShared(2, Reader(2), 20, 30);
+  EXPECT_EQ(clients.Broken(), None()) << "the first may have been restored";
+  clients.Renew(1, 40, 50);
+  EXPECT_THAT(clients.Broken(), UnorderedElementsAre("fence"));
+}
+
+TEST(SharedClientHistory, AGenerationLiesBetweenTheWriters) {
+  for (const core::Token generation : {0, 1, 2, 3, 4, 5, 6}) {
+    Clients clients;
+    clients.Grant(2, 0, 10);
+    clients.Release(2, 20, 30);
+    clients.GrantShared(4, Reader(generation), 40, 50);
+    clients.Release(4, 60, 70);
+    clients.Grant(5, 80, 90);
+    const bool is_valid = generation == 3 || generation == 4;
+    EXPECT_EQ(clients.Broken(), is_valid ? None() : std::vector<std::string>{"fence"})
+        << generation;
+  }
+}
+
+TEST(SharedClientHistory, GenerationsNeverFall) {
+  Clients clients;
+  clients.GrantShared(2, Reader(2), 0, 10);
+  clients.Release(2, 20, 30);
+  clients.GrantShared(3, Reader(1), 40, 50);
+  EXPECT_THAT(clients.Broken(), UnorderedElementsAre("fence"));
+}
+
+// A writer waits from 100 ms to 900 ms. A reader is granted after each query but the last.
+Clients OvertakenWriter(int readers) {
+  Clients clients;
+  clients.Refuse(core::RefusalCode::kWaitTimeout, 100, 900).request_id = "writer";
+  clients.GrantShared(1, Reader(1), 0, 10);
+  for (std::int64_t i = 0; i <= readers; ++i) {
+    const std::int64_t at = 200 + 100 * i;
+    clients.Add(ClientOpKind::kSeenWaiting, ClientAnswer::kYes, at, at + 10).request_id = "writer";
+    if (i < readers) {
+      clients.GrantShared(2 + i, Reader(1), at + 20, at + 30);
+    }
+  }
+  return clients;
+}
+
+TEST(SharedClientHistory, NoReaderOvertakesAnAttachedWriter) {
+  EXPECT_THAT(OvertakenWriter(3).Broken(), UnorderedElementsAre("order"));
+  EXPECT_EQ(OvertakenWriter(2).Broken(), None()) << "an agent may have lost its link";
+
+  Clients retried = OvertakenWriter(3);
+  retried.history().front().sent = At(250);
+  EXPECT_EQ(retried.Broken(), None());
+
+  Clients repeated = OvertakenWriter(3);
+  repeated.Ask("writer", 450);
+  EXPECT_EQ(repeated.Broken(), None());
+
+  Clients came_first = OvertakenWriter(3);
+  came_first.history()[3].invoked = At(205);
+  EXPECT_EQ(came_first.Broken(), None());
+}
+
+TEST(SharedClientHistory, ARestoredHoldDidNotExistInTheLostLog) {
+  Clients clients;
+  clients.GrantShared(1, InSlot(0, 1, 1), 0, 10);
+  clients.GrantShared(2, InSlot(0, 1, 2), 11'000, 11'010);
+  clients.NotRenewed(1, core::Cause::kRevoking, 15'000, 15'010).remaining = Seconds(5);
+  clients.GrantShared(1'000, InSlot(0, 1, 1'000), 30'000, 30'010);
+  EXPECT_EQ(clients.Broken(), None());
+}
+
+TEST(SharedClientHistory, TheRulesForLeasesApplyToSharedOnes) {
+  Clients stale;
+  stale.GrantShared(1, InSlot(0, 1, 1), 0, 10);
+  stale.GrantShared(2, InSlot(0, 1, 2), 11'000, 11'010);
+  stale.Renew(1, 12'000, 12'010);
+  stale.Write(1, true, 12'020, 12'030).checked = true;
+  EXPECT_THAT(stale.Broken(), UnorderedElementsAre("I4", "I8"));
+
+  Clients early;
+  early.GrantShared(1, Reader(1), 0, 10);
+  early.NotRenewed(1, core::Cause::kExpired, 20, 30);
+  EXPECT_THAT(early.Broken(), UnorderedElementsAre("I7", "linearizable"));
+
+  Clients moved;
+  moved.GrantShared(1, InSlot(0, 2, 1), 0, 10);
+  moved.GrantShared(1, InSlot(1, 2, 1), 20, 30);
+  EXPECT_THAT(moved.Broken(), UnorderedElementsAre("I6"));
 }
 
 }  // namespace

@@ -23,6 +23,7 @@ namespace holdfast::check {
 namespace {
 
 constexpr Duration kTtl = Millis(1000);
+constexpr Duration kLockDelay = Millis(300);
 constexpr std::uint64_t kRecent = 12;  // of what clients come back to
 
 // splitmix64
@@ -48,16 +49,29 @@ class World {
  public:
   explicit World(std::uint64_t seed, bool waits = true) : draw_(seed), waits_(waits) {}
 
+  // Returns a world in which most requests are shared, and clients also look at the queues.
+  static World WithSharedLocks(std::uint64_t seed) {
+    World world(seed);
+    world.shares_ = true;
+    return world;
+  }
+
   std::vector<ClientOp> Live(std::size_t operations) {
     core::ChangeNamespace policy;
     policy.name = "default";
-    policy.patch.lock_delay = Millis(300);
+    policy.patch.lock_delay = kLockDelay;
     Apply({core::Command{"p", "", policy}}, {});
+    if (shares_) {
+      Apply({core::Command{"p", "", core::SetFeatureLevel{core::kSharedLocksLevel}}}, {});
+    }
     while (history_.size() < operations) {
       for (std::uint64_t i = draw_.Below(4); i > 0; --i) {
         Ask();
       }
       Step();
+      if (shares_) {
+        LookAtQueue();
+      }
     }
     return history_;
   }
@@ -105,11 +119,40 @@ class World {
     }
   }
 
+  std::string AnyResource() { return std::string(1, static_cast<char>('a' + draw_.Below(3))); }
+
+  core::Share AnyShare() {
+    if (draw_.OneIn(3)) {
+      return {};
+    }
+    return {.limit = static_cast<std::uint32_t>(2 + draw_.Below(5)),
+            .permits = draw_.OneIn(5) ? 2U : 1U};
+  }
+
+  void LookAtQueue() {
+    const std::string resource = AnyResource();
+    const core::View view = machine_->Answer(core::Describe{"default", resource}, machine_->now());
+    for (const core::WaiterView& waiter : std::get<core::ResourceView>(view).queue) {
+      if (!waiter.detached) {
+        ClientOp& op = history_.emplace_back(Begin(ClientOpKind::kSeenWaiting, resource));
+        op.request_id = waiter.owner;
+        op.answer = ClientAnswer::kYes;
+        op.answered = now_;
+        awaited_ = resource;
+        return;
+      }
+    }
+  }
+
   void Acquire() {
     core::Acquire acquire;
-    acquire.resource = std::string(1, static_cast<char>('a' + draw_.Below(3)));
+    // Readers often come for a lock that has a waiter, which they must not overtake.
+    acquire.resource = !awaited_.empty() && draw_.OneIn(2) ? awaited_ : AnyResource();
     acquire.request_id = "r" + std::to_string(++last_id_);
-    acquire.owner = "o";
+    acquire.owner = acquire.request_id;
+    if (shares_ && !draw_.OneIn(6)) {
+      acquire.share = AnyShare();
+    }
     acquire.wait = waits_ && draw_.OneIn(2) ? draw_.UpTo(1500) : Duration{};
     if (!sessions_.empty() && draw_.OneIn(4)) {
       acquire.session = Recent(sessions_);
@@ -126,6 +169,7 @@ class World {
     op.session = IsZero(acquire.session) ? "" : ToHex(acquire.session);
     op.ttl = acquire.ttl;
     op.wait = acquire.wait;
+    op.share = acquire.share;
     Send(std::move(op), std::move(acquire));
   }
   void Cancel(const core::Acquire& acquire) {
@@ -245,6 +289,7 @@ class World {
       op.lease = ToHex(granted->lease_id);
       op.token = granted->token;
       op.provisional = granted->provisional;
+      op.hold = granted->shared;
       leases_.emplace_back(op.resource, granted->lease_id);
     } else if (const auto* refused = std::get_if<core::Refused>(&outcome)) {
       op.refusal = refused->code;
@@ -276,6 +321,8 @@ class World {
   }
   Draw draw_;
   const bool waits_;
+  bool shares_ = false;
+  std::string awaited_;  // The last resource in whose queue a waiter was seen.
   BootTime now_{Seconds(1000)};
   Duration state_step_{};
   std::uint64_t epoch_ = 0;
@@ -329,7 +376,43 @@ TEST(ClientHistoryOfTheCore, IsNeverRed) {
   }
 }
 
+ClientVerdict JudgeSharedWorld(std::uint64_t seed) {
+  return JudgeClientHistory(World::WithSharedLocks(seed).Live(1'500), {.lock_delay = kLockDelay});
+}
+
+TEST(ClientHistoryOfTheCore, IsNeverRedWithSharedLocks) {
+  ClientVerdict all;
+  for (std::uint64_t seed = 1; seed <= 60; ++seed) {
+    const ClientVerdict verdict = JudgeSharedWorld(seed);
+    ASSERT_EQ(verdict.First(), "") << "seed " << seed;
+    ASSERT_TRUE(verdict.undecided.empty()) << "seed " << seed;
+    for (std::size_t rule = 0; rule < kClientRules; ++rule) {
+      all.rules[rule].checked += verdict.rules[rule].checked;
+    }
+  }
+  for (std::size_t rule = kFirstSharedClientRule; rule < kClientRules; ++rule) {
+    EXPECT_GT(all.rules[rule].checked, 1'000U) << ClientRuleName(static_cast<ClientRule>(rule));
+  }
+}
+
 #ifdef HOLDFAST_PLANTED_BUGS
+
+TEST(ClientHistoryOfTheCore, PlantedBugsOfSharedLocksAreRed) {
+  const std::pair<Bug, ClientRule> bugs[] = {
+      {Bug::kReaderOvertakesWriter, ClientRule::kOrder},
+      {Bug::kSlotReusedDuringDelay, ClientRule::kSlot},
+      {Bug::kReaderFenceIsOwnToken, ClientRule::kFence},
+      {Bug::kIgnoresOtherLimits, ClientRule::kLimit},
+  };
+  for (const auto& [bug, rule] : bugs) {
+    const PlantBug plant(bug);
+    bool seen = false;
+    for (std::uint64_t seed = 1; !seen && seed <= 20; ++seed) {
+      seen = JudgeSharedWorld(seed).of(rule).violated > 0;
+    }
+    EXPECT_TRUE(seen) << ClientRuleName(rule);
+  }
+}
 
 TEST(ClientHistoryOfTheCore, PlantedBugsAreRed) {
   const std::pair<Bug, ClientRule> bugs[] = {

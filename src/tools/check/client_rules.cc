@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <map>
 #include <numeric>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -12,15 +13,15 @@
 namespace holdfast::check {
 namespace {
 
-std::string Lease(const LeaseEntry& lease) {
-  return "the lease with token " + std::to_string(lease.token);
-}
-
 std::string Ago(Duration duration) {
   return Text(Duration(duration.count() / 1'000'000 * 1'000'000));
 }
 
 }  // namespace
+
+std::string LeaseText(const LeaseEntry& lease) {
+  return "the lease with token " + std::to_string(lease.token);
+}
 
 void Findings::Violated(ClientRule rule, std::string text, std::vector<std::size_t> ops) {
   if (++verdict_.rules[static_cast<std::size_t>(rule)].violated > book_.options().violations_max) {
@@ -34,6 +35,7 @@ void Findings::Violated(ClientRule rule, std::string text, std::vector<std::size
 void CheckOneHolder(const ClientBook& book, Findings& findings) {
   for (const ResourceEntry& resource : book.resources()) {
     std::vector<std::size_t> order = resource.leases;
+    std::erase_if(order, [&](std::size_t place) { return book.leases()[place].hold.has_value(); });
     std::stable_sort(order.begin(), order.end(), [&](std::size_t a, std::size_t b) {
       return book.leases()[a].answered < book.leases()[b].answered;
     });
@@ -43,9 +45,10 @@ void CheckOneHolder(const ClientBook& book, Findings& findings) {
       findings.Checked(ClientRule::kI1);
       if (longest != nullptr && lease.answered < longest->proven_until &&
           (lease.invoked >= longest->answered || lease.proven_until > lease.answered)) {
-        findings.Violated(ClientRule::kI1,
-                          Lease(lease) + " and " + Lease(*longest) + " were held at the same time",
-                          {lease.grant_op, longest->grant_op, longest->proven_op});
+        findings.Violated(
+            ClientRule::kI1,
+            LeaseText(lease) + " and " + LeaseText(*longest) + " were held at the same time",
+            {lease.grant_op, longest->grant_op, longest->proven_op});
       }
       if (longest == nullptr || lease.proven_until > longest->proven_until) {
         longest = &lease;
@@ -91,7 +94,7 @@ void CheckTokens(const ClientBook& book, Findings& findings) {
       if (history[op].kind == ClientOpKind::kAcquire && history[op].token != lease.token) {
         findings.Violated(
             ClientRule::kI2,
-            Lease(lease) + " was also reported with token " + std::to_string(history[op].token),
+            LeaseText(lease) + " was also reported with token " + std::to_string(history[op].token),
             {op, lease.grant_op});
       }
     }
@@ -162,29 +165,35 @@ void CheckUndecided(const ClientBook& book, const std::vector<std::size_t>& writ
 void CheckProtected(const ClientBook& book, Findings& findings) {
   const auto& history = book.history();
   for (const ResourceEntry& resource : book.resources()) {
-    std::vector<std::size_t> decided;
-    std::vector<std::size_t> others;
+    struct Writes {
+      std::vector<std::size_t> decided;
+      std::vector<std::size_t> others;
+    };
+    std::map<std::optional<std::uint32_t>, Writes> by_guard;
     for (const std::size_t number : resource.writes) {
       if (!history[number].answered.has_value()) {
         continue;
       }
       findings.Checked(ClientRule::kI3);
-      (history[number].position > 0 ? decided : others).push_back(number);
+      Writes& writes = by_guard[history[number].guard_slot];
+      (history[number].position > 0 ? writes.decided : writes.others).push_back(number);
     }
-    std::stable_sort(decided.begin(), decided.end(), [&](std::size_t a, std::size_t b) {
-      return history[a].position < history[b].position;
-    });
-    CheckDecided(book, decided, findings);
-    CheckUndecided(book, others, findings);
+    for (auto& [slot, writes] : by_guard) {
+      std::stable_sort(
+          writes.decided.begin(), writes.decided.end(),
+          [&](std::size_t a, std::size_t b) { return history[a].position < history[b].position; });
+      CheckDecided(book, writes.decided, findings);
+      CheckUndecided(book, writes.others, findings);
+    }
   }
 }
 
 void CheckOldLeases(const ClientBook& book, Findings& findings) {
   const auto& history = book.history();
   for (const ResourceEntry& resource : book.resources()) {
-    const LeaseEntry* successor = nullptr;  // of those with larger tokens, the first to be answered
     for (auto place = resource.leases.rbegin(); place != resource.leases.rend(); ++place) {
       const LeaseEntry& lease = book.leases()[*place];
+      const LeaseEntry* successor = book.SuccessorOf(lease);
       const BootTime succeeded = successor == nullptr ? BootTime::max() : successor->answered;
       for (const std::size_t number : lease.ops) {
         const ClientOp& op = history[number];
@@ -199,16 +208,13 @@ void CheckOldLeases(const ClientBook& book, Findings& findings) {
         if (successor != nullptr && op.invoked > succeeded &&
             (renews || lease.release_asked > succeeded)) {
           findings.Violated(ClientRule::kI4,
-                            Lease(lease) + (renews ? " was renewed" : " was released") + " after " +
-                                std::to_string(successor->token) + " had been granted",
+                            LeaseText(lease) + (renews ? " was renewed" : " was released") +
+                                " after " + std::to_string(successor->token) + " had been granted",
                             {number, successor->grant_op});
         } else if (renews && op.invoked > lease.released) {
-          findings.Violated(ClientRule::kI4, Lease(lease) + " was renewed after its release",
+          findings.Violated(ClientRule::kI4, LeaseText(lease) + " was renewed after its release",
                             {number, lease.grant_op});
         }
-      }
-      if (lease.answered < succeeded) {
-        successor = &lease;
       }
     }
   }
@@ -234,7 +240,8 @@ void CheckCancels(const ClientBook& book, const RequestEntry& request, Findings&
   for (const std::size_t number : request.cancels) {
     const ClientOp& op = book.history()[number];
     if (op.cancel == core::CancelResult::kProvisionalReleased && op.invoked > lease.confirmed) {
-      findings.Violated(ClientRule::kI7, "a cancel ended " + Lease(lease) + ", which was confirmed",
+      findings.Violated(ClientRule::kI7,
+                        "a cancel ended " + LeaseText(lease) + ", which was confirmed",
                         {number, lease.grant_op});
     }
   }
@@ -246,12 +253,21 @@ void CheckEnds(const ClientBook& book, const LeaseEntry& lease, const std::vecto
     const ClientOp& op = book.history()[number];
     if (SaysOver(op) && *op.answered < lease.SurelyUntil()) {
       findings.Violated(ClientRule::kI7,
-                        Lease(lease) + " was reported as ended (" + core::CauseName(op.cause) +
+                        LeaseText(lease) + " was reported as ended (" + core::CauseName(op.cause) +
                             ") " + Ago(lease.SurelyUntil() - *op.answered) +
                             " before its promised deadline",
                         {number, lease.promise_op});
     }
   }
+}
+
+// Returns whether the lease was granted the fence that the write presents to its guard.
+bool HasFenceOf(const LeaseEntry& lease, const ClientOp& write) {
+  if (write.guard_slot.has_value()) {
+    return lease.hold.has_value() && lease.hold->slot == write.guard_slot &&
+           write.token == lease.token;
+  }
+  return write.token == (lease.hold.has_value() ? lease.hold->generation : lease.token);
 }
 
 }  // namespace
@@ -262,15 +278,16 @@ void CheckPromises(const ClientBook& book, Findings& findings) {
     for (const std::size_t place : resource.leases) {
       const LeaseEntry& lease = book.leases()[place];
       findings.Checked(ClientRule::kI7);
-      if (longest != nullptr && lease.answered < longest->SurelyUntil()) {
+      const bool is_exclusive = !lease.hold.has_value();
+      if (is_exclusive && longest != nullptr && lease.answered < longest->SurelyUntil()) {
         findings.Violated(ClientRule::kI7,
-                          Lease(lease) + " was granted " +
+                          LeaseText(lease) + " was granted " +
                               Ago(longest->SurelyUntil() - lease.answered) + " before " +
-                              Lease(*longest) + " could have ended",
+                              LeaseText(*longest) + " could have ended",
                           {lease.grant_op, longest->promise_op});
       }
       CheckEnds(book, lease, lease.ops, findings);
-      if (longest == nullptr || lease.SurelyUntil() > longest->SurelyUntil()) {
+      if (is_exclusive && (longest == nullptr || lease.SurelyUntil() > longest->SurelyUntil())) {
         longest = &lease;
       }
     }
@@ -302,15 +319,6 @@ void CheckPromises(const ClientBook& book, Findings& findings) {
 void CheckClientDeadlines(const ClientBook& book, Findings& findings) {
   const auto& history = book.history();
   for (const ResourceEntry& resource : book.resources()) {
-    std::map<core::Token, const LeaseEntry*> first_above;  // of the tokens from this one on
-    const LeaseEntry* first = nullptr;
-    for (auto place = resource.leases.rbegin(); place != resource.leases.rend(); ++place) {
-      const LeaseEntry& lease = book.leases()[*place];
-      if (first == nullptr || lease.answered < first->answered) {
-        first = &lease;
-      }
-      first_above[lease.token] = first;
-    }
     for (const std::size_t number : resource.writes) {
       const ClientOp& write = history[number];
       if (!write.checked) {
@@ -318,19 +326,19 @@ void CheckClientDeadlines(const ClientBook& book, Findings& findings) {
       }
       findings.Checked(ClientRule::kI8);
       const LeaseEntry* lease = book.FindLease(write);
-      if (lease == nullptr || lease->token != write.token) {
+      if (lease == nullptr || !HasFenceOf(*lease, write)) {
         findings.Violated(ClientRule::kI8,
                           "a client wrote with token " + std::to_string(write.token) +
                               ", which it was not granted",
                           {number});
         continue;
       }
-      const auto above = first_above.upper_bound(write.token);
-      if (above != first_above.end() && above->second->answered < write.invoked) {
+      const LeaseEntry* successor = book.SuccessorOf(*lease);
+      if (successor != nullptr && successor->answered < write.invoked) {
         findings.Violated(ClientRule::kI8,
                           "a client wrote with token " + std::to_string(write.token) + " after " +
-                              std::to_string(above->second->token) + " had been granted",
-                          {number, above->second->grant_op});
+                              std::to_string(successor->token) + " had been granted",
+                          {number, successor->grant_op});
       } else if (write.invoked >= lease->promised_plain) {
         findings.Violated(ClientRule::kI8,
                           "a client wrote with token " + std::to_string(write.token) + " " +

@@ -2,6 +2,8 @@
 // looked at.
 #pragma once
 
+#include <string>
+
 #include "tools/check/client_book.h"
 #include "tools/check/client_history.h"
 
@@ -24,6 +26,9 @@ class Findings {
   ClientVerdict& verdict_;
 };
 
+// Returns the words by which a violation names the lease.
+std::string LeaseText(const LeaseEntry& lease);
+
 void CheckOneHolder(const ClientBook& book, Findings& findings);        // I1
 void CheckTokens(const ClientBook& book, Findings& findings);           // I2
 void CheckProtected(const ClientBook& book, Findings& findings);        // I3
@@ -34,5 +39,13 @@ void CheckClientDeadlines(const ClientBook& book, Findings& findings);  // I8
 void CheckSessions(const ClientBook& book, Findings& findings);
 void CheckElections(const ClientBook& book, Findings& findings);
 void CheckLinearizable(const ClientBook& book, Findings& findings);
+
+// Checks each grant by itself, for the rules mode and slot.
+void CheckModes(const ClientBook& book, Findings& findings);
+// Checks each grant against the holds beside it, for compatibility, limit, slot and fence.
+void CheckSharedHolds(const ClientBook& book, Findings& findings);
+// Checks each generation against the grants before it, for the rule fence.
+void CheckGenerations(const ClientBook& book, Findings& findings);
+void CheckOrder(const ClientBook& book, Findings& findings);
 
 }  // namespace holdfast::check

@@ -45,9 +45,9 @@ std::string Answer(const ClientOp& op) {
 // Whether two answers under one request id contradict each other, whichever came first.
 bool Contradict(const ClientOp& a, const ClientOp& b) {
   if (a.answer == ClientAnswer::kYes && b.answer == ClientAnswer::kYes) {
-    return a.kind == ClientOpKind::kOpenSession
-               ? a.session != b.session
-               : a.lease != b.lease || a.token != b.token || a.resource != b.resource;
+    return a.kind == ClientOpKind::kOpenSession ? a.session != b.session
+                                                : a.lease != b.lease || a.token != b.token ||
+                                                      a.resource != b.resource || a.hold != b.hold;
   }
   if (a.kind == ClientOpKind::kOpenSession) {
     return false;  // reasons for refusing a session are not among the codes of refusals
@@ -196,18 +196,32 @@ void CheckElections(const ClientBook& book, Findings& findings) {
 
 namespace {
 
-// What the search has to explain, of one resource.
+// What the search has to explain. Its model has one holder at a time, so a resource has one story
+// for all its exclusive leases, and one for each shared lease.
 class LockStory {
  public:
   LockStory(const ClientBook& book, const ResourceEntry& resource) : book_(book) {
     for (const std::size_t place : resource.leases) {
-      AddLease(place);
+      if (!book.leases()[place].hold.has_value()) {
+        AddLease(place);
+      }
     }
     for (const std::size_t place : resource.requests) {
-      AddRequest(book.requests()[place]);
+      const RequestEntry& request = book.requests()[place];
+      if (!HasSharedLease(book, request)) {
+        AddRequest(request, /*may_be_shared=*/resource.has_shared);
+      }
     }
   }
-  LockHistory& lock() { return lock_; }
+  LockStory(const ClientBook& book, const RequestEntry& shared) : book_(book) {
+    AddLease(shared.lease);
+    AddRequest(shared, /*may_be_shared=*/true);
+  }
+  const LockHistory& lock() const { return lock_; }
+
+  static bool HasSharedLease(const ClientBook& book, const RequestEntry& request) {
+    return request.lease != kNoPlace && book.leases()[request.lease].hold.has_value();
+  }
 
  private:
   using Kind = LockFact::Kind;
@@ -266,7 +280,9 @@ class LockStory {
     return Kind::kNotCurrent;
   }
 
-  void AddRequest(const RequestEntry& request) {
+  // If the lock may be shared, a holder outside of this story can be the reason for a HELD. Lost
+  // grants serve only to explain that refusal, so they are then left out as well.
+  void AddRequest(const RequestEntry& request, bool may_be_shared) {
     const auto& history = book_.history();
     const ClientOp& first = history[request.asks.front()];
     bool refused = false;
@@ -282,7 +298,7 @@ class LockStory {
       // Decided when the first of the asks arrived; later ones only repeat it.
       if (!refused && IsRemembered(op.refusal)) {
         refused = true;
-        if (op.refusal == core::RefusalCode::kHeld) {
+        if (op.refusal == core::RefusalCode::kHeld && !may_be_shared) {
           AddFact(Kind::kHeld, kNoLease, first.invoked, number);
         } else if (op.refusal == core::RefusalCode::kDelayed) {
           AddFact(Kind::kFree, kNoLease, first.invoked, number);
@@ -297,7 +313,7 @@ class LockStory {
         AddFact(Kind::kCurrent, numbers_[request.lease], history[number].invoked, number);
       }
     }
-    if (request.lease == kNoPlace && !refused) {
+    if (request.lease == kNoPlace && !refused && !may_be_shared) {
       AddLost(request, first);
     }
   }
@@ -336,24 +352,34 @@ void Report(const ClientBook& book, const LockHistory& lock, const Linearization
   findings.Violated(ClientRule::kLinearizable, std::move(text), std::move(ops));
 }
 
+void CheckStory(const ClientBook& book, const ResourceEntry& resource, const LockStory& story,
+                Findings& findings) {
+  const LockHistory& lock = story.lock();
+  if (lock.grants.empty() && lock.facts.empty()) {
+    return;
+  }
+  const Linearization found =
+      Linearize(lock, {book.options().steps_max, book.options().states_max});
+  findings.Checked(ClientRule::kLinearizable, lock.grants.size() + lock.facts.size());
+  findings.verdict().resolved += found.used_ops.size();
+  if (found.verdict == Linearization::Verdict::kUndecided) {
+    findings.verdict().undecided.push_back(
+        {resource.name_space, resource.name, lock.grants.size() + lock.facts.size(), found.steps});
+  } else if (found.verdict == Linearization::Verdict::kImpossible) {
+    Report(book, lock, found, findings);
+  }
+}
+
 }  // namespace
 
 void CheckLinearizable(const ClientBook& book, Findings& findings) {
   for (const ResourceEntry& resource : book.resources()) {
-    LockStory story(book, resource);
-    const LockHistory& lock = story.lock();
-    if (lock.grants.empty() && lock.facts.empty()) {
-      continue;
-    }
-    const Linearization found =
-        Linearize(lock, {book.options().steps_max, book.options().states_max});
-    findings.Checked(ClientRule::kLinearizable, lock.grants.size() + lock.facts.size());
-    findings.verdict().resolved += found.used_ops.size();
-    if (found.verdict == Linearization::Verdict::kUndecided) {
-      findings.verdict().undecided.push_back({resource.name_space, resource.name,
-                                              lock.grants.size() + lock.facts.size(), found.steps});
-    } else if (found.verdict == Linearization::Verdict::kImpossible) {
-      Report(book, lock, found, findings);
+    CheckStory(book, resource, LockStory(book, resource), findings);
+    for (const std::size_t place : resource.requests) {
+      const RequestEntry& request = book.requests()[place];
+      if (LockStory::HasSharedLease(book, request)) {
+        CheckStory(book, resource, LockStory(book, request), findings);
+      }
     }
   }
 }

@@ -8,6 +8,8 @@
 
 #include <nlohmann/json.hpp>
 
+#include "common/base/share.h"
+
 namespace holdfast::verify {
 namespace {
 
@@ -94,6 +96,15 @@ class Fields {
     }
     return value->get<std::int64_t>();
   }
+  // Reads a limit, a number of permits or a slot.
+  std::optional<std::uint32_t> Count(const char* name) {
+    const auto count = Whole(name);
+    if (count > std::int64_t{kShareLimitMax}) {
+      Fail(name, "a whole number from 0 to 1000000");
+      return std::nullopt;
+    }
+    return count ? std::optional(static_cast<std::uint32_t>(*count)) : std::nullopt;
+  }
   std::optional<BootTime> Time(const char* name) {
     const auto nanos = Whole(name);
     return nanos ? std::optional(BootTime{Duration(*nanos)}) : std::nullopt;
@@ -159,17 +170,73 @@ std::int64_t Nanos(BootTime time) {
   return time.time_since_epoch().count();
 }
 
-void ReadToken(Fields& fields, core::Token& token) {
+std::optional<core::Token> ReadToken(Fields& fields, const char* name) {
   std::string text;
-  fields.Text("token", text);
-  token = 0;
-  if (text.size() > 16 || text.find_first_not_of("0123456789") != std::string::npos) {
-    fields.Fail("token", "a string with a number below 2^53");
-    return;
+  fields.Text(name, text);
+  if (text.empty()) {
+    return std::nullopt;
   }
+  if (text.size() > 16 || text.find_first_not_of("0123456789") != std::string::npos) {
+    fields.Fail(name, "a string with a number below 2^53");
+    return std::nullopt;
+  }
+  core::Token token = 0;
   for (const char digit : text) {
     token = token * 10 + static_cast<core::Token>(digit - '0');
   }
+  return token;
+}
+
+void PutShare(Json& json, const char* limit, const char* permits, const core::Share& share) {
+  if (share.limit != 0) {
+    json[limit] = share.limit;
+  }
+  json[permits] = share.permits;
+}
+
+std::optional<core::Share> ReadShare(Fields& fields, const char* limit, const char* permits) {
+  const auto most = fields.Count(limit);
+  const auto used = fields.Count(permits);
+  if (used.has_value()) {
+    return core::Share{.limit = most.value_or(0), .permits = *used};
+  }
+  if (most.has_value()) {
+    fields.Fail(permits, "present, because there is a limit");
+  }
+  return std::nullopt;
+}
+
+void PutSharedFields(Json& json, const ClientOp& op) {
+  if (op.share.has_value()) {
+    PutShare(json, "limit", "permits", *op.share);
+  }
+  if (op.hold.has_value()) {
+    PutShare(json, "granted_limit", "granted_permits", op.hold->share);
+    json["generation"] = std::to_string(op.hold->generation);
+    if (op.hold->slot.has_value()) {
+      json["slot"] = *op.hold->slot;
+    }
+  }
+  if (op.slot_token.has_value()) {
+    json["slot_token"] = std::to_string(*op.slot_token);
+  }
+  if (op.guard_slot.has_value()) {
+    json["guard_slot"] = *op.guard_slot;
+  }
+}
+
+void ReadSharedFields(Fields& fields, ClientOp& op) {
+  op.share = ReadShare(fields, "limit", "permits");
+  const auto granted = ReadShare(fields, "granted_limit", "granted_permits");
+  const auto generation = ReadToken(fields, "generation");
+  const auto slot = fields.Count("slot");
+  if (granted.has_value()) {
+    op.hold = {.share = *granted, .generation = generation.value_or(0), .slot = slot};
+  } else if (generation.has_value() || slot.has_value()) {
+    fields.Fail("granted_permits", "present, because there is a generation or a slot");
+  }
+  op.slot_token = ReadToken(fields, "slot_token");
+  op.guard_slot = fields.Count("guard_slot");
 }
 
 void ReadWords(Fields& fields, ClientOp& op) {
@@ -211,6 +278,7 @@ Result<History> ParseHeader(const std::string& line) {
   if (const auto memory = fields.Whole("request_memory_ns")) {
     history.request_memory = Duration(*memory);
   }
+  history.lock_delay = fields.Length("lock_delay_ns");
   history.limit_reached = fields.Flag("limit_reached");
   if (const auto& error = fields.Finish()) {
     return *error;
@@ -267,6 +335,7 @@ std::string ToLine(const ClientOp& op) {
   if (op.kind == ClientOpKind::kHoldState || op.kind == ClientOpKind::kSessionState) {
     json["state"] = StateName(op.state);
   }
+  PutSharedFields(json, op);
   return json.dump(-1, ' ', false, Json::error_handler_t::replace);
 }
 
@@ -284,7 +353,8 @@ Result<ClientOp> ParseLine(const std::string& line) {
   fields.Text("request_id", op.request_id);
   fields.Text("lease", op.lease);
   fields.Text("session", op.session);
-  ReadToken(fields, op.token);
+  op.token = ReadToken(fields, "token").value_or(0);
+  ReadSharedFields(fields, op);
   const auto invoked = fields.Time("invoked_ns");
   if (!invoked.has_value()) {
     fields.Fail("invoked_ns", "there");
@@ -322,6 +392,7 @@ Status WriteHistory(const std::string& path, const History& history) {
   header["holdfast_history"] = kVersion;
   header["request_memory_ns"] = history.request_memory.count();
   header["limit_reached"] = history.limit_reached;
+  PutLength(header, "lock_delay_ns", history.lock_delay);
   file << header.dump() << "\n";
   for (const ClientOp& op : history.operations) {
     file << ToLine(op) << "\n";

@@ -38,6 +38,10 @@ check::ClientOp FullOp() {
   op.cancel = core::CancelResult::kMemoryFull;
   op.checked = true;
   op.position = 5;
+  op.share = {.limit = 4, .permits = 2};
+  op.hold = {.share = {.limit = 3}, .generation = 6, .slot = 0};
+  op.slot_token = 7;
+  op.guard_slot = 0;
   return op;
 }
 
@@ -49,6 +53,10 @@ TEST(HistoryFile, EveryFieldComesBack) {
   EXPECT_EQ(back->token, FullOp().token);
   EXPECT_EQ(back->cancel, FullOp().cancel);
   EXPECT_EQ(back->answered, FullOp().answered);
+  EXPECT_EQ(back->share, FullOp().share);
+  EXPECT_EQ(back->hold, FullOp().hold);
+  EXPECT_EQ(back->slot_token, FullOp().slot_token);
+  EXPECT_EQ(back->guard_slot, FullOp().guard_slot);
 }
 
 TEST(HistoryFile, EveryKindAndStateComesBack) {
@@ -90,6 +98,10 @@ TEST(HistoryFile, WhatIsWrongIsNamed) {
   EXPECT_EQ(FieldOfError("{" + good + R"(,"checked":"yes"})"), "checked");
   EXPECT_EQ(FieldOfError("{" + good + R"(,"cancel":""})"), "cancel");
   EXPECT_EQ(FieldOfError("{" + good + R"(,"more":1})"), "line");
+  EXPECT_EQ(FieldOfError("{" + good + R"(,"limit":2})"), "permits");
+  EXPECT_EQ(FieldOfError("{" + good + R"(,"permits":1000001})"), "permits");
+  EXPECT_EQ(FieldOfError("{" + good + R"(,"slot":0})"), "granted_permits");
+  EXPECT_EQ(FieldOfError("{" + good + R"(,"slot_token":"x"})"), "slot_token");
 }
 
 class File : public testing::Test {
@@ -106,11 +118,13 @@ TEST_F(File, AHistoryComesBack) {
   History history;
   history.request_memory = Seconds(7);
   history.limit_reached = true;
+  history.lock_delay = Seconds(8);
   history.operations = {FullOp(), FullOp()};
   ASSERT_TRUE(WriteHistory(path_, history).ok());
   const auto back = ReadHistory(path_);
   ASSERT_TRUE(back.ok()) << back.error().message;
   EXPECT_EQ(back->request_memory, Seconds(7));
+  EXPECT_EQ(back->lock_delay, Seconds(8));
   EXPECT_TRUE(back->limit_reached);
   EXPECT_EQ(back->operations.size(), 2U);
 }

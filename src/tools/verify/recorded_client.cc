@@ -1,10 +1,54 @@
 #include "tools/verify/recorded_client.h"
 
+#include <algorithm>
+#include <charconv>
+
 namespace holdfast::verify {
 
 using check::ClientAnswer;
 using check::ClientOp;
 using check::ClientOpKind;
+
+namespace {
+
+// Returns the TOKEN of TOKEN@LOCK as a guard would read it, or 0 if there is none.
+core::Token TokenOfFence(const std::string& fence) {
+  core::Token token = 0;
+  std::from_chars(fence.data(), fence.data() + fence.size(), token);
+  return token;
+}
+
+}  // namespace
+
+std::optional<core::Share> ShareOf(const client::AcquireRequest& request) {
+  if (!request.is_shared()) {
+    return std::nullopt;
+  }
+  return core::Share{.limit = request.limit.value_or(0), .permits = request.permits.value_or(1)};
+}
+
+HeldNow RecordGrant(const client::Grant& grant, ClientOp& acquire) {
+  client::AcquireResult fences;
+  fences.resource = acquire.resource;
+  fences.outcome = grant;
+  HeldNow lease;
+  lease.resource = acquire.resource;
+  lease.lease_id = grant.lease_id;
+  lease.token = TokenOfFence(fences.fence());
+  acquire.lease = grant.lease_id;
+  acquire.token = grant.fencing_token;
+  if (grant.shared.has_value()) {
+    acquire.hold = {.share = {.limit = grant.shared->limit, .permits = grant.shared->permits},
+                    .generation = lease.token,
+                    .slot = grant.slot};
+  }
+  if (grant.slot.has_value()) {
+    lease.slot = grant.slot;
+    lease.slot_token = TokenOfFence(fences.slot_fence());
+    acquire.slot_token = lease.slot_token;
+  }
+  return lease;
+}
 
 void Scene::NoteFatal(const Error& error) {
   const std::lock_guard lock(mutex_);
@@ -66,20 +110,19 @@ RecordedClient::Asked RecordedClient::Answered(ClientOp op, const client::Acquir
   op.session = request.session_id;
   op.ttl = request.ttl.value_or(Duration{});
   op.wait = request.wait;
+  op.share = ShareOf(request);
   Asked asked;
   if (!result.ok()) {
     Fail(op, result.error());
   } else if (const client::Grant* grant = result->granted()) {
     Close(op, ClientAnswer::kYes);
     op.sent = result->sent_at;
-    op.lease = grant->lease_id;
-    op.token = grant->fencing_token;
     op.remaining = grant->remaining;
     op.provisional = grant->provisional;
     const client::ReplyTiming timing{op.invoked, result->sent_at, *op.answered};
-    asked.lease =
-        HeldNow{request.resource, grant->lease_id, grant->fencing_token,
-                client::PromiseOf(timing, grant->remaining, grant->ttl), grant->provisional};
+    HeldNow& lease = asked.lease.emplace(RecordGrant(*grant, op));
+    lease.promise = client::PromiseOf(timing, grant->remaining, grant->ttl);
+    lease.provisional = grant->provisional;
   } else {
     const client::Refusal& refusal = *result->refused();
     Close(op, ClientAnswer::kNo);
@@ -180,6 +223,21 @@ void RecordedClient::Leader(const std::string& resource) {
   Add(std::move(op));
 }
 
+bool RecordedClient::SeeWaiting(const client::AcquireRequest& request) {
+  ClientOp op = Begin(ClientOpKind::kSeenWaiting, request.resource);
+  const auto result = patient_.Describe(request.resource);
+  const auto is_attached = [&](const client::Waiter& waiter) {
+    return waiter.owner == request.owner && !waiter.detached;
+  };
+  if (!result.ok() || std::none_of(result->queue.begin(), result->queue.end(), is_attached)) {
+    return false;
+  }
+  Close(op, ClientAnswer::kYes);
+  op.request_id = request.request_id;
+  Add(std::move(op));
+  return true;
+}
+
 std::optional<std::string> RecordedClient::OpenSession(const client::OpenSessionRequest& request,
                                                        Manner manner) {
   ClientOp op = Begin(ClientOpKind::kOpenSession, {});
@@ -230,31 +288,37 @@ void RecordedClient::CloseSession(const std::string& session_id) {
   Add(std::move(op));
 }
 
-bool RecordedClient::WriteIf(const std::string& resource, const std::string& lease_id,
-                             std::uint64_t token, const std::function<bool()>& may, bool checked) {
-  ClientOp op = Begin(ClientOpKind::kWrite, resource);
+bool RecordedClient::WriteIf(const HeldNow& lease, const std::function<bool()>& may, bool checked) {
+  const ClientOp begun = Begin(ClientOpKind::kWrite, lease.resource);
   if (!may()) {
     return false;
   }
-  const ProtectedResources::Decision decision = scene_.resources->Write(resource, token);
-  Close(op, decision.accepted ? ClientAnswer::kYes : ClientAnswer::kNo);
-  op.lease = lease_id;
-  op.token = token;
-  op.checked = checked;
-  op.position = decision.position;
-  Add(std::move(op));
+  const auto present = [&](std::optional<std::uint32_t> slot, core::Token token) {
+    const auto decision = scene_.resources->Write(lease.resource, slot, token);
+    ClientOp op = begun;
+    Close(op, decision.accepted ? ClientAnswer::kYes : ClientAnswer::kNo);
+    op.lease = lease.lease_id;
+    op.token = token;
+    op.guard_slot = slot;
+    op.checked = checked;
+    op.position = decision.position;
+    Add(std::move(op));
+  };
+  present(std::nullopt, lease.token);
+  if (lease.slot.has_value()) {
+    present(lease.slot, lease.slot_token);
+  }
   return true;
 }
 
 bool RecordedClient::Write(const HeldNow& lease) {
   return WriteIf(
-      lease.resource, lease.lease_id, lease.token,
-      [&] { return Now() < client::LocalDeadline(lease.promise, Duration{}); }, true);
+      lease, [&] { return Now() < client::LocalDeadline(lease.promise, Duration{}); }, true);
 }
 
 void RecordedClient::WriteLate(const HeldNow& lease) {
   WriteIf(
-      lease.resource, lease.lease_id, lease.token, [] { return true; }, false);
+      lease, [] { return true; }, false);
 }
 
 }  // namespace holdfast::verify

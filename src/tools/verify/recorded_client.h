@@ -36,10 +36,17 @@ struct Scene {
 struct HeldNow {
   std::string resource;
   std::string lease_id;
-  std::uint64_t token = 0;
+  std::uint64_t token = 0;  // The token in its fence, which for a shared hold is the generation.
   client::LeasePromise promise;
   bool provisional = false;
+  std::optional<std::uint32_t> slot = {};
+  std::uint64_t slot_token = 0;
 };
+
+// Returns how the request wants to share its lock, or nothing if it is exclusive.
+std::optional<core::Share> ShareOf(const client::AcquireRequest& request);
+// Copies the lease, its mode and its fences into the acquire. The result has no promise yet.
+HeldNow RecordGrant(const client::Grant& grant, check::ClientOp& acquire);
 
 enum class Manner {
   kPatient,
@@ -64,6 +71,9 @@ class RecordedClient {
   check::ClientAnswer Release(const HeldNow& lease, Manner manner = Manner::kPatient);
   check::ClientAnswer Cancel(const client::AcquireRequest& request);
   void Leader(const std::string& resource);
+  // Returns whether the lock's queue has an attached waiter with the owner of this request, and
+  // records it if so. No other request may have that owner.
+  bool SeeWaiting(const client::AcquireRequest& request);
 
   // The id, once it is open.
   std::optional<std::string> OpenSession(const client::OpenSessionRequest& request, Manner manner);
@@ -74,9 +84,9 @@ class RecordedClient {
   bool Write(const HeldNow& lease);
   // Writes without a look at the lease, as one that was paused after it.
   void WriteLate(const HeldNow& lease);
-  // `may` is asked after the time was noted.
-  bool WriteIf(const std::string& resource, const std::string& lease_id, std::uint64_t token,
-               const std::function<bool()>& may, bool checked);
+  // Presents the lease's fence to the resource, and its slot fence to the slot. `may` is asked
+  // after the time was noted.
+  bool WriteIf(const HeldNow& lease, const std::function<bool()>& may, bool checked);
 
   BootTime Now() { return clock_.Now(); }
   const std::string& name() const { return name_; }

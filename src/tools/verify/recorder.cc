@@ -37,9 +37,10 @@ std::vector<check::ClientOp> Recorder::Take() {
 }
 
 ProtectedResources::Decision ProtectedResources::Write(const std::string& resource,
+                                                       std::optional<std::uint32_t> slot,
                                                        core::Token token) {
   const std::lock_guard lock(mutex_);
-  State& state = states_[resource];
+  State& state = states_[{resource, slot}];
   const bool accepted = token >= state.highest;
   state.highest = accepted ? token : state.highest;
   refused_ += accepted ? 0 : 1;

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -35,14 +36,14 @@ class Recorder {
 };
 
 // What the locks protect. It remembers the highest fencing token that it has seen for each
-// resource, and refuses what comes with a lower one.
+// resource and each of its slots, and refuses what comes with a lower one.
 class ProtectedResources {
  public:
   struct Decision {
     bool accepted = false;
-    std::uint64_t position = 0;  // of the decisions about this resource, from 1
+    std::uint64_t position = 0;  // of the decisions about this resource or slot, from 1
   };
-  Decision Write(const std::string& resource, core::Token token);
+  Decision Write(const std::string& resource, std::optional<std::uint32_t> slot, core::Token token);
   std::uint64_t refused() const;
 
  private:
@@ -52,7 +53,8 @@ class ProtectedResources {
   };
 
   mutable std::mutex mutex_;
-  std::map<std::string, State> states_;  // under mutex_, as is refused_
+  // These two are under mutex_.
+  std::map<std::pair<std::string, std::optional<std::uint32_t>>, State> states_;
   std::uint64_t refused_ = 0;
 };
 

@@ -19,11 +19,13 @@ constexpr std::size_t kViolationsShown = 20;
 check::ClientVerdict VerdictFor(const History& history) {
   check::ClientCheckOptions options;
   options.request_memory = history.request_memory;
+  options.lock_delay = history.lock_delay;
   return JudgeClientHistory(history.operations, options);
 }
 
 struct Counts {
   std::uint64_t grants = 0;
+  std::uint64_t shared_grants = 0;
   std::uint64_t refusals = 0;
   std::uint64_t renewals = 0;
   std::uint64_t releases = 0;
@@ -40,6 +42,7 @@ Counts Count(const History& history) {
     counts.not_done += op.answer == ClientAnswer::kNotDone ? 1 : 0;
     if (op.kind == ClientOpKind::kAcquire) {
       counts.grants += yes ? 1 : 0;
+      counts.shared_grants += yes && op.hold.has_value() ? 1 : 0;
       counts.refusals += no ? 1 : 0;
     } else if (op.kind == ClientOpKind::kRenew) {
       counts.renewals += yes ? 1 : 0;
@@ -51,6 +54,22 @@ Counts Count(const History& history) {
     }
   }
   return counts;
+}
+
+// Returns why no rule for shared locks had anything to check, or nothing if one had.
+std::optional<std::string> WhySharedUnchecked(const Report& report) {
+  const auto& rules = report.verdict.rules;
+  if (std::any_of(rules.begin() + check::kFirstSharedClientRule, rules.end(),
+                  [](const check::RuleFigures& rule) { return rule.checked > 0; })) {
+    return std::nullopt;
+  }
+  return report.run.has_value() && !report.run->why_not_shared.empty()
+             ? report.run->why_not_shared
+             : "the history has no shared grant";
+}
+
+std::size_t RulesShown(const Report& report) {
+  return WhySharedUnchecked(report) ? check::kFirstSharedClientRule : check::kClientRules;
 }
 
 BootTime BeginOf(const History& history) {
@@ -77,7 +96,7 @@ std::vector<std::size_t> LinesOf(const check::ClientViolation& violation) {
 const char* RuleMeaning(check::ClientRule rule) {
   switch (rule) {
     case check::ClientRule::kI1:
-      return "a lock never has two valid leases at once";
+      return "a lock never has two exclusive leases at once";
     case check::ClientRule::kI2:
       return "tokens increase across all resources and are unique";
     case check::ClientRule::kI3:
@@ -96,6 +115,18 @@ const char* RuleMeaning(check::ClientRule rule) {
       return "observers see leaders in order";
     case check::ClientRule::kLinearizable:
       return "all responses fit one sequential order";
+    case check::ClientRule::kMode:
+      return "a grant has the requested mode, limit and permits";
+    case check::ClientRule::kCompatibility:
+      return "no writer holds a lock beside a reader";
+    case check::ClientRule::kLimit:
+      return "the permits in use exceed no holder's limit";
+    case check::ClientRule::kSlot:
+      return "a slot has one holder at a time, and its tokens rise";
+    case check::ClientRule::kOrder:
+      return "no later request overtakes an attached waiter";
+    case check::ClientRule::kFence:
+      return "readers share a generation between the writers' tokens";
   }
   return "";
 }
@@ -121,9 +152,10 @@ Report Judge(History history) {
 
 Report Judge(const WorkloadOptions& options, WorkloadResult result) {
   Report report = Judge(std::move(result.history));
-  report.run =
-      RunFigures{result.prefix, options.clients, options.resources,          options.seed,
-                 result.lasted, result.stopped,  result.late_writes_refused, result.unresolved};
+  report.run = RunFigures{
+      result.prefix,        options.clients, options.resources,          options.seed,
+      result.lasted,        result.stopped,  result.late_writes_refused, result.unresolved,
+      result.why_not_shared};
   return report;
 }
 
@@ -156,11 +188,14 @@ std::string ToText(const Report& report) {
       counts.writes, counts.writes_refused, verdict.without_answer, verdict.resolved,
       counts.not_done);
   text += fmt::format("{:<14}{:>10}{:>10}\n", "rule", "checked", "violated");
-  for (std::size_t i = 0; i < check::kClientRules; ++i) {
+  for (std::size_t i = 0; i < RulesShown(report); ++i) {
     const auto rule = static_cast<check::ClientRule>(i);
     text += fmt::format("{:<14}{:>10}{:>10}   {}\n", ClientRuleName(rule), verdict.rules[i].checked,
                         verdict.rules[i].violated, RuleMeaning(rule));
   }
+  const std::optional<std::string> unchecked = WhySharedUnchecked(report);
+  text += unchecked ? fmt::format("\nshared locks were not checked: {}\n", *unchecked)
+                    : fmt::format("\n{} of the grants were shared\n", counts.shared_grants);
   if (verdict.violated() > 0) {
     text += "\nviolations, with their line numbers in the history\n";
     const std::size_t shown = std::min(kViolationsShown, verdict.violations.size());
@@ -205,8 +240,12 @@ std::string ToJson(const Report& report) {
   json["not_done"] = counts.not_done;
   json["without_answer"] = verdict.without_answer;
   json["resolved"] = verdict.resolved;
+  json["shared_grants"] = counts.shared_grants;
+  if (const std::optional<std::string> unchecked = WhySharedUnchecked(report)) {
+    json["shared_not_checked"] = *unchecked;
+  }
   json["rules"] = Json::array();
-  for (std::size_t i = 0; i < check::kClientRules; ++i) {
+  for (std::size_t i = 0; i < RulesShown(report); ++i) {
     json["rules"].push_back({{"rule", ClientRuleName(static_cast<check::ClientRule>(i))},
                              {"checked", verdict.rules[i].checked},
                              {"violated", verdict.rules[i].violated}});

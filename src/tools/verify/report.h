@@ -22,6 +22,7 @@ struct RunFigures {
   bool stopped = false;
   std::uint64_t late_writes_refused = 0;
   std::uint64_t unresolved = 0;
+  std::string why_not_shared;  // It is empty if the clients used shared locks.
 };
 
 struct Report {

@@ -38,8 +38,28 @@ TEST(VerifyReport, ASoundHistory) {
   EXPECT_EQ(json["verdict"], "SOUND");
   EXPECT_EQ(json["writes"], 2);
   EXPECT_EQ(json["writes_refused"], 1);
-  EXPECT_EQ(json["rules"].size(), check::kClientRules);
+  EXPECT_EQ(json["rules"].size(), check::kFirstSharedClientRule);
   EXPECT_FALSE(json.contains("seed"));
+}
+
+TEST(VerifyReport, SaysWhetherSharedLocksWereChecked) {
+  EXPECT_THAT(ToText(Judge(History{})),
+              HasSubstr("shared locks were not checked: the history has no shared grant"));
+  WorkloadResult skipped;
+  skipped.why_not_shared = "the agent is old";
+  EXPECT_EQ(nlohmann::json::parse(ToJson(Judge({}, skipped)))["shared_not_checked"],
+            "the agent is old");
+
+  History history;
+  check::ClientOp& grant = history.operations.emplace_back(Write(42, 0, true));
+  grant.kind = check::ClientOpKind::kAcquire;
+  grant.share = core::Share{};
+  grant.hold = {.share = {}, .generation = 42};
+  const Report report = Judge(history);
+  EXPECT_THAT(ToText(report), HasSubstr("\n1 of the grants were shared\n\nSOUND\n"));
+  const auto json = nlohmann::json::parse(ToJson(report));
+  EXPECT_FALSE(json.contains("shared_not_checked"));
+  EXPECT_EQ(json["rules"].size(), check::kClientRules);
 }
 
 TEST(VerifyReport, AViolationSaysWhereAndWhen) {

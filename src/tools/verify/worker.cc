@@ -4,6 +4,7 @@
 #include <thread>
 
 #include "client/library/lease_deadline.h"
+#include "common/base/id.h"
 
 namespace holdfast::verify {
 
@@ -18,6 +19,10 @@ constexpr Duration kThink = Millis(20);
 constexpr Duration kShortWork = Millis(15);
 // For so long it tries to learn what became of its requests, and to give back what it holds.
 constexpr Duration kResolveFor = Seconds(30);
+// A client queries the queue this often for its waiter to appear.
+constexpr int kQueueQueriesMax = 8;
+// This many overtaking readers are more than the rule `order` excuses.
+constexpr int kOvertakersMax = 4;
 
 ClientState StateOf(client::LockState state) {
   switch (state) {
@@ -77,7 +82,7 @@ bool StopSign::Pause(Duration duration) {
 
 void Worker::Run() {
   while (!stop_.raised()) {
-    const std::uint64_t what = dice_.Next() % 20;
+    const std::uint64_t what = dice_.Next() % (options_.shared ? 22 : 20);
     if (what < 11) {
       PlainLock();
     } else if (what < 14) {
@@ -88,8 +93,10 @@ void Worker::Run() {
       RawSession();
     } else if (what < 18) {
       WaitAndCancel();
-    } else {
+    } else if (what < 20) {
       Election();
+    } else {
+      WriterAmongReaders();
     }
     // A message of long ago arrives.
     if (const HeldNow& old = old_[dice_.Next() % old_.size()]; OneIn(6) && old.token > 0) {
@@ -107,6 +114,25 @@ std::string Worker::AnyResource() {
 std::string Worker::RestlessResource() {
   const std::uint64_t calm = options_.resources - (options_.resources + 3) / 4;
   return options_.prefix + "/" + std::to_string(calm + dice_.Next() % (options_.resources - calm));
+}
+
+std::string Worker::SharedResource(bool restless) {
+  const std::uint64_t calm = (options_.resources + 7) / 8;
+  return options_.prefix + "/shared/" + std::to_string(restless ? calm : dice_.Next() % calm);
+}
+
+client::AcquireRequest Worker::AnyRequest(bool restless) {
+  if (!options_.shared || dice_.Next() % 5 >= 2) {
+    return NewRequest(restless ? RestlessResource() : AnyResource());
+  }
+  // The restless resource gets further requests, which meet the lock-delays of its expired holds.
+  client::AcquireRequest request = NewRequest(SharedResource(restless || OneIn(6)));
+  request.shared = !OneIn(6);
+  if (request.shared && !OneIn(4)) {
+    request.limit = static_cast<std::uint32_t>(2 + dice_.Next() % 4);
+    request.permits = OneIn(5) ? 2 : 1;
+  }
+  return request;
 }
 
 client::AcquireRequest Worker::NewRequest(const std::string& resource) {
@@ -130,7 +156,7 @@ RecordedClient::Asked Worker::Ask(const client::AcquireRequest& request) {
 
 void Worker::PlainLock() {
   const bool restless = OneIn(16);
-  const client::AcquireRequest request = NewRequest(restless ? RestlessResource() : AnyResource());
+  const client::AcquireRequest request = AnyRequest(restless);
   ClientAnswer hurried = ClientAnswer::kNotDone;
   if (OneIn(3)) {
     hurried = client_.Acquire(request, Manner::kHurried).answer;  // asked again in any case
@@ -226,9 +252,10 @@ client::LockCallback Worker::NoteHold(const std::string& request_id) {
 
 void Worker::LibraryLock() {
   client::LockGoal goal;
-  goal.acquire = NewRequest(AnyResource());
+  goal.acquire = AnyRequest();
   ClientOp op = client_.Begin(ClientOpKind::kAcquire, goal.acquire.resource);
   op.request_id = goal.acquire.request_id;
+  op.share = ShareOf(goal.acquire);
   const auto hold = client_.library().Lock(goal, NoteHold(goal.acquire.request_id));
   UseHold(*hold, std::move(op), false);
 }
@@ -251,8 +278,7 @@ void Worker::UseHold(client::Hold& hold, ClientOp acquire, bool leaves_it) {
   }
   acquire.answered = client_.Now();
   acquire.answer = ClientAnswer::kYes;
-  acquire.lease = first.grant->lease_id;
-  acquire.token = first.grant->fencing_token;
+  const HeldNow lease = RecordGrant(*first.grant, acquire);
   if (StateOf(first.state) == ClientState::kSafe) {
     acquire.remaining = std::max(Duration{}, first.deadline - acquire.invoked);
   }
@@ -272,7 +298,7 @@ void Worker::UseHold(client::Hold& hold, ClientOp acquire, bool leaves_it) {
       client_.Add(std::move(renewal));
     }
     const bool wrote = client_.WriteIf(
-        acquire.resource, acquire.lease, acquire.token, [&] { return hold.EnsureHeld(); }, true);
+        lease, [&] { return hold.EnsureHeld(); }, true);
     if (!wrote || client_.Now() >= end || !Pause(Millis(10))) {
       break;
     }
@@ -319,10 +345,11 @@ void Worker::LibrarySession() {
   std::vector<std::unique_ptr<client::Hold>> holds;  // some end with the session
   for (std::uint64_t locks = 1 + dice_.Next() % 3; locks > 0 && !stop_.raised(); --locks) {
     client::LockGoal lock;
-    lock.acquire = NewRequest(AnyResource());
+    lock.acquire = AnyRequest();
     lock.acquire.ttl.reset();
     ClientOp op = client_.Begin(ClientOpKind::kAcquire, lock.acquire.resource);
     op.request_id = lock.acquire.request_id;
+    op.share = ShareOf(lock.acquire);
     op.session = opened.session_id;
     holds.push_back(session->Lock(lock, NoteHold(lock.acquire.request_id)));
     UseHold(*holds.back(), std::move(op), OneIn(2));
@@ -353,7 +380,7 @@ void Worker::RawSession() {
   if (OneIn(4)) {
     client_.OpenSession(open, Manner::kPatient);
   }
-  client::AcquireRequest request = NewRequest(AnyResource());
+  client::AcquireRequest request = AnyRequest();
   request.ttl.reset();
   request.session_id = *session;
   RecordedClient::Asked asked = Ask(request);
@@ -373,7 +400,7 @@ void Worker::RawSession() {
 }
 
 void Worker::WaitAndCancel() {
-  client::AcquireRequest request = NewRequest(AnyResource());
+  client::AcquireRequest request = AnyRequest();
   request.wait = options_.ttl / 4;
   RecordedClient::Asked asked;
   std::thread waiter([&] { asked = client_.Acquire(request); });
@@ -383,11 +410,59 @@ void Worker::WaitAndCancel() {
   if (cancelled == ClientAnswer::kNone || asked.answer == ClientAnswer::kNone || OneIn(3)) {
     asked = Ask(request);
   }
+  UseAndRelease(asked);
+}
+
+void Worker::UseAndRelease(RecordedClient::Asked& asked) {
   if (asked.lease.has_value()) {
     if (client_.Renew(*asked.lease)) {
       WorkUnder(*asked.lease);
     }
     GiveBack(*asked.lease);
+  }
+}
+
+// The client holds a lock as a reader, so that its own writer has to wait in the queue.
+void Worker::WriterAmongReaders() {
+  client::AcquireRequest reader = NewRequest(SharedResource(false));
+  reader.shared = true;
+  std::optional<HeldNow> reading = Ask(reader).lease;
+  if (!reading.has_value()) {
+    return;
+  }
+  client::AcquireRequest writer = NewRequest(reader.resource);
+  writer.owner += "/" + Fingerprint(writer.request_id);
+  writer.wait = options_.ttl / 4;
+  RecordedClient::Asked asked;
+  std::thread waiter([&] { asked = client_.Acquire(writer); });
+  TryToOvertake(writer);
+  GiveBack(*reading);
+  waiter.join();
+  if (asked.answer == ClientAnswer::kNone || asked.refusal == client::RefusalCode::kSuperseded) {
+    asked = Ask(writer);
+  }
+  UseAndRelease(asked);
+}
+
+// Sends readers for as long as they are granted while the writer is seen waiting.
+void Worker::TryToOvertake(const client::AcquireRequest& writer) {
+  for (int queries = 1; !client_.SeeWaiting(writer); ++queries) {
+    if (queries == kQueueQueriesMax || !Pause(Millis(4))) {
+      return;
+    }
+  }
+  for (int readers = 0; readers < kOvertakersMax; ++readers) {
+    client::AcquireRequest reader = NewRequest(writer.resource);
+    reader.shared = true;
+    reader.wait = OneIn(2) ? kShortWork : Duration{};
+    std::optional<HeldNow> lease = Ask(reader).lease;
+    const bool still_waits = client_.SeeWaiting(writer);
+    if (lease.has_value()) {
+      GiveBack(*lease);
+    }
+    if (!lease.has_value() || !still_waits) {
+      return;
+    }
   }
 }
 

@@ -38,6 +38,7 @@ class Worker {
     std::uint64_t resources = 8;
     Duration ttl = Seconds(3);
     std::uint64_t seed = 1;
+    bool shared = false;  // Whether it also works on resources that are shared.
   };
 
   Worker(std::unique_ptr<RecordedClient> client, StopSign& stop, const Options& options)
@@ -62,13 +63,22 @@ class Worker {
   void UseHold(client::Hold& hold, check::ClientOp acquire, bool leaves_it);
   void RawSession();
   void WaitAndCancel();
+  // If a lease was granted, confirms it, works under it and releases it.
+  void UseAndRelease(RecordedClient::Asked& asked);
+  void WriterAmongReaders();
+  void TryToOvertake(const client::AcquireRequest& writer);
   void Election();
   void Finish();
 
+  // Returns an exclusive request.
   client::AcquireRequest NewRequest(const std::string& resource);
+  // Returns a request for any resource, in a mode that the resource is used in.
+  client::AcquireRequest AnyRequest(bool restless = false);
   std::string AnyResource();
   // There, leases are let expire now and then: with a lock-delay it is often not to be had.
   std::string RestlessResource();
+  // Returns a resource that is used in both modes. There are few, so that holds overlap.
+  std::string SharedResource(bool restless);
   // Asks; what stays unknown is asked again at the end.
   RecordedClient::Asked Ask(const client::AcquireRequest& request);
   client::LockCallback NoteHold(const std::string& request_id);

@@ -51,6 +51,22 @@ Status Check(const WorkloadOptions& options) {
   return {};
 }
 
+// Returns why the service is not known to be at the feature level of shared locks, or "" if it is.
+std::string FindLevelProblem(client::Client& probe) {
+  const auto status = probe.GetStatus();
+  if (!status.ok()) {
+    return fmt::format("the feature level cannot be read ({}); --shared tries them anyway",
+                       status.error().message);
+  }
+  if (status->feature_level < core::kSharedLocksLevel) {
+    return fmt::format(
+        "they need feature level {}, and the service is at level {}; --shared lets a single server "
+        "raise its level",
+        core::kSharedLocksLevel, status->feature_level);
+  }
+  return {};
+}
+
 // A client with its connections.
 struct Member {
   std::unique_ptr<client::Client> patient;
@@ -99,6 +115,8 @@ class Run {
     members_.clear();
     result.history.operations = recorder_.Take();
     result.history.request_memory = request_memory_;
+    result.history.lock_delay = why_not_shared_.empty() ? lock_delay_ : Duration{};
+    result.why_not_shared = why_not_shared_;
     result.prefix = prefix_;
     result.lasted = clock_.Now() - begin_;
     result.late_writes_refused = resources_.refused();
@@ -117,18 +135,15 @@ class Run {
     return client;
   }
 
-  // One lock and one look at the policy, so that what cannot work ends here.
-  Status Prepare() {
-    auto probe = Connect(options_.connection.timeout);
-    if (!probe.ok()) {
-      return probe.error();
-    }
+  // Acquires and releases one lock, and returns how long the release took.
+  Result<Duration> Probe(client::Client& probe, bool shared) {
     client::AcquireRequest request;
     request.resource = prefix_ + "/probe";
     request.request_id = client::NewRequestId();
     request.owner = "verify";
     request.ttl = options_.ttl;
-    const auto asked = (*probe)->Acquire(request);
+    request.shared = shared;
+    const auto asked = probe.Acquire(request);
     if (!asked.ok()) {
       return asked.error();
     }
@@ -139,18 +154,53 @@ class Run {
                    {}};
     }
     const BootTime before = clock_.Now();
-    const auto released = (*probe)->Release({.namespace_name = {},
-                                             .resource = request.resource,
-                                             .lease_id = asked->granted()->lease_id});
+    const auto released = probe.Release({.namespace_name = {},
+                                         .resource = request.resource,
+                                         .lease_id = asked->granted()->lease_id});
     if (!released.ok()) {
       return released.error();
     }
-    hurry_ = std::clamp((clock_.Now() - before) * 5 / 4, kHurryMin, kHurryMax);
-    // Who may not see the policy goes on with its default.
-    if (const auto policy = (*probe)->GetNamespace(scene_.name_space);
-        policy.ok() && policy->policy.request_memory.has_value()) {
-      request_memory_ = *policy->policy.request_memory;
+    return clock_.Now() - before;
+  }
+
+  // One lock and one look at the policy, so that what cannot work ends here.
+  Status Prepare() {
+    auto probe = Connect(options_.connection.timeout);
+    if (!probe.ok()) {
+      return probe.error();
     }
+    const Result<Duration> latency = Probe(**probe, /*shared=*/false);
+    if (!latency.ok()) {
+      return latency.error();
+    }
+    hurry_ = std::clamp(*latency * 5 / 4, kHurryMin, kHurryMax);
+    // Who may not see the policy goes on with its default, and relies on no lock-delay.
+    if (const auto found = (*probe)->GetNamespace(scene_.name_space); found.ok()) {
+      request_memory_ = found->policy.request_memory.value_or(request_memory_);
+      lock_delay_ = found->policy.lock_delay.value_or(Duration{});
+    }
+    return PrepareShared(**probe);
+  }
+
+  // A shared request raises the feature level of a single server, which then cannot be downgraded.
+  // So none is sent unless the user has asked for it, or the level is known to be high enough.
+  Status PrepareShared(client::Client& probe) {
+    if (options_.shared == false) {
+      why_not_shared_ = "--no-shared was given";
+    } else if (!options_.shared.has_value()) {
+      why_not_shared_ = FindLevelProblem(probe);
+    }
+    if (!why_not_shared_.empty()) {
+      return {};
+    }
+    const Result<Duration> probed = Probe(probe, /*shared=*/true);
+    if (probed.ok()) {
+      return {};
+    }
+    if (options_.shared.has_value() || probed.error().code != ErrorCode::kUnsupported) {
+      return probed.error();
+    }
+    why_not_shared_ = probed.error().message;
     return {};
   }
 
@@ -168,6 +218,7 @@ class Run {
     worker.prefix = prefix_;
     worker.resources = options_.resources;
     worker.ttl = options_.ttl;
+    worker.shared = why_not_shared_.empty();
     worker.seed = options_.seed * 1'000'003 + static_cast<std::uint64_t>(number);
     member.worker = std::make_unique<Worker>(
         std::make_unique<RecordedClient>(scene_, "c" + std::to_string(number), *member.patient,
@@ -234,6 +285,8 @@ class Run {
   SystemClock clock_;
   BootTime begin_{};
   Duration request_memory_ = Seconds(600);
+  Duration lock_delay_{};
+  std::string why_not_shared_;
   Duration hurry_ = kHurryMin;
   Recorder recorder_;
   ProtectedResources resources_;

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstdio>
+#include <optional>
 #include <stop_token>
 #include <string>
 
@@ -29,6 +30,9 @@ struct WorkloadOptions {
   std::size_t operations_max = 500'000;
   std::stop_token stop;           // ends it early
   std::FILE* progress = nullptr;  // null: none
+  // Whether to use shared locks too. True may raise the feature level of a single server, and the
+  // run fails if they are unavailable. By default they are used if the service has them already.
+  std::optional<bool> shared;
 };
 
 struct WorkloadResult {
@@ -38,6 +42,7 @@ struct WorkloadResult {
   bool stopped = false;  // by the stop token
   std::uint64_t late_writes_refused = 0;
   std::uint64_t unresolved = 0;  // requests of which nobody heard until the end
+  std::string why_not_shared;    // It is empty if the clients used shared locks.
 };
 
 // Blocks. kInvalidArgument names the option or is the service's; kUnavailable: the service could

@@ -91,8 +91,9 @@ class Fronts(Case):
         self.assertEqual(redis.call("DEL", "k"), 1)
 
     def test_verify_finds_nothing(self) -> None:
-        answer = self.host.run("verify", "--duration", "6s", "--quiet")
+        answer = self.host.run("verify", "--duration", "6s", "--quiet", "--shared", "-o", "json")
         self.assertEqual(answer.code, 0, answer)
+        self.assertGreater(answer.json["shared_grants"], 0)
 
     def test_doctor(self) -> None:
         self.assertTrue(self.host.json("doctor")["sound"])

@@ -10,6 +10,7 @@ import xml.etree.ElementTree
 from lib import harness
 
 RULES = ["I1", "I2", "I3", "I4", "I6", "I7", "I8", "session", "election", "linearizable"]
+SHARED_RULES = ["mode", "compatibility", "limit", "slot", "order", "fence"]
 SECOND = 1_000_000_000
 
 
@@ -28,12 +29,14 @@ class Verify(harness.TestCase):
         server = self.server()
         paths = [self.path(name) for name in ("history.jsonl", "report.json", "plot.svg")]
         report = self.verify(server, "--duration", "6s", "--history", paths[0], "--json", paths[1],
-                             "--plot", paths[2], "--prefix", "my/checks", "--seed", "7")
+                             "--plot", paths[2], "--prefix", "my/checks", "--seed", "7", "--shared")
         self.assertEqual((report["verdict"], report["violations"]), ("SOUND", []))
-        self.assertEqual([rule["rule"] for rule in report["rules"]], RULES)
+        self.assertEqual([rule["rule"] for rule in report["rules"]], RULES + SHARED_RULES)
         for rule in report["rules"]:
             self.assertGreater(rule["checked"], 0, rule)
         self.assertGreater(report["grants"], 100)
+        self.assertGreater(report["shared_grants"], 20)
+        self.assertNotIn("shared_not_checked", report)
         self.assertGreater(report["without_answer"], 0)
         self.assertGreater(report["late_writes_refused"], 0)
         self.assertEqual((report["limit_reached"], report["stopped"], report["unresolved"]), (False, False, 0))
@@ -46,13 +49,26 @@ class Verify(harness.TestCase):
 
         again = harness.run("verify", "--check", paths[0])
         self.assertEqual(again.code, 0, again)
-        self.assertIn("\nSOUND\n", again.out)
+        self.assertIn(f"\n{report['shared_grants']} of the grants were shared\n\nSOUND\n", again.out)
+
+    def test_shared_locks_are_checked_only_at_their_feature_level(self):
+        server = self.server()
+        level = server.json("status")["feature_level"]
+        report = self.verify(server, "--duration", "1s")
+        self.assertIn("feature level 6", report["shared_not_checked"])
+        self.assertEqual([rule["rule"] for rule in report["rules"]], RULES)
+        self.assertEqual(server.json("status")["feature_level"], level)
+
+        server.json("feature-level", "6")
+        self.assertGreater(self.verify(server, "--duration", "1s")["shared_grants"], 0)
+        report = self.verify(server, "--duration", "1s", "--no-shared")
+        self.assertEqual((report["shared_grants"], report["shared_not_checked"]), (0, "--no-shared was given"))
 
     def test_a_server_that_is_killed(self):
         server = self.server()
         history = self.path("history.jsonl")
         running = server.background("verify", "--ttl", "1s", "--duration", "9s", "-o", "json", "--quiet",
-                                    "--history", history)
+                                    "--history", history, "--shared")
         self.addCleanup(running.close)
 
         def granted():
@@ -66,6 +82,7 @@ class Verify(harness.TestCase):
         self.assertEqual(answer.json["verdict"], "SOUND")
         self.assertGreater(answer.json["without_answer"] + answer.json["not_done"], 0)
         self.assertEqual(answer.json["unresolved"], 0)
+        self.assertGreater(answer.json["shared_grants"], 0)
         self.assert_nothing_is_held(server, answer.json["prefix"])
 
     def test_the_limit_of_operations_is_said(self):
@@ -119,15 +136,16 @@ class Tampered(harness.TestCase):
         super().setUp()
         path = self.path("history.jsonl")
         answer = self.server().run("verify", "--ttl", "1s", "--duration", "5s", "--quiet", "--history", path,
-                                   timeout=60)
+                                   "--shared", timeout=60)
         self.assertEqual(answer.code, 0, answer)
         with open(path, encoding="utf-8") as file:
             self.header, *self.ops = map(json.loads, file)
         self.end = max(op["invoked_ns"] for op in self.ops) + 3600 * SECOND
 
     def find(self, kind, answer="yes", **fields):
-        """Recorded operations, in order of their questions."""
+        """Recorded operations, in order of their questions. Those on shared resources are left out."""
         found = [op for op in self.ops if op["kind"] == kind and op["answer"] == answer
+                 and "/shared/" not in op.get("resource", "")
                  and all(op.get(name) == value for name, value in fields.items())]
         return sorted(found, key=lambda op: op["invoked_ns"])
 
@@ -161,7 +179,7 @@ class Tampered(harness.TestCase):
         self.ops = before
 
     def test_each_rule_goes_red(self):
-        for rule in RULES:
+        for rule in RULES + SHARED_RULES:
             self.assert_red(getattr(self, f"break_{rule}"), rule)
 
     def break_I1(self):
@@ -219,6 +237,48 @@ class Tampered(harness.TestCase):
     def break_linearizable(self):
         refusal = self.find("acquire", answer="no", refusal="HELD")[0]
         self.ops.append(self.later(refusal, request_id="another", resource="nobody/was/here"))
+
+    def grant_with_slot(self):
+        return next(op for op in self.ops if "slot" in op and "remaining_ns" in op)
+
+    def add_reader(self, number, **changes):
+        """Adds a grant of slot 0 of 9 after the run, which is held for an hour, and returns it."""
+        token = str(10**9 + number)
+        grant = self.later(self.grant_with_slot(), request_id=token, lease=token, token=token, slot_token=token,
+                           generation=str(10**9), limit=9, granted_limit=9, slot=0, remaining_ns=3600 * SECOND)
+        grant.pop("session", None)
+        grant.update(changes)
+        self.ops.append(grant)
+        return grant
+
+    def break_mode(self):
+        self.grant_with_slot()["limit"] += 1
+
+    def break_compatibility(self):
+        reader = self.add_reader(0)
+        self.ops.append(self.later(self.find("acquire")[0], resource=reader["resource"], request_id="another",
+                                   lease="another", token=str(10**9 + 1)))
+
+    def break_limit(self):
+        self.add_reader(0, limit=1, granted_limit=1)
+        self.add_reader(1, slot=1)
+
+    def break_slot(self):
+        self.add_reader(0)
+        self.add_reader(1)
+
+    def break_order(self):
+        seen = next(op for op in self.ops if op["kind"] == "seen-waiting")
+        writer = self.later(self.find("acquire", answer="no")[0], resource=seen["resource"], request_id="writer",
+                            refusal="WAIT_TIMEOUT")
+        self.ops += [writer, self.later(seen, request_id="writer")]
+        for number in range(3):
+            self.add_reader(number, slot=number, resource=seen["resource"])
+            self.ops.append(self.later(seen, request_id="writer"))
+        writer["answered_ns"] = self.end
+
+    def break_fence(self):
+        self.add_reader(0, generation="1")
 
 
 if __name__ == "__main__":
