@@ -52,6 +52,10 @@ std::string ElectionRules::OnEvent(const core::Event& event) {
   if (event.kind == core::EventKind::kProclaimed) {
     return OnProclaimed(event);
   }
+  if (event.shared.has_value()) {  // A shared hold has no term, so it cannot proclaim either.
+    return event.value.empty() ? ""
+                               : "election: a shared hold of " + event.resource + " has a value";
+  }
   if (event.kind == core::EventKind::kGranted) {
     const auto campaign = campaign_values_.find(event.capability);
     Term& term = terms_[election] = {event.capability, {}};

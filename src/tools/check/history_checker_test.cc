@@ -40,6 +40,7 @@ class Written {
     acquire.ttl = Seconds(10);
     acquire.wait = Seconds(60);
     acquire.lease_id = IdOf(lease);
+    Event(core::EventKind::kWaiting, core::Cause::kNone, 0, 0);
     return Command(acquire, core::Queued{waiter, 1, length});
   }
   Written& HandedOver(std::uint8_t lease, core::Token token, core::WaiterId waiter) {

@@ -18,18 +18,10 @@ bool IsRenewal(const core::Command& command) {
          std::holds_alternative<core::KeepAlive>(command.body);
 }
 
-std::string Named(const std::pair<std::string, std::string>& key) {
-  return key.first + "/" + key.second;
-}
-
 }  // namespace
 
-LockRules::LockRules() {
-  policies_["default"] = core::Policy{};
-}
-
 void LockRules::Fail(const std::string& rule) {
-  if (violation_.empty()) {
+  if (violation_.empty() && !rule.empty()) {
     violation_ = rule + " (batch " + std::to_string(index_) + ")";
   }
 }
@@ -50,6 +42,7 @@ std::string LockRules::Observe(const core::Batch& batch, const core::Applied& ap
   }
   for (const core::Event& event : applied.events) {
     OnEvent(event);
+    Fail(sharing_.violation());
   }
   if (!asked_.messages.empty()) {
     Fail("a change of keys is applied without its message");
@@ -62,13 +55,14 @@ std::string LockRules::Observe(const core::Batch& batch, const core::Applied& ap
     }
   }
   for (const core::Resolution& resolution : applied.resolutions) {
-    OnResolution(resolution);
+    if (const auto* granted = std::get_if<core::Granted>(&resolution.outcome)) {
+      OnGrantAnswer(*granted);
+    }
   }
-  if (std::string wrong = requests_.EndBatch(); !wrong.empty()) {
-    Fail(wrong);
-  }
+  sharing_.EndBatch(batch, applied, backlog);
+  Fail(sharing_.violation());
+  Fail(requests_.EndBatch());
   ForgetEndedDomains();
-  CheckOrder();
   CheckEnd(backlog);
   blocks_.EndBatch(batch);
   for (const core::Outcome& outcome : applied.outcomes) {
@@ -88,28 +82,29 @@ void LockRules::Begin(const core::Batch& batch, const core::Applied& applied) {
   index_ = batch.index;
   asked_ = Asked{};
   asked_.highest_before = highest_token_;
-  policies_before_.clear();
+  asked_.recoveries_before = recoveries_;
+  policies_.BeginBatch();
   new_leases_.clear();
-  handed_over_.clear();
-  for (auto& [id, waiter] : waiters_) {
-    waiter.attached_before = waiter.attached;
-    waiter.touched = false;
-  }
   for (std::size_t i = 0; i < batch.commands.size(); ++i) {
     NoteCommand(batch.commands[i], applied.outcomes[i]);
   }
+  for (const core::Resolution& resolution : applied.resolutions) {
+    if (const auto* granted = std::get_if<core::Granted>(&resolution.outcome)) {
+      asked_.handed_over.emplace(granted->lease_id, granted->ttl);
+    }
+  }
   blocks_.BeginBatch(batch, applied);
   requests_.BeginBatch(applied.resolutions, now_);
+  sharing_.BeginBatch(batch, applied);
 }
 
 void LockRules::NoteCommand(const core::Command& command, const core::Outcome& outcome) {
   if (const auto* start = std::get_if<core::EpochStart>(&command.body); start != nullptr) {
     last_epoch_ = now_;
     longest_grace_ = std::max(longest_grace_, start->grace);
-    asked_.epoch = true;
-    for (auto& [id, waiter] : waiters_) {
-      waiter.attached = false;
-    }
+  } else if (std::holds_alternative<core::BeginRecovery>(command.body) ||
+             std::holds_alternative<core::RecoverState>(command.body)) {
+    ++recoveries_;
   } else if (const auto* release = std::get_if<core::Release>(&command.body); release != nullptr) {
     asked_.released.insert(release->lease_id);
   } else if (const auto* close = std::get_if<core::CloseSession>(&command.body); close != nullptr) {
@@ -117,7 +112,7 @@ void LockRules::NoteCommand(const core::Command& command, const core::Outcome& o
   } else if (const auto* cancel = std::get_if<core::Cancel>(&command.body); cancel != nullptr) {
     asked_.cancelled_at.insert(Key(command.name_space, cancel->resource));
   } else if (const auto* acquire = std::get_if<core::Acquire>(&command.body); acquire != nullptr) {
-    claims_.emplace(acquire->lease_id, acquire->session);
+    claims_.emplace(acquire->lease_id, Claim{acquire->session, acquire->share, recoveries_, now_});
   } else if (std::holds_alternative<core::Break>(command.body)) {
     NoteBreak(command, outcome);
   } else if (std::holds_alternative<core::ChangeKeys>(command.body)) {
@@ -139,20 +134,6 @@ void LockRules::NoteCommand(const core::Command& command, const core::Outcome& o
   }
 }
 
-void LockRules::NoteBreak(const core::Command& command, const core::Outcome& outcome) {
-  const auto& stop = std::get<core::Break>(command.body);
-  const auto* broken = std::get_if<core::Broken>(&outcome);
-  if (broken == nullptr || broken->result != core::BreakResult::kEndedNow) {
-    return;
-  }
-  asked_.broken_now.insert(Key(command.name_space, stop.resource));
-  const bool fenced = PolicyOf(command.name_space).protection == core::Guarantee::kFenced;
-  const bool policy_known = policies_before_.count(command.name_space) == 0;
-  if (stop.dry_run || !stop.now || (policy_known && !fenced && !stop.unsafe)) {
-    Fail("I7: a break ends a lease at once that must only be revoked");
-  }
-}
-
 void LockRules::NoteNamespace(const core::ChangeNamespace& command, const core::Outcome& outcome) {
   const auto* changed = std::get_if<core::NamespaceChanged>(&outcome);
   if (changed == nullptr || changed->result != core::NamespaceResult::kOk) {
@@ -168,15 +149,14 @@ void LockRules::NoteNamespace(const core::ChangeNamespace& command, const core::
 }
 
 void LockRules::CheckNoDelay(const std::string& name) {
-  for (const auto& [key, until] : delayed_until_) {
-    if (key.first == name && now_ <= until && feature_level_ >= core::kStrictRulesLevel) {
-      Fail("the lock-delay of " + Named(key) + " ends early, with its namespace");
-    }
+  const std::optional<std::string> delayed = sharing_.FindDelayed(name, now_);
+  if (delayed.has_value() && feature_level_ >= core::kStrictRulesLevel) {
+    Fail("the lock-delay of " + Named({name, *delayed}) + " ends early, with its namespace");
   }
 }
 
 void LockRules::ForgetNamespace(const std::string& name) {
-  std::erase_if(delayed_until_, [&](const auto& entry) { return entry.first.first == name; });
+  sharing_.ForgetNamespace(name);
   requests_.OnNamespaceDeleted(name);
 }
 
@@ -193,10 +173,9 @@ void LockRules::NoteSession(const std::string& name_space, const core::SessionOp
 }
 
 void LockRules::NotePolicy(const std::string& name, const core::Policy& policy) {
-  policies_before_.emplace(name, policies_[name]);
-  policies_[name] = policy;
-  for (auto& [key, lease] : current_) {
-    if (key.first == name) {
+  policies_.Set(name, policy);
+  for (auto& [id, lease] : current_) {
+    if (lease.lock.first == name) {
       const bool none = lease.hold_max == Duration{} || policy.hold_max == Duration{};
       lease.hold_max = none ? Duration{} : std::max(lease.hold_max, policy.hold_max);
       const Duration shortest = lease.shortest_limit;
@@ -225,8 +204,14 @@ Timestamp LockRules::Latest(const Lease& lease) const {
 }
 
 LockRules::Lease* LockRules::CurrentLease(const Key& resource, const Id128& id) {
-  const auto found = current_.find(resource);
-  return found == current_.end() || found->second.id != id ? nullptr : &found->second;
+  const auto found = current_.find(id);
+  return found == current_.end() || found->second.lock != resource ? nullptr : &found->second;
+}
+
+LockRules::Lease* LockRules::CurrentLease(const Key& resource, core::Token token) {
+  const auto found = std::ranges::find_if(
+      current_, [&](const auto& entry) { return entry.second.token == token; });
+  return found == current_.end() ? nullptr : CurrentLease(resource, found->first);
 }
 
 void LockRules::OnKeepAlive(const core::Command& command, const core::Outcome& outcome) {
@@ -270,7 +255,7 @@ void LockRules::OnRenew(const core::Command& command, const core::Outcome& outco
           !IsZero(lease->session) && !lease->provisional && !lease->revoking &&
           sessions_.at(lease->session).promised >= now_ && !sessions_.at(lease->session).over;
       const bool promised = IsZero(lease->session) ? lease->promised >= now_ : on_live_session;
-      if (!reason && promised && refused->remaining == Duration{} && !IsVoided(key, *lease)) {
+      if (!reason && promised && refused->remaining == Duration{} && !IsVoided(*lease)) {
         Fail("I7: a renewal of " + Named(key) + " is refused before its promise is over");
       }
     }
@@ -286,14 +271,14 @@ void LockRules::OnRenew(const core::Command& command, const core::Outcome& outco
   if (Latest(*lease) < previous_) {
     Fail("I4: a lease of " + Named(key) + " is revived after its deadline");
   }
-  if (IsVoided(key, *lease)) {
+  if (IsVoided(*lease)) {
     Fail("I4: a lease of " + Named(key) + " is renewed although a recovery has ended it");
   }
   if (lease->revoking) {
     Fail("I7: a lease of " + Named(key) + " is renewed while it is revoked");
   }
   const Duration hold_max = PolicyOf(key.first).hold_max;
-  if (hold_max > Duration{} && policies_before_.count(key.first) == 0 &&
+  if (hold_max > Duration{} && !policies_.HasChanged(key.first) &&
       lease->granted_at + hold_max < now_) {
     Fail("a lease of " + Named(key) + " is renewed after its maximum hold");
   }
@@ -308,71 +293,49 @@ void LockRules::OnRenew(const core::Command& command, const core::Outcome& outco
 }
 
 void LockRules::OnEvent(const core::Event& event) {
-  const Key key(event.name_space, event.resource);
+  std::optional<DelayRange> delay;
   if (event.kind == core::DomainMessages::kEnded) {
     asked_.ended_domains.insert(event.name_space);
   } else if (event.kind == core::KeyMessages::kPublished) {
-    return OnPublished(event);
+    OnPublished(event);
+  } else if (event.kind == core::EventKind::kGranted) {
+    OnGranted(event);
+  } else if (event.kind == core::EventKind::kEnded) {
+    delay = OnEnded(event);
+  } else if (event.kind == core::EventKind::kSessionEnded) {
+    OnSessionEnded(event);
+  } else if (event.kind == core::EventKind::kRevoking) {
+    OnRevoking(event);
   }
-  switch (event.kind) {
-    case core::EventKind::kGranted:
-      return OnGranted(event);
-    case core::EventKind::kEnded:
-      return OnEnded(event);
-    case core::EventKind::kSessionEnded:
-      return OnSessionEnded(event);
-    case core::EventKind::kRevoking:
-      if (Lease* lease = CurrentLease(key, event.capability); lease != nullptr) {
-        // A second break changes nothing: the promise is that of the first.
-        const bool frozen_before = std::exchange(lease->revoking, true);
-        if (!IsZero(lease->session) && !lease->provisional && !frozen_before) {
-          const Session& session = sessions_.at(lease->session);
-          lease->deadline = session.deadline;
-          lease->renewed_at = session.renewed_at;
-          lease->promise = session.ttl;
-          lease->promised = PromiseOnSession(*lease);
-        }
-      }
-      return;
-    case core::EventKind::kWaiting:
-    case core::EventKind::kWaiterLeft:
-    case core::EventKind::kProclaimed:
-    case core::EventKind::kConfirmed:
-    case core::EventKind::kSessionOpened:
-      return;
-  }
+  const auto claim = claims_.find(event.capability);
+  sharing_.OnEvent(event, claim == claims_.end() ? Claim{} : claim->second, delay);
 }
 
 void LockRules::OnGranted(const core::Event& event) {
   const Key key(event.name_space, event.resource);
-  if (current_.count(key) != 0) {
-    Fail("I1: " + Named(key) + " is granted while it is held");
-    lease_at_.erase(current_[key].id);
-  }
   if (event.token <= highest_token_ || event.token > core::kTokenMax) {
     Fail("I2: token " + std::to_string(event.token) + " of " + Named(key) + " after " +
          std::to_string(highest_token_));
   }
-  if (past_.count(event.capability) != 0) {
+  if (past_.contains(event.capability) || current_.contains(event.capability)) {
     Fail("I4: a lease id of " + Named(key) + " is used again");
   }
   if (now_ <= blocked_until_ || blocks_.Left(key.first, now_).locks > Duration{}) {
     Fail("I2: " + Named(key) + " is granted while a recovery blocks grants");
   }
-  if (const auto delay = delayed_until_.find(key);
-      delay != delayed_until_.end() && now_ <= delay->second) {
-    Fail("the lock-delay of " + Named(key) + " is not kept");
-  }
-  delayed_until_.erase(key);
   highest_token_ = std::max(highest_token_, event.token);
   asked_.tokens.insert(event.token);
-  Lease& lease = current_[key];
+  Lease& lease = current_[event.capability];
   lease = Lease{};
   lease.id = event.capability;
   lease.token = event.token;
-  lease.tenant = Key(event.name_space, event.principal);
+  lease.lock = key;
+  lease.shared = event.shared.has_value();
+  lease.has_slot = lease.shared && event.shared->slot.has_value();
   if (const auto claim = claims_.find(event.capability); claim != claims_.end()) {
-    lease.session = claim->second;
+    lease.session = claim->second.session;
+    lease.recoveries = claim->second.recoveries;
+    lease.provisional = IsProvisional(event, claim->second);
   } else {
     Fail("I6: " + Named(key) + " is granted to a lease that nobody asked for");
   }
@@ -381,9 +344,15 @@ void LockRules::OnGranted(const core::Event& event) {
   lease.deadline = now_;
   lease.hold_max = PolicyOf(key.first).hold_max;
   lease.shortest_limit = lease.hold_max;
-  lease.provisional = event.cause == core::Cause::kHandedOver;
-  lease_at_[lease.id] = key;
   new_leases_.insert(lease.id);
+}
+
+// A grant from the queue is provisional, unless it is shared and has waited only briefly (H5).
+bool LockRules::IsProvisional(const core::Event& event, const Claim& claim) const {
+  const auto ttl = asked_.handed_over.find(event.capability);
+  const bool is_prompt = claim.share.has_value() && ttl != asked_.handed_over.end() &&
+                         now_ - claim.asked_at <= std::min<Duration>(Seconds(1), ttl->second / 10);
+  return event.cause == core::Cause::kHandedOver && !is_prompt;
 }
 
 // Once the maximum hold has passed, the session's keepalives may not count any more.
@@ -393,56 +362,58 @@ Timestamp LockRules::PromiseOnSession(const Lease& lease) const {
   return limited ? lease.promised : std::max(lease.promised, sessions_.at(lease.session).promised);
 }
 
-void LockRules::OnEnded(const core::Event& event) {
+std::optional<DelayRange> LockRules::OnEnded(const core::Event& event) {
   const Key key(event.name_space, event.resource);
-  const auto found = current_.find(key);
-  if (found == current_.end() || found->second.id != event.capability) {
-    return Fail("I1: a lease of " + Named(key) + " ends that is not the current one");
+  if (CurrentLease(key, event.capability) == nullptr) {
+    Fail("I1: a lease of " + Named(key) + " ends that is not a current one");
+    return std::nullopt;
   }
-  const Lease lease = found->second;
-  current_.erase(found);
-  lease_at_.erase(lease.id);
+  const Lease lease = current_.extract(event.capability).mapped();
   past_[lease.id] = Past{event.cause, index_};
   asked_.ended.insert(lease.token);
   Timestamp promised = lease.promised;
   if (!IsZero(lease.session) && !lease.provisional && !lease.revoking) {
     promised = PromiseOnSession(lease);
   }
-  const bool over = promised < now_;
+  const bool flushed = event.of_key && asked_.flushed.contains(event.name_space);
   if (event.cause == core::Cause::kReleased) {
     if (asked_.released.count(lease.id) == 0 &&
         !(event.of_key && asked_.released_keys.contains(lease.token))) {
       Fail("I4: " + Named(key) + " is released by somebody else");
     }
-    return;
-  }
-  if (event.cause == core::Cause::kSessionClosed) {
+  } else if (event.cause == core::Cause::kSessionClosed) {
     if (IsZero(lease.session) || !sessions_.at(lease.session).closed) {
       Fail("I7: " + Named(key) + " ends with a session that was not closed");
     }
-    return;
-  }
-  if (event.cause == core::Cause::kCancelled) {
+  } else if (event.cause == core::Cause::kCancelled) {
     if (!lease.provisional || asked_.cancelled_at.count(key) == 0) {
       Fail("I7: a cancel ends a confirmed lease of " + Named(key));
     }
-    return;
-  }
-  const bool flushed = event.of_key && asked_.flushed.contains(event.name_space);
-  if ((event.cause == core::Cause::kBroken && (asked_.broken_now.count(key) != 0 || flushed)) ||
-      EndsWithDomain(event)) {
-    return;
-  }
-  if (!over) {
-    Fail("I7: the lease of " + Named(key) + " ends before its promise, with " +
-         core::CauseName(event.cause));
-  }
-  if (event.cause != core::Cause::kUnconfirmed && !event.of_key) {
-    delayed_until_[key] = promised + PolicyOf(key.first).lock_delay;
-    if (policies_before_.count(key.first) != 0) {
-      delayed_until_.erase(key);  // which policy it was is not known
+  } else if (event.cause == core::Cause::kBroken && (IsBrokenNow(lease) || flushed)) {
+    // A revoked lease that was over already has ended by itself, with its lock-delay.
+    return lease.revoking && promised < now_ ? DelayAfter(event, std::nullopt) : std::nullopt;
+  } else if (!EndsWithDomain(event)) {
+    if (promised >= now_) {
+      Fail("I7: the lease of " + Named(key) + " ends before its promise, with " +
+           core::CauseName(event.cause));
     }
+    return DelayAfter(event, promised);
   }
+  return std::nullopt;
+}
+
+std::optional<DelayRange> LockRules::DelayAfter(const core::Event& event,
+                                                std::optional<Timestamp> promised) const {
+  const Duration longest = policies_.RangeOf(event.name_space, &core::Policy::lock_delay).max;
+  if (event.cause == core::Cause::kUnconfirmed || event.of_key || longest == Duration{}) {
+    return std::nullopt;
+  }
+  DelayRange range{.latest_end = now_ + longest};
+  // A change in this batch may also have been the deletion of the namespace.
+  if (promised.has_value() && !policies_.HasChanged(event.name_space)) {
+    range.earliest_end = *promised + longest;
+  }
+  return range;
 }
 
 void LockRules::OnSessionEnded(const core::Event& event) {
@@ -479,9 +450,7 @@ void LockRules::OnOutcome(const core::Command& command, const core::Outcome& out
   } else if (std::holds_alternative<core::Cancel>(command.body)) {
     requests_.OnCancel(command, outcome, memory);
   } else if (std::holds_alternative<core::OpenSession>(command.body)) {
-    if (std::string wrong = requests_.OnOpenSession(command, outcome, memory); !wrong.empty()) {
-      Fail(wrong);
-    }
+    Fail(requests_.OnOpenSession(command, outcome, memory));
   } else if (const auto* recover = std::get_if<core::RecoverState>(&command.body);
              recover != nullptr) {
     // Grants of this very batch came before: after it, nothing is granted at this time.
@@ -490,20 +459,16 @@ void LockRules::OnOutcome(const core::Command& command, const core::Outcome& out
     tier_position_ = {};
   } else if (const auto* begin = std::get_if<core::BeginRecovery>(&command.body)) {
     OnRecovery(*begin);
-  } else if (const auto* detach = std::get_if<core::Detach>(&command.body); detach != nullptr) {
-    const auto found = waiters_.find(detach->waiter);
-    if (found != waiters_.end() && found->second.attachment == detach->attachment) {
-      found->second.attached = false;
-      found->second.touched = true;
-    }
+  } else if (const auto* broken = std::get_if<core::Broken>(&outcome)) {
+    OnBroken(command, *broken);
   }
 }
 
 void LockRules::OnAcquire(const core::Command& command, const core::Outcome& outcome) {
   const auto lookup = [&](const Id128& id) {
     const auto past = past_.find(id);
-    const auto at = lease_at_.find(id);
-    const Lease* lease = at == lease_at_.end() ? nullptr : &current_[at->second];
+    const auto at = current_.find(id);
+    const Lease* lease = at == current_.end() ? nullptr : &at->second;
     const bool recovered = lease != nullptr && IsOnRecoveredSession(*lease);
     return RequestChecker::LeaseState{
         new_leases_.count(id) != 0, lease != nullptr && lease->promised >= now_ && !recovered,
@@ -511,47 +476,21 @@ void LockRules::OnAcquire(const core::Command& command, const core::Outcome& out
         blocks_.Left(command.name_space, now_).locks > Duration{}};
   };
   const Duration memory = PolicyOf(command.name_space).request_memory;
-  if (std::string wrong = requests_.OnAcquire(command, outcome, memory, lookup); !wrong.empty()) {
-    Fail(wrong);
-  }
+  Fail(requests_.OnAcquire(command, outcome, memory, lookup));
   if (const auto* granted = std::get_if<core::Granted>(&outcome); granted != nullptr) {
     OnGrantAnswer(*granted);
-  } else if (const auto* queued = std::get_if<core::Queued>(&outcome); queued != nullptr) {
-    OnQueued(command, *queued);
-  }
-}
-
-void LockRules::OnQueued(const core::Command& command, const core::Queued& queued) {
-  const auto& acquire = std::get<core::Acquire>(command.body);
-  const auto [at, is_new] = waiters_.try_emplace(queued.waiter);
-  Waiter& waiter = at->second;
-  waiter.attachment = queued.attachment;
-  waiter.attached = true;
-  waiter.touched = true;
-  if (!is_new) {
-    return;
-  }
-  const Key key(command.name_space, acquire.resource);
-  const core::Policy& policy = PolicyOf(command.name_space);
-  waiter.resource = key;
-  waiter.tenant = Key(command.name_space, command.principal);
-  waiter.deadline = now_ + acquire.wait;
-  queues_[key].insert(queued.waiter);
-  const bool changed = policies_before_.count(command.name_space) != 0;
-  if (!changed && queued.queue_length > policy.waiters_per_resource) {
-    Fail("I9: the queue of " + Named(key) + " is longer than its limit");
   }
 }
 
 // The lease that an answer to its owner describes: what it may rely on from now on.
 void LockRules::OnGrantAnswer(const core::Granted& granted) {
-  const auto at = lease_at_.find(granted.lease_id);
-  if (at == lease_at_.end()) {
+  const auto at = current_.find(granted.lease_id);
+  if (at == current_.end()) {
     return;  // granted and ended in one batch, or wrong: then the request checker has said so
   }
-  Lease& lease = current_[at->second];
+  Lease& lease = at->second;
   if (granted.token != lease.token) {
-    Fail("I2: the answer's token is not the token of the grant of " + Named(at->second));
+    Fail("I2: the answer's token is not the token of the grant of " + Named(lease.lock));
   }
   lease.promised = std::max(lease.promised, now_ + granted.remaining);
   if (!lease.seen) {
@@ -561,48 +500,19 @@ void LockRules::OnGrantAnswer(const core::Granted& granted) {
         granted.provisional ? std::min(granted.ttl, core::kProvisionalMax) : granted.ttl;
     lease.deadline = now_ + lease.promise;  // its session may end before
     lease.renewed_at = now_;
-    if (granted.remaining > lease.promise || granted.provisional != lease.provisional) {
-      Fail("I7: the grant of " + Named(at->second) + " promises more than its ttl");
+    if (granted.provisional != lease.provisional) {
+      Fail("H5: the grant of " + Named(lease.lock) +
+           (lease.provisional ? " must be provisional" : " must be final"));
+    } else if (granted.remaining > lease.promise) {
+      Fail("I7: the grant of " + Named(lease.lock) + " promises more than its ttl");
     }
     const auto session = sessions_.find(lease.session);
     if (!IsZero(lease.session) && (session == sessions_.end() || session->second.closed ||
                                    Latest(session->second.deadline, session->second.renewed_at,
                                           session->second.ttl) < now_)) {
-      Fail("I7: " + Named(at->second) + " is granted on a session that is over");
+      Fail("I7: " + Named(lease.lock) + " is granted on a session that is over");
     }
   }
-}
-
-void LockRules::OnResolution(const core::Resolution& resolution) {
-  const auto found = waiters_.find(resolution.waiter);
-  if (found == waiters_.end()) {
-    return Fail("I9: waiter " + std::to_string(resolution.waiter) +
-                " is answered, but does not wait");
-  }
-  const Waiter waiter = found->second;
-  waiters_.erase(found);
-  queues_[waiter.resource].erase(resolution.waiter);
-  if (resolution.attachment != waiter.attachment) {
-    Fail("I9: a waiter of " + Named(waiter.resource) + " is answered at an old attachment");
-  }
-  const auto* granted = std::get_if<core::Granted>(&resolution.outcome);
-  if (granted == nullptr) {
-    const auto* refused = std::get_if<core::Refused>(&resolution.outcome);
-    const auto code = refused != nullptr ? refused->code : core::RefusalCode::kNone;
-    const bool early = code == core::RefusalCode::kWaitTimeout && waiter.deadline >= now_;
-    if (early || code == core::RefusalCode::kHeld || code == core::RefusalCode::kQueueFull) {
-      Fail("I9: a waiter of " + Named(waiter.resource) + " is sent away, although it may wait");
-    }
-    return;
-  }
-  handed_over_.emplace_back(waiter.resource, resolution.waiter);
-  if (!waiter.attached && !(waiter.touched && waiter.attached_before && !asked_.epoch)) {
-    Fail("I9: a detached waiter of " + Named(waiter.resource) + " is granted");
-  }
-  if (waiter.deadline < now_) {
-    Fail("I9: a waiter of " + Named(waiter.resource) + " is granted after its wait was over");
-  }
-  OnGrantAnswer(*granted);
 }
 
 void LockRules::OnRelease(const core::Command& command, const core::Outcome& outcome) {
@@ -622,32 +532,17 @@ void LockRules::OnRelease(const core::Command& command, const core::Outcome& out
   }
 }
 
-// First come, first served: whoever is still in the queue before one that was granted must have
-// been unable to take it.
-void LockRules::CheckOrder() {
-  for (const auto& [key, granted] : handed_over_) {
-    for (const core::WaiterId id : queues_[key]) {
-      if (id >= granted) {
-        break;
-      }
-      const Waiter& waiter = waiters_[id];
-      if (waiter.attached && waiter.attached_before && !waiter.touched && !asked_.epoch) {
-        Fail("I9: a later waiter of " + Named(key) + " is granted before an earlier one");
-      }
-    }
-  }
-}
-
 void LockRules::CheckEnd(bool backlog) {
   for (const Id128& id : new_leases_) {
-    if (lease_at_.count(id) != 0 && !current_[lease_at_[id]].seen) {
-      Fail("I9: a grant of " + Named(lease_at_[id]) + " is told to nobody");
+    if (const auto lease = current_.find(id); lease != current_.end() && !lease->second.seen) {
+      Fail("I9: a grant of " + Named(lease->second.lock) + " is told to nobody");
     }
   }
   if (backlog) {
     return;
   }
-  for (const auto& [key, lease] : current_) {
+  for (const auto& [id, lease] : current_) {
+    const Key& key = lease.lock;
     Timestamp latest = Latest(lease);
     if (lease.hold_max > Duration{} && !IsZero(lease.session)) {
       const Timestamp frozen = lease.granted_at + lease.hold_max + core::kTimeStepMax;

@@ -21,9 +21,10 @@ bool LockRules::IsOnRecoveredSession(const Lease& lease) const {
 }
 
 // Whether a recovery forbids renewals of the lease.
-bool LockRules::IsVoided(const Key& key, const Lease& lease) const {
+bool LockRules::IsVoided(const Lease& lease) const {
   return IsOnRecoveredSession(lease) ||
-         (lease.provisional && blocks_.Left(key.first, now_).locks > Duration{});
+         (lease.shared && lease.recoveries < asked_.recoveries_before) ||
+         (lease.provisional && blocks_.Left(lease.lock.first, now_).locks > Duration{});
 }
 
 void LockRules::RecordTopology(const core::Topology& topology) {
@@ -34,7 +35,7 @@ void LockRules::RecordTopology(const core::Topology& topology) {
   tier_position_ = position;
   for (const core::Domain& domain : topology.domains) {
     for (const core::DomainNamespace& entry : domain.namespaces) {
-      if (!policies_.contains(entry.name) || PolicyOf(entry.name) != entry.policy) {
+      if (!policies_.all().contains(entry.name) || PolicyOf(entry.name) != entry.policy) {
         NotePolicy(entry.name, entry.policy);
       }
     }
@@ -59,7 +60,7 @@ void LockRules::ForgetEndedDomains() {
   if (asked_.ended_domains.empty()) {
     return;
   }
-  for (const auto& [name, policy] : policies_) {
+  for (const auto& [name, policy] : policies_.all()) {
     if (asked_.ended_domains.contains(core::DomainOf(name))) {
       ForgetNamespace(name);
     }

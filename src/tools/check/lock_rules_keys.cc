@@ -15,7 +15,7 @@ void LockRules::NoteKeys(const core::Command& command, const core::Outcome& outc
   for (std::size_t i = 0; changed->done && i < change.steps.size(); ++i) {
     const core::KeyStep& step = change.steps[i];
     if (step.action == core::KeyAction::kGrant) {
-      claims_.emplace(change.LeaseOf(i), Id128{});
+      claims_.emplace(change.LeaseOf(i), Claim{});
     }
     if (step.action == core::KeyAction::kGrant || step.action == core::KeyAction::kEnd) {
       asked_.released_keys.insert(step.seen.token);
@@ -48,9 +48,9 @@ void LockRules::OnKeysChanged(const core::Command& command, const core::KeysChan
                !asked_.tokens.contains(changed.token)) {
       Fail("I2: a counter returns another token than that of the grant beside it");
     }
-    const auto found = current_.find(Key(command.name_space, step.resource));
-    Lease* lease = found == current_.end() ? nullptr : &found->second;
-    const bool as_seen = lease != nullptr && lease->token == step.seen.token;
+    const Key key(command.name_space, step.resource);
+    Lease* lease = CurrentLease(key, step.seen.token);
+    const bool as_seen = lease != nullptr;
     if (step.seen.token != 0 && step.action != core::KeyAction::kKeep && !as_seen &&
         !asked_.ended.contains(step.seen.token)) {
       Fail("I4: " + step.resource + " is changed under a lease that is over");
@@ -63,8 +63,8 @@ void LockRules::OnKeysChanged(const core::Command& command, const core::KeysChan
     if (retimed && Latest(*lease) < now_) {
       Fail("I4: the key " + step.resource + " is revived after its deadline");
     }
-    if (retimed || (lease != nullptr && lease->id == change.LeaseOf(i))) {
-      Retime(*lease, step.Lifetime(changed.endless));
+    if (Lease* timed = retimed ? lease : CurrentLease(key, change.LeaseOf(i))) {
+      Retime(*timed, step.Lifetime(changed.endless));
     }
   }
 }

@@ -5,7 +5,7 @@ namespace holdfast::check {
 
 void LockRules::NoteLeaseChange(const core::Command& command, const core::LeaseChanged& changed) {
   if (changed.result == core::LeaseResult::kAcquired) {
-    claims_.emplace(std::get<core::WriteLease>(command.body).lease_id, Id128{});
+    claims_.emplace(std::get<core::WriteLease>(command.body).lease_id, Claim{});
   } else if (changed.result == core::LeaseResult::kReleased ||
              changed.result == core::LeaseResult::kDeleted) {
     asked_.released_keys.insert(changed.token);
@@ -21,18 +21,17 @@ void LockRules::OnLeaseWritten(const core::Command& command, const core::LeaseCh
   if (blocks_.Left(command.name_space, now_).locks > Duration{}) {
     Fail("I4: the Kubernetes Lease " + write.resource + " is confirmed during a recovery's block");
   }
-  const auto found = current_.find(Key(command.name_space, write.resource));
-  if (found == current_.end() || found->second.token != changed.token) {
+  Lease* lease = CurrentLease(Key(command.name_space, write.resource), changed.token);
+  if (lease == nullptr) {
     if (!asked_.ended.contains(changed.token)) {
       Fail("I4: the Kubernetes Lease " + write.resource + " is confirmed without its lock");
     }
     return;
   }
-  Lease& lease = found->second;
-  if (changed.result == core::LeaseResult::kRenewed && lease.seen && Latest(lease) < now_) {
+  if (changed.result == core::LeaseResult::kRenewed && lease->seen && Latest(*lease) < now_) {
     Fail("I4: the Kubernetes Lease " + write.resource + " is revived after its deadline");
   }
-  Retime(lease, changed.ttl);
+  Retime(*lease, changed.ttl);
 }
 
 }  // namespace holdfast::check

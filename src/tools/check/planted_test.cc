@@ -42,6 +42,12 @@ core::Acquire CampaignOf(const std::string& value, std::uint32_t lease) {
   return acquire;
 }
 
+core::Acquire SharedOf(std::uint32_t lease, core::Share share = {}, Duration wait = {}) {
+  core::Acquire acquire = AcquireOf("a", lease, wait);
+  acquire.share = share;
+  return acquire;
+}
+
 class PlantedTest : public testing::Test {
  protected:
   void Run(std::vector<core::CommandBody> bodies, Duration step = {},
@@ -175,6 +181,65 @@ TEST_F(PlantedTest, SnapshotForgetsRequests) {
     core::Acquire again = AcquireOf("a", 1);
     again.lease_id = IdOf(2);
     Run({again});
+  });
+}
+
+constexpr core::SetFeatureLevel kWithSharedLocks{core::kSharedLocksLevel};
+
+TEST_F(PlantedTest, ReaderOvertakesWriter) {
+  ExpectCaught(Bug::kReaderOvertakesWriter, "I9: a request is granted ahead", [&] {
+    Run({kWithSharedLocks});
+    Run({SharedOf(1), AcquireOf("a", 2, Seconds(60)), SharedOf(3)});
+  });
+}
+
+TEST_F(PlantedTest, QueueStallsWhenHeadLeaves) {
+  ExpectCaught(Bug::kQueueStallsWhenHeadLeaves, "I9: the queue stalls", [&] {
+    Run({kWithSharedLocks});
+    Run({SharedOf(1), AcquireOf("a", 2, Seconds(1)), SharedOf(3, {}, Seconds(60))});
+    Advance(2);
+  });
+}
+
+TEST_F(PlantedTest, SlotReusedDuringDelay) {
+  ExpectCaught(Bug::kSlotReusedDuringDelay, "H8: slot 0 is granted while it is held", [&] {
+    Run({kWithSharedLocks});
+    Run({SharedOf(1, {.limit = 2})});
+    Advance(12);
+    Run({SharedOf(2, {.limit = 2})});
+  });
+}
+
+TEST_F(PlantedTest, ReaderFenceIsOwnToken) {
+  ExpectCaught(Bug::kReaderFenceIsOwnToken, "H7", [&] {
+    Run({kWithSharedLocks});
+    Run({SharedOf(1), SharedOf(2)});
+  });
+}
+
+TEST_F(PlantedTest, IgnoresOtherLimits) {
+  ExpectCaught(Bug::kIgnoresOtherLimits, "H2", [&] {
+    Run({kWithSharedLocks});
+    Run({SharedOf(1, {.limit = 1}), SharedOf(2, {.limit = 2})});
+  });
+}
+
+TEST_F(PlantedTest, RestoredReaderRenews) {
+  ExpectCaught(Bug::kRestoredReaderRenews, "I4", [&] {
+    Run({kWithSharedLocks});
+    Run({SharedOf(1)});
+    Run({core::RecoverState{100, Seconds(1)}});
+    Run({core::Renew{"a", IdOf(1)}});
+  });
+}
+
+TEST_F(PlantedTest, RestoreKeepsGeneration) {
+  ExpectCaught(Bug::kRestoreKeepsGeneration, "H7", [&] {
+    Run({kWithSharedLocks});
+    Run({SharedOf(1)});
+    Run({core::RecoverState{100, Seconds(1)}});
+    Advance(2);
+    Run({SharedOf(2)});
   });
 }
 

@@ -14,6 +14,9 @@ std::string ParametersOf(const core::Acquire& c) {
     text += std::to_string(entry.key.size()) + ":" + entry.key +
             std::to_string(entry.value.size()) + ":" + entry.value;
   }
+  if (c.share.has_value()) {
+    text += "\nshared " + std::to_string(c.share->limit) + " " + std::to_string(c.share->permits);
+  }
   return text + (c.campaign ? "\ncampaign " + c.value : "\n");
 }
 

@@ -10,7 +10,7 @@ namespace holdfast::check {
 std::string RunRules::Observe(const core::Batch& batch, const core::Applied& applied,
                               bool backlog) {
   for (const core::Event& event : applied.events) {
-    if (event.kind == core::EventKind::kGranted) {
+    if (event.kind == core::EventKind::kGranted && !event.shared.has_value()) {
       leases_.emplace(event.name_space, event.resource, event.capability);
     }
   }
@@ -60,7 +60,7 @@ std::string RunRules::Judge(const core::Batch& batch, const core::Command& comma
   success = {record->lease_id, batch.time + record->remember};
   return leases_.contains({command.name_space, record->resource, record->lease_id})
              ? ""
-             : record->key + " is recorded with a lease that is not current";
+             : record->key + " is recorded with a lease that is shared or not current";
 }
 
 std::string RunRules::JudgeDue(const Successes& successes, const core::CheckRun& check,
