@@ -103,7 +103,9 @@ core::Batch World::FirstBatch(std::uint32_t feature_level) {
   return Seal();
 }
 
-bool World::Add(const Step& step) {
+bool World::Add(Step step) {
+  // The rules of shared locks matter only with several holders and waiters on one lock.
+  step.what = shares_ && step.who < 8 ? 0 : step.what;
   const Verb verb = VerbOf(step);
   wants_snapshot_ = verb == Verb::kSnapshot;
   if (verb == Verb::kEpoch && !commands_.empty()) {

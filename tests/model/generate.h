@@ -35,7 +35,7 @@ class World {
   // The first batches: an epoch and a second namespace.
   core::Batch FirstBatch(std::uint32_t feature_level = 1);
   // Adds the command of this step to the batch under way. True: the batch is complete.
-  bool Add(const Step& step);
+  bool Add(Step step);
   core::Batch Seal();
   // Learns ids from the answers to a batch.
   void Observe(const core::Batch& batch, const core::Applied& applied);

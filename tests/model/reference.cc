@@ -263,7 +263,9 @@ core::Granted Reference::Grant(const Waiter& claim, Cause cause) {
   lease.owner = claim.owner;
   lease.session = claim.session;
   lease.ttl = claim.ttl;
-  lease.provisional = cause == Cause::kHandedOver;
+  const Duration waited = now_ - claim.queued_at;
+  const bool is_prompt = claim.share && waited <= Seconds(1) && waited * 10 <= claim.ttl;
+  lease.provisional = cause == Cause::kHandedOver && !is_prompt;
   lease.promise = lease.provisional ? std::min(claim.ttl, Seconds(5)) : claim.ttl;
   lease.granted_at = now_;
   lease.renewed_at = now_;

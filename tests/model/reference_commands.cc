@@ -333,7 +333,12 @@ core::Outcome Reference::Break(const std::string& name_space, const core::Break&
   }
   for (const Waiter& waiter : waiters_) {
     if (waiter.at == at && !waiter.detach_at.has_value() && waiter.deadline >= free_at) {
-      broken.next_owner = waiter.owner;
+      Reference after;
+      after.policies_ = policies_;
+      after.delays_ = delays_;
+      std::copy_if(leases_.begin(), leases_.end(), std::back_inserter(after.leases_),
+                   [&](const Lease& lease) { return lease.token != c.token; });
+      broken.next_owner = c.token == 0 || after.Fits(at, waiter.share) ? waiter.owner : "";
       break;
     }
   }

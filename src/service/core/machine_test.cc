@@ -132,6 +132,29 @@ TEST_F(MachineTest, HistoryIsBoundedOverAllResources) {
   EXPECT_TRUE(std::get<Released>(Apply({Of(Release{last, last_lease})}).outcomes[0]).released);
 }
 
+TEST_F(MachineTest, HowASharedLeaseEndedIsKnownUntilItLeavesTheHistory) {
+  Apply({Command{{}, {}, SetFeatureLevel{kSharedLocksLevel}}});
+  std::vector<Id128> leases;
+  while (leases.size() < kTransitionsMax / 2 + 1000) {
+    std::vector<Command> commands;
+    for (int i = 0; i < 1000; ++i) {
+      Acquire acquire = AcquireOf("a", std::to_string(leases.size()));
+      acquire.share = i == 0 ? std::nullopt : std::optional(Share{});
+      leases.push_back(acquire.lease_id);
+      commands.push_back(Of(std::move(acquire)));
+      commands.push_back(Of(Release{"a", leases.back()}));
+    }
+    Apply(std::move(commands));
+  }
+  const std::size_t oldest = leases.size() - kTransitionsMax / 2;
+  const auto cause = [&](std::size_t lease) {
+    return std::get<Released>(Apply({Of(Release{"a", leases[lease]})}).outcomes[0]).cause;
+  };
+  EXPECT_EQ(cause(oldest - 1), Cause::kNeverHeld);
+  EXPECT_EQ(cause(oldest), Cause::kReleased);
+  EXPECT_EQ(cause(leases.size() - 1000), Cause::kReleased) << "the writer before 999 readers";
+}
+
 TEST_F(MachineTest, HowALeaseEndedIsKnownForTheLastTransitionsOfItsResource) {
   std::vector<Id128> leases;
   for (std::size_t i = 0; i <= kTransitionsSearched / 2; ++i) {

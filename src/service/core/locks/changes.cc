@@ -94,15 +94,28 @@ Proclaimed Locks::Run(Context& context, const Origin& from, const Proclaim& comm
   return Proclaimed{true, Cause::kNone};
 }
 
-std::string Locks::NextOwner(const Resource& resource, Timestamp free_at) const {
-  if (resource.queue != nullptr) {
-    for (const auto& [id, slot] : resource.queue->attached) {
-      if (queues_[slot].deadline >= free_at) {
-        return queues_[slot].owner;
-      }
-    }
+std::string Locks::NextOwner(const Resource& resource, Token token, Timestamp free_at) const {
+  if (resource.queue == nullptr) {
+    return {};
   }
-  return {};
+  const auto& attached = resource.queue->attached;
+  const auto next = std::find_if(attached.begin(), attached.end(), [&](const auto& entry) {
+    return queues_[entry.second].deadline >= free_at;
+  });
+  if (next == attached.end()) {
+    return {};
+  }
+  const Waiter& waiter = queues_[next->second];
+  if (token == 0 || resource.shared == nullptr) {
+    return waiter.owner;
+  }
+  SharedHolds others = *resource.shared;
+  others.Remove(token, std::nullopt);
+  const bool fits =
+      waiter.share.has_value()
+          ? others.Fits(*waiter.share, resources_.PolicyOf(resource).holders_per_resource)
+          : others.empty();
+  return fits ? waiter.owner : std::string();
 }
 
 Broken Locks::Run(Context& context, const Origin& from, const Break& command) {
@@ -131,7 +144,7 @@ Broken Locks::Run(Context& context, const Origin& from, const Break& command) {
   broken.result = BreakResult::kWouldBreak;
   broken.holder =
       std::make_unique<HolderView>(holds_.View(context.floors, holds_[leases[0]], context.now));
-  broken.next_owner = NextOwner(resource, command.now ? context.now : free_at);
+  broken.next_owner = NextOwner(resource, command.token, command.now ? context.now : free_at);
   bool is_fenced = resources_.PolicyOf(resource).protection == Guarantee::kFenced;
   if (resource.shared != nullptr) {
     broken.sharing = resource.shared->View();

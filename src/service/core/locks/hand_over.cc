@@ -9,6 +9,18 @@
 #include "service/core/locks/locks.h"
 
 namespace holdfast::core {
+namespace {
+
+// A client counts its lease from when it sent the request, and may have died since. After a long
+// wait it must therefore renew the grant first. After a short one, neither matters more than for an
+// immediate grant, and the renewal would halve the rate of a busy semaphore (H5).
+bool NeedsConfirmation(const Waiter& waiter, Timestamp now) {
+  constexpr Duration kShortWaitMax = Seconds(1);
+  return !waiter.share.has_value() ||
+         now - waiter.queued_at > std::min(kShortWaitMax, waiter.ttl / 10);
+}
+
+}  // namespace
 
 Slot Locks::Settle(Context& context, NamespaceId id, const std::string& name) {
   const Slot slot = resources_.Find(id, name);
@@ -96,8 +108,9 @@ void Locks::GrantOrRefuse(Context& context, Slot slot) {
   if (!BelowHoldLimit(waiter.tenant)) {
     return RemoveWaiter(context, slot, RefusalCode::kTenantLimit, Cause::kNone);
   }
-  const Claim claim{waiter.lease_id, waiter.tenant,    waiter.session, waiter.ttl,
-                    &waiter.owner,   &waiter.metadata, &waiter.value,  waiter.share};
+  const Claim claim{waiter.lease_id, waiter.tenant, waiter.session,
+                    waiter.ttl,      &waiter.owner, &waiter.metadata,
+                    &waiter.value,   waiter.share,  NeedsConfirmation(waiter, context.now)};
   const Granted granted = Grant(context, waiter.resource, claim, Cause::kHandedOver, waiter.record);
   requests_.Touch(context, waiter.record);
   context.out.resolutions.push_back(Resolution{waiter.id, waiter.attachment, granted});

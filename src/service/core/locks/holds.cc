@@ -4,7 +4,6 @@
 
 #include "common/base/check.h"
 #include "common/base/planted.h"
-#include "service/core/hash.h"
 #include "service/core/limits.h"
 
 namespace holdfast::core {
@@ -14,10 +13,6 @@ namespace {
 bool IsRevocation(Cause cause) {
   return cause != Cause::kReleased && cause != Cause::kCancelled &&
          cause != Cause::kSessionClosed && cause != Cause::kSessionExpired;
-}
-
-std::uint64_t HashOfLeaseId(const Id128& id) {
-  return Hash64({reinterpret_cast<const char*>(id.data()), id.size()});
 }
 
 std::optional<std::uint32_t> SharedHoldersOf(const Resource& resource) {
@@ -102,7 +97,7 @@ Slot Holds::Begin(Context& context, Slot resource_slot, const Claim& claim, Toke
   lease.tenant = claim.tenant;
   lease.session = claim.session;
   lease.ttl = claim.ttl;
-  lease.provisional = cause == Cause::kHandedOver;
+  lease.provisional = claim.provisional;
   lease.promise = lease.provisional ? std::min(claim.ttl, kProvisionalMax) : claim.ttl;
   lease.granted_at = context.now;
   lease.renewed_at = context.now;

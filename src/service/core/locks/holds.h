@@ -27,6 +27,7 @@ struct Claim {
   const std::vector<MetadataEntry>* metadata = nullptr;
   const std::string* value = nullptr;
   std::optional<Share> share = {};
+  bool provisional = false;
 };
 
 struct LeaseEnd {
@@ -58,7 +59,7 @@ class Holds {
   // Whether a hold with this share, or an exclusive one, may begin now (H1, H2, H6). Both a new
   // request and a hand-over are decided by this.
   bool Fits(const Resource& resource, const std::optional<Share>& share) const;
-  // The claim must fit, and the token must be new. A grant from the queue is provisional.
+  // The claim must fit, and the token must be new.
   Slot Begin(Context& context, Slot resource, const Claim& claim, Token token, Cause cause);
   // Frees the slot of the lease. With `may_delay`, a lock-delay follows if the cause requires it.
   void End(Context& context, Slot slot, const LeaseEnd& end, bool may_delay);

@@ -209,8 +209,9 @@ class Locks final : public Part {
   // Remembers the refusal under `record`, unless that is kNoSlot.
   Refused Refuse(Context& context, RefusalCode code, Slot resource, Slot record);
 
-  // changes.cc. Returns the owner of the first attached waiter that has not given up by `free_at`.
-  std::string NextOwner(const Resource& resource, Timestamp free_at) const;
+  // changes.cc. Returns the owner of the first attached waiter that has not given up by `free_at`,
+  // if it fits when the holder with this token has left. The token 0 stands for all holders.
+  std::string NextOwner(const Resource& resource, Token token, Timestamp free_at) const;
 
   // reads.cc. Returns null unless the lock has an exclusive lease that is not over.
   const Lease* FindExclusive(const Look& look, const std::string& name) const;

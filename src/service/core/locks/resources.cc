@@ -13,7 +13,20 @@ void PrefetchResource(const Resource& resource) {
   __builtin_prefetch(reinterpret_cast<const char*>(&resource) + kCacheLineBytes);
 }
 
+// A location is above 0 and has few bits, while positions rise without bound.
+SlotIndex::Location LocationOf(std::uint64_t position) {
+  return position % kTransitionsMax + 1;
+}
+
+bool IsEnd(const Transition& transition) {
+  return transition.cause != Cause::kAcquired && transition.cause != Cause::kHandedOver;
+}
+
 }  // namespace
+
+std::uint64_t HashOfLeaseId(const Id128& id) {
+  return Hash64({reinterpret_cast<const char*>(id.data()), id.size()});
+}
 
 Slot Resources::Find(NamespaceId id, std::string_view name) const {
   return static_cast<Slot>(index_.Find(Hash64(name, id), [&](SlotIndex::Location location) {
@@ -58,6 +71,10 @@ void Resources::AddTransition(const Context& context, const Lease& lease, Cause 
   Resource& resource = slab_[lease.resource];
   HF_CHECK(resource.in_use(), "a resource is not forgotten while it gets a transition");
   if (history_.full()) {
+    if (const Transition& first = history_.At(history_.first());
+        IsEnd(first) && FindEnd(first.resource, first.lease_id) == history_.first()) {
+      ends_.Erase(HashOfLeaseId(first.lease_id), LocationOf(history_.first()));
+    }
     const Slot oldest = history_.DropOldest();
     --slab_[oldest].transitions;
     ForgetIfIdle(oldest);
@@ -73,11 +90,46 @@ void Resources::AddTransition(const Context& context, const Lease& lease, Cause 
   history_.Add(transition, lease.owner, lease.reason);
   resource.last_transition = history_.last();
   ++resource.transitions;
+  if (shared_holders.has_value()) {
+    IndexEnds(history_.last());
+  }
+}
+
+// `position` is that of a shared hold's transition.
+void Resources::IndexEnds(std::uint64_t position) {
+  const Transition& transition = history_.At(position);
+  if (!IsEnd(transition)) {
+    position = transition.previous;
+    if (!history_.Has(position) || history_.At(position).shared_holders().has_value()) {
+      return;
+    }
+  }
+  ends_.Insert(HashOfLeaseId(history_.At(position).lease_id), LocationOf(position));
+}
+
+std::uint64_t Resources::FindEnd(Slot resource, const Id128& lease_id) const {
+  if (ends_.size() == 0) {
+    return 0;
+  }
+  std::uint64_t position = 0;
+  const bool is_found = 0 != ends_.Find(HashOfLeaseId(lease_id), [&](SlotIndex::Location location) {
+    position = history_.first() +
+               (location + kTransitionsMax - LocationOf(history_.first())) % kTransitionsMax;
+    return history_.Has(position) && history_.At(position).lease_id == lease_id &&
+           history_.At(position).resource == resource;
+  });
+  return is_found ? position : 0;
 }
 
 Cause Resources::HowItEnded(NamespaceId id, std::string_view name, const Id128& lease_id) const {
   const Slot slot = Find(id, name);
-  std::uint64_t position = slot == kNoSlot ? 0 : slab_[slot].last_transition;
+  if (slot == kNoSlot) {
+    return Cause::kNeverHeld;
+  }
+  if (const std::uint64_t end = FindEnd(slot, lease_id); end != 0) {
+    return history_.At(end).cause;
+  }
+  std::uint64_t position = slab_[slot].last_transition;
   for (std::size_t seen = 0; seen < kTransitionsSearched && history_.Has(position); ++seen) {
     const Transition& transition = history_.At(position);
     if (transition.lease_id == lease_id) {
@@ -157,6 +209,9 @@ void Resources::LoadHistory(ArchiveReader& reader, const std::vector<Slot>& slot
     }
     transition.resource = slots[ordinal];
     history_.Add(transition, owner, reason);
+    if (transition.shared_holders().has_value()) {
+      IndexEnds(history_.last());
+    }
   }
 }
 

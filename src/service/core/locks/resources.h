@@ -16,6 +16,8 @@
 
 namespace holdfast::core {
 
+std::uint64_t HashOfLeaseId(const Id128& id);
+
 class Resources {
  public:
   // `namespaces` must outlive the table.
@@ -43,7 +45,7 @@ class Resources {
   // `shared_holders` is set for a shared hold, and says how many there are afterwards.
   void AddTransition(const Context& context, const Lease& lease, Cause cause,
                      std::optional<std::uint32_t> shared_holders);
-  // Returns the cause of the lease's newest transition, or kNeverHeld if it is not remembered.
+  // Returns how a lease that is not current has ended, or kNeverHeld if that is not remembered.
   Cause HowItEnded(NamespaceId id, std::string_view name, const Id128& lease_id) const;
   // Returns the newest transitions of a resource, newest first.
   std::vector<TransitionView> ViewTransitions(const Resource& resource) const;
@@ -62,11 +64,18 @@ class Resources {
   std::string FindInconsistency(const std::vector<Slot>& all) const;
 
  private:
+  void IndexEnds(std::uint64_t position);
+  // Returns the position of the end of this lease if it is in `ends_`, and otherwise 0.
+  std::uint64_t FindEnd(Slot resource, const Id128& lease_id) const;
+
   Namespaces& namespaces_;
   Slab<Resource> slab_;
   SlotIndex index_;
   mutable NameOrder names_{slab_};
   History history_;
+  // One batch can add more transitions to a shared lock than a search would walk through. This
+  // therefore finds the end of each shared lease by its ID, and that of the lease before them.
+  SlotIndex ends_;
 };
 
 }  // namespace holdfast::core
