@@ -24,6 +24,9 @@ std::size_t ReservationFor(const engine::Request& request) {
   if (const auto* leases = std::get_if<core::ReadLeases>(query)) {
     return leases->name.empty() && leases->page_size != 1 ? kLeaseListBytes : 0;
   }
+  if (const auto* holders = std::get_if<core::ListHolders>(query)) {
+    return holders->page_size != 1 ? kPageBytes : 0;
+  }
   const auto is_one_of = [query]<typename... Lists>(core::Types<Lists...> /*lists*/) {
     return (std::holds_alternative<Lists>(*query) || ...);
   };

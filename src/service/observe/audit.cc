@@ -375,10 +375,10 @@ void AuditLog::Append(std::vector<AuditRecord>&& records) {
   }
   {
     const std::lock_guard<std::mutex> lock(mutex_);
-    if (queue_.size() + records.size() > options_.queue_max) {
-      dropped_ += records.size();
-      return;
-    }
+    // The commands of a batch come first, so a break is logged even if not all of its events fit.
+    const std::size_t kept = std::min(records.size(), options_.queue_max - queue_.size());
+    dropped_ += records.size() - kept;
+    records.resize(kept);
     if (queue_.empty()) {
       queue_.swap(records);
     } else {

@@ -238,9 +238,9 @@ TEST_F(AuditTest, CountsWhatDidNotFit) {
   }
   audit_->OnApplied(batch, applied);
   const auto lines = Lines();
-  ASSERT_EQ(lines.size(), 1U);
-  EXPECT_EQ(lines[0]["kind"], "gap");
-  EXPECT_EQ(lines[0]["dropped"], 4);
+  ASSERT_EQ(lines.size(), 4U);
+  EXPECT_EQ(lines[3]["kind"], "gap");
+  EXPECT_EQ(lines[3]["dropped"], 1);
 }
 
 TEST_F(AuditTest, TheFileIsPrivateAndAppendedTo) {

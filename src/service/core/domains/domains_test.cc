@@ -115,6 +115,28 @@ TEST_F(DomainsTest, LargeDomainEndsOverSeveralBatchesAndGrantsNothingMeanwhile) 
   EXPECT_EQ(machine_->last_token(), last);
 }
 
+TEST_F(DomainsTest, HoldersOfOneSharedLockAreRevokedAndEndedWithinTheBudget) {
+  Apply({{{}, {}, SetFeatureLevel{kSharedLocksLevel}}});
+  std::vector<Command> commands;
+  for (std::size_t i = 0; i < kDuePerBatchMax + 10; ++i) {
+    std::get<Acquire>(commands.emplace_back(Lock("r")).body).share = Share{};
+  }
+  Apply(commands);
+  const auto expect_two_batches = [&](const Command& command, EventKind kind) {
+    const auto count = [&] {
+      return std::count_if(applied_.events.begin(), applied_.events.end(),
+                           [&](const Event& event) { return event.kind == kind; });
+    };
+    Apply({command});
+    EXPECT_EQ(count(), static_cast<std::ptrdiff_t>(kDuePerBatchMax));
+    Apply({});
+    EXPECT_EQ(count(), 10);
+  };
+  expect_two_batches({{}, {}, DrainDomain{{}, {"eu", 1}, "b"}}, EventKind::kRevoking);
+  GiveTo("b");
+  expect_two_batches(TopologyCommand(), EventKind::kEnded);
+}
+
 TEST_F(DomainsTest, PromiseIsRefusedForADomainWithALaterEpoch) {
   GiveTo("b");
   ApplyTopology();

@@ -1,6 +1,7 @@
 // The methods of Locks that domains need: blocking grants, and ending or revoking all locks of a
 // namespace when its domain moves to another region.
 #include <algorithm>
+#include <utility>
 
 #include "common/base/planted.h"
 #include "service/core/locks/locks.h"
@@ -38,8 +39,9 @@ std::optional<Refused> Locks::WhyBarred(Context& context, NamespaceId id, std::s
   return refused;
 }
 
-// Refuses all waiters of a namespace and calls `act` on each of its resources, starting at `next`.
-// Returns false if the batch's budget is used up first; `next` then says where to continue.
+// Refuses all waiters of a namespace and calls `act` on each of its resources, starting at `next`,
+// until `act` returns true for it. Returns false if the batch's budget is used up first; `next`
+// then says where to continue.
 template <typename Act>
 bool Locks::Sweep(Context& context, NamespaceId id, std::string& next, const Act& act) {
   const ResourcesByName& names = resources_.names().AllOf(id);
@@ -55,33 +57,46 @@ bool Locks::Sweep(Context& context, NamespaceId id, std::string& next, const Act
     const Resource& resource = resources_[at->second];
     if (resource.queue != nullptr) {
       Leave(context, resource.queue->all.first, RefusalCode::kGrantsBlocked, Cause::kNone);
-    } else {
-      next = resource.name + '\0';
-      act(at->second);
+    } else if (std::string after = resource.name + '\0'; act(at->second)) {
+      next = std::move(after);
     }
   }
 }
 
 bool Locks::EndAll(Context& context, NamespaceId id, std::string& next) {
   return Sweep(context, id, next, [&](Slot slot) {
-    while (resources_[slot].held()) {
+    if (resources_[slot].held()) {
       holds_.End(context, Holds::Oldest(resources_[slot]), {context.now, Cause::kNamespaceDeleted},
                  /*may_delay=*/false);
     }
+    if (resources_[slot].held()) {
+      return false;
+    }
     holds_.EndDelays(context, slot, Timestamp::max());
     resources_.ForgetIfIdle(slot);
+    return true;
   });
 }
 
 bool Locks::RevokeAll(Context& context, NamespaceId id, const std::string& reason,
                       std::string& next) {
   return Sweep(context, id, next, [&](Slot slot) {
+    bool is_finished = true;
+    bool is_paid = true;  // Sweep has charged the budget for one lease.
     holds_.ForEachOf(resources_[slot], 0, [&](Slot lease) {
-      if (!holds_[lease].revoking && !holds_.IsOver(context.floors, holds_[lease], context.now)) {
+      if (holds_[lease].revoking || holds_.IsOver(context.floors, holds_[lease], context.now)) {
+        return true;
+      }
+      if (!std::exchange(is_paid, false)) {
+        is_finished = context.due_left > 0;
+        context.due_left -= is_finished ? 1 : 0;
+      }
+      if (is_finished) {
         holds_.Revoke(context, lease, reason);
       }
-      return true;
+      return is_finished;
     });
+    return is_finished;
   });
 }
 
