@@ -14,6 +14,7 @@
 #include "tools/sim/faults.h"
 #include "tools/sim/gossip_run.h"
 #include "tools/sim/lock_probe.h"
+#include "tools/sim/sharing.h"
 #include "tools/sim/worker.h"
 
 namespace holdfast::sim {
@@ -47,7 +48,13 @@ std::set<std::string> DisabledFaults(const RunOptions& options) {
 class AgentsRun {
  public:
   explicit AgentsRun(const RunOptions& options)
-      : options_(options), dice_(Dice(options.seed).Split(1)), cluster_(options.seed, 3) {
+      : options_(options),
+        dice_(Dice(options.seed).Split(1)),
+        worker_options_(Worker::OptionsFor(dice_.Split(500).OneIn(3))),
+        cluster_(options.seed, 3) {
+    if (worker_options_.shares) {
+      cluster_.options.engine.initial_level = core::kSharedLocksLevel;
+    }
     if (options.timeline) {
       cluster_.KeepTimeline();
     }
@@ -60,9 +67,12 @@ class AgentsRun {
       AgentSite& agent = *agents_[static_cast<std::size_t>(i % kAgents)];
       auto worker = std::make_unique<Worker>(agent, resources_, log_, i,
                                              dice_.Split(10 + static_cast<std::uint64_t>(i)),
-                                             Worker::Options{});
+                                             worker_options_);
       worker->was_granted = [this](const std::string& /*handle*/, std::uint64_t token) {
         return token <= last_token_;
+      };
+      worker->on_access = [this](const Belief& hold) {
+        holds_.OnAccess("default", hold, BeliefsAbout(hold.resource));
       };
       clients.push_back(worker.get());
       processes_.push_back({&agent, "worker" + std::to_string(i), std::move(worker)});
@@ -224,7 +234,16 @@ class AgentsRun {
     }
   }
 
+  std::vector<Belief> BeliefsAbout(const std::string& resource) const {
+    std::vector<Belief> beliefs;
+    for (const Process& process : processes_) {
+      process.worker->AddBeliefs(resource, beliefs);
+    }
+    return beliefs;
+  }
+
   void OnApplied(const core::Batch& batch, const core::Applied& applied) {
+    CountSharing(cluster_, batch, applied);
     for (const core::Event& event : applied.events) {
       cluster_.Tell(fmt::format("entry {}: {} {} of {} {} {}", batch.index,
                                 EventKindName(event.kind), event.resource, event.owner, event.token,
@@ -244,11 +263,11 @@ class AgentsRun {
 
   void OnEnded(const core::Event& event) {
     held_.erase(event.token);
-    for (const Process& process : processes_) {
-      if (process.worker->BelievesToHold(event.resource) == event.token) {
-        cluster_.Violated(fmt::format("I8: {} still acts on {} with token {} when that ends as {}",
-                                      process.name, event.resource, event.token,
-                                      CauseName(event.cause)));
+    for (const Belief& hold : BeliefsAbout(event.resource)) {
+      if (hold.token == event.token) {
+        cluster_.Violated(
+            fmt::format("I8: a process still acts on {} with token {} when that ends as {}",
+                        event.resource, event.token, CauseName(event.cause)));
       }
     }
   }
@@ -315,16 +334,17 @@ class AgentsRun {
   // Kills each process in turn. Without faults, its locks must be free at once.
   void KillEachProcess() {
     for (Process& process : processes_) {
-      std::vector<core::Token> tokens;
-      for (std::uint64_t i = 0; i < Worker::Options{}.resources; ++i) {
-        tokens.push_back(process.worker->BelievesToHold("r" + std::to_string(i)));
+      std::vector<Belief> holds;
+      for (std::uint64_t i = 0; i < worker_options_.resources; ++i) {
+        process.worker->AddBeliefs("r" + std::to_string(i), holds);
       }
       Kill(process);
       cluster_.RunFor(kReleaseTimeout);
-      for (const core::Token token : tokens) {
-        cluster_.counts()["lock of a dead process released"] += token != 0 ? 1 : 0;
-        if (held_.contains(token) && token >= known_from_[process.agent]) {
-          cluster_.Violated(fmt::format("a dead process keeps token {}: {}", token, process.name));
+      for (const Belief& hold : holds) {
+        ++cluster_.counts()["lock of a dead process released"];
+        if (held_.contains(hold.token) && hold.token >= known_from_[process.agent]) {
+          cluster_.Violated(
+              fmt::format("a dead process keeps token {}: {}", hold.token, process.name));
         }
       }
     }
@@ -350,10 +370,12 @@ class AgentsRun {
 
   const RunOptions& options_;
   Dice dice_;
+  const Worker::Options worker_options_;
   engine::WatchHub hub_;
   Cluster cluster_;
   std::vector<std::unique_ptr<AgentSite>> agents_;
   Resources resources_;
+  HoldChecker holds_{cluster_};
   ClientLog log_;
   std::vector<Process> processes_;
   std::optional<Faults> faults_;
@@ -385,6 +407,10 @@ const std::vector<std::string>& RareEventsOfAgents() {
                                                   "holds taken up after a restart",
                                                   "hold lost",
                                                   "value proclaimed",
+                                                  "access beside another holder",
+                                                  "hand-over to several readers",
+                                                  "reader refused behind a waiter",
+                                                  "one of several holders broken",
                                                   "lock of a dead process released",
                                                   "suspicion refuted",
                                                   "member found dead",

@@ -7,6 +7,7 @@
 #include <fmt/core.h>
 
 #include "common/base/errors.h"
+#include "tools/sim/sharing.h"
 #include "tools/sim/translate.h"
 
 namespace holdfast::sim {
@@ -14,6 +15,14 @@ namespace {
 
 client::Failure SimulatedFailure(client::FailureKind kind) {
   return {kind, UnavailableError("simulated"), {}};
+}
+
+bool IsGrantedInAnotherMode(const client::Request& request, const client::Reply& reply) {
+  const auto* acquire = std::get_if<client::AcquireRequest>(&request);
+  const auto* result = std::get_if<client::AcquireResult>(&reply);
+  return result != nullptr && result->granted() != nullptr &&
+         !IsOfMode(SharedHoldOf(*result->granted()),
+                   acquire != nullptr ? ShareOf(*acquire) : std::nullopt);
 }
 
 }  // namespace
@@ -229,6 +238,11 @@ void Client::CompleteAttempt(client::AttemptId attempt,
     }
     const PendingAttempt pending = std::move(found->second);
     pending_.erase(found);
+    if (const auto* reply = std::get_if<client::Reply>(&outcome);
+        reply != nullptr && IsGrantedInAnotherMode(pending.request, *reply)) {
+      site_.Violated("H1: " + name_ +
+                     " is granted another mode, limit or permits than it asked for");
+    }
     // The log must not record a failure while a duplicate of the request may still take effect.
     if (!pending.repeated || std::holds_alternative<client::Reply>(outcome)) {
       log_.Ended(pending.log_index, outcome, site_.now());

@@ -1,6 +1,7 @@
 #include "tools/sim/client_log.h"
 
 #include "common/base/overloaded.h"
+#include "tools/sim/translate.h"
 
 namespace holdfast::sim {
 namespace {
@@ -27,6 +28,7 @@ void Write(const client::AcquireResult& result, ClientOp& op) {
     op.token = grant->fencing_token;
     op.remaining = grant->remaining;
     op.provisional = grant->provisional;
+    op.hold = SharedHoldOf(*grant);
   } else {
     op.refusal = static_cast<core::RefusalCode>(result.refused()->code);
     op.cause = CauseOf(result.refused()->cause);
@@ -82,6 +84,7 @@ void DescribeAcquire(const client::AcquireRequest& request, ClientOp& op) {
   op.session = request.session_id;
   op.ttl = request.ttl.value_or(Duration{});
   op.wait = request.wait;
+  op.share = ShareOf(request);
 }
 
 void Describe(const client::Request& request, ClientOp& op) {

@@ -10,6 +10,11 @@ namespace {
 
 using check::ClientRule;
 
+bool IsAboutOverlap(ClientRule rule) {
+  return rule == ClientRule::kI7 || rule == ClientRule::kCompatibility ||
+         rule == ClientRule::kLimit || rule == ClientRule::kSlot || rule == ClientRule::kFence;
+}
+
 // Returns whether the contradicting operations lie on both sides of the discontinuity.
 bool Straddles(const check::ClientViolation& violation, const std::vector<check::ClientOp>& history,
                const Discontinuity& discontinuity) {
@@ -22,8 +27,8 @@ bool Straddles(const check::ClientViolation& violation, const std::vector<check:
   if (violation.rule == ClientRule::kLinearizable) {
     return true;  // The search names only the place where it got stuck, which may be anywhere.
   }
-  if (violation.rule == ClientRule::kI7) {
-    // The rule is that a lease does not end before its promised time. The grant or renewal that
+  if (IsAboutOverlap(violation.rule)) {
+    // These rules say that a lease does not end before its promised time. The grant or renewal that
     // made the promise may be missing from the operations, or an agent may have passed on an
     // earlier one.
     first -= kMixedTtlMax;
@@ -72,7 +77,7 @@ const char* ExemptionFor(const check::ClientViolation& violation,
   if (straddles && IsAboutForgottenState(violation, history[violation.ops.front()])) {
     return kForgottenState;
   }
-  if (straddles && circumstances.fenced_domain && violation.rule == ClientRule::kI7) {
+  if (straddles && circumstances.fenced_domain && IsAboutOverlap(violation.rule)) {
     return kFencedOverlap;
   }
   if (violation.rule == ClientRule::kLinearizable &&

@@ -29,6 +29,14 @@ inline constexpr const char* kAgentEndsFirst = "exempt: an agent ends a lease be
 // the block ends.
 inline constexpr const char* kRestoredLimit = "exempt: quota leases of a lost, larger limit";
 
+// docs/operating/backup.md: the first shared grant after a restore begins a new generation. If the
+// block was lifted, guards then reject restored readers whose leases still run.
+inline constexpr const char* kRestoredReaderFenced = "exempt: a restored reader is fenced out";
+
+// docs/operating/regions.md: a new alias raises the tokens of its target, but not the generation of
+// a lock that is held there. Guards that have seen the local tokens reject that generation.
+inline constexpr const char* kAliasJoinsGeneration = "exempt: a generation is older than its alias";
+
 // A period in which a namespace lost its state, through a restore, a recovery or a change of
 // region.
 struct Discontinuity {

@@ -8,11 +8,13 @@
 
 namespace holdfast::sim {
 
-// Add a new load at the end and give it its own generator, dice.Split(500) and so on. Then the
+// Add a new load at the end and give it its own generator, dice.Split(600) and so on. Then the
 // clients of the other loads draw the same random numbers as before.
-std::vector<std::unique_ptr<Load>> MakeLoads(Site& site, int clients, const Dice& dice) {
+std::vector<std::unique_ptr<Load>> MakeLoads(Site& site, int clients, const Dice& dice,
+                                             std::uint32_t first_level) {
   std::vector<std::unique_ptr<Load>> loads;
-  loads.push_back(std::make_unique<LockLoad>(site, clients, dice));
+  const bool shares = first_level >= core::kSharedLocksLevel && !dice.Split(500).OneIn(3);
+  loads.push_back(std::make_unique<LockLoad>(site, clients, dice, shares));
   if (const Dice quota_dice = dice.Split(100); Dice(quota_dice).OneIn(4)) {
     loads.push_back(std::make_unique<QuotaLoad>(site, quota_dice));
   }

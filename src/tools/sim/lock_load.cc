@@ -8,6 +8,7 @@
 #include "common/base/id.h"
 #include "tools/sim/cluster.h"
 #include "tools/sim/lock_probe.h"
+#include "tools/sim/sharing.h"
 
 namespace holdfast::sim {
 namespace {
@@ -17,16 +18,19 @@ constexpr std::ptrdiff_t kMassExpiry = 4;
 
 }  // namespace
 
-LockLoad::LockLoad(Site& site, int clients, const Dice& dice) : site_(site), dice_(dice.Split(9)) {
+LockLoad::LockLoad(Site& site, int clients, const Dice& dice, bool shares)
+    : site_(site), options_(Worker::OptionsFor(shares)), dice_(dice.Split(9)) {
   if (auto* cluster = dynamic_cast<Cluster*>(&site); cluster != nullptr && dice_.OneIn(2)) {
     balancer_ = std::make_unique<Balancer>(*cluster, dice_.Split(1));
   }
   for (int i = 0; i < clients; ++i) {
-    workers_.push_back(std::make_unique<Worker>(site, resources_, log_, i,
-                                                dice.Split(10 + static_cast<std::uint64_t>(i)),
-                                                Worker::Options{}));
+    workers_.push_back(std::make_unique<Worker>(
+        site, resources_, log_, i, dice.Split(10 + static_cast<std::uint64_t>(i)), options_));
     workers_.back()->was_granted = [this](const std::string& lease, std::uint64_t token) {
       return granted_.contains({lease, token});
+    };
+    workers_.back()->on_access = [this](const Belief& hold) {
+      holds_.OnAccess("default", hold, BeliefsAbout(hold.resource));
     };
     if (balancer_ != nullptr && i % 4 != 3) {
       workers_.back()->UseBalancer(*balancer_);
@@ -43,7 +47,7 @@ std::vector<Client*> LockLoad::clients() {
 }
 
 // A lock-delay would hide a client that acts for too long. Without one, the next client gets the
-// lock exactly at the deadline.
+// lock exactly at the deadline. Only runs with shared locks may have one, to see what it reserves.
 void LockLoad::Prepare() {
   core::ChangeNamespace change;
   change.name = "default";
@@ -51,6 +55,10 @@ void LockLoad::Prepare() {
   change.patch.lock_delay = Duration::zero();
   if (dice_.OneIn(2)) {  // The default is longer than any wait of a worker.
     change.patch.detach_grace = dice_.UpTo(Seconds(1));
+  }
+  if (options_.shares) {
+    change.patch.lock_delay = dice_.OneIn(3) ? Duration::zero() : dice_.UpTo(Seconds(5));
+    site_.scheduler().In(Seconds(5), [this] { ChangeHoldersLimit(); });
   }
   if (balancer_ != nullptr) {
     balancer_->Start();
@@ -64,7 +72,30 @@ void LockLoad::Prepare() {
   }
 }
 
-void LockLoad::OnApplied(const core::Batch& /*batch*/, const core::Applied& applied) {
+void LockLoad::ChangeHoldersLimit() {
+  if (is_ending_) {
+    return;
+  }
+  core::ChangeNamespace change;
+  change.name = "default";
+  change.patch.holders_per_resource = DrawHoldersPerResource(dice_);
+  const auto node = static_cast<int>(dice_.Below(static_cast<std::uint64_t>(site_.size())));
+  if (site_.IsUp(node) && !site_.IsPaused(node)) {
+    site_.Serve(node, core::Command{"admin", "", change}, [](engine::Reply&& /*reply*/) {});
+  }
+  site_.scheduler().In(dice_.UpTo(Seconds(10)), [this] { ChangeHoldersLimit(); });
+}
+
+std::vector<Belief> LockLoad::BeliefsAbout(const std::string& resource) const {
+  std::vector<Belief> beliefs;
+  for (const auto& worker : workers_) {
+    worker->AddBeliefs(resource, beliefs);
+  }
+  return beliefs;
+}
+
+void LockLoad::OnApplied(const core::Batch& batch, const core::Applied& applied) {
+  CountSharing(site_, batch, applied);
   CountRareOutcomes(applied);
   for (const core::Event& event : applied.events) {
     if (event.kind == core::EventKind::kGranted) {
@@ -73,15 +104,18 @@ void LockLoad::OnApplied(const core::Batch& /*batch*/, const core::Applied& appl
   }
 }
 
-// At the moment of a grant, no client may still believe that it holds the lock with an older token.
+// At the moment of a grant, it must fit beside all older holds that clients still believe in.
 void LockLoad::OnGranted(const core::Event& event) {
   granted_.emplace(ToHex(event.capability), event.token);
-  for (const auto& worker : workers_) {
-    const std::uint64_t token = worker->BelievesToHold(event.resource);
-    if (token != 0 && token < event.token) {
-      site_.Violated(fmt::format("I8: a client still acts on {} with token {} when {} is granted",
-                                 event.resource, token, event.token));
-    }
+  std::vector<Belief> holds = BeliefsAbout(event.resource);
+  std::erase_if(holds, [&](const Belief& hold) { return hold.token >= event.token; });
+  Belief& granted = holds.emplace_back(Belief{event.resource, event.token});
+  if (event.shared.has_value()) {
+    granted.shared = core::SharedHold{.share = event.shared->share, .slot = event.shared->slot};
+  }
+  if (const std::string conflict = FindConflict(holds); !conflict.empty()) {
+    site_.Violated(fmt::format("I8: a client still acts on {} when {} is granted: {}",
+                               event.resource, event.token, conflict));
   }
 }
 
@@ -104,6 +138,7 @@ void LockLoad::CountRareOutcomes(const core::Applied& applied) {
 }
 
 void LockLoad::CheckAtEnd() {
+  is_ending_ = true;
   CheckClientHistories();
   CheckLocksAreAvailable();
 }
@@ -118,7 +153,7 @@ void LockLoad::CheckClientHistories() {
 
 // Every lock must be available again, which shows that no lease or waiter was left behind.
 void LockLoad::CheckLocksAreAvailable() {
-  for (std::uint64_t i = 0; i < Worker::Options{}.resources && site_.violation().empty(); ++i) {
+  for (std::uint64_t i = 0; i < options_.resources && site_.violation().empty(); ++i) {
     const std::string resource = "r" + std::to_string(i);
     const ProbedLock lock = ProbeLock(site_, resource, "last-" + resource, kLockWithin);
     if (!lock.token) {

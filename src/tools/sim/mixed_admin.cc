@@ -6,6 +6,7 @@
 #include "service/core/domains/domains.h"
 #include "service/core/limits.h"
 #include "tools/sim/region_client.h"
+#include "tools/sim/sharing.h"
 
 namespace holdfast::sim {
 namespace {
@@ -33,6 +34,8 @@ MixedAdmin::MixedAdmin(Deployment& deployment, MixedLocks& locks, const MixedPla
   if (dice_.OneIn(3) || plan.limits || plan.kubernetes_leases || plan.jobs) {
     level_ = std::min(known_level, is_behind ? kLastReleaseLevel : core::kFeatureLevelMax);
   }
+  // During an upgrade, shared requests are rejected until the level has been raised.
+  level_ = plan.shared_locks ? known_level : level_;
   const BootTime now = deployment.site().now();
   upgrade_at_ = now + dice_.UpTo(duration);
   alias_at_ = now + (dice_.OneIn(3) ? Duration{} : dice_.UpTo(duration / 2));
@@ -59,6 +62,9 @@ core::PolicyPatch MixedAdmin::DrawPolicy(bool fenced) {
   patch.lock_delay = !fenced && dice_.OneIn(3) ? kMixedLockDelayMax : Duration{};
   const Duration hold_max = dice_.Between(Seconds(2), Seconds(10));
   patch.hold_max = plan_.policy_changes && dice_.OneIn(4) ? hold_max : Duration{};
+  if (plan_.shared_locks && !plan_.upgrade) {
+    patch.holders_per_resource = DrawHoldersPerResource(dice_);
+  }
   return patch;
 }
 
@@ -255,12 +261,15 @@ StateLoss::Arguments MixedAdmin::ArgumentsFor(StateLoss::Kind kind) const {
   return arguments;
 }
 
-void MixedAdmin::OnStateLost() {
+void MixedAdmin::OnStateLost(BootTime from) {
   region_needs_recovery_ = plan_.regions;
   logged_promises_.clear();
   // The block includes a failover grace, which an administrator need not wait for.
-  const bool lifts = dice_.OneIn(3) && !plan_.reserves;
-  lift_at_ = lifts ? deployment_.site().now() + kMixedTtlMax + kMixedLockDelayMax : BootTime::max();
+  const bool lifts = dice_.OneIn(plan_.shared_locks ? 2 : 3) && !plan_.reserves;
+  // Lost leases of locks run out during the downtime, whereas restored ones do not. Counting from
+  // its start therefore lets new shared holds meet restored ones.
+  const BootTime start = plan_.shared_locks && !plan_.quota ? from : deployment_.site().now();
+  lift_at_ = lifts ? start + kMixedTtlMax + kMixedLockDelayMax : BootTime::max();
 }
 
 void MixedAdmin::LiftBlock() {

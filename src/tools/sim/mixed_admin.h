@@ -29,8 +29,8 @@ class MixedAdmin {
   void OnBackup() { promises_grew_ = false; }
   // Returns what the manual tells an operator to pass to this kind of recovery.
   StateLoss::Arguments ArgumentsFor(StateLoss::Kind kind) const;
-  // Schedules the steps that follow a restore or recovery.
-  void OnStateLost();
+  // Schedules the steps that follow a restore or recovery. The nodes have been down since `from`.
+  void OnStateLost(BootTime from);
 
  private:
   enum class AliasState { kLocal, kCreating, kInForce, kRemoving, kRemoved };

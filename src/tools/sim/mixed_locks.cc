@@ -7,6 +7,7 @@
 #include <fmt/core.h>
 
 #include "tools/sim/region_client.h"
+#include "tools/sim/sharing.h"
 
 namespace holdfast::sim {
 namespace {
@@ -24,6 +25,7 @@ void ForgetResponse(check::ClientOp& op) {
   op.answer = check::ClientAnswer::kNone;
   op.answered.reset();
   op.cancel.reset();
+  op.hold.reset();
 }
 
 // Returns the history as it was at `end`, when later responses had not arrived yet.
@@ -44,7 +46,7 @@ std::vector<check::ClientOp> HistoryBefore(const std::vector<check::ClientOp>& h
 
 // Returns the history from `start` on, as if the namespace had begun then. Earlier acquires may
 // still take effect. Until its first new grant a lock may have a restored holder, whom this history
-// lacks.
+// lacks. A shared grant proves this only once restored shared holds must have ended.
 std::vector<check::ClientOp> HistoryAfter(const std::vector<check::ClientOp>& history,
                                           BootTime start) {
   std::map<std::string, BootTime> first_grants;
@@ -52,7 +54,8 @@ std::vector<check::ClientOp> HistoryAfter(const std::vector<check::ClientOp>& hi
     if (op.invoked >= start && op.kind == check::ClientOpKind::kAcquire &&
         op.answer == check::ClientAnswer::kYes) {
       BootTime& first = first_grants.try_emplace(op.resource, BootTime::max()).first->second;
-      first = std::min(first, op.answered.value_or(first));
+      const BootTime earliest = op.share.has_value() ? start + kMixedTtlMax : start;
+      first = std::min(first, std::max(op.answered.value_or(first), earliest));
     }
   }
   std::vector<check::ClientOp> after;
@@ -99,41 +102,47 @@ MixedLocks::MixedLocks(Deployment& deployment, engine::WatchHub& hub, const Mixe
                        Dice dice)
     : deployment_(deployment),
       hub_(hub),
+      plan_(plan),
       dice_(std::move(dice)),
+      holds_(deployment.site()),
       domain_epochs_(static_cast<std::size_t>(deployment.size())) {
   Cluster& home = deployment.region(0);
-  AddWorker(home, 0, kLocalNamespace, plan.sessions);
-  AddWorker(home, 0, kLocalNamespace, plan.sessions);
+  holds_.may_overlap = std::bind_front(&MixedLocks::MayOverlap, this);
+  holds_.may_reject = std::bind_front(&MixedLocks::MayReject, this);
+  for (int i = 0; i < (plan.shared_locks ? 5 : 2); ++i) {
+    AddWorker(home, 0, kLocalNamespace);
+  }
   for (int i = 0; plan.agents && i < kMixedAgents; ++i) {
     sessions::Options options;
     options.session_ttl = kMixedTtlMax;
     options.grace = Seconds(20);
     AgentSite& agent = *agents_.emplace_back(
         std::make_unique<AgentSite>(home, hub, "agent" + std::to_string(i), dice_.Next(), options));
-    AddWorker(agent, 0, kLocalNamespace, plan.sessions);
+    AddWorker(agent, 0, kLocalNamespace);
     if (plan.regions && i == 0) {
-      AddWorker(agent, 0, kAdvisoryDomainNamespace, plan.sessions);
+      AddWorker(agent, 0, kAdvisoryDomainNamespace);
     }
   }
   for (int region = 0; plan.regions && region < deployment.size(); ++region) {
-    AddWorker(deployment.region(region), region, kAdvisoryDomainNamespace, plan.sessions);
-    AddWorker(deployment.region(region), region, kFencedDomainNamespace, plan.sessions);
+    AddWorker(deployment.region(region), region, kAdvisoryDomainNamespace);
+    AddWorker(deployment.region(region), region, kFencedDomainNamespace);
   }
   for (int i = 0; plan.aliases && i < 2; ++i) {
-    AddWorker(home, 0, kAliasName, plan.sessions);
+    AddWorker(home, 0, kAliasName);
   }
   for (int region = 0; region < deployment.size(); ++region) {
     deployment.Observe(region, std::bind_front(&MixedLocks::OnApplied, this, region));
   }
 }
 
-void MixedLocks::AddWorker(Site& site, int region, const std::string& name_space, bool sessions) {
+void MixedLocks::AddWorker(Site& site, int region, const std::string& name_space) {
   const std::size_t number = workers_.size();
   // Some clients hold their locks for longer than the block after a recovery.
-  const Worker::Options options{.resources = kMixedResources,
+  const Worker::Options options{.resources = plan_.shared_locks ? 2 : kMixedResources,
                                 .wishes_max = 2,
-                                .sessions = sessions,
-                                .work_max = dice_.OneIn(4) ? Seconds(60) : Seconds(4)};
+                                .sessions = plan_.sessions,
+                                .work_max = dice_.OneIn(4) ? Seconds(60) : Seconds(4),
+                                .shares = plan_.shared_locks};
   auto worker =
       std::make_unique<Worker>(site, resources_[name_space], logs_[name_space],
                                static_cast<int>(number), dice_.Split(10 + number), options);
@@ -145,9 +154,7 @@ void MixedLocks::AddWorker(Site& site, int region, const std::string& name_space
   worker->was_granted = [this](const std::string& /*lease*/, core::Token token) {
     return granted_.contains(token);
   };
-  worker->on_write = [this, number](const std::string& resource, core::Token token) {
-    CheckWrite(workers_[number], resource, token);
-  };
+  worker->on_access = [this, number](const Belief& hold) { OnAccess(workers_[number], hold); };
   workers_.push_back({region, name_space, std::move(worker)});
 }
 
@@ -172,10 +179,12 @@ void MixedLocks::OnStateLost(BootTime from) {
   const Discontinuity loss{from, deployment_.site().now()};
   local_discontinuities_.push_back(loss);
   domain_discontinuities_.push_back(loss);
+  tokens_at_losses_.insert(highest_token_);
 }
 
 void MixedLocks::OnApplied(int region, const core::Batch& batch, const core::Applied& applied) {
   Site& site = deployment_.region(region);
+  CountSharing(site, batch, applied);
   std::uint64_t& epoch = domain_epochs_[static_cast<std::size_t>(region)];
   for (const core::Event& event : applied.events) {
     if (site.violation().empty() && deployment_.site().timeline().has_value()) {
@@ -188,6 +197,8 @@ void MixedLocks::OnApplied(int region, const core::Batch& batch, const core::App
       highest_token_ = std::max(highest_token_, event.token);
       if (event.name_space == kFencedDomainNamespace) {
         fenced_epochs_[event.token] = epoch;
+      } else if (event.name_space == kAliasName) {
+        tokens_before_alias_.insert(event.token);
       }
     } else if (event.kind == core::DomainMessages::kBegun && std::stoull(event.value) > 1) {
       epoch = std::stoull(event.value);
@@ -218,31 +229,36 @@ bool MixedLocks::SharesLocks(const PlacedWorker& a, const PlacedWorker& b) const
   return resolved(a) == resolved(b);
 }
 
-void MixedLocks::CheckWrite(const PlacedWorker& writer, const std::string& resource,
-                            core::Token token) {
-  Site& site = deployment_.site();
-  const auto report = [&](core::Token other, const std::string& what) {
-    if (writer.name_space == kFencedDomainNamespace &&
-        fenced_epochs_[token] != fenced_epochs_[other]) {
-      ++site.counts()[kFencedOverlap];
-    } else {
-      site.Violated(fmt::format("I8: a client acts on {}/{} with token {} {} token {}",
-                                writer.name_space, resource, token, what, other));
-    }
-  };
+void MixedLocks::OnAccess(const PlacedWorker& placed, const Belief& hold) {
+  std::vector<Belief> all;
   for (const PlacedWorker& other : workers_) {
-    if (&other == &writer || !SharesLocks(writer, other)) {
-      continue;
-    }
-    if (const core::Token held = other.worker->BelievesToHold(resource); held != 0) {
-      report(held, "while a client of " + other.name_space + " holds it with");
+    if (SharesLocks(placed, other)) {
+      other.worker->AddBeliefs(hold.resource, all);
     }
   }
-  core::Token& highest = written_[{writer.name_space, resource}];
-  if (token < highest) {
-    report(highest, "after a write with");
+  holds_.OnAccess(placed.name_space, hold, std::move(all));
+}
+
+const char* MixedLocks::MayOverlap(const std::string& name_space, core::Token a,
+                                   core::Token b) const {
+  return name_space == kFencedDomainNamespace && fenced_epochs_.at(a) != fenced_epochs_.at(b)
+             ? kFencedOverlap
+             : nullptr;
+}
+
+const char* MixedLocks::MayReject(const std::string& name_space, const Belief& hold,
+                                  core::Token fence) const {
+  if (fence <= hold.token) {
+    const bool joins_older = name_space == kAliasName && hold.shared.has_value() &&
+                             tokens_before_alias_.contains(fence) &&
+                             !tokens_before_alias_.contains(hold.token);
+    return joins_older ? kAliasJoinsGeneration : nullptr;
   }
-  highest = std::max(highest, token);
+  const auto loss = tokens_at_losses_.lower_bound(hold.token);
+  if (hold.shared.has_value() && loss != tokens_at_losses_.end() && *loss < fence) {
+    return kRestoredReaderFenced;
+  }
+  return MayOverlap(name_space, hold.token, fence);
 }
 
 // Tries once to acquire the lock, and releases it again. On failure, `response` says why.

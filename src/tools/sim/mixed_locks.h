@@ -1,6 +1,6 @@
 // The lock clients of a mixed run, in all of its regions and namespaces and behind its agents.
-// It checks what no single log can show: that two clients never act under the same lock, whatever
-// name, region or agent each of them uses, and across restores.
+// It checks what no single log can show: that clients never act under holds that exclude each
+// other, whatever name, region or agent each of them uses, and across restores.
 #pragma once
 
 #include <cstdint>
@@ -22,7 +22,8 @@ namespace holdfast::sim {
 
 class MixedLocks {
  public:
-  // `hub` must outlive the deployment, whose pending events may still refer to it.
+  // `hub` must outlive the deployment, whose pending events may still refer to it. `plan` must
+  // outlive this object.
   MixedLocks(Deployment& deployment, engine::WatchHub& hub, const MixedPlan& plan, Dice dice);
 
   std::vector<Client*> clients();
@@ -51,16 +52,20 @@ class MixedLocks {
     std::unique_ptr<Worker> worker;
   };
 
-  void AddWorker(Site& site, int region, const std::string& name_space, bool sessions);
+  void AddWorker(Site& site, int region, const std::string& name_space);
   void OnApplied(int region, const core::Batch& batch, const core::Applied& applied);
   bool SharesLocks(const PlacedWorker& a, const PlacedWorker& b) const;
-  void CheckWrite(const PlacedWorker& writer, const std::string& resource, core::Token token);
+  void OnAccess(const PlacedWorker& placed, const Belief& hold);
+  const char* MayOverlap(const std::string& name_space, core::Token a, core::Token b) const;
+  const char* MayReject(const std::string& name_space, const Belief& hold, core::Token fence) const;
   bool Probe(const PlacedWorker& placed, const std::string& resource, std::string& response);
   void CheckHistory(const std::string& name_space, const std::vector<check::ClientOp>& history);
 
   Deployment& deployment_;
   engine::WatchHub& hub_;
+  const MixedPlan& plan_;
   Dice dice_;
+  HoldChecker holds_;
   std::vector<std::unique_ptr<AgentSite>> agents_;
   std::map<std::string, Resources> resources_;  // The keys of both maps are namespaces.
   std::map<std::string, ClientLog> logs_;
@@ -76,8 +81,10 @@ class MixedLocks {
   std::vector<std::uint64_t> domain_epochs_;
   // For each token of the fenced namespace, this is the epoch in which it was granted.
   std::map<core::Token, std::uint64_t> fenced_epochs_;
-  // The highest token under which a client has written, by namespace and resource.
-  std::map<std::pair<std::string, std::string>, core::Token> written_;
+  // These tokens were granted while kAliasName was a local namespace.
+  std::set<core::Token> tokens_before_alias_;
+  // These are the highest tokens before each restore or recovery.
+  std::set<core::Token> tokens_at_losses_;
   std::vector<Discontinuity> local_discontinuities_;
   std::vector<Discontinuity> domain_discontinuities_;
 };

@@ -25,6 +25,7 @@ MixedPlan::MixedPlan(Dice dice, const std::set<std::string>& without) {
   policy_changes = choose("policy changes", 500, true);
   limits = choose("central and local limits", 300, true);
   kubernetes_leases = choose("Kubernetes Leases", 300, true);
+  shared_locks = choose("shared locks", 400, true);
 }
 
 }  // namespace holdfast::sim

@@ -32,6 +32,7 @@ struct MixedPlan {
   bool redis_locks = false;
   bool kubernetes_leases = false;
   bool jobs = false;
+  bool shared_locks = false;
   bool regions = false;
   bool aliases = false;  // It is chosen only together with regions.
 

@@ -225,7 +225,7 @@ class MixedRun {
     down_ = false;
     lost_at_ = site().now();
     locks_.OnStateLost(stopped);
-    admin_.OnStateLost();
+    admin_.OnStateLost(stopped);
     for (const auto& load : loads_) {
       load->OnStateLost();
     }
@@ -324,6 +324,9 @@ const std::vector<std::string>& RareEventsOfMixedRuns() {
                                                   "leader deposed",
                                                   "agent killed",
                                                   "value proclaimed",
+                                                  "access beside another holder",
+                                                  "hand-over to several readers",
+                                                  "reader refused behind a waiter",
                                                   "take admitted",
                                                   "central pools restored",
                                                   kForgottenState};

@@ -73,6 +73,11 @@ inline const std::vector<PlantedBug>& PlantedBugs() {
       {"former-holder-records-run", Bug::kFormerHolderRecordsRun},
       {"run-forgotten-early", Bug::kRunForgottenEarly},
       {"period-changes-on-the-hour", Bug::kPeriodChangesOnTheHour},
+      {"reader-overtakes-writer", Bug::kReaderOvertakesWriter},
+      {"queue-stalls-when-head-leaves", Bug::kQueueStallsWhenHeadLeaves},
+      {"slot-reused-during-delay", Bug::kSlotReusedDuringDelay},
+      {"reader-fence-is-own-token", Bug::kReaderFenceIsOwnToken},
+      {"other-limits-ignored", Bug::kIgnoresOtherLimits},
       {"promoted-early", Bug::kPromotedEarly, RunKind::kRegions},
       {"served-past-validity", Bug::kServedPastValidity, RunKind::kRegions},
       {"validity-from-retry", Bug::kValidityFromRetry, RunKind::kRegions},
@@ -86,6 +91,7 @@ inline const std::vector<PlantedBug>& PlantedBugs() {
       {"grace-from-receipt", Bug::kGraceFromReceipt, RunKind::kAgents},
       {"promise-beyond-session", Bug::kPromisesBeyondSession, RunKind::kAgents},
       {"old-incarnation-believed", Bug::kOldIncarnationBelieved, RunKind::kAgents},
+      {"agent-drops-share", Bug::kAgentDropsShare, RunKind::kAgents},
       {"recovery-keeps-sessions", Bug::kRecoveryKeepsSessions, RunKind::kMixed},
       {"recovery-keeps-quota-leases", Bug::kRecoveryKeepsQuotaLeases, RunKind::kMixed},
       {"recovery-forgets-aliases", Bug::kRecoveryForgetsAliases, RunKind::kMixed},
@@ -93,6 +99,8 @@ inline const std::vector<PlantedBug>& PlantedBugs() {
       {"lease-taken-from-holder", Bug::kLeaseTakenFromHolder, RunKind::kMixed},
       {"stale-release-frees-lease", Bug::kStaleReleaseFreesLease, RunKind::kMixed},
       {"restored-lease-renews", Bug::kRestoredLeaseRenews, RunKind::kMixed},
+      {"restored-reader-renews", Bug::kRestoredReaderRenews, RunKind::kMixed},
+      {"restore-keeps-generation", Bug::kRestoreKeepsGeneration, RunKind::kMixed},
   };
   return bugs;
 }

@@ -3,6 +3,9 @@
 
 #include <utility>
 
+#include "service/core/domains/topology.h"
+#include "tools/sim/sharing.h"
+
 namespace holdfast::sim {
 
 core::Command AcquireIn(const std::string& name_space, const std::string& resource,
@@ -53,9 +56,18 @@ void RegionClient::Send(core::Command command, std::function<void(engine::Reply&
       });
 }
 
+void RegionClient::AddBelief(const std::string& name_space, const std::string& resource,
+                             std::vector<Belief>& beliefs) const {
+  if (name_space == name_space_ && resource == resource_ && sim_.now() < deadline_) {
+    beliefs.push_back(hold_);
+  }
+}
+
 void RegionClient::StartNextLock() {
+  deadline_ = {};
   name_space_ = namespaces_[dice_.Below(namespaces_.size())];
-  resource_ = "r" + std::to_string(dice_.Below(3));
+  resource_ = "r" + std::to_string(dice_.Below(shares_ ? 2 : 3));
+  share_ = shares_ ? DrawShare(dice_, resource_) : std::nullopt;
   request_id_ = ToHex(dice_.Draw());
   After(dice_.UpTo(Millis(200)), [this] { Acquire(3); });
 }
@@ -63,35 +75,47 @@ void RegionClient::StartNextLock() {
 void RegionClient::Acquire(int attempts) {
   // The wait is derived from the request id, because a retry must be identical.
   const Duration wait = request_id_.front() < '4' ? Seconds(2) : Duration{};
-  Send(AcquireIn(name_space_, resource_, request_id_, wait),
-       [this, attempts](engine::Reply& reply) {
-         if (const auto* granted = region::OutcomeIn<core::Granted>(reply)) {
-           Hold(granted->lease_id, granted->remaining);
-         } else if (std::holds_alternative<Error>(reply.answer) && attempts > 1) {
-           After(dice_.UpTo(Millis(400)), [this, attempts] { Acquire(attempts - 1); });
-         } else {
-           StartNextLock();
-         }
-       });
+  core::Command command = AcquireIn(name_space_, resource_, request_id_, wait);
+  std::get<core::Acquire>(command.body).share = share_;
+  Send(std::move(command), [this, attempts, sent = sim_.now()](engine::Reply& reply) {
+    if (const auto* granted = region::OutcomeIn<core::Granted>(reply)) {
+      hold_ = {resource_, granted->token, granted->shared};
+      if (!IsOfMode(hold_.shared, share_)) {
+        sim_.site().Violated("H1: a region grants another mode than was asked for");
+      }
+      on_grant(granted->token, reply.home->epoch);
+      Hold(granted->lease_id, sent, granted->remaining);
+    } else if (std::holds_alternative<Error>(reply.answer) && attempts > 1) {
+      After(dice_.UpTo(Millis(400)), [this, attempts] { Acquire(attempts - 1); });
+    } else {
+      StartNextLock();
+    }
+  });
 }
 
-void RegionClient::Hold(const Id128& lease, Duration remaining) {
+void RegionClient::Hold(const Id128& lease, BootTime sent, Duration remaining) {
+  deadline_ = sent + core::SubtractClockDrift(core::SubtractClockDrift(remaining));
+  if (sim_.now() < deadline_) {
+    on_access(name_space_, hold_);
+  }
   if (dice_.OneIn(20)) {
     return StartNextLock();
   }
-  if (!dice_.OneIn(6)) {
+  if (!dice_.OneIn(shares_ ? 2 : 6)) {
+    deadline_ = {};
     return Send({"p", name_space_, core::Release{resource_, lease}},
                 [this](engine::Reply& /*reply*/) { StartNextLock(); });
   }
   After(dice_.UpTo(remaining / 3), [this, lease] {
-    Send({"p", name_space_, core::Renew{resource_, lease}}, [this, lease](engine::Reply& reply) {
-      const auto* renewed = region::OutcomeIn<core::Renewed>(reply);
-      if (renewed != nullptr) {
-        Hold(lease, renewed->remaining);
-      } else {
-        StartNextLock();
-      }
-    });
+    Send({"p", name_space_, core::Renew{resource_, lease}},
+         [this, lease, sent = sim_.now()](engine::Reply& reply) {
+           const auto* renewed = region::OutcomeIn<core::Renewed>(reply);
+           if (renewed != nullptr) {
+             Hold(lease, sent, renewed->remaining);
+           } else {
+             StartNextLock();
+           }
+         });
   });
 }
 

@@ -5,12 +5,15 @@
 #include <algorithm>
 #include <array>
 #include <deque>
+#include <map>
 #include <optional>
 
 #include <fmt/core.h>
 
 #include "service/core/domains/domains.h"
+#include "tools/sim/exemptions.h"
 #include "tools/sim/region_client.h"
+#include "tools/sim/sharing.h"
 
 namespace holdfast::sim {
 namespace {
@@ -31,12 +34,23 @@ class RegionsRun {
   explicit RegionsRun(const RunOptions& options)
       : options_(options),
         dice_(Dice(options.seed).Split(1)),
+        shares_(dice_.Split(500).OneIn(3)),
         sim_(options.seed, dice_.OneIn(2) ? 2 : 3, dice_.OneIn(4) ? 3 : 2) {
     sim_.latency = dice_.Between(Millis(10), Millis(100));
     sim_.options.token_step = dice_.OneIn(2) ? 40 : sim_.options.token_step;
     sim_.options.takeover_delay = dice_.OneIn(8) ? sim_.options.takeover_delay : Seconds(8);
     for (int region = 0; region < sim_.size(); ++region) {
       sim_.region(region).options.snapshot_bytes = dice_.OneIn(2) ? 5'000 : 1 << 20;
+    }
+    holds_.may_overlap = [this](const std::string& /*name_space*/, core::Token a, core::Token b) {
+      return MayOverlap(a, b);
+    };
+    holds_.may_reject = [this](const std::string& /*name_space*/, const Belief& hold,
+                               core::Token fence) {
+      return fence > hold.token ? MayOverlap(hold.token, fence) : nullptr;
+    };
+    if (shares_) {
+      EnableSharedLocks();
     }
     if (options.timeline) {
       sim_.site().KeepTimeline();
@@ -52,11 +66,7 @@ class RegionsRun {
     const BootTime started = sim_.now();
     SetUpRegions();
     for (int i = 0; i < options_.clients; ++i) {
-      clients_
-          .emplace_back(sim_, i % sim_.size(),
-                        std::vector<std::string>(kNamespaces.begin(), kNamespaces.end()),
-                        dice_.Split(10 + static_cast<std::uint64_t>(i)))
-          .Start();
+      StartClient(i);
     }
     const BootTime end = sim_.now() + options_.faults_for;
     for (BootTime next = sim_.now(); sim_.now() < end && IsHealthy(); site().RunFor(kRegionsStep)) {
@@ -96,6 +106,39 @@ class RegionsRun {
   }
   void SendAdminCommand(int region, core::Command command) {
     sim_.Send(region, std::move(command), [](engine::Reply&& /*reply*/) {});
+  }
+
+  void EnableSharedLocks() {
+    for (int region = 0; region < sim_.size(); ++region) {
+      Cluster& cluster = sim_.region(region);
+      cluster.options.engine.initial_level = core::kSharedLocksLevel;
+      cluster.on_applied = [&cluster, others = std::move(cluster.on_applied)](
+                               const core::Batch& batch, const core::Applied& applied) {
+        others(batch, applied);
+        CountSharing(cluster, batch, applied);
+      };
+    }
+  }
+
+  // Policies change in these runs, so check::DomainRules decides whether two epochs may overlap.
+  const char* MayOverlap(core::Token a, core::Token b) {
+    return epochs_[a] != epochs_[b] ? kFencedOverlap : nullptr;
+  }
+
+  void StartClient(int number) {
+    RegionClient& client =
+        clients_.emplace_back(sim_, number % sim_.size(),
+                              std::vector<std::string>(kNamespaces.begin(), kNamespaces.end()),
+                              dice_.Split(10 + static_cast<std::uint64_t>(number)), shares_);
+    client.on_grant = [this](core::Token token, std::uint64_t epoch) { epochs_[token] = epoch; };
+    client.on_access = [this](const std::string& name_space, const Belief& hold) {
+      std::vector<Belief> all;
+      for (const RegionClient& other : clients_) {
+        other.AddBelief(name_space, hold.resource, all);
+      }
+      holds_.OnAccess(name_space, hold, std::move(all));
+    };
+    client.Start();
   }
 
   // Starts the regions and creates the namespaces. A third region may join while the others work.
@@ -321,7 +364,10 @@ class RegionsRun {
 
   const RunOptions& options_;
   Dice dice_;
+  const bool shares_;
   MultiRegionSim sim_;
+  HoldChecker holds_{sim_.site()};
+  std::map<core::Token, std::uint64_t> epochs_;  // In which epoch each token was granted.
   std::vector<const Fault*> faults_;
   std::deque<RegionClient> clients_;
   std::optional<journal::etcd::FakeEtcd> backup_;
@@ -360,6 +406,8 @@ RunResult RunRegions(const RunOptions& options) {
 const std::vector<std::string>& RareEventsOfRegions() {
   static const std::vector<std::string> events = {"answered by another region",
                                                   "answer withheld",
+                                                  "access beside another holder",
+                                                  "reader refused behind a waiter",
                                                   "domain promoted",
                                                   "domain released",
                                                   "served by promises",

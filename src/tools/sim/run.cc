@@ -37,7 +37,7 @@ class Life {
     } else {
       MakeCluster();
     }
-    loads_ = MakeLoads(*site_, options.clients, dice_);
+    loads_ = MakeLoads(*site_, options.clients, dice_, initial_level_);
     for (const auto& load : loads_) {
       const std::vector<Client*> clients = load->clients();
       clients_.insert(clients_.end(), clients.begin(), clients.end());
@@ -93,8 +93,9 @@ class Life {
   Duration Passed(BootTime since) const { return site_->now() - since; }
 
   // The other runs begin at level 1, and some of their loads raise it.
-  std::uint32_t InitialLevel() const {
-    return dice_.Split(4).OneIn(3) ? core::kFeatureLevelMax : 0;
+  std::uint32_t DrawInitialLevel() {
+    initial_level_ = dice_.Split(4).OneIn(3) ? core::kFeatureLevelMax : 0;
+    return initial_level_;
   }
 
   void MakeCluster() {
@@ -104,7 +105,7 @@ class Life {
                                       : dice_.OneIn(2) ? kManySnapshots
                                                        : 1 << 20;
     cluster->options.alive_for = Seconds(4);
-    cluster->options.engine.initial_level = InitialLevel();
+    cluster->options.engine.initial_level = DrawInitialLevel();
     // Batches of several fragments, of which a deposed leader may have written some.
     cluster->options.engine.entry_bytes_max = dice_.OneIn(2) ? 200 : 1 << 20;
     site_ = std::move(cluster);
@@ -114,7 +115,7 @@ class Life {
     auto server = std::make_unique<Server>(options_.seed);
     server_ = server.get();
     server->snapshot_bytes = dice_.OneIn(2) ? 20'000 : 1 << 20;
-    server->options.initial_level = InitialLevel();
+    server->options.initial_level = DrawInitialLevel();
     server->options.entry_bytes_max = dice_.OneIn(2) ? 200 : 1 << 20;
     site_ = std::move(server);
   }
@@ -225,6 +226,7 @@ class Life {
 
   const RunOptions& options_;
   Dice dice_;
+  std::uint32_t initial_level_ = 0;
   std::unique_ptr<Site> site_;
   Cluster* cluster_ = nullptr;
   Server* server_ = nullptr;
@@ -282,6 +284,16 @@ const std::vector<std::string>& RareEvents() {
                                                   "waiter queued again",
                                                   "connection to an unready node replaced",
                                                   "mass expiry",
+                                                  "shared grant",
+                                                  "access beside another holder",
+                                                  "hand-over to several readers",
+                                                  "reader refused behind a waiter",
+                                                  "request refused by another holder's limit",
+                                                  "request refused by holders_per_resource",
+                                                  "slot skipped in its lock-delay",
+                                                  "former holder refused only by its slot",
+                                                  "one of several holders broken",
+                                                  "several holders broken",
                                                   "value proclaimed",
                                                   "former leader's value refused",
                                                   "job found done",

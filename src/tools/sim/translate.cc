@@ -34,6 +34,7 @@ core::Acquire AcquireFrom(const client::AcquireRequest& request) {
   acquire.session = IdOf(request.session_id);
   acquire.wait = request.wait;
   acquire.client = ContextOf(request.context);
+  acquire.share = ShareOf(request);
   return acquire;
 }
 
@@ -49,6 +50,10 @@ client::Grant GrantOf(const core::Granted& granted) {
   grant.remaining = granted.remaining;
   grant.provisional = granted.provisional;
   grant.guarantee = static_cast<client::Guarantee>(granted.guarantee);
+  if (const std::optional<core::SharedHold>& hold = granted.shared) {
+    grant.shared = client::LockShare{hold->share.limit, hold->share.permits, hold->generation};
+    grant.slot = hold->slot;
+  }
   return grant;
 }
 
@@ -109,6 +114,29 @@ struct Answer {
 };
 
 }  // namespace
+
+std::optional<core::Share> ShareOf(const client::AcquireRequest& request) {
+  if (!request.is_shared()) {
+    return std::nullopt;
+  }
+  return core::Share{request.limit.value_or(0), request.permits.value_or(1)};
+}
+
+void SetShare(const std::optional<core::Share>& share, client::AcquireRequest& request) {
+  request.shared = share.has_value();
+  if (share.has_value() && share->limit != 0) {
+    request.limit = share->limit;
+    request.permits = share->permits;
+  }
+}
+
+std::optional<core::SharedHold> SharedHoldOf(const client::Grant& grant) {
+  if (!grant.shared.has_value()) {
+    return std::nullopt;
+  }
+  return core::SharedHold{
+      {grant.shared->limit, grant.shared->permits}, grant.shared->generation, grant.slot};
+}
 
 client::Failure FailureOf(const Error& error) {
   const bool nothing_done = error.code == ErrorCode::kUnavailable ||

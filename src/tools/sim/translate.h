@@ -13,6 +13,11 @@
 
 namespace holdfast::sim {
 
+// These three convert the mode of a request or a grant. Nothing means exclusive.
+std::optional<core::Share> ShareOf(const client::AcquireRequest& request);
+void SetShare(const std::optional<core::Share>& share, client::AcquireRequest& request);
+std::optional<core::SharedHold> SharedHoldOf(const client::Grant& grant);
+
 // Of a request that the simulated clients make.
 core::Command CommandOf(const client::Request& request, const std::string& principal,
                         const std::string& name_space);

@@ -6,6 +6,8 @@
 #include <fmt/core.h>
 
 #include "common/base/id.h"
+#include "tools/sim/sharing.h"
+#include "tools/sim/translate.h"
 
 namespace holdfast::sim {
 namespace {
@@ -110,13 +112,17 @@ void Worker::Forget() {
   shared_.reset();
 }
 
-std::uint64_t Worker::BelievesToHold(const std::string& resource) {
+Belief Worker::BeliefOf(const Job& job) {
+  const client::Grant& grant = *job.lock->current().grant;
+  return {job.resource, grant.fencing_token, SharedHoldOf(grant)};
+}
+
+void Worker::AddBeliefs(const std::string& resource, std::vector<Belief>& beliefs) const {
   for (const auto& job : jobs_) {
     if (job->lock && job->resource == resource && job->lock->EnsureHeld(Now())) {
-      return job->lock->current().grant->fencing_token;
+      beliefs.push_back(BeliefOf(*job));
     }
   }
-  return 0;
 }
 
 void Worker::Turn() {
@@ -181,30 +187,41 @@ void Worker::Wish() {
         [this, job = job.get()](const client::SessionUpdate& update) { OnSession(*job, update); },
         now);
     job->release_at = now + dice_.UpTo(Seconds(20));
-    jobs_.push_back(std::move(job));
-    return;
+  } else {
+    RequestLock(*job, session, ttl, flow);
   }
-  job->resource = "r" + std::to_string(dice_.Below(options_.resources));
+  jobs_.push_back(std::move(job));
+}
+
+void Worker::RequestLock(Job& job, std::shared_ptr<client::SessionFlow> session, Duration ttl,
+                         const client::FlowOptions& flow) {
+  const BootTime now = Now();
+  job.resource = "r" + std::to_string(dice_.Below(options_.resources));
   client::LockGoal goal;
-  goal.acquire.resource = job->resource;
+  goal.acquire.resource = job.resource;
   goal.acquire.owner = name_;
   goal.acquire.wait = dice_.OneIn(2) ? dice_.UpTo(Seconds(5)) : Duration::zero();
   if (session && dice_.OneIn(2)) {
-    job->session = session;
     goal.acquire.session_id = session->current().session_id;
+    job.session = std::move(session);
   } else {
-    goal.acquire.ttl = job->ttl = ttl;
+    goal.acquire.ttl = job.ttl = ttl;
   }
-  job->wait_ends = now + goal.acquire.wait;
+  job.wait_ends = now + goal.acquire.wait;
+  std::optional<core::Share> share;
+  if (options_.shares) {
+    share = DrawShare(dice_, job.resource);
+    SetShare(share, goal.acquire);
+    job.release_at = dice_.OneIn(8) ? now + dice_.UpTo(goal.acquire.wait) : client::kNever;
+  }
   // Candidates and plain holders compete for the same resources, as the API allows.
-  job->campaigns = dice_.OneIn(3);
-  if (job->campaigns) {
-    goal.value = fmt::format("{}/{}", name_, job->id);
+  job.campaigns = !share.has_value() && dice_.OneIn(3);
+  if (job.campaigns) {
+    goal.value = fmt::format("{}/{}", name_, job.id);
   }
-  job->lock = std::make_unique<client::LockFlow>(
-      *shared_, goal, flow, job->session,
-      [this, job = job.get()](const client::LockUpdate& update) { OnLock(*job, update); }, now);
-  jobs_.push_back(std::move(job));
+  job.lock = std::make_unique<client::LockFlow>(
+      *shared_, goal, flow, job.session,
+      [this, &job](const client::LockUpdate& update) { OnLock(job, update); }, now);
 }
 
 void Worker::OnSession(Job& job, const client::SessionUpdate& update) {
@@ -300,18 +317,7 @@ void Worker::Work(Job& job) {
   }
   if (job.write_at <= now && job.lock->EnsureHeld(now)) {
     job.write_at = now + kWriteEvery;
-    ++operations_;
-    // What is sent now may arrive much later: then the resource has to refuse it.
-    const std::uint64_t token = job.lock->current().grant->fencing_token;
-    if (on_write) {
-      on_write(job.resource, token);
-    }
-    const Duration late = dice_.OneIn(30) ? dice_.UpTo(Seconds(20)) : dice_.UpTo(Millis(5));
-    site_.scheduler().In(late, [this, resource = job.resource, token] {
-      if (!resources_.Write(resource, token)) {
-        site_.Count("old token refused by a resource");
-      }
-    });
+    Access(BeliefOf(job));
   }
   if (job.write_at <= now && !job.lock->EnsureHeld(now)) {
     job.write_at = client::kNever;
@@ -321,6 +327,33 @@ void Worker::Work(Job& job) {
     job.released = true;
     job.lock->Release(now);
   }
+}
+
+// What is sent now may arrive much later, and then the guards have to refuse it.
+void Worker::Access(const Belief& hold) {
+  ++operations_;
+  if (on_access) {
+    on_access(hold);
+  }
+  const Duration late = dice_.OneIn(30) ? dice_.UpTo(Seconds(20)) : dice_.UpTo(Millis(5));
+  site_.scheduler().In(late, [this, hold] {
+    if (!resources_.Write(hold.resource, hold.Fence())) {
+      site_.Count("old token refused by a resource");
+    } else if (!hold.SlotName().empty() && !resources_.Write(hold.SlotName(), hold.token)) {
+      site_.Count("former holder refused only by its slot");
+    }
+  });
+  if (options_.shares && dice_.OneIn(150)) {
+    Break(hold);
+  }
+}
+
+// The worker stands in for an operator, who breaks this holder or all of them without --now.
+void Worker::Break(const Belief& hold) {
+  const core::Break request{
+      .resource = hold.resource, .reason = "simulated", .token = dice_.OneIn(3) ? 0 : hold.token};
+  const int node = static_cast<int>(dice_.Below(static_cast<std::uint64_t>(site_.size())));
+  SendCommand(node, {name_, name_space(), request}, [](const engine::Reply& /*reply*/) {});
 }
 
 // check::ElectionRules judges the outcome in the log, so the worker only counts it.

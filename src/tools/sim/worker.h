@@ -16,6 +16,7 @@
 #include "tools/scheduler/dice.h"
 #include "tools/sim/client.h"
 #include "tools/sim/client_log.h"
+#include "tools/sim/hold_checker.h"
 #include "tools/sim/site.h"
 
 namespace holdfast::sim {
@@ -40,7 +41,14 @@ class Worker : public Client {
     Duration ttl_max = Seconds(8);
     bool sessions = true;
     Duration work_max = Seconds(4);  // under one lock
+    // It also asks for shared locks, withdraws requests and breaks holders.
+    bool shares = false;
   };
+
+  // Shared locks need more clients for each resource before anybody has to wait.
+  static Options OptionsFor(bool shares) {
+    return {.resources = shares ? 3U : 8U, .shares = shares};
+  }
 
   Worker(Site& site, Resources& resources, ClientLog& log, int number, const Dice& dice,
          const Options& options);
@@ -52,13 +60,13 @@ class Worker : public Client {
   bool Idle() const override { return jobs_.empty(); }
   std::string Describe() const override;
 
-  // The token under which this client would act on the resource now; 0: it would not. A client that
-  // is paused acts as soon as it goes on, and asks again before.
-  std::uint64_t BelievesToHold(const std::string& resource);
+  // Appends the holds under which this client would act on the resource now. A client that is
+  // paused acts as soon as it goes on, and asks again before.
+  void AddBeliefs(const std::string& resource, std::vector<Belief>& beliefs) const;
   // What was acknowledged must have been applied: asks whether this lease was granted.
   std::function<bool(const std::string& lease_id, std::uint64_t token)> was_granted;
-  // Optional. Runs whenever this client writes to a resource under a lock that it has just checked.
-  std::function<void(const std::string& resource, std::uint64_t token)> on_write;
+  // Optional. Runs whenever this client accesses a resource under a lock that it has just checked.
+  std::function<void(const Belief& hold)> on_access;
 
  private:
   struct Job {
@@ -88,8 +96,13 @@ class Worker : public Client {
   void CheckWaiter(const Job& job, const client::LockUpdate& update);
   void CheckHolder(const Job& job, const client::LockUpdate& update);
   void Wish();
+  void RequestLock(Job& job, std::shared_ptr<client::SessionFlow> session, Duration ttl,
+                   const client::FlowOptions& flow);
   void Work(Job& job);
+  void Access(const Belief& hold);
+  void Break(const Belief& hold);
   void Proclaim(const Job& job);
+  static Belief BeliefOf(const Job& job);
 
   Resources& resources_;
   const Options options_;
