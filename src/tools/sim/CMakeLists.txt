@@ -6,7 +6,8 @@ holdfast_module(sim
           translate.cc worker.cc central_bound_checker.cc central_caller.cc limit_catalog.cc limits_load.cc
           hold_checker.cc job_load.cc lease_load.cc local_caller.cc sharing.cc snapshot_checker.cc take_checker.cc
   DEPS agent_limiter agent_sessions base bucket check client core engine gossip journal quota quota_sim redis_locks region
-       relay replication replication_testing scheduler storage_testing)
+       relay replication replication_testing scheduler storage_testing
+  TESTS hold_checker_test.cc)
 
 holdfast_program(holdfast-sim SOURCES main.cc DEPS sim
                  LIBS fmt::fmt nlohmann_json::nlohmann_json)

@@ -149,7 +149,7 @@ int RunPlanted(Options options) {
   const RunKind chosen = options.kind;
   const auto violation_of = [&](std::uint64_t seed) { return Run(Plan(options, seed)).violation; };
   bool all_caught = true;
-  for (const PlantedBug& planted : PlantedBugs()) {
+  for (const PlantedBug& planted : kPlantedBugs) {
     if (options.planted == "all" ? planted.kind == chosen : options.planted == planted.name) {
       options.kind = planted.kind;
       all_caught = CatchPlantedBug(options, planted.name, planted.bug, violation_of) && all_caught;
@@ -280,7 +280,7 @@ int Main(std::vector<const char*> arguments) {
       .planted_bugs = {},
       .add_flags = add_flags,
       .run = [&](const SeedOptions& options) { return RunProgram(flags, options); }};
-  for (const PlantedBug& planted : PlantedBugs()) {
+  for (const PlantedBug& planted : kPlantedBugs) {
     program.planted_bugs.emplace_back(planted.name);
   }
   return RunSimulatorProgram(program, std::move(arguments));
