@@ -32,7 +32,8 @@ class Slab {
     return slot;
   }
   void Free(Slot slot) {
-    (*this)[slot] = T{};
+    std::destroy_at(&(*this)[slot]);
+    std::construct_at(&(*this)[slot]);
     free_.push_back(slot);
   }
   // Used dozens of times for each command, but g++ stops inlining in a large translation unit.

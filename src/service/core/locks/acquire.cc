@@ -92,7 +92,7 @@ Outcome Locks::Decide(Context& context, NamespaceId id, Request request) {
   const bool is_full = last_token_ >= kTokenMax ||
                        (command.share.has_value() && holds_.shared_size() >= kResourcesMax);
   if (request.resource == kNoSlot && !is_full) {
-    request.resource = resources_.FindOrAdd(id, command.resource);
+    request.resource = resources_.Add(id, command.resource);
   }
   if (request.resource == kNoSlot || is_full) {
     return Refuse(context, RefusalCode::kStateFull, kNoSlot, request.record);

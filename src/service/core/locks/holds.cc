@@ -92,7 +92,10 @@ Slot Holds::Begin(Context& context, Slot resource_slot, const Claim& claim, Toke
   lease.id = claim.lease_id;
   lease.token = Planted(Bug::kTokenPerResource) ? resource.last_token + 1 : token;
   lease.owner = *claim.owner;
-  lease.metadata = *claim.metadata;
+  // Most leases have neither metadata nor a value, and even an empty copy takes time.
+  if (!claim.metadata->empty()) {
+    lease.metadata = *claim.metadata;
+  }
   lease.resource = resource_slot;
   lease.tenant = claim.tenant;
   lease.session = claim.session;
@@ -103,7 +106,8 @@ Slot Holds::Begin(Context& context, Slot resource_slot, const Claim& claim, Toke
   lease.renewed_at = context.now;
   lease.deadline = context.now + lease.promise;
   lease.since = context.wall;
-  if (cause != Cause::kHandedOver || !Planted(Bug::kHandOverDropsValue)) {
+  if (!claim.value->empty() &&
+      (cause != Cause::kHandedOver || !Planted(Bug::kHandOverDropsValue))) {
     lease.value = *claim.value;
   }
   if (resource.is_free()) {
@@ -412,7 +416,9 @@ Event& Holds::Emit(Context& context, const Lease& lease, EventKind kind, Cause c
   Event& event = resources_.Emit(context, resource, kind, cause, lease.tenant, lease.owner);
   event.token = lease.token;
   event.capability = lease.id;
-  event.value = lease.value;
+  if (!lease.value.empty()) {
+    event.value = lease.value;
+  }
   event.of_key = resource.key_value != nullptr || resource.of_kubernetes;
   // End adds this itself, because the event counts the holds that remain.
   if (resource.shared != nullptr && kind != EventKind::kEnded) {

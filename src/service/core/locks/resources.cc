@@ -35,10 +35,7 @@ Slot Resources::Find(NamespaceId id, std::string_view name) const {
   }));
 }
 
-Slot Resources::FindOrAdd(NamespaceId id, const std::string& name) {
-  if (const Slot known = Find(id, name); known != kNoSlot) {
-    return known;
-  }
+Slot Resources::Add(NamespaceId id, const std::string& name) {
   if (slab_.size() >= kResourcesMax) {
     return kNoSlot;
   }

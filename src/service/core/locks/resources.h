@@ -33,8 +33,13 @@ class Resources {
 
   // Returns kNoSlot if the name has no resource.
   Slot Find(NamespaceId id, std::string_view name) const;
-  // Returns kNoSlot if the table is full. The caller puts a new resource in use, or forgets it.
-  Slot FindOrAdd(NamespaceId id, const std::string& name);
+  // The name must have no resource. Returns kNoSlot if the table is full. The caller puts the new
+  // resource in use, or forgets it.
+  Slot Add(NamespaceId id, const std::string& name);
+  Slot FindOrAdd(NamespaceId id, const std::string& name) {
+    const Slot known = Find(id, name);
+    return known != kNoSlot ? known : Add(id, name);
+  }
   // Frees the slot, unless the resource is in use or has a history.
   void ForgetIfIdle(Slot slot);
   // It is for lists and snapshots, which sort what they need. That changes nothing in the state.
