@@ -68,6 +68,7 @@ def compare_semaphores(program: list[str], systems: dict[str, Json], hold_ms: in
     for name, own in runs.items():
         print(f"  {name:24}{statistics.median(run['grants'] for run in own) / seconds:6.0f} grants/s",
               "wait " + percentiles([wait for run in own for wait in run["waitsMs"]]),
+              f"mean hold {statistics.median(run['meanHoldMs'] for run in own):5.2f} ms",
               f"at most {max(run['mostInside'] for run in own)} inside",
               f"up to {max(run['starved'] for run in own)} clients without a grant", sep="   ")
     for name in names[1:]:
@@ -175,7 +176,7 @@ def hand_over_once(address: str, name: str, writer: Resp, readers: list[Resp]) -
     for reader in readers:
         reader.reply()
     sync_seconds, syncs = (after[SYNCS + part] - before[SYNCS + part] for part in ("_sum", "_count"))
-    return HandOver([1000 * (end - start) for start, end in itertools.pairwise([*starts, arrived])],
+    return HandOver([1000 * (end - start) for start, end in itertools.pairwise(starts)],
                     1000 * (arrived - released), 1000 * sync_seconds / syncs)
 
 
@@ -185,7 +186,7 @@ def measure_hand_over(address: str, resp_address: str, repetitions: int) -> None
                             for _ in range(1 + WAITING_READERS))
         runs = [hand_over_once(address, f"hand-over/{number}", writer, readers) for number in range(repetitions)]
     print(f"A writer releases its lock to {WAITING_READERS:,} readers, {repetitions} times")
-    print("  batches             ", median_and_range([len(run.batches_ms) for run in runs], "  "))
+    print("  batches             ", median_and_range([len(run.batches_ms) + 1 for run in runs], "  "))
     print("  longest batch       ", median_and_range([max(run.batches_ms) for run in runs], "ms"))
     print("  mean batch          ", median_and_range([statistics.mean(run.batches_ms) for run in runs], "ms"))
     print("  of that, the sync   ", median_and_range([run.mean_sync_ms for run in runs], "ms"))

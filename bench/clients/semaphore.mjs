@@ -11,7 +11,7 @@ const name = `${load}/${process.pid}`;
 const waitMs = 600_000;
 
 // Even the shortest hold lasts one turn of the event loop, or no two holds could be seen to overlap.
-const hold = () => (holdMs === 0 ? setImmediate() : setTimeout(holdMs));
+const hold = (ms = holdMs) => (ms === 0 ? setImmediate() : setTimeout(ms));
 
 /** Returns a function that runs `work` under the lock, on a connection of its own. */
 function holdfastClient(options) {
@@ -35,10 +35,10 @@ function redisClient() {
 }
 
 /** No request begins after `durationMs`, but those that wait then go on, and count in full. */
-async function contend(lockers, durationMs) {
+async function contend(lockers, durationMs, eachHoldMs) {
   const waitsMs = [];
   const served = new Set();
-  let [grants, inside, mostInside] = [0, 0, 0];
+  let [grants, inside, mostInside, heldMs] = [0, 0, 0, 0];
   const end = performance.now() + durationMs;
   const loop = async (withLock) => {
     for (let start; (start = performance.now()) < end;) {
@@ -50,19 +50,22 @@ async function contend(lockers, durationMs) {
           served.add(withLock);
         }
         mostInside = Math.max(mostInside, ++inside);
-        await hold();
+        await hold(eachHoldMs);
+        heldMs += performance.now() - now;
         inside--;
       });
     }
   };
   await Promise.all(lockers.map(loop));
-  return { grants, waitsMs, mostInside, starved: lockers.length - served.size };
+  const meanHoldMs = heldMs / waitsMs.length;
+  return { grants, waitsMs, mostInside, meanHoldMs, starved: lockers.length - served.size };
 }
 
 async function semaphore(connect) {
   const lockers = Array.from({ length: clients }, connect);
-  await contend(lockers, (1000 * seconds) / 4);
-  return contend(lockers, 1000 * seconds);
+  // With long holds, too few requests would run for Node to optimize the clients' code.
+  await contend(lockers, (1000 * seconds) / 2, 0);
+  return contend(lockers, 1000 * seconds, holdMs);
 }
 
 /** Returns the lock's events in log order, up to the writer's last grant. */
