@@ -216,8 +216,8 @@ void AddAcquire(CommandLine& line) {
   Verb verb = line.OnService(
       "acquire", kChapter,
       "Acquire an exclusive or a shared lock. The lock is a lease, which expires after its TTL "
-      "unless it is renewed. Send its fencing token with each write to the protected resource, "
-      "and have the resource reject any token below the highest that it has seen.");
+      "unless it is renewed. Send its fence with each write to the protected resource, and have "
+      "the resource reject any fence whose token is below the highest that it has seen.");
   verb.Text("NAME", options->resource,
             "Name of the lock: up to 1024 bytes of UTF-8, in which %XX stands for that byte")
       .Required()
@@ -359,7 +359,12 @@ int Break(const Invocation& invocation, const BreakOptions& options) {
                    .look_first = "describe " + EscapedLockName(options.resource),
                    .instead = {}});
     }
-    Print(invocation.format, BreakAnswer(invocation.format, *result, !options.token.has_value()));
+    Object answer = BreakAnswer(invocation.format, *result, !options.token.has_value());
+    if (invocation.format == Format::kText && options.token.has_value() &&
+        result->outcome == client::BreakOutcome::kNotTaken) {
+      answer.push_back({"why", "no holder has the token " + std::to_string(*options.token)});
+    }
+    Print(invocation.format, answer);
     const bool refused = result->outcome == client::BreakOutcome::kUnsafeRefused;
     return static_cast<int>(refused ? kNotPermitted : kDone);
   });
