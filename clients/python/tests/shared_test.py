@@ -172,6 +172,16 @@ class Fences(TestCase):
         check = ["begin", "1@a", "2@a-b", "commit"]
         self.assertEqual(connection.log, [*check, "begin", "read", "commit", *check])
 
+    @in_event_loop
+    async def test_a_read_checks_the_fence_of_a_slot_on_request(self):
+        blocking, asyncpg = Connection(), mock.MagicMock(spec=["is_in_transaction", "transaction"])
+        holdfast.fenced_read(blocking, self.locks["a"], id, slot=True)
+        self.assertEqual(blocking.log.count("1@a/0"), 2)
+        asyncpg.is_in_transaction.return_value = False
+        asyncpg.execute, asyncpg.fetchrow = mock.AsyncMock(), mock.AsyncMock()
+        await holdfast.fenced_read_async(asyncpg, self.locks["a"], mock.AsyncMock(), slot=True)
+        self.assertEqual([call.args[1] for call in asyncpg.fetchrow.await_args_list], ["1@a/0"] * 2)
+
     def test_a_read_has_no_result_if_the_lock_was_lost_or_the_work_is_still_to_come(self):
         with self.assertRaisesRegex(holdfast.InvalidArgument, "generator"):
             holdfast.fenced_read(Connection(), self.locks, lambda own: (row for row in own.log))

@@ -63,7 +63,7 @@ async def fence_transaction_async(connection: Any, lock: Locks, *, check: bool =
         _require_row(await _fetch_row_async(connection, statement, parameter))
 
 
-def fenced_read(connection: C, lock: Locks, read: Callable[[C], T]) -> T:
+def fenced_read(connection: C, lock: Locks, read: Callable[[C], T], *, slot: bool = False) -> T:
     """Returns what `read(connection)` returns, if no newer holder has reached the PostgreSQL guard by its end.
 
     It commits three transactions: a check of the fence, the read, and a second check. A check locks the guard's row
@@ -74,6 +74,7 @@ def fenced_read(connection: C, lock: Locks, read: Callable[[C], T]) -> T:
         connection: A connection of psycopg2 or psycopg 3, or a connection or session of SQLAlchemy.
         lock: The lock that guards the data, the result of `lock_all`, or a list of locks.
         read: It must return plain data, and not a cursor or an object that loads its fields after the second check.
+        slot: Whether to use `slot_fence` instead of `fence`, for each lock that has a slot.
 
     Raises:
         LockLost: A lock is not held.
@@ -82,21 +83,21 @@ def fenced_read(connection: C, lock: Locks, read: Callable[[C], T]) -> T:
     _require_blocking(connection, "fenced_read_async")
     check_function(read, "read")
     locks = _flatten(lock)
-    _check_alone(connection, locks)
+    _check_alone(connection, locks, slot)
     with _begin(connection):
         result = check_result(read(connection), "read")
-    _check_alone(connection, locks)
+    _check_alone(connection, locks, slot)
     return result
 
 
-async def fenced_read_async(connection: C, lock: Locks, read: Callable[[C], Awaitable[T]]) -> T:
+async def fenced_read_async(connection: C, lock: Locks, read: Callable[[C], Awaitable[T]], *, slot: bool = False) -> T:
     """Like `fenced_read`, for asyncpg and for the asynchronous classes of psycopg 3 and SQLAlchemy."""
     check_function(read, "read")
     locks = _flatten(lock)
-    await _check_alone_async(connection, locks)
+    await _check_alone_async(connection, locks, slot)
     async with _begin(connection):
         result = check_result(await read(connection), "read")
-    await _check_alone_async(connection, locks)
+    await _check_alone_async(connection, locks, slot)
     return result
 
 
@@ -146,8 +147,8 @@ def _statements(lock: Locks, check: bool, slot: bool) -> list[tuple[str, str]]:
     return [(_SET_FENCE, setting), (_FIND_FENCE, setting), *checks]
 
 
-def _check_alone(connection: Any, lock: Locks) -> None:
-    fences = _fences(lock)
+def _check_alone(connection: Any, lock: Locks, slot: bool) -> None:
+    fences = _fences(lock, slot)
     with _begin(connection):
         if (text := _as_sqlalchemy_text(connection, _PREPARE_CHECK)) is not None:
             connection.execute(text)
@@ -158,8 +159,8 @@ def _check_alone(connection: Any, lock: Locks) -> None:
             _fetch_row(connection, _CHECK_GIVEN_FENCE, fence)
 
 
-async def _check_alone_async(connection: Any, lock: Locks) -> None:
-    fences = _fences(lock)
+async def _check_alone_async(connection: Any, lock: Locks, slot: bool) -> None:
+    fences = _fences(lock, slot)
     async with _begin(connection):
         text = _as_sqlalchemy_text(connection, _PREPARE_CHECK)
         await connection.execute(_PREPARE_CHECK if text is None else text)
