@@ -81,7 +81,7 @@ func (o options) awaitCleanup(ctx context.Context, name string) {
 	if s == nil {
 		return
 	}
-	mayOverlap := o.mode.shared && (o.maxWait > 0 || o.mode.limit == nil)
+	mayOverlap := o.mode.shared && o.maxWait > 0
 	var conflicts []chan struct{}
 	s.client.mu.Lock()
 	for done, left := range s.cleanups[lockname.Decode(name)] {

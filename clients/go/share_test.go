@@ -136,20 +136,21 @@ func TestSharedCallsOverlapInALocalQueue(t *testing.T) {
 	}
 }
 
-func TestOnlyAnExclusiveCallWaitsForTheWithdrawalsOfSharedOnes(t *testing.T) {
+func TestOnlyASharedCallWithAWaitOvertakesTheWithdrawalsOfSharedOnes(t *testing.T) {
 	m, client := newSharingMock(t)
 	firstMayEnd := make(chan struct{})
 	withdrawn := replying(`{"outcome": "WAITER_REMOVED"}`)
-	m.on(acquireShared, (*exchange).hang, (*exchange).hang, grantingShared)
-	m.on("locks/cancel", func(e *exchange) { <-firstMayEnd; withdrawn(e) }, withdrawn)
-	m.on("locks/acquire", func(e *exchange) {
+	afterWithdrawal := func(e *exchange) {
 		select {
 		case <-firstMayEnd:
 		default:
-			t.Error("the exclusive request has overtaken a withdrawal")
+			t.Error("a request has overtaken a withdrawal")
 		}
-		granting(e)
-	})
+		grantingShared(e)
+	}
+	m.on(acquireShared, (*exchange).hang, (*exchange).hang, grantingShared, afterWithdrawal)
+	m.on("locks/cancel", func(e *exchange) { <-firstMayEnd; withdrawn(e) }, withdrawn)
+	m.on("locks/acquire", afterWithdrawal)
 	session := mustOpen(t, client)
 	for number := 1; number <= 2; number++ {
 		waitCtx, cancel := context.WithCancel(ctx)
@@ -160,9 +161,11 @@ func TestOnlyAnExclusiveCallWaitsForTheWithdrawalsOfSharedOnes(t *testing.T) {
 		m.await("locks/cancel", number)
 	}
 	writer := startLock(ctx, client, OnSession(session))
+	reader := startLock(ctx, client, OnSession(session), Shared(), NoWait())
 	mustLock(t, client, "job", OnSession(session), Shared())
 	close(firstMayEnd)
 	must(t, receive(t, writer))
+	must(t, receive(t, reader))
 }
 
 func TestReaderIsWarnedOnlyOfItsOwnSecondRequest(t *testing.T) {

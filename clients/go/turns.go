@@ -18,6 +18,8 @@ type turn struct {
 	changed  chan struct{} // It tells the call to look at the queue and the clock again.
 	// overtaken is set when a call without a wait has gone ahead. The client's mutex guards it.
 	overtaken bool
+	// waitingWriter is set until an exclusive call with a wait has its lock. The same mutex guards it.
+	waitingWriter bool
 }
 
 // admitted returns the calls that may ask the service: the first, or all shared ones at the front.
@@ -36,12 +38,19 @@ func admitted(queue []*turn) []*turn {
 // acquireInTurn is acquireInRounds for a session that queues locally.
 func (c *Client) acquireInTurn(ctx context.Context, name string, o options) (lock *lockState, err *Error) {
 	t := o.session.join(name, o.maxWait, o.mode.shared)
+	if t == nil {
+		message := fmt.Sprintf("an exclusive call on the same session waits for lock %q", name)
+		return nil, &Error{Code: codeAlreadyWaiting, Message: message, refusal: true}
+	}
 	defer func() {
 		if lock == nil {
 			t.leave()
-		} else {
-			lock.turn = t
+			return
 		}
+		lock.turn = t
+		c.mu.Lock()
+		defer c.unlock()
+		t.waitingWriter = false
 	}()
 	if o.maxWait == 0 {
 		return c.acquireInRounds(ctx, name, o)
@@ -61,17 +70,23 @@ func (c *Client) acquireInTurn(ctx context.Context, name string, o options) (loc
 }
 
 // join adds a call to the queue. A call without a wait goes to the front, because it asks the
-// service at once and may get the lock.
+// service at once and may get the lock. If it is shared and would overtake a waiting writer, of
+// which the service may not know, join returns nil.
 func (s *sessionState) join(name string, wait time.Duration, shared bool) *turn {
 	c := s.client
 	t := &turn{
-		session: s, key: lockname.Decode(name), shared: shared,
+		session: s, key: lockname.Decode(name), shared: shared, waitingWriter: wait > 0 && !shared,
 		deadline: c.waitClock() + wait, changed: make(chan struct{}, 1),
 	}
 	c.mu.Lock()
 	defer c.unlock()
 	queue := s.turns[t.key]
 	if wait == 0 && len(queue) > 0 {
+		for _, other := range queue {
+			if shared && other.waitingWriter {
+				return nil
+			}
+		}
 		for _, other := range admitted(queue) {
 			other.overtaken = true
 		}

@@ -22,6 +22,10 @@ function readModes(items: readonly LockItem[], options: ShareOptions) {
     if (typeof given !== "string") {
       if (typeof given !== "object" || given === null) checkType("name", given, "string");
       checkOptionNames(given, ["name", ...SHARE_OPTIONS]);
+      if (common !== undefined) {
+        const problem = "an item that is an object has its own mode";
+        throw new InvalidArgumentError("options", "no shared, limit or permits", problem);
+      }
     }
     const key = escapeName(nameOf(item));
     const share = typeof item === "string" ? common : readShare(item);

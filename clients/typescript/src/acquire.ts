@@ -67,7 +67,7 @@ export function acquire(
     waitMs === Infinity
       ? acquireEventually(origin, request)
       : acquireWithin(origin, request, waitMs);
-  if (turn !== undefined) lease.catch(() => turn.leave());
+  if (turn !== undefined) lease.then(turn.recordGrant, turn.leave);
   // Closing must wait for the withdrawal, which starts only when this fails.
   origin.scope.addCleanup(lease);
   return lease;
@@ -143,7 +143,7 @@ async function acquireOnce(origin: Origin, request: LockRequest, waitMs: number)
   const deadline = scope.now() + waitMs + scope.rpc.config.timeoutMs;
   const { share } = request;
   // Shared claims do not conflict, unless a request without a wait needs the other's permits.
-  const mayOverlap = share !== undefined && (waitMs > 0 || share.limit === undefined);
+  const mayOverlap = share !== undefined && waitMs > 0;
   const cleanup = session?.pendingCleanup(request.name, mayOverlap);
   // Until that has ended, the service would say that the session already holds the lock.
   if (cleanup !== undefined) await waitAtMost(cleanup, deadline - scope.now(), { signals });

@@ -1,6 +1,7 @@
 // Makes the calls of one session take turns for a lock, which the service would refuse (rule C21).
 import type { Alarm } from "./alarm.js";
 import type { Clock } from "./clock.js";
+import { toRefusedError } from "./convert.js";
 import { escapeName } from "./names.js";
 import { type Signals, waitAtMost } from "./waiting.js";
 
@@ -8,11 +9,14 @@ import { type Signals, waitAtMost } from "./waiting.js";
 export interface Turn {
   /** Returns true as soon as no call ahead of this one conflicts with it, or false at the time `end`. */
   wait(end: number, signals: Signals): Promise<boolean>;
-  leave(): void;
+  readonly recordGrant: () => void;
+  readonly leave: () => void;
 }
 
 interface Place {
   readonly isShared: boolean;
+  /** Whether this is an exclusive call with a wait that does not have its lock yet. */
+  isWaitingWriter: boolean;
   poll(): void;
 }
 
@@ -41,13 +45,18 @@ export class LocalQueue {
   enter(name: string, waits: boolean, isShared = false): Turn {
     const key = escapeName(name);
     const line = this.#lines.get(key) ?? [];
-    const place: Place = { isShared, poll: () => undefined };
+    // The service may not know of the writer, and would let readers overtake it forever.
+    if (isShared && !waits && line.some((other) => other.isWaitingWriter)) {
+      throw toRefusedError(name, { code: "ALREADY_WAITING" });
+    }
+    const place: Place = { isShared, isWaitingWriter: waits && !isShared, poll: () => undefined };
     this.#lines.set(key, line);
     if (waits) line.push(place);
     else line.unshift(place);
     const isNext = () => !waits || line.indexOf(place) < countAdmitted(line);
     return {
       wait: (end, signals) => this.#wait(place, isNext, end, signals),
+      recordGrant: () => (place.isWaitingWriter = false),
       leave: () => {
         line.splice(line.indexOf(place), 1);
         if (line.length === 0) this.#lines.delete(key);

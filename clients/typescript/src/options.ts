@@ -118,7 +118,10 @@ export interface ShareOptions {
 
 export interface LockOptions extends ExclusiveLockOptions, ShareOptions {}
 
-/** One of several locks. A plain name has the mode of the call's options, and an object its own. */
+/**
+ * One of several locks. A plain name has the mode of the call's options, and an object its own.
+ * If any item is an object, the call's options must not set a mode.
+ */
 export type LockItem = string | ({ name: string } & ShareOptions);
 
 /** Set either `perMs`, or both `key` and `rememberMs`. */

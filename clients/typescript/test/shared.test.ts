@@ -27,6 +27,7 @@ test("invalid options fail with their name before anything is sent", async (t) =
   const misspelled = { name: "b", limt: 4 };
   await assert.rejects(client.acquireAll(["a", misspelled]), /no option limt/);
   await assert.rejects(client.acquireAll([null as never]), { field: "name" });
+  await assert.rejects(client.acquireAll([{ name: "a" }], { limit: 4 }), { field: "options" });
   const merged = [
     { name: "b", limit: 2 },
     { name: "b", limit: 4, permits: 3 },
@@ -75,17 +76,19 @@ test("a service without shared locks is explained, and not asked again", async (
   assert.equal(server.requests.length, 3);
 });
 
-test("only an exclusive request waits for a session's release of a shared lock", async (t) => {
+test("only a shared request with a wait overtakes a session's release of a shared lock", async (t) => {
   const server = await MockServer.start(t);
   server.on("locks/acquire-shared", grantShared);
   server.on("locks/release", hang);
   const session = await server.client().openSession();
   const released = (await session.acquire("a", SHARED)).release();
   const exclusive = session.acquire("a");
-  await session.acquire("a", SHARED);
+  const withoutWait = session.acquire("a", SHARED);
+  await session.acquire("a", { ...SHARED, ...WAIT });
   assert.deepEqual(server.all("locks/acquire"), []);
+  assert.equal(server.all("locks/acquire-shared").length, 2);
   (await server.received("locks/release")).reply({ released: true });
-  await Promise.all([released, exclusive]);
+  await Promise.all([released, exclusive, withoutWait]);
 });
 
 test("readers share a generation, and do not overtake a writer", async () => {
@@ -196,26 +199,24 @@ test("shared calls overlap in a local queue, and take turns with exclusive ones"
 
 test("several locks have their own modes, and a repeated name its strongest", async () => {
   await using client = new MemoryService().client();
-  const { locks } = await client.acquireAll(
-    [
-      "d",
-      { name: "c", limit: 3 },
-      { name: "%63", limit: 5, permits: 2 },
-      "c",
-      { name: "b", limit: 2 },
-      { name: "b", limit: 4, permits: 3 },
-      { name: "b" },
-      "b",
-      { name: "a", limit: 2 },
-    ],
-    SHARED,
-  );
+  const { locks } = await client.acquireAll([
+    { name: "d", shared: true },
+    { name: "c", limit: 3 },
+    { name: "%63", limit: 5, permits: 2 },
+    { name: "c", shared: true },
+    { name: "b", limit: 2 },
+    { name: "b", limit: 4, permits: 3 },
+    { name: "b" },
+    "b",
+    { name: "a", limit: 2 },
+  ]);
   assert.deepEqual(
     locks.map(({ token }) => token),
     [4, 3, 3, 3, 2, 2, 2, 2, 1],
   );
   assert.deepEqual([locks[0].shared, locks[7].shared, locks[8].slot], [true, false, 0]);
   assert.deepEqual((await client.describe("c")).holder?.share, { limit: 3, permits: 2 });
+  assert.equal((await client.acquireAll(["e"], { limit: 2 })).locks[0].slot, 0);
 });
 
 test("a reader is warned of its own second request, but not of other readers", async (t) => {

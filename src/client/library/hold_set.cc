@@ -33,6 +33,10 @@ Result<std::map<std::string, LockItem>> LocksOf(const AcquireAllGoal& goal) {
     const std::string limit = "without resource and request_id, which are set for each lock";
     return InvalidArgument("acquire", limit, "acquire must be " + limit);
   }
+  if (!goal.items.empty() && goal.acquire.is_shared()) {
+    const std::string limit = "without shared, limit and permits, since each item has its own mode";
+    return InvalidArgument("acquire", limit, "acquire must be " + limit);
+  }
   std::vector<LockItem> items = goal.items;
   for (const std::string& name : goal.resources) {
     items.push_back({name, goal.acquire.shared, goal.acquire.limit, goal.acquire.permits});

@@ -19,8 +19,16 @@ LockFlow::LockFlow(CallShared& shared, const LockGoal& goal, const FlowOptions& 
       on_update_(std::move(on_update)),
       wait_ends_(now + BoundedWait(goal.acquire.wait)),
       key_(KeyOfLockName(goal.acquire.resource)) {
-  if (session_ != nullptr && session_->queues_locally() && now < wait_ends_ &&
-      goal.acquire.request_id.empty() && session_->HasEarlierConflict(*this)) {
+  // The service may not know of a waiting writer, and would let readers overtake it forever. A
+  // reader without a wait therefore joins the local queue too, where it is refused at once.
+  const auto would_overtake = [&](const LockFlow* other) {
+    return is_shared() && !other->is_shared() && other->key_ == key_ && now < other->wait_ends_ &&
+           (other->is_queued() || other->phase_ == Phase::kAsking);
+  };
+  if (session_ != nullptr && session_->queues_locally() && goal.acquire.request_id.empty() &&
+      (now < wait_ends_
+           ? session_->HasEarlierConflict(*this)
+           : std::any_of(session_->holds().begin(), session_->holds().end(), would_overtake))) {
     phase_ = Phase::kQueued;
     current_.resource = goal.acquire.resource;
   } else {
@@ -42,7 +50,8 @@ void LockFlow::AdvanceQueued(BootTime now) {
   if (state != SessionState::kSafe && state != SessionState::kJeopardy) {
     Refuse(RefusalCode::kSessionEnded);
   } else if (now >= wait_ends_) {
-    Refuse(RefusalCode::kWaitTimeout);
+    const bool has_wait = goal_.acquire.wait > Duration::zero();
+    Refuse(has_wait ? RefusalCode::kWaitTimeout : RefusalCode::kAlreadyWaiting);
   } else if (!session_->HasEarlierConflict(*this)) {
     goal_.acquire.wait = std::max<Duration>(wait_ends_ - now, Millis(1));
     phase_ = Phase::kAsking;

@@ -138,6 +138,13 @@ TEST_F(InvalidModeTest, ElectionsAndJobsAreNeverShared) {
   EXPECT_EQ(client->Lock(goal)->WaitUntilOver().error->field, "shared");
 }
 
+TEST_F(InvalidModeTest, ItemsCannotBeCombinedWithAModeForTheWholeCall) {
+  AcquireAllGoal all;
+  all.items = {{"a"}};
+  all.acquire.limit = 4;
+  EXPECT_EQ(client->AcquireAll(all).failed.error->field, "acquire");
+}
+
 TEST_F(InvalidModeTest, ARepeatedNameMustNotNeedMorePermitsThanItsLowestLimit) {
   AcquireAllGoal all;
   all.items = {{"a"}, {.resource = "r", .limit = 8, .permits = 3}, {.resource = "r", .limit = 2}};

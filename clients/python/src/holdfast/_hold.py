@@ -320,6 +320,8 @@ class LockHold(Hold):
         self.slot_fence = slot_fence
         self._session = session
         self._turn = turn
+        if turn is not None:
+            turn.is_waiting_writer = False
 
     def warn_if_kept(self) -> None:
         if self._session is None:  # Otherwise, the application can still close the session.

@@ -6,6 +6,7 @@ import itertools
 
 from ._cancellation import Cancellation
 from ._core import Core
+from ._errors import Refused
 from ._names import escape_name
 
 #: The unfinished calls for each escaped name. The mutex of the core guards it.
@@ -21,8 +22,14 @@ class Turn:
         self._key = escape_name(name)
         self._shared = shared
         self._wakeup = Cancellation()
+        #: Whether this is an exclusive call with a wait that does not have its lock yet.
+        self.is_waiting_writer = waits and not shared
         with core.mutex:
             self._queue = queues.setdefault(self._key, [])
+            # The service may not know of the writer, and would let readers overtake it forever.
+            if shared and not waits and any(turn.is_waiting_writer for turn in self._queue):
+                raise Refused(f"the lock {name!r} was refused: ALREADY_WAITING, an exclusive call of the same session "
+                              "waits for it", code="ALREADY_WAITING")
             # A call without a wait goes to the service at once, so all others have to wait for its outcome.
             self._queue.insert(len(self._queue) if waits else 0, self)
 
