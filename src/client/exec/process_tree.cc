@@ -4,8 +4,6 @@
 #include <charconv>
 #include <csignal>
 #include <filesystem>
-#include <fstream>
-#include <iterator>
 #include <set>
 #include <sstream>
 #include <string>
@@ -18,6 +16,8 @@
 extern "C" {
 #include <sys/pidfd.h>
 }
+
+#include "common/base/text_file.h"
 
 namespace holdfast::exec {
 namespace {
@@ -36,8 +36,12 @@ struct Process {
 
 // Its name may hold anything, blanks and parentheses too, and is the last thing in parentheses.
 std::optional<Process> ReadProcess(pid_t id) {
-  std::ifstream file("/proc/" + std::to_string(id) + "/stat");
-  const std::string text(std::istreambuf_iterator<char>(file), {});
+  // The read fails if the process ends after the file was opened. A stream buffer would throw.
+  const Result<std::string> stat = ReadTextFile("/proc/" + std::to_string(id) + "/stat");
+  if (!stat.ok()) {
+    return std::nullopt;
+  }
+  const std::string& text = *stat;
   const std::size_t begin = text.find('(');
   const std::size_t end = text.rfind(')');
   if (begin == std::string::npos || end == std::string::npos) {

@@ -63,6 +63,27 @@ TEST_F(ProcessTreeTest, KillsAllAndCountsNoZombies) {
   EXPECT_EQ(CountDescendants(getpid()), 0u);
 }
 
+// A process can end between the opening and the reading of its file in /proc.
+TEST_F(ProcessTreeTest, SkipsProcessesThatEndWhileTheyAreRead) {
+  const pid_t spawner = fork();
+  ASSERT_GE(spawner, 0);
+  if (spawner == 0) {
+    for (int round = 0; round < 50; ++round) {
+      for (int i = 0; i < 40; ++i) {
+        if (fork() == 0) {
+          _exit(0);
+        }
+      }
+      while (wait(nullptr) > 0) {
+      }
+    }
+    _exit(0);
+  }
+  while (waitpid(spawner, nullptr, WNOHANG) == 0) {
+    ASSERT_EQ(CountDescendants(child_), 1u);
+  }
+}
+
 TEST_F(ProcessTreeTest, SparesAGroup) {
   EXPECT_EQ(SignalDescendants(getpid(), SIGKILL, child_), 2u);
   // The grandchild is dead before its parent, which alone can be waited for and was spared.
