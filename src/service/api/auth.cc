@@ -43,6 +43,11 @@ std::string AuditedMethodOf(const engine::Request& request, std::string_view cal
   if (!called.empty() && (get != nullptr || std::get_if<core::GetCounts>(query) != nullptr)) {
     return std::string(called);
   }
+  const auto* command = std::get_if<core::Command>(&request);
+  const auto* broken = command == nullptr ? nullptr : std::get_if<core::Break>(&command->body);
+  if (broken != nullptr && broken->token != 0) {
+    return "BreakHolder";
+  }
   const std::string_view name =
       std::visit([](const auto& any) { return core::NameOf(any); }, request);
   for (const auto& [irregular, method] : kIrregularMethods) {
