@@ -11,10 +11,11 @@ if(PROJECT_IS_TOP_LEVEL)
   include(GNUInstallDirs)
 endif()
 
-# The number in the soname is that of the binary interface, which outlives releases.
+# The number in the soname is that of the binary interface, which outlives releases. Raise it
+# when an installed struct changes its layout, so that older programs keep their own library.
 set_target_properties(
   holdfast_client_library
-  PROPERTIES OUTPUT_NAME holdfast_client EXPORT_NAME client VERSION ${PROJECT_VERSION} SOVERSION 0)
+  PROPERTIES OUTPUT_NAME holdfast_client EXPORT_NAME client VERSION ${PROJECT_VERSION} SOVERSION 1)
 install(TARGETS holdfast_client_library EXPORT holdfast
         LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT client
         INCLUDES DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})

@@ -30,7 +30,7 @@ struct AcquireAllGoal {
   AcquireRequest acquire;
   Duration stop_time{};                             // as in LockGoal
   std::optional<Duration> max_hold = std::nullopt;  // As in LockGoal, from the grant of each lock.
-  std::vector<LockItem> items = {};
+  std::vector<LockItem> items = {};  // If there are any, `acquire` must not set a mode.
 };
 
 // Methods are thread-safe.
