@@ -82,7 +82,8 @@ AREAS = (
          "e2e.(.*metrics|audit|alerts|manual_reference)", "locks"),
     Area("the server", r"src/service/|proto/",
          "integration_s e2e.(http|openapi|bad_input|config|one_address|rights_paths|cluster$|exit|shortage_server) "
-         "e2e.(http2_clients|revocation|slow_readers|cluster_drain) e2e.deployed_(smoke|faults) asan.slow", EVERYTHING),
+         "e2e.(http2_clients|revocation|slow_readers|cluster_drain) e2e.deployed_(smoke|faults) asan.slow "
+         "e2e.shared_fronts", EVERYTHING),
     Area("the command line", r"src/(programs/holdfast|common/(cmdline|settings)|tools/(verify|demo))/",
          "e2e.(verbs|lock|arguments|flag_convention|config|quota_.*cli|manual_reference|verify|demo)$ "
          "e2e.lock_shared", EVERYTHING),

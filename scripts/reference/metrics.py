@@ -11,7 +11,7 @@ from reference.programs import GeneratorError, Programs, Servers, request, runni
 PARTS = {
     "requests": "request wait_duration token_checks overloaded front_denied front_turned_away operations",
     "leases": "grants leases lease_ renewals keepalives revocations wait sessions short_ttl redis recommended holds "
-              "resources request_ids fencing_token expiry kubernetes",
+              "shared resources request_ids fencing_token expiry kubernetes",
     "log": "commit batch queue journal accepting log_ epoch state_time shadow snapshot",
     "cluster": "node alarms etcd log_unknown log_relists",
     "regions": "region",
