@@ -6,7 +6,7 @@ import type { LockLease } from "./grant.js";
 import { checkOnRead, type Lease } from "./lease.js";
 import type { LockItem, RequestOptions } from "./options.js";
 import { allowExit, onAbort, preventExit } from "./waiting.js";
-import { runAsHolder, warnIfDropped } from "./warnings.js";
+import { cancelDropWarning, runAsHolder, warnIfDropped } from "./warnings.js";
 
 /** Something that is held until it is lost or released. The functions read a clock, and no I/O. */
 export interface Held {
@@ -113,7 +113,10 @@ async function releaseAll(leases: readonly Lease[]): Promise<boolean> {
 }
 
 export function toReleasable(leases: readonly LockLease[]): Releasable {
-  const release = () => releaseAll(leases);
+  const release = () => {
+    cancelDropWarning(leases);
+    return releaseAll(leases);
+  };
   // The caller may keep just this function. A lock on a session can also be left to the session.
   if (leases[0]?.grant.origin.session === undefined) warnIfDropped(release, leases);
   return {

@@ -1,7 +1,7 @@
 import type { Held } from "./lock.js";
 import { Locker } from "./locker.js";
 import type { SessionLease } from "./session-lease.js";
-import { warnIfDropped } from "./warnings.js";
+import { cancelDropWarning, warnIfDropped } from "./warnings.js";
 
 /**
  * One lease that many locks share, so that one keepalive renews them all. If the session is lost,
@@ -31,6 +31,7 @@ export class Session extends Locker implements Held, AsyncDisposable {
    * `timeoutMs`, and never fails.
    */
   async close(): Promise<void> {
+    cancelDropWarning([this.#lease]);
     await this.#lease.release();
   }
 

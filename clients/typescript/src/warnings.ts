@@ -94,5 +94,13 @@ const handles = new FinalizationRegistry<readonly Lease[]>((leases) => {
  * not released then, because the work that they protect may still be running.
  */
 export function warnIfDropped(handle: object, leases: readonly Lease[]): void {
-  handles.register(handle, leases);
+  handles.register(handle, leases, leases[0]);
+}
+
+/**
+ * Call this when the leases are released. Otherwise they stay in memory until the next full garbage
+ * collection, which then pauses a busy process for tens of milliseconds.
+ */
+export function cancelDropWarning([first]: readonly Lease[]): void {
+  if (first !== undefined) handles.unregister(first);
 }

@@ -137,3 +137,15 @@ test("a lock or session that can no longer be released causes a warning", async 
     assert.ok(!kept.signal.aborted);`;
   await runProgram(t, await MockServer.start(t), {}, statements);
 });
+
+test("a released lock or session is no longer kept for that warning", async (t) => {
+  const unregister = t.mock.method(FinalizationRegistry.prototype, "unregister");
+  const client = (await MockServer.start(t)).client();
+  await (await client.acquire("a")).release();
+  await (await client.acquireAll(["a", "b"])).release();
+  await (await client.openSession()).close();
+  assert.deepEqual(
+    unregister.mock.calls.map((call) => call.result),
+    [true, true, true],
+  );
+});
