@@ -200,7 +200,7 @@ void Loop::Deliver(std::vector<engine::Reply>&& replies) {
     return;
   }
   const BootTime now = clock_.Now();
-  for (engine::Reply& reply : replies) {
+  const auto deliver = [this, now](engine::Reply& reply) {
     const auto request = requests_.Remove(reply.tag);
     if (request.has_value()) {
       meter_.Record(request->verb, reply, now - request->arrived);
@@ -209,6 +209,17 @@ void Loop::Deliver(std::vector<engine::Reply>&& replies) {
       call.OnReply(request->cookie, reply);
       call.Settle();
     }
+  };
+  // A contended lock is idle until its next holder knows of the grant, so waiters are answered
+  // before those who released. A call with several requests keeps the order of the log.
+  for (engine::Reply& reply : replies) {
+    const Call* call = reply.waited ? requests_.CallOf(reply.tag) : nullptr;
+    if (call != nullptr && call->requests_ == 1) {
+      deliver(reply);
+    }
+  }
+  for (engine::Reply& reply : replies) {
+    deliver(reply);
   }
 }
 

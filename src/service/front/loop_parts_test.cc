@@ -23,7 +23,9 @@ TEST(RequestTableTest, FindsEachRequestOnce) {
   EXPECT_NE(first, 0U);
   EXPECT_NE(first, second);
   EXPECT_EQ(table.size(), 2U);
+  EXPECT_EQ(table.CallOf(first), RequestOf(place, 7).call);
   EXPECT_EQ(table.Remove(first)->cookie, 7U);
+  EXPECT_EQ(table.CallOf(first), nullptr);
   EXPECT_FALSE(table.Remove(first).has_value());
   EXPECT_EQ(table.Tags(), std::vector<std::uint64_t>{second});
   EXPECT_EQ(table.size(), 1U);

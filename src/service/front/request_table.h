@@ -36,13 +36,19 @@ class RequestTable {
     return (std::uint64_t{slots_[slot].generation} << 32U) | slot;
   }
 
+  // Returns null if the request is not in the table.
+  const Call* CallOf(std::uint64_t tag) const {
+    const auto slot = static_cast<std::uint32_t>(tag);
+    const bool is_current = slot < slots_.size() && slots_[slot].generation == tag >> 32U;
+    return is_current ? slots_[slot].request.call : nullptr;
+  }
+
   // Takes the request out; nothing if it is not there (any more).
   std::optional<Request> Remove(std::uint64_t tag) {
-    const auto slot = static_cast<std::uint32_t>(tag);
-    if (slot >= slots_.size() || slots_[slot].generation != tag >> 32U ||
-        slots_[slot].request.call == nullptr) {
+    if (CallOf(tag) == nullptr) {
       return std::nullopt;
     }
+    const auto slot = static_cast<std::uint32_t>(tag);
     const Request request = slots_[slot].request;
     slots_[slot].request = {};
     if (++slots_[slot].generation == 0) {
