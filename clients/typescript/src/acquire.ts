@@ -195,7 +195,7 @@ class Acquisition {
   readonly #origin: Origin;
   readonly #request: LockRequest;
   readonly #waitMs: number;
-  readonly #message: wire.AcquireRequest;
+  readonly #message: wire.AcquireRequest & wire.AcquireSharedRequest;
   readonly #finish: () => void;
   #mayHaveArrived = false;
 
@@ -217,6 +217,9 @@ class Acquisition {
       metadata: metadata && { ...metadata },
       request_id: identity.fields.request_id,
       client: identity.fields.client,
+      limit: request.share?.limit,
+      // The service rejects `permits` without a limit.
+      permits: request.share?.limit === undefined ? undefined : request.share.permits,
     };
   }
 
@@ -247,10 +250,8 @@ class Acquisition {
     const { rpc } = this.#origin.scope;
     const { value, share } = this.#request;
     if (share !== undefined) {
-      // The service rejects `permits` without a limit.
-      const message = share.limit === undefined ? this.#message : { ...this.#message, ...share };
       return rpc
-        .call("locks/acquire-shared", message, options)
+        .call("locks/acquire-shared", this.#message, options)
         .catch((error: unknown) => explainSupport("a shared lock", error));
     }
     return value === undefined
