@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -48,7 +49,7 @@ std::optional<Holder> HolderIn(const Message& from) {
 }
 template <typename Message>
 std::vector<Holder> HoldersIn(const Message& from) {
-  std::vector<Holder> holders(from.holders().size());
+  std::vector<Holder> holders(static_cast<std::size_t>(from.holders().size()));
   std::transform(from.holders().begin(), from.holders().end(), holders.begin(), HolderOf);
   return holders;
 }

@@ -461,7 +461,7 @@ TEST(SharedClientHistory, ReadersOverlapBetweenWriters) {
   ClientOp& read = clients.Write(2, true, 83, 84);
   read.lease = "l4";
   read.checked = true;
-  for (const core::Token token : {2, 3, 4}) {
+  for (const core::Token token : {2U, 3U, 4U}) {
     clients.Release(token, 90, 100);
   }
   clients.Grant(5, 85, 95);
@@ -569,7 +569,7 @@ TEST(SharedClientHistory, OverlappingReadersHaveOneGeneration) {
 }
 
 TEST(SharedClientHistory, AGenerationLiesBetweenTheWriters) {
-  for (const core::Token generation : {0, 1, 2, 3, 4, 5, 6}) {
+  for (const core::Token generation : {0U, 1U, 2U, 3U, 4U, 5U, 6U}) {
     Clients clients;
     clients.Grant(2, 0, 10);
     clients.Release(2, 20, 30);
@@ -599,7 +599,7 @@ Clients OvertakenWriter(int readers) {
     const std::int64_t at = 200 + 100 * i;
     clients.Add(ClientOpKind::kSeenWaiting, ClientAnswer::kYes, at, at + 10).request_id = "writer";
     if (i < readers) {
-      clients.GrantShared(2 + i, Reader(1), at + 20, at + 30);
+      clients.GrantShared(static_cast<core::Token>(2 + i), Reader(1), at + 20, at + 30);
     }
   }
   return clients;
