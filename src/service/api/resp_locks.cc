@@ -241,9 +241,9 @@ constinit const RespCall kAllotCall{"HOLDFAST.ALLOT", "name [NAMESPACE ns]", 1, 
 constinit const RespCall kBreakCall{"HOLDFAST.BREAK",
                                     "name REASON text [DRYRUN] [NOW] [UNSAFE] [NAMESPACE ns]", 1,
                                     Plain<ReadRespBreak<false>>};
-constinit const RespCall kBreakHolderCall{"HOLDFAST.BREAKHOLDER",
-                                          "name fencing_token, then as HOLDFAST.BREAK", 2,
-                                          Plain<ReadRespBreak<true>>};
+constinit const RespCall kBreakHolderCall{
+    "HOLDFAST.BREAKHOLDER", "name fencing_token REASON text [DRYRUN] [NOW] [UNSAFE] [NAMESPACE ns]",
+    2, Plain<ReadRespBreak<true>>};
 constinit const RespCall kHoldersCall{"HOLDFAST.HOLDERS",
                                       "name [LIMIT n] [AFTER fencing_token] [NAMESPACE ns]", 1,
                                       Plain<ReadRespHolders>, true};

@@ -261,6 +261,10 @@ class Verbs(HttpCase):
         due = post("/v1/locks/check-run", resource="report", period="3600s")["due"]
         self.assertEqual(post("/v1/locks/record-run", resource="report", lease_id="1" * 32, **due)["cause"],
                          "NEVER_HELD")
+        token = post("/v1/locks/acquire-shared", resource="gpus", limit=2)["granted"]["fencing_token"]
+        self.assertEqual(both("/v1/locks/holders", resource="gpus")["holders"][0]["fencing_token"], token)
+        self.assertEqual(post("/v1/locks/break-holder", resource="gpus", fencing_token=token, reason="test")["outcome"],
+                         "REVOKING_STARTED")
         self.assertEqual(both("/v1/status")["role"], "leader")
         self.assertEqual(both("/v1/whoami")["principal"], "anonymous")
         self.assertEqual(both("/v1/leader-changes")["changes"], [])

@@ -83,6 +83,7 @@ class Operations(OpenApiCase):
         self.start()
         self.holdfast.json("feature-level", "5")
         self.use_locks()
+        self.use_shared_locks()
         self.use_sessions()
         self.use_elections()
         self.use_leased_pools()
@@ -124,6 +125,21 @@ class Operations(OpenApiCase):
         self.assertEqual("REVOKING", self.post("/v1/locks/renew", **lease)["not_renewed"]["cause"])
         self.post("/v1/locks/release", **lease)
         self.assertEqual(["WAITER_LEFT", "REVOKED", "ENDED"], [next(watch)[1]["event"]["kind"] for _ in range(3)])
+
+    def use_shared_locks(self):
+        lock = {"namespace": "default", "resource": "gpus"}
+        grants = [self.post("/v1/locks/acquire-shared", **lock, limit=3, **more)["granted"]
+                  for more in ({}, {"permits": 2, "request_id": "g2", "owner": "bob", "ttl": "60s"})]
+        self.assertIn("refused", self.post("/v1/locks/acquire-shared", **lock, limit=3))
+        self.assertEqual(2, len(self.read("/v1/locks/describe", **lock)["holders"]))
+        first = self.read("/v1/locks/holders", **lock, page_size=1)
+        second = self.read("/v1/locks/holders", **lock, page_token=first["next_page_token"])
+        self.assertEqual([grant["fencing_token"] for grant in grants],
+                         [holder["fencing_token"] for holder in first["holders"] + second["holders"]])
+        broken = self.post("/v1/locks/break-holder", **lock, fencing_token=grants[1]["fencing_token"], reason="stuck")
+        self.assertEqual("REVOKING_STARTED", broken["outcome"])
+        for grant in grants:
+            self.post("/v1/locks/release", **lock, lease_id=grant["lease_id"])
 
     def use_sessions(self):
         request = {"request_id": "s1", "owner": "ann", "ttl": "60s"}
