@@ -175,7 +175,7 @@ void AddMemberSettings(SettingsTable& table, Config& config) {
              "How long etcd waits for its leader before an election. Use the same value on all "
              "machines, and at least ten round trips between them.");
   table.Time("cluster.defragment_after", config.cluster_defragment_after, Seconds(1),
-             Seconds(365 * 86'400),
+             Seconds(std::int64_t{365} * 86'400),
              "A member is defragmented when most of its file has been unused for this long, and "
              "that part exceeds 1/32 of etcd.quota_bytes.");
 }
