@@ -1955,7 +1955,7 @@ components:
         - REVOKING
     CentralPool:
       type: object
-      required: [exists, pool, on_demand, keys, busiest_keys]
+      required: [exists, pool, on_demand, keys, busiest_keys, plans, store_keys]
       properties:
         exists: {type: boolean}
         pool: {type: string, description: The name of the pool.}
@@ -1966,6 +1966,9 @@ components:
         rates: {$ref: "#/components/schemas/RequestRates"}
         busiest_keys: {type: array, items: {$ref: "#/components/schemas/CentralPoolBusyKey"}}
         decisions: {$ref: "#/components/schemas/CentralPoolDecisions"}
+        usage: {$ref: "#/components/schemas/KeyUsage"}
+        plans: {$ref: "#/components/schemas/Uint64"}
+        store_keys: {type: boolean}
     CentralPoolBusyKey:
       type: object
       required: [key]
@@ -2282,6 +2285,24 @@ components:
           description: >-
             Counts the locks that keepalives no longer renew. If it has increased, renew each lock once to find out
             which one you are losing.
+    KeyPlan:
+      type: object
+      required: [period_seconds, burst, start_day]
+      properties:
+        tokens: {$ref: "#/components/schemas/Uint64"}
+        period_seconds: {$ref: "#/components/schemas/Uint64"}
+        burst: {$ref: "#/components/schemas/Uint64"}
+        start_day: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
+    KeyUsage:
+      type: object
+      required: [key, key_hash]
+      properties:
+        key: {type: string, description: Selects the bucket of a per-key pool. Any other pool rejects a key.}
+        key_hash: {type: string}
+        plan: {$ref: "#/components/schemas/KeyPlan"}
+        current: {$ref: "#/components/schemas/WindowUsage"}
+        previous: {$ref: "#/components/schemas/WindowUsage"}
+        reset_after: {$ref: "#/components/schemas/Duration"}
     LeaderRequest:
       type: object
       required: [resource]
@@ -2903,6 +2924,7 @@ components:
         pool: {type: string, description: The name of the pool.}
         spec: {$ref: "#/components/schemas/LimitSpec"}
         reason: {type: string, description: An optional explanation of at most 256 bytes for the audit log.}
+        store_keys: {type: boolean}
     SetCentralPoolResponse:
       type: object
       required: [accepted, limit]
@@ -2967,6 +2989,9 @@ components:
         definition:
           $ref: "#/components/schemas/LimitSpec"
           description: "Creates the pool on demand. Its name must begin with `auto/`."
+        is_override: {type: boolean}
+        wait: {$ref: "#/components/schemas/Duration"}
+        window: {$ref: "#/components/schemas/Int64"}
     TakeResponse:
       type: object
       required: [admitted, results, pools]
@@ -2979,7 +3004,7 @@ components:
         pools: {type: object, additionalProperties: {$ref: "#/components/schemas/LimitSpec"}}
     TakeResult:
       type: object
-      required: [admitted, verdict, remaining, debt, capped]
+      required: [admitted, verdict, remaining, debt, capped, used, window_start, window_end]
       properties:
         admitted: {type: boolean}
         verdict: {$ref: "#/components/schemas/TakeResultVerdict"}
@@ -2994,9 +3019,14 @@ components:
         reset_after:
           $ref: "#/components/schemas/Duration"
           description: "The time until the bucket is full, or until its window ends."
+        turn_after: {$ref: "#/components/schemas/Duration"}
+        used: {$ref: "#/components/schemas/Uint64"}
+        window_start: {$ref: "#/components/schemas/Int64"}
+        window_end: {$ref: "#/components/schemas/Int64"}
+        limit: {$ref: "#/components/schemas/LimitSpec"}
     TakeResultVerdict:
       type: string
-      enum: [OK, EMPTY, KEY_LIMIT, ABOVE_LIMIT, NO_POOL, KEY_MISSING, KEY_UNEXPECTED, REFUND_FORBIDDEN]
+      enum: [OK, EMPTY, KEY_LIMIT, ABOVE_LIMIT, NO_POOL, KEY_MISSING, KEY_UNEXPECTED, REFUND_FORBIDDEN, WAIT_FORBIDDEN]
     Transition:
       type: object
       required: [index, cause, fencing_token, owner, reason]
@@ -3071,3 +3101,14 @@ components:
       type: object
       required: [index]
       properties: {index: {$ref: "#/components/schemas/Uint64", description: A position in the service's log.}}
+    WindowUsage:
+      type: object
+      required: [used, limit, remaining, start, end]
+      properties:
+        used: {$ref: "#/components/schemas/Uint64"}
+        limit: {$ref: "#/components/schemas/Uint64"}
+        remaining:
+          $ref: "#/components/schemas/Uint64"
+          description: The time that is left. Count it from the moment when you sent the request.
+        start: {$ref: "#/components/schemas/Int64"}
+        end: {$ref: "#/components/schemas/Int64"}
