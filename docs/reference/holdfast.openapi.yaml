@@ -1479,7 +1479,7 @@ paths:
             Retry-After: {$ref: "#/components/headers/Retry-After"}
             RateLimit-Policy: {$ref: "#/components/headers/RateLimit-Policy"}
             RateLimit: {$ref: "#/components/headers/RateLimit"}
-          content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
+          content: {application/problem+json: {schema: {$ref: "#/components/schemas/AllowRefusal"}}}
         "500": {$ref: "#/components/responses/UnknownOutcome"}
         "503":
           description: "The request was not decided. The `reason` is `NO_LEASE` or `UNAVAILABLE`."
@@ -1487,7 +1487,7 @@ paths:
             Retry-After: {$ref: "#/components/headers/Retry-After"}
             RateLimit-Policy: {$ref: "#/components/headers/RateLimit-Policy"}
             RateLimit: {$ref: "#/components/headers/RateLimit"}
-          content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
+          content: {application/problem+json: {schema: {$ref: "#/components/schemas/AllowRefusal"}}}
         default: {$ref: "#/components/responses/OtherError"}
   /v1/check:
     get:
@@ -1508,7 +1508,7 @@ paths:
           schema: {type: string}
         - name: cost
           in: query
-          description: "The number of tokens, with up to three decimals. The default is 1."
+          description: "The number of tokens, which is rounded to thousandths. The default is 1."
           schema: {type: number, minimum: 0}
         - name: action
           in: query
@@ -1822,9 +1822,75 @@ components:
           $ref: "#/components/schemas/Uint64"
           description: A number that increases with each grant. The protected resource must reject older tokens.
         refused: {$ref: "#/components/schemas/Refusal"}
-    AllowRequest:
+    AllowPrice:
       type: object
       required: [pool]
+      properties:
+        pool: {type: string, description: The name of the pool.}
+        key: {type: [string, integer], description: Selects the bucket of a per-key pool. Any other pool rejects a key.}
+        cost:
+          type: number
+          format: double
+          description: "The number of tokens, which is rounded to thousandths. The default is 1."
+        action: {$ref: "#/components/schemas/AllowRequestAction"}
+        window:
+          type: integer
+          format: int64
+          description: >-
+            For a refund, the `window` of the decision that took the tokens. The default is the current window.
+        hash_key:
+          type: boolean
+          description: Replaces the key by its hash before anything is stored. Use it if the key is a secret.
+    AllowRefusal:
+      description: "A `Problem`. A refusal also describes its buckets."
+      type: object
+      required: [type, title, status, detail, reason]
+      properties:
+        type: {type: string}
+        title: {type: string}
+        status: {type: integer, format: int32}
+        detail: {type: string, description: "An explanation for people, which may change between releases."}
+        reason:
+          type: string
+          description: "The stable error code, such as `INVALID_ARGUMENT`. Programs should compare this member."
+        field: {type: string, description: The invalid field of the request.}
+        limit: {type: string, description: "The values that `field` accepts."}
+        retry_after:
+          $ref: "#/components/schemas/Duration"
+          description: The time after which another attempt can succeed.
+        violated-policies:
+          type: array
+          items: {type: string}
+          description: The policies of the RateLimit-Policy header that refused the request.
+        capacity:
+          type: number
+          format: double
+          description: "The tokens that a full bucket holds, which is the burst or the limit of a window."
+        remaining: {type: number, format: double, description: The tokens that are left.}
+        used:
+          type: number
+          format: double
+          description: >-
+            The tokens that the window has counted, or that have not been refilled yet. A leased pool has none.
+        reset_after_ms:
+          type: integer
+          format: int64
+          description: "The milliseconds until the bucket is full, or until its window ends."
+        window:
+          type: integer
+          format: int64
+          description: "The first second of the window, counted from the Unix epoch. A token bucket has none."
+        retry_after_ms:
+          type: integer
+          format: int64
+          description: "In a refusal, the milliseconds after which the same request can pass."
+        results:
+          type: array
+          items: {$ref: "#/components/schemas/AllowResult"}
+          description: "One result for each of `prices`, in the same order."
+    AllowRequest:
+      description: "A request has either `pool` and the other fields of one price, or `prices`."
+      type: object
       properties:
         namespace: {type: string, description: "The namespace. The default is `default`."}
         pool: {type: string, description: The name of the pool.}
@@ -1832,15 +1898,103 @@ components:
         cost:
           type: number
           format: double
-          description: "The number of tokens, with up to three decimals. The default is 1."
+          description: "The number of tokens, which is rounded to thousandths. The default is 1."
         action: {$ref: "#/components/schemas/AllowRequestAction"}
+        window:
+          type: integer
+          format: int64
+          description: >-
+            For a refund, the `window` of the decision that took the tokens. The default is the current window.
+        hash_key:
+          type: boolean
+          description: Replaces the key by its hash before anything is stored. Use it if the key is a secret.
+        prices:
+          type: array
+          items: {$ref: "#/components/schemas/AllowPrice"}
+          description: "The 1 to 256 prices, which are paid entirely or not at all."
+        wait:
+          $ref: "#/components/schemas/Duration"
+          description: "Reserves the next free turn of a token bucket, unless it is further away than this."
     AllowRequestAction:
       description: >-
         `take` is the default. `check` takes nothing, `charge` may leave a debt, `refund` returns the cost, and `reset`
         fills the bucket. The last two need a pool that allows refunds.
       type: string
       enum: [take, check, charge, refund, reset]
-    AllowResponse: {type: object, required: [allowed], properties: {allowed: {type: boolean}}}
+    AllowResponse:
+      description: >-
+        The numbers describe the refusing price with the longest retry time, or else the one that can be paid the fewest
+        more times. A number that is not known is absent.
+      type: object
+      required: [allowed]
+      properties:
+        allowed: {type: boolean}
+        capacity:
+          type: number
+          format: double
+          description: "The tokens that a full bucket holds, which is the burst or the limit of a window."
+        remaining: {type: number, format: double, description: The tokens that are left.}
+        used:
+          type: number
+          format: double
+          description: >-
+            The tokens that the window has counted, or that have not been refilled yet. A leased pool has none.
+        reset_after_ms:
+          type: integer
+          format: int64
+          description: "The milliseconds until the bucket is full, or until its window ends."
+        window:
+          type: integer
+          format: int64
+          description: "The first second of the window, counted from the Unix epoch. A token bucket has none."
+        retry_after_ms:
+          type: integer
+          format: int64
+          description: "In a refusal, the milliseconds after which the same request can pass."
+        reason:
+          type: string
+          description: "Why the request was refused or not counted, such as `EMPTY` or `UNAVAILABLE`."
+        wait_ms:
+          type: integer
+          format: int64
+          description: The milliseconds until the reserved turn. Sleep that long before you act.
+        counted:
+          type: boolean
+          description: "It is present, and false, if the request was admitted without being counted."
+        results:
+          type: array
+          items: {$ref: "#/components/schemas/AllowResult"}
+          description: "One result for each of `prices`, in the same order."
+    AllowResult:
+      type: object
+      required: [pool]
+      properties:
+        pool: {type: string, description: The name of the pool.}
+        capacity:
+          type: number
+          format: double
+          description: "The tokens that a full bucket holds, which is the burst or the limit of a window."
+        remaining: {type: number, format: double, description: The tokens that are left.}
+        used:
+          type: number
+          format: double
+          description: >-
+            The tokens that the window has counted, or that have not been refilled yet. A leased pool has none.
+        reset_after_ms:
+          type: integer
+          format: int64
+          description: "The milliseconds until the bucket is full, or until its window ends."
+        window:
+          type: integer
+          format: int64
+          description: "The first second of the window, counted from the Unix epoch. A token bucket has none."
+        retry_after_ms:
+          type: integer
+          format: int64
+          description: "In a refusal, the milliseconds after which the same request can pass."
+        reason:
+          type: string
+          description: "Why the request was refused or not counted, such as `EMPTY` or `UNAVAILABLE`."
     BreakHolderRequest:
       type: object
       required: [resource, reason, fencing_token]

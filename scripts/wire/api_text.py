@@ -122,15 +122,28 @@ ROUTES = (
 # A request must have these fields, apart from the exceptions. A row names a field of any message, or Message.field.
 REQUIRED = {"resource", "lease_id", "session_id", "pool", "spec", "prices", "acquire", "CancelRequest.request_id",
             "BreakRequest.reason", "BreakHolderRequest.reason", "BreakHolderRequest.fencing_token"}
-NOT_REQUIRED = {"AcquireRequest.session_id", "AcquireSharedRequest.session_id"}
+NOT_REQUIRED = {"AcquireRequest.session_id", "AcquireSharedRequest.session_id", "AllowRequest.pool",
+                "AllowRequest.prices"}
 # A response omits these fields if they do not apply, or if the server is older than they are.
 OMITTED = {"AcquireResponse.name", "DescribeResponse.name", "ListResponseItem.name", "WatchEvent.name", "Grant.fence",
            "DescribeResponse.mode", "DescribeResponse.holders", "WatchEvent.mode", "Waiter.blocks_queue",
-           "BreakResponse.holders", "Problem.field", "Problem.limit", "Problem.violated-policies"}
+           "BreakResponse.holders", "Problem.field", "Problem.limit", "Problem.violated-policies",
+           "AllowResponse.reason", "AllowResponse.results", "AllowResult.reason"}
 
 ALL_NAMESPACES = "Searches only this namespace. By default, the search covers all that the caller may use."
 FOUND_NAMESPACE = "The namespace, by the name that the caller uses for it."
 OWNER_FILTER = "Selects the owners that contain this text, which is case-sensitive."
+COST = "The number of tokens, which is rounded to thousandths. The default is 1."
+REFUND_WINDOW = "For a refund, the `window` of the decision that took the tokens. The default is the current window."
+BUCKET_MEMBERS = {
+    "capacity": "The tokens that a full bucket holds, which is the burst or the limit of a window.",
+    "remaining": "The tokens that are left.",
+    "used": "The tokens that the window has counted, or that have not been refilled yet. A leased pool has none.",
+    "reset_after_ms": "The milliseconds until the bucket is full, or until its window ends.",
+    "window": "The first second of the window, counted from the Unix epoch. A token bucket has none.",
+    "retry_after_ms": "In a refusal, the milliseconds after which the same request can pass.",
+    "reason": "Why the request was refused or not counted, such as `EMPTY` or `UNAVAILABLE`.",
+}
 AUDIT_REASON = "An optional explanation of at most 256 bytes for the audit log."
 
 # A key names a type, a field as Message.field, or a field of any message.
@@ -173,9 +186,23 @@ DESCRIPTIONS = {
                                   "1,000,000. By default there is no limit.",
     "AcquireSharedRequest.permits": "How many permits the request uses. It needs a `limit`, and the default is 1.",
     "AcquireSharedRequest.session_id": "Holds the lock for as long as this session lives. It excludes `ttl`.",
-    "AllowRequest.cost": "The number of tokens, with up to three decimals. The default is 1.",
+    "hash_key": "Replaces the key by its hash before anything is stored. Use it if the key is a secret.",
+    "AllowPrice.cost": COST,
+    "AllowPrice.window": REFUND_WINDOW,
+    "AllowRequest": "A request has either `pool` and the other fields of one price, or `prices`.",
+    "AllowRequest.cost": COST,
+    "AllowRequest.prices": "The 1 to 256 prices, which are paid entirely or not at all.",
+    "AllowRequest.wait": "Reserves the next free turn of a token bucket, unless it is further away than this.",
+    "AllowRequest.window": REFUND_WINDOW,
     "AllowRequestAction": "`take` is the default. `check` takes nothing, `charge` may leave a debt, `refund` returns "
                           "the cost, and `reset` fills the bucket. The last two need a pool that allows refunds.",
+    "AllowResponse": "The numbers describe the refusing price with the longest retry time, or else the one that can be "
+                     "paid the fewest more times. A number that is not known is absent.",
+    "AllowResponse.counted": "It is present, and false, if the request was admitted without being counted.",
+    "AllowResponse.results": "One result for each of `prices`, in the same order.",
+    "AllowResponse.wait_ms": "The milliseconds until the reserved turn. Sleep that long before you act.",
+    **{f"{message}.{name}": text for message in ("AllowResponse", "AllowResult")
+       for name, text in BUCKET_MEMBERS.items()},
     "BreakRequest.dry_run": "Reports what would happen, and changes nothing.",
     "BreakRequest.now": "Ends the lease immediately. In an advisory namespace, this also needs `unsafe`.",
     "BreakRequest.reason": "An explanation of 1 to 256 bytes for the holder and the audit log.",

@@ -17,6 +17,7 @@ SCALARS = {
     "int32": Scalar("int", "number", "int32"),
     "uint32": Scalar("int", "number", "uint32"),
     "uint64": Scalar("str", "string", "uint64"),
+    "integer": Scalar("int", "number", "int64"),
     "double": Scalar("float", "number", "float64"),
     "duration": Scalar("str", "string", "Duration"),
     "timestamp": Scalar("str", "string", "time.Time"),

@@ -14,7 +14,8 @@ WELL_KNOWN_TYPES = {".google.protobuf.Duration": "duration", ".google.protobuf.T
 @dataclass(frozen=True)
 class Field:
     name: str
-    # The name of a message or an enum, a scalar type of protobuf, "duration" or "timestamp".
+    # The name of a message or an enum, a scalar type of protobuf, "duration", "timestamp" or "integer". The last one
+    # is a JSON number of up to 53 bits.
     type: str
     # A map has strings as keys, and `type` is the type of its values.
     shape: Literal["single", "list", "map"] = "single"
@@ -43,13 +44,23 @@ class Method:
     streams: bool
 
 
+PRICE_FIELDS = (
+    Field("pool", "string"), Field("key", "string"), Field("cost", "double", has_presence=True),
+    Field("action", "AllowRequestAction"), Field("window", "integer", has_presence=True), Field("hash_key", "bool"))
+BUCKET_FIELDS = (
+    *(Field(name, "double", has_presence=True) for name in ("capacity", "remaining", "used")),
+    *(Field(name, "integer", has_presence=True) for name in ("reset_after_ms", "window", "retry_after_ms")),
+    Field("reason", "string"))
 # These bodies of the HTTP API have no message in proto/. Problem replaces the gRPC message of that name.
 HTTP_TYPES: tuple[Message | Enum, ...] = (
     Enum("AllowRequestAction", ("take", "check", "charge", "refund", "reset")),
+    Message("AllowPrice", PRICE_FIELDS),
     Message("AllowRequest", (
-        Field("namespace", "string"), Field("pool", "string"), Field("key", "string"),
-        Field("cost", "double", has_presence=True), Field("action", "AllowRequestAction"))),
-    Message("AllowResponse", (Field("allowed", "bool"),)),
+        Field("namespace", "string"), *PRICE_FIELDS, Field("prices", "AllowPrice", "list"), Field("wait", "duration"))),
+    Message("AllowResult", (Field("pool", "string"), *BUCKET_FIELDS)),
+    Message("AllowResponse", (
+        Field("allowed", "bool"), *BUCKET_FIELDS, Field("wait_ms", "integer", has_presence=True),
+        Field("counted", "bool", has_presence=True), Field("results", "AllowResult", "list"))),
     Message("Problem", (
         Field("type", "string"), Field("title", "string"), Field("status", "int32"), Field("detail", "string"),
         Field("reason", "string"), Field("field", "string"), Field("limit", "string"),

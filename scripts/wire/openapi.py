@@ -18,6 +18,7 @@ SCALARS: dict[str, Node] = {
     "bool": {"type": "boolean"},
     "int32": {"type": "integer", "format": "int32"},
     "uint32": {"type": "integer", "format": "int64", "minimum": 0, "maximum": 2**32 - 1},
+    "integer": {"type": "integer", "format": "int64"},
     "double": {"type": "number", "format": "double"},
     "timestamp": {"type": "string", "format": "date-time"},
 }
@@ -126,7 +127,12 @@ def schemas(api: Api) -> Node:
     responses = api.reachable_from([method.response for method in methods] + ["AllowResponse", "Problem"])
     found = {definition.name: type_schema(api, definition, definition in requests)
              for definition in requests + responses}
-    found["AllowRequest"]["properties"]["key"]["type"] = ["string", "integer"]
+    for name in ("AllowRequest", "AllowPrice"):
+        found[name]["properties"]["key"]["type"] = ["string", "integer"]
+    decision = {name: schema for name, schema in found["AllowResponse"]["properties"].items()
+                if name not in ("allowed", "wait_ms", "counted", "reason")}
+    found["AllowRefusal"] = found["Problem"] | {"description": "A `Problem`. A refusal also describes its buckets.",
+                                                "properties": found["Problem"]["properties"] | decision}
     return dict(sorted((found | SCALAR_SCHEMAS).items()))
 
 
@@ -171,7 +177,7 @@ def operation(api: Api, route: Route, http_method: str) -> Node:
 
 
 def allow_operation() -> Node:
-    headers = ("Retry-After", *RATE_LIMIT_HEADERS)
+    headers, refusal = ("Retry-After", *RATE_LIMIT_HEADERS), content("AllowRefusal", "application/problem+json")
     return {
         "operationId": "allow", "tags": ["quota"], "summary": "Decide whether a request is within its rate limit",
         "description": f"A server decides central pools, and an agent decides pools of any mode. {api_text.NO_RETRY}",
@@ -179,9 +185,9 @@ def allow_operation() -> Node:
         "responses": {"200": response("The request is admitted.", content("AllowResponse"), *RATE_LIMIT_HEADERS)}
         | ERROR_RESPONSES | {
             "429": response("The request is refused with the `reason` `EMPTY`, `ABOVE_BURST`, `KEY_LIMIT` or "
-                            "`OVERLOADED`.", PROBLEM, *headers),
+                            "`OVERLOADED`.", refusal, *headers),
             "503": response("The request was not decided. The `reason` is `NO_LEASE` or `UNAVAILABLE`.",
-                            PROBLEM, *headers)}}
+                            refusal, *headers)}}
 
 
 def check_operation() -> Node:

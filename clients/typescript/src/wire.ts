@@ -540,16 +540,50 @@ export type AllowRequestAction =
   | "refund"
   | "reset";
 
+export interface AllowPrice {
+  pool?: string;
+  key?: string;
+  cost?: number;
+  action?: AllowRequestAction;
+  window?: number;
+  hash_key?: boolean;
+}
+
 export interface AllowRequest {
   namespace?: string;
   pool?: string;
   key?: string;
   cost?: number;
   action?: AllowRequestAction;
+  window?: number;
+  hash_key?: boolean;
+  prices?: AllowPrice[];
+  wait?: string;
+}
+
+export interface AllowResult {
+  pool?: string;
+  capacity?: number;
+  remaining?: number;
+  used?: number;
+  reset_after_ms?: number;
+  window?: number;
+  retry_after_ms?: number;
+  reason?: string;
 }
 
 export interface AllowResponse {
   allowed?: boolean;
+  capacity?: number;
+  remaining?: number;
+  used?: number;
+  reset_after_ms?: number;
+  window?: number;
+  retry_after_ms?: number;
+  reason?: string;
+  wait_ms?: number;
+  counted?: boolean;
+  results?: AllowResult[];
 }
 
 export interface Problem {

@@ -577,16 +577,50 @@ const (
 	AllowRequestActionReset  AllowRequestAction = "reset"
 )
 
+type AllowPrice struct {
+	Pool    string             `json:"pool,omitempty"`
+	Key     string             `json:"key,omitempty"`
+	Cost    *float64           `json:"cost,omitempty"`
+	Action  AllowRequestAction `json:"action,omitempty"`
+	Window  *int64             `json:"window,omitempty"`
+	HashKey bool               `json:"hash_key,omitempty"`
+}
+
 type AllowRequest struct {
 	Namespace string             `json:"namespace,omitempty"`
 	Pool      string             `json:"pool,omitempty"`
 	Key       string             `json:"key,omitempty"`
 	Cost      *float64           `json:"cost,omitempty"`
 	Action    AllowRequestAction `json:"action,omitempty"`
+	Window    *int64             `json:"window,omitempty"`
+	HashKey   bool               `json:"hash_key,omitempty"`
+	Prices    []*AllowPrice      `json:"prices,omitempty"`
+	Wait      Duration           `json:"wait,omitempty"`
+}
+
+type AllowResult struct {
+	Pool         string   `json:"pool,omitempty"`
+	Capacity     *float64 `json:"capacity,omitempty"`
+	Remaining    *float64 `json:"remaining,omitempty"`
+	Used         *float64 `json:"used,omitempty"`
+	ResetAfterMs *int64   `json:"reset_after_ms,omitempty"`
+	Window       *int64   `json:"window,omitempty"`
+	RetryAfterMs *int64   `json:"retry_after_ms,omitempty"`
+	Reason       string   `json:"reason,omitempty"`
 }
 
 type AllowResponse struct {
-	Allowed bool `json:"allowed,omitempty"`
+	Allowed      bool           `json:"allowed,omitempty"`
+	Capacity     *float64       `json:"capacity,omitempty"`
+	Remaining    *float64       `json:"remaining,omitempty"`
+	Used         *float64       `json:"used,omitempty"`
+	ResetAfterMs *int64         `json:"reset_after_ms,omitempty"`
+	Window       *int64         `json:"window,omitempty"`
+	RetryAfterMs *int64         `json:"retry_after_ms,omitempty"`
+	Reason       string         `json:"reason,omitempty"`
+	WaitMs       *int64         `json:"wait_ms,omitempty"`
+	Counted      *bool          `json:"counted,omitempty"`
+	Results      []*AllowResult `json:"results,omitempty"`
 }
 
 type Problem struct {

@@ -565,16 +565,50 @@ AllowRequestAction = Literal[
 ]
 
 
+class AllowPrice(TypedDict, total=False):
+    pool: str
+    key: str
+    cost: float
+    action: AllowRequestAction
+    window: int
+    hash_key: bool
+
+
 class AllowRequest(TypedDict, total=False):
     namespace: str
     pool: str
     key: str
     cost: float
     action: AllowRequestAction
+    window: int
+    hash_key: bool
+    prices: list[AllowPrice]
+    wait: str
+
+
+class AllowResult(TypedDict, total=False):
+    pool: str
+    capacity: float
+    remaining: float
+    used: float
+    reset_after_ms: int
+    window: int
+    retry_after_ms: int
+    reason: str
 
 
 class AllowResponse(TypedDict, total=False):
     allowed: bool
+    capacity: float
+    remaining: float
+    used: float
+    reset_after_ms: int
+    window: int
+    retry_after_ms: int
+    reason: str
+    wait_ms: int
+    counted: bool
+    results: list[AllowResult]
 
 
 Problem = TypedDict("Problem", {
