@@ -1427,6 +1427,87 @@ paths:
         "500": {$ref: "#/components/responses/UnknownOutcome"}
         "503": {$ref: "#/components/responses/Unavailable"}
         default: {$ref: "#/components/responses/OtherError"}
+  /v1/quota/central/set-plans:
+    post:
+      operationId: setKeyPlans
+      tags: [quota]
+      summary: "Give keys limits of their own, or remove them"
+      description: "It needs feature level 6, and is safe to retry. This operation needs the role `admin`."
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/SetKeyPlansRequest"}}}
+      responses:
+        "200":
+          description: The service has decided the request.
+          headers:
+            Holdfast-Leader: {$ref: "#/components/headers/Holdfast-Leader"}
+            Holdfast-Home: {$ref: "#/components/headers/Holdfast-Home"}
+          content: {application/json: {schema: {$ref: "#/components/schemas/SetKeyPlansResponse"}}}
+        "400": {$ref: "#/components/responses/InvalidArgument"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/PermissionDenied"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/FailedPrecondition"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/UnknownOutcome"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/OtherError"}
+  /v1/quota/central/usage:
+    get:
+      operationId: listKeyUsage
+      tags: [quota]
+      summary: List what the keys of a central pool have used
+      parameters:
+        - {name: namespace, in: query, description: "The namespace. The default is `default`.", schema: {type: string}}
+        - {name: pool, in: query, description: The name of the pool., schema: {type: string}, required: true}
+        - name: page_size
+          in: query
+          description: "The maximum number of results. The default is 100, and the limit is 1,000."
+          schema: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
+        - name: page_token
+          in: query
+          description: "The `next_page_token` of the previous page."
+          schema: {type: string}
+        - {name: only_plans, in: query, schema: {type: boolean}}
+      responses:
+        "200":
+          description: The service has decided the request.
+          headers:
+            Holdfast-Leader: {$ref: "#/components/headers/Holdfast-Leader"}
+            Holdfast-Home: {$ref: "#/components/headers/Holdfast-Home"}
+          content: {application/json: {schema: {$ref: "#/components/schemas/ListKeyUsageResponse"}}}
+        "400": {$ref: "#/components/responses/InvalidArgument"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/PermissionDenied"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/FailedPrecondition"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/UnknownOutcome"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/OtherError"}
+    post:
+      operationId: listKeyUsageByPost
+      tags: [quota]
+      summary: List what the keys of a central pool have used
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/ListKeyUsageRequest"}}}
+      responses:
+        "200":
+          description: The service has decided the request.
+          headers:
+            Holdfast-Leader: {$ref: "#/components/headers/Holdfast-Leader"}
+            Holdfast-Home: {$ref: "#/components/headers/Holdfast-Home"}
+          content: {application/json: {schema: {$ref: "#/components/schemas/ListKeyUsageResponse"}}}
+        "400": {$ref: "#/components/responses/InvalidArgument"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/PermissionDenied"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/FailedPrecondition"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/UnknownOutcome"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/OtherError"}
   /v1/quota/take:
     post:
       operationId: takeTokens
@@ -1467,6 +1548,7 @@ paths:
           headers:
             RateLimit-Policy: {$ref: "#/components/headers/RateLimit-Policy"}
             RateLimit: {$ref: "#/components/headers/RateLimit"}
+            Holdfast-Uncounted: {$ref: "#/components/headers/Holdfast-Uncounted"}
           content: {application/json: {schema: {$ref: "#/components/schemas/AllowResponse"}}}
         "400": {$ref: "#/components/responses/InvalidArgument"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
@@ -1503,8 +1585,9 @@ paths:
         - name: pool
           in: query
           description: >-
-            The pool. Without it, the X-Holdfast headers describe the request, and all parameters other than `refuse`
-            are ignored.
+            Up to 8 pools with commas between them, which pay together. `NAME;hash_key` gets a hash of the key, and
+            `NAME;no_key` gets no key. Without this parameter, the X-Holdfast headers describe the request, and all
+            parameters other than `refuse` are ignored.
           schema: {type: string}
         - name: cost
           in: query
@@ -1532,8 +1615,9 @@ paths:
           schema: {type: integer, minimum: 0, maximum: 9}
         - name: refuse
           in: query
-          description: The status of a refusal. The default is 429.
-          schema: {type: integer, enum: [401, 403, 429]}
+          description: >-
+            The status of a refusal, by default 429. With `,503`, an outage or an unknown pool gets 503 instead.
+          schema: {type: [integer, string], enum: [401, 403, 429, "401,503", "403,503", "429,503"]}
         - name: X-Forwarded-For
           in: header
           description: "The addresses from which `key_from` selects the client's."
@@ -1556,12 +1640,13 @@ paths:
           headers:
             RateLimit-Policy: {$ref: "#/components/headers/RateLimit-Policy"}
             RateLimit: {$ref: "#/components/headers/RateLimit"}
+            Holdfast-Uncounted: {$ref: "#/components/headers/Holdfast-Uncounted"}
           content: {text/plain: {schema: {type: string, maxLength: 0}}}
         "400": {$ref: "#/components/responses/InvalidArgument"}
         "401":
           description: >-
             A refusal has no body, and the status that `refuse` selects. An unknown pool and an unavailable service are
-            refusals too. An error with this status has a body.
+            refusals too, unless `refuse` asks for 503. An error with this status has a body.
           headers:
             Retry-After: {$ref: "#/components/headers/Retry-After"}
             RateLimit-Policy: {$ref: "#/components/headers/RateLimit-Policy"}
@@ -1573,7 +1658,7 @@ paths:
         "403":
           description: >-
             A refusal has no body, and the status that `refuse` selects. An unknown pool and an unavailable service are
-            refusals too. An error with this status has a body.
+            refusals too, unless `refuse` asks for 503. An error with this status has a body.
           headers:
             Retry-After: {$ref: "#/components/headers/Retry-After"}
             RateLimit-Policy: {$ref: "#/components/headers/RateLimit-Policy"}
@@ -1584,7 +1669,7 @@ paths:
         "429":
           description: >-
             A refusal has no body, and the status that `refuse` selects. An unknown pool and an unavailable service are
-            refusals too. An error with this status has a body.
+            refusals too, unless `refuse` asks for 503. An error with this status has a body.
           headers:
             Retry-After: {$ref: "#/components/headers/Retry-After"}
             RateLimit-Policy: {$ref: "#/components/headers/RateLimit-Policy"}
@@ -1592,7 +1677,15 @@ paths:
           content:
             text/plain: {schema: {type: string, maxLength: 0}}
             application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}
-        "503": {$ref: "#/components/responses/Unavailable"}
+        "503":
+          description: "The request was not decided. If `refuse` has selected this status, there is no body."
+          headers:
+            Retry-After: {$ref: "#/components/headers/Retry-After"}
+            RateLimit-Policy: {$ref: "#/components/headers/RateLimit-Policy"}
+            RateLimit: {$ref: "#/components/headers/RateLimit"}
+          content:
+            text/plain: {schema: {type: string, maxLength: 0}}
+            application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}
         default: {$ref: "#/components/responses/OtherError"}
   /v1/check/headers:
     get:
@@ -1603,12 +1696,18 @@ paths:
         This is `/v1/check`, but it never reads the query. **Do not resend a request whose outcome is unknown,** because
         its tokens may have been spent.
       parameters:
-        - {name: X-Holdfast-Pool, in: header, description: The pool., schema: {type: string}}
+        - name: X-Holdfast-Pool
+          in: header
+          description: >-
+            Up to 8 pools with spaces between them. `NAME;hash_key` gets a hash of the key, and `NAME;no_key` gets no
+            key.
+          schema: {type: string}
         - {name: X-Holdfast-Key, in: header, description: The key., schema: {type: string}}
         - {name: X-Holdfast-Cost, in: header, description: The cost., schema: {type: string}}
         - name: X-Holdfast-Refuse
           in: header
-          description: "The status of a refusal: 401, 403 or 429, the default."
+          description: >-
+            The status of a refusal, by default 429. With `,503`, an outage or an unknown pool gets 503 instead.
           schema: {type: string}
       responses:
         "200":
@@ -1616,12 +1715,13 @@ paths:
           headers:
             RateLimit-Policy: {$ref: "#/components/headers/RateLimit-Policy"}
             RateLimit: {$ref: "#/components/headers/RateLimit"}
+            Holdfast-Uncounted: {$ref: "#/components/headers/Holdfast-Uncounted"}
           content: {text/plain: {schema: {type: string, maxLength: 0}}}
         "400": {$ref: "#/components/responses/InvalidArgument"}
         "401":
           description: >-
             A refusal has no body, and the status that `refuse` selects. An unknown pool and an unavailable service are
-            refusals too. An error with this status has a body.
+            refusals too, unless `refuse` asks for 503. An error with this status has a body.
           headers:
             Retry-After: {$ref: "#/components/headers/Retry-After"}
             RateLimit-Policy: {$ref: "#/components/headers/RateLimit-Policy"}
@@ -1633,7 +1733,7 @@ paths:
         "403":
           description: >-
             A refusal has no body, and the status that `refuse` selects. An unknown pool and an unavailable service are
-            refusals too. An error with this status has a body.
+            refusals too, unless `refuse` asks for 503. An error with this status has a body.
           headers:
             Retry-After: {$ref: "#/components/headers/Retry-After"}
             RateLimit-Policy: {$ref: "#/components/headers/RateLimit-Policy"}
@@ -1644,7 +1744,7 @@ paths:
         "429":
           description: >-
             A refusal has no body, and the status that `refuse` selects. An unknown pool and an unavailable service are
-            refusals too. An error with this status has a body.
+            refusals too, unless `refuse` asks for 503. An error with this status has a body.
           headers:
             Retry-After: {$ref: "#/components/headers/Retry-After"}
             RateLimit-Policy: {$ref: "#/components/headers/RateLimit-Policy"}
@@ -1652,7 +1752,15 @@ paths:
           content:
             text/plain: {schema: {type: string, maxLength: 0}}
             application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}
-        "503": {$ref: "#/components/responses/Unavailable"}
+        "503":
+          description: "The request was not decided. If `refuse` has selected this status, there is no body."
+          headers:
+            Retry-After: {$ref: "#/components/headers/Retry-After"}
+            RateLimit-Policy: {$ref: "#/components/headers/RateLimit-Policy"}
+            RateLimit: {$ref: "#/components/headers/RateLimit"}
+          content:
+            text/plain: {schema: {type: string, maxLength: 0}}
+            application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}
         default: {$ref: "#/components/responses/OtherError"}
 components:
   securitySchemes:
@@ -1677,11 +1785,14 @@ components:
     RateLimit-Policy:
       description: >-
         The limit, if it is known. `"rate";q=6;w=60, "burst";q=5;w=50` is a bucket that gains 6 tokens in 60 seconds and
-        holds 5.
+        holds 5. With several prices, each pool has one item of its name.
       schema: {type: string}
     RateLimit:
       description: >-
         The balance, if it is known. `"rate";r=0;t=10` means that no token remains, and that more arrive in 10 seconds.
+      schema: {type: string}
+    Holdfast-Uncounted:
+      description: "The reason, such as `UNAVAILABLE`, if the request was admitted without being counted."
       schema: {type: string}
     Retry-After: {description: The number of seconds to wait before another attempt., schema: {type: integer}}
     WWW-Authenticate: {description: "The authentication scheme, which is `Bearer`.", schema: {type: string}}
@@ -2441,7 +2552,6 @@ components:
             which one you are losing.
     KeyPlan:
       type: object
-      required: [period_seconds, burst, start_day]
       properties:
         tokens: {$ref: "#/components/schemas/Uint64"}
         period_seconds: {$ref: "#/components/schemas/Uint64"}
@@ -2554,6 +2664,26 @@ components:
             The name of the lock, in case-sensitive UTF-8 without control characters. `%XX` stands for that byte, so a
             literal `%` is `%25`. Responses have the escaped form of the name.
         holders: {type: array, items: {$ref: "#/components/schemas/Holder"}}
+        next_page_token: {type: string, description: Requests the next page. It is empty on the last page.}
+    ListKeyUsageRequest:
+      type: object
+      required: [pool]
+      properties:
+        namespace: {type: string, description: "The namespace. The default is `default`."}
+        pool: {type: string, description: The name of the pool.}
+        page_size:
+          type: integer
+          format: int64
+          minimum: 0
+          maximum: 4294967295
+          description: "The maximum number of results. The default is 100, and the limit is 1,000."
+        page_token: {type: string, description: "The `next_page_token` of the previous page."}
+        only_plans: {type: boolean}
+    ListKeyUsageResponse:
+      type: object
+      required: [keys, next_page_token]
+      properties:
+        keys: {type: array, items: {$ref: "#/components/schemas/KeyUsage"}}
         next_page_token: {type: string, description: Requests the next page. It is empty on the last page.}
     ListPoolsRequest:
       type: object
@@ -3083,6 +3213,28 @@ components:
       type: object
       required: [accepted, limit]
       properties: {accepted: {type: boolean}, limit: {type: string}}
+    SetKeyPlansRequest:
+      type: object
+      required: [pool]
+      properties:
+        namespace: {type: string, description: "The namespace. The default is `default`."}
+        pool: {type: string, description: The name of the pool.}
+        changes: {type: array, items: {$ref: "#/components/schemas/SetKeyPlansRequestChange"}}
+        reason: {type: string}
+    SetKeyPlansRequestChange:
+      type: object
+      properties:
+        key: {type: string, description: Selects the bucket of a per-key pool. Any other pool rejects a key.}
+        plan: {$ref: "#/components/schemas/KeyPlan"}
+    SetKeyPlansResponse:
+      type: object
+      required: [accepted, limit, added, changed, removed]
+      properties:
+        accepted: {type: boolean}
+        limit: {type: string}
+        added: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
+        changed: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
+        removed: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
     SetPoolRequest:
       type: object
       required: [pool, spec]

@@ -36,14 +36,18 @@ HEADERS = {
     "Holdfast-Leader": "The leader's address, if a standby forwarded the request. Calling the leader saves a hop.",
     "Holdfast-Home": "`DOMAIN@REGION`, which names the region that served a namespace of a domain.",
     "RateLimit-Policy": 'The limit, if it is known. `"rate";q=6;w=60, "burst";q=5;w=50` is a bucket that gains 6 '
-                        "tokens in 60 seconds and holds 5.",
+                        "tokens in 60 seconds and holds 5. With several prices, each pool has one item of its name.",
     "RateLimit": 'The balance, if it is known. `"rate";r=0;t=10` means that no token remains, and that more arrive in '
                  "10 seconds.",
+    "Holdfast-Uncounted": "The reason, such as `UNAVAILABLE`, if the request was admitted without being counted.",
     "Retry-After": "The number of seconds to wait before another attempt.",
     "WWW-Authenticate": "The authentication scheme, which is `Bearer`.",
     "Allow": "The methods of the path, if the status is 405.",
 }
 RATE_LIMIT_HEADERS = ("RateLimit-Policy", "RateLimit")
+ADMISSION_HEADERS = (*RATE_LIMIT_HEADERS, "Holdfast-Uncounted")
+POOL_OPTIONS = "`NAME;hash_key` gets a hash of the key, and `NAME;no_key` gets no key."
+REFUSE = "The status of a refusal, by default 429. With `,503`, an outage or an unknown pool gets 503 instead."
 # Each error has a status, a name, a description and its headers.
 ERRORS = (
     ("400", "InvalidArgument", "The request is invalid. `field` and `limit` say how to correct it.", ()),
@@ -182,7 +186,7 @@ def allow_operation() -> Node:
         "operationId": "allow", "tags": ["quota"], "summary": "Decide whether a request is within its rate limit",
         "description": f"A server decides central pools, and an agent decides pools of any mode. {api_text.NO_RETRY}",
         "requestBody": {"required": True, "content": content("AllowRequest")},
-        "responses": {"200": response("The request is admitted.", content("AllowResponse"), *RATE_LIMIT_HEADERS)}
+        "responses": {"200": response("The request is admitted.", content("AllowResponse"), *ADMISSION_HEADERS)}
         | ERROR_RESPONSES | {
             "429": response("The request is refused with the `reason` `EMPTY`, `ABOVE_BURST`, `KEY_LIMIT` or "
                             "`OVERLOADED`.", refusal, *headers),
@@ -193,7 +197,7 @@ def allow_operation() -> Node:
 def check_operation() -> Node:
     empty = {"text/plain": {"schema": {**STRING, "maxLength": 0}}}
     refusal = ("A refusal has no body, and the status that `refuse` selects. An unknown pool and an unavailable "
-               "service are refusals too. An error with this status has a body.")
+               "service are refusals too, unless `refuse` asks for 503. An error with this status has a body.")
     headers = ("Retry-After", *RATE_LIMIT_HEADERS)
     return {
         "operationId": "check", "tags": ["quota"], "summary": "Decide a rate limit for a reverse proxy",
@@ -201,7 +205,8 @@ def check_operation() -> Node:
                        f"Never paste a client's text into the query. {api_text.NO_RETRY}",
         "parameters": [
             parameter("namespace", "query", api_text.DESCRIPTIONS["namespace"]),
-            parameter("pool", "query", "The pool. Without it, the X-Holdfast headers describe the request, and all "
+            parameter("pool", "query", f"Up to 8 pools with commas between them, which pay together. {POOL_OPTIONS} "
+                                       "Without this parameter, the X-Holdfast headers describe the request, and all "
                                        "parameters other than `refuse` are ignored."),
             parameter("cost", "query", api_text.DESCRIPTIONS["AllowRequest.cost"], {"type": "number", "minimum": 0}),
             parameter("action", "query", "The default is `take`.", {**STRING, "enum": ["take", "check", "charge"]}),
@@ -210,18 +215,19 @@ def check_operation() -> Node:
             parameter("key_from", "query", "Makes the client's address the key.", {**STRING, "enum": ["address"]}),
             parameter("proxies", "query", "With `key_from`, the number of your proxies that the request has passed. "
                                           "The default is 1.", {"type": "integer", "minimum": 0, "maximum": 9}),
-            parameter("refuse", "query", "The status of a refusal. The default is 429.",
-                      {"type": "integer", "enum": [401, 403, 429]}),
+            parameter("refuse", "query", REFUSE,
+                      {"type": ["integer", "string"], "enum": [401, 403, 429, "401,503", "403,503", "429,503"]}),
             parameter("X-Forwarded-For", "header", "The addresses from which `key_from` selects the client's."),
             *(parameter(f"X-Holdfast-{name}", "header", f"The {name.lower()}, if the query has no `pool`.")
               for name in ("Pool", "Key", "Cost"))],
         "responses": {
-            "200": response("The request is admitted.", empty, *RATE_LIMIT_HEADERS),
+            "200": response("The request is admitted.", empty, *ADMISSION_HEADERS),
             "400": ERROR_RESPONSES["400"],
             "401": response(refusal, empty | PROBLEM, *headers, "WWW-Authenticate"),
             "403": response(refusal, empty | PROBLEM, *headers),
             "429": response(refusal, empty | PROBLEM, *headers),
-            "503": ERROR_RESPONSES["503"],
+            "503": response("The request was not decided. If `refuse` has selected this status, there is no body.",
+                            empty | PROBLEM, *headers),
             "default": ERROR_RESPONSES["default"]}}
 
 
@@ -230,8 +236,9 @@ def check_headers_operation() -> Node:
         "operationId": "checkHeaders", "summary": "Decide a rate limit that a reverse proxy describes in headers",
         "description": f"This is `/v1/check`, but it never reads the query. {api_text.NO_RETRY}",
         "parameters": [
-            *(parameter(f"X-Holdfast-{name}", "header", f"The {name.lower()}.") for name in ("Pool", "Key", "Cost")),
-            parameter("X-Holdfast-Refuse", "header", "The status of a refusal: 401, 403 or 429, the default.")]}
+            parameter("X-Holdfast-Pool", "header", f"Up to 8 pools with spaces between them. {POOL_OPTIONS}"),
+            *(parameter(f"X-Holdfast-{name}", "header", f"The {name.lower()}.") for name in ("Key", "Cost")),
+            parameter("X-Holdfast-Refuse", "header", REFUSE)]}
 
 
 def check_field_names(api: Api) -> None:
