@@ -115,6 +115,10 @@ ROUTES = (
           "Get the limit and usage of a central pool"),
     Route("/v1/quota/central/list", "listCentralPools", "CentralQuota.ListCentralPools", "get post",
           "List the central pools with a prefix"),
+    Route("/v1/quota/central/set-plans", "setKeyPlans", "CentralQuota.SetKeyPlans", "post",
+          "Give keys limits of their own, or remove them", f"It needs feature level 6, and is safe to retry. {ADMIN}"),
+    Route("/v1/quota/central/usage", "listKeyUsage", "CentralQuota.ListKeyUsage", "get post",
+          "List what the keys of a central pool have used"),
     Route("/v1/quota/take", "takeTokens", "CentralQuota.Take", "post", "Take tokens from several central buckets",
           f"A refusal and a mistake such as an unknown pool both have the status 200. {NO_RETRY}"),
 )

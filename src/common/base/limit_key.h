@@ -13,11 +13,15 @@ namespace holdfast {
 
 inline constexpr std::size_t kStoredKeyBytesMax = 255;
 
+// Returns a key that stands for `key` and does not reveal it.
+inline std::string HashedKey(std::string_view key) {
+  return "sha256:" + ToHex(Hash128(key));
+}
+
 // Returns a key that is UTF-8 and at most kStoredKeyBytesMax long unchanged. Any other key is
 // replaced by a hash of it.
 inline std::string ToStoredKey(std::string_view key) {
-  return key.size() <= kStoredKeyBytesMax && IsUtf8(key) ? std::string(key)
-                                                         : "sha256:" + ToHex(Hash128(key));
+  return key.size() <= kStoredKeyBytesMax && IsUtf8(key) ? std::string(key) : HashedKey(key);
 }
 
 }  // namespace holdfast

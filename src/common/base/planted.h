@@ -144,6 +144,14 @@ enum class Bug {
   kRestoredReaderRenews,       // a recovery leaves the restored shared holds renewable
   kRestoreKeepsGeneration,     // a grant after a recovery joins the restored generation
   kAgentDropsShare,            // an agent sends a shared request on as an exclusive one
+  kPlanForgetsUsage,           // a key starts a new count when it gets a plan
+  kPlanRemovalForgetsUsage,    // a key starts a new count when it loses its plan
+  kOverrideIsStored,           // the limit of one request stays in force for its pool
+  kOverageNotCounted,          // a pool in shadow mode stops counting at the limit
+  kPreviousKeysTakeRoom,       // the keys of the previous window count against the key limit
+  kLateRefundCreditsNow,       // a refund that names an earlier window credits the current one
+  kTurnNotReserved,            // a request is given a turn, but its bucket does not pay
+  kTurnPaidEarly,              // each bucket of a group pays as of its own turn, not the group's
 };
 
 #ifdef HOLDFAST_PLANTED_BUGS

@@ -7,6 +7,7 @@
 #include "holdfast/v1/central_quota.pb.h"
 #include "service/api/any_verb.h"
 #include "service/api/fields.h"
+#include "service/api/key_plans.h"
 #include "service/observe/audit.h"
 #include "service/observe/telemetry.h"
 
@@ -18,7 +19,7 @@ constexpr std::size_t kBusiestKeysShown = 20;
 // The enumerations of the API have the same numbers as those of the core.
 static_assert(v1::LimitSpec::Window_MAX == static_cast<int>(core::WindowKind::kYear));
 static_assert(v1::TakeRequest::Action_MAX == static_cast<int>(core::TakeAction::kReset));
-static_assert(v1::TakeResult::Verdict_MAX == static_cast<int>(core::TakeVerdict::kRefundForbidden));
+static_assert(v1::TakeResult::Verdict_MAX == static_cast<int>(core::TakeVerdict::kWaitForbidden));
 
 void WriteTakeResult(const core::TakeResult& result, v1::TakeResult& out) {
   out.set_admitted(result.admitted);
@@ -30,6 +31,27 @@ void WriteTakeResult(const core::TakeResult& result, v1::TakeResult& out) {
     WriteDuration(result.retry_after, *out.mutable_retry_after());
   }
   WriteDuration(result.reset_after, *out.mutable_reset_after());
+  if (result.turn_after > Duration{}) {
+    WriteDuration(result.turn_after, *out.mutable_turn_after());
+  }
+  out.set_used(result.used);
+  out.set_window_start(result.window.start);
+  out.set_window_end(result.window.end);
+  if (result.pool_spec.has_value() || result.spec.IsZero()) {
+    WriteLimitSpec(result.spec, *out.mutable_limit());
+  }
+}
+
+// Agents of release 0.2.0 reject a whole response, with the results of other pools, if one of its
+// definitions has a limit of 0. So that is sent as the smallest limit, and each result has the real
+// one.
+void WritePoolOfResult(const core::TakeResult& result, v1::LimitSpec& out) {
+  const core::LimitSpec& spec = result.pool_spec.has_value() ? *result.pool_spec : result.spec;
+  WriteLimitSpec(spec, out);
+  if (spec.IsZero()) {
+    out.set_tokens(kOneToken);
+    out.set_burst(spec.window == core::WindowKind::kNone ? kOneToken : 0);
+  }
 }
 
 Result<EngineRequest> ReadSetCentralPool(v1::SetCentralPoolRequest& request,
@@ -41,8 +63,10 @@ Result<EngineRequest> ReadSetCentralPool(v1::SetCentralPoolRequest& request,
   }
   FieldReader reader;
   reader.CheckReason(request.reason());
-  return reader.Finish(
-      core::Command{principal, request.namespace_(), core::SetCentralPool{request.pool(), *spec}});
+  const auto store_keys =
+      request.has_store_keys() ? std::optional(request.store_keys()) : std::nullopt;
+  return reader.Finish(core::Command{principal, request.namespace_(),
+                                     core::SetCentralPool{request.pool(), *spec, store_keys}});
 }
 
 void AuditCentralPoolReason(const Surroundings& server, const Caller& caller,
@@ -108,6 +132,11 @@ void WriteCentralPool(const core::CentralPoolView& pool, v1::CentralPool& out) {
     WriteLimitSpec(pool.spec, *out.mutable_spec());
     out.set_on_demand(pool.on_demand);
     out.set_keys(pool.keys);
+    out.set_plans(pool.plans);
+    out.set_store_keys(pool.store_keys);
+  }
+  if (pool.usage.has_value()) {
+    WriteKeyUsage(*pool.usage, *out.mutable_usage());
   }
   if (pool.bucket.has_value()) {
     WriteTakeResult(*pool.bucket, *out.mutable_bucket());
@@ -216,7 +245,14 @@ Result<EngineRequest> ReadTake(v1::TakeRequest& request, const std::string& prin
                           .key = core::NormalizeLimitKey(price.key()),
                           .cost = price.has_cost() ? price.cost() : kOneToken,
                           .action = static_cast<core::TakeAction>(price.action()),
-                          .group = price.group()});
+                          .group = price.group(),
+                          .is_override = price.is_override()});
+    if (price.has_wait()) {
+      reader.ReadDuration("wait", price.wait(), take.lines.back().wait);
+    }
+    if (price.has_window()) {
+      take.lines.back().window = price.window();
+    }
     if (price.has_definition()) {
       const Result<core::LimitSpec> definition = ReadLimitSpec(price.definition());
       if (!definition.ok()) {
@@ -240,7 +276,7 @@ Status WriteTake(const v1::TakeRequest& request, engine::Reply& reply, v1::TakeR
   for (const core::TakeResult& result : (*taken)->results) {
     const std::string& pool = request.prices(response.results_size()).pool();
     if (result.verdict != core::TakeVerdict::kNoPool && !response.pools().contains(pool)) {
-      WriteLimitSpec(result.spec, (*response.mutable_pools())[pool]);
+      WritePoolOfResult(result, (*response.mutable_pools())[pool]);
     }
     WriteTakeResult(result, *response.add_results());
   }
@@ -305,6 +341,8 @@ core::TakeResult ReadTakeResult(const v1::TakeResult& result) {
     return Seconds(std::clamp<std::int64_t>(duration.seconds(), 0, 4'000'000'000)) +
            Duration(std::max(duration.nanos(), 0));
   };
+  const Result<core::LimitSpec> limit =
+      result.has_limit() ? ReadLimitSpec(result.limit()) : core::LimitSpec{};
   return {.verdict = v1::TakeResult::Verdict_IsValid(result.verdict())
                          ? static_cast<core::TakeVerdict>(result.verdict())
                          : core::TakeVerdict::kEmpty,
@@ -314,7 +352,10 @@ core::TakeResult ReadTakeResult(const v1::TakeResult& result) {
           .capped = result.capped(),
           .retry_after = read(result.retry_after()),
           .reset_after = read(result.reset_after()),
-          .spec = {}};
+          .spec = limit.ok() ? *limit : core::LimitSpec{},
+          .turn_after = read(result.turn_after()),
+          .used = result.used(),
+          .window = {result.window_start(), result.window_end()}};
 }
 
 std::vector<Row> CentralQuotaTable() {
@@ -335,6 +376,10 @@ std::vector<Row> CentralQuotaTable() {
       {describe, "holdfast.v1.CentralQuota.DescribeCentralPool", "/v1/quota/central/describe",
        Http::kGetOrPost, nullptr, kOnlyGrpcAndHttp},
       {list, "holdfast.v1.CentralQuota.ListCentralPools", "/v1/quota/central/list",
+       Http::kGetOrPost, nullptr, kOnlyGrpcAndHttp},
+      {SetKeyPlansVerb(), "holdfast.v1.CentralQuota.SetKeyPlans", "/v1/quota/central/set-plans",
+       Http::kPost, nullptr, kOnlyGrpcAndHttp},
+      {ListKeyUsageVerb(), "holdfast.v1.CentralQuota.ListKeyUsage", "/v1/quota/central/usage",
        Http::kGetOrPost, nullptr, kOnlyGrpcAndHttp},
   };
 }

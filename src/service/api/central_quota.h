@@ -16,8 +16,8 @@ namespace holdfast::api {
 Result<core::LimitSpec> ReadLimitSpec(const v1::LimitSpec& spec);
 void WriteLimitSpec(const core::LimitSpec& spec, v1::LimitSpec& out);
 
-// The message has no definition, so the result's `spec` is left empty. A verdict that this build
-// does not know is read as kEmpty.
+// The result's `spec` is left empty, unless the message has a limit of its own. A verdict that this
+// build does not know is read as kEmpty.
 core::TakeResult ReadTakeResult(const v1::TakeResult& result);
 
 }  // namespace holdfast::api

@@ -2,7 +2,8 @@ holdfast_module(core
   SOURCES checks.cc event.cc facts.cc grace.cc machine.cc machine_snapshot.cc one_of.cc slot_index.cc terms.cc
           validate.cc
           central/bucket_table.cc central/central_pools.cc central/central_quota.cc central/limit_meter.cc
-          central/limit_spec.cc central/messages.cc
+          central/central_pool.cc central/limit_spec.cc central/messages.cc central/planned_key.cc
+          central/pool_reader.cc central/take_group.cc central/window_calendar.cc central/window_history.cc
           domains/domains.cc domains/messages.cc inspection/inspection.cc inspection/messages.cc
           inspection/case_folding.cc inspection/text_filter.cc
           inspection/search_scope.cc keys/keys.cc keys/messages.cc locks/acquire.cc locks/as_keys.cc
@@ -18,7 +19,8 @@ holdfast_module(core
           runs/messages.cc runs/runs.cc sessions/messages.cc sessions/sessions.cc
   DEPS base
   LIBS absl::btree absl::flat_hash_map absl::flat_hash_set
-  TESTS central/central_quota_test.cc inspection/inspection_test.cc locks/shared_holds_test.cc
+  TESTS central/central_quota_test.cc central/key_plans_test.cc
+        inspection/inspection_test.cc locks/shared_holds_test.cc
         domains/domains_test.cc grace_test.cc hash_test.cc machine_test.cc quota/quota_test.cc
         recovery/recovery_test.cc representation_test.cc requests_test.cc slab_test.cc slot_index_test.cc
         runs/runs_test.cc snapshot_test.cc timers_test.cc validate_test.cc)

@@ -74,6 +74,11 @@ void OmitDefaultPolicyAbove(std::uint32_t level, Command& command) {
           }
         },
         change->patch);
+  } else if (auto* take = std::get_if<TakeTokens>(&command.body);
+             take != nullptr && level < kPlansLevel) {
+    for (TakeLine& line : take->lines) {
+      line.is_override = false;
+    }
   }
 }
 

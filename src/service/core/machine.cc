@@ -59,6 +59,7 @@ Machine::Machine(std::uint32_t feature_level, BlockSharer sharer)
       parts_(std::make_unique<Parts>()) {
   parts().requests.ShareBlocksThrough(std::move(sharer));
   parts().requests.FollowFeatureLevel(&feature_level_);
+  parts().central_pools.FollowFeatureLevel(&feature_level_);
 }
 
 Machine::~Machine() = default;

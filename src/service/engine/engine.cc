@@ -32,6 +32,8 @@ void StampCommands(core::Batch& batch, WallTime wall) {
   for (core::Command& command : batch.commands) {
     if (auto* take = std::get_if<core::TakeTokens>(&command.body)) {
       take->stamp = wall;
+    } else if (auto* plans = std::get_if<core::SetKeyPlans>(&command.body)) {
+      plans->stamp = wall;
     } else if (auto* check = std::get_if<core::CheckRun>(&command.body)) {
       check->stamp = wall;
     }

@@ -16,7 +16,7 @@ bool HasBody(const core::Command& command) {
 bool NeedsExistingCentralPool(const core::Command& command) {
   const auto* take = std::get_if<core::TakeTokens>(&command.body);
   if (take == nullptr) {
-    return HasBody<core::DropCentralPool>(command);
+    return HasBody<core::DropCentralPool, core::SetKeyPlans>(command);
   }
   return std::none_of(take->lines.begin(), take->lines.end(),
                       [](const core::TakeLine& line) { return line.definition.has_value(); });

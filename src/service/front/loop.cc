@@ -31,7 +31,7 @@ std::size_t ReservationFor(const engine::Request& request) {
     return (std::holds_alternative<Lists>(*query) || ...);
   };
   using Pages = core::Types<core::List, core::ListNamespaces, core::ListPools,
-                            core::ListCentralPools, core::ListBlocks>;
+                            core::ListCentralPools, core::ListKeyUsage, core::ListBlocks>;
   return is_one_of(core::Joined<Pages, core::InspectionMessages::Queries>{}) ? kPageBytes : 0;
 }
 

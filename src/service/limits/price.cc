@@ -17,14 +17,28 @@ constexpr std::size_t kCostDecimals = 3;
 
 Reason ReasonOf(core::TakeVerdict verdict) {
   constexpr std::array kReasons{
-      Reason::kNone,   Reason::kEmpty,      Reason::kKeyLimit,      Reason::kAboveLimit,
-      Reason::kNoPool, Reason::kKeyMissing, Reason::kKeyUnexpected, Reason::kRefundForbidden};
+      Reason::kNone,          Reason::kEmpty,           Reason::kKeyLimit,
+      Reason::kAboveLimit,    Reason::kNoPool,          Reason::kKeyMissing,
+      Reason::kKeyUnexpected, Reason::kRefundForbidden, Reason::kWaitForbidden};
   return kReasons.at(static_cast<std::size_t>(verdict));
 }
 
 Error CostError() {
   return InvalidArgument("cost", "0 to 1000000000000 tokens, with at most three decimals",
                          "the cost is not a valid number of tokens");
+}
+
+Error WaitError(const std::string& pool, const Decision& decision) {
+  if (decision.mode == Mode::kLeased) {
+    return InvalidArgument(
+        "wait", "only for central or local token buckets",
+        pool + " is leased, so it cannot reserve a turn: create a pool with --mode central");
+  }
+  return InvalidArgument(
+      "wait", "only for token buckets that have the same key, or none",
+      decision.limit.window == core::WindowKind::kNone
+          ? "a request cannot wait for the token buckets of different keys"
+          : pool + " has windows, so it cannot reserve a turn: create a pool with --rate");
 }
 
 }  // namespace
@@ -86,15 +100,20 @@ Result<core::TakeAction> ParseAction(std::string_view text) {
 
 const char* ReasonName(Reason reason) {
   constexpr std::array kNames{
-      "NONE",        "EMPTY",          "ABOVE_BURST",     "NO_LEASE", "KEY_LIMIT",
-      "UNAVAILABLE", "OVERLOADED",     "ABOVE_LIMIT",     "NO_POOL",  "WRONG_REGION",
-      "KEY_MISSING", "KEY_UNEXPECTED", "REFUND_FORBIDDEN"};
+      "NONE",        "EMPTY",          "ABOVE_BURST",      "NO_LEASE",      "KEY_LIMIT",
+      "UNAVAILABLE", "OVERLOADED",     "ABOVE_LIMIT",      "NO_POOL",       "WRONG_REGION",
+      "KEY_MISSING", "KEY_UNEXPECTED", "REFUND_FORBIDDEN", "WAIT_FORBIDDEN"};
   return kNames.at(static_cast<std::size_t>(reason));
 }
 
 core::TakeLine ToTakeLine(const Price& price) {
-  core::TakeLine line{
-      .pool = price.pool, .key = price.key, .cost = price.cost, .action = price.action};
+  core::TakeLine line{.pool = price.pool,
+                      .key = price.key,
+                      .cost = price.cost,
+                      .action = price.action,
+                      .is_override = price.is_override,
+                      .wait = price.wait,
+                      .window = price.window};
   if (price.definition != nullptr) {
     line.definition = price.definition->spec;
   }
@@ -110,7 +129,10 @@ Decision ToDecision(const core::TakeResult& result, Mode mode) {
           .debt = result.debt,
           .retry_after = result.retry_after,
           .reset_after = result.reset_after,
-          .limit = result.spec};
+          .limit = result.spec,
+          .turn_after = result.turn_after,
+          .used = result.used,
+          .window = result.window};
 }
 
 Error MistakeError(const Price& price, const Decision& decision) {
@@ -136,6 +158,8 @@ Error MistakeError(const Price& price, const Decision& decision) {
                              pool + (decision.mode == Mode::kLeased
                                          ? " is leased, so it has no refunds or resets"
                                          : " does not allow refunds or resets: set allow_refund"));
+    case Reason::kWaitForbidden:
+      return WaitError(pool, decision);
     case Reason::kAboveLimit:
     case Reason::kNone:
     case Reason::kEmpty:

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -43,6 +44,11 @@ struct Price {
   // core::kOnDemandPrefix. A later definition changes the limit and keeps the buckets, so the name
   // must contain whatever core::FindImmutableChange() compares.
   std::shared_ptr<const Definition> definition{};
+  // These three have the meaning that they have in core::TakeLine. All prices of a request must
+  // have the same wait.
+  bool is_override = false;
+  Duration wait{};
+  std::optional<std::int64_t> window{};
 };
 
 // Validates a caller's input, and normalizes the key. The error names the field.
@@ -70,6 +76,7 @@ enum class Reason : std::uint8_t {
   kKeyMissing,
   kKeyUnexpected,
   kRefundForbidden,
+  kWaitForbidden,  // The request has a wait, but a leased pool or no token bucket.
 };
 // Returns the name that the APIs use, such as "KEY_LIMIT".
 const char* ReasonName(Reason reason);
@@ -92,6 +99,10 @@ struct Decision {
   // The limit that applies. For a leased pool it is the agent's share, with a period of one second.
   // Its Capacity() is 0 if no limit is known, and `remaining` then means nothing.
   core::LimitSpec limit{};
+  // These have the meaning that they have in core::TakeResult. A leased pool has none of them.
+  Duration turn_after{};
+  MilliTokens used = 0;
+  core::WindowSpan window{};
 };
 
 // These convert to and from the command that a central pool needs.

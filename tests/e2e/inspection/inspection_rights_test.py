@@ -184,9 +184,14 @@ class Reasons(Case):
             self.assertTrue(self.root.post(path, **request, reason=reason)["accepted"])
             expected += [(kind, verb, "root", "ours", verb.lower(), text)
                          for kind, text in (("command", None), ("reason", reason), ("command", None))]
+        self.root.post("/v1/quota/central/set-plans", 400, namespace="ours", pool="set_central_pool", reason=reason,
+                       changes=[{"key": "a-customer"}])
+        expected += [(kind, "SET_KEY_PLANS", "root", "ours", "set_central_pool", text)
+                     for kind, text in (("reason", reason), ("command", None))]
         self.service.stop()
         lines = [{"reason": None} | line for line in harness.audit_lines(self.path("audit"))
-                 if line.get("verb") in ("SET_POOL", "SET_CENTRAL_POOL")]
+                 if line.get("verb") in ("SET_POOL", "SET_CENTRAL_POOL", "SET_KEY_PLANS")]
+        self.assertNotIn("a-customer", str(lines))
         self.assertEqual(pick(lines, "kind", "verb", "principal", "namespace", "resource", "reason"), expected)
 
 

@@ -188,9 +188,12 @@ class Verbs(HttpCase):
         spec = {"tokens": 1000, "period_seconds": 86400, "burst": 2000}
         self.assertIs(post("/v1/quota/central/set", pool="daily", spec=spec)["accepted"], True)
         self.assertIs(post("/v1/quota/take", prices=[{"pool": "daily"}])["admitted"], True)
-        self.assertEqual(post("/v1/allow", pool="daily"), {"allowed": True})
+        self.assertIs(post("/v1/allow", pool="daily")["allowed"], True)
         self.assertEqual(both("/v1/quota/central/describe", pool="daily")["bucket"]["verdict"], "EMPTY")
         self.assertEqual([pool["pool"] for pool in both("/v1/quota/central/list", prefix="d")["pools"]], ["daily"])
+        self.assertEqual(both("/v1/quota/central/usage", pool="daily")["keys"][0]["current"]["limit"], "2000")
+        post("/v1/quota/central/set", pool="users", spec=spec | {"per_key": True})
+        self.assertEqual(post("/v1/quota/central/set-plans", pool="users", changes=[{"key": "ann"}])["removed"], 0)
         self.assertIs(post("/v1/quota/central/drop", pool="daily")["existed"], True)
 
     def test_every_path_of_the_page(self):

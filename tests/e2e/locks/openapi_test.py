@@ -192,6 +192,10 @@ class Operations(OpenApiCase):
             self.assertIn("RateLimit", reply.headers)
         self.assertEqual(["rate"], self.post("/v1/allow", 429, pool="api", key="ann")["violated-policies"])
         self.post("/v1/allow", 404, pool="missing")
+        turn = {"pool": "api", "key": 7, "cost": 2, "hash_key": True}
+        self.post("/v1/allow", prices=[turn, {"pool": "auto/monthly", "cost": 0}])
+        self.assertIn("wait_ms", self.post("/v1/allow", **turn | {"cost": 1}, wait="86400s"))
+        self.assertEqual("EMPTY", self.post("/v1/allow", 429, prices=[turn])["results"][0]["reason"])
 
         check = functools.partial(self.send, "GET", "/v1/check")
         check({"namespace": "default", "pool": "api", "key": "eve", "cost": 0.5, "action": "check"})
@@ -207,6 +211,9 @@ class Operations(OpenApiCase):
 
         self.assertEqual("EMPTY", self.read("/v1/quota/central/describe", pool="api", key="ann")["bucket"]["verdict"])
         self.assertEqual(1, len(self.read("/v1/quota/central/list", prefix="api")["pools"]))
+        plan = {"tokens": "0", "period_seconds": "1"}
+        self.post("/v1/quota/central/set-plans", pool="api", changes=[{"key": "ann", "plan": plan}, {"key": "bob"}])
+        self.assertEqual("ann", self.read("/v1/quota/central/usage", pool="api", only_plans=True)["keys"][0]["key"])
         self.assertTrue(self.post("/v1/quota/central/drop", pool="api")["existed"])
 
     def omit_each_required_field(self):

@@ -306,6 +306,13 @@ class Access(CentralCase):
                           take(address, "auto/window", 1, "eu.books", definition=spec)):
                 self.assertEqual((reply.status, reply.json.get("field")), (400, "namespace"), (name, reply))
             self.assert_admitted(take(address, "auto/window", definition=spec), LIMIT - 1)
+            # Each region has its own pools, with their plans and usage.
+            world[name].json("feature-level", "6")
+            self.assertEqual(set_pool(address, "window", spec).status, 200)
+            plans = {"pool": "window", "changes": [{"key": KEY, "plan": {"tokens": 5 * TOKEN}}]}
+            self.assertEqual(call(address, "/v1/quota/central/set-plans", plans).json["added"], 1)
+            self.assert_admitted(take(address, "window"), 4)
+            self.assertEqual(call(address, "/v1/quota/central/set-plans", plans | {"namespace": "eu.books"}).status, 404)
 
 
 if __name__ == "__main__":

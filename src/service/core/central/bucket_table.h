@@ -5,8 +5,12 @@
 // the walk, but would double the memory of each key and the work of each take.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
+#include <iterator>
 #include <optional>
+#include <string>
+#include <string_view>
 #include <utility>
 
 #include "absl/container/btree_map.h"
@@ -15,37 +19,78 @@
 
 namespace holdfast::core {
 
+struct BucketState {
+  FineTokens full_at = 0;
+  MilliTokens previous = 0;  // The key's count in the previous window (C12).
+
+  bool operator==(const BucketState&) const = default;
+};
+
+// Returns the first key of a map that comes after `after`, or its very first key.
+template <typename Map>
+std::optional<KeyDigest> NextKeyOf(const Map& map, const std::optional<KeyDigest>& after) {
+  const auto next = after.has_value() ? map.upper_bound(*after) : map.begin();
+  return next == map.end() ? std::nullopt : std::optional(next->first);
+}
+
+// Erases at most `count` entries of a map, and returns how many.
+template <typename Map>
+std::size_t EraseSome(Map& map, std::size_t count) {
+  count = std::min(count, map.size());
+  map.erase(std::prev(map.end(), static_cast<std::ptrdiff_t>(count)), map.end());
+  return count;
+}
+
 class BucketTable {
  public:
-  // A tree grows without the pause of a rehash, returns its memory as it shrinks, and has the same
-  // order on every replica.
-  using Buckets = absl::btree_map<KeyDigest, FineTokens>;
+  BucketTable() = default;
+  explicit BucketTable(WindowKind kind) : has_windows_(kind != WindowKind::kNone) {}
 
   std::size_t size() const { return buckets_.size(); }
-  // Returns the key's `full_at`, or nothing if the key has no state.
-  std::optional<FineTokens> Find(const KeyDigest& key) const;
-  void Set(const KeyDigest& key, FineTokens full_at);
-  void Erase(const KeyDigest& key) { buckets_.erase(key); }
+  // Returns nothing if the key has no state.
+  std::optional<BucketState> Find(const KeyDigest& key) const;
+  std::optional<KeyDigest> NextKey(const std::optional<KeyDigest>& after) const {
+    return NextKeyOf(buckets_, after);
+  }
+  // `text` is stored too, unless it is empty.
+  void Set(const KeyDigest& key, const BucketState& state, std::string_view text);
+  void Erase(const KeyDigest& key);
   // Removes the key that comes first. Only a planted bug uses this.
-  void EraseAny() { buckets_.erase(buckets_.begin()); }
-  // Empties the table. The caller can free the result gradually.
-  Buckets TakeAll() { return std::exchange(*this, {}).buckets_; }
+  void EraseAny() { Erase(KeyDigest(buckets_.begin()->first)); }
+  // Returns an empty text if none is stored for the key.
+  std::string_view TextOf(const KeyDigest& key) const;
+
+  // These move everything, or only the texts, to a new table. The caller can free that gradually
+  // with FreeSome(), which returns how many entries it has freed.
+  BucketTable TakeAll();
+  BucketTable TakeTexts();
+  std::size_t FreeSome(std::size_t entries_max);
 
   // No bucket is full before the counter reaches this value. It is valid between sweeps.
   FineTokens earliest_full_at() const { return earliest_full_at_; }
   bool is_sweeping() const { return sweep_from_.has_value(); }
-  // Begins or continues a sweep, which removes the buckets that are full at `counter`. It visits at
-  // most `keys_max` keys, and returns how many it has visited.
+  // Begins or continues a sweep, which removes the token buckets that are full at `counter`. It
+  // visits at most `keys_max` keys, and returns how many it has visited.
   std::size_t Sweep(FineTokens counter, std::size_t keys_max);
 
-  void Save(Saver& saver) const;
-  void Load(ArchiveReader& reader);
+  // The previous counts and the texts are stored only `with_usage`, which is from kPlansLevel on.
+  void Save(Saver& saver, bool with_usage) const;
+  void Load(ArchiveReader& reader, bool with_usage);
   bool IsConsistent() const;
 
  private:
   static constexpr FineTokens kNever = ~FineTokens{0};
 
-  Buckets buckets_;
+  // The count of a window is a whole number of MilliTokens, so the previous one fits into the same
+  // 128 bits and costs no memory.
+  FineTokens Pack(const BucketState& state) const;
+  BucketState Unpack(FineTokens packed) const;
+
+  // A tree grows without the pause of a rehash, returns its memory as it shrinks, and has the same
+  // order on every replica.
+  absl::btree_map<KeyDigest, FineTokens> buckets_;
+  absl::btree_map<KeyDigest, std::string> texts_;  // Each of these keys has a bucket.
+  bool has_windows_ = false;
   FineTokens earliest_full_at_ = kNever;
   std::optional<KeyDigest> sweep_from_;  // The next key to visit, while a sweep is in progress.
 };

@@ -2,9 +2,9 @@
 #include "service/core/central/central_pools.h"
 
 #include <algorithm>
-#include <iterator>
 
 #include "common/base/check.h"
+#include "common/base/planted.h"
 #include "service/core/central/messages.h"
 
 namespace holdfast::core {
@@ -36,6 +36,8 @@ CentralPool& CentralPools::Insert(std::unique_ptr<CentralPool> pool) {
   ++namespaces_.At(inserted.name_space).others;
   on_demand_pools_ += inserted.on_demand ? 1 : 0;
   keys_ += inserted.buckets.size();
+  previous_keys_ += inserted.previous.size();
+  plans_ += inserted.plans.size();
   const bool is_new =
       pools_.try_emplace({inserted.name_space, inserted.name}, std::move(pool)).second;
   HF_CHECK(is_new, "a central pool is created twice");
@@ -51,6 +53,8 @@ CentralPool& CentralPools::Create(NamespaceId id, const std::string& name, const
   pool->name = name;
   pool->on_demand = on_demand;
   pool->meter = LimitMeter(spec, now);
+  pool->buckets = BucketTable(spec.window);
+  pool->previous = BucketTable(spec.window);
   pool->changed_at = now;
   pool->swept_at = now;
   CentralPool& created = Insert(std::move(pool));
@@ -65,56 +69,156 @@ void CentralPools::Change(CentralPool& pool, const LimitSpec& spec, bool on_dema
   ScheduleSweep(pool, NextSweepTime(pool, now));
 }
 
+void CentralPools::SetStoreKeys(CentralPool& pool, bool store_keys) {
+  if (std::exchange(pool.store_keys, store_keys) && !store_keys) {
+    Forget(pool.buckets.TakeTexts());
+    Forget(pool.previous.TakeTexts());
+  }
+}
+
 void CentralPools::Erase(CentralPool& pool) {
   ForgetBuckets(pool);
+  ForgetPrevious(pool);
+  plans_ -= pool.plans.size();
+  if (pool.plans.size() > kKeysPerPoolVisit) {
+    forgotten_plans_.push_back(std::move(pool.plans));
+  }
   ScheduleSweep(pool, std::nullopt);
   --namespaces_.At(pool.name_space).others;
   on_demand_pools_ -= pool.on_demand ? 1 : 0;
   pools_.erase(pools_.find({pool.name_space, pool.name}));
 }
 
+// A small table is freed at once.
+void CentralPools::Forget(BucketTable table) {
+  if (table.FreeSome(kKeysPerPoolVisit) == kKeysPerPoolVisit) {
+    forgotten_.push_back(std::move(table));
+  }
+}
+
 void CentralPools::ForgetBuckets(CentralPool& pool) {
   keys_ -= pool.buckets.size();
-  if (BucketTable::Buckets buckets = pool.buckets.TakeAll(); buckets.size() > kKeysPerPoolVisit) {
-    forgotten_.push_back(std::move(buckets));
+  Forget(pool.buckets.TakeAll());
+}
+
+void CentralPools::ForgetPrevious(CentralPool& pool) {
+  previous_keys_ -= pool.previous.size();
+  Forget(pool.previous.TakeAll());
+}
+
+void CentralPools::MoveBucketsToPrevious(CentralPool& pool) {
+  ForgetPrevious(pool);
+  if (previous_keys_ + pool.buckets.size() > kPreviousKeysMax) {
+    pool.history.ForgetPrevious();
+    return ForgetBuckets(pool);
   }
+  keys_ -= pool.buckets.size();
+  previous_keys_ += pool.buckets.size();
+  pool.previous = pool.buckets.TakeAll();
 }
 
 void CentralPools::FreeForgottenKeys(std::size_t keys_max) {
   while (keys_max > 0 && !forgotten_.empty()) {
-    BucketTable::Buckets& buckets = forgotten_.back();
-    const std::size_t count = std::min(keys_max, buckets.size());
-    keys_max -= count;
-    if (count == buckets.size()) {
+    keys_max -= forgotten_.back().FreeSome(keys_max);
+    if (keys_max > 0) {
       forgotten_.pop_back();
-    } else {
-      buckets.erase(std::prev(buckets.end(), static_cast<std::ptrdiff_t>(count)), buckets.end());
+    }
+  }
+  while (keys_max > 0 && !forgotten_plans_.empty()) {
+    keys_max -= EraseSome(forgotten_plans_.back(), keys_max);
+    if (keys_max > 0) {
+      forgotten_plans_.pop_back();
     }
   }
 }
 
+bool CentralPools::KeepsPreviousWindow(const CentralPool& pool) const {
+  return HasUsage() && !pool.on_demand && pool.meter.spec().window != WindowKind::kNone;
+}
+
+WindowHistory::Shift CentralPools::AdvanceMeter(const CentralPool& pool, LimitMeter& meter,
+                                                WindowHistory& history, Timestamp now,
+                                                WallTime wall) const {
+  if (HasUsage()) {
+    meter.CountOverage();
+  }
+  return KeepsPreviousWindow(pool) ? history.Advance(meter, now, wall, pool.buckets.size() > 0)
+                                   : WindowHistory::Shift{.has_ended = meter.Advance(now, wall)};
+}
+
 void CentralPools::Advance(CentralPool& pool, Timestamp now, WallTime wall) {
-  if (pool.meter.Advance(now, wall)) {
+  using Previous = WindowHistory::Previous;
+  const WindowHistory::Shift shift = AdvanceMeter(pool, pool.meter, pool.history, now, wall);
+  if (shift.previous == Previous::kFromCurrent) {
+    MoveBucketsToPrevious(pool);
+  } else if (shift.previous == Previous::kCleared) {
+    ForgetPrevious(pool);
+  }
+  if (shift.has_ended) {
     ForgetBuckets(pool);
     ScheduleSweep(pool, NextSweepTime(pool, now));
   }
 }
 
-void CentralPools::SetBucket(CentralPool& pool, const KeyDigest& key, FineTokens full_at,
-                             Timestamp now) {
+void CentralPools::SetBucket(CentralPool& pool, const KeyDigest& digest, std::string_view key,
+                             const BucketState& state, Timestamp now) {
   const std::size_t size_before = pool.buckets.size();
+  const std::size_t previous_before = pool.previous.size();
   const FineTokens earliest_before = pool.buckets.earliest_full_at();
-  if (full_at > pool.meter.counter()) {
-    pool.buckets.Set(key, full_at);
+  const std::string_view text = pool.store_keys && digest.IsHash() ? key : std::string_view();
+  const bool is_full = state.full_at <= pool.meter.counter();
+  if (is_full) {
+    pool.buckets.Erase(digest);
   } else {
-    pool.buckets.Erase(key);
+    pool.buckets.Set(digest, state, text);
+  }
+  if (is_full && state.previous > 0 && pool.history.previous_limit().has_value()) {
+    pool.previous.Set(digest, {state.previous * kFinePerMilli}, text);
+  } else if (previous_before > 0 && (is_full || pool.buckets.size() > size_before)) {
+    pool.previous.Erase(digest);
   }
   keys_ = keys_ - size_before + pool.buckets.size();
+  previous_keys_ = previous_keys_ - previous_before + pool.previous.size();
   pool.changed_at = now;
   // Most takes only postpone the time at which a bucket is full, and leave the schedule alone.
   if (!pool.buckets.is_sweeping() && (size_before == 0 || pool.buckets.size() == 0 ||
                                       pool.buckets.earliest_full_at() < earliest_before)) {
     ScheduleSweep(pool, NextSweepTime(pool, now));
+  }
+}
+
+void CentralPools::SetPlan(CentralPool& pool, const std::string& key,
+                           const std::optional<KeyPlan>& plan, Timestamp now, WallTime wall) {
+  HF_CHECK(HasUsage() && !pool.on_demand && pool.meter.spec().per_key, "the pool can have plans");
+  const KeyDigest digest = KeyDigest::Of(key);
+  PlannedKey* planned = pool.FindPlan(digest);
+  if (planned == nullptr) {
+    HF_CHECK(plan.has_value() && plans_ < kPlansMax, "there is a plan, and room for it");
+    // The key begins as one whose plan changes nothing.
+    const std::optional<BucketState> stored = pool.buckets.Find(digest);
+    const BucketState state = stored.value_or(BucketState{0, pool.PreviousOnlyCount(digest)});
+    if (stored.has_value() || state.previous > 0) {
+      SetBucket(pool, digest, key, {}, now);
+    }
+    std::unique_ptr<PlannedKey>& added = pool.plans[digest];
+    added =
+        std::make_unique<PlannedKey>(PlannedKey{key, {}, pool.meter.state(), pool.history, state});
+    planned = added.get();
+    ++plans_;
+    if (Planted(Bug::kPlanForgetsUsage)) {
+      planned->bucket = {};
+    }
+  }
+  const LimitMeter meter = planned->Advance(pool.meter.spec(), now, wall);
+  const FineTokens spent = meter.Spent(planned->bucket.full_at);
+  if (plan.has_value()) {
+    return planned->Change(*plan, spent, pool.meter.spec(), now, wall);
+  }
+  const BucketState state{pool.meter.counter() + spent, planned->bucket.previous};
+  pool.plans.erase(digest);
+  --plans_;
+  if ((spent > 0 || state.previous > 0) && !Planted(Bug::kPlanRemovalForgetsUsage)) {
+    SetBucket(pool, digest, key, state, now);
   }
 }
 
@@ -127,10 +231,13 @@ std::optional<Timestamp> CentralPools::NextSweepTime(const CentralPool& pool, Ti
   if (pool.buckets.is_sweeping()) {
     return now;
   }
+  if (pool.buckets.size() == 0 && pool.previous.size() > 0) {
+    return pool.changed_at + 2 * pool.meter.TimeUntilFull(0, now);
+  }
   if (pool.buckets.size() == 0) {
     return pool.on_demand ? std::optional(pool.changed_at + SweepPause(pool)) : std::nullopt;
   }
-  // Without requests a window does not advance. Its counts are dropped once they are so old that
+  // Without requests a window does not advance. Its counts end once they are so old that
   // they cannot belong to the current window.
   const Timestamp from = pool.meter.spec().window == WindowKind::kNone ? now : pool.changed_at;
   return std::max(pool.swept_at + SweepPause(pool),
@@ -157,6 +264,19 @@ std::size_t CentralPools::Sweep(Timestamp now, std::size_t keys_max) {
   return std::min(visited, keys_max);
 }
 
+// The first call keeps the counts as those of the previous window, and the second drops them.
+void CentralPools::EndIdleWindow(CentralPool& pool) {
+  if (!KeepsPreviousWindow(pool)) {
+    ForgetBuckets(pool);
+  } else if (pool.buckets.size() > 0) {
+    pool.history.EndIdleWindow(pool.meter);
+    MoveBucketsToPrevious(pool);
+  } else {
+    pool.history.ForgetPrevious();
+    ForgetPrevious(pool);
+  }
+}
+
 // An unfinished sweep goes to the end of the queue, so that a large pool does not hold up others.
 std::size_t CentralPools::SweepPool(CentralPool& pool, Timestamp now, std::size_t keys_max) {
   std::size_t visited = 0;
@@ -166,7 +286,7 @@ std::size_t CentralPools::SweepPool(CentralPool& pool, Timestamp now, std::size_
       visited = pool.buckets.Sweep(pool.meter.CounterAt(now), keys_max);
       keys_ -= size_before - pool.buckets.size();
     } else {
-      ForgetBuckets(pool);
+      EndIdleWindow(pool);
     }
     pool.swept_at = now;
     if (pool.on_demand && pool.buckets.size() == 0) {
@@ -181,10 +301,7 @@ std::size_t CentralPools::SweepPool(CentralPool& pool, Timestamp now, std::size_
 void CentralPools::Save(Saver& saver) const {
   saver(last_number_, static_cast<std::uint64_t>(pools_.size()));
   for (const auto& [name, pool] : pools_) {
-    saver(pool->number, pool->name_space, pool->name, pool->on_demand, pool->changed_at,
-          pool->swept_at, pool->sweep_at);
-    pool->meter.Save(saver);
-    pool->buckets.Save(saver);
+    pool->Save(saver, HasUsage());
   }
 }
 
@@ -193,11 +310,8 @@ void CentralPools::Load(ArchiveReader& reader) {
   reader(last_number_, count);
   for (std::uint64_t i = 0; i < count && reader.ok(); ++i) {
     auto pool = std::make_unique<CentralPool>();
-    std::optional<Timestamp> sweep_at;
-    reader(pool->number, pool->name_space, pool->name, pool->on_demand, pool->changed_at,
-           pool->swept_at, sweep_at);
-    pool->meter.Load(reader);
-    pool->buckets.Load(reader);
+    pool->Load(reader, HasUsage());
+    const std::optional<Timestamp> sweep_at = std::exchange(pool->sweep_at, std::nullopt);
     if (!namespaces_.Exists(pool->name_space) || Find(pool->name_space, pool->name) != nullptr) {
       return reader.Fail();
     }
@@ -207,20 +321,22 @@ void CentralPools::Load(ArchiveReader& reader) {
 
 std::string CentralPools::FindInconsistency() const {
   std::uint64_t keys = 0;
+  std::uint64_t previous_keys = 0;
+  std::uint64_t plans = 0;
   std::size_t on_demand = 0;
   std::size_t scheduled = 0;
   for (const auto& [name, pool] : pools_) {
     keys += pool->buckets.size();
+    previous_keys += pool->previous.size();
+    plans += pool->plans.size();
     on_demand += pool->on_demand ? 1 : 0;
     scheduled += pool->sweep_at.has_value() ? 1 : 0;
-    if (!pool->sweep_at.has_value() && (pool->on_demand || pool->buckets.size() > 0)) {
-      return "the central pool " + pool->name + " would never be swept";
-    }
-    if (!pool->buckets.IsConsistent()) {
-      return "the central pool " + pool->name + " has a bucket that is full before its next sweep";
+    if (std::string wrong = pool->FindInconsistency(); !wrong.empty()) {
+      return wrong;
     }
   }
-  return keys == keys_ && on_demand == on_demand_pools_ && scheduled == by_sweep_time_.size()
+  return keys == keys_ && previous_keys == previous_keys_ && plans == plans_ &&
+                 on_demand == on_demand_pools_ && scheduled == by_sweep_time_.size()
              ? ""
              : "the counts of the central pools are wrong";
 }

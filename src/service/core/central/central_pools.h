@@ -1,6 +1,5 @@
 // The table of central pools, with the bookkeeping that spans them: how many keys have state, and
-// which pool is swept next. CentralQuota makes the decisions and changes buckets only through this
-// class.
+// which pool is swept next. Keys are added, moved and removed only through this class.
 #pragma once
 
 #include <cstddef>
@@ -13,24 +12,10 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
-#include "service/core/central/bucket_table.h"
-#include "service/core/central/limit_meter.h"
+#include "service/core/central/central_pool.h"
 #include "service/core/namespaces/namespaces.h"
 
 namespace holdfast::core {
-
-struct CentralPool {
-  std::uint64_t number = 0;  // Pools are numbered in log order.
-  NamespaceId name_space = 0;
-  std::string name;
-  bool on_demand = false;  // The pool disappears when it has no buckets.
-  LimitMeter meter;
-  BucketTable buckets;
-  Timestamp changed_at{};  // When a bucket last changed.
-  Timestamp swept_at{};    // When the last sweep ended.
-  // When to look for full buckets. It may be too early. A pool with nothing to remove has none.
-  std::optional<Timestamp> sweep_at;
-};
 
 class CentralPools {
  public:
@@ -39,10 +24,13 @@ class CentralPools {
       absl::btree_map<std::pair<NamespaceId, std::string_view>, std::unique_ptr<CentralPool>>;
 
   explicit CentralPools(Namespaces& namespaces) : namespaces_(namespaces) {}
+  // Call this before any other method. The level must outlive this object.
+  void FollowFeatureLevel(const std::uint32_t* level) { feature_level_ = level; }
 
   const ByName& by_name() const { return pools_; }
   // Returns the number of buckets that have state, in all pools.
   std::uint64_t keys() const { return keys_; }
+  std::uint64_t plans() const { return plans_; }
   // Returns whether there is room for another pool of this kind.
   bool HasRoom(bool on_demand) const;
 
@@ -52,12 +40,24 @@ class CentralPools {
                       bool on_demand, Timestamp now);
   // Changes the definition. The buckets keep what they have spent.
   void Change(CentralPool& pool, const LimitSpec& spec, bool on_demand, Timestamp now);
+  void SetStoreKeys(CentralPool& pool, bool store_keys);
   void Erase(CentralPool& pool);
 
-  // Moves the pool to the time of a request, and forgets its buckets if a new window has begun.
+  // Moves the pool to the time of a request. If a new window has begun, its counts start again.
   void Advance(CentralPool& pool, Timestamp now, WallTime wall);
-  // Stores the state of a bucket, or removes it if the bucket is full. Call Advance() first.
-  void SetBucket(CentralPool& pool, const KeyDigest& key, FineTokens full_at, Timestamp now);
+  // Advances the pool's meter and history, or copies of them, and returns what this does to the
+  // counts.
+  WindowHistory::Shift AdvanceMeter(const CentralPool& pool, LimitMeter& meter,
+                                    WindowHistory& history, Timestamp now, WallTime wall) const;
+
+  // Call Advance() before the next two methods.
+  //
+  // Stores the state of a key that has no plan, or removes the key if nothing is left of it.
+  void SetBucket(CentralPool& pool, const KeyDigest& digest, std::string_view key,
+                 const BucketState& state, Timestamp now);
+  // Sets, changes or removes a plan, which must fit the pool. The key keeps its counts (C10).
+  void SetPlan(CentralPool& pool, const std::string& key, const std::optional<KeyPlan>& plan,
+               Timestamp now, WallTime wall);
   void EvictAnyBucket(CentralPool& pool);
 
   // Removes full buckets and empty on-demand pools. It visits at most `keys_max` keys, and returns
@@ -73,20 +73,30 @@ class CentralPools {
 
  private:
   CentralPool& Insert(std::unique_ptr<CentralPool> pool);
+  bool HasUsage() const { return *feature_level_ >= kPlansLevel; }
+  bool KeepsPreviousWindow(const CentralPool& pool) const;
+  void Forget(BucketTable table);
   void ForgetBuckets(CentralPool& pool);
+  void ForgetPrevious(CentralPool& pool);
+  void MoveBucketsToPrevious(CentralPool& pool);
+  void EndIdleWindow(CentralPool& pool);
   // Returns when the pool may next have something to remove.
   static std::optional<Timestamp> NextSweepTime(const CentralPool& pool, Timestamp now);
   void ScheduleSweep(CentralPool& pool, std::optional<Timestamp> at);
   std::size_t SweepPool(CentralPool& pool, Timestamp now, std::size_t keys_max);
 
   Namespaces& namespaces_;
+  const std::uint32_t* feature_level_ = nullptr;
   ByName pools_;
   absl::btree_map<std::pair<Timestamp, std::uint64_t>, CentralPool*> by_sweep_time_;
   std::uint64_t last_number_ = 0;
   std::uint64_t keys_ = 0;
+  std::uint64_t previous_keys_ = 0;
+  std::uint64_t plans_ = 0;
   std::size_t on_demand_pools_ = 0;
   // The keys of deleted pools and of ended windows. Freeing millions at once would stall a batch.
-  std::vector<BucketTable::Buckets> forgotten_;
+  std::vector<BucketTable> forgotten_;
+  std::vector<CentralPool::Plans> forgotten_plans_;
 };
 
 }  // namespace holdfast::core

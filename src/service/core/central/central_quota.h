@@ -1,15 +1,14 @@
 // The part of the core that implements central pools. It decides each take exactly, which suits
 // limits that are too small, too slow or too numerous to be leased to agents. The rules are C1 to
-// C8 and D1 to D4 in docs/internals/protocols/quota-modes.md.
+// C13 and D1 to D4 in docs/internals/protocols/quota-modes.md.
 #pragma once
 
 #include <cstdint>
-#include <span>
 #include <string>
-#include <vector>
 
 #include "service/core/central/central_pools.h"
 #include "service/core/central/messages.h"
+#include "service/core/central/take_group.h"
 #include "service/core/part.h"
 #include "service/core/quota/quota.h"
 
@@ -21,10 +20,11 @@ class CentralQuota final : public Part {
 
   // Leased and central pools share one set of names, so each part looks at the pools of the other.
   CentralQuota(Namespaces& namespaces, CentralPools& pools, const Quota& leased)
-      : namespaces_(namespaces), pools_(pools), leased_(leased) {}
+      : namespaces_(namespaces), pools_(pools), leased_(leased), group_(pools) {}
 
   CentralPoolSet Run(Context& context, const Origin& from, const SetCentralPool& command);
   PoolDropped Run(Context& context, const Origin& from, const DropCentralPool& command);
+  KeyPlansSet Run(Context& context, const Origin& from, const SetKeyPlans& command);
   TokensTaken Run(Context& context, const Origin& from, const TakeTokens& command);
   // These reject a namespace that belongs to a domain, since its next region would not know what
   // has been spent.
@@ -33,12 +33,14 @@ class CentralQuota final : public Part {
 
   CentralPoolView Answer(const Look& look, const DescribeCentralPool& query) const;
   CentralPoolsView Answer(const Look& look, const ListCentralPools& query) const;
+  KeyUsageView Answer(const Look& look, const ListKeyUsage& query) const;
 
   // Removes full buckets with what the other parts have left of the batch's budget.
   void OnBatchEnd(Context& context) override;
 
-  // A take promises nothing for the future, so a recovery blocks nothing here. The pools continue
-  // from the restored buckets, and each can admit up to its capacity again (C8).
+  // A recovery blocks nothing here, because refusing every request would be worse than the excess.
+  // The pools continue from the restored buckets, and each can admit up to its capacity again,
+  // beside the turns that were reserved since the backup (C8).
   void AddPromises(Promises& /*promises*/) const override {}
   void OnRecovery(Context& /*context*/) override {}
 
@@ -47,33 +49,13 @@ class CentralQuota final : public Part {
   std::string FindInconsistency(const Timers& timers, const EpochFloors& floors) const override;
 
  private:
-  // One bucket that a group names, with the sum of its lines.
-  struct GroupBucket {
-    CentralPool* pool = nullptr;  // It is null if there is no such pool.
-    KeyDigest key;
-    bool has_key = false;
-    BucketChange change;
-    FineTokens full_at = 0;  // The state before the group.
-    bool is_new = false;     // The group gives it state, which it did not have.
-    LimitMeter::Decision decision;
-  };
-
   // Returns the line's pool, after creating or changing it as its definition says, or else null.
   CentralPool* FindOrDefine(const Context& context, NamespaceId id, const TakeLine& line);
-  void CollectBuckets(const Context& context, NamespaceId id, WallTime stamp,
-                      std::span<const TakeLine> lines);
-  // Decides every bucket of the group, and returns whether the group is admitted.
-  bool DecideBuckets();
-  bool HasRoomForKey(const GroupBucket& bucket) const;
-  void RunGroup(const Context& context, NamespaceId id, WallTime stamp,
-                std::span<const TakeLine> lines, std::vector<TakeResult>& results);
 
   Namespaces& namespaces_;
   CentralPools& pools_;
   const Quota& leased_;
-  // These describe the group that is being decided. They are members only to reuse their memory.
-  std::vector<GroupBucket> group_;
-  std::vector<std::size_t> bucket_of_line_;
+  TakeGroup group_;
 };
 
 }  // namespace holdfast::core

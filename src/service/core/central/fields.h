@@ -5,6 +5,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <string>
 
 #include "service/core/central/messages.h"
 
@@ -34,9 +35,48 @@ template <typename A>
 void Archive(A& a, SetCentralPool& c) {
   a(c.pool, c.spec);
 }
+template <typename A>
+void ArchiveAdded(A& a, SetCentralPool& c, std::uint32_t level) {
+  if (level >= kPlansLevel) {
+    a(c.store_keys);
+  }
+}
 template <typename S>
 void Show(S& s, const SetCentralPool& c) {
   Show(s, c.spec);
+  if (c.store_keys.has_value()) {
+    s("store_keys", *c.store_keys);
+  }
+}
+
+template <typename A>
+void Archive(A& a, KeyPlan& p) {
+  a(p.tokens, p.period, p.burst, p.start_day);
+}
+template <typename A>
+void Archive(A& a, PlanChange& c) {
+  a(c.key, c.plan);
+}
+template <typename A>
+void Archive(A& a, SetKeyPlans& c) {
+  a(c.pool, c.changes, c.stamp);
+}
+// The keys are left out, because the audit log must not contain any (C7).
+template <typename S>
+void Show(S& s, const SetKeyPlans& c) {
+  s("keys", static_cast<std::uint64_t>(c.changes.size()));
+}
+
+template <typename A>
+void Archive(A& a, KeyPlansSet& o) {
+  a(o.result, o.added, o.changed, o.removed, o.misfit, o.spec);
+}
+template <typename S>
+void Show(S& s, const KeyPlansSet& o) {
+  s.Word("outcome", KeyPlansSetName(o.result));
+  s.IfAny("added", o.added);
+  s.IfAny("changed", o.changed);
+  s.IfAny("removed", o.removed);
 }
 
 template <typename A>
@@ -60,11 +100,24 @@ void Show(S& s, const TakeLine& l) {
   if (l.definition.has_value()) {
     s.Inner("definition", *l.definition);
   }
+  s.IfAny("is_override", l.is_override);
+  s.IfAny("wait", l.wait);
+  if (l.window.has_value()) {
+    s("window", std::to_string(*l.window));
+  }
 }
 
 template <typename A>
 void Archive(A& a, TakeTokens& c) {
   a(c.lines, c.stamp);
+}
+template <typename A>
+void ArchiveAdded(A& a, TakeTokens& c, std::uint32_t level) {
+  if (level >= kPlansLevel) {
+    for (TakeLine& l : c.lines) {
+      a(l.is_override, l.wait, l.window);
+    }
+  }
 }
 template <typename S>
 void Show(S& s, const TakeTokens& c) {
@@ -83,8 +136,19 @@ void Show(S& s, const CentralPoolSet& o) {
 }
 
 template <typename A>
+void Archive(A& a, WindowSpan& w) {
+  a(w.start, w.end);
+}
+
+template <typename A>
 void Archive(A& a, TakeResult& r) {
   a(r.verdict, r.admitted, r.remaining, r.debt, r.capped, r.retry_after, r.reset_after, r.spec);
+}
+template <typename A>
+void ArchiveAdded(A& a, TakeResult& r, std::uint32_t level) {
+  if (level >= kPlansLevel) {
+    a(r.pool_spec, r.turn_after, r.used, r.window);
+  }
 }
 template <typename S>
 void Show(S& s, const TakeResult& r) {
@@ -95,11 +159,18 @@ void Show(S& s, const TakeResult& r) {
   s.IfAny("capped", r.capped);
   s.IfAny("retry_after", r.retry_after);
   s("reset_after", r.reset_after);
+  s.IfAny("turn_after", r.turn_after);
 }
 
 template <typename A>
 void Archive(A& a, TokensTaken& o) {
   a(o.results);
+}
+template <typename A>
+void ArchiveAdded(A& a, TokensTaken& o, std::uint32_t level) {
+  for (TakeResult& result : o.results) {
+    ArchiveAdded(a, result, level);
+  }
 }
 template <typename S>
 void Show(S& s, const TokensTaken& o) {
@@ -117,8 +188,51 @@ void Archive(A& a, ListCentralPools& q) {
 }
 
 template <typename A>
+void Archive(A& a, ListKeyUsage& q) {
+  a(q.name_space, q.pool, q.page_size, q.after, q.only_plans, q.wall);
+}
+
+template <typename A>
+void Archive(A& a, WindowUsage& u) {
+  a(u.used, u.limit, u.window);
+}
+template <typename A>
+void Archive(A& a, KeyUsage& u) {
+  a(u.digest, u.key, u.plan, u.current, u.previous, u.reset_after);
+}
+template <typename S>
+void Show(S& s, const KeyUsage& u) {
+  s.IfAny("key", u.key);
+  s("used", u.current.used);
+  s("limit", u.current.limit);
+  if (u.previous.has_value()) {
+    s("previous_used", u.previous->used);
+  }
+}
+
+template <typename A>
+void Archive(A& a, KeyUsageView& v) {
+  a(v.exists, v.keys, v.more);
+}
+template <typename S>
+void Show(S& s, const KeyUsageView& v) {
+  s.Word("state", v.exists ? "POOL" : "POOL_NOT_FOUND");
+  s.List("keys", v.keys);
+  s.IfAny("more", v.more);
+}
+
+template <typename A>
 void Archive(A& a, CentralPoolView& v) {
   a(v.pool, v.exists, v.spec, v.on_demand, v.keys, v.bucket);
+}
+template <typename A>
+void ArchiveAdded(A& a, CentralPoolView& v, std::uint32_t level) {
+  if (level >= kPlansLevel) {
+    a(v.usage, v.plans, v.store_keys);
+    if (v.bucket.has_value()) {
+      ArchiveAdded(a, *v.bucket, level);
+    }
+  }
 }
 template <typename S>
 void Show(S& s, const CentralPoolView& v) {
@@ -128,6 +242,8 @@ void Show(S& s, const CentralPoolView& v) {
     Show(s, v.spec);
     s.IfAny("on_demand", v.on_demand);
     s("keys", v.keys);
+    s.IfAny("plans", v.plans);
+    s.IfAny("store_keys", v.store_keys);
   }
   if (v.bucket.has_value()) {
     s.Inner("bucket", *v.bucket);
@@ -137,6 +253,12 @@ void Show(S& s, const CentralPoolView& v) {
 template <typename A>
 void Archive(A& a, CentralPoolsView& v) {
   a(v.pools, v.more);
+}
+template <typename A>
+void ArchiveAdded(A& a, CentralPoolsView& v, std::uint32_t level) {
+  for (CentralPoolView& pool : v.pools) {
+    ArchiveAdded(a, pool, level);
+  }
 }
 template <typename S>
 void Show(S& s, const CentralPoolsView& v) {

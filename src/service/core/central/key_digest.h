@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <cstring>
+#include <string>
 #include <string_view>
 
 #include "common/base/id.h"
@@ -25,10 +26,29 @@ struct KeyDigest {
       bytes = Hash128(key);
       bytes.back() |= 0x80U;
     }
+    return FromBytes(bytes);
+  }
+
+  static KeyDigest FromBytes(const Id128& bytes) {
     KeyDigest digest;
     std::memcpy(&digest.first, bytes.data(), sizeof digest.first);
     std::memcpy(&digest.second, bytes.data() + sizeof digest.first, sizeof digest.second);
     return digest;
+  }
+
+  Id128 ToBytes() const {
+    Id128 bytes{};
+    std::memcpy(bytes.data(), &first, sizeof first);
+    std::memcpy(bytes.data() + sizeof first, &second, sizeof second);
+    return bytes;
+  }
+
+  bool IsHash() const { return ToBytes().back() >= sizeof(Id128); }
+
+  // Returns the key itself, or an empty text if this is a hash of it.
+  std::string ShortKey() const {
+    const Id128 bytes = ToBytes();
+    return {bytes.begin(), bytes.begin() + (IsHash() ? 0 : bytes.back())};
   }
 
   friend bool operator==(const KeyDigest&, const KeyDigest&) = default;
@@ -36,5 +56,10 @@ struct KeyDigest {
     return a.first != b.first ? a.first < b.first : a.second < b.second;
   }
 };
+
+template <typename A>
+void Archive(A& a, KeyDigest& key) {
+  a(key.first, key.second);
+}
 
 }  // namespace holdfast::core

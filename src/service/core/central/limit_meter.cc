@@ -8,15 +8,19 @@
 #include "common/base/check.h"
 #include "common/base/planted.h"
 #include "service/core/central/fields.h"
+#include "service/core/central/window_calendar.h"
 
 namespace holdfast::core {
 namespace {
 
-constexpr FineTokens kFinePerMilli = 1'000'000'000;
 // Longer times are reported as this, so that adding one to a timestamp cannot overflow.
 constexpr Duration kLongestTime = std::chrono::hours(24 * 365 * 100);
 // Keys are removed at most this often, so an earlier retry would be pointless.
 constexpr Duration kKeyLimitRetry = Seconds(1);
+// Only an administrator can lift a rate of 0, so no retry time is right. This one is a compromise.
+constexpr Duration kZeroRateRetry = Seconds(60);
+// The count of a window stops here, at a thousand times the largest limit.
+constexpr FineTokens kCountMax = FineTokens{kMilliTokensMax} * 1000 * kFinePerMilli;
 
 FineTokens Fine(MilliTokens tokens) {
   return FineTokens{tokens} * kFinePerMilli;
@@ -30,34 +34,15 @@ MilliTokens RoundedUp(FineTokens tokens) {
   return static_cast<MilliTokens>((tokens + kFinePerMilli - 1) / kFinePerMilli);
 }
 
-// Returns the number of the window that contains `wall`. Later windows have higher numbers.
-std::int64_t WindowAt(const LimitSpec& spec, WallTime wall) {
-  const std::int64_t second =
-      std::chrono::floor<std::chrono::seconds>(wall.time_since_epoch()).count() -
-      spec.window_offset;
-  if (spec.window == WindowKind::kFixed) {
-    const auto length = static_cast<std::int64_t>(spec.period);
-    return second / length - (second % length < 0 ? 1 : 0);
-  }
-  const std::chrono::year_month_day date(
-      std::chrono::sys_days(std::chrono::floor<std::chrono::days>(std::chrono::seconds(second))));
-  const std::int64_t year = static_cast<int>(date.year());
-  return spec.window == WindowKind::kYear ? year
-                                          : year * 12 + static_cast<unsigned>(date.month()) - 1;
+std::int64_t SecondOf(WallTime wall) {
+  return std::chrono::floor<std::chrono::seconds>(wall.time_since_epoch()).count();
 }
 
-// Returns how long after `wall` the window with this number ends.
-Duration TimeUntilEnd(const LimitSpec& spec, std::int64_t window, WallTime wall) {
-  std::chrono::seconds end((window + 1) * static_cast<std::int64_t>(spec.period));
-  if (spec.window != WindowKind::kFixed) {
-    const std::int64_t month = (window + 1) * (spec.window == WindowKind::kYear ? 12 : 1);
-    end = std::chrono::sys_days(std::chrono::year(static_cast<int>(month / 12)) /
-                                std::chrono::month(static_cast<unsigned>(month % 12) + 1) / 1)
-              .time_since_epoch();
-  }
+// Returns how long after `wall` the second `end` begins.
+Duration TimeUntil(std::int64_t end, WallTime wall) {
   // Whole seconds are subtracted first, because the end itself may not fit into a Duration.
-  const auto second = std::chrono::floor<std::chrono::seconds>(wall.time_since_epoch());
-  const std::chrono::seconds left = end + std::chrono::seconds(spec.window_offset) - second;
+  const std::chrono::seconds second(SecondOf(wall));
+  const std::chrono::seconds left = std::chrono::seconds(end) - second;
   return left >= std::chrono::floor<std::chrono::seconds>(kLongestTime)
              ? kLongestTime
              : left - (wall.time_since_epoch() - second);
@@ -111,63 +96,99 @@ TakeVerdict FindMistake(const LimitSpec& spec, bool has_key, const BucketChange&
   if (change.creates_tokens && !spec.allow_refund && !Planted(Bug::kRefundWithoutPermission)) {
     return TakeVerdict::kRefundForbidden;
   }
-  return std::max(change.take, change.check) > spec.Capacity() ? TakeVerdict::kAboveLimit
-                                                               : TakeVerdict::kOk;
+  // A limit of 0 is the administrator's decision, and no mistake of the caller.
+  return std::max(change.take, change.check) > spec.Capacity() && spec.Capacity() > 0
+             ? TakeVerdict::kAboveLimit
+             : TakeVerdict::kOk;
+}
+
+void MeterState::Save(Saver& saver) const {
+  saver(settled_at, window, behind_since);
+  SaveFineTokens(saver, settled);
+}
+
+void MeterState::Load(ArchiveReader& reader) {
+  reader(settled_at, window, behind_since);
+  settled = LoadFineTokens(reader);
 }
 
 void LimitMeter::SetSpec(const LimitSpec& spec, Timestamp now) {
   HF_CHECK(FindImmutableChange(spec_, spec) == nullptr, "an immutable field of a limit changes");
-  settled_ = CounterAt(now);
-  settled_at_ = now;
+  state_.settled = CounterAt(now);
+  state_.settled_at = now;
   if (Planted(Bug::kLimitChangeRefills) && spec.window == WindowKind::kNone) {
-    settled_ += Fine(spec.burst);
+    state_.settled += Fine(spec.burst);
   }
   spec_ = spec;
+}
+
+void LimitMeter::SetCapacity(MilliTokens capacity) {
+  (spec_.window == WindowKind::kNone ? spec_.burst : spec_.tokens) = capacity;
 }
 
 FineTokens LimitMeter::CounterAt(Timestamp now) const {
   if (spec_.window != WindowKind::kNone) {
     return 0;
   }
-  HF_CHECK(now >= settled_at_, "the time of a limit never falls");
+  HF_CHECK(now >= state_.settled_at, "the time of a limit never falls");
   // MilliTokens per second are the same as FineTokens per nanosecond.
-  const auto nanoseconds = static_cast<std::uint64_t>((now - settled_at_).count());
-  return settled_ + FineTokens{spec_.tokens} * nanoseconds / spec_.period;
+  const auto nanoseconds = static_cast<std::uint64_t>((now - state_.settled_at).count());
+  return state_.settled + FineTokens{spec_.tokens} * nanoseconds / spec_.period;
 }
 
 bool LimitMeter::Advance(Timestamp now, WallTime wall) {
   now_ = now;
   wall_ = wall;
   counter_ = CounterAt(now);
-  return spec_.window != WindowKind::kNone && AdvanceWindow();
+  if (spec_.window == WindowKind::kNone) {
+    return false;
+  }
+  if (const std::int64_t second = SecondOf(wall); span_.start <= second && second < span_.end) {
+    state_.behind_since.reset();
+    return false;
+  }
+  const bool has_ended = AdvanceWindow();
+  span_ = WindowCalendar(spec_, start_day_).SpanOf(state_.window);
+  return has_ended;
 }
 
 bool LimitMeter::AdvanceWindow() {
-  const std::int64_t stamped = WindowAt(spec_, wall_);
-  if (stamped < window_ && !Planted(Bug::kClockJumpReopensWindow)) {
-    behind_since_ = behind_since_.value_or(now_);
-    const Duration overdue = now_ - *behind_since_ - kAdoptEarlierWindowAfter;
+  const WindowCalendar calendar(spec_, start_day_);
+  const std::int64_t stamped = calendar.WindowAt(SecondOf(wall_));
+  if (stamped < state_.window && !Planted(Bug::kClockJumpReopensWindow)) {
+    state_.behind_since = state_.behind_since.value_or(now_);
+    const Duration overdue = now_ - *state_.behind_since - kAdoptEarlierWindowAfter;
     if (overdue < Duration{}) {
       return false;
     }
     // The counts pass to the window in which the waiting time ended, even if no request arrived
     // then. Otherwise the retry times that callers were given would be false.
-    window_ = WindowAt(spec_, wall_ - overdue);
+    state_.window = calendar.WindowAt(SecondOf(wall_ - overdue));
   }
-  behind_since_.reset();
-  return std::exchange(window_, stamped) != stamped;
+  state_.behind_since.reset();
+  return std::exchange(state_.window, stamped) != stamped;
+}
+
+WindowSpan LimitMeter::PreviousWindow() const {
+  HF_CHECK(!span_.empty(), "the meter has a window");
+  return WindowCalendar(spec_, start_day_).SpanOf(state_.window - 1);
 }
 
 Duration LimitMeter::TimeUntilNextWindow() const {
-  const Duration left = TimeUntilEnd(spec_, window_, wall_);
-  if (!behind_since_.has_value()) {
+  const Duration left = TimeUntil(span_.end, wall_);
+  if (!state_.behind_since.has_value()) {
     return left;
   }
-  const Duration until_adopted = *behind_since_ + kAdoptEarlierWindowAfter - now_;
-  return std::min(left, TimeUntilEnd(spec_, WindowAt(spec_, wall_ + until_adopted), wall_));
+  const WindowCalendar calendar(spec_, start_day_);
+  const Duration until_adopted = *state_.behind_since + kAdoptEarlierWindowAfter - now_;
+  const std::int64_t adopted = calendar.WindowAt(SecondOf(wall_ + until_adopted));
+  return std::min(left, TimeUntil(calendar.SpanOf(adopted).end, wall_));
 }
 
 Duration LimitMeter::TimeToRefill(FineTokens tokens) const {
+  if (spec_.tokens == 0) {
+    return tokens == 0 ? Duration{} : kLongestTime;
+  }
   const FineTokens nanoseconds = (tokens * spec_.period + spec_.tokens - 1) / spec_.tokens;
   return nanoseconds >= static_cast<FineTokens>(kLongestTime.count())
              ? kLongestTime
@@ -183,23 +204,54 @@ Duration LimitMeter::TimeUntilFull(FineTokens full_at, Timestamp now) const {
   return length + length / 512 + Seconds(1);
 }
 
+bool LimitMeter::CanWait(const BucketChange& change) const {
+  return change.wait > Duration{} && spec_.window == WindowKind::kNone && spec_.burst > 0 &&
+         !spec_.shadow;
+}
+
+FineTokens LimitMeter::Owed(FineTokens spent) const {
+  const MilliTokens capacity = spec_.Capacity();
+  return counts_overage_ ? std::min(spent, Fine(capacity + spec_.max_debt.value_or(capacity)))
+                         : spent;
+}
+
 LimitMeter::Decision LimitMeter::Decide(FineTokens full_at, bool has_key,
                                         const BucketChange& change) const {
-  if (const TakeVerdict mistake = FindMistake(spec_, has_key, change);
-      mistake != TakeVerdict::kOk) {
-    return {mistake, full_at};
-  }
-  const MilliTokens needed = std::max(change.take, change.check);
   const FineTokens capacity = Fine(spec_.Capacity());
-  FineTokens spent = change.reset ? 0 : Excess(Spent(full_at), Fine(change.refund));
-  if (change.needs_tokens && spent + Fine(needed) > capacity) {
-    return {TakeVerdict::kEmpty, full_at};
+  const FineTokens spent = change.reset ? 0 : Excess(Spent(full_at), Fine(change.refund));
+  const FineTokens needed = Owed(spent) + Fine(std::max(change.take, change.check));
+  Decision decision{FindMistake(spec_, has_key, change), full_at};
+  if (decision.verdict == TakeVerdict::kOk && change.needs_tokens && needed > capacity) {
+    const Duration turn_after = CanWait(change) ? TimeToRefill(needed - capacity) : Duration::max();
+    if (turn_after <= change.wait) {
+      decision.turn_after = turn_after;
+    } else {
+      decision.verdict = TakeVerdict::kEmpty;
+    }
   }
-  spent += Fine(change.take);
-  const FineTokens room = Excess(capacity + Fine(spec_.max_debt.value_or(spec_.Capacity())), spent);
+  const bool is_overage = counts_overage_ && spec_.shadow &&
+                          IsWaivedInShadowMode(decision.verdict) &&
+                          !Planted(Bug::kOverageNotCounted);
+  if (decision.verdict != TakeVerdict::kOk && !is_overage) {
+    return decision;
+  }
+  const FineTokens taken = spent + Fine(change.take);
+  const FineTokens room = Excess(capacity + Fine(spec_.max_debt.value_or(spec_.Capacity())), taken);
   const FineTokens charged = std::min(Fine(change.charge), room);
-  return {TakeVerdict::kOk, counter_ + spent + charged,
-          change.charge == 0 ? 0 : RoundedUp(Fine(change.charge) - charged)};
+  decision.full_at = counts_overage_ ? std::min(taken + Fine(change.charge), kCountMax)
+                                     : counter_ + taken + charged;
+  decision.capped = change.charge == 0 || is_overage ? 0 : RoundedUp(Fine(change.charge) - charged);
+  return decision;
+}
+
+FineTokens LimitMeter::PayAtTurn(const Decision& decision, const BucketChange& change,
+                                 Duration turn_after) const {
+  HF_CHECK(turn_after >= decision.turn_after, "a group's turn is the latest of its buckets");
+  if (!CanWait(change) || change.take == 0 || Planted(Bug::kTurnPaidEarly)) {
+    return decision.full_at;
+  }
+  // The bucket cannot save up what it gains beyond its capacity while the group waits for another.
+  return std::max(decision.full_at, CounterAt(now_ + turn_after) + Fine(change.take));
 }
 
 TakeResult LimitMeter::Describe(FineTokens full_at, TakeVerdict verdict,
@@ -207,28 +259,32 @@ TakeResult LimitMeter::Describe(FineTokens full_at, TakeVerdict verdict,
   const FineTokens capacity = Fine(spec_.Capacity());
   const FineTokens spent = Spent(full_at);
   const bool is_window = spec_.window != WindowKind::kNone;
-  TakeResult result{.verdict = verdict, .spec = spec_};
-  result.remaining = static_cast<MilliTokens>(Excess(capacity, spent) / kFinePerMilli);
-  result.debt = spent > capacity ? RoundedUp(spent - capacity) : 0;
+  TakeResult result{.verdict = verdict, .spec = spec_, .used = RoundedUp(spent), .window = span_};
+  result.remaining = spent < capacity ? spec_.Capacity() - result.used : 0;
+  result.debt = spent > capacity ? RoundedUp(Owed(spent) - capacity) : 0;
+  if (!is_window && spec_.tokens == 0) {
+    result.retry_after = verdict == TakeVerdict::kEmpty ? kZeroRateRetry : Duration{};
+    return result;
+  }
   result.reset_after = is_window ? TimeUntilNextWindow() : TimeToRefill(spent);
-  if (verdict == TakeVerdict::kEmpty) {
+  if (verdict == TakeVerdict::kEmpty && !is_window) {
     const FineTokens needed = Fine(std::max(change.take, change.check));
-    result.retry_after =
-        is_window ? result.reset_after : TimeToRefill(Excess(spent + needed, capacity));
-  } else if (verdict == TakeVerdict::kKeyLimit) {
+    result.retry_after = TimeToRefill(Excess(spent + needed, capacity)) -
+                         (CanWait(change) ? change.wait : Duration{});
+  } else if (verdict == TakeVerdict::kEmpty || verdict == TakeVerdict::kKeyLimit) {
     result.retry_after = is_window ? result.reset_after : kKeyLimitRetry;
   }
   return result;
 }
 
 void LimitMeter::Save(Saver& saver) const {
-  saver(spec_, settled_at_, window_, behind_since_);
-  SaveFineTokens(saver, settled_);
+  saver(spec_);
+  state_.Save(saver);
 }
 
 void LimitMeter::Load(ArchiveReader& reader) {
-  reader(spec_, settled_at_, window_, behind_since_);
-  settled_ = LoadFineTokens(reader);
+  reader(spec_);
+  state_.Load(reader);
   if (!Check(spec_).ok()) {
     reader.Fail();
   }

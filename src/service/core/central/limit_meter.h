@@ -21,6 +21,7 @@ namespace holdfast::core {
 
 // Billionths of a MilliToken. With this resolution even the slowest rate is exact.
 __extension__ using FineTokens = unsigned __int128;
+inline constexpr FineTokens kFinePerMilli = 1'000'000'000;
 
 void SaveFineTokens(Saver& saver, FineTokens tokens);
 FineTokens LoadFineTokens(ArchiveReader& reader);
@@ -34,6 +35,7 @@ struct BucketChange {
   bool needs_tokens = false;    // The request has a take or a check, and may be refused.
   bool creates_tokens = false;  // The request has a refund or a reset.
   bool reset = false;
+  Duration wait{};  // How far away the turn of a take may be (C13).
 
   // Adds one line of the request. Costs of the same action are summed.
   void Add(TakeAction action, MilliTokens cost);
@@ -42,6 +44,21 @@ struct BucketChange {
 // Returns the verdict for a request that no bucket of this limit could admit, or kOk.
 TakeVerdict FindMistake(const LimitSpec& spec, bool has_key, const BucketChange& change);
 
+// What a meter remembers beside its definition.
+struct MeterState {
+  static constexpr std::int64_t kNoWindow = std::numeric_limits<std::int64_t>::min();
+
+  // The counter had this value when the rate was last changed.
+  FineTokens settled = 0;
+  Timestamp settled_at{};
+  std::int64_t window = kNoWindow;  // The number of the window that the counts belong to.
+  // Since when requests have been stamped with an earlier window.
+  std::optional<Timestamp> behind_since{};
+
+  void Save(Saver& saver) const;
+  void Load(ArchiveReader& reader);
+};
+
 class LimitMeter {
  public:
   // A clock that stays in an earlier window for this long is believed (C4).
@@ -49,11 +66,22 @@ class LimitMeter {
 
   LimitMeter() = default;
   // `spec` must pass Check().
-  LimitMeter(const LimitSpec& spec, Timestamp now) : spec_(spec), settled_at_(now), now_(now) {}
+  LimitMeter(const LimitSpec& spec, Timestamp now)
+      : spec_(spec), state_{.settled_at = now}, now_(now) {}
+  // Continues from the state of a meter with the same rate and windows. `start_day` is that of
+  // KeyPlan.
+  LimitMeter(const LimitSpec& spec, std::uint32_t start_day, const MeterState& state)
+      : spec_(spec), start_day_(start_day), state_(state) {}
 
   const LimitSpec& spec() const { return spec_; }
+  const MeterState& state() const { return state_; }
   // Changes the limit. Every bucket keeps what it has spent. No immutable field may differ.
   void SetSpec(const LimitSpec& spec, Timestamp now);
+  // Changes only what a full bucket holds. Call it on a copy, to decide one request (C11).
+  void SetCapacity(MilliTokens capacity);
+  // From now on, the count of a window includes everything that is admitted (C12). This is not part
+  // of the stored state.
+  void CountOverage() { counts_overage_ = spec_.window != WindowKind::kNone; }
 
   // Moves to the time of a request. `now` never falls, but `wall` may. Returns true if a new window
   // has begun, in which case the owner must forget all buckets.
@@ -63,42 +91,51 @@ class LimitMeter {
   // of the last Advance().
   FineTokens counter() const { return counter_; }
   FineTokens CounterAt(Timestamp now) const;
+  FineTokens Spent(FineTokens full_at) const { return full_at > counter_ ? full_at - counter_ : 0; }
   // Returns how long after `now` a bucket is certain to be full, whatever the wall clock says.
   Duration TimeUntilFull(FineTokens full_at, Timestamp now) const;
+  // These return the window that the counts belong to, and the one before it. Call Advance() first.
+  WindowSpan window() const { return span_; }
+  WindowSpan PreviousWindow() const;
 
   struct Decision {
     TakeVerdict verdict = TakeVerdict::kOk;
-    FineTokens full_at = 0;  // The bucket's new state. It is unchanged unless the verdict is kOk.
+    // The bucket's new state, if the request is admitted. For a verdict other than kOk, it differs
+    // only if a window in shadow mode counts the cost (C12).
+    FineTokens full_at = 0;
     MilliTokens capped = 0;
+    Duration turn_after{};  // For kOk, when this bucket alone could pay (C13).
   };
   // Decides what a request would do to a bucket. A bucket without state has a `full_at` of 0.
   Decision Decide(FineTokens full_at, bool has_key, const BucketChange& change) const;
-  // Describes a bucket after a request. The caller sets `admitted` and `capped`.
+  // Returns the new state of a bucket whose group has its turn after `turn_after`, which must be
+  // the latest turn of the group's buckets.
+  FineTokens PayAtTurn(const Decision& decision, const BucketChange& change,
+                       Duration turn_after) const;
+  // Describes a bucket after a request. The caller sets `admitted`, `capped` and `turn_after`.
   TakeResult Describe(FineTokens full_at, TakeVerdict verdict, const BucketChange& change) const;
 
   void Save(Saver& saver) const;
   void Load(ArchiveReader& reader);
 
  private:
-  static constexpr std::int64_t kNoWindow = std::numeric_limits<std::int64_t>::min();
-
-  FineTokens Spent(FineTokens full_at) const { return full_at > counter_ ? full_at - counter_ : 0; }
+  bool CanWait(const BucketChange& change) const;
+  // Returns the part of `spent` that the bucket has paid or owes.
+  FineTokens Owed(FineTokens spent) const;
   Duration TimeToRefill(FineTokens tokens) const;
   Duration TimeUntilNextWindow() const;
   bool AdvanceWindow();
 
   LimitSpec spec_;
-  // The counter had this value when the rate was last changed.
-  FineTokens settled_ = 0;
-  Timestamp settled_at_{};
-  std::int64_t window_ = kNoWindow;  // The number of the window that the counts belong to.
-  // Since when requests have been stamped with an earlier window.
-  std::optional<Timestamp> behind_since_;
+  std::uint32_t start_day_ = 0;
+  bool counts_overage_ = false;
+  MeterState state_;
 
   // These describe the last Advance(), and are not part of the stored state.
   Timestamp now_{};
   WallTime wall_{};
   FineTokens counter_ = 0;
+  WindowSpan span_{};
 };
 
 }  // namespace holdfast::core

@@ -1,5 +1,5 @@
 // The definition of a central pool or of a local limit, and the result of a request against one.
-// Amounts are in thousandths of a token (common/base/quota_size.h). C1 to C8 and D1 to D4 refer to
+// Amounts are in thousandths of a token (common/base/quota_size.h). C1 to C13 and D1 to D4 refer to
 // the rules in docs/internals/protocols/quota-modes.md.
 #pragma once
 
@@ -21,6 +21,18 @@ inline constexpr std::uint64_t kLimitPeriodSecondsMax = 1'000'000'000;
 // The keys that may have state at once, in one pool by default and in the whole service.
 inline constexpr std::uint64_t kPoolKeysDefault = 2'000'000;
 inline constexpr std::uint64_t kServiceKeysMax = 8'000'000;
+// The keys that are kept only for the previous window, and those with a plan, in the whole service.
+inline constexpr std::uint64_t kPreviousKeysMax = 8'000'000;
+inline constexpr std::uint64_t kPlansMax = 1'000'000;
+inline constexpr Duration kTurnWaitMax = std::chrono::hours(24);
+
+// The feature level of plans, overrides, usage and turns (C10 to C13).
+inline constexpr std::uint32_t kPlansLevel = 6;
+
+inline constexpr std::int64_t kSecondsPerDay = 86'400;
+// Up to this offset, a calendar window is simply shifted. Beyond it, a month that is too short
+// begins on its last day.
+inline constexpr std::int64_t kPlainOffsetMax = 28 * kSecondsPerDay;
 
 enum class WindowKind : std::uint8_t {
   kNone = 0,   // The limit is a token bucket.
@@ -36,7 +48,7 @@ struct LimitSpec {
   // A token bucket gains `tokens` in `period` seconds. A window admits `tokens`.
   MilliTokens tokens = 0;
   std::uint64_t period = 0;  // It is 0 for calendar windows.
-  MilliTokens burst = 0;     // It is 0 for windows.
+  MilliTokens burst = 0;     // It is 0 for windows, and if `tokens` is 0.
   WindowKind window = WindowKind::kNone;
   // Windows begin this many seconds later than they would in UTC. It may be negative.
   std::int64_t window_offset = 0;
@@ -52,7 +64,46 @@ struct LimitSpec {
 
   // Returns what a full bucket holds.
   MilliTokens Capacity() const { return window == WindowKind::kNone ? burst : tokens; }
+  // Whether this is a limit of 0, which refuses every cost. A LimitSpec without any values, which
+  // stands for an unknown limit, is not one.
+  bool IsZero() const {
+    return tokens == 0 && burst == 0 && (period > 0 || window != WindowKind::kNone);
+  }
+  // Whether the releases before kPlansLevel reject this definition.
+  bool NeedsPlansLevel() const {
+    return IsZero() || (window == WindowKind::kMonth && window_offset > kPlainOffsetMax);
+  }
   bool operator==(const LimitSpec&) const = default;
+};
+
+// What differs for one key from the definition of its pool (C10).
+struct KeyPlan {
+  // These have the meaning that they have in LimitSpec. Without `tokens`, the key has the limit of
+  // its pool.
+  std::optional<MilliTokens> tokens{};
+  std::uint64_t period = 0;  // It is 0 for all windows, whose length is that of the pool.
+  MilliTokens burst = 0;
+  // The day, from 1 to 31, on which the key's months begin, or 0 for the windows of the pool.
+  std::uint32_t start_day = 0;
+
+  bool operator==(const KeyPlan&) const = default;
+};
+
+// Validates a plan on its own, and then against the definition of its pool. The error names the
+// field as the API spells it.
+Status Check(const KeyPlan& plan);
+Status CheckPlanFits(const KeyPlan& plan, const LimitSpec& pool);
+// Returns the pool's definition with the limit of a plan that fits it.
+LimitSpec ApplyPlan(const KeyPlan& plan, LimitSpec pool);
+
+// A window as its first second and that of the next one, counted from the Unix epoch. A token
+// bucket has an empty span.
+struct WindowSpan {
+  std::int64_t start = 0;
+  std::int64_t end = 0;
+
+  bool empty() const { return start == end; }
+  bool operator==(const WindowSpan&) const = default;
 };
 
 // Validates a definition. The error names the field as the API spells it.
@@ -90,9 +141,10 @@ enum class TakeVerdict : std::uint8_t {
   kKeyMissing = 5,
   kKeyUnexpected = 6,
   kRefundForbidden = 7,
+  kWaitForbidden = 8,  // The group waits for no token bucket, or for those of different keys.
 };
 constexpr bool EnumInRange(TakeVerdict verdict) {
-  return verdict <= TakeVerdict::kRefundForbidden;
+  return verdict <= TakeVerdict::kWaitForbidden;
 }
 // Whether a pool in shadow mode admits a request despite this verdict.
 constexpr bool IsWaivedInShadowMode(TakeVerdict verdict) {
@@ -113,7 +165,14 @@ struct TakeResult {
   MilliTokens capped = 0;  // The part of a charge that exceeded max_debt and was dropped.
   Duration retry_after{};  // For kEmpty and kKeyLimit: when the same request can pass.
   Duration reset_after{};  // When the bucket is full again, or when its window ends.
-  LimitSpec spec{};        // The pool's definition. It is empty for kNoPool.
+  // The limit that was applied, which is the pool's definition unless the key has a plan or the
+  // request an override. It is empty for kNoPool.
+  LimitSpec spec{};
+  // The pool's own definition, if that differs from `spec`.
+  std::optional<LimitSpec> pool_spec{};
+  Duration turn_after{};  // When the turn comes that an admitted group has reserved (C13).
+  MilliTokens used = 0;   // The count of the window, or what has not been refilled yet (C12).
+  WindowSpan window{};
 };
 
 }  // namespace holdfast::core

@@ -5,6 +5,7 @@
 #include <array>
 #include <utility>
 
+#include "absl/container/flat_hash_set.h"
 #include "service/core/checks.h"
 #include "service/core/limits.h"
 
@@ -19,7 +20,29 @@ Status CheckCentralPoolName(const std::string& pool) {
   return {};
 }
 
+Status CheckLineOptions(const TakeLine& line) {
+  if (line.wait != Duration{} && line.action != TakeAction::kTake) {
+    return InvalidArgument("wait", "only with the action take", "only a take can wait for a turn");
+  }
+  if (line.window.has_value() && line.action != TakeAction::kRefund) {
+    return InvalidArgument("window", "only with the action refund",
+                           "only a refund can name a window");
+  }
+  if (line.is_override &&
+      (!line.definition.has_value() || line.definition->window == WindowKind::kNone)) {
+    return InvalidArgument("is_override", "only with a definition that has windows",
+                           "an override needs a definition with windows");
+  }
+  return CheckRange(line.wait, Duration{}, kTurnWaitMax, "wait");
+}
+
 }  // namespace
+
+const char* KeyPlansSetName(KeyPlansSet::Result result) {
+  constexpr std::array kNames{"SET",         "PLAN_LIMIT",     "NO_POOL",
+                              "NOT_PER_KEY", "POOL_ON_DEMAND", "PLAN_DOES_NOT_FIT"};
+  return kNames.at(static_cast<std::size_t>(result));
+}
 
 const char* CentralPoolSetName(CentralPoolSet::Result result) {
   constexpr std::array kNames{"SET", "POOL_LIMIT", "POOL_IS_LEASED", "IMMUTABLE", "NOT_LOCAL"};
@@ -31,6 +54,49 @@ bool TokensTaken::Succeeded() const {
                      [](const TakeResult& result) { return result.admitted; });
 }
 
+std::uint32_t TakeTokens::AddedFieldsLevel() const {
+  const auto is_new = [](const TakeLine& line) { return line.NeedsPlansLevel(); };
+  return std::any_of(lines.begin(), lines.end(), is_new) ? kPlansLevel : 0;
+}
+
+std::uint32_t TokensTaken::AddedFieldsLevel() const {
+  const auto is_new = [](const TakeResult& result) {
+    return result.used > 0 || !result.window.empty() || result.pool_spec.has_value() ||
+           result.turn_after != Duration{};
+  };
+  return std::any_of(results.begin(), results.end(), is_new) ? kPlansLevel : 0;
+}
+
+std::uint32_t CentralPoolsView::AddedFieldsLevel() const {
+  const auto is_new = [](const CentralPoolView& pool) { return pool.AddedFieldsLevel() != 0; };
+  return std::any_of(pools.begin(), pools.end(), is_new) ? kPlansLevel : 0;
+}
+
+Status Check(const SetKeyPlans& command) {
+  if (Status valid = First({CheckCentralPoolName(command.pool),
+                            CheckRange(command.changes.size(), 1, kPlanChangesMax, "changes")});
+      !valid.ok()) {
+    return valid;
+  }
+  absl::flat_hash_set<std::string_view> keys;
+  for (const PlanChange& change : command.changes) {
+    Status valid = First({CheckLength(change.key, kLimitKeyBytesMax, "key"),
+                          change.plan.has_value() ? Check(*change.plan) : Status()});
+    const std::size_t number = keys.size() + 1;
+    if (change.key.empty()) {
+      valid = InvalidArgument("key", "at least one byte", "a plan needs a key");
+    } else if (!keys.insert(change.key).second) {
+      valid = InvalidArgument("key", "each key once", "the key occurs twice");
+    }
+    if (!valid.ok()) {
+      return command.changes.size() == 1
+                 ? valid
+                 : valid.error().WithContext("change " + std::to_string(number));
+    }
+  }
+  return {};
+}
+
 Status Check(const SetCentralPool& command) {
   return First({CheckCentralPoolName(command.pool), Check(command.spec)});
 }
@@ -40,6 +106,9 @@ Status Check(const DropCentralPool& command) {
 }
 
 Status Check(const TakeLine& line) {
+  if (Status valid = line.NeedsPlansLevel() ? CheckLineOptions(line) : Status(); !valid.ok()) {
+    return valid;
+  }
   if (Status valid =
           First({CheckCentralPoolName(line.pool), CheckLength(line.key, kLimitKeyBytesMax, "key"),
                  CheckRange(line.cost, 0, kMilliTokensMax, "cost")});
@@ -59,6 +128,7 @@ Status Check(const TakeTokens& command) {
   }
   std::uint32_t group = 0;
   std::size_t in_group = 0;
+  Duration wait{};
   for (const TakeLine& line : command.lines) {
     if (line.group < group) {
       return InvalidArgument("group", "numbers that never fall", "the groups are out of order");
@@ -68,6 +138,10 @@ Status Check(const TakeTokens& command) {
       return InvalidArgument("prices",
                              "at most " + std::to_string(kTakeGroupLinesMax) + " in one group",
                              "a group has too many prices");
+    }
+    if (std::exchange(wait, line.wait) != line.wait && in_group > 1) {
+      return InvalidArgument("wait", "the same value for all prices of a group",
+                             "the prices of a group have different waits");
     }
     if (Status valid = Check(line); !valid.ok()) {
       return valid;
@@ -79,6 +153,11 @@ Status Check(const TakeTokens& command) {
 Status Check(const DescribeCentralPool& query) {
   return First(
       {CheckCentralPoolName(query.pool), CheckLength(query.key, kLimitKeyBytesMax, "key")});
+}
+
+Status Check(const ListKeyUsage& query) {
+  return First({CheckCentralPoolName(query.pool),
+                CheckRange(query.page_size, 0, kListPageMax, "page_size")});
 }
 
 Status Check(const ListCentralPools& query) {

@@ -12,6 +12,7 @@
 
 #include "common/base/time.h"
 #include "holdfast/result.h"
+#include "service/core/central/key_digest.h"
 #include "service/core/central/limit_spec.h"
 #include "service/core/facts.h"
 #include "service/core/terms.h"
@@ -26,6 +27,7 @@ inline constexpr std::string_view kOnDemandPrefix = "auto/";
 
 inline constexpr std::size_t kTakeLinesMax = 512;
 inline constexpr std::size_t kTakeGroupLinesMax = 256;
+inline constexpr std::size_t kPlanChangesMax = 500;
 
 // Creates or changes a central pool.
 struct SetCentralPool {
@@ -35,6 +37,30 @@ struct SetCentralPool {
                                        .takes_space = true};
   std::string pool;
   LimitSpec spec;
+  // Whether the pool stores the text of long keys (C7). If it is absent, that does not change.
+  std::optional<bool> store_keys{};
+
+  const std::string* Subject() const { return &pool; }
+  std::uint32_t AddedFieldsLevel() const {
+    return store_keys.has_value() || spec.NeedsPlansLevel() ? kPlansLevel : 0;
+  }
+};
+
+struct PlanChange {
+  std::string key;
+  std::optional<KeyPlan> plan{};  // If it is absent, the key's plan is removed.
+};
+
+// Sets or removes the plans of different keys, either all of them or none (C10).
+struct SetKeyPlans {
+  static constexpr CommandFacts kFacts{.name = "set_key_plans",
+                                       .at_agent = AtAgent::kRefuse,
+                                       .caller_holds = Held::kNothing,
+                                       .takes_space = true,
+                                       .first_level = kPlansLevel};
+  std::string pool;
+  std::vector<PlanChange> changes;
+  WallTime stamp{};  // The engine sets it, as for TakeTokens.
 
   const std::string* Subject() const { return &pool; }
 };
@@ -60,6 +86,17 @@ struct TakeLine {
   // Creates the pool on demand, or changes the limit of a pool that was created that way. Such a
   // pool disappears with its last key. The definition of an administrator takes precedence.
   std::optional<LimitSpec> definition{};
+  // The capacity of `definition` applies to this line only, and does not change the pool (C11).
+  bool is_override = false;
+  // How far away the group's turn may be (C13). All lines of a group have the same value.
+  Duration wait{};
+  // For a refund, the first second of the window whose count it lowers (C12).
+  std::optional<std::int64_t> window{};
+
+  bool NeedsPlansLevel() const {
+    return is_override || wait != Duration{} || window.has_value() ||
+           (definition.has_value() && definition->NeedsPlansLevel());
+  }
 };
 
 // Takes, charges or returns tokens (C1). It has no request id, so it must never be sent twice (C2).
@@ -76,6 +113,7 @@ struct TakeTokens {
 
   // A command can name many pools. Code that needs them must look at each line.
   static const std::string* Subject() { return nullptr; }
+  std::uint32_t AddedFieldsLevel() const;
 };
 
 struct CentralPoolSet {
@@ -95,7 +133,26 @@ struct TokensTaken {
 
   // Whether every group was admitted.
   bool Succeeded() const;
+  // Results are never stored, and an older reader gets them without the added fields.
+  std::uint32_t AddedFieldsLevel() const;
 };
+
+struct KeyPlansSet {
+  enum class Result : std::uint8_t { kSet, kPlanLimit, kNoPool, kNotPerKey, kOnDemand, kMisfit };
+  Result result = Result::kSet;
+  std::uint32_t added = 0;
+  std::uint32_t changed = 0;
+  std::uint32_t removed = 0;
+  // For kMisfit, the first change that CheckPlanFits() rejects, and the pool's definition.
+  std::uint32_t misfit = 0;
+  LimitSpec spec{};
+
+  bool Succeeded() const { return result == Result::kSet; }
+};
+constexpr bool EnumInRange(KeyPlansSet::Result result) {
+  return result <= KeyPlansSet::Result::kMisfit;
+}
+const char* KeyPlansSetName(KeyPlansSet::Result result);
 
 struct DescribeCentralPool {
   static constexpr QueryFacts kFacts{.name = "describe_central_pool", .at_agent = AtAgent::kRefuse};
@@ -118,6 +175,44 @@ struct ListCentralPools {
   const std::string* Subject() const { return &prefix; }
 };
 
+struct ListKeyUsage {
+  static constexpr QueryFacts kFacts{
+      .name = "list_key_usage", .at_agent = AtAgent::kRefuse, .first_level = kPlansLevel};
+  std::string name_space;
+  std::string pool;
+  std::uint32_t page_size = 0;       // 0 means 100.
+  std::optional<KeyDigest> after{};  // The last key of the previous page.
+  bool only_plans = false;
+  WallTime wall{};
+
+  const std::string* Subject() const { return &pool; }
+};
+
+// What a key has used in one window (C12).
+struct WindowUsage {
+  MilliTokens used = 0;
+  MilliTokens limit = 0;
+  WindowSpan window{};
+
+  MilliTokens Remaining() const { return used < limit ? limit - used : 0; }
+  bool operator==(const WindowUsage&) const = default;
+};
+
+struct KeyUsage {
+  KeyDigest digest{};
+  std::string key{};  // It is empty if only the digest is known, and for a plain pool.
+  std::optional<KeyPlan> plan{};
+  WindowUsage current{};
+  std::optional<WindowUsage> previous{};  // It is absent if the pool does not know that window.
+  Duration reset_after{};
+};
+
+struct KeyUsageView {
+  bool exists = false;  // Whether the pool does.
+  std::vector<KeyUsage> keys{};
+  bool more = false;  // The next page starts after the last of `keys`.
+};
+
 struct CentralPoolView {
   std::string pool;
   bool exists = false;
@@ -127,30 +222,44 @@ struct CentralPoolView {
   std::uint64_t keys = 0;
   // The only bucket of a plain pool, or that of the requested key.
   std::optional<TakeResult> bucket{};
+  std::optional<KeyUsage> usage{};  // Of the same bucket.
+  std::uint64_t plans = 0;
+  bool store_keys = false;
+
+  std::uint32_t AddedFieldsLevel() const {
+    return usage.has_value() || plans > 0 || store_keys ? kPlansLevel : 0;
+  }
 };
 
 struct CentralPoolsView {
   std::vector<CentralPoolView> pools;
   bool more = false;  // The next page starts after the last of `pools`.
+
+  std::uint32_t AddedFieldsLevel() const;
 };
 
 // These validate a message without looking at the state.
 Status Check(const SetCentralPool& command);
 Status Check(const DropCentralPool& command);
+Status Check(const SetKeyPlans& command);
 Status Check(const TakeLine& line);
 Status Check(const TakeTokens& command);
 Status Check(const DescribeCentralPool& query);
 Status Check(const ListCentralPools& query);
+Status Check(const ListKeyUsage& query);
 
 // Registers the messages with the core. Their order defines their stored numbers.
 struct CentralMessages {
   static constexpr std::uint32_t kPart = 5;
   static constexpr std::uint32_t kFirstLevel = 5;
-  using Commands =
-      Tagged<Tag<1281, SetCentralPool>, Tag<1282, DropCentralPool>, Tag<1283, TakeTokens>>;
-  using Outcomes = Tagged<Tag<1281, CentralPoolSet>, Tag<1282, TokensTaken>>;
-  using Queries = Tagged<Tag<1281, DescribeCentralPool>, Tag<1282, ListCentralPools>>;
-  using Views = Tagged<Tag<1281, CentralPoolView>, Tag<1282, CentralPoolsView>>;
+  using Commands = Tagged<Tag<1281, SetCentralPool>, Tag<1282, DropCentralPool>,
+                          Tag<1283, TakeTokens>, Tag<1284, SetKeyPlans>>;
+  using Outcomes =
+      Tagged<Tag<1281, CentralPoolSet>, Tag<1282, TokensTaken>, Tag<1283, KeyPlansSet>>;
+  using Queries =
+      Tagged<Tag<1281, DescribeCentralPool>, Tag<1282, ListCentralPools>, Tag<1283, ListKeyUsage>>;
+  using Views =
+      Tagged<Tag<1281, CentralPoolView>, Tag<1282, CentralPoolsView>, Tag<1283, KeyUsageView>>;
   static const char* EventName(EventKind /*kind*/) { return nullptr; }
 };
 

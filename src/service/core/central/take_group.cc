@@ -1,0 +1,179 @@
+// Finds the limit and the state of each bucket of a group, decides them, and stores what changes.
+#include "service/core/central/take_group.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "common/base/planted.h"
+
+namespace holdfast::core {
+
+void TakeGroup::Add(const TakeLine& line, CentralPool* pool) {
+  const KeyDigest digest = KeyDigest::Of(line.key);
+  const auto known = std::find_if(buckets_.begin(), buckets_.end(), [&](const Bucket& bucket) {
+    return bucket.pool == pool && bucket.digest == digest;
+  });
+  lines_.push_back({&line, static_cast<std::size_t>(known - buckets_.begin())});
+  Bucket& bucket = known == buckets_.end() ? buckets_.emplace_back(pool, digest, line.key) : *known;
+  bucket.change.wait = line.wait;
+  if (line.is_override && pool != nullptr &&
+      FindImmutableChange(pool->meter.spec(), *line.definition) == nullptr) {
+    bucket.override_capacity =
+        std::min(bucket.override_capacity.value_or(kMilliTokensMax), line.definition->Capacity());
+  }
+}
+
+// Most requests are for a key that has a bucket. It cannot have a plan, so one lookup is enough.
+void TakeGroup::Load(Bucket& bucket, Timestamp now, WallTime stamp) {
+  CentralPool& pool = *bucket.pool;
+  if (const std::optional<BucketState> stored = pool.buckets.Find(bucket.digest)) {
+    bucket.state = *stored;
+    bucket.has_state = true;
+  } else if (PlannedKey* planned = pool.FindPlan(bucket.digest)) {
+    bucket.planned = planned;
+    bucket.own_meter = planned->Advance(pool.meter.spec(), now, stamp);
+    bucket.state = planned->bucket;
+    bucket.has_state = true;
+    return;
+  } else {
+    bucket.state.previous = pool.PreviousOnlyCount(bucket.digest);
+  }
+  if (bucket.override_capacity.has_value()) {
+    bucket.own_meter.emplace(pool.meter).SetCapacity(*bucket.override_capacity);
+  }
+}
+
+// A refund for another window returns nothing to this one, but needs the same permission.
+void TakeGroup::AddCost(const TakeLine& line, Bucket& bucket) {
+  const WindowSpan current = bucket.meter().window();
+  const bool is_late = line.window.has_value() && !current.empty() &&
+                       *line.window != current.start && !Planted(Bug::kLateRefundCreditsNow);
+  bucket.change.Add(line.action, is_late ? 0 : line.cost);
+  if (is_late && *line.window == bucket.meter().PreviousWindow().start) {
+    bucket.late_refund += line.cost;
+  }
+}
+
+// The keys that earlier buckets of the group would add count too.
+bool TakeGroup::HasRoomForKey(const Bucket& bucket) const {
+  std::uint64_t in_pool = bucket.pool->buckets.size();
+  std::uint64_t in_service = pools_.keys();
+  if (Planted(Bug::kPreviousKeysTakeRoom)) {
+    in_pool += bucket.pool->previous.size();
+  }
+  for (const Bucket& other : buckets_) {
+    in_service += other.is_new ? 1 : 0;
+    in_pool += other.is_new && other.pool == bucket.pool ? 1 : 0;
+  }
+  // A plain pool has one bucket, which a flood of keys in other pools must not take away.
+  return bucket.key.empty() ||
+         (in_pool < bucket.pool->meter.spec().max_keys && in_service < kServiceKeysMax);
+}
+
+// Every token bucket is held up until the group's turn. If they had different keys, one customer
+// who is far behind could stop all others at a bucket that they share.
+bool TakeGroup::MayWait() const {
+  bool has_token_bucket = false;
+  std::optional<std::string_view> key;
+  for (const Bucket& bucket : buckets_) {
+    if (bucket.pool == nullptr) {
+      return true;  // The missing pool is the mistake to report.
+    }
+    const LimitSpec& spec = bucket.meter().spec();
+    has_token_bucket = has_token_bucket || spec.window == WindowKind::kNone;
+  }
+  for (const Bucket& bucket : buckets_) {
+    const LimitSpec& spec = bucket.meter().spec();
+    if (spec.window == WindowKind::kNone && !spec.shadow &&
+        std::exchange(key, bucket.key).value_or(bucket.key) != bucket.key) {
+      return false;
+    }
+  }
+  return has_token_bucket;
+}
+
+bool TakeGroup::DecideBucket(Bucket& bucket, bool is_wait_forbidden) {
+  if (bucket.pool == nullptr) {
+    bucket.decision.verdict = TakeVerdict::kNoPool;
+    return false;
+  }
+  if (is_wait_forbidden) {
+    bucket.decision.verdict = TakeVerdict::kWaitForbidden;
+    return false;
+  }
+  const LimitMeter& meter = bucket.meter();
+  bucket.decision = meter.Decide(bucket.state.full_at, !bucket.key.empty(), bucket.change);
+  const bool needs_state = !bucket.has_state && bucket.decision.full_at > meter.counter();
+  // A check must fail for a key that the following take or charge could not store.
+  const bool will_need_state =
+      !bucket.has_state && bucket.change.check > 0 && bucket.decision.verdict == TakeVerdict::kOk;
+  if ((!needs_state && !will_need_state) || HasRoomForKey(bucket)) {
+    bucket.is_new = needs_state;
+  } else if (Planted(Bug::kKeyEvictedAtLimit) && bucket.pool->buckets.size() > 0) {
+    pools_.EvictAnyBucket(*bucket.pool);
+  } else {
+    bucket.decision = {TakeVerdict::kKeyLimit, bucket.state.full_at};
+  }
+  const TakeVerdict verdict = bucket.decision.verdict;
+  return verdict == TakeVerdict::kOk || (meter.spec().shadow && IsWaivedInShadowMode(verdict));
+}
+
+void TakeGroup::Store(Bucket& bucket, Duration turn_after, Timestamp now) {
+  const LimitMeter& meter = bucket.meter();
+  const BucketState after{
+      meter.PayAtTurn(bucket.decision, bucket.change, turn_after),
+      bucket.state.previous - std::min(bucket.state.previous, bucket.late_refund)};
+  // A read changes nothing, so it cannot keep the keys of an idle window alive.
+  if ((meter.Spent(after.full_at) == meter.Spent(bucket.state.full_at) &&
+       after.previous == bucket.state.previous) ||
+      (turn_after > Duration{} && Planted(Bug::kTurnNotReserved))) {
+    return;
+  }
+  bucket.state = after;
+  if (bucket.planned != nullptr) {
+    bucket.planned->bucket = after;
+  } else {
+    pools_.SetBucket(*bucket.pool, bucket.digest, bucket.key, after, now);
+  }
+}
+
+void TakeGroup::Decide(Timestamp now, WallTime stamp, std::vector<TakeResult>& results) {
+  for (Bucket& bucket : buckets_) {
+    if (bucket.pool != nullptr) {
+      Load(bucket, now, stamp);
+    }
+  }
+  for (const Line& line : lines_) {
+    if (Bucket& bucket = buckets_[line.bucket]; bucket.pool != nullptr) {
+      AddCost(*line.line, bucket);
+    }
+  }
+  const bool is_wait_forbidden = lines_.front().line->wait > Duration{} && !MayWait();
+  bool admitted = true;
+  Duration turn_after{};
+  for (Bucket& bucket : buckets_) {
+    admitted = DecideBucket(bucket, is_wait_forbidden) && admitted;
+    turn_after = std::max(turn_after, bucket.decision.turn_after);
+  }
+  for (Bucket& bucket : buckets_) {
+    if (admitted || (Planted(Bug::kPartialTake) && bucket.decision.verdict == TakeVerdict::kOk)) {
+      Store(bucket, turn_after, now);
+    }
+  }
+  for (const Line& line : lines_) {
+    Bucket& bucket = buckets_[line.bucket];
+    const TakeVerdict verdict = bucket.decision.verdict;
+    TakeResult& result = results.emplace_back(
+        bucket.pool == nullptr ? TakeResult{.verdict = verdict}
+                               : bucket.pool->Describe(bucket.meter(), bucket.state.full_at,
+                                                       verdict, bucket.change, now));
+    result.admitted = admitted;
+    result.turn_after = admitted ? turn_after : Duration{};
+    // Only the first line of a bucket reports it, so that the results can be added up.
+    result.capped = admitted ? std::exchange(bucket.decision.capped, 0) : 0;
+  }
+  buckets_.clear();
+  lines_.clear();
+}
+
+}  // namespace holdfast::core
