@@ -105,6 +105,9 @@ func (c *Client) send(ctx context.Context, call *call) *Error {
 			return call.failed(err)
 		}
 		failures++
+		if call.repetition == onlyOnce && failures >= len(c.endpoints.all) && !err.noDescriptor {
+			return call.failed(err) // The caller's own client is waiting for this decision.
+		}
 		left := call.limit() - c.now()
 		pause := call.pause(failures-len(c.endpoints.all)+1, err.RetryAfter, left)
 		if pause >= left && !call.persistent {

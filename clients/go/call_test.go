@@ -121,7 +121,10 @@ func TestAllowDecisions(t *testing.T) {
 	} {
 		decision, err := client.Allow(ctx, "api", Key("ann"), Cost(0), Action(Check))
 		must(t, err)
-		equal(t, decision, want)
+		released := Decision{
+			Allowed: decision.Allowed, Reason: decision.Reason, RetryAfter: decision.RetryAfter, Remaining: decision.Remaining,
+		}
+		equal(t, released, want)
 	}
 	equal(t, fmt.Sprint(m.await("allow", 1).fields), "map[action:check cost:0 key:ann pool:api]")
 	_, err := client.Allow(ctx, "api", Cost(math.NaN()))

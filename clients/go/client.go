@@ -23,6 +23,7 @@ type Client struct {
 	watermark *watermark
 	hooks     hookQueue
 	probes    probeCache
+	outages   outageDetector
 	// simulation is nil unless the client belongs to an in-memory service.
 	simulation *simulation
 

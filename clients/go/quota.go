@@ -2,59 +2,14 @@ package holdfast
 
 import (
 	"context"
-	"encoding/json"
-	"math"
-	"net/http"
-	"strconv"
 	"strings"
 	"time"
 
 	"example.com/holdfast/internal/wire"
 )
 
-// Decision is the result of [Client.Allow].
-type Decision struct {
-	// Allowed is true if the request is admitted.
-	Allowed bool
-	// Reason says why the request was refused, such as "EMPTY" or "NO_LEASE".
-	Reason string
-	// RetryAfter is the time until a refused request can pass.
-	RetryAfter time.Duration
-	// Remaining is the number of whole tokens that are left, or -1 if that is unknown.
-	Remaining int64
-}
-
-// QuotaAction is what a rate limit request does with its cost.
-type QuotaAction string
-
-const (
-	// Take takes the cost, or is refused. It is the default.
-	Take QuotaAction = "take"
-	// Check is refused like Take, but takes nothing.
-	Check QuotaAction = "check"
-	// Charge takes the cost even if that leaves a debt.
-	Charge QuotaAction = "charge"
-	// Refund returns the cost to a pool that allows refunds.
-	Refund QuotaAction = "refund"
-	// Reset fills the bucket of a pool that allows refunds.
-	Reset QuotaAction = "reset"
-)
-
-// QuotaOption changes a rate limit request.
-type QuotaOption func(*quotaOptions)
-
-type quotaOptions struct{ message wire.AllowRequest }
-
-// Key selects the bucket of a pool that has one for each key.
-func Key(key string) QuotaOption { return func(o *quotaOptions) { o.message.Key = key } }
-
-// Cost sets the number of tokens, with up to three decimals. The default is 1.
-func Cost(tokens float64) QuotaOption { return func(o *quotaOptions) { o.message.Cost = &tokens } }
-
-// Action sets what the request does with its cost.
-func Action(action QuotaAction) QuotaOption {
-	return func(o *quotaOptions) { o.message.Action = wire.AllowRequestAction(action) }
-}
+// simulatedSleepStep is how often a call that sleeps until its turn looks at a simulated clock.
+const simulatedSleepStep = 5 * time.Millisecond
 
 // Allow asks a rate limit whether a request may pass. A refusal is a [Decision] and not an error.
 //
@@ -63,82 +18,179 @@ func Action(action QuotaAction) QuotaOption {
 // An agent decides for the pools of its own namespace. If [Config.Namespace] names another one than
 // that or "default", Allow fails with [ErrInvalidArgument]. Agents of earlier releases do not check.
 func (c *Client) Allow(ctx context.Context, pool string, options ...QuotaOption) (Decision, error) {
-	o := quotaOptions{message: wire.AllowRequest{Pool: pool}}
-	for _, apply := range options {
-		apply(&o)
-	}
-	if cost := o.message.Cost; cost != nil && (math.IsNaN(*cost) || math.IsInf(*cost, 0)) {
-		return Decision{}, invalidArgument("cost", "a finite number", "the cost is %v", *cost)
-	}
-	if err := checkUTF8("key", o.message.Key); err != nil {
+	o := quotaOptions{call: quotaCallOptions{timeout: c.timeout}}.with(options)
+	if err := o.check(); err != nil {
 		return Decision{}, err
 	}
-	if c.namespace != "default" && !c.omitQuotaNamespace.Load() {
-		o.message.Namespace = c.namespace
-	}
-	var decision Decision
-	err := c.run(ctx, func(ctx context.Context) (err *Error) {
-		decision, err = c.decide(ctx, o.message)
-		// An agent of an earlier release does not know the field. It rejects the request before it
-		// takes anything, so a second request is safe.
-		if err != nil && o.message.Namespace != "" && err.Code == codeInvalidArgument &&
-			err.Field == "body" && strings.HasSuffix(err.Message, "namespace") {
-			c.omitQuotaNamespace.Store(true)
-			o.message.Namespace = ""
-			decision, err = c.decide(ctx, o.message)
-		}
-		return err
-	})
-	return decision, err.orNil()
+	o.price.Pool = pool
+	return c.allow(ctx, requestFor(o.price), o.call)
 }
 
-func (c *Client) decide(ctx context.Context, message wire.AllowRequest) (Decision, *Error) {
-	var decision Decision
-	var result wire.AllowResponse
-	call := newCall(c, "allow", message, &result)
-	// There is no second attempt, so the first one gets all of the time.
-	call.repetition, call.timeout = onlyOnce, c.timeout
-	call.read = func(r *response) *Error {
-		err := decode(r, &result)
-		if err == nil && !result.Allowed {
-			return errInvalidResponse()
+// AllowAll is like [Client.Allow], but pays all of the prices or none, in one request. An option such
+// as [Key] applies to each price that does not have its own.
+func (c *Client) AllowAll(ctx context.Context, prices []Price, options ...QuotaOption) (Decision, error) {
+	if len(prices) == 0 {
+		return Decision{}, invalidArgument("prices", "at least one price", "the list of prices is empty")
+	}
+	shared := quotaOptions{call: quotaCallOptions{timeout: c.timeout}}.with(options)
+	var message wire.AllowRequest
+	for _, price := range prices {
+		o := shared.with(price.options)
+		if o.call != shared.call {
+			return Decision{}, invalidArgument("prices", "Key, HashKey, Cost, Action and Window",
+				"the price in %s has an option that concerns the whole call", price.pool)
 		}
-		reason := refusalReason(r)
-		if err != nil && reason == "" {
+		if err := o.check(); err != nil {
+			return Decision{}, err
+		}
+		o.price.Pool = price.pool
+		message.Prices = append(message.Prices, &o.price)
+	}
+	return c.allow(ctx, message, shared.call)
+}
+
+func requestFor(p wire.AllowPrice) wire.AllowRequest {
+	return wire.AllowRequest{
+		Pool: p.Pool, Key: p.Key, Cost: p.Cost, Action: p.Action, Window: p.Window, HashKey: p.HashKey,
+	}
+}
+
+func pricesOf(m wire.AllowRequest) []*wire.AllowPrice {
+	if m.Prices != nil {
+		return m.Prices
+	}
+	return []*wire.AllowPrice{{Pool: m.Pool, Key: m.Key, Action: m.Action, HashKey: m.HashKey}}
+}
+
+func (c *Client) allow(ctx context.Context, message wire.AllowRequest, o quotaCallOptions) (Decision, error) {
+	tolerance := shorter(o.timeout, attemptTimeout)
+	if deadline, ok := ctx.Deadline(); ok {
+		left := time.Until(deadline)
+		o.wait, tolerance = shorter(o.wait, left), shorter(tolerance, left)
+	}
+	message.Wait = wire.Duration(longer(o.wait, 0).Truncate(time.Millisecond))
+	var decision Decision
+	err := c.run(ctx, func(ctx context.Context) (err *Error) {
+		if err = contextError(ctx); err != nil {
 			return err
 		}
-		decision = Decision{Allowed: err == nil, Reason: reason, Remaining: remainingTokens(r.header)}
-		if err != nil {
-			decision.RetryAfter, err.Code, err.refusal = err.RetryAfter, reason, true
+		decision, err = c.decideUnlessSilent(ctx, message, o.timeout, tolerance)
+		switch policy := o.onUnavailable; {
+		case policy == "":
+		case err != nil && isOutage(ctx, err):
+			decision, err = applyPolicy(policy, message, outageReason(err)), nil
+		case err == nil && !decision.Counted && decision.Allowed != (policy == FailOpen):
+			decision = applyPolicy(policy, message, decision.Reason)
 		}
-		return err
-	}
-	if err := c.send(ctx, call); err != nil && !err.refusal {
+		if err != nil || decision.Waited == 0 {
+			return err
+		}
+		return c.sleepUntilTurn(ctx, decision.Waited)
+	})
+	if err != nil {
 		return Decision{}, err
 	}
 	return decision, nil
 }
 
-// refusalReason returns "" unless the response is a refusal. A 503 can also be an error.
-func refusalReason(r *response) string {
-	var problem wire.Problem
-	if r.status == http.StatusOK || json.Unmarshal(r.body, &problem) != nil {
-		return ""
-	}
-	if r.status == http.StatusTooManyRequests || strings.HasSuffix(problem.Type, "#temporary-reduced-capacity") {
-		return problem.Reason
-	}
-	return ""
+// isOutage reports whether a request has failed because of the service, and not of its caller.
+func isOutage(ctx context.Context, err *Error) bool {
+	return ctx.Err() != context.Canceled && (err.transient() || err.Code == codeDeadlineExceeded)
 }
 
-// remainingTokens reads a header such as `RateLimit: "rate";r=4;t=10`.
-func remainingTokens(header http.Header) int64 {
-	for _, parameter := range strings.Split(header.Get("RateLimit"), ";") {
-		if text, ok := cutPrefix(strings.TrimSpace(parameter), "r="); ok {
-			if remaining, err := strconv.ParseInt(text, 10, 64); err == nil {
-				return remaining
-			}
+func outageReason(err *Error) string {
+	if err.Code == codeOverloaded {
+		return codeOverloaded
+	}
+	return codeUnavailable
+}
+
+// applyPolicy never lets a flood switch the limit off, or a lost refund look like a success.
+func applyPolicy(policy OutagePolicy, message wire.AllowRequest, reason string) Decision {
+	allowed := policy == FailOpen && reason != codeOverloaded
+	for _, price := range pricesOf(message) {
+		allowed = allowed && QuotaAction(price.Action) != Refund && QuotaAction(price.Action) != Reset
+	}
+	return decideWithoutService(allowed, reason)
+}
+
+func (c *Client) sleepUntilTurn(ctx context.Context, delay time.Duration) *Error {
+	for end := c.waitClock() + delay; delay > 0; delay = end - c.waitClock() {
+		if c.simulation != nil {
+			delay = shorter(delay, simulatedSleepStep)
+		}
+		if !sleep(ctx, delay) {
+			return contextError(ctx)
 		}
 	}
-	return -1
+	return nil
+}
+
+func (c *Client) decideUnlessSilent(
+	ctx context.Context, message wire.AllowRequest, timeout, tolerance time.Duration,
+) (Decision, *Error) {
+	started := c.now()
+	if err := c.outages.check(started, tolerance, len(c.endpoints.all)); err != nil {
+		return Decision{}, err
+	}
+	decision, err := c.decide(ctx, message, timeout)
+	if err == nil {
+		c.outages.recordDecision(c.now())
+	} else if isOutage(ctx, err) {
+		if outage := c.outages.recordFailure(started, c.now(), tolerance); outage != nil {
+			go c.probeDuring(outage, *pricesOf(message)[0])
+		}
+	}
+	return decision, err
+}
+
+// probeDuring reads a bucket until the outage is over. That takes the path of a real request, but
+// spends nothing.
+func (c *Client) probeDuring(outage *outage, price wire.AllowPrice) {
+	defer c.outages.end(outage)
+	price.Action, price.Cost, price.Window = wire.AllowRequestActionCheck, new(float64), nil
+	c.run(context.Background(), func(ctx context.Context) *Error {
+		for {
+			timeout, isNeeded := c.outages.beginProbe(outage, c.now())
+			if !isNeeded {
+				return nil
+			}
+			if _, err := c.decide(ctx, requestFor(price), timeout); err == nil || !isOutage(ctx, err) {
+				return nil
+			}
+			c.outages.recordFailedProbe(outage, c.now())
+			sleep(ctx, probePause)
+		}
+	})
+}
+
+func (c *Client) decide(ctx context.Context, message wire.AllowRequest, timeout time.Duration) (Decision, *Error) {
+	if c.namespace != "default" && !c.omitQuotaNamespace.Load() {
+		message.Namespace = c.namespace
+	}
+	var decision Decision
+	// There is no second attempt, so the first one gets all of the time.
+	timeout = shorter(timeout, never)
+	call := &call{operation: "allow", repetition: onlyOnce, until: c.now() + timeout, timeout: timeout}
+	call.body = func() any { return message }
+	call.read = func(r *response) (err *Error) {
+		decision, err = readDecision(r)
+		return err
+	}
+	err := c.send(ctx, call)
+	if err == nil || err.refusal {
+		return decision, nil
+	}
+	// An earlier release rejects a field that it does not know before it takes anything, so a second
+	// request is safe.
+	_, unknown, found := strings.Cut(err.Message, "unknown field: ")
+	switch {
+	case !found || err.Code != codeInvalidArgument || err.Field != "body":
+		return Decision{}, err
+	case unknown != "namespace" || message.Namespace == "":
+		return Decision{}, newError(codeUnsupported, "%s needs a server or agent newer than 0.2.0", unknown)
+	}
+	c.omitQuotaNamespace.Store(true)
+	message.Namespace = ""
+	return c.decide(ctx, message, call.until-c.now())
 }

@@ -231,15 +231,6 @@ func (d *driver) describe(ctx context.Context, c command) (fields, error) {
 	return result, err
 }
 
-func (d *driver) allow(ctx context.Context, c command) (fields, error) {
-	options := []holdfast.QuotaOption{holdfast.Key(c.Key)}
-	if c.Cost != nil {
-		options = append(options, holdfast.Cost(*c.Cost))
-	}
-	decision, err := d.clientOf(c).Allow(ctx, c.Pool, options...)
-	return fields{"allowed": decision.Allowed}, err
-}
-
 func (d *driver) watch(ctx context.Context, c command) error {
 	watcher, err := d.clientOf(c).Watch(ctx, c.Prefix)
 	if err != nil {

@@ -81,6 +81,12 @@ type command struct {
 	QueueLocally bool            `json:"queue_locally"`
 	sharing
 
+	// These fields are for rate limits.
+	Prices        []price               `json:"prices"`
+	HashKey       bool                  `json:"hash_key"`
+	Timeout       seconds               `json:"timeout"`
+	OnUnavailable holdfast.OutagePolicy `json:"on_unavailable"`
+
 	// These fields are for the in-memory service.
 	Client    string  `json:"client"`
 	Action    string  `json:"action"`
@@ -150,7 +156,7 @@ func (d *driver) clientOf(c command) *holdfast.Client {
 
 func (d *driver) contextOf(c command) context.Context {
 	switch c.Op {
-	case "lock", "lock_all", "campaign", "run_once", "open_session", "watch", "observe":
+	case "lock", "lock_all", "campaign", "run_once", "open_session", "watch", "observe", "allow":
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		var ctx context.Context

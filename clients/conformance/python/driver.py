@@ -20,6 +20,7 @@ import holdfast.testing
 Json = dict[str, Any]
 
 OPTIONS = ("ttl", "stop_time", "max_hold", "queue_locally", "shared", "limit", "permits")
+ALLOW_OPTIONS = ("key", "cost", "action", "hash_key", "wait", "timeout", "on_unavailable")
 
 _output = threading.Lock()
 
@@ -83,7 +84,20 @@ def format_result(command: Json, result: Any) -> Json:
     if op in ("leader", "observe"):
         return {"vacant": result is None, "value": result.value if result else "",
                 "token": result.token if result else 0}
-    return {"allowed": result.allowed} if op == "allow" else {}
+    return format_decision(result) if op == "allow" else {}
+
+
+def format_decision(decision: holdfast.Decision) -> Json:
+    fields = {**vars(decision), **decision.headers}
+    fields["results"] = " ".join(f"{each.pool}:{each.remaining}:{each.reason}" for each in decision.results)
+    return {name: value for name, value in fields.items() if value is not None}
+
+
+def call_allow(client: Any, command: Json, **cancel: Any) -> Any:
+    options = {name: command[name] for name in ALLOW_OPTIONS if name in command}
+    if "prices" in command:
+        return client.allow_all([holdfast.Price(**price) for price in command["prices"]], **options, **cancel)
+    return client.allow(command["pool"], **options, **cancel)
 
 
 def hold_gil(seconds: float) -> None:
@@ -183,7 +197,7 @@ class Driver:
             "leader": lambda: client.leader(command["name"]),
             "watch": lambda: client.watch(command.get("prefix", ""), **cancel),
             "observe": lambda: client.observe(command["name"], **cancel),
-            "allow": lambda: client.allow(command["pool"], command.get("key") or None, cost=command.get("cost", 1)),
+            "allow": lambda: call_allow(client, command, **cancel),
         }
         return calls[op]()
 

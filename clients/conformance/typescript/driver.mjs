@@ -49,6 +49,21 @@ function shareOptions({ shared, limit, permits }) {
   return { shared, limit, permits };
 }
 
+function priceOptions({ key, cost, action, hash_key: hashKey }) {
+  return { key, cost, action, hashKey };
+}
+
+function describeDecision({ retryAfterMs = 0, resetAfterMs = 0, waitedMs, results, ...others }) {
+  return {
+    ...others,
+    ...others.headers,
+    retry_after: retryAfterMs / 1000,
+    reset_after: resetAfterMs / 1000,
+    waited: waitedMs / 1000,
+    results: results.map((each) => `${each.pool}:${each.remaining}:${each.reason ?? ""}`).join(" "),
+  };
+}
+
 function clientOf(command) {
   return command.client === "rival" ? rival : ownClient;
 }
@@ -188,8 +203,15 @@ const operations = {
       print({ event: "leader", handle, ...describeLeader(leader) });
     });
   },
-  async allow({ pool, key, cost }, client) {
-    return { allowed: (await client.allow(pool, { key, cost })).allowed };
+  async allow(command, client) {
+    const { handle, pool, prices, wait, timeout, on_unavailable: onUnavailable } = command;
+    const times = { waitMs: milliseconds(wait), timeoutMs: milliseconds(timeout) };
+    const options = { ...times, onUnavailable, signal: cancellation(handle) };
+    const toPrice = (price) => ({ pool: price.pool, ...priceOptions(price) });
+    const decision = prices
+      ? client.allowAll(prices.map(toPrice), options)
+      : client.allow(pool, { ...priceOptions(command), ...options });
+    return describeDecision(await decision);
   },
   pause({ handle, seconds }) {
     const end = performance.now() + seconds * 1000;

@@ -107,8 +107,8 @@ func (s *MemoryService) Lose(name string) error {
 	return err
 }
 
-// Advance moves the time of the service and its clients forward at once. Buckets refill, periods
-// pass, waits time out, and maximum holds end. A holder keeps its lock unless the service is
+// Advance moves the time of the service and its clients forward at once. Buckets refill, turns come,
+// periods pass, waits time out, and maximum holds end. A holder keeps its lock unless the service is
 // unavailable. Contexts and timers of the program do not notice. It panics if d is negative.
 func (s *MemoryService) Advance(d time.Duration) {
 	if d < 0 {

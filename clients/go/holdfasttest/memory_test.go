@@ -191,6 +191,27 @@ func TestPool(t *testing.T) {
 	if failure := new(holdfast.Error); !errors.As(err, &failure) || failure.Field != "key" {
 		t.Errorf("a request without a key got the error %v", err)
 	}
-	_, err = client.Allow(ctx, "api", key, holdfast.Action(holdfast.Refund))
-	expect(t, err, holdfast.ErrUnsupported)
+	allow(true, 1, holdfast.Action(holdfast.Refund))
+}
+
+func TestAdvanceEndsTheSleepUntilATurn(t *testing.T) {
+	s, client := newService(t)
+	s.SetPool("api", 1, time.Hour, 1)
+	used := func(options ...holdfast.QuotaOption) float64 {
+		decision, _ := client.Allow(ctx, "api", append(options, holdfast.Key("ann"))...)
+		return decision.Used
+	}
+	used()
+	result := make(chan float64, 1)
+	go func() { result <- used(holdfast.WaitForTurn(time.Hour)) }()
+	for used(holdfast.Cost(0)) <= 1 {
+		runtime.Gosched()
+	}
+	for len(result) == 0 {
+		s.Advance(time.Minute)
+		runtime.Gosched()
+	}
+	if got := <-result; got < 1.9 {
+		t.Errorf("the turn has left %v tokens in use", got)
+	}
 }

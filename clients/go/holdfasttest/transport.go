@@ -81,7 +81,7 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 			return nil, r.Context().Err()
 		}
 	case decision:
-		response.Header.Set("RateLimit", fmt.Sprintf(`"rate";r=%d`, value.remaining))
+		response.Header, response.StatusCode = value.header, value.status
 		result = value.message
 	}
 	if problem, ok := result.(*wire.Problem); ok {

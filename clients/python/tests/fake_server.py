@@ -152,6 +152,8 @@ class FakeServer:
         return Received(path.removeprefix("/v1/"), body, headers, number)
 
     def _default_body(self, request: Received) -> Json:
+        if request.operation == "allow":
+            return {"allowed": True}
         fields = request.body.get("acquire", request.body)
         # Each ID ends with the TTL of its lease, so that the server needs no state.
         ttl = fields.get("ttl") or fields.get("lease_id", fields.get("session_id", "30s")).rpartition(" ")[2]
@@ -165,7 +167,7 @@ class FakeServer:
                     "granted": {"lease_id": secret, "fencing_token": "42", "provisional": self.provisional, **times}}
         return {"opened": {"session_id": secret, "session_fp": "fp", **times}, "renewed": times, "remaining": ttl,
                 "alive": True, "revocations": str(self.revocations), "released": True, "closed": True,
-                "proclaimed": True, "outcome": "WAITER_REMOVED", "allowed": True, "state": "FREE", "vacant": True,
+                "proclaimed": True, "outcome": "WAITER_REMOVED", "state": "FREE", "vacant": True,
                 "due": {"key": "k", "remember": "60s"}, "recorded": True}
 
 

@@ -82,7 +82,7 @@ class Memory(TestCase):
     def test_what_is_not_modelled_or_not_valid_is_an_error(self):
         self.service.set_pool("api", 2, per=3600)
         self.assertEqual(self.ann.allow("api", "ann"), holdfast.Decision(True, "", 0, 1))
-        self.assertRaises(holdfast.Unsupported, self.ann.allow, "api", "ann", action="refund")
+        self.assertEqual(self.ann.allow("api", "ann", action="refund").remaining, 2)
         self.assertRaises(holdfast.Unsupported, pickle.dumps, self.ann)
         self.assertRaises(holdfast.NotFound, self.ann.allow, "other")
         for call in (lambda: self.ann.allow("api", "ann", cost=3), lambda: self.service.set_pool("api", 0),

@@ -5,8 +5,10 @@ import { ClientClosedError } from "./errors.js";
 import { HttpTransport } from "./http-transport.js";
 import { Locker } from "./locker.js";
 import type {
+  AllowAllOptions,
   AllowOptions,
   ClientOptions,
+  Price,
   RequestOptions,
   SessionOptions,
   WatchOptions,
@@ -89,6 +91,11 @@ export class Client extends Locker implements AsyncDisposable {
    */
   allow(pool: string, options: AllowOptions = {}): Promise<Decision> {
     return this.#quota.allow(pool, options);
+  }
+
+  /** Is like `allow`, but pays all of the prices or none, in one request. */
+  allowAll(prices: readonly Price[], options: AllowAllOptions = {}): Promise<Decision> {
+    return this.#quota.allowAll(prices, options);
   }
 
   /**

@@ -150,11 +150,31 @@ export interface WatchOptions extends RequestOptions {
   afterIndex?: string | undefined;
 }
 
-export interface AllowOptions extends RequestOptions {
+/** What a request costs in one pool. */
+export interface Price {
+  pool: string;
   /** The bucket of a per-key pool, such as a user's ID. */
   key?: string | undefined;
-  /** The number of tokens, with up to three decimals. The default is 1. */
+  /** The number of tokens, which is rounded up to thousandths. The default is 1. */
   cost?: number | undefined;
   /** The default is `take`. */
   action?: "take" | "check" | "charge" | "refund" | "reset" | undefined;
+  /** For a refund, the `window` of the decision that has charged the cost. */
+  window?: number | undefined;
+  /** Makes the service store only a hash of the key, as it should of an API key. */
+  hashKey?: boolean | undefined;
 }
+
+export interface AllowAllOptions extends RequestOptions {
+  /**
+   * If the token buckets can pay within this time, the call reserves that turn and sleeps until it.
+   * `signal` also ends the sleep, and the turn then stays spent.
+   */
+  waitMs?: number | undefined;
+  /** How long the decision may take, without the sleep. The default is the client's. */
+  timeoutMs?: number | undefined;
+  /** Returns this decision if the service is away, instead of an error. */
+  onUnavailable?: "allow" | "deny" | undefined;
+}
+
+export interface AllowOptions extends Omit<Price, "pool">, AllowAllOptions {}

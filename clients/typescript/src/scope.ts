@@ -3,7 +3,7 @@ import type { Clock } from "./clock.js";
 import type { Lease } from "./lease.js";
 import type { RequestIds } from "./request-ids.js";
 import type { Rpc } from "./rpc.js";
-import { onAbort } from "./waiting.js";
+import { onAbort, waitAtMost } from "./waiting.js";
 
 export class Scope {
   readonly rpc: Rpc;
@@ -14,6 +14,7 @@ export class Scope {
   readonly signal: AbortSignal = this.#controller.signal;
   readonly #leases = new Set<Lease>();
   readonly #cleanups = new Set<Promise<unknown>>();
+  readonly #sleepers = new Set<(value: unknown) => void>();
   #onChange: (() => void) | undefined;
 
   constructor(rpc: Rpc, requestIds: RequestIds) {
@@ -46,6 +47,25 @@ export class Scope {
     };
     this.#cleanups.add(task);
     task.then(finish, finish);
+  }
+
+  /** Sleeps by the client's clock, and never for less. The end of the scope is an abort. */
+  async sleep(delayMs: number, signal: AbortSignal | undefined): Promise<void> {
+    const end = this.now() + delayMs;
+    while (this.now() < end) {
+      let wake!: (value: unknown) => void;
+      const woken = new Promise((resolve) => this.#sleepers.add((wake = resolve)));
+      try {
+        await waitAtMost(woken, end - this.now(), { signals: [signal, this.signal] });
+      } finally {
+        this.#sleepers.delete(wake);
+      }
+    }
+  }
+
+  /** Makes each `sleep` read the clock again, after a test has moved it. */
+  wakeSleepers(): void {
+    for (const wake of this.#sleepers) wake(undefined);
   }
 
   /** Fails the pending requests with `error`, and tells all holders that their lease is lost. */

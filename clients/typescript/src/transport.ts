@@ -8,7 +8,13 @@ const RESPONSE_BYTES_MAX = 4 << 20;
 /** The headers of a response that the library reads. It ignores all others. */
 export const HEADER_NAMES = [
   ...(["connection", "content-length", "keep-alive", "transfer-encoding"] as const),
-  ...(["holdfast-home", "holdfast-leader", "ratelimit", "retry-after"] as const),
+  ...([
+    "holdfast-home",
+    "holdfast-leader",
+    "ratelimit",
+    "ratelimit-policy",
+    "retry-after",
+  ] as const),
 ];
 
 export type RequestHeaders = Record<string, string>;

@@ -138,13 +138,41 @@ export type Run<Result> = ({ ran: true; result: Result } | { ran: false; result:
   succeededAt: Date | undefined;
 };
 
-/** The result of a rate limit request. */
-export interface Decision {
-  allowed: boolean;
-  /** Why the request was refused, such as `EMPTY` or `UNAVAILABLE`. */
+/** What a request has met in one bucket. Times count from the service's response. */
+export interface BucketState {
+  /** Why the request was refused or not counted, such as `EMPTY` or `UNAVAILABLE`. */
   reason: string | undefined;
   /** The time until a refused request can pass, if that is known. */
   retryAfterMs: number | undefined;
   /** The whole tokens that are left, if that is known. */
   remaining: number | undefined;
+  /** The tokens that a full bucket holds. */
+  limit: number | undefined;
+  /** The tokens that were spent in this window, or that a token bucket has not regained yet. */
+  used: number | undefined;
+  /** The time until the window ends, or the token bucket is full. */
+  resetAfterMs: number | undefined;
+  /** The window that has counted the cost. Pass it to a refund. */
+  window: number | undefined;
+}
+
+/** What one price of `allowAll` has met in its pool. */
+export interface PoolResult extends BucketState {
+  pool: string;
+}
+
+/**
+ * The result of a rate limit request. Of several pools, it describes the one that refuses for
+ * longest, or else the one that has the fewest requests left.
+ */
+export interface Decision extends BucketState {
+  allowed: boolean;
+  /** For how long the call has slept until its turn. */
+  waitedMs: number;
+  /** Is false if the service was away, so that a choice for that case has decided. */
+  counted: boolean;
+  /** For `allowAll`, the result of each price. */
+  results: PoolResult[];
+  /** `RateLimit`, `RateLimit-Policy` and `Retry-After`, for the response to your own client. */
+  headers: Record<string, string>;
 }

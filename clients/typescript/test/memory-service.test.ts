@@ -85,8 +85,7 @@ test("a bucket refills, and says when", async () => {
   assert.deepEqual([reason, Math.round(retryAfterMs / DAY_MS)], ["EMPTY", 1]);
   await service.advance(retryAfterMs);
   assert.ok((await client.allow("api", { key: "ann", cost: 2 })).allowed);
-  const refund = client.allow("api", { key: "ann", action: "refund" });
-  await assert.rejects(refund, { code: "UNSUPPORTED" });
+  assert.equal((await client.allow("api", { key: "ann", action: "refund" })).remaining, 1);
   await assert.rejects(client.allow("api"), { code: "INVALID_ARGUMENT", field: "key" });
   await assert.rejects(client.allow("api", { key: "ann", cost: 4 }), { field: "cost" });
 });

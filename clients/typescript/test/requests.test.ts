@@ -155,7 +155,8 @@ test("a rate limit refusal is a result", async (t) => {
   const body = { reason: "EMPTY", retry_after: "2.5s" };
   server.on("allow", ({ reply }) => reply(body, 429, { ratelimit: '"rate";r=3;t=10' }));
   const decision = await server.client().allow("api", { key: "ann", cost: 4 });
-  assert.deepEqual(decision, { allowed: false, reason: "EMPTY", retryAfterMs: 2500, remaining: 3 });
+  const { allowed, reason, retryAfterMs, remaining } = decision;
+  assert.deepEqual([allowed, reason, retryAfterMs, remaining], [false, "EMPTY", 2500, 3]);
   assert.deepEqual(server.requests[0]?.body, { pool: "api", key: "ann", cost: 4 });
 });
 

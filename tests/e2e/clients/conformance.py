@@ -22,12 +22,13 @@ def read_toml(path):
         return tomllib.load(file)
 
 
-def read_scenarios(in_memory=False):
+def read_scenarios(language, in_memory=False):
     """Returns the scenarios by name. With `in_memory`, those that need no network also appear as `memory-NAME`."""
     paths = sorted(glob.glob(os.path.join(drivers.DRIVERS, "scenarios", "*.toml")))
     scenarios = [scenario for path in paths for scenario in read_toml(path)["scenario"]]
     by_name = {scenario["name"]: scenario for scenario in scenarios}
     assert len(by_name) == len(scenarios) > 0, "each scenario has its own name"
+    by_name = {name: each for name, each in by_name.items() if language in each.get("languages", [language])}
     selected = {name: each for name, each in by_name.items() if each.get("deployment") != "memory"}
     if in_memory:
         selected.update({f"memory-{name}": {**each, "deployment": "memory"}
@@ -65,7 +66,7 @@ class Case(agents.TestCase):
 
 def make_case(language, build, in_memory=True):
     """Returns a class with a test for each scenario and each bug. `build(folder, bug)` returns a drivers.Program."""
-    scenarios = read_scenarios(in_memory)
+    scenarios = read_scenarios(language, in_memory)
 
     def test_scenario(case, scenario):
         case.run_scenario(scenario, drivers.correct_program(build))

@@ -12,15 +12,20 @@ CLEANUP_SECONDS = 15
 THREADS_MAX = 40
 
 
+def matches(value, wanted):
+    """A list allows any of its values. A table has the `start` of a text, or the `min` and `max` of a number."""
+    if not isinstance(wanted, dict):
+        return value in (wanted if isinstance(wanted, list) else [wanted])
+    return str(value).startswith(wanted["start"]) if "start" in wanted else wanted["min"] <= value <= wanted["max"]
+
+
 def check_fields(actual, expected):
-    """A list in `expected` allows any of its values. A missing field counts as false, so an error must be expected.
-    Of a `message`, only a part is expected."""
+    """A missing field counts as false, so an error must be expected. Of a `message`, only a part is expected."""
     expected = {"error": False, **expected}
     part = expected.pop("message", "")
     assert part in actual.get("message", ""), f"expected {part!r} in the message of {actual}"
     for field, wanted in expected.items():
-        allowed = wanted if isinstance(wanted, list) else [wanted]
-        assert actual.get(field, False) in allowed, f"expected {field} = {wanted!r} in {actual}"
+        assert matches(actual.get(field, False), wanted), f"expected {field} = {wanted!r} in {actual}"
 
 
 class Steps:
@@ -39,7 +44,16 @@ class Steps:
         getattr(self, "step_" + kind)(value, **dict(others))
 
     def step_call(self, op, expect=None, **fields):
-        check_fields(self.driver.response(self.driver.send({"op": op, **fields})), expect or {})
+        sent = time.monotonic()
+        response = self.driver.response(self.driver.send({"op": op, **fields}))
+        check_fields(response, expect or {})
+        assert response["received"] - sent >= response.get("waited", 0), f"the call ended before its turn: {response}"
+
+    def step_poll(self, op, expect, **fields):
+        def is_expected():
+            response = self.driver.response(self.driver.send({"op": op, **fields}))
+            return all(matches(response.get(field, False), wanted) for field, wanted in expect.items())
+        harness.wait_until(is_expected, f"a response with {expect}")
 
     def step_start(self, op, **fields):
         self.pending[fields.get("handle", op)] = self.driver.send({"op": op, **fields})

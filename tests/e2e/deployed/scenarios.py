@@ -129,7 +129,7 @@ class Case(conformance.Case):
 def make_case(mode, language):
     """Returns a class with a test for each scenario that can run on this cluster."""
     tests = {f"test_{name}".replace("-", "_"): functools.partialmethod(Case.run_behind_balancer, mode, language, each)
-             for name, each in conformance.read_scenarios().items()
+             for name, each in conformance.read_scenarios(language).items()
              if each.get("deployment") not in UNSUPPORTED_DEPLOYMENTS}
     return type(mode.title(), (Case,), tests)
 

@@ -20,7 +20,8 @@ from ._fencing import (fence_headers, fence_transaction, fence_transaction_async
 from ._handles import BaseLock
 from ._hooks import Attempt, StateChange
 from ._locks import Leadership, Lock, LockSet, Session
-from ._results import Change, Decision, Description, Gap, Holder, Leader, Run, Share, Sharing, Waiter
+from ._quota import Price
+from ._results import Change, Decision, Description, Gap, Holder, Leader, PoolResult, Run, Share, Sharing, Waiter
 from ._sharing import LockRequest
 from ._stream import Stream
 from ._time import now
@@ -34,8 +35,8 @@ __all__ = [
     "AsyncClient", "AsyncLeadership", "AsyncLock", "AsyncLockSet", "AsyncSession", "AsyncStream", "Attempt", "BaseLock",
     "Cancellation", "Cancelled", "Change", "Client", "ClientClosed", "Decision", "Description", "Gap", "Holder",
     "HoldfastError", "InvalidArgument", "Leader", "Leadership", "Lock", "LockLost", "LockRequest", "LockSet",
-    "NotFound", "Pending", "PermissionDenied", "Refused", "Run", "RunNotRecorded", "Session", "SessionLost", "Share",
-    "Sharing", "StateChange", "Stream", "Unauthenticated", "Unavailable", "UnknownOutcome", "Unsupported", "Waiter",
-    "current_lock", "fence_headers", "fence_transaction", "fence_transaction_async", "fenced_read", "fenced_read_async",
-    "is_stale_fence", "now",
+    "NotFound", "Pending", "PermissionDenied", "PoolResult", "Price", "Refused", "Run", "RunNotRecorded", "Session",
+    "SessionLost", "Share", "Sharing", "StateChange", "Stream", "Unauthenticated", "Unavailable", "UnknownOutcome",
+    "Unsupported", "Waiter", "current_lock", "fence_headers", "fence_transaction", "fence_transaction_async",
+    "fenced_read", "fenced_read_async", "is_stale_fence", "now",
 ]

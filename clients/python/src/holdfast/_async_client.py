@@ -15,10 +15,11 @@ from ._async_locks import (AsyncLeadership, AsyncLock, AsyncLockSet, AsyncSessio
 from ._base_client import BaseClient
 from ._cancellation import Cancellation
 from ._core import Core
+from ._decisions import OnUnavailable
 from ._errors import ClientClosed, LockLost, RunNotRecorded
 from ._handles import OnLost
 from ._hooks import logger
-from ._quota import Action, allow
+from ._quota import Action, LimitCall, Price
 from ._results import Change, Decision, Description, Gap, Leader, Run
 from ._run_once import RunOnce
 from ._sharing import LockRequest, read_share_options
@@ -145,11 +146,17 @@ class AsyncClient(BaseClient):
         """Returns the holders and the queue of a lock."""
         return await run_call(self._core, self._describe(name, None))
 
-    async def allow(self, pool: str, key: str | int | None = None, *, cost: float = 1,
-                    action: Action = "take") -> Decision:
+    async def allow(self, pool: str, key: str | int | None = None, *, cost: float = 1, action: Action = "take",
+                    wait: Seconds = 0, window: int | None = None, hash_key: bool = False,
+                    timeout: Seconds | None = None, on_unavailable: OnUnavailable | None = None) -> Decision:
         """Asks a rate limit for `cost` tokens. A refusal is a result, and not an exception."""
-        core = self._core
-        return await run_call(core, allow(core, pool, key, cost, action, None))
+        price = Price(pool, key, cost, action, window, hash_key)
+        return await self._allow(LimitCall(self._core, price, wait, timeout, on_unavailable))
+
+    async def allow_all(self, prices: Iterable[Price], *, wait: Seconds = 0, timeout: Seconds | None = None,
+                        on_unavailable: OnUnavailable | None = None) -> Decision:
+        """Pays all of the prices or none, in one request."""
+        return await self._allow(LimitCall(self._core, prices, wait, timeout, on_unavailable))
 
     async def close(self) -> None:
         """Ends all calls and streams, reports all leases as lost, and releases them after their stop time.
@@ -176,6 +183,12 @@ class AsyncClient(BaseClient):
 
     async def __aexit__(self, *exception: object) -> None:
         await self.close()
+
+    async def _allow(self, call: LimitCall) -> Decision:
+        decision = await run_call(self._core, call.decide(None), deadline=call.deadline)
+        if decision.waited:
+            await run_in_loop(call.await_turn(decision, None))
+        return decision
 
     async def _open_stream(self, call: Callable[[], Steps[Stream[T]]]) -> AsyncStream[T]:
         return AsyncStream(await run_call(self._core, call()))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import functools
 import inspect
+import math
 import sys
 import weakref
 from collections.abc import AsyncIterator, Coroutine, Generator, Iterator, Mapping
@@ -19,6 +20,7 @@ from ._hold import LockHold, release_all, release_all_later
 from ._hooks import call_hook
 from ._steps import Steps, call_in_loop, resume_in_loop, run_in_loop
 from ._stream import Stream
+from ._time import now
 
 T = TypeVar("T")
 H = TypeVar("H", bound="AsyncHandle")
@@ -26,15 +28,34 @@ L = TypeVar("L", bound="AsyncLock")
 F = TypeVar("F", bound=Callable[..., Any])
 
 
-async def run_call(core: Core, steps: Steps[T], wait: float = 0) -> T:
-    """Runs a call on the event loop. One with a wait takes no slot, or it would delay the release that it waits for."""
+async def run_call(core: Core, steps: Steps[T], wait: float = 0, deadline: float = math.inf) -> T:
+    """Runs a call on the event loop. One with a wait takes no slot, or it would delay the release that it waits for.
+
+    A call that has no slot at its `deadline` runs without one, and must then fail by itself.
+    """
     if wait:
         return await run_in_loop(steps)
+    slots, has_slot = core.loop_calls.get(), False
     try:
-        async with core.loop_calls.get():
-            return await resume_in_loop(steps)
+        has_slot = await (_take_slot(slots, deadline) if deadline < math.inf and slots.locked() else slots.acquire())
+        return await resume_in_loop(steps)
     finally:
+        if has_slot:
+            slots.release()
         steps.close()
+
+
+async def _take_slot(slots: asyncio.Semaphore, deadline: float) -> bool:
+    """Unlike `asyncio.wait_for` before Python 3.12, this loses neither a slot nor a cancellation."""
+    taking = asyncio.ensure_future(slots.acquire())
+    try:
+        while not taking.done() and now() < deadline:
+            await asyncio.wait([taking], timeout=deadline - now())
+    except asyncio.CancelledError:
+        if not taking.cancel():
+            slots.release()
+        raise
+    return not taking.cancel()
 
 
 async def acquire_async(make: Callable[[LockHold], L], core: Core, name: str, options: LockOptions,

@@ -12,10 +12,11 @@ from typing import Callable, TypeVar
 from ._acquire import acquire, acquire_all
 from ._base_client import BaseClient
 from ._cancellation import Cancellation
+from ._decisions import OnUnavailable
 from ._errors import Cancelled, InvalidArgument, LockLost
 from ._handles import OnLost
 from ._locks import Leadership, Lock, LockSet, Session
-from ._quota import Action, allow
+from ._quota import Action, LimitCall, Price
 from ._results import Change, Decision, Description, Gap, Leader, Run
 from ._run_once import RunOnce
 from ._sharing import LockRequest, read_share_options
@@ -170,13 +171,30 @@ class Client(BaseClient):
         return run_blocking(self._describe(name, cancel))
 
     def allow(self, pool: str, key: str | int | None = None, *, cost: float = 1, action: Action = "take",
-              cancel: Cancellation | None = None) -> Decision:
+              wait: Seconds = 0, window: int | None = None, hash_key: bool = False, timeout: Seconds | None = None,
+              on_unavailable: OnUnavailable | None = None, cancel: Cancellation | None = None) -> Decision:
         """Asks a rate limit for `cost` tokens. A refusal is a result, and not an exception.
 
+        Args:
+            cost: The number of tokens, which is rounded up to thousandths.
+            wait: If a token bucket can pay within this time, the call reserves that turn and sleeps until it.
+            window: For a refund, the `window` of the decision that has charged the cost.
+            hash_key: Whether the service stores only a hash of the key, as it should of an API key.
+            timeout: How long the decision may take, without the sleep. The default is that of the client.
+            on_unavailable: `allow` or `deny` returns that decision if the service is away, instead of an exception.
+            cancel: This also ends the sleep. The turn then stays spent.
+
         Raises:
+            Unavailable: The service is away, and nothing was spent.
             UnknownOutcome: The tokens may have been spent. The library never sends the request twice.
         """
-        return run_blocking(allow(self._core, pool, key, cost, action, cancel))
+        price = Price(pool, key, cost, action, window, hash_key)
+        return _allow(LimitCall(self._core, price, wait, timeout, on_unavailable), cancel)
+
+    def allow_all(self, prices: Iterable[Price], *, wait: Seconds = 0, timeout: Seconds | None = None,
+                  on_unavailable: OnUnavailable | None = None, cancel: Cancellation | None = None) -> Decision:
+        """Pays all of the prices or none, in one request. The options are those of `allow`."""
+        return _allow(LimitCall(self._core, prices, wait, timeout, on_unavailable), cancel)
 
     def close(self) -> None:
         """Ends all calls and streams, reports all leases as lost, and releases them after their stop time.
@@ -191,6 +209,13 @@ class Client(BaseClient):
 
     def __exit__(self, *exception: object) -> None:
         self.close()
+
+
+def _allow(call: LimitCall, cancel: Cancellation | None) -> Decision:
+    decision = run_blocking(call.decide(cancel))
+    if decision.waited:
+        run_blocking(call.await_turn(decision, cancel))
+    return decision
 
 
 def _serve_term(term: Leadership, work: Callable[[Leadership], object], stop: Cancellation) -> None:

@@ -24,6 +24,7 @@ from ._errors import ClientClosed, InvalidArgument
 from ._gevent import Job, native_thread, shared_mutex
 from ._lease import Lease
 from ._names import escape_name
+from ._outages import OutageDetector
 from ._runtime import GeventRuntime, Runtime
 from ._steps import LoopLimit, Sleep
 from ._threads import Workers
@@ -115,7 +116,7 @@ class Core:
         self.cleanups = Workers("cleanup", 8)
         self.callbacks = Workers("callback", 32)
         self.loop_calls = LoopLimit(MAX_LOOP_CALLS)
-        #: These finish what must go on even if its task is cancelled: closing, and the record of a job's success.
+        #: These finish what must go on even if its task is cancelled: closing, a job's record, and probes.
         self.finishers = Workers("finish", math.inf)
         #: This guards the state of all leases. It is never held during I/O or a call to the application.
         self.mutex = shared_mutex()
@@ -125,6 +126,7 @@ class Core:
         self.locks: dict[bytes, set[Held]] = {}
         #: The endpoints that have turned out to be agents of earlier releases, which accept no namespace in `allow`.
         self.old_agents: set[Endpoint] = set()
+        self.outages = OutageDetector(len(config.endpoints))
         #: This is cancelled when the client is closed.
         self.closing = Cancellation()
         self._pid: int | None = os.getpid()

@@ -1,67 +1,166 @@
-"""Rate limit decisions, whose requests have no ID and are therefore never repeated (C15)."""
+"""Rate limit requests, which have no ID and are therefore never repeated (C15)."""
 
 from __future__ import annotations
 
+import dataclasses
+import functools
+import math
 import re
+from collections.abc import Iterable
 
 from . import _wire
 from ._cancellation import Cancellation
 from ._core import Core, Operation
-from ._errors import InvalidArgument, Unavailable
+from ._decisions import OnUnavailable, decide_without_service, read_decision
+from ._errors import InvalidArgument, Unavailable, Unsupported
 from ._results import Decision
-from ._steps import sleep
-from ._time import now, parse_duration
-from ._transport import Request, Response, expect_success
+from ._steps import run_blocking, sleep
+from ._time import Seconds, format_duration, now, to_seconds
+from ._transport import RETRYABLE, OutOfDescriptors, Request, Response
 
 Action = _wire.AllowRequestAction
 
+# The service reserves no turn that is further away.
+LONGEST_WAIT = 24 * 3600.0
 
-async def allow(core: Core, pool: str, key: str | int | None, cost: float, action: Action,
-                cancel: Cancellation | None) -> Decision:
-    fields: _wire.AllowRequest = {"pool": pool, "cost": cost, "action": action}
-    if key is not None:
-        fields["key"] = str(key)
-    transport = core.transport
-    deadline = now() + core.config.timeout
-    failures = 0
+
+@dataclasses.dataclass(frozen=True)
+class Price:
+    """What a request costs in one pool. The fields are the arguments of `Client.allow`."""
+
+    pool: str
+    key: str | int | None = None
+    cost: float = 1
+    action: Action = "take"
+    window: int | None = None
+    hash_key: bool = False
+
+
+def round_cost(cost: float) -> float:
+    """Rounds a cost up to thousandths, but not because of an error of floating point, as in 0.1 + 0.2."""
+    if not isinstance(cost, float) or not 0 < cost < 1e12:
+        return cost
+    nearest = round(cost * 1000)
+    return (nearest if abs(cost * 1000 - nearest) < 1e-6 + cost * 1e-9 else math.ceil(cost * 1000)) / 1000
+
+
+def format_price(price: Price) -> _wire.AllowPrice:
+    if not isinstance(price, Price):
+        raise InvalidArgument(f"a price has the type {type(price).__name__}", field="prices", limit="holdfast.Price")
+    fields: _wire.AllowPrice = {"pool": price.pool, "cost": round_cost(price.cost), "action": price.action}
+    if price.key is not None:
+        fields["key"] = str(price.key)
+    # An earlier release rejects these fields even if they have their defaults.
+    if price.window is not None:
+        fields["window"] = price.window
+    if price.hash_key:
+        fields["hash_key"] = True
+    return fields
+
+
+class LimitCall:
+    """One call of `allow` or `allow_all`. Only `decide` needs a connection, and `await_turn` follows it."""
+
+    def __init__(self, core: Core, prices: Price | Iterable[Price], wait: Seconds, timeout: Seconds | None,
+                 on_unavailable: OnUnavailable | None) -> None:
+        if on_unavailable not in (None, "allow", "deny"):
+            raise InvalidArgument(f"on_unavailable must be 'allow' or 'deny', but is {on_unavailable!r}",
+                                  field="on_unavailable", limit="allow or deny")
+        self._core = core
+        self._prices = [format_price(price) for price in ([prices] if isinstance(prices, Price) else prices)]
+        if not self._prices:
+            raise InvalidArgument("the list of prices is empty", field="prices", limit="at least one price")
+        self._fields: dict[str, object] = {**self._prices[0]} if isinstance(prices, Price) else {"prices": self._prices}
+        if longest := to_seconds(wait, "wait", allow_infinite=True):
+            self._fields["wait"] = format_duration(LONGEST_WAIT if longest == math.inf else longest)
+        self._on_unavailable = on_unavailable
+        self._timeout = core.config.timeout if timeout is None else to_seconds(timeout, "timeout", allow_zero=False)
+        #: When the caller's own timeout ends. The client's timeout begins only with `decide`, as for other calls.
+        self.deadline = math.inf if timeout is None else now() + self._timeout
+
+    async def decide(self, cancel: Cancellation | None) -> Decision:
+        policy = self._on_unavailable
+        try:
+            with Operation(self._core, cancel) as operation:
+                decision = await self._send_unless_silent(operation)
+        except RETRYABLE as error:
+            if policy is None:
+                raise
+            return self._apply(policy, "OVERLOADED" if error.code == "OVERLOADED" else "UNAVAILABLE")
+        if policy is None or decision.counted or decision.allowed == (policy == "allow"):
+            return decision
+        return self._apply(policy, decision.reason)
+
+    async def await_turn(self, decision: Decision, cancel: Cancellation | None) -> None:
+        core = self._core
+        end = core.wait_clock() + decision.waited
+        with Operation(core, cancel) as operation:
+            while core.wait_clock() < end:
+                await core.sleep_until(end, operation)
+                operation._check()
+
+    def _apply(self, policy: OnUnavailable, reason: str) -> Decision:
+        """A flood must not switch the limit off, and a refund that has not arrived must not look like a success."""
+        returns_tokens = any(price["action"] in ("refund", "reset") for price in self._prices)
+        return decide_without_service(policy == "allow" and reason != "OVERLOADED" and not returns_tokens, reason)
+
+    async def _send_unless_silent(self, cancel: Cancellation) -> Decision:
+        core = self._core
+        deadline = min(self.deadline, now() + self._timeout)
+        tolerance = min(self._timeout, core.config.attempt_timeout)
+        core.outages.check(tolerance)
+        try:
+            decision = await _send(core, self._fields, cancel, deadline, len(core.config.endpoints))
+        except RETRYABLE:
+            if outage := core.outages.record_failure(deadline - self._timeout, tolerance):
+                core.finishers.submit(functools.partial(core.outages.probe, outage, self._probe, core.closing))
+            raise
+        core.outages.record_decision()
+        return decision
+
+    def _probe(self, timeout: float) -> None:
+        """Reads the first bucket. That takes the path of a real request, but spends nothing."""
+        fields = {**self._prices[0], "action": "check", "cost": 0}
+        fields.pop("window", None)
+        with Operation(self._core) as operation:
+            run_blocking(_send(self._core, fields, operation, now() + timeout, 1))
+
+
+async def _send(core: Core, fields: dict[str, object], cancel: Cancellation, deadline: float,
+                attempts: int) -> Decision:
+    """Tries one endpoint after another without a pause, until the request has been written."""
+    transport, namespace = core.transport, core.config.namespace
+    shortages = 0
     responded = False
 
     def read(response: Response) -> Decision:
         nonlocal responded
         responded = True
-        return _read_decision(response)
+        return read_decision(response)
 
-    with Operation(core, cancel) as operation:
-        while True:
-            endpoint = transport.failover.current
-            with_namespace = core.config.namespace != "default" and endpoint not in core.old_agents
-            body = fields.copy()
-            if with_namespace:
-                body["namespace"] = core.config.namespace
-            responded = False
-            try:
-                request = Request("allow", body, core.config.timeout)
-                return await transport.send(request, endpoint, read, operation, deadline)
-            except InvalidArgument as error:
-                # An agent of an earlier release does not know the field, and rejects it before it takes anything.
-                if not (with_namespace and error.field == "body" and "unknown field: namespace" in str(error)):
-                    raise
-                core.old_agents.add(endpoint)
-            except Unavailable:
-                failures += 1
-                pause = transport.pause_after(failures)
-                if responded or now() + pause >= deadline:
-                    raise
-                await sleep(pause, operation)
-
-
-def _read_decision(response: Response) -> Decision:
-    body = response.body
-    # The status 503 is an agent's refusal if it has the type of the RateLimit draft, and otherwise an error.
-    refused = "reason" in body and (response.status == 429 or (
-        response.status == 503 and str(body.get("type")).endswith("#temporary-reduced-capacity")))
-    if not refused:
-        expect_success(response)
-    remaining = re.search(r";r=(\d+)", response.headers.get("ratelimit", ""))
-    return Decision(body.get("allowed") is True, body.get("reason", ""), parse_duration(body.get("retry_after")),
-                    int(remaining[1]) if remaining else None)
+    while (left := deadline - now()) > 0:
+        endpoint = transport.failover.current
+        with_namespace = namespace != "default" and endpoint not in core.old_agents
+        responded = False
+        try:
+            request = Request("allow", {**fields, "namespace": namespace} if with_namespace else fields, left)
+            return await transport.send(request, endpoint, read, cancel, deadline)
+        except InvalidArgument as error:
+            # An earlier release rejects a field that it does not know before it takes anything.
+            unknown = re.search(r"unknown field: (\w+)", str(error)) if error.field == "body" else None
+            if unknown is None:
+                raise
+            if unknown[1] != "namespace" or not with_namespace:
+                raise Unsupported(f"{unknown[1]} needs a server or agent newer than 0.2.0", field=unknown[1]) from error
+            core.old_agents.add(endpoint)
+        except OutOfDescriptors:
+            shortages += 1
+            pause = transport.pause_after(shortages)
+            if now() + pause >= deadline:
+                raise
+            await sleep(pause, cancel)
+        except Unavailable:
+            attempts -= 1
+            if responded or not attempts or now() >= deadline:
+                raise
+    raise Unavailable("the call has timed out before its request was sent")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Generic, TypeVar
 
@@ -127,16 +127,52 @@ class Gap:
 
 
 @dataclass(frozen=True)
+class PoolResult:
+    """What one price of `allow_all` has met in its pool. `Decision` explains the fields."""
+
+    pool: str
+    #: This is empty unless this pool has refused.
+    reason: str
+    retry_after: float
+    remaining: int | None
+    limit: float | None
+    used: float | None
+    reset_after: float | None
+    window: int | None
+
+
+@dataclass(frozen=True)
 class Decision:
-    """A rate limit decision. It is true if the request is allowed."""
+    """A rate limit decision. It is true if the request is allowed.
+
+    Times are seconds from the service's response, and None is a figure that is not known. Of several pools, the fields
+    describe the one that refuses for longest, or else the one that has the fewest requests left.
+    """
 
     allowed: bool
-    #: Why the request was refused, for example `EMPTY`.
+    #: Why the request was refused or not counted, for example `EMPTY`.
     reason: str
     #: The number of seconds until a refused request can pass.
     retry_after: float
     #: The number of whole tokens that are left, if it is known.
     remaining: int | None
+    # Equality ignores the following fields, because programs compare decisions with ones that have only the first four.
+    #: The tokens that a full bucket holds.
+    limit: float | None = field(default=None, compare=False)
+    #: The tokens that were spent in this window, or that a token bucket has not regained yet.
+    used: float | None = field(default=None, compare=False)
+    #: The time until the window ends, or the token bucket is full.
+    reset_after: float | None = field(default=None, compare=False)
+    #: The window that has counted the cost. Pass it to a refund.
+    window: int | None = field(default=None, compare=False)
+    #: For how long the call has slept until its turn.
+    waited: float = field(default=0.0, compare=False)
+    #: This is False if the service was away, so that a choice for that case has decided.
+    counted: bool = field(default=True, compare=False)
+    #: For `allow_all`, the result of each price.
+    results: tuple[PoolResult, ...] = field(default=(), compare=False)
+    #: `RateLimit`, `RateLimit-Policy` and `Retry-After`, as far as they apply, for the response to your own client.
+    headers: Mapping[str, str] = field(default_factory=dict, compare=False)
 
     def __bool__(self) -> bool:
         return self.allowed

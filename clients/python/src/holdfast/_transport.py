@@ -91,7 +91,7 @@ class _ResendDue(Exception):
     """Ends the wait for the response to one attempt, without counting as a failure."""
 
 
-class _OutOfDescriptors(Unavailable):
+class OutOfDescriptors(Unavailable):
     """A failure of this process, which says nothing about the endpoint."""
 
 
@@ -181,7 +181,7 @@ class Transport:
                 except HoldfastError as error:
                     cancel._check()
                     failures += 1
-                    if isinstance(error, _OutOfDescriptors):
+                    if isinstance(error, OutOfDescriptors):
                         self._replace_parked(request, None)  # Its response would go unread, and it has a descriptor.
                     pause = max(self.pause_after(failures), error.retry_after or 0)
                     if isinstance(error, RETRYABLE) and now() + pause < deadline:
@@ -333,7 +333,7 @@ class Transport:
         """Returns the exception for a failed connection."""
         message = f"{endpoint}: {error}"
         if is_shortage(error) and not written:
-            return _OutOfDescriptors(message)
+            return OutOfDescriptors(message)
         if endpoint in self.config.endpoints_without_port:
             message += (f" (the endpoint has no port, so {endpoint.port} was tried; to use another one, write it as in "
                         f"{endpoint._replace(port=443)})")
@@ -353,7 +353,7 @@ class Transport:
 
     def _record_failure(self, endpoint: Endpoint, error: HoldfastError) -> None:
         """Moves later attempts to the next endpoint, and to a new connection in case this is a load balancer."""
-        if isinstance(error, _OutOfDescriptors):
+        if isinstance(error, OutOfDescriptors):
             return
         self.failover.record_failure(endpoint, now())
         if error.code != "OVERLOADED":

@@ -93,6 +93,7 @@ export class MemoryService {
       leftMs -= stepMs;
       // A holder hears of a loss before the service grants its lock to another.
       for (const alarm of new Set([...leases.values()].map((lease) => lease.alarm))) alarm.look();
+      for (const scope of this.#scopes) scope.wakeSleepers();
       this.#transport.poll();
       await this.#settle();
     }
@@ -123,6 +124,8 @@ export class MemoryService {
   async #settle(): Promise<void> {
     for (let round = 0; round < SETTLING_ROUNDS_MAX; round++) {
       const { requests } = this.#transport;
+      // A rate limit request lets the event loop poll once before it is sent.
+      await letEventLoopPoll();
       await letEventLoopPoll();
       if (requests === this.#transport.requests) return;
     }

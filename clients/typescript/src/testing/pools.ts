@@ -1,10 +1,15 @@
 // The rate limits of the in-memory service: a token bucket for each key.
+import { createHash } from "node:crypto";
+
 import type { Clock } from "../clock.js";
 import { checkDuration, checkOptionNames, checkType } from "../config.js";
-import { formatDuration } from "../convert.js";
-import { InvalidArgumentError, NotFoundError, UnsupportedError } from "../errors.js";
-import type { HttpResponse } from "../transport.js";
+import { parseDuration } from "../convert.js";
+import { InvalidArgumentError, NotFoundError } from "../errors.js";
+import { WAIT_MAX_MS } from "../quota.js";
+import type { HttpResponse, ResponseHeaders } from "../transport.js";
 import type * as wire from "../wire.js";
+
+const ROUNDING_ERROR = 1e-9;
 
 export interface PoolOptions {
   /** The tokens that a bucket gains in `perMs`. */
@@ -14,8 +19,26 @@ export interface PoolOptions {
   burst: number;
 }
 
+interface Bucket {
+  /** The tokens that are missing at the time `at`. Turns and charges can exceed the burst. */
+  missing: number;
+  at: number;
+}
+
 interface Pool extends PoolOptions {
-  buckets: Map<string, { tokens: number; at: number }>;
+  buckets: Map<string, Bucket>;
+}
+
+/** One price of a request, with its bucket. */
+interface Line {
+  name: string;
+  id: string;
+  pool: Pool;
+  bucket: Bucket;
+  cost: number;
+  action: wire.AllowRequestAction;
+  /** The time until the bucket can pay. After the decision, it is the retry time of a refusal. */
+  delayMs: number;
 }
 
 export class Pools {
@@ -38,34 +61,112 @@ export class Pools {
   }
 
   allow(request: wire.AllowRequest): HttpResponse {
-    const { namespace = "default", pool: name = "", key = "", cost = 1, action = "take" } = request;
+    const { namespace = "default", prices } = request;
+    const waitMs = parseDuration(request.wait);
+    if (waitMs > WAIT_MAX_MS) throw new InvalidArgumentError("wait", "0s to 24h", "it is too long");
+    const at = this.#now();
+    const lines = (prices ?? [request]).map((price) => this.#toLine(namespace, price, at));
+    if (waitMs > 0 && new Set(lines.map(({ id }) => id)).size > 1) {
+      const problem = "the prices of a request that waits have different keys";
+      throw new InvalidArgumentError("wait", "one key", problem);
+    }
+    for (const line of lines) line.delayMs = findDelayMs(line, lines);
+    const turnMs = Math.max(...lines.map((line) => line.delayMs));
+    const allowed = turnMs <= waitMs;
+    for (const line of lines) line.delayMs = Math.max(line.delayMs - waitMs, 0);
+    if (allowed) for (const line of lines) pay(line, turnMs);
+
+    const requestsLeft = (line: Line) => Math.floor(tokensLeft(line) / (line.cost || 1));
+    const binding = lines.reduce((a, b) =>
+      (b.delayMs - a.delayMs || requestsLeft(a) - requestsLeft(b)) > 0 ? b : a,
+    );
+    const results = prices && lines.map((line) => ({ pool: line.name, ...describe(line) }));
+    const headers = formatHeaders(lines, prices !== undefined);
+    if (!allowed) headers["retry-after"] = String(Math.ceil(binding.delayMs / 1000));
+    const outcome = allowed && { allowed, wait_ms: Math.ceil(turnMs) };
+    const text = JSON.stringify({ ...outcome, ...describe(binding), results });
+    return { status: allowed ? 200 : 429, headers, text };
+  }
+
+  #toLine(namespace: string, price: wire.AllowPrice, at: number): Line {
+    const { pool: name = "", key = "", cost = 1, action = "take" } = price;
     const pool = this.#pools.get(name);
     if (pool === undefined) throw new NotFoundError(`there is no pool "${name}"; call setPool`);
     if (key === "") {
       const problem = `the pool ${name} is per key, but the request has no key`;
       throw new InvalidArgumentError("key", "at least one byte", problem);
     }
-    if (!["take", "check", "charge"].includes(action)) {
-      throw new UnsupportedError(`the in-memory service does not support the action ${action}`);
+    if (!["take", "check", "charge", "refund", "reset"].includes(action)) {
+      const limit = "take, check, charge, refund or reset";
+      throw new InvalidArgumentError("action", limit, `${action} is not an action`);
     }
-    if (cost > pool.burst && action !== "charge") {
-      const problem = `the cost exceeds the burst of the pool ${name}, so the request can never be admitted`;
-      throw new InvalidArgumentError("cost", "at most the burst of the pool", problem);
-    }
-    const id = `${namespace} ${key}`;
-    const at = this.#now();
-    const tokensPerMs = pool.rate / pool.perMs;
-    const last = pool.buckets.get(id) ?? { tokens: pool.burst, at };
-    let tokens = Math.min(last.tokens + (at - last.at) * tokensPerMs, pool.burst);
-    const allowed = action === "charge" || tokens >= cost;
-    if (allowed && action !== "check") tokens -= cost;
-    pool.buckets.set(id, { tokens, at });
-
-    const retryAfter = formatDuration(Math.ceil((cost - tokens) / tokensPerMs));
-    return {
-      status: allowed ? 200 : 429,
-      headers: { ratelimit: `"rate";r=${Math.max(Math.floor(tokens), 0)}` },
-      text: JSON.stringify(allowed ? { allowed } : { reason: "EMPTY", retry_after: retryAfter }),
-    };
+    const hash = () => `sha256:${createHash("sha256").update(key).digest("hex").slice(0, 32)}`;
+    const id = `${namespace} ${price.hash_key === true ? hash() : key}`;
+    const bucket = pool.buckets.get(id) ?? { missing: 0, at };
+    bucket.missing = Math.max(bucket.missing - ((at - bucket.at) * pool.rate) / pool.perMs, 0);
+    bucket.at = at;
+    pool.buckets.set(id, bucket);
+    return { name, id, pool, bucket, cost, action, delayMs: 0 };
   }
+}
+
+function timeToGainMs({ rate, perMs }: Pool, tokens: number): number {
+  return (Math.max(tokens - ROUNDING_ERROR, 0) * perMs) / rate;
+}
+
+function tokensLeft({ pool, bucket }: Line): number {
+  return Math.max(pool.burst - bucket.missing + ROUNDING_ERROR, 0);
+}
+
+function findDelayMs(line: Line, lines: readonly Line[]): number {
+  const { name, pool, bucket } = line;
+  const needs = ({ action, cost }: Line) => (action === "take" || action === "check" ? cost : 0);
+  const needed = lines.reduce((sum, each) => sum + (each.bucket === bucket ? needs(each) : 0), 0);
+  if (needed > pool.burst + ROUNDING_ERROR) {
+    const problem = `the cost exceeds the burst of the pool ${name}, so the request can never be admitted`;
+    throw new InvalidArgumentError("cost", "at most the burst of the pool", problem);
+  }
+  return needs(line) > 0 ? timeToGainMs(pool, bucket.missing + needed - pool.burst) : 0;
+}
+
+function pay(line: Line, turnMs: number): void {
+  const { pool, bucket, cost, action } = line;
+  const { missing } = bucket;
+  // A bucket that would be full before the turn gains nothing more until then.
+  const atTurn = Math.max(missing, (turnMs * pool.rate) / pool.perMs);
+  bucket.missing = {
+    take: cost > 0 ? atTurn + cost : missing,
+    check: missing,
+    charge: Math.max(missing, Math.min(missing + cost, 2 * pool.burst)),
+    refund: Math.max(missing - cost, 0),
+    reset: 0,
+  }[action];
+}
+
+function describe(line: Line): wire.AllowResult {
+  const { pool, bucket, delayMs } = line;
+  return {
+    capacity: pool.burst,
+    remaining: Number(tokensLeft(line).toFixed(3)),
+    used: Number(bucket.missing.toFixed(3)),
+    reset_after_ms: Math.ceil(timeToGainMs(pool, bucket.missing)),
+    ...(delayMs > 0 && { reason: "EMPTY", retry_after_ms: Math.ceil(delayMs) }),
+  };
+}
+
+function formatHeaders(lines: readonly Line[], byPool: boolean): ResponseHeaders {
+  const [policies, states]: [string[], string[]] = [[], []];
+  for (const line of new Map(lines.map((each) => [each.name, each])).values()) {
+    const { pool, bucket, delayMs } = line;
+    const name = byPool ? line.name : "rate";
+    const scale = pool.rate % 1 === 0 && pool.perMs % 1000 === 0 ? 1 : 1000;
+    const [quota, window] = [pool.rate * scale, (pool.perMs * scale) / 1000];
+    policies.push(`"${name}";q=${Math.round(quota)};w=${Math.round(window)}`);
+    const fillSeconds = Math.ceil(timeToGainMs(pool, pool.burst) / 1000);
+    if (!byPool) policies.push(`"burst";q=${Math.floor(pool.burst)};w=${fillSeconds}`);
+    const left = Math.floor(tokensLeft(line));
+    const moreInMs = delayMs || timeToGainMs(pool, bucket.missing + left + 1 - pool.burst);
+    states.push(`"${name}";r=${left};t=${Math.ceil(moreInMs / 1000)}`);
+  }
+  return { "ratelimit-policy": policies.join(", "), ratelimit: states.join(", ") };
 }

@@ -1,35 +1,126 @@
-"""A model of a rate limit, with a token bucket for each key."""
+"""A model of rate limits, with a token bucket for each key of a pool."""
 
 from __future__ import annotations
 
-from .._errors import InvalidArgument, Unsupported
-from .._time import format_duration
+import hashlib
+import math
+from dataclasses import dataclass, field
+from typing import get_args
+
+from .._errors import InvalidArgument, NotFound
+from .._quota import LONGEST_WAIT, Action
+from .._time import parse_duration
+from .._transport import Response
 from ._locks import Json
 
+ROUNDING_ERROR = 1e-9
 
-class Buckets:
-    def __init__(self, per_second: float, burst: float) -> None:
-        self._per_second = per_second
-        self._burst = burst
-        #: The tokens of each key after its last take, and the time of that.
-        self._levels: dict[str, tuple[float, float]] = {}
 
-    def allow(self, request: Json, time: float) -> tuple[Json, int]:
-        """Returns the body of the response, and the number of whole tokens that are left."""
-        key, cost, action = request.get("key", ""), request["cost"], request["action"]
-        if not key:
-            raise InvalidArgument(f"the pool {request['pool']} is per key, but the request has no key (allowed: at "
-                                  "least one byte)", field="key", limit="at least one byte")
-        if action not in ("take", "check"):
-            raise Unsupported(f"the in-memory service has only the actions take and check, and not {action!r}")
-        if not isinstance(cost, (int, float)) or not 0 <= cost <= self._burst:
-            raise InvalidArgument(f"the cost must be from 0 to the burst of the pool, but is {cost!r}", field="cost",
-                                  limit=f"0 to {self._burst:g}")
-        tokens, since = self._levels.get(key, (self._burst, time))
-        tokens = min(tokens + (time - since) * self._per_second, self._burst)
-        if tokens < cost:
-            return {"reason": "EMPTY", "retry_after": format_duration((cost - tokens) / self._per_second)}, int(tokens)
-        if action == "take":
-            tokens -= cost
-            self._levels[key] = tokens, time
-        return {"allowed": True}, int(tokens)
+@dataclass
+class Bucket:
+    #: The tokens that are missing at the time `at`. Turns and charges can raise them above the burst.
+    missing: float = 0.0
+    at: float = 0.0
+
+
+@dataclass
+class Pool:
+    rate: float
+    per: float
+    burst: float
+    buckets: dict[str, Bucket] = field(default_factory=dict)
+
+    def seconds_for(self, tokens: float) -> float:
+        return max(tokens - ROUNDING_ERROR, 0) * self.per / self.rate
+
+
+class Line:
+    """One price of a request, with its bucket."""
+
+    def __init__(self, pools: dict[str, Pool], price: Json, time: float) -> None:
+        self.name, self.cost, self.action = price["pool"], price["cost"], price["action"]
+        if self.name not in pools:
+            raise NotFound(f"there is no pool {self.name!r}; create it with set_pool", field="pool")
+        self.pool = pool = pools[self.name]
+        if not (key := price.get("key")):
+            raise InvalidArgument(f"the pool {self.name} is per key, but the request has no key (allowed: at least one "
+                                  "byte)", field="key", limit="at least one byte")
+        if self.action not in get_args(Action):
+            raise InvalidArgument(f"{self.action!r} is not an action", field="action",
+                                  limit="take, check, charge, refund or reset")
+        if not isinstance(self.cost, (int, float)) or self.cost < 0:
+            raise InvalidArgument(f"the cost is {self.cost!r}", field="cost", limit="a number from 0")
+        self.key = "sha256:" + hashlib.sha256(key.encode()).hexdigest()[:32] if price.get("hash_key") else key
+        self.bucket = bucket = pool.buckets.setdefault(self.key, Bucket())
+        bucket.missing, bucket.at = max(bucket.missing - (time - bucket.at) * pool.rate / pool.per, 0), time
+        self.needed = self.cost if self.action in ("take", "check") else 0
+        #: The seconds until the bucket can pay. After the decision, this is the retry time of a line that refuses.
+        self.delay = 0.0
+
+    def find_delay(self, lines: list[Line]) -> None:
+        needed = sum(line.needed for line in lines if line.bucket is self.bucket)
+        if needed > self.pool.burst + ROUNDING_ERROR:
+            raise InvalidArgument(f"the cost must be from 0 to the burst of the pool, but is {needed!r}", field="cost",
+                                  limit=f"0 to {self.pool.burst:g}")
+        if self.needed:
+            self.delay = self.pool.seconds_for(self.bucket.missing + needed - self.pool.burst)
+
+    def pay(self, turn: float) -> None:
+        pool, bucket = self.pool, self.bucket
+        if self.action == "take" and self.cost:
+            # A bucket that would be full before the turn gains nothing more until then.
+            bucket.missing = max(bucket.missing, turn * pool.rate / pool.per) + self.cost
+        elif self.action == "charge":
+            bucket.missing = max(bucket.missing, min(bucket.missing + self.cost, 2 * pool.burst))
+        elif self.action in ("refund", "reset"):
+            bucket.missing = max(bucket.missing - self.cost, 0) if self.action == "refund" else 0
+
+    def describe(self) -> Json:
+        pool, missing = self.pool, self.bucket.missing
+        result: Json = {"capacity": pool.burst, "remaining": round(max(pool.burst - missing, 0), 3),
+                        "used": round(missing, 3), "reset_after_ms": math.ceil(pool.seconds_for(missing) * 1000)}
+        if self.delay:
+            result.update(reason="EMPTY", retry_after_ms=math.ceil(self.delay * 1000))
+        return result
+
+    def format_items(self, name: str) -> tuple[str, str]:
+        """Returns the line's part of RateLimit-Policy and of RateLimit."""
+        pool, missing = self.pool, self.bucket.missing
+        scale = 1000 if pool.rate % 1 or pool.per % 1 else 1
+        left = int(max(pool.burst - missing + ROUNDING_ERROR, 0))
+        more_in = self.delay or pool.seconds_for(missing + left + 1 - pool.burst)
+        return (f'"{name}";q={round(pool.rate * scale)};w={round(pool.per * scale)}',
+                f'"{name}";r={left};t={math.ceil(more_in)}')
+
+
+def allow(pools: dict[str, Pool], request: Json, time: float) -> Response:
+    wait = parse_duration(request.get("wait"))
+    if wait > LONGEST_WAIT:
+        raise InvalidArgument("the wait is longer than 24 hours", field="wait", limit="0s to 24h")
+    lines = [Line(pools, price, time) for price in request.get("prices", [request])]
+    if wait and len({line.key for line in lines}) > 1:
+        raise InvalidArgument("the prices of a request that waits have different keys", field="wait", limit="one key")
+    for line in lines:
+        line.find_delay(lines)
+    turn = max(line.delay for line in lines)
+    for line in lines:
+        line.delay = max(line.delay - wait, 0)
+        if turn <= wait:
+            line.pay(turn)
+    binding = min(lines, key=lambda line: (-line.delay,
+                                           max(line.pool.burst - line.bucket.missing, 0) // (line.cost or 1)))
+    body, headers = binding.describe(), _format_headers(lines, "prices" in request)
+    if "prices" in request:
+        body["results"] = [{"pool": line.name, **line.describe()} for line in lines]
+    if turn <= wait:
+        return Response(200, headers, {**body, "allowed": True, "wait_ms": math.ceil(turn * 1000)}, time)
+    return Response(429, {**headers, "retry-after": str(math.ceil(binding.delay))}, body, time)
+
+
+def _format_headers(lines: list[Line], by_pool: bool) -> dict[str, str]:
+    items = {line.name: line.format_items(line.name if by_pool else "rate") for line in lines}
+    policy, state = (", ".join(parts) for parts in zip(*items.values()))
+    if not by_pool:
+        pool = lines[0].pool
+        policy += f', "burst";q={int(pool.burst)};w={math.ceil(pool.seconds_for(pool.burst))}'
+    return {"ratelimit-policy": policy, "ratelimit": state}

@@ -21,7 +21,7 @@ from .._steps import Sleep, Step
 from .._threads import Workers
 from .._time import Seconds, now, to_seconds
 from .._transport import Request, Response, Transport
-from ._buckets import Buckets
+from ._buckets import Pool
 from ._clients import ClientSource
 from ._locks import Claim, key_of
 from ._model import POLL_INTERVAL, Model
@@ -66,7 +66,8 @@ class MemoryService(ClientSource):
     def advance(self, duration: Seconds) -> None:
         """Moves the time of the service and of its clients forward at once.
 
-        Buckets refill, periods pass, waits time out and maximum holds end. A healthy holder keeps its lock.
+        Buckets refill, turns come, periods pass, waits time out and maximum holds end. A healthy holder keeps its
+        lock.
         """
         left = to_seconds(duration, "duration")
         while left > 0:
@@ -94,7 +95,7 @@ class MemoryService(ClientSource):
             if not isinstance(value, (int, float)) or not 0 < value < math.inf:
                 raise InvalidArgument(f"{field} must be a positive number, but is {value!r}", field=field,
                                       limit="a positive number")
-        self._model.pools[name] = Buckets(rate / to_seconds(per, "per", allow_zero=False), burst)
+        self._model.pools[name] = Pool(rate, to_seconds(per, "per", allow_zero=False), burst)
 
     def _make_core(self, config: Config) -> Core:
         return _MemoryCore(config, self._model, self._adopt)
@@ -215,8 +216,7 @@ class _MemoryTransport(Transport):
         fields = json.loads(content)
         try:
             if request.operation == "allow":
-                body, remaining = self._model.allow(fields)
-                return Response(429 if "reason" in body else 200, {"ratelimit": f'"rate";r={remaining}'}, body, now())
+                return self._model.allow(fields)
             request.may_have_arrived = True
             return Response(200, {}, await self._model.respond(request.operation, fields, cancel), now())
         except Unavailable as error:

@@ -8,11 +8,12 @@ from collections.abc import Iterator
 from typing import Callable
 
 from .._cancellation import Cancellation
-from .._errors import NotFound, Unavailable, Unsupported
+from .._errors import Unavailable, Unsupported
 from .._sse import Event
 from .._steps import Sleep, Step
 from .._time import now
-from ._buckets import Buckets
+from .._transport import Response
+from ._buckets import Pool, allow
 from ._locks import Claim, Json, Locks, key_of
 from ._names import escaped_prefix
 from ._runs import Runs
@@ -26,7 +27,7 @@ class Model:
         #: This guards all of the state. Its holder never takes the mutex of a client.
         self.mutex = threading.RLock()
         self.locks = locks = Locks()
-        self.pools: dict[str, Buckets] = {}
+        self.pools: dict[str, Pool] = {}
         self.available = True
         #: By how much tests have advanced the time.
         self.skipped = 0.0
@@ -68,12 +69,10 @@ class Model:
         assert claim.outcome is not None
         return claim.outcome
 
-    def allow(self, request: Json) -> tuple[Json, int]:
+    def allow(self, request: Json) -> Response:
         with self.mutex:
             self._admit()
-            if request["pool"] not in self.pools:
-                raise NotFound(f"there is no pool {request['pool']!r}; create it with set_pool", field="pool")
-            return self.pools[request["pool"]].allow(request, self.time)
+            return allow(self.pools, request, self.time)
 
     def watch(self, query: Json, cancel: Cancellation) -> Iterator[Event | Step]:
         with self.mutex:

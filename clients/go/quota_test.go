@@ -1,0 +1,183 @@
+package holdfast
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+)
+
+// The conformance suite covers whole decisions and turns. These tests cover the requests, earlier
+// releases, agents and probes.
+
+var admitting = replying(`{"allowed": true}`)
+
+func failing(status int, body string) func(*exchange) {
+	return func(e *exchange) { e.fail(status, body) }
+}
+
+// timingOut makes a call fail after its whole timeout.
+func (m *mock) timingOut(e *exchange) {
+	m.advance(time.Hour)
+	e.drop()
+}
+
+func mustAllow(t *testing.T, client *Client, options ...QuotaOption) Decision {
+	t.Helper()
+	decision, err := client.Allow(ctx, "api", options...)
+	must(t, err)
+	return decision
+}
+
+func TestOnlyTheQuotaOptionsThatAreUsedAreSent(t *testing.T) {
+	m := newMock(t)
+	client, tenth := m.client(Config{}), 0.1
+	mustAllow(t, client, Cost(tenth+0.2), Window(0), WaitForTurn(0))
+	mustAllow(t, client, Cost(1.0/3), Window(60), HashKey(), WaitForTurn(time.Minute))
+	_, err := client.AllowAll(ctx, []Price{PriceIn("a", Cost(2)), PriceIn("b", Key("bob"))}, Key("ann"))
+	must(t, err)
+	for i, want := range []string{
+		"map[cost:0.3 pool:api]",
+		"map[cost:0.334 hash_key:true pool:api wait:60s window:60]",
+		"map[prices:[map[cost:2 key:ann pool:a] map[key:bob pool:b]]]",
+	} {
+		equal(t, fmt.Sprint(m.await("allow", i+1).fields), want)
+	}
+	for _, option := range []QuotaOption{Timeout(0), OnUnavailable("open")} {
+		_, err = client.Allow(ctx, "api", option)
+		failsWith(t, err, "INVALID_ARGUMENT")
+	}
+	for _, prices := range [][]Price{nil, {PriceIn("a", WaitForTurn(second))}} {
+		_, err = client.AllowAll(ctx, prices)
+		equal(t, failsWith(t, err, "INVALID_ARGUMENT").Field, "prices")
+	}
+	equal(t, m.count("allow"), 3)
+}
+
+func TestTimesOfARefusalAreExact(t *testing.T) {
+	m := newMock(t)
+	m.on("allow", failing(429, `{"reason": "EMPTY", "retry_after_ms": 100, "capacity": 5, "remaining": 0.5,
+		"used": 4.5, "reset_after_ms": 1250, "window": 60}`))
+	equal(t, mustAllow(t, m.client(Config{})), Decision{
+		Reason: "EMPTY", RetryAfter: second / 10, Limit: 5, Used: 4.5, ResetAfter: 1250 * time.Millisecond,
+		Window: 60, Counted: true,
+	})
+}
+
+func TestEarlierReleaseHasItsFiguresInHeadersAndRejectsNewOptions(t *testing.T) {
+	m := newMock(t)
+	client := m.client(Config{})
+	for policy, want := range map[string]string{`"rate";q=10;w=60`: "10 4 7s", `"rate";q=2;w=1, "burst";q=9;w=5`: "9 4 2.5s"} {
+		policy := policy
+		m.on("allow", func(e *exchange) {
+			e.writer.Header().Set("RateLimit", `"rate";r=4;t=7`)
+			e.writer.Header().Set("RateLimit-Policy", policy)
+			admitting(e)
+		})
+		d := mustAllow(t, client)
+		equal(t, fmt.Sprint(d.Limit, d.Remaining, d.ResetAfter), want)
+	}
+	m.on("allow", failing(400, `{"reason": "INVALID_ARGUMENT", "field": "body", "detail": "an unknown field: wait"}`))
+	_, err := client.Allow(ctx, "api", WaitForTurn(second), OnUnavailable(FailOpen))
+	equal(t, failsWith(t, err, "UNSUPPORTED").Message, "wait needs a server or agent newer than 0.2.0")
+}
+
+func TestTurnIsBeforeTheDeadlineAndCloseEndsItsSleep(t *testing.T) {
+	m := newMock(t)
+	m.on("allow", replying(`{"allowed": true, "wait_ms": 600000}`))
+	decided := make(chan Attempt, 1)
+	client := m.client(Config{Hooks: Hooks{OnAttempt: func(attempt Attempt) { decided <- attempt }}})
+	callCtx, cancel := context.WithTimeout(ctx, time.Hour)
+	defer cancel()
+	result := start(func() error {
+		_, err := client.Allow(callCtx, "api", WaitForTurn(2*time.Hour))
+		return err
+	})
+	receive(t, decided)
+	wait, err := time.ParseDuration(m.await("allow", 1).fields["wait"].(string))
+	must(t, err)
+	equal(t, wait <= time.Hour, true)
+	must(t, client.Close())
+	failsWith(t, receive(t, result), "CLOSED")
+}
+
+func TestOutagePolicyAlsoOverrulesAnAgentButNotAnOverload(t *testing.T) {
+	m := newMock(t)
+	client := m.client(Config{})
+	refusing := failing(503, `{"reason": "NO_LEASE", "type": "x#temporary-reduced-capacity"}`)
+	uncounted := replying(`{"allowed": true, "counted": false, "reason": "UNAVAILABLE"}`)
+	for _, test := range []struct {
+		handler func(*exchange)
+		policy  OutagePolicy
+		want    string
+	}{
+		{refusing, FailOpen, "true NO_LEASE false"},
+		{refusing, "", "false NO_LEASE false"},
+		{uncounted, "", "true UNAVAILABLE false"},
+		{uncounted, FailClosed, "false UNAVAILABLE false"},
+		{(*exchange).drop, FailOpen, "true UNAVAILABLE false"},
+		{failing(429, `{"reason": "OVERLOADED"}`), FailOpen, "false OVERLOADED true"},
+		{failing(429, "<html>"), FailOpen, "false OVERLOADED false"},
+	} {
+		m.on("allow", test.handler)
+		d := mustAllow(t, client, OnUnavailable(test.policy))
+		equal(t, fmt.Sprintf("%t %s %t", d.Allowed, d.Reason, d.Counted), test.want)
+	}
+}
+
+func TestOutagePolicyAppliesAtTheDeadlineButNotAfterACancellation(t *testing.T) {
+	m := newMock(t)
+	cancelled, cancel := context.WithCancel(ctx)
+	m.on("allow", func(e *exchange) { cancel(); e.hang() })
+	client := m.client(Config{})
+	_, err := client.Allow(cancelled, "api", OnUnavailable(FailOpen))
+	failsWith(t, err, "UNKNOWN_OUTCOME", context.Canceled)
+	brief, stop := context.WithTimeout(ctx, second/2)
+	defer stop()
+	decision, err := client.Allow(brief, "api", OnUnavailable(FailOpen))
+	must(t, err)
+	equal(t, decision.Allowed && !decision.Counted, true)
+}
+
+func TestEachEndpointThatRefusesConnectionsGetsOneAttempt(t *testing.T) {
+	attempts := 0
+	client := newMock(t).client(Config{
+		Endpoints: []string{deadAddress(t), deadAddress(t)}, Hooks: Hooks{OnAttempt: func(Attempt) { attempts++ }},
+	})
+	failsWith(t, allow(ctx, client), "UNAVAILABLE")
+	must(t, client.Close())
+	equal(t, attempts, 2)
+}
+
+func TestOneProbeReplacesAllCallsUntilItGetsAResponse(t *testing.T) {
+	m := newMock(t)
+	recovered := make(chan struct{})
+	m.on("allow", m.timingOut, func(e *exchange) { <-recovered; admitting(e) })
+	client := m.client(Config{})
+	_, err := client.Allow(ctx, "api", Key("ann"), HashKey(), Action(Refund), Window(60))
+	failsWith(t, err, "UNKNOWN_OUTCOME")
+	equal(t, fmt.Sprint(m.await("allow", 2).fields), "map[action:check cost:0 hash_key:true key:ann pool:api]")
+	failsWith(t, allow(ctx, client), "UNAVAILABLE")
+	close(recovered)
+	for _, request := range m.requests("allow")[1:] {
+		equal(t, fmt.Sprint(request.fields["action"]), "check")
+	}
+	eventually(t, "the recovery", func() bool { return allow(ctx, client) == nil })
+}
+
+func TestOutageNeedsAllEndpointsAndTheWholeToleranceAndRunningProbes(t *testing.T) {
+	var d outageDetector
+	equal(t, d.recordFailure(0, second/10, second), nil)
+	o := d.recordFailure(0, second, second)
+	equal(t, d.recordFailure(0, second, second), nil)
+	equal(t, d.check(second, second, 2), nil)
+	d.beginProbe(o, second)
+	d.recordFailedProbe(o, 2*second)
+	failsWith(t, d.check(2*second, second, 2), "UNAVAILABLE")
+	d.recordFailure(2*second, 2*second, second)
+	failsWith(t, d.check(2*second, second, 3), "UNAVAILABLE")
+	equal(t, d.check(2*second, 3*second, 2), nil)
+	equal(t, d.check(time.Minute, second, 2), nil)
+	_, isNeeded := d.beginProbe(o, time.Minute)
+	equal(t, isNeeded, false)
+}

@@ -1,0 +1,166 @@
+"""Tests what the conformance suite cannot show of rate limits: requests, earlier releases, agents and probes."""
+
+import asyncio
+import math
+from concurrent.futures import ThreadPoolExecutor
+
+import holdfast
+from fake_server import DEADLINE, Reply, TestCase, in_event_loop, problem, wait_until
+from holdfast._core import MAX_LOOP_CALLS
+
+
+def agent_refusal(reason):
+    return problem(503, reason, type="https://iana.org/#temporary-reduced-capacity")
+
+
+class Requests(TestCase):
+    def test_only_the_options_that_are_used_are_sent(self):
+        client = self.client()
+        client.allow("api", cost=0.1 + 0.2)
+        client.allow("api", 7, cost=1 / 3, action="refund", window=60, hash_key=True, wait=math.inf)
+        client.allow_all(holdfast.Price(pool, cost=123456789.123) for pool in "ab")
+        self.assertEqual([request.body for request in self.server.received], [
+            {"pool": "api", "cost": 0.3, "action": "take"},
+            {"pool": "api", "key": "7", "cost": 0.334, "action": "refund", "window": 60, "hash_key": True,
+             "wait": "86400s"},
+            {"prices": [{"pool": pool, "cost": 123456789.123, "action": "take"} for pool in "ab"]}])
+
+    def test_invalid_options_send_nothing(self):
+        client = self.client()
+        for options in {"wait": -1}, {"timeout": 0}, {"on_unavailable": True}:
+            self.assertRaises(holdfast.InvalidArgument, client.allow, "api", **options)
+        for prices in [], ["api"], "api":
+            self.assertRaises(holdfast.InvalidArgument, client.allow_all, prices)
+        self.assertEqual(self.server.received, [])
+
+    def test_the_times_of_a_refusal_are_exact(self):
+        body = {"reason": "EMPTY", "retry_after_ms": 100, "capacity": 5, "remaining": 0.5, "used": 4.5,
+                "reset_after_ms": 1250, "window": 60}
+        self.server.script("allow", Reply(body, 429, {"Retry-After": "1"}))
+        self.assertEqual(vars(self.client().allow("api")), vars(holdfast.Decision(
+            False, "EMPTY", 0.1, 0, limit=5, used=4.5, reset_after=1.25, window=60, headers={"Retry-After": "1"})))
+
+    def test_an_earlier_release_has_its_figures_in_headers_and_rejects_new_options(self):
+        client = self.client()
+        for policy, expected in ('"rate";q=10;w=60', (10, 4, 7)), ('"rate";q=2;w=1, "burst";q=9;w=5', (9, 4, 2.5)):
+            self.server.script("allow", Reply(headers={"RateLimit": '"rate";r=4;t=7', "RateLimit-Policy": policy}))
+            decision = client.allow("api")
+            self.assertEqual((decision.limit, decision.remaining, decision.reset_after), expected)
+        self.server.script("allow", problem(400, "INVALID_ARGUMENT", field="body", detail="an unknown field: wait"))
+        with self.assertRaisesRegex(holdfast.Unsupported, "wait needs a server or agent newer"):
+            client.allow("api", wait=1, on_unavailable="allow")
+
+
+class Turns(TestCase):
+    def test_a_sleep_ends_when_the_time_is_advanced_or_the_client_is_closed(self):
+        service, threads = self.memory_service(), ThreadPoolExecutor()
+        service.set_pool("api", 1, per=3600)
+        client = service.client()
+        client.allow("api", "ann")
+        call = threads.submit(client.allow, "api", "ann", wait=3600)
+        wait_until(lambda: client.allow("api", "ann", cost=0).used > 1, "the turn")
+        wait_until(lambda: service.advance(3600) or call.done(), "the end of the sleep")
+        self.assertGreater(call.result().waited, 3500)
+
+        client.allow("api", "bob")
+        call = threads.submit(client.allow, "api", "bob", wait=3600)
+        wait_until(lambda: client.allow("api", "bob", cost=0).used > 1, "the turn")
+        client.close()
+        self.assertRaises(holdfast.ClientClosed, call.result, DEADLINE)
+
+    @in_event_loop
+    async def test_sleeping_tasks_do_not_delay_other_calls(self):
+        count = MAX_LOOP_CALLS + 1
+        self.server.script("allow", *[Reply({"allowed": True, "wait_ms": 3_600_000})] * count)
+        async with holdfast.AsyncClient(self.server.address) as client:
+            sleepers = [asyncio.create_task(client.allow("api", wait=3600)) for _ in range(count)]
+            await asyncio.to_thread(self.server.wait_for, "allow", count)
+            self.assertTrue(await client.allow("api"))
+            self.assertTrue(all([sleeper.cancel() for sleeper in sleepers]))
+
+
+class Outages(TestCase):
+    def time_out(self, client, server):
+        """Lets one call time out, and returns the gate that holds back its response and that of the first probe."""
+        gate = server.hold_back("allow", 2)
+        with ThreadPoolExecutor() as threads:
+            call = threads.submit(client.allow, "api", "secret", hash_key=True, action="refund", window=60)
+            server.wait_for("allow")
+            self.skip_time(1000)
+            self.assertRaises(holdfast.UnknownOutcome, call.result)
+        return gate
+
+    def test_each_endpoint_that_refuses_connections_gets_one_attempt(self):
+        attempts = []
+        client = self.client([self.dead_address(), self.dead_address()], on_attempt=attempts.append)
+        self.assertRaises(holdfast.Unavailable, client.allow, "api")
+        self.assertEqual(len(attempts), 2)
+
+    def test_the_choice_also_overrules_an_agent_but_not_an_overload(self):
+        uncounted = Reply({"allowed": True, "counted": False, "reason": "UNAVAILABLE"})
+        client = self.client()
+        for reply, policy, expected in [
+                (agent_refusal("NO_LEASE"), "allow", (True, "NO_LEASE", False)),
+                (agent_refusal("UNAVAILABLE"), None, (False, "UNAVAILABLE", False)),
+                (uncounted, None, (True, "UNAVAILABLE", False)),
+                (uncounted, "deny", (False, "UNAVAILABLE", False)),
+                (Reply(drop=True), "allow", (True, "UNAVAILABLE", False)),
+                (problem(429, "OVERLOADED"), "allow", (False, "OVERLOADED", True)),
+                (problem(503, "OVERLOADED"), "allow", (False, "OVERLOADED", False))]:
+            self.server.script("allow", reply)
+            decision = client.allow("api", on_unavailable=policy)
+            self.assertEqual((decision.allowed, decision.reason, decision.counted), expected)
+
+    def test_one_probe_replaces_all_calls_until_it_gets_a_response(self):
+        client = self.client(timeout=600, attempt_timeout=600)
+        gate = self.time_out(client, self.server)
+        probe = self.server.wait_for("allow", 2)[1]
+        self.assertEqual(probe.body, {"pool": "api", "key": "secret", "hash_key": True, "action": "check", "cost": 0})
+        for _ in range(3):
+            self.assertRaisesRegex(holdfast.Unavailable, "was not sent", client.allow, "api")
+        self.assertEqual(len(self.server.received), 2)
+        gate.set()
+        wait_until(lambda: client.allow("api", on_unavailable="deny"), "the recovery")
+
+    def test_one_silent_endpoint_is_no_outage(self):
+        other = self.start_server()
+        client = self.client([self.server.address, other.address], timeout=600, attempt_timeout=600)
+        other.hold_back("allow")
+        self.time_out(client, self.server)
+        other.wait_for("allow")
+        self.assertTrue(client.allow("api"))
+
+    def test_calls_that_time_out_at_each_endpoint_need_not_wait_for_the_probes(self):
+        servers = [self.server, self.start_server(), self.start_server()]
+        for server in servers:
+            server.hold_back("allow", 9)
+        client = self.client([server.address for server in servers])
+        for _ in servers:
+            self.assertFalse(client.allow("api", timeout=0.05, on_unavailable="deny"))
+        self.assertRaisesRegex(holdfast.Unavailable, "was not sent", client.allow, "api", timeout=0.05)
+
+    def test_a_short_timeout_does_not_fail_the_calls_that_wait_longer(self):
+        client = self.client(timeout=600, attempt_timeout=600)
+        self.server.hold_back("allow", 2)
+        self.assertFalse(client.allow("api", timeout=0.5, on_unavailable="deny"))
+        self.server.wait_for("allow", 2)
+        self.assertTrue(client.allow("api"))
+
+    def test_an_outage_is_forgotten_while_the_process_is_frozen(self):
+        client = self.client(timeout=600, attempt_timeout=600)
+        self.time_out(client, self.server)
+        self.server.wait_for("allow", 2)
+        self.skip_time(10_000)
+        self.assertTrue(client.allow("api"))
+
+    @in_event_loop
+    async def test_a_timeout_includes_the_wait_for_a_connection(self):
+        gate = self.server.hold_back("locks/describe", MAX_LOOP_CALLS)
+        async with holdfast.AsyncClient(self.server.address, timeout=600, attempt_timeout=600) as client:
+            calls = asyncio.gather(*[client.describe("a") for _ in range(MAX_LOOP_CALLS)])
+            await asyncio.to_thread(self.server.wait_for, "locks/describe", MAX_LOOP_CALLS)
+            with self.assertRaisesRegex(holdfast.Unavailable, "before its request was sent"):
+                await client.allow("api", timeout=0.01)
+            gate.set()
+            await calls
+            self.assertEqual(client._core.loop_calls.get()._value, MAX_LOOP_CALLS)
