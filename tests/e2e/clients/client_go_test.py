@@ -10,6 +10,7 @@ import tempfile
 import threading
 import urllib.parse
 
+from clients import middleware
 from guard import guard_stores
 from lib import harness
 
@@ -266,6 +267,11 @@ class Examples(GoTestCase):
         answer = self.example("cron").wait()
         self.assertEqual((answer.code, answer.out.split()[0]), (0, "working"), answer)
         self.assertEqual(self.causes("examples/cron").count("EXPIRED"), 1)
+
+    def test_rate_limit_middleware(self):
+        middleware.check(self, self.service, lambda port, policy: [
+            self.examples / "bin/ratelimit", "-listen", f"127.0.0.1:{port}", "-on-unavailable", policy, "-timeout",
+            f"{middleware.DECISION_SECONDS}s"])
 
     def test_leadership_passes_on(self):
         first = self.example("leader", "first")

@@ -17,6 +17,7 @@ import textwrap
 import threading
 import unittest
 
+from clients import middleware
 from guard import guard_stores
 from lib import agents
 from lib import harness
@@ -233,6 +234,18 @@ class Features(Case):
                         print(connection.getresponse().status)
             """, address)
         self.assertEqual(output.split(), ["204", "409"])
+
+
+class Middleware(Case):
+    def test_asgi_under_uvicorn(self):
+        middleware.check(self, self.service, lambda port, _: [
+            PYTHON, "-B", "-m", "uvicorn", "--app-dir", EXAMPLES, "--port", str(port), "rate_limit_asgi:app"],
+            **self.env)
+
+    def test_wsgi_under_uwsgi(self):
+        middleware.check(self, self.service, lambda port, _: [
+            "uwsgi", "--plugin", "python3", "--enable-threads", "--http-socket", f"127.0.0.1:{port}", "--wsgi-file",
+            EXAMPLES / "rate_limit_wsgi.py"], **self.env)
 
 
 class Runtimes(Case):

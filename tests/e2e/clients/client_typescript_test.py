@@ -10,6 +10,7 @@ import subprocess
 import tempfile
 import unittest
 
+from clients import middleware
 from guard import guard_stores
 from lib import agents
 from lib import harness
@@ -73,7 +74,9 @@ class Workspace:
         for words in ["init", "-q"], ["add", "."], ["commit", "-qm", "Add the library"]:
             run("git", "-c", "user.name=Test", "-c", "user.email=test@example.com", *words, cwd=self.checkout)
         self.project = self.install("project", blocks("sh")[0])
-        (self.project / "node_modules" / "pg").symlink_to(pathlib.Path(node.install(str(EXAMPLES)), "node_modules/pg"))
+        packages = pathlib.Path(node.install(str(EXAMPLES)), "node_modules")
+        for name in "pg", "express":
+            (self.project / "node_modules" / name).symlink_to(packages / name)
         for example in EXAMPLES.glob("*.mjs"):
             shutil.copy(example, self.project)
 
@@ -214,8 +217,8 @@ class Package(TestCase):
         for endpoint in self.service.address, agent.address:
             self.script("""
                 const take = () => client.allow("api", { key: process.env.HOLDFAST_ENDPOINTS, cost: 2 });
-                assert.deepEqual(await take(),
-                                 { allowed: true, reason: undefined, retryAfterMs: undefined, remaining: 1 });
+                const first = await take();
+                assert.deepEqual([first.allowed, first.reason, first.limit, first.remaining], [true, undefined, 3, 1]);
                 const { allowed, reason, retryAfterMs } = await take();
                 assert.deepEqual([allowed, reason, retryAfterMs > 3e6], [false, "EMPTY", true]);""",
                         HOLDFAST_ENDPOINTS=endpoint, HOLDFAST_NAMESPACE="jobs")
@@ -258,6 +261,10 @@ class Examples(TestCase):
         self.assertEqual(len(written), len(set(written)), answers)
         self.assertEqual(sum("already done" in answer.out for answer in answers), 3 - len(written), answers)
         self.assertEqual(self.describe(lock)["state"], "FREE")
+
+    def test_the_rate_limit_middleware_runs_in_express(self):
+        middleware.check(self, self.service, lambda port, _: [
+            "node", workspace.project / "rate-limit-demo.mjs", str(port)])
 
     def test_the_leadership_passes_on_after_ctrl_c_and_after_a_kill(self):
         ann = self.start("leader.mjs", "ann")
