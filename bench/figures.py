@@ -72,6 +72,13 @@ class Server:
         with open(f"/proc/{self.process.pid}/statm", encoding="ascii") as file:
             return int(file.read().split()[1]) * PAGE / 1e6
 
+    def settled_mb(self) -> float:
+        while self.metrics()["holdfast_shadow_lag_entries"] > 1:
+            time.sleep(0.2)
+        # The allocator keeps freed pages for 10 s, and the server returns them every 10 s.
+        time.sleep(25)
+        return float(self.resident_mb())
+
     def descriptors(self):
         return len(os.listdir(f"/proc/{self.process.pid}/fd"))
 
@@ -282,18 +289,10 @@ def held(binary: str, folder: str, locks: int = 300_000) -> dict[str, float]:
     """The resident memory of a held exclusive lock, in both copies of the state."""
     with tempfile.TemporaryDirectory(dir=folder) as place:
         server = Server(binary, place)
-
-        def settled_mb() -> float:
-            while server.metrics()["holdfast_shadow_lag_entries"] > 1:
-                time.sleep(0.2)
-            # The allocator keeps freed pages for 10 s, and the server returns them every 10 s.
-            time.sleep(25)
-            return server.resident_mb()
-
-        empty = settled_mb()
+        empty = server.settled_mb()
         connection = Connection(server)
         connection.all_of(LEASE, [connection.acquire(b"held/%d" % n, 600_000) for n in range(locks)])
-        full, holds = settled_mb(), server.metrics()["holdfast_holds"]
+        full, holds = server.settled_mb(), server.metrics()["holdfast_holds"]
         server.stop()
         return {"holds": holds, "empty_mb": empty, "full_mb": full,
                 "bytes_per_lock": (full - empty) * 1e6 / holds}

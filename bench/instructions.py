@@ -2,14 +2,15 @@
 """Counts the instructions that a server executes per lock operation, rate limit decision, order and DynamoDB put.
 
 usage: bench/instructions.py BUILD_DIRECTORY
-                             [locks|reused|shared|semaphore|http|https|allow|allow-tls|orders|puts ...]
+                             [locks|reused|shared|semaphore|http|https|allow|allow-tls|allow-month|orders|puts ...]
 
 `locks` pipelines 64 locks over RESP, each under a new name. `shared` instead takes shared locks of one name that has
 10,000 other holders, and `semaphore` adds a limit, so that each hold has a slot. Compare those two with `reused`, which
 takes exclusive locks of the same 64 names in each round, at the same feature level.
 
 `http` and `https` send one request for a lock on each of 64 connections before they read the responses, and `allow` and
-`allow-tls` do the same with /v1/allow.
+`allow-tls` do the same with /v1/allow. `allow-month` has a monthly window instead of a token bucket, and runs at the
+latest feature level, which counts its usage.
 
 Each server runs under callgrind (Debian's valgrind), which counts all of its threads, but not the kernel.
 Counting starts after a warm-up. Timer-driven work is counted too, so compare two builds on a
@@ -140,9 +141,9 @@ def http_locks(server: Server) -> Iterator[Round]:
 
 
 @contextlib.contextmanager
-def allow(server: Server) -> Iterator[Round]:
-    subprocess.run([server.program, "quota", "create", "users", "--mode", "central", "--per-key", "--rate", "1/15min",
-                    "--burst", "100000", "--endpoints", f"127.0.0.1:{server.port}", "--timeout", "60s",
+def allow(server: Server, limit: str = "--rate 1/15min --burst 100000") -> Iterator[Round]:
+    subprocess.run([server.program, "quota", "create", "users", "--mode", "central", "--per-key", *limit.split(),
+                    "--endpoints", f"127.0.0.1:{server.port}", "--timeout", "60s",
                     *(["--ca", server.ca] if server.ca else [])], check=True, stdout=subprocess.DEVNULL)
     bodies = [{"pool": "users", "key": f"user-{i}"} for i in range(PIPELINE)]
     with http_clients(server) as post_all:
@@ -204,6 +205,8 @@ LOADS = {
     "https": Load(http_locks, HOLDFAST, rounds=50, tls=True),
     "allow": Load(allow, HOLDFAST, rounds=100),
     "allow-tls": Load(allow, HOLDFAST, rounds=100, tls=True),
+    "allow-month": Load(functools.partial(allow, limit="--limit 100000/month"),
+                        ["holdfast", "server", "--set", "initial_feature_level=latest", *HOLDFAST[2:]], rounds=100),
     "orders": Load(orders, ["holdfast-orders", "serve", "--listen"]),
     "puts": Load(puts, ["holdfast-dynamodb", "--listen"]),
 }

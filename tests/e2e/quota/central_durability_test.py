@@ -312,7 +312,8 @@ class Access(CentralCase):
             plans = {"pool": "window", "changes": [{"key": KEY, "plan": {"tokens": 5 * TOKEN}}]}
             self.assertEqual(call(address, "/v1/quota/central/set-plans", plans).json["added"], 1)
             self.assert_admitted(take(address, "window"), 4)
-            self.assertEqual(call(address, "/v1/quota/central/set-plans", plans | {"namespace": "eu.books"}).status, 404)
+            plans["namespace"] = "eu.books"
+            self.assertEqual(call(address, "/v1/quota/central/set-plans", plans).status, 404)
 
 
 if __name__ == "__main__":
