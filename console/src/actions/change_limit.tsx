@@ -5,12 +5,22 @@ import { Text } from "../components/text";
 import { formatRate, plural } from "../logic/format";
 import * as quota from "../logic/quota";
 import { ActionDialog, type Attempt, refusal } from "./dialog";
+import {
+  AmountField,
+  type Level,
+  levelOf,
+  LevelRises,
+  LevelTooLow,
+  requireAccepted,
+} from "./limit_parts";
 import { usePreview } from "./preview";
 
 /** A pool of either mode, as far as a change of its limit needs it. */
 interface Editable {
   limit: quota.Limit;
   effects: string[];
+  /** What a limit of 0 meets. A leased pool cannot have one. */
+  levelForZero?: Level;
   path: "/v1/quota/set" | "/v1/quota/central/set";
   /** Returns the pool's whole spec with another limit. */
   specWith: (limit: quota.Limit) => object;
@@ -32,12 +42,20 @@ async function loadEditable(api: Api, { namespace, pool, mode }: PoolName): Prom
       };
     }
   } else {
-    const { spec, keys } = await api.get("/v1/quota/central/describe", { namespace, pool });
+    const [{ spec, keys, plans = "0" }, status] = await Promise.all([
+      api.get("/v1/quota/central/describe", { namespace, pool }),
+      api.get("/v1/status"),
+    ]);
     if (spec) {
       const scope = spec.per_key ? ` to each key, including ${plural(keys, "active key")}` : "";
+      const exception = `Leaves ${plural(plans, "plan")} unchanged. A plan's own limit takes precedence.`;
       return {
         limit: quota.centralLimit(spec),
-        effects: [`Applies at once${scope}. Tokens that are spent stay spent.`],
+        effects: [
+          `Applies at once${scope}. Tokens that are spent stay spent.`,
+          ...(plans === "0" ? [] : [exception]),
+        ],
+        levelForZero: levelOf(status),
         path: "/v1/quota/central/set",
         specWith: ({ tokens, burst = spec.burst }) => ({ ...spec, tokens, burst }),
       };
@@ -46,24 +64,18 @@ async function loadEditable(api: Api, { namespace, pool, mode }: PoolName): Prom
   throw refusal("The pool no longer exists.");
 }
 
-function AmountField(props: { label: string; value: string; change: (text: string) => void }) {
-  return (
-    <label class="field wide">
-      <span>{props.label}</span>
-      <input
-        inputMode="decimal"
-        autocomplete="off"
-        value={props.value}
-        aria-invalid={quota.parseTokens(props.value) === null}
-        onInput={(event) => props.change(event.currentTarget.value)}
-      />
-    </label>
-  );
+function levelFor(pool: Editable, wanted: quota.Limit): Level | undefined {
+  return wanted.tokens === "0" ? pool.levelForZero : "sufficient";
 }
 
 function Effects({ pool, wanted }: { pool: Editable; wanted: quota.Limit | null }) {
   if (wanted === null) {
-    return <p>Enter positive numbers with at most three decimal places.</p>;
+    const zero = pool.levelForZero && " The limit may also be 0.";
+    return <p>Enter positive numbers with at most three decimal places.{zero}</p>;
+  }
+  const level = levelFor(pool, wanted);
+  if (level === "too low") {
+    return <LevelTooLow feature="a limit of 0" />;
   }
   const [from, to] = [quota.describeLimit(pool.limit), quota.describeLimit(wanted)];
   if (from === to) {
@@ -77,20 +89,16 @@ function Effects({ pool, wanted }: { pool: Editable; wanted: quota.Limit | null 
       {pool.effects.map((effect) => (
         <li key={effect}>{effect}</li>
       ))}
+      {level === "rises" && <LevelRises />}
     </ul>
   );
-}
-
-function parseLimit(shape: quota.Limit, tokensText: string, burstText: string): quota.Limit | null {
-  const tokens = quota.parseTokens(tokensText);
-  const burst = shape.burst === undefined ? undefined : quota.parseTokens(burstText);
-  return tokens === null || burst === null ? null : { period: shape.period, tokens, burst };
 }
 
 export function LimitDialog({ name, limit }: { name: PoolName; limit: quota.Limit }) {
   const [tokens, setTokens] = useState(quota.spellTokens(limit.tokens));
   const [burst, setBurst] = useState(quota.spellTokens(limit.burst ?? "0"));
-  const wanted = parseLimit(limit, tokens, burst);
+  const wanted = quota.parseLimit(limit, { tokens, burst }, name.mode);
+  const isValid = (text: string) => wanted !== null || quota.parseTokens(text) !== null;
   const preview = usePreview("", (api) => loadEditable(api, name));
   const differs = (a: quota.Limit, b: quota.Limit) =>
     quota.describeLimit(a) !== quota.describeLimit(b);
@@ -102,10 +110,7 @@ export function LimitDialog({ name, limit }: { name: PoolName; limit: quota.Limi
       throw refusal("Somebody has changed the limit meanwhile. Check the new preview.");
     }
     const request = { namespace: name.namespace, pool: name.pool, reason };
-    const result = await api.post(current.path, { ...request, spec: current.specWith(wanted) });
-    if (!result.accepted) {
-      throw refusal(`The change would exceed a limit of the service: ${result.limit}`);
-    }
+    requireAccepted(await api.post(current.path, { ...request, spec: current.specWith(wanted) }));
     return `The limit is now ${quota.describeLimit(wanted)}.`;
   };
   return (
@@ -118,12 +123,23 @@ export function LimitDialog({ name, limit }: { name: PoolName; limit: quota.Limi
       confirmLabel="Change limit"
       preview={preview}
       describe={(pool) => <Effects pool={pool} wanted={wanted} />}
-      possible={(pool) => wanted?.period === pool.limit.period && differs(wanted, pool.limit)}
+      possible={(pool) =>
+        wanted?.period === pool.limit.period &&
+        differs(wanted, pool.limit) &&
+        levelFor(pool, wanted) !== "too low"
+      }
       run={run}
     >
       <div class="filters">
-        <AmountField label={`Tokens per ${limit.period}`} value={tokens} change={setTokens} />
-        {limit.burst !== undefined && <AmountField label="Burst" value={burst} change={setBurst} />}
+        <AmountField
+          label={`Tokens per ${limit.period}`}
+          value={tokens}
+          valid={isValid(tokens)}
+          change={setTokens}
+        />
+        {limit.burst !== undefined && (
+          <AmountField label="Burst" value={burst} valid={isValid(burst)} change={setBurst} />
+        )}
       </div>
     </ActionDialog>
   );

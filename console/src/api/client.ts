@@ -16,6 +16,14 @@ const WRITE_TIMEOUT_MS = 30_000;
 /** Tells the application that the server no longer accepts the login. */
 export const loginEvents = new EventTarget();
 
+function postOf(body: object, headers: Record<string, string> = {}): RequestInit {
+  return {
+    method: "POST",
+    body: JSON.stringify(body),
+    headers: { "Content-Type": "application/json", ...headers },
+  };
+}
+
 /** Sends the requests of one refresh or one action. The signal cancels them all. */
 export class Api {
   /** The number of requests so far, by which a poller paces itself. A long scan counts more. */
@@ -27,17 +35,17 @@ export class Api {
     return this.send(path + encodeQuery(query), {}, READ_TIMEOUT_MS);
   }
 
+  /** Like `get`, for a query that must stay out of URLs, which proxies log. */
+  read<Path extends keyof GetRoutes>(path: Path, query: Query): Promise<GetRoutes[Path]> {
+    return this.send(path, postOf(query), READ_TIMEOUT_MS);
+  }
+
   post<Path extends keyof PostRoutes>(
     path: Path,
     body: object,
     headers: Record<string, string> = {},
   ): Promise<PostRoutes[Path]> {
-    const request = {
-      method: "POST",
-      body: JSON.stringify(body),
-      headers: { "Content-Type": "application/json", ...headers },
-    };
-    return this.send(path, request, WRITE_TIMEOUT_MS);
+    return this.send(path, postOf(body, headers), WRITE_TIMEOUT_MS);
   }
 
   private async send<Body>(target: string, request: RequestInit, timeoutMs: number): Promise<Body> {

@@ -4,7 +4,7 @@ import type { Api } from "./client";
 import { toApiError } from "./error";
 import type { Holder, Lock, Session, Wait } from "./locks";
 import type { Query } from "./query";
-import type { CentralPool, LeasedPool } from "./quota";
+import type { CentralPool, KeyUsage, LeasedPool } from "./quota";
 
 // A search that examines all that it may takes the server as long as this many usual requests.
 const REQUESTS_PER_LONG_SCAN = 5;
@@ -37,6 +37,13 @@ export function sessions(api: Api, query: Query): Source<Session> {
   return async (page_token, page_size) => {
     const page = await api.get("/v1/sessions/list", { ...query, page_token, page_size });
     return { rows: page.sessions, next: page.next_page_token };
+  };
+}
+
+export function keys(api: Api, query: Query): Source<KeyUsage> {
+  return async (page_token, page_size) => {
+    const page = await api.read("/v1/quota/central/usage", { ...query, page_token, page_size });
+    return { rows: page.keys, next: page.next_page_token };
   };
 }
 

@@ -52,6 +52,34 @@ export interface RequestRates {
   refused: number;
 }
 
+export interface KeyPlan {
+  /** It is absent if the key has the limit of its pool. */
+  tokens?: Millitokens;
+  period_seconds: Int64;
+  burst: Millitokens;
+  /** It is 0 if the key has the windows of its pool. */
+  start_day: number;
+}
+
+export interface WindowUsage {
+  used: Millitokens;
+  limit: Millitokens;
+  remaining: Millitokens;
+  /** Both are seconds since the Unix epoch. */
+  start: Int64;
+  end: Int64;
+}
+
+export interface KeyUsage {
+  key: string;
+  /** It is empty unless the pool lacks the text of the key. */
+  key_hash: string;
+  plan?: KeyPlan;
+  current: WindowUsage;
+  previous?: WindowUsage;
+  reset_after?: Duration;
+}
+
 export interface CentralPool {
   pool: string;
   /** It is absent if the pool does not exist. */
@@ -59,6 +87,9 @@ export interface CentralPool {
   on_demand: boolean;
   keys: Int64;
   bucket?: { remaining: Millitokens };
+  /** A node of an older release omits these two. */
+  usage?: KeyUsage;
+  plans?: Int64;
   rates?: RequestRates;
   busiest_keys: { key: string; rates?: RequestRates }[];
   decisions?: { paid: Int64; empty: Int64; key_limit: Int64; invalid: Int64 };

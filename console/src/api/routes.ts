@@ -18,6 +18,7 @@ export interface GetRoutes {
   "/v1/namespaces/list": { namespaces: admin.Namespace[] };
   "/v1/quota/central/describe": quota.CentralPool;
   "/v1/quota/central/list": Paged & { pools: quota.CentralPool[] };
+  "/v1/quota/central/usage": Paged & { keys: quota.KeyUsage[] };
   "/v1/quota/describe": quota.LeasedPool;
   "/v1/quota/list": Paged & { pools: quota.LeasedPool[] };
   "/v1/regions/describe": regions.Regions;
@@ -32,6 +33,7 @@ export interface PostRoutes {
   "/v1/locks/break": locks.BreakResult;
   "/v1/locks/break-holder": locks.BreakResult;
   "/v1/quota/central/set": quota.SetPoolResult;
+  "/v1/quota/central/set-plans": quota.SetPoolResult;
   "/v1/quota/set": quota.SetPoolResult;
   "/v1/regions/plan-move": regions.MovePlan;
   "/v1/regions/steer": regions.SteerResult;

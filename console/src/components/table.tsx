@@ -73,20 +73,22 @@ export function Table<Row>({ label, columns, rows, keyOf, empty }: TableProps<Ro
   );
 }
 
-interface PagedProps {
+interface PageProps {
   page: Page<unknown>;
   /** What one row is, such as "lock". */
   noun: string;
-  /** The URL parameter with the page's token. */
-  parameter?: string;
   children: ComponentChildren;
 }
 
-/** Puts links to other pages below a table. The back button leads to the previous page. */
-export function Paged({ page, noun, parameter = "page", children }: PagedProps) {
-  const { params } = useRoute();
-  const later = params[parameter] !== undefined;
-  const hrefTo = (token: string) => hrefWith({ ...params, [parameter]: token });
+interface PagerProps extends PageProps {
+  /** Whether this is not the first page. */
+  later: boolean;
+  /** Returns the link or button that leads to the page with this token. */
+  control: (token: string, label: string) => ComponentChildren;
+}
+
+/** Puts the controls that lead to other pages below a table. */
+export function Pager({ page, noun, later, control, children }: PagerProps) {
   if (page.rows.length === 0 && !later && page.next === "") {
     return <>{children}</>;
   }
@@ -104,17 +106,20 @@ export function Paged({ page, noun, parameter = "page", children }: PagedProps) 
           {plural(page.rows.length, noun)}
           {(later || page.next) && " on this page"}
         </span>
-        {later && (
-          <Link class="button" href={hrefTo("")}>
-            First page
-          </Link>
-        )}
-        {page.next && (
-          <Link key="next" class="button" href={hrefTo(page.next)}>
-            Next page
-          </Link>
-        )}
+        {later && control("", "First page")}
+        {page.next && control(page.next, "Next page")}
       </div>
     </>
   );
+}
+
+/** A pager whose token is in a URL parameter, so the back button leads to the previous page. */
+export function Paged({ parameter = "page", ...props }: PageProps & { parameter?: string }) {
+  const { params } = useRoute();
+  const control = (token: string, label: string) => (
+    <Link key={label} class="button" href={hrefWith({ ...params, [parameter]: token })}>
+      {label}
+    </Link>
+  );
+  return <Pager {...props} later={params[parameter] !== undefined} control={control} />;
 }

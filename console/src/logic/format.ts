@@ -85,6 +85,15 @@ export function formatTime(time: Timestamp | number, now = new Date()): string {
   return date.toDateString() === now.toDateString() ? text : `${day.format(date)}, ${text}`;
 }
 
+const utcDay = new Intl.DateTimeFormat("en-US", { dateStyle: "medium", timeZone: "UTC" });
+
+/** Formats the boundary of a window in UTC, because pools define their windows in UTC. */
+export function formatUtc(unixSeconds: Int64): string {
+  const date = new Date(Number(unixSeconds) * 1000);
+  const time = date.toISOString().slice(11, 19).replace(/:00$/, "");
+  return `${utcDay.format(date)}, ${time} UTC`;
+}
+
 // Only these words are capitalized at the start of a message, because any other may be a name.
 const OPENING_WORD = /^(an?|if|it|no|nobody|node|nothing|region|the|there|this|voter)(?= )/;
 

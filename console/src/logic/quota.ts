@@ -1,5 +1,5 @@
-import type { CentralSpec, LeasedPool, QuotaSize } from "../api/quota";
-import type { Millitokens } from "../api/scalars";
+import type { CentralSpec, LeasedPool, PoolMode, QuotaSize } from "../api/quota";
+import type { Int64, Millitokens } from "../api/scalars";
 import { formatExact, formatSeconds } from "./format";
 import { groupBy } from "./group";
 import { sum } from "./rates";
@@ -8,11 +8,20 @@ export function toTokens(amount: Millitokens | undefined): number {
   return Number(amount ?? 0) / 1000;
 }
 
-/** Parses a positive number of tokens without rounding it. Returns null for any other text. */
-export function parseTokens(text: string): Millitokens | null {
+export function formatTokens(amount: Millitokens): string {
+  return formatExact(toTokens(amount));
+}
+
+/** Parses a number of tokens without rounding it. Returns null for any other text. */
+export function parseAmount(text: string): Millitokens | null {
   const match = /^(\d{1,15})(?:\.(\d{1,3}))?$/.exec(text.trim());
-  const amount = match ? BigInt((match[1] ?? "") + (match[2] ?? "").padEnd(3, "0")) : 0n;
-  return amount > 0n ? String(amount) : null;
+  return match && String(BigInt((match[1] ?? "") + (match[2] ?? "").padEnd(3, "0")));
+}
+
+/** The same for a number that must be positive. */
+export function parseTokens(text: string): Millitokens | null {
+  const amount = parseAmount(text);
+  return amount === "0" ? null : amount;
 }
 
 /** The inverse of parseTokens, for the initial value of an input field. */
@@ -23,12 +32,18 @@ export function spellTokens(amount: Millitokens): string {
 
 const PERIODS: Record<string, string> = { 1: "second", 60: "minute", 3600: "hour", 86400: "day" };
 
+export const USUAL_PERIODS = Object.keys(PERIODS);
+
+export function describePeriod(seconds: Int64): string {
+  return PERIODS[seconds] ?? formatSeconds(Number(seconds));
+}
+
 /** Returns what follows the word "per" in a central pool's limit. */
 export function periodOf(spec: CentralSpec): string {
   if (spec.window === "CALENDAR_MONTH" || spec.window === "CALENDAR_YEAR") {
     return spec.window === "CALENDAR_MONTH" ? "month" : "year";
   }
-  return PERIODS[spec.period_seconds] ?? formatSeconds(Number(spec.period_seconds));
+  return describePeriod(spec.period_seconds);
 }
 
 /** A limit in the terms that both modes of pools have in common. */
@@ -48,9 +63,20 @@ export function centralLimit(spec: CentralSpec): Limit {
   return { tokens: spec.tokens, period: periodOf(spec), burst };
 }
 
+/** Reads a limit with the period of `shape`. Only a central limit can be 0, and has no burst then. */
+export function parseLimit(
+  shape: Limit,
+  text: { tokens: string; burst: string },
+  mode: PoolMode,
+): Limit | null {
+  const tokens = mode === "central" ? parseAmount(text.tokens) : parseTokens(text.tokens);
+  const burst = shape.burst && (tokens === "0" ? "0" : parseTokens(text.burst));
+  return tokens === null || burst === null ? null : { period: shape.period, tokens, burst };
+}
+
 export function describeLimit({ tokens, period, burst }: Limit): string {
-  const rate = `${formatExact(toTokens(tokens))} per ${period}`;
-  return burst === undefined ? rate : `${rate}, burst ${formatExact(toTokens(burst))}`;
+  const rate = `${formatTokens(tokens)} per ${period}`;
+  return burst === undefined || tokens === "0" ? rate : `${rate}, burst ${formatTokens(burst)}`;
 }
 
 /** The use of a leased pool by one agent, one region or all of them, in tokens per second. */

@@ -38,6 +38,29 @@ export function readableName(resource: string): string {
   }
 }
 
+/**
+ * Quotes one argument of a command. Characters that would not survive being shown and copied become
+ * escapes in $'…', which bash and zsh understand.
+ */
+export function quoteForShell(word: string): string {
+  if (/^[\w%+,./:@-][\w%+,./:=@-]*$/.test(word)) {
+    return word;
+  }
+  const isFragile = (text: string) => HIDDEN.test(text) || /[^\S ]/.test(text);
+  if (!isFragile(word)) {
+    return `'${word.replaceAll("'", "'\\''")}'`;
+  }
+  const escape = (character: string) =>
+    Array.from(
+      new TextEncoder().encode(character),
+      (byte) => `\\x${byte.toString(16).padStart(2, "0")}`,
+    ).join("");
+  const escaped = word.replace(/./gsu, (character) =>
+    isFragile(character) || "'\\!".includes(character) ? escape(character) : character,
+  );
+  return `$'${escaped}'`;
+}
+
 export function utf8Length(text: string): number {
   return new TextEncoder().encode(text).length;
 }

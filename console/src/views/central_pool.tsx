@@ -1,14 +1,16 @@
-import type { CentralPool, CentralSpec, RequestRates } from "../api/quota";
+import { useState } from "preact/hooks";
+import type { CentralPool, CentralSpec, PoolName, RequestRates } from "../api/quota";
 import { Chart, type Series } from "../components/chart";
 import { Card, Empty, Tile } from "../components/layout";
 import { Loaded } from "../components/loaded";
 import { seriesColor } from "../components/plot";
 import { type Column, Table } from "../components/table";
-import { Text } from "../components/text";
 import { formatCount, formatMeasure, formatRate } from "../logic/format";
 import { centralLimit, toTokens } from "../logic/quota";
 import { usePoll } from "../state/polling";
 import { useHistory } from "../state/service";
+import { KeyButton, KeyListCard } from "./key_list";
+import { KeyCard, type KeyChoice, PoolUsageCard } from "./key_usage";
 import { LimitTile, NoSuchPool, PoolHeader, RefusalsCard, RefusedTile, usePoolName } from "./pool";
 
 const SERIES: Series<RequestRates>[] = [
@@ -21,8 +23,9 @@ const SERIES: Series<RequestRates>[] = [
   { label: "Refused", color: seriesColor(2), shape: "area", pick: (rates) => rates.refused },
 ];
 
-const keyColumns: Column<CentralPool["busiest_keys"][number]>[] = [
-  { title: "Key", cell: ({ key }) => <Text value={key} /> },
+type BusyKey = CentralPool["busiest_keys"][number];
+
+const rateColumns: Column<BusyKey>[] = [
   {
     title: "Requests",
     width: 7,
@@ -37,7 +40,28 @@ const keyColumns: Column<CentralPool["busiest_keys"][number]>[] = [
   },
 ];
 
-function Details({ pool, spec }: { pool: CentralPool; spec: CentralSpec }) {
+function BusiestKeysCard(props: { pool: CentralPool; choose: (choice: KeyChoice) => void }) {
+  const { pool, choose } = props;
+  const keyColumn: Column<BusyKey> = {
+    title: "Key",
+    cell: ({ key }) => <KeyButton value={key} choose={choose} />,
+  };
+  const empty = pool.spec?.per_key ? "No key was used lately" : "This pool has no keys";
+  return (
+    <Card title="Busiest keys">
+      <Table
+        label="Busiest keys"
+        columns={[keyColumn, ...rateColumns]}
+        rows={pool.busiest_keys}
+        keyOf={({ key }) => key}
+        empty={<Empty icon="quota" title={empty} />}
+      />
+    </Card>
+  );
+}
+
+function Details({ name, pool, spec }: { name: PoolName; pool: CentralPool; spec: CentralSpec }) {
+  const [choice, choose] = useState<KeyChoice>();
   const rates = pool.rates ?? { requests: 0, refused: 0 };
   const history = useHistory(pool, () => rates);
   const refusals = [
@@ -61,11 +85,18 @@ function Details({ pool, spec }: { pool: CentralPool; spec: CentralSpec }) {
             {formatMeasure(toTokens(pool.bucket?.remaining))}
           </Tile>
         )}
+        {Number(pool.plans) > 0 && (
+          <Tile label="Plans" hint="Not among the active keys">
+            {formatCount(pool.plans ?? 0)}
+          </Tile>
+        )}
         <Tile label="Demand" hint="Recent requests">
           {formatRate(rates.requests)}
         </Tile>
         <RefusedTile refused={rates.refused} demand={rates.requests} />
       </dl>
+      {spec.per_key && <KeyCard name={name} choice={choice} choose={choose} />}
+      {!spec.per_key && spec.window !== "TOKEN_BUCKET" && <PoolUsageCard pool={pool} spec={spec} />}
       <Card title="Requests" hint="Per second, stacked">
         <Chart label="Requests" history={history} series={SERIES} format={formatMeasure} />
       </Card>
@@ -76,21 +107,9 @@ function Details({ pool, spec }: { pool: CentralPool; spec: CentralSpec }) {
           rows={refusals}
           format={formatCount}
         />
-        <Card title="Busiest keys">
-          <Table
-            label="Busiest keys"
-            columns={keyColumns}
-            rows={pool.busiest_keys}
-            keyOf={({ key }) => key}
-            empty={
-              <Empty
-                icon="quota"
-                title={spec.per_key ? "No key was used lately" : "This pool has no keys"}
-              />
-            }
-          />
-        </Card>
+        <BusiestKeysCard pool={pool} choose={choose} />
       </div>
+      {spec.per_key && <KeyListCard name={name} spec={spec} choose={choose} />}
     </div>
   );
 }
@@ -105,7 +124,7 @@ export function CentralPoolPage() {
     <>
       <PoolHeader name={name} limit={spec && centralLimit(spec)} shadow={spec?.shadow} />
       <Loaded from={polled}>
-        {(pool) => (spec ? <Details pool={pool} spec={spec} /> : <NoSuchPool />)}
+        {(pool) => (spec ? <Details name={name} pool={pool} spec={spec} /> : <NoSuchPool />)}
       </Loaded>
     </>
   );

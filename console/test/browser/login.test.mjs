@@ -101,7 +101,12 @@ browserTest("a reader sees everything, but no action", async (page) => {
   ]) {
     await page.goto(path);
     await shows(main(page), text);
-    assert.equal(await main(page).getByRole("button").count(), 0);
+    assert.equal(
+      await main(page)
+        .getByRole("button", { name: /^(?!Find$)/ })
+        .count(),
+      0,
+    );
   }
   assert.deepEqual(denialsOf("viewer"), []);
 });

@@ -6,6 +6,7 @@ import {
   card,
   checkLook,
   confirm,
+  findKey,
   main,
   rows,
   shows,
@@ -68,6 +69,23 @@ browserTest("a hostile name can be searched, linked to and broken", async (page)
   await showsAsText(card(page, "Hand-overs"), "owner", "reason");
   await showsAsText(card(page, "Holder"), "waiter", "metadata");
   await checkLook(page, "hostile-text");
+});
+
+browserTest("a hostile key can be found, given a plan and listed", async (page) => {
+  await page.goto("/ui/central-pool?name=logins");
+  await findKey(page, hostile("customer"));
+  await showsAsText(card(page, "Usage of a key"), "customer");
+  await button(page, "Set plan…").click();
+  await shows(page.getByRole("dialog").locator(".command"), "\\xe2\\x80\\xaegpj.exe' --rate");
+  await showsAsText(page.getByRole("dialog"), "customer");
+  await checkLook(page, "hostile-plan-dialog");
+  await confirm(page, "Set plan", "A trial");
+  await showsAsText(card(page, "Keys"), "customer");
+  await card(page, "Busiest keys").getByRole("button").click();
+  await showsAsText(card(page, "Usage of a key"), "key");
+  await findKey(page, "W".repeat(255));
+  await shows(card(page, "Usage of a key"), "W".repeat(255));
+  await checkLook(page, "hostile-key");
 });
 
 browserTest("text from the address and very long values break nothing", async (page) => {

@@ -24,6 +24,11 @@ test("durations have at most two units, and are never rounded up to the next", (
   assert.equal(format.formatDuration(undefined), "0 s");
 });
 
+test("a window's boundary is in UTC, and has seconds only if they are not 0", () => {
+  assert.equal(format.formatUtc("1798761600"), "Jan 1, 2027, 00:00 UTC");
+  assert.equal(format.formatUtc("1798761599"), "Dec 31, 2026, 23:59:59 UTC");
+});
+
 test("a clock has tenths only below ten seconds, and stops at zero", () => {
   assert.deepEqual([-3, 2, 9.99, 10.7, 61.5].map(format.formatClock), [
     "0.0 s",

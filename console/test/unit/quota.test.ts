@@ -19,6 +19,14 @@ test("amounts are parsed and spelled without rounding", () => {
   }
 });
 
+test("only a central limit can be 0, and its burst is then 0 too", () => {
+  const shape = { tokens: "0", period: "second", burst: "0" };
+  assert.deepEqual(quota.parseLimit(shape, { tokens: "0", burst: "5" }, "central"), shape);
+  assert.equal(quota.parseLimit(shape, { tokens: "0", burst: "5" }, "leased"), null);
+  assert.equal(quota.parseLimit(shape, { tokens: "5", burst: "0" }, "central"), null);
+  assert.equal(quota.spellTokens("0"), "0");
+});
+
 test("a window has no burst", () => {
   const spec = {
     tokens: "5000",

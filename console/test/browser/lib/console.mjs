@@ -100,6 +100,12 @@ export async function logIn(page, identity, path = "/ui") {
   await shows(page.getByRole("banner"), identity);
 }
 
+/** Looks up a key on the page of a central pool. */
+export async function findKey(page, key) {
+  await page.getByRole("searchbox", { name: "Key" }).fill(key);
+  await button(page, "Find").click();
+}
+
 /** Gives a reason in the open dialog and confirms it. */
 export async function confirm(page, label, reason) {
   await page.getByLabel("Reason").fill(reason);
