@@ -10,6 +10,7 @@
 
 #include "common/base/check.h"
 #include "common/base/escape.h"
+#include "common/base/text.h"
 #include "common/base/utf8.h"
 #include "common/base/value_text.h"
 
@@ -68,14 +69,14 @@ Error NumberError(std::string message) {
 }
 
 // Parses a number such as 1.200E+03, unless its exponent stands for digits that were dropped.
-Result<std::int64_t> ParseScientific(std::string_view cell) {
+Result<std::string> ParseScientific(std::string_view cell) {
   const std::size_t e = cell.find_first_of("Ee");
   const std::string fraction(cell.substr(2, std::max<std::size_t>(e, 2) - 2));
   const std::optional<std::uint64_t> exponent = ParseCount(cell.substr(e + 2));
   if (!exponent.has_value() || *exponent > fraction.size()) {
     return NumberError("may have been rounded: format the column as a number, and save it again");
   }
-  return ParseWholeNumber(
+  return NormalizeNumber(
       cell[0] + fraction.substr(0, *exponent) + '.' + fraction.substr(*exponent) + '0', '.');
 }
 
@@ -115,6 +116,29 @@ bool IsRoundedNumber(std::string_view cell) {
   return e == 1 || ((cell[1] == '.' || cell[1] == ',') && IsDigits(cell.substr(2, e - 2)));
 }
 
+bool IsSumLabel(std::string_view cell) {
+  constexpr auto kLabels =
+      std::to_array<std::string_view>({"total", "totals", "subtotal", "grand total", "sum"});
+  cell.remove_suffix(cell.ends_with(':') ? 1 : 0);
+  return std::count(kLabels.begin(), kLabels.end(), Lower(cell)) > 0;
+}
+
+std::string ReadExactText(std::string_view cell) {
+  if (!cell.starts_with('\'')) {
+    return std::string(cell);
+  }
+  std::string text;
+  for (cell.remove_prefix(1); !cell.empty();) {
+    unsigned char byte = 0;
+    const bool is_escape =
+        cell.size() >= 4 && cell.starts_with("\\x") &&
+        std::from_chars(cell.data() + 2, cell.data() + 4, byte, 16).ptr == cell.data() + 4;
+    text += is_escape ? static_cast<char>(byte) : cell.front();
+    cell.remove_prefix(is_escape ? 4 : 1);
+  }
+  return text;
+}
+
 bool HasGroups(std::string_view text, char between) {
   const std::size_t head = text.find(between);
   if (head == 0 || head > 3 || text.front() == '0' || (text.size() - head) % 4 != 0) {
@@ -129,7 +153,7 @@ bool HasGroups(std::string_view text, char between) {
   return true;
 }
 
-Result<std::int64_t> ParseWholeNumber(std::string_view cell, char decimal_mark) {
+Result<std::string> NormalizeNumber(std::string_view cell, char decimal_mark) {
   HF_CHECK(decimal_mark == 0 || decimal_mark == '.' || decimal_mark == ',', "a decimal separator");
   if (IsRoundedNumber(cell)) {
     return ParseScientific(cell);
@@ -153,12 +177,23 @@ Result<std::int64_t> ParseWholeNumber(std::string_view cell, char decimal_mark) 
   if (!digits.has_value()) {
     return NumberError("is not a number");
   }
-  if (digits->fraction.find_first_not_of('0') != std::string::npos) {
+  const std::string fraction =
+      digits->fraction.substr(0, digits->fraction.find_last_not_of('0') + 1);
+  return (negative ? "-" : "") + digits->whole + (fraction.empty() ? "" : "." + fraction);
+}
+
+Result<std::int64_t> ParseWholeNumber(std::string_view cell, char decimal_mark) {
+  const Result<std::string> text = NormalizeNumber(cell, decimal_mark);
+  if (!text.ok()) {
+    return text.error();
+  }
+  if (text->find('.') != std::string::npos) {
     return NumberError("is not a whole number");
   }
+  const bool negative = text->starts_with('-');
   std::int64_t number = 0;
-  const std::string& whole = digits->whole;
-  if (std::from_chars(whole.data(), whole.data() + whole.size(), number).ec != std::errc()) {
+  if (std::from_chars(text->data() + (negative ? 1 : 0), text->data() + text->size(), number).ec !=
+      std::errc()) {
     return NumberError("has too many digits");
   }
   return negative ? -number : number;

@@ -21,6 +21,13 @@ bool IsSpreadsheetError(std::string_view cell);
 // such as a barcode. Its last digits are lost.
 bool IsRoundedNumber(std::string_view cell);
 
+// Returns whether a cell labels a row that sums up other rows, as "Total:" does.
+bool IsSumLabel(std::string_view cell);
+
+// Returns the text of a cell that Writer::ExactText() may have written. An apostrophe at the start
+// marks text, as in a spreadsheet. After it, \xNN stands for a byte.
+std::string ReadExactText(std::string_view cell);
+
 // Returns whether the text looks like "1,234,567" with `between` as its thousands separator.
 bool HasGroups(std::string_view text, char between);
 
@@ -30,6 +37,8 @@ bool HasGroups(std::string_view text, char between);
 // known. The message of an error continues a sentence about the cell, as in "is not a whole
 // number".
 Result<std::int64_t> ParseWholeNumber(std::string_view cell, char decimal_mark);
+// Accepts the same notations for a number that may have decimals, and returns it as "-1234.5".
+Result<std::string> NormalizeNumber(std::string_view cell, char decimal_mark);
 
 // Returns the cell in quotes for a message. A long cell is cut short.
 std::string QuoteCell(std::string_view cell);

@@ -64,6 +64,17 @@ void CheckWritten(std::string_view text, char separator) {
   }
 }
 
+void CheckExact(std::string_view text, char separator) {
+  Writer writer(separator);
+  writer.Text("x").ExactText(text).Number(1).EndRow();
+  const std::string file = writer.Take();
+  const Row row = Reader(file, separator).Next();
+  HF_CHECK(row.cells.size() == 3 && ReadExactText(row.cells[1]) == text, "exact text is restored");
+  for (const char assumed : {',', ';', '\t'}) {
+    CheckNoFormula(file, assumed);
+  }
+}
+
 void CheckNumber(std::string_view cell) {
   const Result<std::int64_t> guessed = ParseWholeNumber(cell, 0);
   for (const char mark : {'.', ','}) {
@@ -83,6 +94,7 @@ void CheckProperties(std::string_view bytes) {
   }
   for (const char separator : {',', ';', '\t'}) {
     CheckWritten(bytes, separator);
+    CheckExact(bytes, separator);
   }
   CheckNumber(bytes);
 }

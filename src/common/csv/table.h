@@ -34,6 +34,8 @@ class Table {
   Result<std::optional<Row>> Next();
 
   char separator() const { return separator_; }
+  // Returns whether the file has the wanted column with this index.
+  bool HasColumn(std::size_t column) const { return positions_.at(column).has_value(); }
   // Returns the names in the header that belong to no wanted column.
   std::vector<std::string> GetIgnoredNames() const;
 

@@ -5,6 +5,8 @@
 #include <array>
 #include <utility>
 
+#include <fmt/core.h>
+
 #include "common/base/check.h"
 #include "common/base/escape.h"
 #include "common/base/utf8.h"
@@ -35,6 +37,42 @@ std::string DisarmFormulas(std::string_view text, char separator) {
   return safe;
 }
 
+// Returns whether a spreadsheet may save the text differently, because it takes it for a number or
+// a date. That does not happen to short whole numbers and IPv4 addresses.
+bool LooksNumeric(std::string_view text) {
+  constexpr std::size_t kDigitsShownMax = 11;
+  if (text.find_first_not_of("0123456789") == std::string_view::npos) {
+    return text.size() > kDigitsShownMax || (text.size() > 1 && text.front() == '0');
+  }
+  return text.find_first_of("0123456789.") == 0 &&
+         text.find_first_not_of("0123456789.,:/%eE+- ") == std::string_view::npos &&
+         std::count(text.begin(), text.end(), '.') < 3;
+}
+
+bool NeedsTextMark(std::string_view text, char separator) {
+  return text.starts_with('\'') || TrimBlanks(text) != text || EscapeLine(text) != text ||
+         DisarmFormulas(text, separator) != text || LooksNumeric(text) ||
+         IsSpreadsheetError(text) || IsSumLabel(text);
+}
+
+// After the mark, nothing may begin another cell, be trimmed, or look like an escape.
+std::string MarkAsText(std::string_view text) {
+  std::string marked = "'";
+  while (!text.empty()) {
+    const std::string_view letter = text.substr(0, std::max<std::size_t>(1, Utf8Length(text)));
+    text.remove_prefix(letter.size());
+    if (letter.find_first_of(",;\\") != 0 && EscapeLine(letter) == letter &&
+        !(text.empty() && TrimBlanks(letter).empty())) {
+      marked += letter;
+      continue;
+    }
+    for (const char byte : letter) {
+      marked += fmt::format("\\x{:02x}", static_cast<unsigned char>(byte));
+    }
+  }
+  return marked;
+}
+
 }  // namespace
 
 Writer::Writer(char separator) : separator_(separator) {
@@ -48,8 +86,15 @@ void Writer::BeginCell() {
 }
 
 Writer& Writer::Text(std::string_view text) {
+  return AddCell(DisarmFormulas(EscapeDocument(text), separator_));
+}
+
+Writer& Writer::ExactText(std::string_view text) {
+  return NeedsTextMark(text, separator_) ? AddCell(MarkAsText(text)) : AddCell(text);
+}
+
+Writer& Writer::AddCell(std::string_view safe) {
   BeginCell();
-  const std::string safe = DisarmFormulas(EscapeDocument(text), separator_);
   if (safe.find_first_of(",;\t\n\"") == std::string::npos) {
     out_ += safe;
     return *this;

@@ -18,6 +18,9 @@ class Writer {
   // Adds a cell of text. An apostrophe is put before a leading =, +, - or @, and control characters
   // are escaped as in common/base/escape.h.
   Writer& Text(std::string_view text);
+  // Adds text that ReadExactText() restores, also after a spreadsheet has saved it. Text that would
+  // be changed or evaluated on the way gets an apostrophe in front.
+  Writer& ExactText(std::string_view text);
   // Adds a cell that a spreadsheet can sum, even if it is negative.
   Writer& Number(std::int64_t number);
   void EndRow();
@@ -27,6 +30,7 @@ class Writer {
 
  private:
   void BeginCell();
+  Writer& AddCell(std::string_view safe);
 
   const char separator_;
   std::string out_;

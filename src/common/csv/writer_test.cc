@@ -6,6 +6,7 @@
 
 #include <gtest/gtest.h>
 
+#include "common/csv/cell.h"
 #include "common/csv/properties.h"
 
 namespace holdfast::csv {
@@ -34,6 +35,24 @@ TEST(Writer, TextNeverBecomesAFormula) {
   EXPECT_EQ(WriteCell("\r=1"), "\\u000d=1");
   EXPECT_EQ(WriteCell("a;=1"), "\"a;'=1\"");
   EXPECT_EQ(WriteCell("a-b@c, -1"), "\"a-b@c, -1\"");
+}
+
+TEST(Writer, ExactTextIsMarkedOnlyIfItCouldChange) {
+  for (const auto& [text, cell] : {std::pair{"acme", "acme"},
+                                   {"4711", "4711"},
+                                   {"10.0.0.1", "10.0.0.1"},
+                                   {"a\\x41", "a\\x41"},
+                                   {"007", "'007"},
+                                   {"1234567890123456", "'1234567890123456"},
+                                   {"1e5", "'1e5"},
+                                   {"+4930", "'+4930"},
+                                   {"'a", "''a"},
+                                   {"\t=1;\\ ", R"('\x09=1\x3b\x5c\x20)"}}) {
+    Writer writer;
+    writer.ExactText(text).EndRow();
+    EXPECT_EQ(writer.Take(), std::string(cell) + "\r\n");
+    EXPECT_EQ(ReadExactText(cell), text);
+  }
 }
 
 TEST(Properties, HoldForSeededRandomFiles) {
