@@ -1,6 +1,7 @@
 #include "client/library/call.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "common/base/check.h"
 #include "common/base/planted.h"
@@ -35,7 +36,7 @@ std::optional<AttemptOrder> Call::Poll(BootTime now) {
         MakeError(ErrorCode::kUnavailable, "the timeout expired before the first attempt")));
     return std::nullopt;
   }
-  if (now < next_send_) {
+  if (now < next_send_ || (sent_.empty() && !PassOutage(now))) {
     return std::nullopt;
   }
   if (outstanding_) {
@@ -55,6 +56,53 @@ std::optional<AttemptOrder> Call::Poll(BootTime now) {
   outstanding_ = true;
   return AttemptOrder{attempt.id, endpoint_,
                       std::min(options_.deadline, now + AttemptTimeout(now))};
+}
+
+bool Call::WaitsForBudget() const {
+  const bool hurries =
+      options_.on_outage != OnOutage::kRetry && failures_ < shared_.endpoints.count();
+  return options_.waits_for_budget && !options_.urgent && !hurries;
+}
+
+bool Call::PassOutage(BootTime now) {
+  if (options_.on_outage == OnOutage::kRetry || !shared_.outage.error().has_value()) {
+    return true;
+  }
+  is_probe_ = shared_.outage.TryBeginProbe(now);
+  if (!is_probe_) {
+    Finish(*shared_.outage.error());
+  }
+  return is_probe_;
+}
+
+bool Call::RecordForOutage(const Failure& failure, BootTime now) {
+  absent_at_.reset();
+  if (options_.on_outage == OnOutage::kRetry) {
+    return false;
+  }
+  if (failure.kind == FailureKind::kFinal || failure.error.code == ErrorCode::kOverloaded) {
+    shared_.outage.RecordResponse();
+    EndProbe();
+    return false;
+  }
+  // A connection that breaks says nothing about the next one, but silence does.
+  const BootTime sent = sent_.back().at;
+  const Duration allowed = std::min(options_.attempt_timeout, options_.deadline - sent);
+  if (failure.kind == FailureKind::kUnknown && now - sent < allowed - allowed / 10) {
+    return false;
+  }
+  absent_at_ = now;
+  shared_.outage.RecordFailure(endpoint_, failure.unreachable, now);
+  shared_.endpoints.Failed(endpoint_, now);
+  return is_probe_ || options_.on_outage == OnOutage::kFailAfterOneRound
+             ? shared_.outage.HaveAllFailedSince(first_sent_)
+             : shared_.outage.AreAllUnreachableSince(first_sent_);
+}
+
+void Call::EndProbe() {
+  if (std::exchange(is_probe_, false)) {
+    shared_.outage.EndProbe();
+  }
 }
 
 // No attempt follows one that is close to the deadline, because it would have no time to complete.
@@ -99,6 +147,8 @@ ReplyTiming Call::OnReply(AttemptId attempt, BootTime now) {
   error_.reset();
   outstanding_ = false;
   shared_.budget.Succeeded();
+  shared_.outage.RecordResponse();
+  EndProbe();
   return ReplyTiming{.first_sent = first_sent_, .sent = found->at, .received = now};
 }
 
@@ -111,7 +161,8 @@ void Call::OnFailure(AttemptId attempt, const Failure& failure, BootTime now) {
   last_failure_ = failure.error;
   may_have_been_done_ |= failure.kind == FailureKind::kUnknown && options_.repeat != Repeat::kRead;
   const bool cannot_repeat = options_.repeat == Repeat::kOnce && may_have_been_done_;
-  if (failure.kind == FailureKind::kFinal || cannot_repeat) {
+  const bool gives_up = RecordForOutage(failure, now);
+  if (failure.kind == FailureKind::kFinal || cannot_repeat || gives_up) {
     Finish(failure.error);
     return;
   }
@@ -150,6 +201,10 @@ Duration Call::Pause() {
 
 void Call::Finish(const Error& why) {
   error_ = why;
+  if (absent_at_.has_value()) {
+    shared_.outage.RecordFailedCall(why, *absent_at_);
+  }
+  EndProbe();
   if (may_have_been_done_) {
     error_->code = ErrorCode::kUnknownOutcome;
   } else if (why.code == ErrorCode::kUnknownOutcome) {

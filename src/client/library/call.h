@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "client/library/lease_deadline.h"
+#include "client/library/outage_detector.h"
 #include "client/library/random.h"
 #include "client/library/retry.h"
 #include "client/library/watermark.h"
@@ -42,7 +43,8 @@ enum class FailureKind {
 struct Failure {
   FailureKind kind = FailureKind::kUnknown;
   Error error;
-  Duration retry_after{};  // when the service asks for a pause
+  Duration retry_after{};    // when the service asks for a pause
+  bool unreachable = false;  // No connection could be made.
 };
 
 // Returns whether later attempts should avoid the connection of this one. Behind a load balancer,
@@ -56,13 +58,25 @@ enum class Repeat {
   kOnce,        // may have an effect of its own: never sent again once it may have arrived
 };
 
+// When a call gives up before its deadline. Except with kRetry, it also fails without an attempt
+// during a known outage.
+enum class OnOutage {
+  kRetry,
+  kFailIfUnreachable,  // When no endpoint has accepted a connection.
+  kFailAfterOneRound,  // When every endpoint has failed.
+};
+
 // What all calls of one client share.
 struct CallShared {
   CallShared(RandomSource& random_source, std::size_t endpoint_count)
-      : random(random_source), endpoints(endpoint_count), identity(random_source.Draw()) {}
+      : random(random_source),
+        endpoints(endpoint_count),
+        outage(endpoint_count),
+        identity(random_source.Draw()) {}
 
   RandomSource& random;
   EndpointSet endpoints;
+  OutageDetector outage;
   RetryBudget budget;
   ClientIdentity identity;
   std::uint64_t attempts_made = 0;
@@ -84,6 +98,7 @@ struct CallOptions {
   // Unless this is zero, an attempt that has been silent for so long is followed by another one. It
   // stays open meanwhile, so that a waiter is never detached.
   Duration resend_after{};
+  OnOutage on_outage = OnOutage::kRetry;
 };
 
 struct AttemptOrder {
@@ -108,6 +123,8 @@ class Call {
   ReplyTiming OnReply(AttemptId attempt, BootTime now);
   // Failures of attempts that are over already are ignored.
   void OnFailure(AttemptId attempt, const Failure& failure, BootTime now);
+  // The owner must call this if it drops a call that is still running.
+  void Abandon() { EndProbe(); }
 
   bool running() const { return !answered_ && !error_.has_value(); }
   bool answered() const { return answered_; }
@@ -126,7 +143,12 @@ class Call {
     BootTime at{};
   };
 
-  bool WaitsForBudget() const { return options_.waits_for_budget && !options_.urgent; }
+  bool WaitsForBudget() const;
+  // Returns false, and ends the call, if it may not be sent because of an outage.
+  bool PassOutage(BootTime now);
+  // Tells the detector of a failure. Returns whether the call should give up.
+  bool RecordForOutage(const Failure& failure, BootTime now);
+  void EndProbe();
   BootTime ResendTime() const;
   Duration AttemptTimeout(BootTime now) const;
   Duration Pause();
@@ -144,6 +166,9 @@ class Call {
   std::size_t failures_ = 0;
   bool may_have_been_done_ = false;
   bool answered_ = false;
+  bool is_probe_ = false;
+  // When the latest attempt failed, if that was a sign of an outage.
+  std::optional<BootTime> absent_at_;
   std::optional<Error> last_failure_;
   std::optional<Error> error_;
 };

@@ -11,7 +11,6 @@
 #include "client/library/quota_impl.h"
 #include "client/library/sharing.h"
 #include "client/library/wire.h"
-#include "client/library/wire_central.h"
 #include "client/library/wire_inspection.h"
 
 namespace holdfast::client {
@@ -412,44 +411,6 @@ Result<PoolPage> Client::ListPools(const std::string& prefix, const std::string&
   return impl_->Ask<PoolPage>(
       Repeat::kRead, EncodeListPools(impl_->NamespaceOr(namespace_name), prefix, page_token),
       DecodeListPools);
-}
-
-Result<SetCentralPoolResult> Client::SetCentralPool(const std::string& pool, const LimitSpec& spec,
-                                                    const std::string& namespace_name) {
-  return impl_->Ask(Repeat::kIdempotent,
-                    EncodeSetCentralPool(impl_->NamespaceOr(namespace_name), pool, spec),
-                    DecodeSetCentralPool);
-}
-
-Result<bool> Client::DropCentralPool(const std::string& pool, const std::string& namespace_name) {
-  // A second attempt could delete a pool that someone has just created again.
-  return impl_->Ask(Repeat::kOnce, EncodeDropCentralPool(impl_->NamespaceOr(namespace_name), pool),
-                    DecodeDropCentralPool);
-}
-
-Result<CentralPool> Client::DescribeCentralPool(const std::string& pool, const std::string& key,
-                                                const std::string& namespace_name) {
-  return impl_->Ask(Repeat::kRead,
-                    EncodeDescribeCentralPool(impl_->NamespaceOr(namespace_name), pool, key),
-                    DecodeDescribeCentralPool);
-}
-
-Result<CentralPoolPage> Client::ListCentralPools(const std::string& prefix,
-                                                 const std::string& page_token,
-                                                 const std::string& namespace_name) {
-  return impl_->Ask(Repeat::kRead,
-                    EncodeListCentralPools(impl_->NamespaceOr(namespace_name), prefix, page_token),
-                    DecodeListCentralPools);
-}
-
-Result<TakeResult> Client::Take(const std::vector<Price>& prices,
-                                const std::string& namespace_name) {
-  return impl_->TakeOnce(EncodeTake(impl_->NamespaceOr(namespace_name), prices), prices,
-                         DecodeTake);
-}
-
-Result<TakeResult> Client::Allow(const std::vector<Price>& prices) {
-  return impl_->TakeOnce(EncodeAllow(prices), prices, DecodeAllow);
 }
 
 }  // namespace holdfast::client

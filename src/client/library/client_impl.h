@@ -3,9 +3,11 @@
 #pragma once
 
 #include <algorithm>
+#include <atomic>
 #include <functional>
 #include <future>
 #include <memory>
+#include <optional>
 #include <stop_token>
 #include <string>
 #include <thread>
@@ -32,26 +34,34 @@ class Client::Impl {
   using AtEnd = std::function<void(const Result<SingleCall::Answer>&, BootTime now)>;
 
   struct WaitOptions {
-    Duration wait{};                     // How long the request may wait in a queue.
-    Duration timeout = Duration::max();  // The client's own timeout applies if it is shorter.
+    Duration wait{};                    // How long the request may wait in a queue.
+    std::optional<Duration> timeout{};  // It replaces the client's own.
     bool (*needs_retry)(const std::string&) = nullptr;
     std::stop_token stop = {};
+    OnOutage on_outage = OnOutage::kRetry;
   };
 
   Result<SingleCall::Answer> Wait(Repeat repeat, const WaitOptions& how, const Make& make,
                                   const AtEnd& at_end) {
     const Duration wait = how.wait;
+    const Duration timeout = how.timeout.value_or(options.timeout);
+    // A call makes no attempt in the last tenth of an attempt's time, which would be all of a short
+    // timeout.
+    const Duration attempt_timeout = how.on_outage == OnOutage::kRetry
+                                         ? options.attempt_timeout
+                                         : std::min(options.attempt_timeout, timeout);
     const auto running = std::make_shared<std::weak_ptr<SingleCall>>();
     const auto promise = std::make_shared<std::promise<Result<SingleCall::Answer>>>();
     auto answer = promise->get_future();
     runner.Post([&, promise] {
       const BootTime now = runner.Now();
       const CallOptions call{.repeat = repeat,
-                             .attempt_timeout = wait + options.attempt_timeout,
-                             .deadline = now + wait + std::min(how.timeout, options.timeout),
+                             .attempt_timeout = wait + attempt_timeout,
+                             .deadline = now + wait + timeout,
                              .resend_after = wait > Duration::zero()
                                                  ? runner.shared().wait_resend_interval
-                                                 : Duration::zero()};
+                                                 : Duration::zero(),
+                             .on_outage = how.on_outage};
       const RawRequest request = make(now);
       const auto single = std::make_shared<SingleCall>(
           runner.shared(), request, call,
@@ -98,18 +108,13 @@ class Client::Impl {
   template <typename T>
   Result<T> Ask(Repeat repeat, const RawRequest& request, Result<T> (*decode)(std::string_view),
                 Duration timeout = Duration::max(), const std::stop_token& stop = {}) {
-    return Decode(
-        Wait(repeat, {.timeout = timeout, .stop = stop}, [&](BootTime) { return request; }, {}),
-        decode);
+    return Decode(Wait(repeat, {.timeout = std::min(timeout, options.timeout), .stop = stop},
+                       [&](BootTime) { return request; }, {}),
+                  decode);
   }
 
-  // A take has no request id, so a second attempt could spend the tokens twice.
-  Result<TakeResult> TakeOnce(const RawRequest& request, const std::vector<Price>& prices,
-                              Result<TakeResult> (*decode)(std::string_view,
-                                                           const std::vector<Price>&)) {
-    const auto answer = Wait(Repeat::kOnce, WaitOptions(), [&](BootTime) { return request; }, {});
-    return answer.ok() ? decode(answer->body, prices) : answer.error();
-  }
+  // A rate limit request to a server or to an agent. See take.cc.
+  class TakeCall;
 
   // A verb with a request id. Ids that the client made are under its watermark; so is one that
   // stayed unresolved and is asked again.
@@ -201,6 +206,8 @@ class Client::Impl {
   }
 
   const ClientOptions options;
+  // Whether an endpoint has shown that it is newer than release 0.2.0, and so knows turns.
+  std::atomic<bool> knows_turns{false};
   Runner runner;
 };
 

@@ -77,7 +77,8 @@ Failure Classify(const WireFailure& failure) {
   }
   if (!failure.sent) {
     return Failure{.kind = FailureKind::kNothingDone,
-                   .error = MakeError(ErrorCode::kUnavailable, failure.message)};
+                   .error = MakeError(ErrorCode::kUnavailable, failure.message),
+                   .unreachable = true};
   }
   switch (failure.grpc_code) {
     case kInvalidArgument:

@@ -35,6 +35,7 @@ class SingleCall : public Machine {
   // Ends the call without its response. Advance must follow.
   void Abandon() {
     if (!std::exchange(done_, true)) {
+      call_.Abandon();
       completion_(MakeError(ErrorCode::kUnknownOutcome, "the call was stopped"));
     }
   }

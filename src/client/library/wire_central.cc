@@ -5,6 +5,7 @@
 #include <array>
 
 #include "client/library/decode_parts.h"
+#include "client/library/take_result.h"
 #include "common/base/errors.h"
 #include "common/base/limit_key.h"
 #include "holdfast/v1/agent.pb.h"
@@ -60,14 +61,69 @@ TakeRefusal RefusalOfVerdict(v1::TakeResult::Verdict verdict) {
   }
 }
 
-PriceResult ReadPriceResult(const v1::TakeResult& from) {
-  return {.refusal = RefusalOfVerdict(from.verdict()),
-          .mode = LimitMode::kCentral,
+// Adds the fields that the results of a server and of an agent have in common.
+template <typename Message>
+DecidedBucket WithUsage(PriceResult result, const Message& from, const v1::LimitSpec& limit) {
+  DecidedBucket bucket{
+      .result = result, .spec = ReadLimitSpec(limit), .window_end = from.window_end()};
+  const LimitSpec& spec = bucket.spec;
+  const bool is_known = spec.window != LimitWindow::kNone || spec.burst > 0 ||
+                        (spec.period_seconds > 0 && result.mode != LimitMode::kLeased);
+  if (!is_known || IsUndecided(result.refusal)) {
+    return bucket;
+  }
+  const std::uint64_t capacity = spec.window == LimitWindow::kNone ? spec.burst : spec.tokens;
+  bucket.result.limit = capacity;
+  if (result.mode != LimitMode::kLeased) {
+    // Release 0.2.0 reports only what is left.
+    const bool has_count =
+        from.used() > 0 || from.window_end() != 0 || result.refusal == TakeRefusal::kKeyLimit;
+    bucket.result.used =
+        has_count ? from.used() : capacity - std::min(capacity, result.remaining) + result.debt;
+  }
+  if (from.window_end() != from.window_start()) {
+    bucket.result.window = from.window_start();
+  }
+  return bucket;
+}
+
+DecidedBucket ReadCentralBucket(const v1::TakeResult& from, const v1::LimitSpec& pool) {
+  return WithUsage({.refusal = RefusalOfVerdict(from.verdict()),
+                    .mode = LimitMode::kCentral,
+                    .remaining = from.remaining(),
+                    .debt = from.debt(),
+                    .capped = from.capped(),
+                    .retry_after = DurationOf(from.retry_after()),
+                    .reset_after = DurationOf(from.reset_after())},
+                   from, from.has_limit() ? from.limit() : pool);
+}
+
+WindowUsage ReadWindowUsage(const v1::WindowUsage& from) {
+  return {.used = from.used(),
+          .limit = from.limit(),
           .remaining = from.remaining(),
-          .debt = from.debt(),
-          .capped = from.capped(),
-          .retry_after = DurationOf(from.retry_after()),
-          .reset_after = DurationOf(from.reset_after())};
+          .start = from.start(),
+          .end = from.end()};
+}
+
+KeyUsage ReadKeyUsage(const v1::KeyUsage& from) {
+  KeyUsage to{.key = from.key(),
+              .key_hash = from.key_hash(),
+              .plan = {},
+              .current = ReadWindowUsage(from.current()),
+              .previous = {},
+              .reset_after = DurationOf(from.reset_after())};
+  if (from.has_plan()) {
+    const v1::KeyPlan& plan = from.plan();
+    to.plan = {.tokens = plan.has_tokens() ? std::optional(plan.tokens()) : std::nullopt,
+               .period_seconds = plan.period_seconds(),
+               .burst = plan.burst(),
+               .start_day = plan.start_day()};
+  }
+  if (from.has_previous()) {
+    to.previous = ReadWindowUsage(from.previous());
+  }
+  return to;
 }
 
 // Returns an error if the verdict is a mistake of the caller.
@@ -89,6 +145,10 @@ Status CheckVerdict(v1::TakeResult::Verdict verdict, const Price& price) {
       return InvalidArgument(
           "cost", "at most what a full bucket holds",
           "the cost exceeds the limit of " + pool + ", so the request can never be admitted");
+    case v1::TakeResult::WAIT_FORBIDDEN:
+      return InvalidArgument("wait", "only for token buckets that have the same key",
+                             "the request cannot reserve a turn: it needs a token bucket (a pool "
+                             "with --rate), and all of its token buckets need the same key");
     default:
       return {};
   }
@@ -102,9 +162,14 @@ CentralPool ReadCentralPool(const v1::CentralPool& from) {
                  .keys = from.keys(),
                  .bucket = {},
                  .rates = {from.rates().requests(), from.rates().refused()},
-                 .busiest_keys = {}};
+                 .busiest_keys = {},
+                 .plans = from.plans(),
+                 .store_keys = from.store_keys()};
+  if (from.has_usage()) {
+    to.usage = ReadKeyUsage(from.usage());
+  }
   if (from.has_bucket()) {
-    to.bucket = ReadPriceResult(from.bucket());
+    to.bucket = ReadCentralBucket(from.bucket(), from.spec()).result;
   }
   for (const v1::CentralPool::BusyKey& busy : from.busiest_keys()) {
     to.busiest_keys.push_back({busy.key(), {busy.rates().requests(), busy.rates().refused()}});
@@ -118,20 +183,20 @@ void WritePrices(const std::vector<Price>& prices, Message& request) {
   for (const Price& price : prices) {
     auto& to = *request.add_prices();
     to.set_pool(price.pool);
-    to.set_key(ToStoredKey(price.key));
+    to.set_key(price.hash_key ? HashLimitKey(price.key) : ToStoredKey(price.key));
     to.set_cost(price.cost);
     to.set_action(static_cast<decltype(to.action())>(price.action));
-  }
-}
-
-void AddPriceResult(const PriceResult& price, TakeResult& result) {
-  result.prices.push_back(price);
-  if (!result.admitted) {
-    result.retry_after = std::max(result.retry_after, price.retry_after);
+    if (price.window.has_value()) {
+      to.set_window(*price.window);
+    }
   }
 }
 
 }  // namespace
+
+std::string HashLimitKey(std::string_view key) {
+  return key.empty() ? std::string() : HashedKey(key);
+}
 
 const char* Name(LimitMode mode) {
   constexpr std::array kNames{"leased", "central", "local"};
@@ -146,11 +211,14 @@ const char* Name(TakeRefusal refusal) {
 }
 
 RawRequest EncodeSetCentralPool(const std::string& namespace_name, const std::string& pool,
-                                const LimitSpec& spec) {
+                                const LimitSpec& spec, std::optional<bool> store_keys) {
   v1::SetCentralPoolRequest request;
   request.set_namespace_(namespace_name);
   request.set_pool(pool);
   WriteLimitSpec(spec, *request.mutable_spec());
+  if (store_keys.has_value()) {
+    request.set_store_keys(*store_keys);
+  }
   return Raw("/holdfast.v1.CentralQuota/SetCentralPool", request);
 }
 
@@ -179,16 +247,57 @@ RawRequest EncodeListCentralPools(const std::string& namespace_name, const std::
   return Raw("/holdfast.v1.CentralQuota/ListCentralPools", request);
 }
 
-RawRequest EncodeTake(const std::string& namespace_name, const std::vector<Price>& prices) {
+RawRequest EncodeSetKeyPlans(const std::string& namespace_name, const std::string& pool,
+                             const std::vector<KeyPlanChange>& changes) {
+  v1::SetKeyPlansRequest request;
+  request.set_namespace_(namespace_name);
+  request.set_pool(pool);
+  for (const KeyPlanChange& change : changes) {
+    v1::SetKeyPlansRequest::Change& to = *request.add_changes();
+    to.set_key(ToStoredKey(change.key));
+    if (!change.plan.has_value()) {
+      continue;
+    }
+    v1::KeyPlan& plan = *to.mutable_plan();
+    if (change.plan->tokens.has_value()) {
+      plan.set_tokens(*change.plan->tokens);
+    }
+    plan.set_period_seconds(change.plan->period_seconds);
+    plan.set_burst(change.plan->burst);
+    plan.set_start_day(change.plan->start_day);
+  }
+  return Raw("/holdfast.v1.CentralQuota/SetKeyPlans", request);
+}
+
+RawRequest EncodeListKeyUsage(const ListKeyUsageRequest& request) {
+  v1::ListKeyUsageRequest to;
+  to.set_namespace_(request.namespace_name);
+  to.set_pool(request.pool);
+  to.set_page_size(request.page_size);
+  to.set_page_token(request.page_token);
+  to.set_only_plans(request.only_plans);
+  return Raw("/holdfast.v1.CentralQuota/ListKeyUsage", to);
+}
+
+RawRequest EncodeTake(const std::string& namespace_name, const std::vector<Price>& prices,
+                      Duration wait) {
   v1::TakeRequest request;
   request.set_namespace_(namespace_name);
   WritePrices(prices, request);
+  if (wait != Duration::zero()) {
+    for (v1::TakeRequest::Price& price : *request.mutable_prices()) {
+      WriteDuration(wait, *price.mutable_wait());
+    }
+  }
   return Raw("/holdfast.v1.CentralQuota/Take", request);
 }
 
-RawRequest EncodeAllow(const std::vector<Price>& prices) {
+RawRequest EncodeAllow(const std::vector<Price>& prices, Duration wait) {
   v1::AllowRequest request;
   WritePrices(prices, request);
+  if (wait != Duration::zero()) {
+    WriteDuration(wait, *request.mutable_wait());
+  }
   return Raw("/holdfast.v1.Agent/Allow", request);
 }
 
@@ -228,21 +337,50 @@ Result<CentralPoolPage> DecodeListCentralPools(std::string_view body) {
   return to;
 }
 
+Result<SetKeyPlansResult> DecodeSetKeyPlans(std::string_view body) {
+  v1::SetKeyPlansResponse from;
+  if (!Parse(body, from)) {
+    return Unreadable("SetKeyPlans");
+  }
+  return SetKeyPlansResult{.accepted = from.accepted(),
+                           .limit = from.limit(),
+                           .added = from.added(),
+                           .changed = from.changed(),
+                           .removed = from.removed()};
+}
+
+Result<KeyUsagePage> DecodeListKeyUsage(std::string_view body) {
+  v1::ListKeyUsageResponse from;
+  if (!Parse(body, from)) {
+    return Unreadable("ListKeyUsage");
+  }
+  KeyUsagePage to{.keys = {}, .next_page_token = from.next_page_token()};
+  for (const v1::KeyUsage& usage : from.keys()) {
+    to.keys.push_back(ReadKeyUsage(usage));
+  }
+  return to;
+}
+
 Result<TakeResult> DecodeTake(std::string_view body, const std::vector<Price>& prices) {
   v1::TakeResponse from;
   if (!Parse(body, from) || static_cast<std::size_t>(from.results_size()) != prices.size()) {
     return Unreadable("Take");
   }
-  TakeResult to{.admitted = from.admitted(), .prices = {}};
+  std::vector<DecidedBucket> buckets;
+  Duration turn_after{};
   for (const v1::TakeResult& result : from.results()) {
+    const Price& price = prices[buckets.size()];
     // A pool in shadow mode admits even a cost that exceeds its limit.
-    if (const Status valid = CheckVerdict(result.verdict(), prices[to.prices.size()]);
-        !valid.ok() && !to.admitted) {
+    if (const Status valid = CheckVerdict(result.verdict(), price);
+        !valid.ok() && !from.admitted()) {
       return valid.error();
     }
-    AddPriceResult(ReadPriceResult(result), to);
+    const auto pool = from.pools().find(price.pool);
+    buckets.push_back(ReadCentralBucket(
+        result, pool == from.pools().end() ? v1::LimitSpec::default_instance() : pool->second));
+    turn_after = std::max(turn_after, DurationOf(result.turn_after()));
   }
-  return to;
+  return MakeTakeResult(from.admitted(), prices, buckets, turn_after);
 }
 
 Result<TakeResult> DecodeAllow(std::string_view body, const std::vector<Price>& prices) {
@@ -250,25 +388,25 @@ Result<TakeResult> DecodeAllow(std::string_view body, const std::vector<Price>& 
   if (!Parse(body, from) || static_cast<std::size_t>(from.answers_size()) != prices.size()) {
     return Unreadable("Allow");
   }
-  TakeResult to{.admitted = from.allowed(), .prices = {}};
+  std::vector<DecidedBucket> buckets;
   for (const v1::AllowResponse::Answer& answer : from.answers()) {
-    if (!answer.not_found().empty() && !to.admitted) {
+    if (!answer.not_found().empty() && !from.allowed()) {
       return Error{ErrorCode::kNotFound, answer.not_found(), "pool",
                    "a pool that the agent serves"};
     }
     // The values of TakeRefusal up to kOther are those of the API.
     const auto refusal = static_cast<unsigned>(
         answer.refusal() != v1::AllowResponse::NONE ? answer.refusal() : answer.waived());
-    AddPriceResult({.refusal = static_cast<TakeRefusal>(
-                        std::min(refusal, static_cast<unsigned>(TakeRefusal::kOther))),
-                    .mode = static_cast<LimitMode>(answer.mode()),
-                    .remaining = answer.left(),
-                    .debt = answer.debt(),
-                    .retry_after = DurationOf(answer.retry_after()),
-                    .reset_after = DurationOf(answer.reset_after())},
-                   to);
+    buckets.push_back(WithUsage({.refusal = static_cast<TakeRefusal>(
+                                     std::min(refusal, static_cast<unsigned>(TakeRefusal::kOther))),
+                                 .mode = static_cast<LimitMode>(answer.mode()),
+                                 .remaining = answer.left(),
+                                 .debt = answer.debt(),
+                                 .retry_after = DurationOf(answer.retry_after()),
+                                 .reset_after = DurationOf(answer.reset_after())},
+                                answer, answer.limit()));
   }
-  return to;
+  return MakeTakeResult(from.allowed(), prices, buckets, DurationOf(from.turn_after()));
 }
 
 }  // namespace holdfast::client

@@ -226,8 +226,11 @@ class HOLDFAST_API Client {
 
   // --- central pools; from feature level 5, and kUnsupported from an older release ---
   // Creates the pool, or changes it. Its buckets keep what they have spent. Safe to repeat.
+  // `store_keys` sets whether the pool stores the text of keys that are longer than 15 bytes, so
+  // that ListKeyUsage() can show it. It needs feature level 6. Without it, that does not change.
   Result<SetCentralPoolResult> SetCentralPool(const std::string& pool, const LimitSpec& spec,
-                                              const std::string& namespace_name = {});
+                                              const std::string& namespace_name = {},
+                                              std::optional<bool> store_keys = {});
   // Deletes the pool and forgets its keys. Returns false if there is no such central pool.
   Result<bool> DropCentralPool(const std::string& pool, const std::string& namespace_name = {});
   // With a key, the result also describes that key's bucket.
@@ -237,17 +240,27 @@ class HOLDFAST_API Client {
   Result<CentralPoolPage> ListCentralPools(const std::string& prefix,
                                            const std::string& page_token = {},
                                            const std::string& namespace_name = {});
+  // Sets or removes the plans of 1 to 500 different keys, either all or none. The keys keep what
+  // they have spent. It needs feature level 6. Safe to repeat.
+  Result<SetKeyPlansResult> SetKeyPlans(const std::string& pool,
+                                        const std::vector<KeyPlanChange>& changes,
+                                        const std::string& namespace_name = {});
+  // Lists the keys that have a plan, or that have used something in the current or the previous
+  // window. Their order has no meaning.
+  Result<KeyUsagePage> ListKeyUsage(const ListKeyUsageRequest& request);
 
   // --- rate limit requests ---
   // Both methods decide 1 to 256 prices as one request. A refusal is a normal result. A mistake,
   // such as a missing key or an unknown pool, is an error that names the field, and spends nothing.
-  // A request is never sent twice, so after kUnknownOutcome the tokens may have been spent.
+  // A request is never sent twice, so after kUnknownOutcome the tokens may have been spent. A
+  // wait or a refund's window is kUnsupported at release 0.2.0, and spends nothing there.
   //
   // Asks a server, which decides central pools only. Either all prices are paid, or none.
-  Result<TakeResult> Take(const std::vector<Price>& prices, const std::string& namespace_name = {});
+  Result<TakeResult> Take(const std::vector<Price>& prices, const std::string& namespace_name = {},
+                          const TakeOptions& options = {});
   // Asks an agent, which decides leased, central and local limits in its own namespace. The
   // client's endpoint must be the agent's gRPC address.
-  Result<TakeResult> Allow(const std::vector<Price>& prices);
+  Result<TakeResult> Allow(const std::vector<Price>& prices, const TakeOptions& options = {});
 
  private:
   class Impl;

@@ -1,0 +1,48 @@
+// Decides when an outage begins and ends, and which call probes for its end.
+#include "client/library/outage_detector.h"
+
+#include <algorithm>
+
+#include "common/base/errors.h"
+
+namespace holdfast::client {
+
+void OutageDetector::RecordFailure(std::size_t endpoint, bool unreachable, BootTime now) {
+  failures_.at(endpoint) = EndpointFailure{.at = now, .unreachable = unreachable};
+}
+
+void OutageDetector::RecordFailedCall(const Error& error, BootTime now) {
+  if (HaveAllFailedSince(BootTime::min())) {
+    error_ =
+        MakeError(ErrorCode::kUnavailable,
+                  "the request was not sent, because an earlier one has failed: " + error.message);
+    next_probe_ = now + kCoolDown;
+  }
+}
+
+void OutageDetector::RecordResponse() {
+  std::fill(failures_.begin(), failures_.end(), std::nullopt);
+  error_.reset();
+}
+
+bool OutageDetector::HaveAllFailedSince(BootTime since) const {
+  return std::all_of(failures_.begin(), failures_.end(), [since](const auto& failure) {
+    return failure.has_value() && failure->at >= since;
+  });
+}
+
+bool OutageDetector::AreAllUnreachableSince(BootTime since) const {
+  return HaveAllFailedSince(since) &&
+         std::all_of(failures_.begin(), failures_.end(),
+                     [](const auto& failure) { return failure->unreachable; });
+}
+
+bool OutageDetector::TryBeginProbe(BootTime now) {
+  if (is_probing_ || now < next_probe_) {
+    return false;
+  }
+  is_probing_ = true;
+  return true;
+}
+
+}  // namespace holdfast::client

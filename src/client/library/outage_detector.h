@@ -1,0 +1,50 @@
+// Remembers that the service is away, so that rate limit requests do not each wait to find that
+// out. All calls of one client share it. It has no I/O and no clock, and is not thread-safe.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <vector>
+
+#include "common/base/time.h"
+#include "holdfast/result.h"
+
+namespace holdfast::client {
+
+class OutageDetector {
+ public:
+  // The time from a failed call to the next probe.
+  static constexpr Duration kCoolDown = Millis(250);
+
+  explicit OutageDetector(std::size_t endpoint_count) : failures_(endpoint_count) {}
+
+  // An attempt at this endpoint was not served.
+  void RecordFailure(std::size_t endpoint, bool unreachable, BootTime now);
+  // A call has given up. That is an outage if every endpoint has failed since the last response.
+  void RecordFailedCall(const Error& error, BootTime now);
+  // The service has responded, which ends an outage.
+  void RecordResponse();
+
+  bool HaveAllFailedSince(BootTime since) const;
+  bool AreAllUnreachableSince(BootTime since) const;
+
+  // During an outage, the error of the calls that are not sent.
+  const std::optional<Error>& error() const { return error_; }
+  // Returns whether a call may be sent despite the outage. If so, EndProbe() must follow.
+  bool TryBeginProbe(BootTime now);
+  void EndProbe() { is_probing_ = false; }
+
+ private:
+  struct EndpointFailure {
+    BootTime at{};
+    bool unreachable = false;
+  };
+
+  // For each endpoint, its latest failure since the last response of any of them.
+  std::vector<std::optional<EndpointFailure>> failures_;
+  std::optional<Error> error_;
+  BootTime next_probe_{};
+  bool is_probing_ = false;
+};
+
+}  // namespace holdfast::client

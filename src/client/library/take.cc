@@ -1,0 +1,161 @@
+// The methods of Client that ask for a rate limit decision: the call, what happens without an
+// answer, and the sleep until a turn.
+#include <algorithm>
+#include <condition_variable>
+#include <mutex>
+#include <utility>
+
+#include "client/library/client_impl.h"
+#include "client/library/take_result.h"
+#include "client/library/wire_central.h"
+
+namespace holdfast::client {
+namespace {
+
+constexpr Duration kTakeWaitMax = std::chrono::hours(24);
+
+OnOutage ToOnOutage(OnUnavailable choice) {
+  if (choice == OnUnavailable::kRetry) {
+    return OnOutage::kRetry;
+  }
+  return choice == OnUnavailable::kFail ? OnOutage::kFailIfUnreachable
+                                        : OnOutage::kFailAfterOneRound;
+}
+
+Status CheckTakeOptions(const TakeOptions& options) {
+  if (options.wait < Duration::zero() || options.wait > kTakeWaitMax) {
+    return InvalidArgument("wait", "0 to 24h", "the wait is out of range");
+  }
+  if (options.timeout.has_value() && *options.timeout <= Duration::zero()) {
+    return InvalidArgument("timeout", "more than 0", "the timeout is too short");
+  }
+  return {};
+}
+
+// Returns false if the sleep was stopped.
+bool SleepUnlessStopped(Duration time, const std::stop_token& stop) {
+  std::mutex mutex;
+  std::condition_variable_any never;
+  std::unique_lock lock(mutex);
+  never.wait_for(lock, stop, time, [] { return false; });
+  return !stop.stop_requested();
+}
+
+}  // namespace
+
+class Client::Impl::TakeCall {
+ public:
+  // A request to an agent has no namespace.
+  TakeCall(Impl& client, std::optional<std::string> namespace_name,
+           const std::vector<Price>& prices, const TakeOptions& options)
+      : client_(client),
+        namespace_name_(std::move(namespace_name)),
+        prices_(prices),
+        options_(options),
+        deadline_(client.runner.Now() +
+                  BoundedWait(options.timeout.value_or(client.options.timeout))) {}
+
+  Result<TakeResult> Run() {
+    if (const Status valid = CheckTakeOptions(options_); !valid.ok()) {
+      return valid.error();
+    }
+    if (options_.stop.stop_requested()) {
+      return Cancelled();
+    }
+    // A take has no request id, so a second attempt could spend the tokens twice.
+    const Status supported = CheckSupport();
+    const auto answer =
+        supported.ok() ? Send(Repeat::kOnce, prices_, options_.wait) : supported.error();
+    if (!answer.ok()) {
+      return options_.stop.stop_requested() ? Cancelled() : DecideWithoutService(answer.error());
+    }
+    Result<TakeResult> result = namespace_name_.has_value() ? DecodeTake(answer->body, prices_)
+                                                            : DecodeAllow(answer->body, prices_);
+    if (result.ok() && result->waited > Duration::zero() &&
+        !SleepUnlessStopped(result->waited, options_.stop)) {
+      return Cancelled();
+    }
+    return result;
+  }
+
+ private:
+  Result<SingleCall::Answer> Send(Repeat repeat, const std::vector<Price>& prices, Duration wait) {
+    RawRequest request = namespace_name_.has_value() ? EncodeTake(*namespace_name_, prices, wait)
+                                                     : EncodeAllow(prices, wait);
+    return client_.Wait(repeat,
+                        {.timeout = deadline_ - client_.runner.Now(),
+                         .stop = options_.stop,
+                         .on_outage = ToOnOutage(options_.on_unavailable)},
+                        [&request](BootTime /*now*/) { return std::move(request); }, {});
+  }
+
+  // Release 0.2.0 ignores a wait and a window, so it would refund to the wrong window. It is
+  // recognized by accepting a wait that is too long. That request costs nothing.
+  Status CheckSupport() {
+    const bool waits = options_.wait > Duration::zero();
+    const bool names_window = std::any_of(prices_.begin(), prices_.end(), [](const Price& price) {
+      return price.window.has_value();
+    });
+    if ((!waits && !names_window) || prices_.empty() || client_.knows_turns) {
+      return {};
+    }
+    const Price& first = prices_.front();
+    const auto answer =
+        Send(Repeat::kRead,
+             {{.pool = first.pool, .key = first.key, .cost = 0, .hash_key = first.hash_key}},
+             2 * kTakeWaitMax);
+    if (answer.ok()) {
+      return Error{ErrorCode::kUnsupported,
+                   std::string(waits ? "waiting for a turn" : "a refund to a window") + " needs " +
+                       (namespace_name_.has_value() ? "a server" : "an agent") +
+                       " newer than 0.2.0",
+                   waits ? "wait" : "window", "absent, until you upgrade"};
+    }
+    if (answer.error().code != ErrorCode::kInvalidArgument ||
+        !answer.error().field.ends_with("wait")) {
+      return answer.error();
+    }
+    client_.knows_turns = true;
+    return {};
+  }
+
+  Result<TakeResult> DecideWithoutService(const Error& error) const {
+    const bool allows = options_.on_unavailable == OnUnavailable::kAllow;
+    if (!allows && options_.on_unavailable != OnUnavailable::kDeny) {
+      return error;
+    }
+    // Clients can cause an overload, so it must not open the limit for them.
+    if (error.code == ErrorCode::kOverloaded) {
+      return MakeUndecidedResult(false, prices_, TakeRefusal::kOverloaded);
+    }
+    if (error.code != ErrorCode::kUnavailable && error.code != ErrorCode::kUnknownOutcome) {
+      return error;
+    }
+    const bool creates_tokens = std::any_of(prices_.begin(), prices_.end(), [](const Price& price) {
+      return price.action == TakeAction::kRefund || price.action == TakeAction::kReset;
+    });
+    return MakeUndecidedResult(allows && !creates_tokens, prices_, TakeRefusal::kUnavailable);
+  }
+
+  TakeResult Cancelled() const {
+    return {
+        .prices = std::vector<PriceResult>(prices_.size()), .counted = false, .cancelled = true};
+  }
+
+  Impl& client_;
+  const std::optional<std::string> namespace_name_;
+  const std::vector<Price>& prices_;
+  const TakeOptions& options_;
+  const BootTime deadline_;
+};
+
+Result<TakeResult> Client::Take(const std::vector<Price>& prices, const std::string& namespace_name,
+                                const TakeOptions& options) {
+  return Impl::TakeCall(*impl_, impl_->NamespaceOr(namespace_name), prices, options).Run();
+}
+
+Result<TakeResult> Client::Allow(const std::vector<Price>& prices, const TakeOptions& options) {
+  return Impl::TakeCall(*impl_, std::nullopt, prices, options).Run();
+}
+
+}  // namespace holdfast::client

@@ -1,0 +1,120 @@
+// Finds the binding price of a decision, and builds its HTTP headers.
+#include "client/library/take_result.h"
+
+#include <algorithm>
+#include <chrono>
+#include <string>
+#include <tuple>
+#include <utility>
+
+#include "common/base/clock.h"
+#include "common/base/rate_limit_headers.h"
+
+namespace holdfast::client {
+namespace {
+
+std::int64_t ToRetrySeconds(Duration retry_after) {
+  return std::max<std::int64_t>(std::chrono::ceil<std::chrono::seconds>(retry_after).count(), 1);
+}
+
+// Whether the bucket was not reached, so that it has neither paid nor refused.
+bool IsUncounted(TakeRefusal refusal) {
+  return IsUndecided(refusal) || refusal == TakeRefusal::kNoLease;
+}
+
+// The smallest rank binds. A bucket's own refusal comes before one that is caused by an outage.
+std::tuple<int, Duration, std::uint64_t> RankOf(bool admitted, const Price& price,
+                                                const PriceResult& result) {
+  if (!admitted && result.refusal != TakeRefusal::kNone) {
+    return {IsUncounted(result.refusal) ? 1 : 0, -result.retry_after, 0};
+  }
+  return {result.limit.has_value() ? 2 : 3, Duration::zero(),
+          result.remaining / (price.cost == 0 ? kOneToken : price.cost)};
+}
+
+std::uint64_t PeriodOf(const DecidedBucket& bucket) {
+  const LimitSpec& spec = bucket.spec;
+  if (spec.window == LimitWindow::kNone || spec.window == LimitWindow::kFixed) {
+    return spec.period_seconds;
+  }
+  if (bucket.result.window.has_value()) {
+    return static_cast<std::uint64_t>(bucket.window_end) -
+           static_cast<std::uint64_t>(*bucket.result.window);
+  }
+  return EstimateCalendarWindowSeconds(spec.window == LimitWindow::kYear,
+                                       spec.window_offset_seconds, bucket.result.reset_after,
+                                       WallNow());
+}
+
+BucketHeaderState HeaderStateOf(bool admitted, const DecidedBucket& bucket) {
+  const PriceResult& result = bucket.result;
+  BucketHeaderState state{
+      .tokens = bucket.spec.tokens,
+      .period = PeriodOf(bucket),
+      .burst = bucket.spec.burst,
+      .is_window = bucket.spec.window != LimitWindow::kNone,
+      .is_leased = result.mode == LimitMode::kLeased,
+      .remaining = result.refusal == TakeRefusal::kKeyLimit ? 0 : result.remaining,
+      .debt = result.debt,
+      .reset_after = result.reset_after};
+  if (!admitted && result.refusal != TakeRefusal::kNone) {
+    state.retry_seconds = ToRetrySeconds(result.retry_after);
+  }
+  return state;
+}
+
+void AddHeaders(const std::vector<Price>& prices, const std::vector<DecidedBucket>& buckets,
+                TakeResult& result) {
+  std::vector<BucketHeaderState> states;
+  for (std::size_t i = 0; i < buckets.size(); ++i) {
+    if (buckets[i].result.limit.has_value()) {
+      states.push_back(HeaderStateOf(result.admitted, buckets[i]));
+      states.back().pool =
+          prices.size() > 1 ? std::string_view(prices[i].pool) : std::string_view();
+    }
+  }
+  if (!states.empty()) {
+    RateLimitHeaders headers = FormatRateLimitHeaders(states);
+    result.headers.emplace_back("RateLimit", std::move(headers.limit));
+    result.headers.emplace_back("RateLimit-Policy", std::move(headers.policy));
+  }
+  if (!result.admitted) {
+    result.headers.emplace_back("Retry-After", std::to_string(ToRetrySeconds(result.retry_after)));
+  }
+}
+
+}  // namespace
+
+TakeResult MakeTakeResult(bool admitted, const std::vector<Price>& prices,
+                          const std::vector<DecidedBucket>& buckets, Duration turn_after) {
+  TakeResult result{
+      .admitted = admitted, .prices = {}, .waited = admitted ? turn_after : Duration::zero()};
+  std::size_t binding = 0;
+  for (std::size_t i = 0; i < buckets.size(); ++i) {
+    const PriceResult& price = buckets[i].result;
+    result.prices.push_back(price);
+    if (i == 0 ||
+        RankOf(admitted, prices[i], price) < RankOf(admitted, prices[binding], result.binding)) {
+      binding = i;
+      result.binding = price;
+    }
+    if (!admitted) {
+      result.retry_after = std::max(result.retry_after, price.retry_after);
+    } else if (IsUncounted(price.refusal)) {
+      result.counted = false;
+    }
+  }
+  result.counted = result.counted && !IsUncounted(result.binding.refusal);
+  AddHeaders(prices, buckets, result);
+  return result;
+}
+
+TakeResult MakeUndecidedResult(bool admitted, const std::vector<Price>& prices,
+                               TakeRefusal reason) {
+  const DecidedBucket bucket{
+      .result = {.refusal = reason,
+                 .retry_after = admitted ? Duration::zero() : Duration(Seconds(1))}};
+  return MakeTakeResult(admitted, prices, std::vector(prices.size(), bucket), {});
+}
+
+}  // namespace holdfast::client
