@@ -146,6 +146,7 @@ Result<MilliTokens> InRange(const std::string& field, std::string_view text, Wid
 struct WrittenRate {
   Amount amount;
   bool negative = false;
+  bool has_unit = true;
   std::uint64_t period = 1;
   std::uint64_t months = 0;
 };
@@ -162,7 +163,7 @@ Result<WrittenRate> ReadWrittenRate(const std::string& field, std::string_view t
   }
   if (left.empty()) {
     if (amount->thousandths == 0 && amount->whole) {
-      return WrittenRate{};
+      return WrittenRate{.amount = {}, .has_unit = false};
     }
     return FieldError(field, text, kRateNotation,
                       fmt::format("has no unit of time: write {0}/s or {0}/min", number));
@@ -187,15 +188,50 @@ Result<WrittenRate> ReadWrittenRate(const std::string& field, std::string_view t
 }
 
 Result<ExactRate> ToExactRate(const std::string& field, std::string_view text,
-                              const WrittenRate& written) {
+                              const WrittenRate& written, MilliTokens least) {
   if (!written.amount.whole) {
     return FieldError(field, text, "whole thousandths of a token", "has too many decimals");
   }
-  const auto tokens = InRange(field, text, written.amount.thousandths, 1, ShowTokens);
+  const auto tokens =
+      InRange(field, text, written.amount.thousandths, written.negative ? 1 : least, ShowTokens);
   if (!tokens.ok()) {
     return tokens.error();
   }
   return ExactRate{*tokens, written.period};
+}
+
+Result<ExactRate> ReadExactRate(const std::string& field, std::string_view text,
+                                MilliTokens least) {
+  auto written = ReadWrittenRate(field, text);
+  if (!written.ok()) {
+    return written.error();
+  }
+  // The tokens of a long period can be out of range although those of one second are not.
+  if (Wide& tokens = written->amount.thousandths;
+      tokens > kMilliTokensMax && tokens % written->period == 0) {
+    tokens /= std::exchange(written->period, 1);
+  }
+  return ToExactRate(field, text, *written, least);
+}
+
+Result<WindowLimit> ReadWindowLimit(const std::string& field, std::string_view text,
+                                    MilliTokens least) {
+  const auto written = ReadWrittenRate(field, text);
+  if (!written.ok()) {
+    return written.error();
+  }
+  if (written->months > 1 && written->months != 12) {
+    return FieldError(field, text, "one month, one year, or a fixed length such as 90d",
+                      "spans several calendar months or years");
+  }
+  const auto rate = ToExactRate(field, text, *written, least);
+  if (!rate.ok()) {
+    return rate.error();
+  }
+  if (!written->has_unit) {
+    return FieldError(field, text, kRateNotation, "has no unit of time: write 0/month or 0/d");
+  }
+  return WindowLimit{*rate, written->months};
 }
 
 }  // namespace
@@ -240,32 +276,19 @@ Result<MilliTokens> ParseRate(const std::string& field, std::string_view text, M
 }
 
 Result<ExactRate> ParseExactRate(const std::string& field, std::string_view text) {
-  auto written = ReadWrittenRate(field, text);
-  if (!written.ok()) {
-    return written.error();
-  }
-  // The tokens of a long period can be out of range although those of one second are not.
-  if (Wide& tokens = written->amount.thousandths;
-      tokens > kMilliTokensMax && tokens % written->period == 0) {
-    tokens /= std::exchange(written->period, 1);
-  }
-  return ToExactRate(field, text, *written);
+  return ReadExactRate(field, text, 1);
+}
+
+Result<ExactRate> ParseExactRateOrZero(const std::string& field, std::string_view text) {
+  return ReadExactRate(field, text, 0);
 }
 
 Result<WindowLimit> ParseWindowLimit(const std::string& field, std::string_view text) {
-  const auto written = ReadWrittenRate(field, text);
-  if (!written.ok()) {
-    return written.error();
-  }
-  if (written->months > 1 && written->months != 12) {
-    return FieldError(field, text, "one month, one year, or a fixed length such as 90d",
-                      "spans several calendar months or years");
-  }
-  const auto rate = ToExactRate(field, text, *written);
-  if (!rate.ok()) {
-    return rate.error();
-  }
-  return WindowLimit{*rate, written->months};
+  return ReadWindowLimit(field, text, 1);
+}
+
+Result<WindowLimit> ParseWindowLimitOrZero(const std::string& field, std::string_view text) {
+  return ReadWindowLimit(field, text, 0);
 }
 
 Result<std::int64_t> ParseOffset(const std::string& field, std::string_view text) {

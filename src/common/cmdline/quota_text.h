@@ -34,6 +34,8 @@ struct ExactRate {
 // are s, min, h, d, week, month and year. The period is at most 10^9 seconds, and the tokens are at
 // most kMilliTokensMax. A kInvalidArgument error names `field` and its limit.
 Result<ExactRate> ParseExactRate(const std::string& field, std::string_view text);
+// The same, but it also accepts a rate of 0.
+Result<ExactRate> ParseExactRateOrZero(const std::string& field, std::string_view text);
 // Formats a rate so that it can be parsed again: "100/min", "5/15min", "1,000/30d".
 std::string ShowExactRate(ExactRate rate);
 // Formats seconds in the longest unit of a fixed length that divides them: "1min", "90s", "30d".
@@ -46,6 +48,7 @@ struct WindowLimit {
 };
 // Accepts the notation of ParseExactRate(). A month or a year means that of the calendar.
 Result<WindowLimit> ParseWindowLimit(const std::string& field, std::string_view text);
+Result<WindowLimit> ParseWindowLimitOrZero(const std::string& field, std::string_view text);
 
 // Parses a signed time such as "-5h", "+5h30m", "-05:00" or "4d", and returns its seconds.
 Result<std::int64_t> ParseOffset(const std::string& field, std::string_view text);

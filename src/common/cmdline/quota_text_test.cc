@@ -166,6 +166,16 @@ TEST(QuotaText, OnlyMonthsAndYearsAreCalendarWindows) {
   EXPECT_FALSE(ParseWindowLimit("limit", "86400000G/day").ok());
 }
 
+TEST(QuotaText, ALimitOfZeroMustBeAskedFor) {
+  EXPECT_EQ(*ParseExactRateOrZero("rate", "0/min"), (ExactRate{0, 60}));
+  EXPECT_EQ(ParseWindowLimitOrZero("limit", "0/month")->months, 1U);
+  EXPECT_FALSE(ParseWindowLimit("limit", "0/month").ok());
+  EXPECT_FALSE(ParseExactRateOrZero("rate", "-5/s").ok());
+  for (const char* text : {"0", "-5/month", "0.0001/month"}) {
+    EXPECT_FALSE(ParseWindowLimitOrZero("limit", text).ok()) << text;
+  }
+}
+
 TEST(QuotaText, ReadsOffsets) {
   for (const auto& [text, seconds] : {std::pair{"2h", 7200},
                                       {"-5h30m", -19'800},

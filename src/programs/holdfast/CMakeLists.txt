@@ -7,10 +7,12 @@ holdfast_module(cli
           region_output.cc region_demo_command.cc region_commands.cc server_verb.cc session_verbs.cc top_verb.cc
           ttl_warning.cc verify_verb.cc central_output.cc limit_replay.cc pool_lookup.cc pool_plan.cc
           quota_take_commands.cc inspection_commands.cc inspection_output.cc kubeconfig_command.cc cluster_access.cc
-          cluster_commands.cc cluster_setup_commands.cc sharing_output.cc
-  DEPS agent_daemon base client cluster_setup cmdline codec connect console core demo demo_console demo_locks
-       demo_quota demo_regions engine exec guard journal membership process quota_sim replication server storage supervisor verify
+          cluster_commands.cc cluster_setup_commands.cc sharing_output.cc key_plan.cc key_plan_file.cc
+          quota_plan_commands.cc quota_usage_command.cc usage_output.cc
+  DEPS agent_daemon base client cluster_setup cmdline codec connect console core csv demo demo_console demo_locks
+       demo_quota demo_regions engine exec guard journal limits membership process quota_sim replication server
+       storage supervisor verify
   LIBS absl::strings CLI11::CLI11 fmt::fmt nlohmann_json::nlohmann_json
-  TESTS limit_replay_test.cc pool_plan_test.cc quota_explain_test.cc)
+  TESTS key_plan_test.cc limit_replay_test.cc pool_plan_test.cc quota_explain_test.cc)
 
 holdfast_program(holdfast SOURCES main.cc DEPS cli LIBS absl::synchronization)

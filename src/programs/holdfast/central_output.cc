@@ -44,21 +44,25 @@ MilliTokens CapacityOf(const LimitSpec& spec) {
   return spec.window == LimitWindow::kNone ? spec.burst : spec.tokens;
 }
 
+LimitSpec WithPlan(LimitSpec spec, const client::KeyPlan& plan) {
+  spec.tokens = plan.tokens.value_or(spec.tokens);
+  if (plan.period_seconds != 0) {
+    spec.period_seconds = plan.period_seconds;
+    spec.burst = plan.burst;
+  }
+  return spec;
+}
+
+// Returns the limit of the bucket that was asked about.
+LimitSpec AppliedSpec(const client::CentralPool& pool) {
+  return pool.usage.has_value() && pool.usage->plan.has_value()
+             ? WithPlan(pool.spec, *pool.usage->plan)
+             : pool.spec;
+}
+
 // Rounds up, so that a caller who waits this long is not early.
 std::int64_t ToMillisRoundedUp(Duration time) {
   return std::chrono::ceil<std::chrono::milliseconds>(time).count();
-}
-
-// Unlike ShowDuration(), this counts days, because a window can last a year.
-std::string ShowWait(Duration time) {
-  const std::int64_t hours = std::chrono::floor<std::chrono::hours>(time).count();
-  return hours < 48 ? ShowDuration(Millis(ToMillisRoundedUp(time)))
-                    : fmt::format("{}d {}h", hours / 24, hours % 24);
-}
-
-Field WaitField(Format format, const std::string& name, Duration time) {
-  return format == Format::kJson ? Field{name + "_ms", ToMillisRoundedUp(time)}
-                                 : Field{name, ShowWait(time)};
 }
 
 Field MeasuredRateField(Format format, const std::string& name, double per_second) {
@@ -94,13 +98,19 @@ std::string WhyRefused(const client::CentralPool& pool) {
   if (!pool.bucket.has_value()) {
     return "each key has its own bucket: name a key to see whether it is refused";
   }
+  const LimitSpec applied = AppliedSpec(pool);
+  if (applied.tokens == 0) {
+    return "the limit is 0, so nothing is admitted until it is raised";
+  }
   if (pool.bucket->debt > 0) {
-    return fmt::format("charges have left a debt of {}, and a bucket in debt admits nothing",
+    return fmt::format("{} have left a debt of {}, and a bucket in debt admits nothing",
+                       applied.window == LimitWindow::kNone ? "charges or reserved turns"
+                                                            : "charges or a lowered limit",
                        ShowTokens(pool.bucket->debt));
   }
   if (pool.bucket->refusal == client::TakeRefusal::kNone) {
     return fmt::format("a request would be admitted now: {} of {} tokens are left",
-                       ShowTokens(pool.bucket->remaining), ShowTokens(CapacityOf(pool.spec)));
+                       ShowTokens(pool.bucket->remaining), ShowTokens(CapacityOf(applied)));
   }
   return pool.spec.window == LimitWindow::kNone ? "the tokens were spent faster than they refill"
                                                 : "the tokens of this window were spent";
@@ -115,12 +125,16 @@ Field AdmitsField(const LimitSpec& spec) {
 Object StateFields(Format format, const client::CentralPool& pool, const std::string& key) {
   Object fields;
   if (pool.spec.per_key) {
-    fields.push_back({"keys", pool.keys});
+    AppendFields(fields,
+                 {{"keys", pool.keys}, {"plans", pool.plans}, {"store_keys", pool.store_keys}});
   }
   fields.push_back(MeasuredRateField(format, "asked", pool.rates.requests));
   fields.push_back(MeasuredRateField(format, "refused", pool.rates.refused));
   if (!key.empty()) {
     fields.push_back({"key", key});
+  }
+  if (pool.usage.has_value() && pool.usage->plan.has_value()) {
+    fields.push_back(PlanField(format, *pool.usage->plan, pool.spec));
   }
   if (pool.bucket.has_value()) {
     AppendFields(fields, BucketFields(format, *pool.bucket));
@@ -130,6 +144,43 @@ Object StateFields(Format format, const client::CentralPool& pool, const std::st
 
 }  // namespace
 
+std::string ShowWait(Duration time) {
+  const std::int64_t hours = std::chrono::floor<std::chrono::hours>(time).count();
+  return hours < 48 ? ShowDuration(Millis(ToMillisRoundedUp(time)))
+                    : fmt::format("{}d {}h", hours / 24, hours % 24);
+}
+
+Field WaitField(Format format, const std::string& name, Duration time) {
+  return format == Format::kJson ? Field{name + "_ms", ToMillisRoundedUp(time)}
+                                 : Field{name, ShowWait(time)};
+}
+
+std::string PlanInWords(const client::KeyPlan& plan, const LimitSpec& pool) {
+  std::string words =
+      plan.tokens.has_value() ? ShowLimit(WithPlan(pool, plan)) : "the pool's limit";
+  if (plan.burst != 0) {
+    words += ", burst " + ShowTokens(plan.burst);
+  }
+  return plan.start_day == 0 ? words : fmt::format("{}, from day {}", words, plan.start_day);
+}
+
+Field PlanField(Format format, const client::KeyPlan& plan, const LimitSpec& pool) {
+  if (format != Format::kJson) {
+    return {"plan", PlanInWords(plan, pool)};
+  }
+  Object fields;
+  if (plan.tokens.has_value()) {
+    fields.push_back({"tokens_milli", *plan.tokens});
+  }
+  if (plan.period_seconds != 0) {
+    AppendFields(fields, {{"period_ms", plan.period_seconds * 1000}, {"burst_milli", plan.burst}});
+  }
+  if (plan.start_day != 0) {
+    fields.push_back({"start_day", plan.start_day});
+  }
+  return {"plan", std::move(fields)};
+}
+
 std::string ShowLimit(const LimitSpec& spec) {
   return spec.period_seconds == 0
              ? fmt::format("{}/{}", ShowTokens(spec.tokens), WindowName(spec.window))
@@ -138,6 +189,9 @@ std::string ShowLimit(const LimitSpec& spec) {
 
 std::string BoundInWords(const LimitSpec& spec) {
   const char* scope = spec.per_key ? " per key" : "";
+  if (spec.tokens == 0) {
+    return spec.per_key ? "nothing, except for keys with a plan" : "nothing";
+  }
   if (spec.window != LimitWindow::kNone) {
     return fmt::format("up to {}{} in each {}", ShowTokens(spec.tokens), scope,
                        WindowInWords(spec));
@@ -204,7 +258,15 @@ Object CentralRow(Format format, const client::CentralPool& pool) {
 }
 
 Object BucketFields(Format format, const client::PriceResult& bucket) {
-  Object fields = {{"remaining_milli", bucket.remaining}};
+  Object fields;
+  if (bucket.limit.has_value()) {
+    // Text would call it "limit", which is also the label of the pool's definition.
+    fields.push_back({.key = "limit_milli", .value = *bucket.limit, .json_only = true});
+  }
+  if (bucket.used.has_value()) {
+    fields.push_back({"used_milli", *bucket.used});
+  }
+  fields.push_back({"remaining_milli", bucket.remaining});
   if (format == Format::kJson || bucket.debt > 0) {
     fields.push_back({"debt_milli", bucket.debt});
   }
@@ -216,17 +278,25 @@ Object BucketFields(Format format, const client::PriceResult& bucket) {
     fields.push_back(WaitField(format, "retry_after", bucket.retry_after));
   }
   fields.push_back(WaitField(format, "reset_after", bucket.reset_after));
+  if (bucket.window.has_value()) {
+    fields.push_back({"window_start", *bucket.window});
+  }
   return fields;
 }
 
 Object ExplainCentral(Format format, const client::CentralPool& pool, const std::string& key) {
   Object output = {{"pool", pool.name}, {"mode", "central"}, {"why", WhyRefused(pool)}};
-  if (pool.bucket.has_value() && pool.bucket->refusal == client::TakeRefusal::kEmpty) {
+  const LimitSpec applied = AppliedSpec(pool);
+  if (pool.bucket.has_value() && pool.bucket->refusal == client::TakeRefusal::kEmpty &&
+      applied.tokens > 0) {
     const char* event = pool.spec.window == LimitWindow::kNone ? "one token is available in "
                                                                : "the next window begins in ";
     output.push_back({"next", event + ShowWait(pool.bucket->retry_after)});
   }
-  output.push_back(AdmitsField(pool.spec));
+  // The windows of a key with its own start day are not those of the pool, and its plan says so.
+  if (!pool.usage.has_value() || !pool.usage->plan.has_value()) {
+    output.push_back(AdmitsField(pool.spec));
+  }
   AppendFields(output, StateFields(format, pool, key));
   return output;
 }

@@ -17,6 +17,15 @@ std::string BoundInWords(const client::LimitSpec& spec);
 // Returns the JSON fields that define how much the limit admits.
 Object LimitFields(const client::LimitSpec& spec);
 
+// Formats a key's plan: as an object for JSON, and otherwise in words.
+Field PlanField(Format format, const client::KeyPlan& plan, const client::LimitSpec& pool);
+// Formats a plan as "5/s, burst 10" or "1,000/month, from day 15".
+std::string PlanInWords(const client::KeyPlan& plan, const client::LimitSpec& pool);
+// Formats a time to wait, rounded up. Unlike ShowDuration(), it counts days.
+std::string ShowWait(Duration time);
+// Formats such a time as the field `name`, which has the suffix _ms in JSON.
+Field WaitField(Format format, const std::string& name, Duration time);
+
 // Formats a pool's definition.
 Object CentralSummary(Format format, const std::string& name, const client::LimitSpec& spec);
 // Formats a pool's definition and state. `key` is the key that was asked about, or empty.

@@ -107,7 +107,7 @@ void AddFeatureLevelCommand(CommandLine& line) {
       .Number("LEVEL", *level,
               "Level to enable. 2: quota; 3: Redis locks and tokens for Redlock; 4: regions; 5: "
               "central pools, Kubernetes Leases and long lock names; 6: shared locks, jobs that "
-              "run once, "
+              "run once, plans of keys, usage by window, waiting for a turn, "
               "lifting a promotion block, and the cause of a dropped waiter")
       .Required()
       .Example("holdfast feature-level 2")

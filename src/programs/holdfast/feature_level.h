@@ -39,7 +39,21 @@ bool NeedsLevel(const Error& error);
 Status RaiseLevel(const Invocation& invocation, client::Client& client, std::uint32_t level,
                   const Error& refusal);
 
-// Does the same after a lock was refused because of its mode or its long name.
+// Sends a request that needs `level`, and sends it again if RaiseLevel() had to raise that.
+template <typename Send>
+auto SendAtLevel(const Invocation& invocation, client::Client& client, std::uint32_t level,
+                 const Send& send) -> decltype(send()) {
+  auto result = send();
+  if (result.ok() || !NeedsLevel(result.error())) {
+    return result;
+  }
+  if (const Status raised = RaiseLevel(invocation, client, level, result.error()); !raised.ok()) {
+    return raised.error();
+  }
+  return send();
+}
+
+// Does the same as RaiseLevel() after a lock was refused because of its mode or its long name.
 Status RaiseLevelForLock(const Invocation& invocation, client::Client& client,
                          const client::AcquireRequest& request, const Error& refusal);
 

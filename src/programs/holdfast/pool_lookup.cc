@@ -1,6 +1,7 @@
 // Asks the service for leased and for central pools.
 #include "programs/holdfast/pool_lookup.h"
 
+#include <algorithm>
 #include <iterator>
 #include <utility>
 
@@ -64,6 +65,21 @@ Result<AllPools> ListAllPools(client::Client& client, const std::string& prefix)
   return all;
 }
 
+Status VisitKeyUsage(client::Client& client, const std::string& pool, bool only_plans,
+                     const std::function<bool(const std::vector<client::KeyUsage>&)>& visit) {
+  client::ListKeyUsageRequest request{.pool = pool, .only_plans = only_plans, .page_size = 1000};
+  while (true) {
+    const auto page = client.ListKeyUsage(request);
+    if (!page.ok()) {
+      return page.error();
+    }
+    if (!visit(page->keys) || page->next_page_token.empty()) {
+      return {};
+    }
+    request.page_token = page->next_page_token;
+  }
+}
+
 int RefusePool(const Invocation& invocation, const char* outcome, const std::string& pool) {
   Print(invocation.format, {{"outcome", outcome}, {"pool", pool}});
   return kUsage;
@@ -72,15 +88,21 @@ int RefusePool(const Invocation& invocation, const char* outcome, const std::str
 void BucketArguments::AddTo(Verb& verb) {
   verb.Text("POOL", pool, "Name of the pool")
       .Required()
-      .Text("KEY", key,
+      .Text("KEY", typed_key,
             "Key of a per-key pool, such as a user ID; without --cert, --key KEY means the same")
-      .AnyBytes();
+      .AnyBytes()
+      .Flag("--hash-key", hash_key, kHashKeyHelp);
 }
 
 Invocation BucketArguments::AdoptKeyOption(Invocation invocation) {
-  if (key.empty() && invocation.connection.cert.empty()) {
-    key = std::exchange(invocation.connection.key, {});
+  const bool has_option =
+      !invocation.connection.key.empty() ||
+      std::any_of(invocation.words.begin(), invocation.words.end(),
+                  [](const std::string& word) { return word == "--key" || word == "--key="; });
+  if (typed_key.value_or("").empty() && invocation.connection.cert.empty() && has_option) {
+    typed_key = std::exchange(invocation.connection.key, {});
   }
+  key = hash_key ? client::HashLimitKey(typed_key.value_or("")) : typed_key.value_or("");
   return invocation;
 }
 

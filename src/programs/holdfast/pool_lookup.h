@@ -2,6 +2,8 @@
 // or its feature level is older, is treated as one that has none.
 #pragma once
 
+#include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -29,18 +31,29 @@ struct AllPools {
 
 Result<AllPools> ListAllPools(client::Client& client, const std::string& prefix);
 
+// Calls `visit` with each page of the keys of a pool, until it returns false.
+Status VisitKeyUsage(client::Client& client, const std::string& pool, bool only_plans,
+                     const std::function<bool(const std::vector<client::KeyUsage>&)>& visit);
+
 // Prints an outcome such as POOL_NOT_FOUND, and returns its exit code.
 int RefusePool(const Invocation& invocation, const char* outcome, const std::string& pool);
 
 // The arguments that name a pool and, optionally, one of its keys.
 struct BucketArguments {
   std::string pool;
-  std::string key;
+  std::string key;  // AdoptKeyOption() sets it.
+  // Unlike `key`, it tells an empty key from none, as after an unset variable of the shell.
+  std::optional<std::string> typed_key;
+  bool hash_key = false;
 
   void AddTo(Verb& verb);
   // Every command has --key for the private key of --cert. Without --cert it can only mean the key
-  // of the bucket, so this moves it there and returns the invocation without it.
+  // of the bucket, so this moves it there and returns the invocation without it. It also applies
+  // --hash-key.
   Invocation AdoptKeyOption(Invocation invocation);
 };
+
+inline constexpr const char* kHashKeyHelp =
+    "Use the hash of a key, as proxies and libraries with hash_key do";
 
 }  // namespace holdfast::cli

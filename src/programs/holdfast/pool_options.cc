@@ -86,6 +86,9 @@ void AddCentralOptions(Verb& verb, PoolOptions& options, bool change) {
               "Central: how far charges may overdraw a bucket (what a full bucket holds)")
       .Flag(change ? "--allow-refund,!--no-allow-refund" : "--allow-refund", options.allow_refund,
             "Central: permit refunds and resets, which create tokens")
+      .Flag(change ? "--store-keys,!--no-store-keys" : "--store-keys", options.store_keys,
+            "Central: store the text of keys that are longer than 15 bytes, so that `quota usage` "
+            "can list them")
       .Choice("--on-unavailable", options.on_unavailable, {"deny", "allow"},
               "Central: what an agent does if the service does not respond in time (deny)")
       .Time("--decision-timeout", options.decision_timeout,
@@ -94,9 +97,17 @@ void AddCentralOptions(Verb& verb, PoolOptions& options, bool change) {
 
 }  // namespace
 
+MilliTokens DefaultBurst(ExactRate rate) {
+  return rate.tokens == 0 ? 0 : std::max(rate.tokens, kOneToken);
+}
+
 Status Apply(const PoolOptions& options, client::PoolSpec& spec) {
   const auto set = [](const auto& option, auto& field) { field = option.value_or(field); };
   if (options.rate.has_value()) {
+    if (options.rate->tokens == 0) {
+      return InvalidArgument("rate", "at least 0.001/s for a leased pool",
+                             "only a central pool can have a rate of 0");
+    }
     spec.limit.rate = options.rate->tokens / options.rate->period;
     if (spec.limit.rate == 0) {
       return InvalidArgument("rate", "at least 0.001/s for a leased pool",
@@ -134,6 +145,10 @@ Status Apply(const PoolOptions& options, client::PoolSpec& spec) {
 
 void Apply(const PoolOptions& options, client::LimitSpec& spec) {
   if (options.rate.has_value()) {
+    // A rate of 0 has no burst, so there is none to keep before or after it.
+    if (spec.burst == 0 || options.rate->tokens == 0) {
+      spec.burst = DefaultBurst(*options.rate);
+    }
     spec.tokens = options.rate->tokens;
     spec.period_seconds = options.rate->period;
     spec.window = client::LimitWindow::kNone;
@@ -164,17 +179,20 @@ void Apply(const PoolOptions& options, client::LimitSpec& spec) {
 
 void AddPoolOptions(Verb& verb, PoolOptions& options, PoolCommand command) {
   const bool change = command == PoolCommand::kSet;
+  // A limit of 0 refuses everything, so there is nothing to simulate.
+  const bool simulates = command == PoolCommand::kSimulate;
   verb.Choice("--mode", options.mode, {"leased", "central", "local"},
               change ? "Mode that the pool must have; it cannot be changed"
                      : "Who decides a request: agents from their leases, the service, or each "
                        "agent alone (leased, unless the limit needs central)")
-      .Parsed("--rate", "RATE", options.rate, ParseExactRate,
+      .Parsed("--rate", "RATE", options.rate, simulates ? ParseExactRate : ParseExactRateOrZero,
               "Rate at which a token bucket refills: 500/s, 30k/min, 5/15min, 1/d")
       .Tokens("--burst", options.burst, kOneToken,
               change ? "Tokens that may be spent at once, beyond the rate"
                      : "Tokens that may be spent at once, beyond the rate; a leased pool requires "
                        "it (the tokens of one period)")
-      .Parsed("--limit", "RATE", options.limit, ParseWindowLimit,
+      .Parsed("--limit", "RATE", options.limit,
+              simulates ? ParseWindowLimit : ParseWindowLimitOrZero,
               "Central: tokens in each window, instead of a rate: 100/h, 1000/month")
       .Parsed("--window-offset", "TIME", options.window_offset, ParseOffset,
               "Central: how much later than in UTC a window begins, such as 5h or -05:30 (0)")
@@ -183,7 +201,7 @@ void AddPoolOptions(Verb& verb, PoolOptions& options, PoolCommand command) {
       .Flag(change ? "--shadow,!--no-shadow" : "--shadow", options.shadow,
             "Shadow mode: admit every request, and count those that would be rejected");
   AddLeasedOptions(verb, options, change);
-  if (command != PoolCommand::kSimulate) {
+  if (!simulates) {
     AddCentralOptions(verb, options, change);
   }
 }

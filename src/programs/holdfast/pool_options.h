@@ -43,12 +43,16 @@ struct PoolOptions {
   std::optional<bool> allow_refund;
   std::optional<std::string> on_unavailable;
   std::optional<Duration> decision_timeout;
+  std::optional<bool> store_keys;
 };
 
 enum class PoolCommand { kCreate, kSet, kSimulate };
 
 // Registers the options that the command takes, except the pool's name.
 void AddPoolOptions(Verb& verb, PoolOptions& options, PoolCommand command);
+
+// Returns the burst of a central token bucket without --burst, which is the tokens of one period.
+MilliTokens DefaultBurst(ExactRate rate);
 
 // These apply the options that were given to `spec`, and leave the rest unchanged. They ignore the
 // options of the other mode. The rate of a leased pool is rounded down to what a lease can hold.

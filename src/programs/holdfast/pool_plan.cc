@@ -48,6 +48,7 @@ OptionNames GivenCentralOptions(const PoolOptions& options) {
                        {"--max-keys", options.max_keys.has_value()},
                        {"--max-debt", options.max_debt.has_value()},
                        {"--allow-refund", options.allow_refund.has_value()},
+                       {"--store-keys", options.store_keys.has_value()},
                        {"--on-unavailable", options.on_unavailable.has_value()},
                        {"--decision-timeout", options.decision_timeout.has_value()}});
 }
@@ -116,13 +117,20 @@ Result<PoolPlan> PlanLimit(const PoolOptions& options, LimitMode mode,
   if (options.max_keys.has_value() && !spec.per_key) {
     return InvalidArgument("max_keys", "only with --per-key", "the pool is not per key");
   }
+  if (options.store_keys.has_value() && !spec.per_key) {
+    return InvalidArgument("store_keys", "only with --per-key", "the pool is not per key");
+  }
+  if (spec.window == client::LimitWindow::kNone && spec.tokens == 0 && spec.burst != 0) {
+    return InvalidArgument("burst", "none with a rate of 0",
+                           "a rate of 0 admits nothing, so it cannot have a burst");
+  }
   const Status valid = core::Check(ToCoreSpec(spec));
   if (valid.ok()) {
     return PoolPlan{.mode = mode, .limit = spec};
   }
   Error error = valid.error();
   if (error.field == "tokens") {
-    return InvalidArgument("limit", "at least 1 token",
+    return InvalidArgument("limit", "0, or at least 1 token",
                            "a window must admit at least one whole token");
   }
   error.field = error.field == "timeout" ? "decision_timeout" : error.field;
@@ -162,9 +170,6 @@ Result<PoolPlan> PlanNewLeased(const PoolOptions& options) {
 
 Result<PoolPlan> PlanNewLimit(const PoolOptions& options, LimitMode mode) {
   client::LimitSpec spec;
-  if (options.rate.has_value()) {
-    spec.burst = std::max(options.rate->tokens, kOneToken);
-  }
   Apply(options, spec);
   return PlanLimit(options, mode, spec);
 }
@@ -182,7 +187,52 @@ Result<PoolPlan> PlanTooSlowForLeasing(const PoolOptions& options) {
   return plan;
 }
 
+Result<PoolPlan> WithBurstWarning(Result<PoolPlan> plan, const PoolOptions& options,
+                                  ExactRate before, MilliTokens burst) {
+  if (plan.ok() && options.rate.has_value() && !options.burst.has_value()) {
+    const std::string warning = WarnAboutKeptBurst(before, *options.rate, burst);
+    plan->warning += (plan->warning.empty() || warning.empty() ? "" : "; ") + warning;
+  }
+  return plan;
+}
+
+bool DifferTwofold(double a, double b) {
+  return a >= 2 * b || b >= 2 * a;
+}
+
 }  // namespace
+
+std::vector<std::string> GivenWholePoolOptions(const PoolOptions& options) {
+  OptionNames given = GivenOptions(
+      {{"--mode", options.mode.has_value()}, {"--shadow", options.shadow.has_value()}});
+  for (const OptionNames& more : {GivenCentralOptions(options), GivenLeasedOptions(options)}) {
+    given.insert(given.end(), more.begin(), more.end());
+  }
+  std::erase(given, "--limit");
+  return given;
+}
+
+// A burst that was the default is one that the user never chose. Any other one is in doubt only if
+// the rate changes a lot, and it is not near the new default.
+std::string WarnAboutKeptBurst(ExactRate before, ExactRate after, MilliTokens burst) {
+  const MilliTokens usual = DefaultBurst(after);
+  if (before.tokens == 0 || after.tokens == 0 || burst == usual) {
+    return {};
+  }
+  const auto per_second = [](ExactRate rate) {
+    return static_cast<double>(rate.tokens) / static_cast<double>(rate.period);
+  };
+  const bool is_implicit = burst == DefaultBurst(before) && before.period == after.period;
+  const bool is_far_off = DifferTwofold(per_second(before), per_second(after)) &&
+                          DifferTwofold(static_cast<double>(burst), static_cast<double>(usual));
+  if (!is_implicit && !is_far_off) {
+    return {};
+  }
+  return fmt::format(
+      "the burst is still {}, so {} tokens can be spent at once; add --burst {} for the tokens of "
+      "one period",
+      ShowTokens(burst), burst < usual ? "only that many" : "that many", ShowTokens(usual));
+}
 
 void PoolPlan::AddRemarksTo(Object& output) const {
   if (!note.empty()) {
@@ -206,7 +256,7 @@ Result<PoolPlan> PlanNewPool(const PoolOptions& options) {
     mode = *options.mode == "central" ? LimitMode::kCentral
            : *options.mode == "local" ? LimitMode::kLocal
                                       : LimitMode::kLeased;
-  } else if (options.per_key || options.limit.has_value()) {
+  } else if (options.per_key || options.limit.has_value() || options.rate->tokens == 0) {
     mode = LimitMode::kCentral;
   } else if (NeedsCentralMode(*options.rate)) {
     return PlanTooSlowForLeasing(options);
@@ -221,7 +271,8 @@ Result<PoolPlan> PlanChange(const PoolOptions& options, const client::PoolSpec& 
   if (const Status valid = CheckChange(options, LimitMode::kLeased); !valid.ok()) {
     return valid.error();
   }
-  return PlanLeased(options, present);
+  return WithBurstWarning(PlanLeased(options, present), options, {present.limit.rate, 1},
+                          present.limit.burst);
 }
 
 Result<PoolPlan> PlanChange(const PoolOptions& options, const client::LimitSpec& present) {
@@ -232,7 +283,8 @@ Result<PoolPlan> PlanChange(const PoolOptions& options, const client::LimitSpec&
   Apply(options, spec);
   const char* changed = core::FindImmutableChange(ToCoreSpec(present), ToCoreSpec(spec));
   if (changed == nullptr) {
-    return PlanLimit(options, LimitMode::kCentral, spec);
+    return WithBurstWarning(PlanLimit(options, LimitMode::kCentral, spec), options,
+                            {present.tokens, present.period_seconds}, present.burst);
   }
   if (spec.per_key != present.per_key) {
     return CannotChange(changed, "the pool is not per key");

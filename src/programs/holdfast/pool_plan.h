@@ -3,6 +3,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "common/cmdline/output.h"
 #include "holdfast/central_pools.h"
@@ -18,7 +19,7 @@ struct PoolPlan {
   client::PoolSpec leased{};  // The definition if the mode is leased.
   client::LimitSpec limit{};  // The definition in any other mode.
   std::string note{};         // How the result differs from what was typed, or empty.
-  std::string warning{};      // Why the pool is a poor fit for leasing, or empty.
+  std::string warning{};      // Why the pool may not do what the user expects, or empty.
 
   // Appends the note and the warning to a command's output, if there are any.
   void AddRemarksTo(Object& output) const;
@@ -31,6 +32,12 @@ Result<PoolPlan> PlanNewPool(const PoolOptions& options);
 // These plan a change of an existing pool.
 Result<PoolPlan> PlanChange(const PoolOptions& options, const client::PoolSpec& present);
 Result<PoolPlan> PlanChange(const PoolOptions& options, const client::LimitSpec& present);
+
+// Returns the given options that only a whole pool can have, such as "--shadow".
+std::vector<std::string> GivenWholePoolOptions(const PoolOptions& options);
+
+// Returns a warning if `burst`, which was chosen for the rate `before`, does not fit `after`.
+std::string WarnAboutKeptBurst(ExactRate before, ExactRate after, MilliTokens burst);
 
 core::LimitSpec ToCoreSpec(const client::LimitSpec& spec);
 

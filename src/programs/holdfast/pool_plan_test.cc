@@ -67,6 +67,44 @@ TEST(PoolPlan, TheBurstOfACentralPoolDefaultsToOnePeriod) {
   EXPECT_EQ(PlanNewPool(options)->limit.burst, kOneToken);
 }
 
+TEST(PoolPlan, WarnsAboutABurstThatNoLongerFits) {
+  const auto warning = [](const char* rate, MilliTokens burst) {
+    PoolOptions options;
+    options.rate = *ParseExactRate("rate", rate);
+    return PlanChange(options,
+                      client::LimitSpec{.tokens = 1'000'000, .period_seconds = 60, .burst = burst})
+        ->warning;
+  };
+  EXPECT_THAT(warning("10/min", 1'000'000), testing::ContainsRegex("still 1,000.*--burst 10 "));
+  EXPECT_THAT(warning("900/min", 1'000'000), testing::HasSubstr("--burst 900 "));
+  EXPECT_THAT(warning("1000/s", 50'000), testing::HasSubstr("only that many"));
+  EXPECT_EQ(warning("900/min", 50'000), "");
+  EXPECT_EQ(warning("60/min", 50'000), "");
+
+  const client::PoolSpec leased = PlanNewPool(LeasedOptionsWithRate("500/s", 6'000'000))->leased;
+  PoolOptions options;
+  options.rate = *ParseExactRate("rate", "5/s");
+  EXPECT_THAT(PlanChange(options, leased)->warning, testing::HasSubstr("--burst"));
+  options.burst = 6'000'000;
+  EXPECT_EQ(PlanChange(options, leased)->warning, "");
+}
+
+TEST(PoolPlan, ARateOfZeroIsCentralAndHasNoBurst) {
+  PoolOptions options;
+  options.rate = *ParseExactRateOrZero("rate", "0/s");
+  const client::LimitSpec closed = PlanNewPool(options)->limit;
+  EXPECT_EQ(closed, (client::LimitSpec{.period_seconds = 1}));
+  EXPECT_EQ(RejectedField(PlanChange(options, PlanNewPool(LeasedOptionsWithRate("5/s"))->leased)),
+            "rate");
+  PoolOptions reopening;
+  reopening.rate = *ParseExactRate("rate", "5/s");
+  const client::LimitSpec open = PlanChange(reopening, closed)->limit;
+  EXPECT_EQ(open.burst, 5000U);
+  EXPECT_EQ(PlanChange(options, open)->limit, closed);
+  options.burst = 5000;
+  EXPECT_EQ(RejectedField(PlanNewPool(options)), "burst");
+}
+
 TEST(PoolPlan, TheWindowCannotBeChanged) {
   const client::LimitSpec monthly = PlanNewPool(WindowOptions("1000/month"))->limit;
   EXPECT_EQ(PlanChange(WindowOptions("2000/month"), monthly)->limit.tokens, 2'000'000U);

@@ -1,6 +1,7 @@
 // The subcommands that create, change, show, list and delete quota pools.
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -13,6 +14,7 @@
 #include "programs/holdfast/pool_lookup.h"
 #include "programs/holdfast/pool_plan.h"
 #include "programs/holdfast/quota_output.h"
+#include "programs/holdfast/quota_plan_commands.h"
 #include "programs/holdfast/verbs.h"
 #include "service/core/central/messages.h"
 #include "service/core/quota/messages.h"
@@ -33,11 +35,11 @@ int PrintOk(const Invocation& invocation, Object pool) {
 
 // Central pools report only whether they were accepted, so their `in_force` stays empty.
 Result<client::SetPoolResult> WritePool(client::Client& client, const std::string& name,
-                                        const PoolPlan& plan) {
+                                        const PoolPlan& plan, std::optional<bool> store_keys) {
   if (plan.mode == client::LimitMode::kLeased) {
     return client.SetPool(name, plan.leased);
   }
-  const auto result = client.SetCentralPool(name, plan.limit);
+  const auto result = client.SetCentralPool(name, plan.limit, {}, store_keys);
   if (result.ok()) {
     return client::SetPoolResult{result->accepted, result->limit, {}};
   }
@@ -47,12 +49,28 @@ Result<client::SetPoolResult> WritePool(client::Client& client, const std::strin
     error.field = "mode";
     error.limit = "leased, until you upgrade the server";
   }
+  // The definition has passed this release's own checks.
+  if (error.code == ErrorCode::kInvalidArgument && ToCoreSpec(plan.limit).NeedsPlansLevel() &&
+      (error.field == "tokens" || error.field == "window_offset")) {
+    error = error.WithContext(
+        "a limit of 0, or an offset above 28 days, needs a server newer than 0.2.0");
+  }
   return error;
 }
 
+std::uint32_t LevelOfPool(const PoolPlan& plan, std::optional<bool> store_keys) {
+  if (plan.mode == client::LimitMode::kLeased) {
+    return core::QuotaMessages::kFirstLevel;
+  }
+  return store_keys.has_value() || ToCoreSpec(plan.limit).NeedsPlansLevel()
+             ? core::kPlansLevel
+             : core::CentralMessages::kFirstLevel;
+}
+
 // `raised_to` is the feature level that the command has set, or 0.
-int PrintSet(const Invocation& invocation, const std::string& name, const PoolPlan& plan,
+int PrintSet(const Invocation& invocation, const PoolOptions& options, const PoolPlan& plan,
              const client::SetPoolResult& result, std::uint32_t raised_to) {
+  const std::string& name = options.name;
   if (!result.accepted) {
     Print(invocation.format, {{"outcome", "POOL_LIMIT"}, {"pool", name}, {"limit", result.limit}});
     return kNotAcquired;
@@ -64,6 +82,9 @@ int PrintSet(const Invocation& invocation, const std::string& name, const PoolPl
   pool.in_force = result.in_force;
   Object output = leased ? PoolSummary(invocation.format, pool)
                          : CentralSummary(invocation.format, name, plan.limit);
+  if (options.store_keys.has_value()) {
+    output.push_back({"store_keys", *options.store_keys});
+  }
   plan.AddRemarksTo(output);
   if (raised_to != 0 && invocation.format == Format::kJson) {
     output.push_back({"feature_level_raised_to", raised_to});
@@ -71,7 +92,10 @@ int PrintSet(const Invocation& invocation, const std::string& name, const PoolPl
     output.push_back({"feature_level",
                       fmt::format("raised to {}, which {}; older releases can no longer open the "
                                   "data",
-                                  raised_to, leased ? "quota needs" : "central pools need")});
+                                  raised_to,
+                                  leased                           ? "quota needs"
+                                  : raised_to == core::kPlansLevel ? "this pool needs"
+                                                                   : "central pools need")});
   }
   return PrintOk(invocation, std::move(output));
 }
@@ -96,23 +120,22 @@ int CreatePool(const Invocation& invocation, const PoolOptions& options) {
     if (IsLive(present->leased) || (present->central.exists && !present->central.on_demand)) {
       return RefusePool(invocation, "POOL_EXISTS", options.name);
     }
-    const std::uint32_t level = plan->mode == client::LimitMode::kLeased
-                                    ? core::QuotaMessages::kFirstLevel
-                                    : core::CentralMessages::kFirstLevel;
+    const std::uint32_t level = LevelOfPool(*plan, options.store_keys);
     const LevelNotice level_notice(invocation, client, level);
-    auto result = WritePool(client, options.name, *plan);
-    if (!result.ok() && NeedsLevel(result.error())) {
-      if (const Status raised = RaiseLevel(invocation, client, level, result.error());
-          !raised.ok()) {
-        return Fail(invocation, raised.error());
-      }
-      result = WritePool(client, options.name, *plan);
-    }
+    const auto result = SendAtLevel(invocation, client, level, [&] {
+      return WritePool(client, options.name, *plan, options.store_keys);
+    });
     if (!result.ok()) {
       return Fail(invocation, result.error(),
                   {.request_id = {}, .look_first = "quota get " + options.name, .instead = {}});
     }
-    return PrintSet(invocation, options.name, *plan, *result, level_notice.raised_to());
+    const int code = PrintSet(invocation, options, *plan, *result, level_notice.raised_to());
+    // By the time that somebody asks for last month's usage, it is too late to count it.
+    if (code == kDone && invocation.format == Format::kText && plan->limit.per_key &&
+        plan->limit.window == client::LimitWindow::kMonth) {
+      TellIfUsageIsPartial(invocation, client);
+    }
+    return code;
   });
 }
 
@@ -130,8 +153,15 @@ int SetPool(const Invocation& invocation, const PoolOptions& options) {
     if (!plan.ok()) {
       return Fail(invocation, plan.error());
     }
-    const auto result = WritePool(client, options.name, *plan);
-    return result.ok() ? PrintSet(invocation, options.name, *plan, *result, 0)
+    // Switching off what is off must not raise the feature level.
+    const auto store_keys =
+        options.store_keys == present->central.store_keys ? std::nullopt : options.store_keys;
+    const std::uint32_t level = LevelOfPool(*plan, store_keys);
+    const LevelNotice level_notice(invocation, client, level == core::kPlansLevel ? level : 1);
+    const auto result = SendAtLevel(invocation, client, level, [&] {
+      return WritePool(client, options.name, *plan, store_keys);
+    });
+    return result.ok() ? PrintSet(invocation, options, *plan, *result, level_notice.raised_to())
                        : Fail(invocation, result.error());
   });
 }
@@ -192,21 +222,61 @@ int ListPools(const Invocation& invocation, const std::string& prefix) {
   });
 }
 
-void AddWithOptions(CommandLine& line, const char* path, const char* purpose, const char* example,
-                    PoolCommand command) {
+void AddCreatePool(CommandLine& line) {
   auto options = std::make_shared<PoolOptions>();
-  Verb verb = line.OnService(path, "", purpose);
+  Verb verb = line.OnService(
+      "quota create", "",
+      "Create a pool. With --rate it is a token bucket, which admits its burst plus what the rate "
+      "refills. With --limit it admits that much in each window. A pool is central if it is per "
+      "key, has a window, or is too slow for leasing. On a single server, this command raises the "
+      "feature level if the pool needs it, and reports that in its output.");
   verb.Text("POOL", options->name,
             "Name of the pool: up to 255 lower-case letters, digits and . _ : - /, starting with a "
             "letter or digit")
       .Required();
-  AddPoolOptions(verb, *options, command);
-  verb.Example(example)
+  AddPoolOptions(verb, *options, PoolCommand::kCreate);
+  verb.Example(
+          "holdfast quota create api --rate 30000/min --burst 6000 --regions a,b,c\n"
+          "  holdfast quota create plan --mode central --per-key --limit 1000/month\n"
+          "  holdfast quota create logins --per-key --rate 5/15min --allow-refund")
       .Exits({kOutcomeUnknown, kNotAcquired})
-      .Run([options, command](const Invocation& invocation) {
-        return command == PoolCommand::kCreate ? CreatePool(invocation, *options)
-                                               : SetPool(invocation, *options);
-      });
+      .Run([options](const Invocation& invocation) { return CreatePool(invocation, *options); });
+}
+
+int SetPoolOrPlan(const Invocation& typed, SetOptions& options) {
+  const Invocation invocation = options.bucket.AdoptKeyOption(typed);
+  options.pool.name = options.bucket.pool;
+  if (options.bucket.typed_key.has_value()) {
+    return SetKeyPlan(invocation, options);
+  }
+  if (options.remove || options.start_day.has_value() || options.bucket.hash_key) {
+    return Fail(invocation, InvalidArgument("key", "required",
+                                            "--start-day, --remove and --hash-key are for the plan "
+                                            "of one key: name the key after the pool"));
+  }
+  return SetPool(invocation, options.pool);
+}
+
+void AddSetPool(CommandLine& line) {
+  auto options = std::make_shared<SetOptions>();
+  Verb verb = line.OnService("quota set", "",
+                             "Change the given fields of a pool, or of one key's plan. The mode of "
+                             "a pool, its window and whether it is per "
+                             "key cannot be changed. With a key, --limit, --rate, --burst and "
+                             "--start-day apply to that key alone, which keeps what it has spent. "
+                             "The command reads the values and writes them back, so the "
+                             "last of two concurrent changes wins. Safe to retry.");
+  options->bucket.AddTo(verb);
+  AddPoolOptions(verb, options->pool, PoolCommand::kSet);
+  verb.Number("--start-day", options->start_day,
+              "With a key: day from 1 to 31 on which its months begin; 0 means those of the pool")
+      .Flag("--remove", options->remove,
+            "With a key: remove its plan, so that the pool's limit applies again")
+      .Example(
+          "holdfast quota set api --rate 600/s --weight a=2 --floor b=15/s\n"
+          "  holdfast quota set plan acme --limit 50000/month --start-day 15")
+      .Exits({kOutcomeUnknown, kNotAcquired})
+      .Run([options](const Invocation& invocation) { return SetPoolOrPlan(invocation, *options); });
 }
 
 void AddGetPool(CommandLine& line) {
@@ -227,23 +297,11 @@ void AddQuotaCommands(CommandLine& line) {
   line.DescribeGroup("quota", "Rate limits",
                      "Manage rate limits. A pool is one limit. Agents lease parts of a leased "
                      "pool, and the service decides each request of a central pool.");
-  AddWithOptions(
-      line, "quota create",
-      "Create a pool. With --rate it is a token bucket, which admits its burst plus what the rate "
-      "refills. With --limit it admits that much in each window. A pool is central if it is per "
-      "key, has a window, or is too slow for leasing. On a single server, this command raises the "
-      "feature level if the pool needs it, and reports that in its output.",
-      "holdfast quota create api --rate 30000/min --burst 6000 --regions a,b,c\n"
-      "  holdfast quota create plan --mode central --per-key --limit 1000/month\n"
-      "  holdfast quota create logins --per-key --rate 5/15min --allow-refund",
-      PoolCommand::kCreate);
-  AddWithOptions(line, "quota set",
-                 "Change the given fields of a pool. Its mode, its window and whether it is per "
-                 "key cannot be changed. The command reads the pool and writes it back, so the "
-                 "last of two concurrent changes wins. Safe to retry.",
-                 "holdfast quota set api --rate 600/s --weight a=2 --floor b=15/s",
-                 PoolCommand::kSet);
+  AddCreatePool(line);
+  AddSetPool(line);
+  AddQuotaImportCommand(line);
   AddGetPool(line);
+  AddQuotaUsageCommand(line);
   auto prefix = std::make_shared<std::string>();
   line.OnService("quota list", "", "List pools, sorted by name.")
       .Text("PREFIX", *prefix, "List only pools whose name starts with this prefix")

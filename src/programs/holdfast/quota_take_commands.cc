@@ -1,33 +1,64 @@
-// The subcommands `quota take`, `charge`, `refund` and `reset`, which act on one bucket.
+// The subcommands `quota take`, `wait`, `charge`, `refund` and `reset`, which act on one bucket.
+#include <charconv>
 #include <memory>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <utility>
 
 #include "client/connect/service.h"
+#include "client/exec/signals.h"
+#include "common/cmdline/quota_text.h"
 #include "programs/holdfast/central_output.h"
+#include "programs/holdfast/feature_level.h"
 #include "programs/holdfast/pool_lookup.h"
 #include "programs/holdfast/verbs.h"
+#include "service/core/central/limit_spec.h"
+#include "service/limits/price.h"
 
 namespace holdfast::cli {
 namespace {
 
 using client::TakeAction;
 
-struct TakeOptions {
+struct TakeFlags {
   BucketArguments bucket;
   std::optional<MilliTokens> cost;
+  std::optional<std::int64_t> window;
+  std::optional<Duration> wait;
   bool check = false;
   bool agent = false;
 };
 
+// A script may pass the result of a calculation, such as 0.30000000000000004 or 1e-7, which is
+// rounded as in the HTTP API.
+Result<MilliTokens> ParseCostOption(const std::string& field, std::string_view text) {
+  Result<MilliTokens> exact = ParseTokens(field, text, 0);
+  Result<MilliTokens> rounded = limits::ParseCost(text);
+  return exact.ok() || !rounded.ok() ? std::move(exact) : std::move(rounded);
+}
+
+Result<std::int64_t> ParseWindowStart(const std::string& field, std::string_view text) {
+  std::int64_t start = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), start);
+  if (error != std::errc() || end != text.data() + text.size()) {
+    return InvalidArgument(field, "the window_start that `quota take` has printed",
+                           "window \"" + std::string(text) + "\" is not a number of seconds");
+  }
+  return start;
+}
+
 // A server reports a leased pool as missing, and one without central pools refuses the method.
-int ExplainFailedTake(const Invocation& invocation, client::Client& client, const std::string& name,
+int ExplainFailedTake(const Invocation& invocation, client::Client& client, const TakeFlags& flags,
                       const Error& error) {
+  const std::string& name = flags.bucket.pool;
   const bool missing = error.code == ErrorCode::kNotFound && error.field == "pool";
-  if (!missing && error.code != ErrorCode::kUnsupported) {
+  if (flags.agent || (!missing && error.code != ErrorCode::kUnsupported)) {
     return Fail(invocation, error,
-                {.request_id = {}, .look_first = "quota get " + name, .instead = {}});
+                {.request_id = {},
+                 .look_first =
+                     flags.agent ? "quota take " + name + " --agent --cost 0" : "quota get " + name,
+                 .instead = {}});
   }
   const auto found = FindPool(client, name);
   if (!found.ok() || found->central.exists) {
@@ -36,62 +67,154 @@ int ExplainFailedTake(const Invocation& invocation, client::Client& client, cons
   if (!found->leased.exists) {
     return RefusePool(invocation, "POOL_NOT_FOUND", name);
   }
-  return Fail(invocation,
-              InvalidArgument("pool", "a central pool",
-                              "the pool " + name +
-                                  " is leased, so only an agent can decide its requests: use "
-                                  "--agent, with the agent's gRPC address as --endpoints"));
+  return Fail(
+      invocation,
+      InvalidArgument(
+          "pool", "a central pool",
+          "the pool " + name +
+              (flags.wait.has_value()
+                   ? " is leased, so it cannot reserve a turn: create a pool with --mode central"
+                   : " is leased, so only an agent can decide its requests: use "
+                     "--agent, with the agent's gRPC address as --endpoints")));
 }
 
-int RunTake(const Invocation& invocation, const TakeOptions& options, TakeAction action) {
-  const client::Price price{.pool = options.bucket.pool,
-                            .key = options.bucket.key,
-                            .cost = options.cost.value_or(kOneToken),
-                            .action = options.check ? TakeAction::kCheck : action};
+// The server would raise its feature level before it finds such a mistake.
+Status CheckBeforeRaising(client::Client& client, const TakeFlags& flags,
+                          const client::Price& price) {
+  const auto pool = client.DescribeCentralPool(price.pool);
+  if (!pool.ok()) {
+    return pool.error();
+  }
+  if (!pool->exists) {
+    return Error{ErrorCode::kNotFound, "there is no central pool " + price.pool, "pool",
+                 "an existing central pool"};
+  }
+  const std::string subject = "the pool " + price.pool;
+  if (pool->spec.per_key == price.key.empty()) {
+    return InvalidArgument("key", price.key.empty() ? "at least one byte" : "none",
+                           subject + (price.key.empty() ? " is per key, but the request has no key"
+                                                        : " is not per key"));
+  }
+  if (flags.wait.has_value() && pool->spec.window != client::LimitWindow::kNone) {
+    return InvalidArgument(
+        "wait", "only for token buckets",
+        subject + " has windows, so it cannot reserve a turn: create a pool with --rate");
+  }
+  if (price.window.has_value() && !pool->spec.allow_refund) {
+    return InvalidArgument("action", "take, check or charge",
+                           subject + " does not allow refunds or resets: set allow_refund");
+  }
+  return {};
+}
+
+int PrintTake(Format format, const client::Price& price, const client::TakeResult& result,
+              bool waits) {
+  if (result.cancelled) {
+    Print(format, {{"outcome", "CANCELLED"}, {"pool", price.pool}});
+    return kNotAcquired;
+  }
+  Object output = {{"outcome", result.admitted ? "OK" : "REFUSED"},
+                   {"pool", price.pool},
+                   {"mode", Name(result.binding.mode)}};
+  if (!price.key.empty()) {
+    output.push_back({"key", price.key});
+  }
+  if (waits && result.admitted) {
+    output.push_back(WaitField(format, "waited", result.waited));
+  }
+  for (Field& field : BucketFields(format, result.binding)) {
+    output.push_back(std::move(field));
+  }
+  Print(format, output);
+  return result.admitted ? kDone : kNotAcquired;
+}
+
+int RunTake(const Invocation& invocation, const TakeFlags& flags, TakeAction action,
+            const std::stop_token& stop = {}) {
+  const client::Price price{.pool = flags.bucket.pool,
+                            .key = flags.bucket.key,
+                            .cost = flags.cost.value_or(kOneToken),
+                            .action = flags.check ? TakeAction::kCheck : action,
+                            .window = flags.window};
+  // Like every command, this one keeps trying until --timeout.
+  const client::TakeOptions options{.wait = flags.wait.value_or(Duration::zero()),
+                                    .on_unavailable = client::OnUnavailable::kRetry,
+                                    .stop = stop};
+  const bool needs_level =
+      !flags.agent && (options.wait > Duration::zero() || price.window.has_value());
   return WithClient(invocation, [&](client::Client& client) {
-    const auto result = options.agent ? client.Allow({price}) : client.Take({price});
-    if (!result.ok() && options.agent) {
-      return Fail(invocation, result.error(),
-                  {.request_id = {},
-                   .look_first = "quota take " + price.pool + " --agent --cost 0",
-                   .instead = {}});
+    LevelNotice level_notice(invocation, client, needs_level ? core::kPlansLevel : 1);
+    if (const Status valid =
+            level_notice.raised_to() == 0 ? Status() : CheckBeforeRaising(client, flags, price);
+        !valid.ok()) {
+      return ExplainFailedTake(invocation, client, flags, valid.error());
     }
+    const auto send = [&] {
+      return flags.agent ? client.Allow({price}, options) : client.Take({price}, {}, options);
+    };
+    const auto result =
+        needs_level ? SendAtLevel(invocation, client, core::kPlansLevel, send) : send();
     if (!result.ok()) {
-      return ExplainFailedTake(invocation, client, price.pool, result.error());
+      return ExplainFailedTake(invocation, client, flags, result.error());
     }
-    const client::PriceResult& bucket = result->prices.front();
-    Object output = {{"outcome", result->admitted ? "OK" : "REFUSED"},
-                     {"pool", price.pool},
-                     {"mode", Name(bucket.mode)}};
-    if (!price.key.empty()) {
-      output.push_back({"key", price.key});
-    }
-    for (Field& field : BucketFields(invocation.format, bucket)) {
-      output.push_back(std::move(field));
-    }
-    Print(invocation.format, output);
-    return static_cast<int>(result->admitted ? kDone : kNotAcquired);
+    level_notice.Print();
+    return PrintTake(invocation.format, price, *result, flags.wait.has_value());
   });
+}
+
+int RunWait(const Invocation& invocation, TakeFlags& flags) {
+  flags.wait = flags.wait.value_or(core::kTurnWaitMax);
+  SignalWatch signals;
+  std::stop_source stop;
+  const SignalWatch::Scope on_signal(signals, [&stop](int /*signal*/) { stop.request_stop(); });
+  const int code = RunTake(invocation, flags, TakeAction::kTake, stop.get_token());
+  signals.PassOn();
+  return code;
+}
+
+void AddTakeOptions(Verb& verb, TakeFlags& flags, TakeAction action) {
+  flags.bucket.AddTo(verb);
+  if (action != TakeAction::kReset) {
+    verb.Parsed("--cost", "TOKENS", flags.cost, ParseCostOption, "Number of tokens (1)");
+  }
+  verb.Flag("--agent", flags.agent,
+            "The endpoint is the gRPC address of an agent, which decides limits of any mode");
 }
 
 void AddTakeCommand(CommandLine& line, TakeAction action, const char* path, const char* purpose,
                     const char* example) {
-  auto options = std::make_shared<TakeOptions>();
+  auto flags = std::make_shared<TakeFlags>();
   Verb verb = line.OnService(path, "", purpose);
-  options->bucket.AddTo(verb);
-  if (action != TakeAction::kReset) {
-    verb.Tokens("--cost", options->cost, 0, "Number of tokens (1)");
-  }
+  AddTakeOptions(verb, *flags, action);
   if (action == TakeAction::kTake) {
-    verb.Flag("--check", options->check, "Only check whether the request would be admitted");
+    verb.Flag("--check", flags->check, "Only check whether the request would be admitted");
   }
-  verb.Flag("--agent", options->agent,
-            "The endpoint is the gRPC address of an agent, which decides limits of any mode")
-      .Example(example)
+  if (action == TakeAction::kRefund) {
+    verb.Parsed("--window", "NUMBER", flags->window, ParseWindowStart,
+                "The window_start of the request that took the tokens (the current window)");
+  }
+  verb.Example(example)
       .Exits({kOutcomeUnknown, kNotAcquired})
-      .Run([options, action](const Invocation& invocation) {
-        const Invocation adopted = options->bucket.AdoptKeyOption(invocation);
-        return RunTake(adopted, *options, action);
+      .Run([flags, action](const Invocation& invocation) {
+        const Invocation adopted = flags->bucket.AdoptKeyOption(invocation);
+        return RunTake(adopted, *flags, action);
+      });
+}
+
+void AddWaitCommand(CommandLine& line) {
+  auto flags = std::make_shared<TakeFlags>();
+  Verb verb =
+      line.OnService("quota wait", "",
+                     "Wait for a turn of a token bucket. The command reserves the next free turn "
+                     "and sleeps until it. The exit code is 75, and nothing is spent, if the turn "
+                     "is further away than --wait. An interrupted command has spent its turn.");
+  AddTakeOptions(verb, *flags, TakeAction::kTake);
+  verb.Time("--wait", flags->wait, "How far away the turn may be (24h, which is the maximum)")
+      .Example("holdfast quota wait partner-api --wait 1m && call-partner")
+      .Exits({kOutcomeUnknown, kNotAcquired})
+      .Run([flags](const Invocation& invocation) {
+        const Invocation adopted = flags->bucket.AdoptKeyOption(invocation);
+        return RunWait(adopted, *flags);
       });
 }
 
@@ -102,6 +225,7 @@ void AddQuotaTakeCommands(CommandLine& line) {
                  "Take tokens from a central pool. The exit code is 75 if the request is refused. "
                  "A retry takes the tokens again.",
                  "holdfast quota take emails alice && send-email alice");
+  AddWaitCommand(line);
   AddTakeCommand(line, TakeAction::kCharge, "quota charge",
                  "Charge a cost that has already been incurred. A charge is not refused for lack "
                  "of tokens. It can leave a debt, and a bucket in debt admits nothing.",

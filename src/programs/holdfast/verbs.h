@@ -30,8 +30,10 @@ void AddNamespaceVerbs(CommandLine& line);        // namespace ...
 void AddQuotaCommands(CommandLine& line);         // quota ...
 void AddQuotaInspectCommands(CommandLine& line);  // quota top, quota explain
 void AddQuotaDemoCommand(CommandLine& line);      // quota demo
+void AddQuotaImportCommand(CommandLine& line);    // quota import
+void AddQuotaUsageCommand(CommandLine& line);     // quota usage
 void AddQuotaSimulate(CommandLine& line);         // quota simulate
-void AddQuotaTakeCommands(CommandLine& line);     // quota take, charge, refund, reset
+void AddQuotaTakeCommands(CommandLine& line);     // quota take, wait, charge, refund, reset
 void AddRegionCommands(CommandLine& line);        // region ...
 void AddRegionDemoCommand(CommandLine& line);     // region demo
 void AddServerVerb(CommandLine& line);            // server

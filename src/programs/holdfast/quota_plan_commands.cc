@@ -1,0 +1,369 @@
+// The subcommands that change the plans of keys: `quota set` with a key, and `quota import`.
+#include "programs/holdfast/quota_plan_commands.h"
+
+#include <algorithm>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "client/connect/service.h"
+#include "client/exec/signals.h"
+#include "common/base/text_file.h"
+#include "common/csv/cell.h"
+#include "common/process/program_path.h"
+#include "programs/holdfast/central_output.h"
+#include "programs/holdfast/feature_level.h"
+#include "programs/holdfast/key_plan.h"
+#include "programs/holdfast/key_plan_file.h"
+#include "programs/holdfast/pool_plan.h"
+#include "programs/holdfast/verbs.h"
+#include "service/core/central/messages.h"
+
+namespace holdfast::cli {
+namespace {
+
+constexpr std::size_t kPlanFileBytesMax = std::size_t{1} << 30U;
+// For up to this many rows, reading their keys one by one is cheaper than listing all plans.
+constexpr std::size_t kPlansReadSinglyMax = 100;
+
+struct ImportFlags {
+  std::string pool;
+  std::string path;
+  std::optional<std::string> decimal;
+  PlanFileOptions file;
+  bool dry_run = false;
+};
+
+struct ImportCounts {
+  std::uint64_t rows = 0;  // The rows that are done, which are the first ones of the file.
+  std::uint64_t added = 0;
+  std::uint64_t changed = 0;
+  std::uint64_t removed = 0;
+};
+
+// Runs `use` with a pool whose keys can have plans, and with the usage of `key`.
+template <typename Use>
+int WithPoolOfPlans(const Invocation& invocation, const std::string& name, const std::string& key,
+                    const Use& use) {
+  return WithClient(invocation, [&](client::Client& client) -> int {
+    const auto found = FindPool(client, name, key);
+    if (!found.ok()) {
+      return Fail(invocation, found.error());
+    }
+    if (!found->central.exists) {
+      return RefusePool(invocation, "POOL_NOT_FOUND", name);
+    }
+    if (!found->central.usage.has_value()) {
+      return Fail(invocation,
+                  MakeError(ErrorCode::kUnsupported, "plans need a server newer than 0.2.0"));
+    }
+    if (found->central.on_demand) {
+      return Fail(invocation,
+                  InvalidArgument(
+                      "pool", "a permanent pool",
+                      fmt::format("the pool {0} was created on demand, and would disappear with "
+                                  "its plans: make it permanent with `holdfast quota set {0}`",
+                                  name)));
+    }
+    return use(client, found->central);
+  });
+}
+
+Result<client::SetKeyPlansResult> SendPlans(const Invocation& invocation, client::Client& client,
+                                            const std::string& pool,
+                                            const std::vector<client::KeyPlanChange>& changes) {
+  return SendAtLevel(invocation, client, core::kPlansLevel,
+                     [&] { return client.SetKeyPlans(pool, changes); });
+}
+
+Status CheckPlanOptions(const SetOptions& options) {
+  const PoolOptions& given = options.pool;
+  if (options.bucket.key.empty()) {
+    return InvalidArgument("key", "at least one byte",
+                           "the key is empty; omit it to change the whole pool");
+  }
+  if (const std::vector<std::string> wrong = GivenWholePoolOptions(given); !wrong.empty()) {
+    return InvalidArgument("key", "only with --limit, --rate, --burst, --start-day or --remove",
+                           wrong.front() + " applies to the whole pool, and not to one key");
+  }
+  const bool edits = given.limit.has_value() || given.rate.has_value() || given.burst.has_value() ||
+                     options.start_day.has_value();
+  if (edits == options.remove) {
+    return InvalidArgument("key", "either --remove, or --limit, --rate, --burst or --start-day",
+                           edits ? "a plan cannot be changed and removed at once"
+                                 : "no option says what to change for the key");
+  }
+  return {};
+}
+
+int ChangeKeyPlan(const Invocation& invocation, const SetOptions& options, client::Client& client,
+                  const client::CentralPool& pool) {
+  const PoolOptions& given = options.pool;
+  const std::optional<client::KeyPlan>& present = pool.usage->plan;
+  const auto plan = options.remove
+                        ? std::optional<client::KeyPlan>()
+                        : EditKeyPlan({given.limit, given.rate, given.burst, options.start_day},
+                                      pool.spec, present);
+  if (!plan.ok()) {
+    return Fail(invocation, plan.error());
+  }
+  Object output = {{"outcome", "OK"}, {"pool", pool.name}, {"key", options.bucket.key}};
+  // Removing a plan that does not exist must not raise the feature level.
+  if (*plan != present) {
+    LevelNotice level_notice(invocation, client, core::kPlansLevel);
+    const auto result = SendPlans(invocation, client, pool.name, {{options.bucket.key, *plan}});
+    if (!result.ok()) {
+      return Fail(invocation, result.error());
+    }
+    level_notice.Print();
+    if (!result->accepted) {
+      output.front().value = "PLAN_LIMIT";
+      output.push_back({"limit", result->limit});
+      Print(invocation.format, output);
+      return kNotAcquired;
+    }
+  }
+  output.push_back({"change", *plan == present       ? "none"
+                              : !present.has_value() ? "added"
+                              : plan->has_value()    ? "changed"
+                                                     : "removed"});
+  if (plan->has_value()) {
+    output.push_back(PlanField(invocation.format, **plan, pool.spec));
+  }
+  if (present.has_value() && given.rate.has_value() && !given.burst.has_value()) {
+    const std::string warning = WarnAboutKeptBurst(
+        {present->tokens.value_or(0), present->period_seconds}, *given.rate, present->burst);
+    if (!warning.empty()) {
+      output.push_back({"warning", warning});
+    }
+  }
+  Print(invocation.format, output);
+  return kDone;
+}
+
+// Carries out one `quota import` of a valid file.
+class PlanImport {
+ public:
+  PlanImport(const Invocation& invocation, const ImportFlags& flags, client::Client& client,
+             const SignalWatch& signals, PlanFile file)
+      : invocation_(invocation),
+        flags_(flags),
+        client_(client),
+        signals_(signals),
+        file_(std::move(file)) {}
+
+  int Run(const client::CentralPool& pool) {
+    const bool keeps_days =
+        pool.spec.window == client::LimitWindow::kMonth && !file_.has_start_days;
+    present_.resize(file_.rows.size());
+    if (const Status read =
+            (keeps_days || flags_.dry_run) && pool.plans > 0 ? ReadPresentPlans() : Status();
+        !read.ok()) {
+      return Fail(invocation_, read.error());
+    }
+    for (std::size_t i = 0; keeps_days && i < present_.size(); ++i) {
+      if (auto& plan = file_.rows[i].change.plan; plan.has_value() && present_[i].has_value()) {
+        plan->start_day = present_[i]->start_day;
+      }
+    }
+    if (!flags_.dry_run) {
+      return Send();
+    }
+    if (!signals_.came()) {
+      CountChanges();
+    }
+    return Finish();
+  }
+
+ private:
+  Status ReadPresentPlans() {
+    const std::vector<PlanRow>& rows = file_.rows;
+    if (rows.size() <= kPlansReadSinglyMax) {
+      for (std::size_t i = 0; i < rows.size() && !signals_.came(); ++i) {
+        const auto pool = client_.DescribeCentralPool(flags_.pool, rows[i].change.key);
+        if (!pool.ok()) {
+          return pool.error();
+        }
+        present_[i] = pool->usage.value_or(client::KeyUsage()).plan;
+      }
+      return {};
+    }
+    std::unordered_map<std::string_view, std::size_t> positions(rows.size());
+    for (std::size_t i = 0; i < rows.size(); ++i) {
+      positions.emplace(rows[i].change.key, i);
+    }
+    return VisitKeyUsage(
+        client_, flags_.pool, /*only_plans=*/true, [&](const std::vector<client::KeyUsage>& keys) {
+          for (const client::KeyUsage& usage : keys) {
+            if (const auto found = positions.find(usage.key); found != positions.end()) {
+              present_[found->second] = usage.plan;
+            }
+          }
+          return !signals_.came();
+        });
+  }
+
+  void CountChanges() {
+    for (; counts_.rows < present_.size(); ++counts_.rows) {
+      const std::optional<client::KeyPlan>& before = present_[counts_.rows];
+      const std::optional<client::KeyPlan>& after = file_.rows[counts_.rows].change.plan;
+      if (before != after) {
+        ++(!before.has_value() ? counts_.added
+           : after.has_value() ? counts_.changed
+                               : counts_.removed);
+      }
+    }
+  }
+
+  int Send() {
+    LevelNotice level_notice(invocation_, client_, core::kPlansLevel);
+    while (counts_.rows < file_.rows.size() && !signals_.came()) {
+      const std::size_t end =
+          std::min<std::size_t>(counts_.rows + core::kPlanChangesMax, file_.rows.size());
+      std::vector<client::KeyPlanChange> changes;
+      for (std::size_t i = counts_.rows; i < end; ++i) {
+        changes.push_back(std::move(file_.rows[i].change));
+      }
+      const auto result = SendPlans(invocation_, client_, flags_.pool, changes);
+      if (!result.ok()) {
+        PrintError(invocation_.format, result.error(), Report());
+        return ExitCodeOf(result.error());
+      }
+      level_notice.Print();
+      if (!result->accepted) {
+        return PrintReport({{"outcome", "PLAN_LIMIT"}, {"limit", result->limit}}, kNotAcquired);
+      }
+      counts_ = {end, counts_.added + result->added, counts_.changed + result->changed,
+                 counts_.removed + result->removed};
+    }
+    return Finish();
+  }
+
+  int Finish() const {
+    return counts_.rows == file_.rows.size()
+               ? PrintReport({{"outcome", "OK"}}, kDone)
+               : PrintReport({{"outcome", "CANCELLED"}}, kNotAcquired);
+  }
+
+  int PrintReport(Object output, ExitCode code) const {
+    for (Field& field : Report()) {
+      output.push_back(std::move(field));
+    }
+    Print(invocation_.format, output);
+    return code;
+  }
+
+  Object Report() const {
+    Object report = {
+        {"pool", flags_.pool},
+        {"rows", file_.rows.size()},
+        {"added", counts_.added},
+        {"changed", counts_.changed},
+        {"removed", counts_.removed},
+        {"unchanged", counts_.rows - counts_.added - counts_.changed - counts_.removed}};
+    if (flags_.dry_run) {
+      report.push_back({"dry_run", true});
+    } else if (counts_.rows < file_.rows.size()) {
+      const std::size_t line = file_.rows[counts_.rows].line;
+      report.push_back({.key = "next_line", .value = line, .json_only = true});
+      report.push_back({"note", fmt::format("the {} rows before line {} were imported; it is safe "
+                                            "to import the whole file again",
+                                            counts_.rows, line)});
+    }
+    return report;
+  }
+
+  const Invocation& invocation_;
+  const ImportFlags& flags_;
+  client::Client& client_;
+  const SignalWatch& signals_;
+  PlanFile file_;
+  // For each row, the plan that its key has now. They are read only if they are needed.
+  std::vector<std::optional<client::KeyPlan>> present_;
+  ImportCounts counts_;
+};
+
+int RefuseInvalidRows(Format format, const PlanFile& file) {
+  std::vector<Object> problems;
+  for (const std::string& problem : file.problems) {
+    problems.push_back({{"message", problem}});
+    if (format == Format::kText) {
+      PrintNotice(problem);
+    }
+  }
+  const std::string message = fmt::format("the file has {} invalid row{}, so nothing was imported",
+                                          file.invalid_rows, file.invalid_rows == 1 ? "" : "s");
+  PrintError(format, MakeError(ErrorCode::kInvalidArgument, message),
+             {{.key = "problems", .value = std::move(problems), .json_only = true}});
+  return kUsage;
+}
+
+int ImportPlans(const Invocation& invocation, ImportFlags& flags) {
+  flags.file.decimal_mark = flags.decimal == "point" ? '.' : flags.decimal == "comma" ? ',' : '\0';
+  const Result<std::string> bytes =
+      ReadTextFile(flags.path == "-" ? "/dev/stdin" : flags.path, kPlanFileBytesMax);
+  if (!bytes.ok()) {
+    return Fail(invocation,
+                InvalidArgument("file", "a readable file of up to 1 GiB", bytes.error().message));
+  }
+  UseBundledEncodings();
+  const SignalWatch signals;
+  // The description of any key shows whether the pool and the server can have plans.
+  const int code = WithPoolOfPlans(
+      invocation, flags.pool, "any", [&](client::Client& client, const client::CentralPool& pool) {
+        Result<PlanFile> file = ParsePlanFile(*bytes, pool.spec, flags.file);
+        if (!file.ok()) {
+          return Fail(invocation, file.error());
+        }
+        for (const std::string& name : file->ignored_columns) {
+          PrintNotice(invocation.format, "ignoring the column " + csv::QuoteCell(name),
+                      {{"ignored_column", name}});
+        }
+        return file->invalid_rows > 0
+                   ? RefuseInvalidRows(invocation.format, *file)
+                   : PlanImport(invocation, flags, client, signals, std::move(*file)).Run(pool);
+      });
+  signals.PassOn();
+  return code;
+}
+
+}  // namespace
+
+int SetKeyPlan(const Invocation& invocation, const SetOptions& options) {
+  if (const Status valid = CheckPlanOptions(options); !valid.ok()) {
+    return Fail(invocation, valid.error());
+  }
+  return WithPoolOfPlans(invocation, options.bucket.pool, options.bucket.key,
+                         [&](client::Client& client, const client::CentralPool& pool) {
+                           return ChangeKeyPlan(invocation, options, client, pool);
+                         });
+}
+
+void AddQuotaImportCommand(CommandLine& line) {
+  auto flags = std::make_shared<ImportFlags>();
+  line.OnService("quota import", "",
+                 "Set the plans of many keys from a CSV file. Its columns are key and limit, with "
+                 "start_day for a monthly pool, or key, rate and burst for a token bucket. "
+                 "The word remove as a limit or a rate removes a plan. Other keys keep theirs. "
+                 "Nothing is changed if any row is invalid. Safe to retry.")
+      .Text("POOL", flags->pool, "Name of a per-key pool")
+      .Required()
+      .Path("FILE", flags->path, "CSV file with up to 1,000,000 rows, or - for standard input")
+      .Required()
+      .Flag("--dry-run", flags->dry_run, "Check the file, and only count what would change")
+      .Flag("--hash-key", flags->file.hash_keys, kHashKeyHelp)
+      .Text("--encoding", flags->file.encoding,
+            "Encoding of a file that is not Unicode, such as windows-1252")
+      .Choice("--decimal", flags->decimal, {"point", "comma"},
+              "Decimal separator, if a number such as 1.000 leaves it open")
+      .Example("holdfast quota import plan customers.csv --dry-run")
+      .Exits({kOutcomeUnknown, kNotAcquired})
+      .Run([flags](const Invocation& invocation) { return ImportPlans(invocation, *flags); });
+}
+
+}  // namespace holdfast::cli
