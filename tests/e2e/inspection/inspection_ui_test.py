@@ -216,6 +216,8 @@ class Demo(inspection.TestCase):
                 ("a session with locks", lambda: any(pick(api.rows(SESSIONS, owner="importer"), "holds"))),
                 ("a process", lambda: any("process" in row["holder"] for row in api.rows(SEARCH, order="AGE"))),
                 ("demand", lambda: api.get("/v1/quota/describe", namespace="shop", pool="payment-api")["usage"]),
+                ("plans", lambda:
+                 api.get("/v1/quota/central/describe", namespace="shop", pool="logins")["plans"] == "2"),
                 ("a throttled tenant", lambda: api.get("/v1/activity")["throttled"])):
             harness.wait_until(condition, what)
         self.assert_cleans_up(demo, signal.SIGINT)

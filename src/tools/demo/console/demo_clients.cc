@@ -167,11 +167,16 @@ Status SetUpService(client::Client& admin) {
   }
   const client::LimitSpec logins{
       .tokens = kOneRequest, .period_seconds = 1, .burst = 5 * kOneRequest, .per_key = true};
+  // An office has many users behind one address, and another address is blocked.
+  const std::vector<client::KeyPlanChange> plans{
+      {"203.0.113.7", client::KeyPlan{20 * kOneRequest, 1, 100 * kOneRequest}},
+      {"203.0.113.13", client::KeyPlan{.tokens = 0, .period_seconds = 1}}};
   for (const Status& status : {StatusOf(admin.SetFeatureLevel(kLevelOfSharedLocks)),
                                StatusOf(admin.CreateNamespace(kShop, fenced)),
                                StatusOf(admin.CreateNamespace(kBilling, {})),
                                StatusOf(admin.SetPool(kLeasedPool, payments, kShop)),
-                               StatusOf(admin.SetCentralPool(kCentralPool, logins, kShop))}) {
+                               StatusOf(admin.SetCentralPool(kCentralPool, logins, kShop)),
+                               StatusOf(admin.SetKeyPlans(kCentralPool, plans, kShop))}) {
     if (!status.ok()) {
       return status;
     }
