@@ -3,6 +3,8 @@
 #
 #   holdfast agent --rules rules.yaml --rules-mode central   # Exact limits that all agents share.
 #   holdfast agent --rules rules.yaml --rules-mode local     # Limits for each agent, without a server.
+#
+# Add --rules-counting ratelimit to count refused requests too, as envoyproxy/ratelimit does.
 domain: edge
 descriptors:
   # Each client address has its own limit.

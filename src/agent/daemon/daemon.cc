@@ -95,6 +95,8 @@ Status CheckSettings(const AgentSettings& s) {
        Requires(s.first_lease_wait.has_value(), "first-lease-wait", s.HasQuota(), "--region"),
        Requires(s.local_keys_max.has_value(), "local-max-keys", s.HasQuota(),
                 "--rules or --throttle"),
+       Requires(s.unknown_pools.has_value(), "unknown-pools-on-unavailable", s.HasQuota(),
+                "--region, --rules, --pools or --throttle"),
        CheckThrottle(s), Requires(!s.socket.empty(), "socket", s.sessions, "--sessions"),
        Requires(s.socket_mode.has_value(), "socket-mode", s.sessions, "--sessions"),
        Requires(s.session_ttl.has_value(), "session-ttl", s.sessions, "--sessions"),
@@ -204,6 +206,9 @@ Status Daemon::StartQuota(std::optional<LoadedRules> rules) {
   }
   options.first_lease_wait = settings_.first_lease_wait.value_or(options.first_lease_wait);
   options.local_keys_max = settings_.local_keys_max.value_or(options.local_keys_max);
+  options.expects_service = !settings_.region.empty() || !settings_.pools.empty() ||
+                            connection_.endpoints != cli::Connection().endpoints;
+  options.admits_unknown_pools = settings_.unknown_pools == "allow";
   auto quota = agent::Agent::Start(files_, std::move(options));
   if (!quota.ok()) {
     return quota.error();

@@ -35,6 +35,7 @@ struct AgentSettings {
   std::optional<Duration> first_lease_wait;
   std::optional<std::string> throttle;
   std::optional<std::uint64_t> local_keys_max;
+  std::optional<std::string> unknown_pools;  // "deny" or "allow".
   GrpcOptions grpc;
 
   bool sessions = false;

@@ -9,6 +9,7 @@
 
 #include "agent/envoy/should_rate_limit.h"
 #include "agent/quota/allow.h"
+#include "common/base/clock.h"
 #include "common/base/escape.h"
 #include "common/base/log.h"
 #include "common/metrics/metric_families.h"
@@ -27,7 +28,9 @@ Result<envoy::RuleSettings> DefaultSettingsOf(const GrpcOptions& options) {
   if (!mode.ok() || !on_unavailable.ok()) {
     return mode.ok() ? on_unavailable.error() : mode.error();
   }
-  return envoy::RuleSettings{.mode = *mode, .on_unavailable = *on_unavailable};
+  return envoy::RuleSettings{.mode = *mode,
+                             .on_unavailable = *on_unavailable,
+                             .counts_refused = options.counting == "ratelimit"};
 }
 
 // A pipe, such as that of `--rules <(command)`, cannot be read again.
@@ -92,6 +95,9 @@ void AddGrpcOptions(cli::Verb& verb, GrpcOptions& options) {
       .Choice("--rules-on-unavailable", options.on_unavailable, {"error", "allow", "deny"},
               "What Envoy gets if the service does not decide a central rule in time; after an "
               "error its failure_mode_deny decides (error)")
+      .Choice("--rules-counting", options.counting, {"admitted", "ratelimit"},
+              "Which hits central and local rules count: those of admitted requests, or all of "
+              "them, as envoyproxy/ratelimit does (admitted)")
       .Flag("--check-rules", options.check_rules,
             "Validate the rules, print their limits and the commands that create their pools, and "
             "exit");
@@ -103,6 +109,7 @@ Result<std::optional<LoadedRules>> LoadRules(const GrpcOptions& options,
     const std::string flag = options.check_rules      ? "check-rules"
                              : options.mode           ? "rules-mode"
                              : options.on_unavailable ? "rules-on-unavailable"
+                             : options.counting       ? "rules-counting"
                                                       : "";
     if (!flag.empty()) {
       return InvalidArgument(flag, "together with --rules", "--" + flag + " needs --rules");
@@ -114,7 +121,9 @@ Result<std::optional<LoadedRules>> LoadRules(const GrpcOptions& options,
   if (!files.ok()) {
     return files.error();
   }
-  const envoy::RulesOptions parsing{.defaults = *defaults, .has_region = !region.empty()};
+  const envoy::RulesOptions parsing{.defaults = *defaults,
+                                    .has_region = !region.empty(),
+                                    .agent_started_at = SystemClock().Wall()};
   Result<envoy::Rules> rules = envoy::ParseRules(*files, parsing);
   if (!rules.ok()) {
     return rules.error();

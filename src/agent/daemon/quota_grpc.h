@@ -24,10 +24,11 @@ struct GrpcOptions {
   // The defaults for rules and files that do not set `mode` or `on_unavailable`.
   std::optional<std::string> mode;
   std::optional<std::string> on_unavailable;
+  std::optional<std::string> counting;  // "admitted" or "ratelimit".
   bool check_rules = false;
 };
 
-// Adds --grpc, --rules, --rules-mode, --rules-on-unavailable and --check-rules to a subcommand.
+// Adds --grpc, --check-rules and the flags that begin with --rules to a subcommand.
 void AddGrpcOptions(cli::Verb& verb, GrpcOptions& options);
 
 // The rules at the agent's start, with the files and settings that they were read from.

@@ -12,6 +12,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "agent/envoy/on_demand.h"
+#include "common/base/clock.h"
+#include "common/base/escape.h"
+#include "common/base/log.h"
+#include "common/base/log_throttle.h"
 #include "envoy/service/ratelimit/v3/rls.pb.h"
 #include "service/core/central/limit_meter.h"
 
@@ -43,9 +47,8 @@ Status ApplyOverride(const rls::RateLimitRequest& request, const rls::RateLimitD
                            "the limit of a descriptor has no valid unit");
   }
   const Limit limit{wire.limit().requests_per_unit(), static_cast<Unit>(unit)};
-  Rule rule = MakeOverrideRule(request.domain(), entries, limit, settings);
-  rule.charge = matched != nullptr && matched->charge;
-  descriptor.override_rule = std::make_unique<const Rule>(std::move(rule));
+  descriptor.override_rule = std::make_unique<const Rule>(
+      MakeOverrideRule(request.domain(), entries, limit, matched, settings));
   descriptor.rule = descriptor.override_rule.get();
   return {};
 }
@@ -70,6 +73,18 @@ std::string QuotaOf(const std::vector<Entry>& entries) {
              : absl::StrCat("model ", backend.size(), ":", backend, model);
 }
 
+// Envoy checks with 0 hits if it reports the cost after the response.
+void WarnOfCheckWithoutCharge(const Rule& rule) {
+  static log::Throttle throttle;
+  if (throttle.Allow()) {
+    log::Warning(
+        "a rule without `charge: true` got a check with 0 hits, so costs that do not fit are not "
+        "counted and its budget may never run out; add `charge: true`{} rule=\"{}\"",
+        rule.kind == Rule::Kind::kOnDemand ? ", or use --rules-counting ratelimit" : "",
+        EscapeLine(rule.where.empty() ? rule.pool.ToString() : rule.where));
+  }
+}
+
 void SetPrice(const rls::RateLimitRequest& request, const rls::RateLimitDescriptor& wire,
               const std::vector<Entry>& entries, Descriptor& descriptor) {
   const Rule& rule = *descriptor.rule;
@@ -85,10 +100,16 @@ void SetPrice(const rls::RateLimitRequest& request, const rls::RateLimitDescript
   limits::Price price{.pool = std::move(pool),
                       .key = rule.key.ExpandKey(entries),
                       .cost = std::min(hits, kMilliTokensMax / rule.cost) * rule.cost,
-                      .definition = rule.definition};
+                      .definition = rule.definition,
+                      .is_override = descriptor.override_rule != nullptr};
   if (wire.is_negative_hits()) {
     price.action = TakeAction::kRefund;
+  } else if (rule.CountsRefused()) {
+    price.action = hits == 0 ? TakeAction::kCheck : TakeAction::kCharge;
   } else if (hits == 0) {
+    if (!rule.charge) {
+      WarnOfCheckWithoutCharge(rule);
+    }
     price.action = TakeAction::kCheck;
     price.cost = rule.cost;
   } else if (rule.charge && has_hits) {
@@ -96,6 +117,25 @@ void SetPrice(const rls::RateLimitRequest& request, const rls::RateLimitDescript
     price.action = TakeAction::kCharge;
   }
   descriptor.price = std::move(price);
+}
+
+// Only the window in which this agent started can have counts of an older release.
+void SetOldPrice(std::string_view domain, const std::vector<Entry>& entries, WallTime started_at,
+                 Descriptor& descriptor) {
+  const Rule& rule = *descriptor.rule;
+  if (!descriptor.price || !descriptor.price->is_override || rule.settings.mode != Mode::kCentral) {
+    return;
+  }
+  const Duration window = Seconds(static_cast<std::int64_t>(rule.definition->spec.period));
+  if (SystemClock().Wall().time_since_epoch() / window != started_at.time_since_epoch() / window) {
+    return;
+  }
+  const Rule old = MakeOldOverrideRule(domain, entries, *rule.limit, rule.settings);
+  descriptor.old_price = limits::Price{.pool = old.pool.Expand(entries),
+                                       .key = old.key.ExpandKey(entries),
+                                       .cost = descriptor.price->cost,
+                                       .action = descriptor.price->action,
+                                       .definition = old.definition};
 }
 
 std::uint32_t ClampToUint32(core::FineTokens number) {
@@ -139,7 +179,8 @@ std::optional<Limit> ReportedLimit(const Descriptor& descriptor) {
     const core::FineTokens per_minute = core::FineTokens{decision.limit.tokens} * 60;
     return rule.limit.value_or(Limit{ClampToUint32(per_minute / rule.cost), Unit::kMinute});
   }
-  if (decision.limit.Capacity() == 0 || decision.reason == limits::Reason::kUnavailable ||
+  if ((decision.limit.Capacity() == 0 && !decision.limit.IsZero()) ||
+      decision.reason == limits::Reason::kUnavailable ||
       decision.reason == limits::Reason::kOverloaded) {
     return std::nullopt;
   }
@@ -171,7 +212,8 @@ Duration TimeUntilReset(const Descriptor& descriptor) {
 }  // namespace
 
 bool Descriptor::IsAdjustment() const {
-  return price && (price->action == TakeAction::kCharge || price->action == TakeAction::kRefund);
+  return price && (price->action == TakeAction::kRefund ||
+                   (price->action == TakeAction::kCharge && !rule->CountsRefused()));
 }
 
 Result<std::vector<Descriptor>> MatchDescriptors(const rls::RateLimitRequest& request,
@@ -213,6 +255,7 @@ Result<std::vector<Descriptor>> MatchDescriptors(const rls::RateLimitRequest& re
       continue;
     }
     SetPrice(request, request.descriptors(static_cast<int>(i)), entries[i], descriptor);
+    SetOldPrice(request.domain(), entries[i], rules.agent_started_at, descriptor);
     descriptor.quota = descriptor.rule->quota_mode ? QuotaOf(entries[i]) : "";
   }
   return descriptors;
@@ -238,7 +281,10 @@ void WriteStatus(const Descriptor& descriptor, rls::RateLimitResponse::Descripto
   if (!descriptor.decision) {
     return;
   }
-  status.set_limit_remaining(limit ? ClampToUint32(descriptor.decision->remaining / rule.cost) : 0);
+  // As in envoyproxy/ratelimit, nothing is left if the hits do not fit, also in shadow mode.
+  const bool fits = descriptor.decision->reason == limits::Reason::kNone && !descriptor.over_limit;
+  status.set_limit_remaining(
+      limit && fits ? ClampToUint32(descriptor.decision->remaining / rule.cost) : 0);
   if (const Duration reset = TimeUntilReset(descriptor); reset > Duration{}) {
     const auto seconds = std::chrono::floor<std::chrono::seconds>(reset);
     status.mutable_duration_until_reset()->set_seconds(seconds.count());

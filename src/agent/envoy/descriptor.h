@@ -26,6 +26,8 @@ struct Descriptor {
   std::unique_ptr<const Rule> override_rule;
   // It is empty if the result does not depend on a pool.
   std::optional<limits::Price> price;
+  // The bucket in which release 0.2.0 may have counted an override during the current window.
+  std::optional<limits::Price> old_price;
   // In quota mode, the descriptors with the same value are one quota. Otherwise it is empty.
   std::string quota;
 
@@ -36,6 +38,8 @@ struct Descriptor {
 
   // Returns whether the price reports a past cost, which applies whatever happens to the request.
   bool IsAdjustment() const;
+  // Returns whether the price is paid whatever the other descriptors decide.
+  bool IsPaidAlone() const { return IsAdjustment() || (price && rule->CountsRefused()); }
 };
 
 // Validates a request, and finds the rule and the price of each descriptor. `rules` must outlive

@@ -30,10 +30,11 @@ std::optional<MilliTokens> ReadTokensField(const Fields& fields, const std::stri
 
 // Reads `rate` and `burst` for a token bucket, or `limit` for a window.
 core::LimitSpec ReadLimitSize(const YAML::Node& node, const Fields& fields, YamlReader& yaml) {
-  const auto rate = yaml.Parsed<cli::ExactRate>(
-      fields, "rate", [](const std::string& text) { return cli::ParseExactRate("rate", text); });
+  const auto rate = yaml.Parsed<cli::ExactRate>(fields, "rate", [](const std::string& text) {
+    return cli::ParseExactRateOrZero("rate", text);
+  });
   const auto window = yaml.Parsed<cli::WindowLimit>(fields, "limit", [](const std::string& text) {
-    return cli::ParseWindowLimit("limit", text);
+    return cli::ParseWindowLimitOrZero("limit", text);
   });
   const std::optional<MilliTokens> burst = ReadTokensField(fields, "burst", kOneToken, yaml);
   if (rate.has_value() == window.has_value()) {
@@ -44,7 +45,7 @@ core::LimitSpec ReadLimitSize(const YAML::Node& node, const Fields& fields, Yaml
   if (rate) {
     return {.tokens = rate->tokens,
             .period = rate->period,
-            .burst = burst.value_or(std::max(rate->tokens, kOneToken))};
+            .burst = burst.value_or(rate->tokens == 0 ? 0 : std::max(rate->tokens, kOneToken))};
   }
   // The burst is kept, so that core::Check() reports it.
   return {.tokens = window->rate.tokens,

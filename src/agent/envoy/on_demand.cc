@@ -27,6 +27,34 @@ std::string OnDemandName(std::string path, const Rule& rule) {
   return path + suffix;
 }
 
+// Returns a rule whose key is the whole descriptor. The name of its pool has the one segment `name`
+// where a rule of the file has at least two.
+Rule MakeDescriptorRule(std::string_view domain, const std::string& name,
+                        const std::vector<Entry>& entries, Limit limit,
+                        const RuleSettings& settings) {
+  Rule rule;
+  rule.settings = settings;
+  rule.limit = limit;
+  for (std::size_t i = 0; i < entries.size(); ++i) {
+    // The value of a single entry has no length prefix, so it could imitate several entries. The
+    // leading comma tells the two apart.
+    rule.key.AddText(entries.size() == 1 ? "" : ",");
+    rule.key.AddEscaped(entries[i].key);
+    rule.key.AddText("=");
+    rule.key.AddValue(i, entries[i].key);
+  }
+  PoolName path = OnDemandPrefix(domain);
+  path.AddText("/" + name);
+  DefineOnDemand(path, rule);
+  return rule;
+}
+
+// An override is enforced even if its rule is in shadow mode, so it cannot use such a pool.
+bool SharesCountWith(const Rule& matched, Limit limit) {
+  return matched.kind == Rule::Kind::kOnDemand && !matched.shadow &&
+         matched.limit->unit == limit.unit;
+}
+
 }  // namespace
 
 const UnitLength& LengthOf(Unit unit) {
@@ -52,11 +80,16 @@ void DefineOnDemand(const PoolName& path, Rule& rule) {
                        .per_key = !rule.key.IsFixed(),
                        .allow_refund = rule.settings.allow_refund,
                        .shadow = rule.shadow};
-  if (rule.settings.mode == limits::Mode::kCentral) {
+  const bool is_central = rule.settings.mode == limits::Mode::kCentral;
+  spec.allow_when_unavailable = is_central && rule.settings.on_unavailable == OnUnavailable::kAllow;
+  // A token bucket that counted refused hits would admit nothing for as long as an overload lasts.
+  if (is_central || rule.settings.counts_refused) {
     spec.window = core::WindowKind::kFixed;
-    spec.allow_when_unavailable = rule.settings.on_unavailable == OnUnavailable::kAllow;
   } else {
     spec.burst = spec.tokens;
+  }
+  if (rule.settings.counts_refused) {
+    spec.max_debt = kMilliTokensMax;
   }
   rule.kind = Rule::Kind::kOnDemand;
   rule.cost = kOneToken;
@@ -67,27 +100,32 @@ void DefineOnDemand(const PoolName& path, Rule& rule) {
 }
 
 Rule MakeOverrideRule(std::string_view domain, const std::vector<Entry>& entries, Limit limit,
-                      const RuleSettings& settings) {
+                      const Rule* matched, const RuleSettings& settings) {
   Rule rule;
   rule.settings = settings;
   rule.limit = limit;
   if (limit.requests == 0) {
     rule.kind = Rule::Kind::kForbidden;
-    return rule;
+  } else if (matched != nullptr && SharesCountWith(*matched, limit)) {
+    rule.key = matched->key;
+    DefineOnDemand(PoolName(), rule);
+    rule.pool = matched->pool;
+  } else {
+    // An override changes only the capacity of a pool, so rules that differ in refunds need two.
+    rule = MakeDescriptorRule(domain, settings.allow_refund ? "override-refundable" : "override",
+                              entries, limit, settings);
   }
-  for (std::size_t i = 0; i < entries.size(); ++i) {
-    // The value of a single entry has no length prefix, so it could imitate several entries. The
-    // leading comma tells the two apart.
-    rule.key.AddText(entries.size() == 1 ? "" : ",");
-    rule.key.AddEscaped(entries[i].key);
-    rule.key.AddText("=");
-    rule.key.AddValue(i, entries[i].key);
+  if (matched != nullptr) {
+    rule.charge = matched->charge;
+    rule.where = matched->where;
   }
-  // The name has one segment where a rule of the file has at least two.
-  PoolName path = OnDemandPrefix(domain);
-  path.AddText("/override-" + std::to_string(limit.requests));
-  DefineOnDemand(path, rule);
   return rule;
+}
+
+Rule MakeOldOverrideRule(std::string_view domain, const std::vector<Entry>& entries, Limit limit,
+                         const RuleSettings& settings) {
+  return MakeDescriptorRule(domain, "override-" + std::to_string(limit.requests), entries, limit,
+                            settings);
 }
 
 }  // namespace holdfast::envoy

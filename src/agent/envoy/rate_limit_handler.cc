@@ -1,8 +1,9 @@
-// Evaluates one rate limit request in three stages. A stage sends its batches to the limiter at the
+// Evaluates one rate limit request in stages. A stage sends its batches to the limiter at the
 // same time, and each batch pays entirely or not at all.
 //
 // 1. The ordinary rules are one batch. Each charge or refund is its own, so that it is never lost
-//    to a refusal.
+//    to a refusal, and so is each rule that counts refused hits. If overrides force the ordinary
+//    rules into several batches, those are checked first, and pay in a further stage.
 // 2. In quota mode, each quota is a batch. The request is refused only if all of them are.
 // 3. Each rule in shadow mode is a batch, whose refusal or failure is ignored.
 //
@@ -12,6 +13,7 @@
 #include <algorithm>
 #include <atomic>
 #include <cstddef>
+#include <iterator>
 #include <map>
 #include <optional>
 #include <span>
@@ -21,6 +23,7 @@
 #include <vector>
 
 #include "agent/envoy/descriptor.h"
+#include "agent/envoy/old_counts.h"
 #include "common/base/check.h"
 #include "common/base/clock.h"
 #include "common/base/errors.h"
@@ -50,14 +53,56 @@ Duration GroupRetryAfter(const DescriptorGroup& group) {
   return longest;
 }
 
+enum class BatchAction : std::uint8_t {
+  kPay,
+  kCheck,  // The batch can refuse the request, but spends nothing.
+  kRead,   // The batch only fills in the statuses.
+};
+
 // One call of the limiter.
 struct DescriptorBatch {
   DescriptorGroup members;  // Each of them has a price.
-  bool read_only = false;
+  BatchAction action = BatchAction::kPay;
   std::optional<Error> error{};
 };
 
-void RecordDecision(const limits::Decision& decision, bool read_only, Descriptor& descriptor) {
+// Below feature level 6, the service applies one definition of a pool to a whole group (C11).
+bool CanShareBatch(const limits::Price& a, const limits::Price& b) {
+  return !(a.is_override || b.is_override) || a.pool != b.pool || a.definition == nullptr ||
+         b.definition == nullptr || a.definition->mode != limits::Mode::kCentral ||
+         a.definition->spec == b.definition->spec;
+}
+
+// Returns the batches for the descriptors of a group that pay together. It is usually one.
+std::vector<DescriptorBatch> BatchesOf(const DescriptorGroup& group, BatchAction action) {
+  std::vector<DescriptorBatch> batches;
+  for (Descriptor* const descriptor : group) {
+    // A flood of refused requests must not reach the service only to fill in their statuses.
+    const bool skipped =
+        action == BatchAction::kRead && descriptor->rule->settings.mode == limits::Mode::kCentral;
+    if (!descriptor->price || descriptor->rule->shadow || descriptor->IsPaidAlone() || skipped) {
+      continue;
+    }
+    const auto fitting = std::ranges::find_if(batches, [&](const DescriptorBatch& batch) {
+      return std::ranges::all_of(batch.members, [&](const Descriptor* member) {
+        return CanShareBatch(*member->price, *descriptor->price);
+      });
+    });
+    if (fitting == batches.end()) {
+      batches.push_back({{descriptor}, action});
+    } else {
+      fitting->members.push_back(descriptor);
+    }
+  }
+  return batches;
+}
+
+void RecordDecision(limits::Decision decision, bool read_only, Descriptor& descriptor) {
+  if (descriptor.rule->CountsRefused() && !descriptor.IsAdjustment() && decision.debt > 0) {
+    decision.admitted = false;
+    decision.reason = limits::Reason::kEmpty;
+    decision.retry_after = decision.reset_after;
+  }
   descriptor.decision = decision;
   if (decision.admitted || read_only || descriptor.rule->shadow) {
     return;
@@ -84,10 +129,9 @@ class RequestEvaluator : public std::enable_shared_from_this<RequestEvaluator> {
   void Continue();
 
  private:
-  enum class Stage : std::uint8_t { kOrdinary, kQuotas, kShadow, kDone };
+  enum class Stage : std::uint8_t { kOrdinary, kChecked, kQuotas, kShadow, kDone };
 
   void PlanStage();
-  void AddBatch(const DescriptorGroup& group, bool read_only);
   void Send(DescriptorBatch& batch);
   bool AreQuotasExhausted() const;
   bool IsOverLimit() const { return AnyOverLimit(ordinary_) || AreQuotasExhausted(); }
@@ -157,25 +201,37 @@ void RequestEvaluator::PlanStage() {
   const bool refused = IsOverLimit();
   switch (next_stage_) {
     case Stage::kOrdinary:
-      AddBatch(ordinary_, refused);
+      batches_ = BatchesOf(ordinary_, refused ? BatchAction::kRead : BatchAction::kPay);
+      next_stage_ = Stage::kQuotas;
+      if (batches_.size() > 1) {
+        batches_ = BatchesOf(ordinary_, BatchAction::kCheck);
+        next_stage_ = Stage::kChecked;
+      }
       for (Descriptor& descriptor : descriptors_) {
-        if (descriptor.IsAdjustment()) {
+        if (descriptor.IsPaidAlone()) {
           batches_.push_back({{&descriptor}});
         }
+      }
+      return;
+    case Stage::kChecked:
+      if (!refused && !IsUndecided(ordinary_)) {
+        batches_ = BatchesOf(ordinary_, BatchAction::kPay);
       }
       next_stage_ = Stage::kQuotas;
       return;
     case Stage::kQuotas:
       for (const auto& [name, quota] : quotas_) {
-        AddBatch(quota, refused || AnyOverLimit(quota));
+        const BatchAction action =
+            refused || AnyOverLimit(quota) ? BatchAction::kRead : BatchAction::kPay;
+        std::ranges::move(BatchesOf(quota, action), std::back_inserter(batches_));
       }
       next_stage_ = Stage::kShadow;
       return;
     case Stage::kShadow:
       for (Descriptor& descriptor : descriptors_) {
-        if (descriptor.price && descriptor.rule->shadow && !descriptor.IsAdjustment() &&
+        if (descriptor.price && descriptor.rule->shadow && !descriptor.IsPaidAlone() &&
             !(refused && descriptor.rule->settings.mode == limits::Mode::kCentral)) {
-          batches_.push_back({{&descriptor}, refused});
+          batches_.push_back({{&descriptor}, refused ? BatchAction::kRead : BatchAction::kPay});
         }
       }
       next_stage_ = Stage::kDone;
@@ -185,44 +241,40 @@ void RequestEvaluator::PlanStage() {
   }
 }
 
-void RequestEvaluator::AddBatch(const DescriptorGroup& group, bool read_only) {
-  DescriptorBatch batch{{}, read_only};
-  for (Descriptor* const descriptor : group) {
-    // A flood of refused requests must not reach the service only to fill in their statuses.
-    const bool skipped = read_only && descriptor->rule->settings.mode == limits::Mode::kCentral;
-    if (descriptor->price && !descriptor->rule->shadow && !descriptor->IsAdjustment() && !skipped) {
-      batch.members.push_back(descriptor);
-    }
-  }
-  if (!batch.members.empty()) {
-    batches_.push_back(std::move(batch));
-  }
-}
-
 void RequestEvaluator::Send(DescriptorBatch& batch) {
-  std::vector<limits::Price> prices;
-  prices.reserve(batch.members.size());
-  for (const Descriptor* const descriptor : batch.members) {
-    limits::Price& price = prices.emplace_back(*descriptor->price);
-    if (batch.read_only) {
+  const auto adapt = [&](limits::Price price) {
+    if (batch.action == BatchAction::kRead) {
       price.action = core::TakeAction::kTake;
       price.cost = 0;
+    } else if (batch.action == BatchAction::kCheck) {
+      price.action = core::TakeAction::kCheck;
     }
+    return price;
+  };
+  std::vector<limits::Price> prices;
+  std::vector<OldCount> old_counts;
+  prices.reserve(batch.members.size());
+  for (const Descriptor* const descriptor : batch.members) {
+    if (descriptor->old_price) {
+      old_counts.push_back({prices.size(), adapt(*descriptor->old_price)});
+    }
+    prices.push_back(adapt(*descriptor->price));
   }
   BootTime deadline = deadline_;
   if (batch.members.front()->rule->shadow) {
     // A rule that cannot refuse must not bring the response close to Envoy's timeout.
     deadline -= std::max(deadline - BootNow(), Duration{}) / 2;
   }
-  limiter_.Decide(
-      std::move(prices), deadline,
+  DecideWithOldCounts(
+      limiter_, std::move(prices), std::move(old_counts), deadline,
       [self = shared_from_this(), &batch](const Result<std::vector<limits::Decision>>& decisions) {
+        const bool read_only = batch.action == BatchAction::kRead;
         if (decisions.ok()) {
           HF_CHECK(decisions->size() == batch.members.size(), "each price has one decision");
           for (std::size_t i = 0; i < batch.members.size(); ++i) {
-            RecordDecision((*decisions)[i], batch.read_only, *batch.members[i]);
+            RecordDecision((*decisions)[i], read_only, *batch.members[i]);
           }
-        } else if (!batch.read_only && !batch.members.front()->rule->shadow) {
+        } else if (!read_only && !batch.members.front()->rule->shadow) {
           batch.error = decisions.error();
         }
         if (--self->unfinished_ == 0) {

@@ -119,8 +119,9 @@ class HandlerTest : public testing::Test {
     std::optional<std::uint64_t> hits{};
   };
 
-  void Load(const std::string& text, Mode mode) {
-    auto rules = ParseRules({{"r.yaml", text}}, {.defaults = {.mode = mode}});
+  void Load(const std::string& text, Mode mode, bool counts_refused = false) {
+    auto rules = ParseRules({{"r.yaml", text}},
+                            {.defaults = {.mode = mode, .counts_refused = counts_refused}});
     ASSERT_TRUE(rules.ok()) << rules.error().message;
     rules_ = std::make_shared<const Rules>(std::move(*rules));
   }
@@ -449,12 +450,55 @@ TEST_F(OnDemandRules, ADescriptorCanCarryItsOwnLimit) {
     EXPECT_EQ(Handle(request), "OK: OK");
     EXPECT_EQ(Status(0), "3 of 10/HOUR, reset 3590s");
     EXPECT_EQ(Handle(request), "OVER: OVER");
-    EXPECT_EQ(limiter_.Spent("auto/envoy/shop/override-10/hour", key + std::string("=x")), 7000U);
+    EXPECT_EQ(limiter_.Spent("auto/envoy/shop/override/hour", key + std::string("=x")), 7000U);
     limit.set_requests_per_unit(0);
     EXPECT_EQ(Handle(request), "OVER: OVER");
     request.set_domain("other");
     EXPECT_EQ(Handle(request), "OK: OK") << "a domain without rules has no limits";
   }
+}
+
+TEST_F(OnDemandRules, OverridesOfOnePoolInOneRequestKeepTheirLimitsAndPayTogether) {
+  rls::RateLimitRequest request = RequestOf({{"ip", "small"}, {"ip", "large"}});
+  auto& limit = *request.mutable_descriptors(1)->mutable_limit();
+  limit.set_requests_per_unit(10);
+  limit.set_unit(Response::RateLimit::MINUTE);
+  EXPECT_EQ(Handle(request), "OK: OK OK");
+  EXPECT_EQ(Handle(request), "OK: OK OK");
+  EXPECT_EQ(Handle(request), "OVER: OVER OK");
+  EXPECT_EQ(Status(1), "8 of 10/MINUTE, reset 50s");
+  EXPECT_EQ(Send({{"ip", "large"}}), "OVER: OVER") << "the key has one count";
+}
+
+TEST_F(OnDemandRules, NothingIsLeftIfTheHitsDoNotFit) {
+  EXPECT_EQ(Send({{"back"}, {"ip"}}), "OK: OK OK");
+  EXPECT_EQ(Send({{"back"}, {"ip"}}, 2), "OVER: OK OVER");
+  EXPECT_EQ(Status(0), "4 of 5/MINUTE, reset 50s");
+  EXPECT_EQ(Status(1), "0 of 2/MINUTE, reset 50s");
+}
+
+TEST_F(HandlerTest, CountingAsRatelimitAddsEveryHit) {
+  Load(R"(
+domain: shop
+descriptors:
+  - {key: a, rate_limit: {unit: minute, requests_per_unit: 9}}
+  - {key: b, rate_limit: {unit: minute, requests_per_unit: 2}, on_unavailable: deny}
+  - {key: soft, rate_limit: {unit: minute, requests_per_unit: 1}, shadow_mode: true}
+)",
+       Mode::kCentral, /*counts_refused=*/true);
+  EXPECT_EQ(Send({{"a"}, {"b"}, {"soft"}}, 2), "OK: OK OK OK");
+  EXPECT_EQ(Send({{"b", "x", 0}}), "OK: OK") << "the count has only reached the limit";
+  EXPECT_EQ(Send({{"a"}, {"b"}}, 5), "OVER: OK OVER");
+  EXPECT_EQ(Status(0), "2 of 9/MINUTE, reset 50s");
+  EXPECT_EQ(Status(1), "0 of 2/MINUTE, reset 50s");
+  EXPECT_EQ(RetryHeader(), "retry-after: 50");
+  EXPECT_EQ(limiter_.Spent("auto/envoy/shop/b/:any/minute", "x"), 7000U);
+  EXPECT_EQ(Send({{"a"}, {"b", "x", 0}}), "OVER: OK OVER");
+  EXPECT_EQ(Status(0), "1 of 9/MINUTE, reset 50s");
+  limiter_.refusing = {{"auto/envoy/shop/a/:any/minute", Reason::kUnavailable},
+                       {"auto/envoy/shop/b/:any/minute", Reason::kOverloaded}};
+  EXPECT_EQ(Send({{"a"}}), "UNAVAILABLE");
+  EXPECT_EQ(Send({{"b", "y"}}), "OVER: OVER") << "a flood does not disable a limit";
 }
 
 TEST_F(OnDemandRules, AValueCannotImitateSeveralEntriesOfAnOverride) {

@@ -14,6 +14,7 @@
 
 #include "agent/envoy/pool_name.h"
 #include "common/base/quota_size.h"
+#include "common/base/time.h"
 #include "service/limits/price.h"
 
 namespace holdfast::envoy {
@@ -40,6 +41,8 @@ struct RuleSettings {
   limits::Mode mode = limits::Mode::kLeased;
   OnUnavailable on_unavailable = OnUnavailable::kError;
   bool allow_refund = false;
+  // A rule with a limit of its own counts as envoyproxy/ratelimit does. Only a flag sets this.
+  bool counts_refused = false;
 };
 
 struct Rule {
@@ -67,6 +70,10 @@ struct Rule {
   std::string where;  // The file and line that define the rule.
 
   bool HasPool() const { return kind == Kind::kPool || kind == Kind::kOnDemand; }
+  // Whether every hit is added, and a request is refused once the count is above the limit (D3).
+  bool CountsRefused() const {
+    return kind == Kind::kOnDemand && settings.counts_refused && !charge;
+  }
 };
 
 // An entry of `limits`, which every front of the agent can use as a pool.
@@ -101,6 +108,7 @@ class Rules {
   std::map<std::string, LocalLimit> local_limits;
   // One sentence for each key that the files contain in a place where it has no effect.
   std::vector<std::string> warnings;
+  WallTime agent_started_at{};
 
  private:
   struct Pattern {

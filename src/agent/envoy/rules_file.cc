@@ -162,7 +162,8 @@ RuleSettings Reader::ReadSettings(const Fields& fields, const RuleSettings& inhe
       [](const std::string& text) { return ParseOnUnavailable(text, "on_unavailable"); });
   return {.mode = mode.value_or(inherited.mode),
           .on_unavailable = on_unavailable.value_or(inherited.on_unavailable),
-          .allow_refund = yaml_.Flag(fields, "allow_refund", inherited.allow_refund)};
+          .allow_refund = yaml_.Flag(fields, "allow_refund", inherited.allow_refund),
+          .counts_refused = inherited.counts_refused};
 }
 
 void Reader::ReadDescriptor(const YAML::Node& node, const List& list) {
@@ -454,6 +455,7 @@ Result<OnUnavailable> ParseOnUnavailable(std::string_view text, const std::strin
 
 Result<Rules> ParseRules(const std::vector<RulesText>& files, const RulesOptions& options) {
   Rules rules;
+  rules.agent_started_at = options.agent_started_at;
   std::vector<std::pair<Reader, YAML::Node>> documents;
   for (const RulesText& file : files) {
     const Result<std::vector<YAML::Node>> loaded = DocumentsOf(file);

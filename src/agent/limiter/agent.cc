@@ -141,7 +141,12 @@ Agent::Parts::Parts(storage::FileSystem& files, Identity own_identity,
   }
   dispatcher = std::make_shared<Dispatcher>(
       *runner, *router, memory, leases.get(),
-      Dispatcher::Options{name_space, options.first_lease_wait, std::move(options.pools)});
+      Dispatcher::Options{name_space,
+                          {options.first_lease_wait,
+                           options.admits_unknown_pools,
+                           {.endpoints = connection.options.endpoints.size()}},
+                          std::move(options.pools),
+                          options.expects_service});
   runner->Post([&own_runner = *runner, this] {
     if (leases != nullptr) {
       own_runner.Add(leases);

@@ -20,8 +20,7 @@ namespace holdfast::agent {
 
 struct AgentOptions {
   client::ClientOptions service;
-  // If this is empty, the agent has no leases, and contacts the service only when a request needs
-  // it.
+  // If this is empty, the agent has no leases.
   std::string region{};
   std::string state_directory{};  // If this is empty, each process is a new agent.
   // The agent's id. If this is empty, the stored id or a random one is used.
@@ -33,6 +32,11 @@ struct AgentOptions {
   Duration first_lease_wait = Millis(250);
   std::vector<std::string> pools{};          // These are kept as by KeepPools().
   std::uint64_t local_keys_max = 1'000'000;  // The keys that all local limits may hold together.
+  // Whether the agent fetches the definitions of central pools from its start. Otherwise it may
+  // have no service at all, and does so only after its first take.
+  bool expects_service = false;
+  // Whether a pool that the agent does not know admits requests while the service is away.
+  bool admits_unknown_pools = false;
 };
 
 // All methods are thread-safe.

@@ -14,9 +14,8 @@ namespace {
 // A command outlives impatient callers. Giving it up would close a healthy connection, and would
 // lose the refusals and definitions in its response.
 constexpr Duration kCommandTimeoutMin = Seconds(1);
-// The first failures are retried at once, because each moves on to another node.
-constexpr std::size_t kFailuresWithoutPause = 3;
-constexpr Duration kPauseAfterFailure = Millis(25);
+// A probe must be able to connect, however short the timeouts of the pools are.
+constexpr Duration kProbeTimeoutMin = Millis(500);
 constexpr Duration kPermissionTestTime = Seconds(60);
 constexpr std::size_t kPermittedPoolsMax = 16'384;
 
@@ -46,6 +45,7 @@ Duration TimeoutOfTake(const CentralTakes::Take& take) {
 
 CentralTakes::CentralTakes(const CentralTakesOptions& options)
     : options_(options),
+      health_(options.endpoints),
       permitted_pools_(kPermittedPoolsMax),
       refusals_(options.cached_refusals_max) {
   HF_CHECK(options.commands_max > 0, "a command may be in flight");
@@ -57,6 +57,13 @@ bool CentralTakes::Passes(core::TakeAction action, const core::LimitSpec& spec, 
     return false;
   }
   return spec.shadow || (outcome == Outcome::kUnavailable && spec.allow_when_unavailable);
+}
+
+bool CentralTakes::NeedPlansLevel(std::span<const core::TakeLine> lines) {
+  return std::any_of(lines.begin(), lines.end(), [](const core::TakeLine& line) {
+    return line.wait != Duration{} || line.window.has_value() ||
+           (line.definition.has_value() && line.definition->NeedsPlansLevel());
+  });
 }
 
 void CentralTakes::Submit(Take take, BootTime now) {
@@ -71,18 +78,28 @@ void CentralTakes::Submit(Take take, BootTime now) {
   if (waiting_lines_ + take.lines.size() > options_.waiting_lines_max) {
     return Emit(take, {.outcome = Outcome::kOverloaded});
   }
-  take.deadline = std::min(take.deadline, now + TimeoutOfTake(take));
+  const Duration timeout = TimeoutOfTake(take);
+  longest_timeout_ = std::max(longest_timeout_, timeout);
+  if (health_.IsAwayFor(timeout, now) && !health_.IsQuickToTry(now)) {
+    is_outage_ = true;
+    return Emit(take, {.outcome = Outcome::kUnavailable});
+  }
+  take.deadline = std::min(take.deadline, now + timeout);
+  const bool needs_level = NeedPlansLevel(take.lines);
+  takes_that_need_level_ += needs_level ? 1 : 0;
   const std::uint64_t serial = ++last_serial_;
   waiting_lines_ += take.lines.size();
   deadlines_.emplace(take.deadline, serial);
-  pending_.emplace_hint(pending_.end(), serial,
-                        Pending{std::move(take), queue_.insert(queue_.end(), serial)});
+  pending_.emplace_hint(
+      pending_.end(), serial,
+      Pending{std::move(take), timeout, needs_level, queue_.insert(queue_.end(), serial)});
 }
 
 // Sets the fields that follow from the outcome, and counts.
 void CentralTakes::Emit(const Take& take, Completion completion) {
   const Outcome outcome = completion.outcome;
   completion.id = take.id;
+  counts_.unavailable += outcome == Outcome::kUnavailable ? 1 : 0;
   completion.admitted = outcome != Outcome::kDecided || completion.results.front().admitted;
   for (std::size_t i = 0; i < take.lines.size(); ++i) {
     const core::TakeAction action = take.lines[i].action;
@@ -110,6 +127,7 @@ void CentralTakes::Complete(std::uint64_t serial, Completion completion) {
   }
   deadlines_.erase({pending.take.deadline, serial});
   waiting_lines_ -= pending.take.lines.size();
+  takes_that_need_level_ -= pending.needs_level ? 1 : 0;
   Emit(pending.take, std::move(completion));
   pending_.erase(found);
 }
@@ -131,6 +149,12 @@ std::optional<CentralTakes::InFlight> CentralTakes::EndCommand(std::uint64_t com
   return node.empty() ? std::nullopt : std::optional(std::move(node.mapped()));
 }
 
+void CentralTakes::RecordResponse() {
+  health_.RecordResponse();
+  is_outage_ = false;
+  longest_timeout_ = {};
+}
+
 void CentralTakes::OnResponse(std::uint64_t command, std::vector<core::TakeResult> results,
                               BootTime now) {
   const std::optional<InFlight> ended = EndCommand(command);
@@ -138,9 +162,8 @@ void CentralTakes::OnResponse(std::uint64_t command, std::vector<core::TakeResul
     return;
   }
   HF_CHECK(results.size() == ended->lines.size(), "a response has a result for each line");
-  failures_in_a_row_ = 0;
-  is_reachable_ = true;
-  paused_until_.reset();
+  RecordResponse();
+  has_plans_level_ = has_plans_level_ || ended->tests_level;
   std::size_t first = 0;
   for (const Group& group : ended->groups) {
     const auto lines = std::span(ended->lines).subspan(first, group.lines);
@@ -180,20 +203,50 @@ void CentralTakes::OnFailure(std::uint64_t command, const Error& error, BootTime
   if (!ended.has_value()) {
     return;
   }
-  is_reachable_ = error.code != ErrorCode::kUnavailable && error.code != ErrorCode::kUnknownOutcome;
-  failures_in_a_row_ = is_reachable_ ? 0 : failures_in_a_row_ + 1;
-  if (failures_in_a_row_ > kFailuresWithoutPause) {
-    paused_until_ = now + kPauseAfterFailure;
+  if (error.code == ErrorCode::kUnavailable || error.code == ErrorCode::kUnknownOutcome) {
+    return OnNoResponse(*ended, error, now);
   }
-  if (error.code == ErrorCode::kUnavailable || (!is_reachable_ && Planted(Bug::kTakeResent))) {
-    Requeue(*ended);
-  } else if (error.code == ErrorCode::kUnknownOutcome) {
-    CompleteAll(*ended, Outcome::kUnavailable, error);
-  } else if (error.code == ErrorCode::kPermissionDenied) {
+  RecordResponse();
+  if (error.code == ErrorCode::kPermissionDenied) {
     OnPermissionDenied(*ended, error, now);
+  } else if (error.code == ErrorCode::kUnsupported && NeedPlansLevel(ended->lines)) {
+    OnLevelRefused(*ended, error);
   } else {
     const bool is_overloaded = error.code == ErrorCode::kOverloaded;
     CompleteAll(*ended, is_overloaded ? Outcome::kOverloaded : Outcome::kFailed, error);
+  }
+}
+
+void CentralTakes::OnNoResponse(const InFlight& command, const Error& error, BootTime now) {
+  health_.RecordFailure(command.sent_at, command.deadline, now);
+  if (!command.lines.empty()) {
+    probe_ = {.pool = command.lines.front().pool, .key = command.lines.front().key, .cost = 0};
+  }
+  if (error.code == ErrorCode::kUnavailable || Planted(Bug::kTakeResent)) {
+    Requeue(command);
+  } else {
+    CompleteAll(command, Outcome::kUnavailable, error);
+  }
+  if (!health_.IsPaused(now)) {
+    return;
+  }
+  // Every endpoint has failed again, so only the takes that may still outlast the outage stay.
+  for (auto next = queue_.begin(); next != queue_.end();) {
+    const std::uint64_t serial = *next++;
+    if (health_.IsAwayFor(pending_.at(serial).timeout, now)) {
+      is_outage_ = true;
+      Complete(serial, {.outcome = Outcome::kUnavailable});
+    }
+  }
+}
+
+// A service that had the level can lack it again, if it has been replaced or restored.
+void CentralTakes::OnLevelRefused(const InFlight& command, const Error& error) {
+  has_plans_level_ = false;
+  if (command.tests_level) {
+    CompleteAll(command, Outcome::kFailed, error);
+  } else {
+    Requeue(command);
   }
 }
 
@@ -219,6 +272,10 @@ void CentralTakes::OnPermissionDenied(const InFlight& command, const Error& erro
   }
 }
 
+bool CentralTakes::NeedsLevelTest(const Pending& pending) const {
+  return pending.needs_level && !has_plans_level_;
+}
+
 bool CentralTakes::NeedsPermissionTest(const Take& take, BootTime now) const {
   return now < tests_permissions_until_ &&
          std::any_of(take.lines.begin(), take.lines.end(), [&](const core::TakeLine& line) {
@@ -238,16 +295,14 @@ std::uint64_t CentralTakes::ChooseProbe(BootTime now) const {
 // Commands may overtake each other, so two that are in flight must not name the same bucket.
 bool CentralTakes::HasBucketInFlight(const Take& take) const {
   return std::any_of(in_flight_.begin(), in_flight_.end(), [&](const auto& entry) {
-    return std::any_of(take.lines.begin(), take.lines.end(), [&](const core::TakeLine& line) {
-      return entry.second.buckets.contains(HashOfBucket(line));
-    });
+    return !entry.second.tests_level &&
+           std::any_of(take.lines.begin(), take.lines.end(), [&](const core::TakeLine& line) {
+             return entry.second.buckets.contains(HashOfBucket(line));
+           });
   });
 }
 
-std::vector<std::uint64_t> CentralTakes::ChooseTakes(BootTime now) const {
-  if (!is_reachable_) {
-    return in_flight_.empty() ? std::vector{ChooseProbe(now)} : std::vector<std::uint64_t>{};
-  }
+std::vector<std::uint64_t> CentralTakes::ChooseTakes(bool tests_level, BootTime now) const {
   // Tests of permissions take turns with other commands, so forbidden pools cannot crowd those out.
   const bool may_test = std::none_of(in_flight_.begin(), in_flight_.end(), [](const auto& entry) {
     return entry.second.tests_permission;
@@ -256,7 +311,11 @@ std::vector<std::uint64_t> CentralTakes::ChooseTakes(BootTime now) const {
   const Take* tested = nullptr;
   std::size_t lines = 0;
   for (const std::uint64_t serial : queue_) {
-    const Take& take = pending_.at(serial).take;
+    const Pending& pending = pending_.at(serial);
+    const Take& take = pending.take;
+    if (NeedsLevelTest(pending) != tests_level) {
+      continue;
+    }
     if (tested != nullptr) {
       if (!NameSamePools(*tested, take)) {
         continue;
@@ -268,7 +327,7 @@ std::vector<std::uint64_t> CentralTakes::ChooseTakes(BootTime now) const {
       tested = &take;
     }
     lines += take.lines.size();
-    if (lines > core::kTakeLinesMax || HasBucketInFlight(take)) {
+    if (lines > core::kTakeLinesMax || (!tests_level && HasBucketInFlight(take))) {
       break;
     }
     chosen.push_back(serial);
@@ -278,8 +337,10 @@ std::vector<std::uint64_t> CentralTakes::ChooseTakes(BootTime now) const {
 
 void CentralTakes::Send(const std::vector<std::uint64_t>& serials, BootTime now) {
   const Take& first = pending_.at(serials.front()).take;
-  InFlight command{.sent_at = now, .tests_permission = NeedsPermissionTest(first, now)};
-  BootTime deadline = is_reachable_ ? now + kCommandTimeoutMin : now;
+  InFlight command{.sent_at = now,
+                   .tests_permission = NeedsPermissionTest(first, now),
+                   .tests_level = NeedsLevelTest(pending_.at(serials.front()))};
+  command.deadline = health_.is_reachable() ? now + kCommandTimeoutMin : now;
   for (const std::uint64_t serial : serials) {
     Pending& pending = pending_.at(serial);
     HF_CHECK(pending.queued.has_value() && pending.take.deadline > now,
@@ -292,38 +353,69 @@ void CentralTakes::Send(const std::vector<std::uint64_t>& serials, BootTime now)
     }
     command.groups.push_back({serial, pending.take.lines.size()});
     command.is_uniform = command.is_uniform && NameSamePools(first, pending.take);
-    deadline = std::max(deadline, pending.take.deadline);
+    command.deadline = std::max(command.deadline, pending.take.deadline);
   }
   // A refusal may have been cached while a refund was waiting in the queue.
   refusals_.ForgetRefunded(command.lines);
   const std::uint64_t id = ++counts_.commands;
-  output_.commands.push_back({id, command.lines, deadline});
+  output_.commands.push_back(
+      {id, command.lines, command.deadline, std::nullopt, command.tests_level});
   in_flight_.emplace(id, std::move(command));
+}
+
+void CentralTakes::SendQueued(BootTime now) {
+  const auto level_tests = [this] {
+    return static_cast<std::size_t>(
+        std::count_if(in_flight_.begin(), in_flight_.end(),
+                      [](const auto& entry) { return entry.second.tests_level; }));
+  };
+  const auto send_next = [&](bool tests_level) {
+    const std::vector<std::uint64_t> serials = ChooseTakes(tests_level, now);
+    if (!serials.empty()) {
+      Send(serials, now);
+    }
+    return !serials.empty();
+  };
+  if (!has_plans_level_ && takes_that_need_level_ > 0 && level_tests() == 0) {
+    send_next(/*tests_level=*/true);
+  }
+  while (!queue_.empty() && in_flight_.size() - level_tests() < options_.commands_max &&
+         send_next(/*tests_level=*/false)) {
+  }
+}
+
+// A service that is merely slow must be able to respond to a probe, if a take could wait for it.
+void CentralTakes::SendProbe(BootTime now) {
+  const BootTime deadline = now + std::max(longest_timeout_, kProbeTimeoutMin);
+  const std::uint64_t id = ++counts_.commands;
+  output_.commands.push_back({id, {}, deadline, probe_});
+  in_flight_.emplace(id, InFlight{.sent_at = now, .deadline = deadline});
 }
 
 CentralTakes::Output CentralTakes::Advance(BootTime now) {
   while (!deadlines_.empty() && deadlines_.begin()->first <= now) {
+    is_outage_ = is_outage_ || health_.IsAwayFor(Duration{}, now);
     Complete(deadlines_.begin()->second, {.outcome = Outcome::kUnavailable});
   }
-  if (paused_until_.has_value() && *paused_until_ <= now) {
-    paused_until_.reset();
-  }
-  while (!paused_until_.has_value() && !queue_.empty() &&
-         in_flight_.size() < options_.commands_max) {
-    const std::vector<std::uint64_t> serials = ChooseTakes(now);
-    if (serials.empty()) {
-      break;
+  if (health_.is_reachable()) {
+    SendQueued(now);
+  } else if (in_flight_.empty() && !health_.IsPaused(now)) {
+    if (!queue_.empty()) {
+      Send({ChooseProbe(now)}, now);
+    } else if (now >= health_.next_probe_at()) {
+      SendProbe(now);
     }
-    Send(serials, now);
   }
   return std::exchange(output_, {});
 }
 
 BootTime CentralTakes::NextWake() const {
-  if (deadlines_.empty()) {
-    return BootTime::max();
+  const BootTime first_deadline = deadlines_.empty() ? BootTime::max() : deadlines_.begin()->first;
+  if (health_.is_reachable() || !in_flight_.empty()) {
+    return first_deadline;
   }
-  return std::min(deadlines_.begin()->first, paused_until_.value_or(BootTime::max()));
+  return std::min(first_deadline,
+                  queue_.empty() ? health_.next_probe_at() : health_.paused_until());
 }
 
 }  // namespace holdfast::agent

@@ -14,12 +14,14 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <span>
 #include <utility>
 #include <vector>
 
 #include "absl/container/flat_hash_set.h"
 #include "agent/limiter/expiring_map.h"
 #include "agent/limiter/refusal_cache.h"
+#include "agent/limiter/service_health.h"
 #include "common/base/time.h"
 #include "holdfast/result.h"
 #include "service/core/central/messages.h"
@@ -31,6 +33,7 @@ struct CentralTakesOptions {
   // The lines of all takes that have not been completed. Further takes are refused.
   std::size_t waiting_lines_max = 16'384;
   std::size_t cached_refusals_max = 16'384;
+  std::size_t endpoints = 1;  // The owner moves on to the next one after each failure.
 };
 
 class CentralTakes {
@@ -50,6 +53,12 @@ class CentralTakes {
     std::uint64_t id = 0;
     std::vector<core::TakeLine> lines{};
     BootTime deadline{};  // When to give up the attempt.
+    // A command without lines only finds out whether the service is back. This line, which changes
+    // nothing, can be sent for it. The response is reported without results.
+    std::optional<core::TakeLine> probe{};
+    // The lines need feature level 6, which the service is not known to have. A server of an older
+    // release would ignore their new fields, so it must not get them.
+    bool tests_level = false;
   };
 
   enum class Outcome : std::uint8_t {
@@ -82,6 +91,7 @@ class CentralTakes {
     std::uint64_t cached_refusals = 0;
     std::uint64_t dropped_charges = 0;  // Includes the charges whose outcome is unknown.
     std::uint64_t capped_charges = 0;
+    std::uint64_t unavailable = 0;  // The takes with the outcome kUnavailable.
   };
 
   explicit CentralTakes(const CentralTakesOptions& options = {});
@@ -102,13 +112,20 @@ class CentralTakes {
 
   const Counts& counts() const { return counts_; }
   std::size_t waiting_lines() const { return waiting_lines_; }
+  bool is_reachable() const { return health_.is_reachable(); }
+  // Whether the service is away, and a caller has had to do without it.
+  bool is_outage() const { return is_outage_; }
 
+  // Whether the service refuses these lines below feature level 6. It never refuses an override.
+  static bool NeedPlansLevel(std::span<const core::TakeLine> lines);
   // Whether a line passes if the service has not decided it, for the reason `outcome` (C6).
   static bool Passes(core::TakeAction action, const core::LimitSpec& spec, Outcome outcome);
 
  private:
   struct Pending {
-    Take take;  // Its deadline includes the timeouts of its pools.
+    Take take;           // Its deadline includes `timeout`.
+    Duration timeout{};  // That of its pools.
+    bool needs_level = false;
     // The take's place in `queue_`, unless it is in flight.
     std::optional<std::list<std::uint64_t>::iterator> queued{};
   };
@@ -123,9 +140,11 @@ class CentralTakes {
     std::vector<core::TakeLine> lines{};
     absl::flat_hash_set<std::size_t> buckets{};  // The hashes of the lines' pools and keys.
     BootTime sent_at{};
+    BootTime deadline{};
     // Whether all takes name the same pools, so that a denial of permission concerns each of them.
     bool is_uniform = true;
     bool tests_permission = false;
+    bool tests_level = false;
   };
 
   void Complete(std::uint64_t serial, Completion completion);
@@ -135,10 +154,16 @@ class CentralTakes {
   void Requeue(const InFlight& command);
   void CompleteAll(const InFlight& command, Outcome outcome, const Error& error);
   void OnPermissionDenied(const InFlight& command, const Error& error, BootTime now);
+  void OnNoResponse(const InFlight& command, const Error& error, BootTime now);
+  void OnLevelRefused(const InFlight& command, const Error& error);
+  void RecordResponse();
+  bool NeedsLevelTest(const Pending& pending) const;
   bool NeedsPermissionTest(const Take& take, BootTime now) const;
   std::uint64_t ChooseProbe(BootTime now) const;
   bool HasBucketInFlight(const Take& take) const;
-  std::vector<std::uint64_t> ChooseTakes(BootTime now) const;
+  std::vector<std::uint64_t> ChooseTakes(bool tests_level, BootTime now) const;
+  void SendQueued(BootTime now);
+  void SendProbe(BootTime now);
   void Send(const std::vector<std::uint64_t>& serials, BootTime now);
 
   const CentralTakesOptions options_;
@@ -149,11 +174,17 @@ class CentralTakes {
   std::size_t waiting_lines_ = 0;
   std::uint64_t last_serial_ = 0;
 
-  // Whether the service has responded to the command that ended last. While it has not, a command
-  // may wait long for a connection. It therefore carries only one take, and ends at its deadline.
-  bool is_reachable_ = false;
-  std::size_t failures_in_a_row_ = 0;
-  std::optional<BootTime> paused_until_;
+  // While the service is not reachable, a command may wait long for a connection. It therefore
+  // carries only one take, and ends at its deadline.
+  ServiceHealth health_;
+  bool is_outage_ = false;
+  core::TakeLine probe_;
+  Duration longest_timeout_{};  // Of the takes since the last response.
+
+  // The service refuses a whole command if one line is above its feature level. Until it has
+  // accepted such a line, those takes have a command of their own, which holds up no other.
+  bool has_plans_level_ = false;
+  std::size_t takes_that_need_level_ = 0;
 
   // The service denies a whole command if one pool is forbidden. For a while after that, takes
   // share a command only if they name the same pools, or pools that are known to be permitted.

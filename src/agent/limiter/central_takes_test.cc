@@ -92,15 +92,19 @@ TEST_F(CentralTakesTest, BatchesWhatArrivesWhileTwoCommandsAreInFlight) {
 TEST_F(CentralTakesTest, NeverResendsATakeThatMayHaveArrived) {
   const std::uint64_t id = Submit({"api", "a"});
   Fail(commands[0], UnknownOutcomeError("lost"));
+  ASSERT_EQ(commands.size(), 2U);
+  EXPECT_TRUE(commands[1].lines.empty());
+  EXPECT_EQ(commands[1].probe->cost, 0U);
+  Admit(commands[1]);
   Advance(Seconds(5));
-  EXPECT_EQ(commands.size(), 1U);
+  EXPECT_EQ(commands.size(), 2U);
   EXPECT_EQ(completions.at(id).outcome, Outcome::kUnavailable);
   EXPECT_FALSE(completions.at(id).admitted);
 
   const PlantBug bug(Bug::kTakeResent);
   Submit({"api", "a"});
-  Fail(commands[1], UnknownOutcomeError("lost"));
-  EXPECT_EQ(commands.size(), 3U);
+  Fail(commands[2], UnknownOutcomeError("lost"));
+  EXPECT_EQ(commands.at(3).lines.size(), 1U);
 }
 
 TEST_F(CentralTakesTest, ProbesWithOneTakeAfterNothingWasDone) {
@@ -274,6 +278,86 @@ TEST_F(CentralTakesTest, TheTakesForOneBucketKeepTheirOrder) {
   EXPECT_EQ(commands.size(), 4U) << "a second command could overtake the first";
   Admit(commands[3]);
   EXPECT_EQ(commands.at(4).lines[0].cost, 3000U);
+}
+
+TEST_F(CentralTakesTest, ACachedRefusalDoesNotApplyToALongerWait) {
+  core::TakeLine line{.pool = "api", .key = "a"};
+  Submit(line);
+  Refuse(commands[0]);
+  line.wait = Seconds(4);
+  EXPECT_FALSE(completions.contains(Submit(line)));
+  Refuse(commands.at(1), Seconds(6));
+  EXPECT_EQ(completions.at(Submit(line)).results[0].retry_after, Seconds(6));
+  line.wait = {};
+  EXPECT_EQ(completions.at(Submit(line)).results[0].retry_after, Seconds(10));
+  line.wait = Seconds(5);
+  EXPECT_FALSE(completions.contains(Submit(line)));
+}
+
+TEST_F(CentralTakesTest, ACachedRefusalHasTheLimitThatWasApplied) {
+  const core::LimitSpec zero{.period = 1, .per_key = true};
+  Submit({"api", "suspended"});
+  Respond(commands[0],
+          {.verdict = core::TakeVerdict::kEmpty, .retry_after = Seconds(60), .spec = zero});
+  const core::TakeResult cached = completions.at(Submit({"api", "suspended", 9000})).results.at(0);
+  EXPECT_EQ(cached.spec, zero);
+  EXPECT_EQ(cached.retry_after, Seconds(60));
+
+  core::TakeLine line{.pool = "auto/a", .key = "a", .definition = spec, .is_override = true};
+  Submit(line);
+  Refuse(commands.at(1));
+  EXPECT_TRUE(completions.contains(Submit(line)));
+  line.definition->burst += kOneToken;
+  EXPECT_FALSE(completions.contains(Submit(line)));
+}
+
+TEST_F(CentralTakesTest, ACachedRefusalReportsWhatTheOtherBucketsHaveLeft) {
+  const auto both = [&] {
+    takes.Submit({++last_id, {{"site", "a"}, {"user", "a"}}, {spec, spec}}, now);
+    Advance();
+    return last_id;
+  };
+  both();
+  takes.OnResponse(
+      commands[0].id,
+      {{.remaining = 4000, .spec = spec},
+       {.verdict = core::TakeVerdict::kEmpty, .retry_after = Seconds(9), .spec = spec}},
+      now);
+  EXPECT_EQ(completions.at(both()).results.at(0).remaining, 4000U);
+  Submit({"site", "a"});
+  Respond(commands.at(1), {.admitted = true, .remaining = 3000, .spec = spec});
+  const core::TakeResult site = completions.at(both()).results.at(0);
+  EXPECT_EQ(site.remaining, 3000U);
+  EXPECT_FALSE(site.admitted);
+}
+
+TEST_F(CentralTakesTest, TakesAboveTheFeatureLevelFailAloneAndDelayNobody) {
+  const core::TakeLine waits{.pool = "api", .key = "a", .wait = Seconds(1)};
+  const Error too_low{ErrorCode::kUnsupported, "needs level 6", "level", {}};
+  const std::uint64_t first = Queue(waits);
+  Queue({"api", "a"});
+  Advance();
+  Submit({"api", "b"});
+  const std::uint64_t second = Submit(waits);
+  ASSERT_EQ(commands.size(), 3U) << "the test takes no slot and holds no bucket";
+  EXPECT_TRUE(commands[0].tests_level);
+  EXPECT_FALSE(CentralTakes::NeedPlansLevel(commands[1].lines));
+  Admit(commands[1]);
+  Admit(commands[2]);
+  Fail(commands[0], too_low);
+  EXPECT_EQ(completions.at(first).error.field, "level");
+  Admit(commands.at(3));
+  EXPECT_TRUE(completions.at(second).admitted);
+
+  // They now share commands, until the service turns out to lack the level after all.
+  const std::uint64_t third = Queue(waits);
+  const std::uint64_t plain = Submit({"api", "b"});
+  ASSERT_EQ(commands.at(4).lines.size(), 2U);
+  Fail(commands[4], too_low);
+  Fail(commands.at(5), too_low);
+  Admit(commands.at(6));
+  EXPECT_EQ(completions.at(third).outcome, Outcome::kFailed);
+  EXPECT_TRUE(completions.at(plain).admitted);
 }
 
 TEST_F(CentralTakesTest, AForbiddenPoolFailsOnlyItsOwnCallers) {

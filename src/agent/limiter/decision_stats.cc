@@ -7,6 +7,18 @@
 #include "common/base/text.h"
 
 namespace holdfast::agent {
+namespace {
+
+// A charge reports a past cost, so it is missing from the count even if its request is refused.
+bool IsUncounted(const limits::Price& price, const limits::Decision& decision,
+                 bool request_passes) {
+  return (decision.reason == limits::Reason::kUnavailable ||
+          decision.reason == limits::Reason::kOverloaded) &&
+         (price.action == core::TakeAction::kCharge ||
+          (price.action == core::TakeAction::kTake && request_passes));
+}
+
+}  // namespace
 
 // A price without a reason in a refused request has the result 0.
 std::size_t DecisionStats::ResultOf(const limits::Decision& decision, bool request_passes) {
@@ -46,6 +58,9 @@ void DecisionStats::Count(const LimitRequest& request) {
     const std::size_t result = ResultOf(decision, passes);
     ++counts->second.at(exists ? static_cast<std::size_t>(*mode) : kModes - 1).at(result);
     is_outside_bound = is_outside_bound || result == kResults - 1;
+    if (IsUncounted(request.prices[i], decision, passes)) {
+      uncounted_tokens_[counts->first] += static_cast<double>(request.prices[i].cost) / kOneToken;
+    }
   }
   totals_.admitted_while_unavailable += is_outside_bound ? 1 : 0;
 }
@@ -78,6 +93,11 @@ std::vector<DecisionStats::Row> DecisionStats::Rows() const {
     return std::tie(a.pool, a.mode, a.result) < std::tie(b.pool, b.mode, b.result);
   });
   return rows;
+}
+
+std::map<std::string, double> DecisionStats::UncountedTokens() const {
+  const std::lock_guard lock(mutex_);
+  return uncounted_tokens_;
 }
 
 DecisionStats::Totals DecisionStats::totals() const {

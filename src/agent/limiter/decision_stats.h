@@ -5,6 +5,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -41,10 +42,12 @@ class DecisionStats {
   // Returns the counts that are not 0, sorted.
   std::vector<Row> Rows() const;
   Totals totals() const;
+  // Returns, by pool, the tokens that were admitted or charged without a decision of the service.
+  std::map<std::string, double> UncountedTokens() const;
 
  private:
   static constexpr std::size_t kReasons =
-      static_cast<std::size_t>(limits::Reason::kRefundForbidden) + 1;
+      static_cast<std::size_t>(limits::Reason::kWaitForbidden) + 1;
   // The results are the reasons of refusals, followed by three ways of being admitted.
   static constexpr std::size_t kResults = kReasons + 3;
   static constexpr std::size_t kModes = 4;  // The last one stands for an unknown mode.
@@ -55,6 +58,7 @@ class DecisionStats {
 
   mutable std::mutex mutex_;
   absl::flat_hash_map<std::string, Counts> by_pool_;
+  std::map<std::string, double> uncounted_tokens_;  // It has only names that `by_pool_` has.
   Totals totals_;
 };
 

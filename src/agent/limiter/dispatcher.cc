@@ -5,6 +5,7 @@
 #include <future>
 #include <utility>
 
+#include "agent/limiter/pool_listing.h"
 #include "client/library/single_call.h"
 #include "common/base/errors.h"
 #include "common/base/log.h"
@@ -17,6 +18,9 @@ constexpr std::size_t kSubmittedMax = 16'384;
 constexpr Duration kOwnCallTimeout = Seconds(2);
 constexpr Duration kMaintenanceInterval = Seconds(1);
 constexpr Duration kShadowLookupInterval = Seconds(5);
+// Each further thousand pools add one interval, which bounds the load on the service.
+constexpr Duration kListingInterval = Seconds(15);
+constexpr Duration kListingRetry = Seconds(1);
 
 }  // namespace
 
@@ -27,8 +31,9 @@ Dispatcher::Dispatcher(client::Runner& runner, PoolRouter& router, MemoryLimits&
       memory_(memory),
       leases_(leases),
       name_space_(std::move(options.name_space)),
-      waiting_(router, memory, options.first_lease_wait),
-      kept_(options.required_pools) {
+      waiting_(router, memory, options.waiting),
+      kept_(options.required_pools),
+      expects_service_(options.expects_service) {
   snapshot_.unready_pool = kept_.FindUnready();
 }
 
@@ -126,13 +131,15 @@ void Dispatcher::Advance(BootTime now, std::vector<client::Outgoing>& out) {
     RunMaintenance(now);
   }
   WaitingRequests::Output output = waiting_.Advance(now);
-  client::CallShared& shared = runner_.shared();
-  for (CentralTakes::Command& command : output.commands) {
-    const client::AttemptOrder attempt{client::AttemptId{++shared.attempts_made},
-                                       shared.endpoints.current(), command.deadline};
-    out.push_back({attempt, EncodeTakeCommand(name_space_, command.lines)});
-    sent_[attempt.id] = {std::move(command), attempt.endpoint};
+  for (SentTake& take : std::exchange(checked_, {})) {
+    take.checks_release = false;
+    Send(std::move(take), out);
   }
+  for (CentralTakes::Command& command : output.commands) {
+    const bool checks_release = command.tests_level;
+    Send({std::move(command), runner_.shared().endpoints.current(), checks_release}, out);
+  }
+  LogOutage(now);
   for (const std::string& name : output.lookups) {
     StartLookup(name);
   }
@@ -142,6 +149,37 @@ void Dispatcher::Advance(BootTime now, std::vector<client::Outgoing>& out) {
                kept_.FindUnready()};
 }
 
+void Dispatcher::Send(SentTake take, std::vector<client::Outgoing>& out) {
+  const CentralTakes::Command& command = take.command;
+  const client::AttemptOrder attempt{client::AttemptId{++runner_.shared().attempts_made},
+                                     take.endpoint, command.deadline};
+  if (take.checks_release) {
+    out.push_back({attempt, EncodeReleaseCheck(name_space_, command.lines.front().pool)});
+  } else if (command.probe.has_value()) {
+    out.push_back({attempt, EncodeTakeCommand(name_space_, {*command.probe})});
+  } else {
+    out.push_back({attempt, EncodeTakeCommand(name_space_, command.lines)});
+  }
+  sent_[attempt.id] = std::move(take);
+}
+
+void Dispatcher::LogOutage(BootTime now) {
+  const CentralTakes& takes = waiting_.takes();
+  if (takes.is_outage() && !outage_since_.has_value()) {
+    outage_since_ = now;
+    log::Warning("the service is away, so requests for central pools are not counted");
+  } else if (!takes.is_outage() && outage_since_.has_value()) {
+    log::Info("the service is back outage_ms={} undecided_requests={} dropped_charges={}",
+              ToMillis(now - *outage_since_),
+              takes.counts().unavailable - counts_before_outage_.unavailable,
+              takes.counts().dropped_charges - counts_before_outage_.dropped_charges);
+    outage_since_.reset();
+  }
+  if (takes.is_reachable()) {
+    counts_before_outage_ = takes.counts();
+  }
+}
+
 BootTime Dispatcher::NextWake() const {
   return std::min(waiting_.NextWake(), next_maintenance_at_);
 }
@@ -149,6 +187,9 @@ BootTime Dispatcher::NextWake() const {
 void Dispatcher::RunMaintenance(BootTime now) {
   next_maintenance_at_ = now + kMaintenanceInterval;
   memory_.RemoveFullBuckets();
+  if (expects_service_ && now >= next_listing_at_) {
+    StartListing();
+  }
   KeptPools::Output output;
   kept_.Review(Resolver(now), now, output);
   ApplyKept(output, now);
@@ -159,6 +200,25 @@ void Dispatcher::RunMaintenance(BootTime now) {
       waiting_.LookUp(name, now);
     }
   }
+}
+
+void Dispatcher::StartListing() {
+  next_listing_at_ = BootTime::max();
+  ListUsablePools(caller(), name_space_, [this](const Result<PoolListing>& listing) {
+    Post([this, listing](BootTime now) {
+      next_listing_at_ = now + kListingInterval;
+      if (listing.ok()) {
+        router_.OnListing(*listing);
+        next_listing_at_ +=
+            kListingInterval * static_cast<std::int64_t>(listing->pools.size() / 1000);
+      } else if (listing.error().code == ErrorCode::kUnavailable) {
+        next_listing_at_ = now + kListingRetry;
+      } else if (listing_warnings_.Allow()) {
+        log::Warning("cannot list the central pools code={} error=\"{}\"",
+                     ErrorCodeName(listing.error().code), listing.error().message);
+      }
+    });
+  });
 }
 
 KeptPools::Resolve Dispatcher::Resolver(BootTime now) {
@@ -220,11 +280,18 @@ void Dispatcher::OnLeaseSettled(const std::string& pool, BootTime now) {
 }
 
 void Dispatcher::OnReply(client::AttemptId attempt, const client::Reply& reply, BootTime now) {
-  const auto sent = sent_.extract(attempt);
+  auto sent = sent_.extract(attempt);
   if (sent.empty()) {
     return;
   }
+  expects_service_ = true;
+  if (sent.mapped().checks_release) {
+    return checked_.push_back(std::move(sent.mapped()));
+  }
   const CentralTakes::Command& command = sent.mapped().command;
+  if (command.probe.has_value()) {
+    return waiting_.takes().OnResponse(command.id, {}, now);
+  }
   Result<TakeResponse> response =
       DecodeTakeResponse(std::get<client::RawReply>(reply).body, command.lines);
   if (!response.ok()) {
@@ -236,17 +303,43 @@ void Dispatcher::OnReply(client::AttemptId attempt, const client::Reply& reply, 
 
 void Dispatcher::OnFailure(client::AttemptId attempt, const client::Failure& failure,
                            BootTime now) {
-  const auto sent = sent_.extract(attempt);
+  auto sent = sent_.extract(attempt);
   if (sent.empty()) {
     return;
   }
-  const std::uint64_t command = sent.mapped().command.id;
-  if (failure.kind == client::FailureKind::kFinal &&
-      failure.error.code == ErrorCode::kUnsupported &&
-      (failure.error.field == "level" || failure.error.field.empty())) {
-    return RaiseLevelFor(command, failure.error);
+  if (sent.mapped().checks_release) {
+    OnReleaseCheckFailed(std::move(sent.mapped()), failure, now);
+  } else {
+    OnCommandFailed(sent.mapped(), failure, now);
   }
-  if (take_warnings_.Allow()) {
+}
+
+void Dispatcher::OnReleaseCheckFailed(SentTake take, const client::Failure& failure, BootTime now) {
+  if (failure.kind == client::FailureKind::kUnknown) {
+    // The lines have not been sent, so they can have spent nothing.
+    OnCommandFailed(
+        take, {client::FailureKind::kNothingDone, UnavailableError(failure.error.message)}, now);
+  } else if (failure.kind == client::FailureKind::kNothingDone) {
+    OnCommandFailed(take, failure, now);
+  } else if (failure.error.code == ErrorCode::kUnsupported && failure.error.field.empty()) {
+    waiting_.takes().OnFailure(take.command.id, OlderServerError(), now);
+  } else {
+    // The server knows the method. The take itself raises its level, or is refused.
+    checked_.push_back(std::move(take));
+  }
+}
+
+void Dispatcher::OnCommandFailed(const SentTake& take, const client::Failure& failure,
+                                 BootTime now) {
+  const CentralTakes::Command& command = take.command;
+  const bool is_probe = command.probe.has_value();
+  if (failure.kind == client::FailureKind::kFinal &&
+      failure.error.code == ErrorCode::kUnsupported && !is_probe &&
+      !CentralTakes::NeedPlansLevel(command.lines) &&
+      (failure.error.field == "level" || failure.error.field.empty())) {
+    return RaiseLevelFor(command.id, failure.error);
+  }
+  if (!is_probe && !outage_since_.has_value() && take_warnings_.Allow()) {
     log::Warning("a take for central pools has failed code={} error=\"{}\"",
                  ErrorCodeName(failure.error.code), failure.error.message);
   }
@@ -255,9 +348,9 @@ void Dispatcher::OnFailure(client::AttemptId attempt, const client::Failure& fai
     error.code = ErrorCode::kUnknownOutcome;
   }
   if (error.code == ErrorCode::kUnavailable || error.code == ErrorCode::kUnknownOutcome) {
-    runner_.shared().endpoints.Failed(sent.mapped().endpoint, now);
+    runner_.shared().endpoints.Failed(take.endpoint, now);
   }
-  waiting_.takes().OnFailure(command, error, now);
+  waiting_.takes().OnFailure(command.id, error, now);
 }
 
 // The service has done nothing, so the takes can be sent again once the level is high enough. A

@@ -23,8 +23,9 @@ class Dispatcher final : public client::Machine {
  public:
   struct Options {
     std::string name_space;
-    Duration first_lease_wait{};
+    WaitingRequests::Options waiting;
     std::vector<std::string> required_pools;
+    bool expects_service = false;  // See AgentOptions.
   };
   // What other threads may know about the dispatcher.
   struct Snapshot {
@@ -64,12 +65,19 @@ class Dispatcher final : public client::Machine {
   struct SentTake {
     CentralTakes::Command command;
     std::size_t endpoint = 0;
+    // The attempt only checks the server's release. The command's lines have not been sent yet.
+    bool checks_release = false;
   };
 
   // Runs `task` on the runner's thread, outside of any machine, and then calls Advance().
   void Post(std::function<void(BootTime now)> task);
   void AcceptSubmitted(BootTime now);
+  void Send(SentTake take, std::vector<client::Outgoing>& out);
+  void OnReleaseCheckFailed(SentTake take, const client::Failure& failure, BootTime now);
+  void OnCommandFailed(const SentTake& take, const client::Failure& failure, BootTime now);
+  void LogOutage(BootTime now);
   void RunMaintenance(BootTime now);
+  void StartListing();
   KeptPools::Resolve Resolver(BootTime now);
   void ApplyKept(const KeptPools::Output& output, BootTime now);
   void StartLookup(const std::string& name);
@@ -88,6 +96,12 @@ class Dispatcher final : public client::Machine {
   KeptPools kept_;
   bool renewals_failing_ = false;
   std::map<client::AttemptId, SentTake> sent_;
+  std::vector<SentTake> checked_;  // Their servers have passed the check of the release.
+  std::optional<BootTime> outage_since_;
+  CentralTakes::Counts counts_before_outage_;
+  bool expects_service_;
+  BootTime next_listing_at_{};  // It is BootTime::max() during a listing.
+  log::Throttle listing_warnings_;
   BootTime next_maintenance_at_{};
   BootTime next_shadow_lookups_at_{};
   log::Throttle lookup_warnings_;

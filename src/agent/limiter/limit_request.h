@@ -19,6 +19,8 @@ struct PriceRoute {
   limits::Reason refusal = limits::Reason::kNone;
   // A read of the balance passes even if the pool does not exist, and reports a balance of 0.
   bool is_refusal_waived = false;
+  // The pool is unknown and the service is away, and the operator has chosen to admit such prices.
+  bool passes_unknown = false;
   std::size_t leased = 0;  // For a leased pool, the index in LimitRequest::leased.
   core::LimitSpec spec{};  // For a central pool, its last known definition.
 

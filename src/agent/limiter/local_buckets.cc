@@ -107,7 +107,7 @@ void LocalBuckets::Remove(Index index) {
 void LocalBuckets::SetState(Index index, const State& state) {
   Slot& slot = slots_[index];
   slot.full_at = state.full_at;
-  slot.generation = state.generation;
+  slot.variant = state.variant;
 }
 
 void LocalBuckets::SetFullTime(Index index, Timestamp full_time) {

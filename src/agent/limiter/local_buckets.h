@@ -23,7 +23,9 @@ class LocalBuckets {
 
   struct State {
     core::FineTokens full_at = 0;  // See core/central/limit_meter.h.
-    std::uint32_t generation = 0;
+    // Says what `full_at` refers to. For a window it is the generation of the limit. For a token
+    // bucket it is the override in whole tokens, or 0 without one.
+    std::uint32_t variant = 0;
   };
 
   // `seed` keys the hash function, so that nobody can choose keys that collide.
@@ -36,7 +38,7 @@ class LocalBuckets {
   void Remove(Index index);
 
   std::uint32_t limit(Index index) const { return slots_[index].limit; }
-  State state(Index index) const { return {slots_[index].full_at, slots_[index].generation}; }
+  State state(Index index) const { return {slots_[index].full_at, slots_[index].variant}; }
   void SetState(Index index, const State& state);
   void SetFullTime(Index index, Timestamp full_time);
   void MarkUsed(Index index);
@@ -59,7 +61,7 @@ class LocalBuckets {
     core::FineTokens full_at = 0;
     core::KeyDigest key{};
     std::uint32_t limit = 0;
-    std::uint32_t generation = 0;
+    std::uint32_t variant = 0;
     std::uint32_t hash = 0;
     Index next = kNone;  // The next slot of the same chain, or of the free list.
     Index older = kNone;

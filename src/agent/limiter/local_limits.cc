@@ -2,8 +2,10 @@
 #include "agent/limiter/local_limits.h"
 
 #include <algorithm>
+#include <limits>
 #include <utility>
 
+#include "agent/limiter/wait_rule.h"
 #include "common/base/check.h"
 #include "common/base/planted.h"
 
@@ -16,6 +18,33 @@ constexpr std::size_t kRevisitsPerRemoval = 4;
 // after a limit has been lowered.
 constexpr std::size_t kEvictionCandidatesMax = 16;
 constexpr Duration kTooManyLimitsRetry = Seconds(1);
+
+// Returns the meter of a token bucket with an override. Its counter depends only on the time, so
+// all buckets with the same override can share it without anybody storing it.
+core::LimitMeter MeterOfOverride(core::LimitSpec spec, std::uint32_t tokens,
+                                 LocalLimits::Time time) {
+  spec.tokens = spec.burst = MilliTokens{tokens} * kOneToken;
+  core::LimitMeter meter(spec, Timestamp{});
+  static_cast<void>(meter.Advance(time.now, time.wall));
+  return meter;
+}
+
+// Returns the meter that a stored bucket refers to, unless that is the limit's own.
+std::optional<core::LimitMeter> MeterOfState(const core::LimitSpec& spec,
+                                             const LocalBuckets::State& state,
+                                             LocalLimits::Time time) {
+  if (spec.window != core::WindowKind::kNone || state.variant == 0) {
+    return std::nullopt;
+  }
+  return MeterOfOverride(spec, state.variant, time);
+}
+
+Timestamp FullTimeOf(const core::LimitMeter& meter, core::FineTokens full_at, Timestamp now) {
+  const Duration left = meter.spec().window == core::WindowKind::kNone
+                            ? meter.TimeUntilFull(full_at, now)
+                            : meter.Describe(full_at, core::TakeVerdict::kOk, {}).reset_after;
+  return now + std::max(left, Duration(1));
+}
 
 }  // namespace
 
@@ -105,7 +134,12 @@ LocalLimits::Limit* LocalLimits::FindOrDefine(const Line& line, Timestamp now) {
   Limit& limit = *found->second;
   if (line.definition != nullptr && !limit.is_named &&
       core::FindImmutableChange(limit.meter.spec(), *line.definition) == nullptr) {
-    ChangeSpec(limit, *line.definition, now);
+    core::LimitSpec spec = *line.definition;
+    if (line.is_override) {
+      spec.tokens = limit.meter.spec().tokens;
+      spec.burst = limit.meter.spec().burst;
+    }
+    ChangeSpec(limit, spec, now);
   }
   return &limit;
 }
@@ -138,31 +172,75 @@ void LocalLimits::CollectTargets(std::span<const Line> lines, Time time) {
     target_of_line_.push_back(static_cast<std::size_t>(known - targets_.begin()));
     Target& target =
         known == targets_.end() ? targets_.emplace_back(Target{limit, &line, key}) : *known;
-    target.change.Add(line.action, line.cost);
-    if (limit != nullptr) {
-      limit->is_in_use = true;
-      Advance(*limit, time);
+    if (limit == nullptr) {
+      continue;
+    }
+    limit->is_in_use = true;
+    Advance(*limit, time);
+    // No earlier window is kept. A refund for one returns nothing, but needs the same permission.
+    const core::WindowSpan current = limit->meter.window();
+    const bool is_late = !current.empty() && line.window.value_or(current.start) != current.start;
+    target.change.Add(line.action, is_late ? 0 : line.cost);
+    target.change.wait = line.wait;
+    if (line.is_override) {
+      target.override_capacity =
+          std::min(target.override_capacity.value_or(kMilliTokensMax), line.definition->Capacity());
     }
   }
 }
 
+bool LocalLimits::MayWait() const {
+  WaitRule rule;
+  for (const Target& target : targets_) {
+    if (target.limit == nullptr) {
+      return true;  // The missing limit is the mistake to report.
+    }
+    rule.Add(target.limit->meter.spec(), target.line->key);
+  }
+  return rule.IsMet();
+}
+
+// Chooses the meter of a bucket, and expresses what the bucket has spent in its terms.
+void LocalLimits::Load(Target& target, Time time) {
+  const Limit& limit = *target.limit;
+  const core::LimitSpec& spec = limit.meter.spec();
+  const bool has_windows = spec.window != core::WindowKind::kNone;
+  target.variant = limit.generation;
+  if (target.override_capacity.has_value() && has_windows) {
+    target.override_meter.emplace(limit.meter).SetCapacity(*target.override_capacity);
+  } else if (target.override_capacity.has_value()) {
+    target.variant = static_cast<std::uint32_t>(std::clamp<MilliTokens>(
+        *target.override_capacity / kOneToken, 1, std::numeric_limits<std::uint32_t>::max()));
+    target.override_meter = MeterOfOverride(spec, target.variant, time);
+  }
+  target.index = buckets_.Find(limit.number, target.key);
+  if (!target.index.has_value()) {
+    return;
+  }
+  // A refused request counts as a use. Otherwise a key could escape its limit by exceeding it.
+  buckets_.MarkUsed(*target.index);
+  const LocalBuckets::State state = buckets_.state(*target.index);
+  if (state.variant == target.variant) {
+    target.full_at = state.full_at;
+  } else if (!has_windows) {
+    const core::LimitMeter earlier = MeterOfState(spec, state, time).value_or(limit.meter);
+    target.full_at = target.meter().counter() + earlier.Spent(state.full_at);
+    target.changes_rate = true;
+  }
+}
+
 // Returns whether the bucket lets the request pass.
-bool LocalLimits::DecideTarget(Target& target) {
+bool LocalLimits::DecideTarget(Target& target, bool may_wait, Time time) {
   const core::LimitSpec* spec = target.line->definition;
   if (target.limit == nullptr) {
     target.decision.verdict =
         spec == nullptr ? core::TakeVerdict::kNoPool : core::TakeVerdict::kKeyLimit;
   } else {
     spec = &target.limit->meter.spec();
-    target.index = buckets_.Find(target.limit->number, target.key);
-    if (target.index.has_value()) {
-      // A refused request counts as a use. Otherwise a key could escape its limit by exceeding it.
-      buckets_.MarkUsed(*target.index);
-      const LocalBuckets::State state = buckets_.state(*target.index);
-      target.full_at = state.generation == target.limit->generation ? state.full_at : 0;
-    }
+    Load(target, time);
     target.decision =
-        target.limit->meter.Decide(target.full_at, !target.line->key.empty(), target.change);
+        !may_wait ? core::LimitMeter::Decision{core::TakeVerdict::kWaitForbidden, target.full_at}
+                  : target.meter().Decide(target.full_at, !target.line->key.empty(), target.change);
   }
   return target.decision.verdict == core::TakeVerdict::kOk ||
          (spec != nullptr && spec->shadow && core::IsWaivedInShadowMode(target.decision.verdict));
@@ -174,14 +252,18 @@ bool LocalLimits::Decide(std::span<const Line> lines, Time time, bool spends,
   // Freeing more buckets than a request can add keeps the table free of full ones.
   RemoveFullBuckets(time, lines.size() + 1);
   CollectTargets(lines, time);
+  const bool may_wait = lines.empty() || lines.front().wait == Duration{} || MayWait();
   bool admitted = true;
+  Duration turn_after{};
   for (Target& target : targets_) {
-    admitted = DecideTarget(target) && admitted;
+    admitted = DecideTarget(target, may_wait, time) && admitted;
+    turn_after = std::max(turn_after, target.decision.turn_after);
   }
   results.clear();
   for (const std::size_t index : target_of_line_) {
-    results.push_back(Finish(targets_[index], admitted && spends, time));
+    results.push_back(Finish(targets_[index], admitted && spends, turn_after, time));
     results.back().admitted = admitted;
+    results.back().turn_after = admitted && spends ? turn_after : Duration{};
   }
   while (buckets_.keys() > keys_max_) {
     MakeRoom(time);
@@ -201,7 +283,7 @@ bool LocalLimits::Decide(std::span<const Line> lines, Time time, bool spends,
 }
 
 // Returns the result for one line. The first line of each bucket also stores its new state.
-core::TakeResult LocalLimits::Finish(Target& target, bool spends, Time time) {
+core::TakeResult LocalLimits::Finish(Target& target, bool spends, Duration turn_after, Time time) {
   const core::TakeVerdict verdict = target.decision.verdict;
   if (target.limit == nullptr) {
     return verdict == core::TakeVerdict::kNoPool
@@ -210,25 +292,29 @@ core::TakeResult LocalLimits::Finish(Target& target, bool spends, Time time) {
                                   .retry_after = kTooManyLimitsRetry,
                                   .spec = *target.line->definition};
   }
-  const core::LimitMeter& meter = target.limit->meter;
-  const bool changes = spends && verdict == core::TakeVerdict::kOk &&
-                       target.decision.full_at != std::max(target.full_at, meter.counter());
-  target.full_at = changes ? target.decision.full_at : target.full_at;
-  core::TakeResult result = meter.Describe(target.full_at, verdict, target.change);
-  if (changes) {
-    Store(target, time.now + result.reset_after);
+  const core::LimitMeter& meter = target.meter();
+  const core::FineTokens after = spends && verdict == core::TakeVerdict::kOk
+                                     ? meter.PayAtTurn(target.decision, target.change, turn_after)
+                                     : target.full_at;
+  // Even a refused request sets the rate, because its retry time depends on that.
+  if (std::exchange(target.changes_rate, false) ||
+      meter.Spent(after) != meter.Spent(target.full_at)) {
+    target.full_at = after;
+    Store(target, time);
   }
+  core::TakeResult result = meter.Describe(target.full_at, verdict, target.change);
   result.capped = spends ? std::exchange(target.decision.capped, 0) : 0;
   counts_.capped_charges += result.capped > 0 ? 1 : 0;
   return result;
 }
 
-void LocalLimits::Store(const Target& target, Timestamp full_time) {
+void LocalLimits::Store(const Target& target, Time time) {
   Limit& limit = *target.limit;
-  if (target.full_at <= limit.meter.counter()) {
+  if (target.full_at <= target.meter().counter()) {
     HF_CHECK(target.index.has_value(), "a bucket without state is full already");
     return Remove(*target.index);
   }
+  const Timestamp full_time = FullTimeOf(target.meter(), target.full_at, time.now);
   LocalBuckets::Index index = 0;
   if (target.index.has_value()) {
     index = *target.index;
@@ -237,7 +323,7 @@ void LocalLimits::Store(const Target& target, Timestamp full_time) {
     index = buckets_.Insert(limit.number, target.key, !target.line->key.empty(), full_time);
     ++limit.buckets;
   }
-  buckets_.SetState(index, {target.full_at, limit.generation});
+  buckets_.SetState(index, {target.full_at, target.variant});
 }
 
 // If the bucket is not full, this corrects the time at which it is expected to be.
@@ -245,13 +331,14 @@ bool LocalLimits::RemoveIfFull(LocalBuckets::Index index, Time time) {
   Limit& limit = *limits_[buckets_.limit(index)];
   Advance(limit, time);
   const LocalBuckets::State state = buckets_.state(index);
-  if (limit.is_retired || state.generation != limit.generation ||
-      state.full_at <= limit.meter.counter()) {
+  const std::optional<core::LimitMeter> own = MeterOfState(limit.meter.spec(), state, time);
+  const core::LimitMeter& meter = own.has_value() ? *own : limit.meter;
+  if (limit.is_retired || (!own.has_value() && state.variant != limit.generation) ||
+      state.full_at <= meter.counter()) {
     Remove(index);
     return true;
   }
-  const Duration left = limit.meter.Describe(state.full_at, core::TakeVerdict::kOk, {}).reset_after;
-  buckets_.SetFullTime(index, time.now + std::max(left, Duration(1)));
+  buckets_.SetFullTime(index, FullTimeOf(meter, state.full_at, time.now));
   return false;
 }
 

@@ -30,6 +30,12 @@ class LocalLimits {
     // Creates the limit on demand, or changes one that was created that way. Such a limit
     // disappears with its last bucket. The definition must pass core::Check().
     const core::LimitSpec* definition = nullptr;
+    // The capacity of `definition` applies only to this bucket. A token bucket also refills that
+    // many whole tokens in each period, until its next request.
+    bool is_override = false;
+    // These two have the meaning that they have in core::TakeLine.
+    Duration wait{};
+    std::optional<std::int64_t> window{};
   };
 
   // `now` never falls, but `wall` may.
@@ -84,14 +90,24 @@ class LocalLimits {
     std::optional<LocalBuckets::Index> index{};  // It is empty if the bucket has no state.
     core::FineTokens full_at = 0;
     core::LimitMeter::Decision decision{};
+    std::optional<MilliTokens> override_capacity{};
+    std::optional<core::LimitMeter> override_meter{};
+    std::uint32_t variant = 0;  // See LocalBuckets::State.
+    bool changes_rate = false;  // The stored state belongs to another override.
+
+    const core::LimitMeter& meter() const {
+      return override_meter.has_value() ? *override_meter : limit->meter;
+    }
   };
 
   bool Decide(std::span<const Line> lines, Time time, bool spends,
               std::vector<core::TakeResult>& results);
   void CollectTargets(std::span<const Line> lines, Time time);
-  bool DecideTarget(Target& target);
-  core::TakeResult Finish(Target& target, bool spends, Time time);
-  void Store(const Target& target, Timestamp full_time);
+  bool MayWait() const;
+  void Load(Target& target, Time time);
+  bool DecideTarget(Target& target, bool may_wait, Time time);
+  core::TakeResult Finish(Target& target, bool spends, Duration turn_after, Time time);
+  void Store(const Target& target, Time time);
 
   Limit* FindOrDefine(const Line& line, Timestamp now);
   Limit& Create(std::string_view name, const core::LimitSpec& spec, Timestamp now);

@@ -50,6 +50,74 @@ TEST_F(LocalLimitsTest, TakesFromAllBucketsOrNoneAndAddsUpEqualOnes) {
   EXPECT_EQ(results[1].retry_after, Seconds(2));
 }
 
+TEST_F(LocalLimitsTest, TurnsAreReservedInOrderAndARefusalSpendsNothing) {
+  const auto wait = [](std::string_view pool, std::string_view key, MilliTokens cost) {
+    return LocalLimits::Line{.pool = pool, .key = key, .cost = cost, .wait = Seconds(5)};
+  };
+  const core::LimitSpec window{
+      .tokens = 9000, .period = 60, .window = core::WindowKind::kFixed, .per_key = true};
+  limits.SetNamed({{"api", spec}, {"window", window}}, time.now);
+  EXPECT_TRUE(Take({{"api", "a", 10'000}}));
+  EXPECT_TRUE(Take({wait("api", "a", 4000), wait("window", "a", 1000)}));
+  EXPECT_EQ(results[1].turn_after, Seconds(4));
+  EXPECT_FALSE(Take({wait("api", "a", 3000)}));
+  EXPECT_EQ(results[0].retry_after, Seconds(2));
+  EXPECT_TRUE(Take({wait("api", "a", 1000)}));
+  EXPECT_EQ(results[0].turn_after, Seconds(5));
+  EXPECT_FALSE(Take({wait("window", "a", 1000)}));
+  EXPECT_EQ(results[0].verdict, Verdict::kWaitForbidden);
+  EXPECT_FALSE(Take({wait("api", "b", 1000), wait("api", "c", 1000)}));
+  EXPECT_EQ(results[0].verdict, Verdict::kWaitForbidden);
+}
+
+TEST_F(LocalLimitsTest, ARefundForAnotherWindowReturnsNothing) {
+  limits.SetNamed(
+      {{"window",
+        {.tokens = 9000, .period = 60, .window = core::WindowKind::kFixed, .allow_refund = true}}},
+      time.now);
+  EXPECT_TRUE(Take({{"window", "", 5000}}));
+  const std::int64_t earlier = results[0].window.start;
+  Pass(Seconds(60));
+  EXPECT_TRUE(Take({{"window", "", 3000}}));
+  EXPECT_TRUE(Take({{.pool = "window", .action = Action::kRefund, .window = earlier}}));
+  EXPECT_EQ(results[0].used, 3000U);
+  EXPECT_TRUE(Take({{.pool = "window", .action = Action::kRefund, .window = earlier + 60}}));
+  EXPECT_EQ(results[0].used, 2000U);
+}
+
+TEST_F(LocalLimitsTest, ALimitOfZeroRefusesAndKeepsWhatWasSpent) {
+  EXPECT_TRUE(Take({{"api", "a", 4000}}));
+  limits.SetNamed({{"api", {.period = 1, .per_key = true}}}, time.now);
+  Pass(Seconds(100));
+  EXPECT_FALSE(Take({{.pool = "api", .key = "b", .wait = Seconds(5)}}));
+  EXPECT_EQ(results[0].verdict, Verdict::kEmpty);
+  limits.SetNamed({{"api", spec}}, time.now);
+  EXPECT_TRUE(Take({{"api", "a"}}));
+  EXPECT_EQ(results[0].remaining, 5000U);
+}
+
+TEST_F(LocalLimitsTest, AnOverrideHasItsOwnRateAndTheOneCountOfItsKey) {
+  const auto take = [&](std::string_view key, MilliTokens cost, MilliTokens size, bool overrides) {
+    const core::LimitSpec own{.tokens = size, .period = 100, .burst = size, .per_key = true};
+    return Take({{"auto/a", key, cost, Action::kTake, &own, overrides}});
+  };
+  EXPECT_TRUE(take("plain", 5000, 5000, false));
+  EXPECT_TRUE(take("a", 100'000, 100'000, true));
+  Pass(Seconds(20));
+  EXPECT_TRUE(take("plain", 0, 5000, false));
+  EXPECT_EQ(results[0].remaining, 1000U);
+  EXPECT_FALSE(take("a", 1000, 50'000, true));
+  EXPECT_EQ(results[0].used, 80'000U);
+  EXPECT_EQ(results[0].retry_after, Seconds(62));
+  Pass(Seconds(62));
+  EXPECT_FALSE(take("a", 1000, 5000, false));
+  EXPECT_EQ(results[0].used, 49'000U);
+  EXPECT_TRUE(take("a", 1000, 50'000, true));
+  Pass(Seconds(100));
+  limits.RemoveFullBuckets(time, 10);
+  EXPECT_EQ(limits.keys(), 0U);
+}
+
 TEST_F(LocalLimitsTest, ChargesLeaveACappedDebtAndRefundsNeedPermission) {
   EXPECT_TRUE(Take({{"api", "a", 50'000, Action::kCharge}}));
   EXPECT_EQ(results[0].debt, 10'000U);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "agent/limiter/leased_takes.h"
+#include "agent/limiter/wait_rule.h"
 
 namespace holdfast::agent {
 namespace {
@@ -24,6 +25,11 @@ bool StartDecisions(LimitRequest& request) {
     const PriceRoute& route = request.routes[i];
     limits::Decision& decision = request.decisions[i];
     decision.mode = route.mode.value_or(limits::Mode::kLeased);
+    if (route.passes_unknown) {
+      decision = {
+          .admitted = true, .reason = limits::Reason::kUnavailable, .mode = limits::Mode::kCentral};
+      continue;
+    }
     if (!route.mode.has_value()) {
       decision.reason = limits::Reason::kNoLease;
       decision.retry_after = kServiceRetry;
@@ -36,13 +42,37 @@ bool StartDecisions(LimitRequest& request) {
   return passes;
 }
 
-// Decides a central price about which the service has said nothing. The caller's mistakes are found
-// with the definition that the agent saw last.
-limits::Decision DecideWithoutService(const limits::Price& price, const core::LimitSpec& spec,
-                                      Outcome outcome) {
+bool MayWait(const LimitRequest& request) {
+  WaitRule rule;
+  for (std::size_t i = 0; i < request.prices.size(); ++i) {
+    rule.Add(request.routes[i].spec, request.prices[i].key);
+  }
+  return rule.IsMet();
+}
+
+// Returns the mistake that the service would report, as far as the agent can tell.
+core::TakeVerdict FindKnownMistake(const LimitRequest& request, std::size_t index) {
+  const limits::Price& price = request.prices[index];
+  const core::LimitSpec& spec = request.routes[index].spec;
+  if (price.wait != Duration{} && !MayWait(request)) {
+    return core::TakeVerdict::kWaitForbidden;
+  }
   core::BucketChange change;
   change.Add(price.action, price.cost);
-  if (const core::TakeVerdict mistake = core::FindMistake(spec, !price.key.empty(), change);
+  const core::TakeVerdict mistake = core::FindMistake(spec, !price.key.empty(), change);
+  // A plan or an override can give the key more than the definition of its pool does.
+  const bool may_have_more = price.is_override || (spec.per_key && price.definition == nullptr);
+  return mistake == core::TakeVerdict::kAboveLimit && may_have_more ? core::TakeVerdict::kOk
+                                                                    : mistake;
+}
+
+// Decides a central price about which the service has said nothing. The caller's mistakes are found
+// with the definition that the agent saw last.
+limits::Decision DecideWithoutService(const LimitRequest& request, std::size_t index,
+                                      Outcome outcome) {
+  const limits::Price& price = request.prices[index];
+  const core::LimitSpec& spec = request.routes[index].spec;
+  if (const core::TakeVerdict mistake = FindKnownMistake(request, index);
       mistake != core::TakeVerdict::kOk) {
     return limits::ToDecision({.verdict = mistake, .spec = spec}, limits::Mode::kCentral);
   }
@@ -99,7 +129,8 @@ bool MemoryLimits::DecideLocal(LimitRequest& request, bool spends, LocalLimits::
       const bool defines =
           price.definition != nullptr && price.definition->mode == limits::Mode::kLocal;
       lines_.push_back({price.pool, price.key, price.cost, price.action,
-                        defines ? &price.definition->spec : nullptr});
+                        defines ? &price.definition->spec : nullptr, defines && price.is_override,
+                        price.wait, price.window});
     }
   }
   const bool passes =
@@ -147,29 +178,21 @@ bool MemoryLimits::Check(LimitRequest& request) {
 }
 
 void MemoryLimits::Complete(LimitRequest& request) {
-  stats_.Count(request);
-  request.done(std::move(request.decisions));
-}
-
-void MemoryLimits::Refuse(LimitRequest& request) {
   for (std::size_t i = 0; i < request.prices.size(); ++i) {
     if (!request.routes[i].mode.has_value() &&
         request.prices[i].action == core::TakeAction::kCharge) {
       stats_.Add({.dropped_charges = 1});
     }
   }
-  Complete(request);
+  stats_.Count(request);
+  request.done(std::move(request.decisions));
 }
 
 void MemoryLimits::Finish(LimitRequest& request) {
   HF_CHECK(!request.Has(limits::Mode::kCentral), "the request needs a central take");
   const bool may_pass = StartDecisions(request);
   Decide(request, /*spends=*/may_pass);
-  if (may_pass) {
-    Complete(request);
-  } else {
-    Refuse(request);
-  }
+  Complete(request);
 }
 
 void MemoryLimits::Finish(LimitRequest& request, const CentralTakes::Completion& central) {
@@ -185,7 +208,7 @@ void MemoryLimits::Finish(LimitRequest& request, const CentralTakes::Completion&
       continue;
     }
     if (central.results.empty()) {
-      request.decisions[i] = DecideWithoutService(price, request.routes[i].spec, central.outcome);
+      request.decisions[i] = DecideWithoutService(request, i, central.outcome);
       admitted = admitted && request.decisions[i].admitted;
       continue;
     }
@@ -206,7 +229,7 @@ void MemoryLimits::FinishWithoutService(LimitRequest& request, Outcome outcome) 
     return Finish(request);
   }
   if (!Check(request)) {
-    return Refuse(request);
+    return Complete(request);
   }
   CentralTakes::Completion central{.outcome = outcome, .admitted = true};
   for (std::size_t i = 0; i < request.prices.size(); ++i) {

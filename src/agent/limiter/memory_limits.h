@@ -31,8 +31,8 @@ class MemoryLimits {
   //
   // Returns whether the request passes, if its central pools admit it. It spends nothing.
   bool Check(LimitRequest& request);
-  // Completes a request that Check() has refused.
-  void Refuse(LimitRequest& request);
+  // Completes a request with the decisions that it has, for example after Check() has refused it.
+  void Complete(LimitRequest& request);
   // Decides and completes a request without central pools.
   void Finish(LimitRequest& request);
   // Decides and completes a request that has passed Check(), and whose central take has ended.
@@ -52,7 +52,6 @@ class MemoryLimits {
   bool Decide(LimitRequest& request, bool spends);
   bool DecideLocal(LimitRequest& request, bool spends, LocalLimits::Time time);
   LocalLimits::Time Now();
-  void Complete(LimitRequest& request);
 
   Clock& clock_;
   DecisionStats stats_;

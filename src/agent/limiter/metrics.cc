@@ -96,6 +96,12 @@ void AddDecisions(MetricFamilies& families, const DecisionStats& stats) {
     families.Add({{"pool", row.pool}, {"mode", row.mode}, {"result", row.result}},
                  static_cast<double>(row.count));
   }
+  families.Open("holdfast_agent_uncounted_tokens_total", Type::Counter,
+                "Tokens that were admitted or charged without a decision of the service, by pool. "
+                "They are missing from the usage, unless only the response was lost.");
+  for (const auto& [pool, tokens] : stats.UncountedTokens()) {
+    families.Add({{"pool", pool}}, tokens);
+  }
 }
 
 void AddCentral(MetricFamilies& families, const DecisionStats::Totals& totals,

@@ -1,6 +1,8 @@
 // Keeps each name in at most one of the directory's two maps.
 #include "agent/limiter/pool_directory.h"
 
+#include <algorithm>
+
 namespace holdfast::agent {
 
 PoolDirectory::Entry PoolDirectory::Find(std::string_view name, BootTime now) const {
@@ -29,6 +31,30 @@ bool PoolDirectory::MarkUnusable(std::string_view name, limits::Reason reason, B
   unusable_.EraseExpired(now);
   unusable_.Put(name, reason, now + kUnusableFor);
   return known_.Erase(name);
+}
+
+bool PoolDirectory::Update(const PoolListing& listing) {
+  std::vector<std::string> deleted;
+  for (const auto& entry : known_.entries()) {
+    const auto covers = [&](const std::string& prefix) { return entry.name.starts_with(prefix); };
+    if (entry.value.has_value() && !entry.name.starts_with(core::kOnDemandPrefix) &&
+        !listing.pools.contains(entry.name) &&
+        std::any_of(listing.complete_prefixes.begin(), listing.complete_prefixes.end(), covers)) {
+      deleted.push_back(entry.name);
+    }
+  }
+  for (const std::string& name : deleted) {
+    known_.Erase(name);
+  }
+  bool changes = !deleted.empty();
+  for (const auto& [name, spec] : listing.pools) {
+    // Being listed is no use of a pool, so it does not renew an entry.
+    const core::LimitSpec* const known = Find(name, BootTime{}).central;
+    if (known == nullptr || *known != spec) {
+      changes = Remember({name, spec}) || changes;
+    }
+  }
+  return changes;
 }
 
 std::vector<KnownPool> PoolDirectory::KnownPools() const {

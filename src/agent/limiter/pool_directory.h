@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -30,6 +31,13 @@ struct KnownPool {
   bool operator==(const KnownPool&) const = default;
 };
 
+// The central pools that the service has listed.
+struct PoolListing {
+  std::map<std::string, core::LimitSpec> pools{};
+  // No other central pool begins with one of these, unless its name is that of a pool on demand.
+  std::vector<std::string> complete_prefixes{};
+};
+
 class PoolDirectory {
  public:
   // Beyond this number, the pool that was used longest ago is forgotten.
@@ -51,6 +59,8 @@ class PoolDirectory {
   bool Remember(const KnownPool& pool);
   bool Forget(std::string_view name);
   bool MarkUnusable(std::string_view name, limits::Reason reason, BootTime now);
+  // Remembers the pools of a listing, and forgets those that it shows to be deleted.
+  bool Update(const PoolListing& listing);
 
   std::vector<KnownPool> KnownPools() const;
 

@@ -26,6 +26,10 @@ void AddLeasedPrice(const limits::Price& price, std::shared_ptr<client::LeasedPo
     route.refusal = Reason::kRefundForbidden;
     return;
   }
+  if (price.wait != Duration{}) {
+    route.refusal = Reason::kWaitForbidden;
+    return;
+  }
   const auto known = std::find_if(takes.begin(), takes.end(),
                                   [&](const LeasedTake& take) { return take.pool == pool; });
   route.leased = static_cast<std::size_t>(known - takes.begin());
@@ -33,6 +37,25 @@ void AddLeasedPrice(const limits::Price& price, std::shared_ptr<client::LeasedPo
     takes.push_back({std::move(pool)});
   }
   takes[route.leased].change.Add(price.action, price.cost);
+}
+
+// Validates the wait and the window of each price, in whatever mode it is decided.
+Status CheckWaitsAndWindows(const std::vector<limits::Price>& prices) {
+  for (const limits::Price& price : prices) {
+    if (price.wait != prices.front().wait) {
+      return InvalidArgument("wait", "the same value for all prices",
+                             "the prices of the request have different waits");
+    }
+    if (price.wait == Duration{} && !price.window.has_value()) {
+      continue;
+    }
+    const core::TakeLine line{
+        .pool = price.pool, .action = price.action, .wait = price.wait, .window = price.window};
+    if (Status valid = core::Check(line); !valid.ok()) {
+      return valid;
+    }
+  }
+  return {};
 }
 
 }  // namespace
@@ -54,11 +77,20 @@ void PoolRouter::NotifyIf(bool has_changed) const {
 Status PoolRouter::Route(LimitRequest& request, BootTime now) {
   request.routes.assign(request.prices.size(), {});
   request.leased.clear();
+  if (Status valid = CheckWaitsAndWindows(request.prices); !valid.ok()) {
+    return valid;
+  }
   for (std::size_t i = 0; i < request.prices.size(); ++i) {
     if (Status routed = RoutePrice(request.prices[i], request, now, request.routes[i]);
         !routed.ok()) {
       return routed;
     }
+  }
+  if (request.prices.front().wait != Duration{} && request.Has(Mode::kCentral) &&
+      request.Has(Mode::kLocal)) {
+    return InvalidArgument("wait", "only central pools, or only local limits",
+                           "central pools and local limits cannot reserve one turn together: send "
+                           "a request for each");
   }
   return {};
 }
@@ -198,6 +230,11 @@ void PoolRouter::OnLookup(const std::string& name, const PoolLookup& lookup, Boo
                : directory_.MarkUnusable(name, Reason::kNoPool, now));
 }
 
+void PoolRouter::OnListing(const PoolListing& listing) {
+  const std::lock_guard lock(mutex_);
+  NotifyIf(directory_.Update(listing));
+}
+
 void PoolRouter::OnLeasedPoolCreated(const std::string& name, BootTime now) {
   if (leases_ != nullptr) {
     const auto pool = leases_->FindExisting(name);
@@ -216,12 +253,15 @@ void PoolRouter::OnLeasedPoolCreated(const std::string& name, BootTime now) {
 void PoolRouter::OnTakeResponse(const std::vector<core::TakeLine>& lines,
                                 const std::map<std::string, core::LimitSpec>& definitions,
                                 BootTime now) {
-  // For each pool that the lines define: whether the service uses one of their definitions.
+  // For each pool that the lines define: whether the service uses one of their definitions. An
+  // override leaves the pool as it is, so a difference from it does not reveal an administrator.
   std::map<std::string_view, bool> is_own;
   for (const core::TakeLine& line : lines) {
     if (const auto used = definitions.find(line.pool);
         line.definition.has_value() && used != definitions.end()) {
-      is_own[line.pool] |= used->second == *line.definition;
+      if (const bool is_used = used->second == *line.definition; is_used || !line.is_override) {
+        is_own[line.pool] |= is_used;
+      }
     }
   }
   const std::lock_guard lock(mutex_);

@@ -31,6 +31,7 @@ class PoolRouter {
   void StopKeeping(const std::string& name);
 
   void OnLookup(const std::string& name, const PoolLookup& lookup, BootTime now);
+  void OnListing(const PoolListing& listing);
   void OnLeasedPoolCreated(const std::string& name, BootTime now);
   // Records the definitions that the service has reported in its response to these lines.
   void OnTakeResponse(const std::vector<core::TakeLine>& lines,

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <memory>
 #include <optional>
+#include <set>
 
 #include <fmt/format.h>
 
@@ -12,6 +13,7 @@
 #include "common/base/log.h"
 #include "holdfast/v1/central_quota.pb.h"
 #include "service/api/central_quota.h"
+#include "service/api/fields.h"
 
 namespace holdfast::agent {
 namespace {
@@ -93,6 +95,20 @@ Status ReadRaisedLevel(const Result<std::string>& body, std::uint32_t level) {
                                      : "the agent cannot raise it: " + raised.error().message);
 }
 
+// Returns the pools whose definition in the response is that of one of their lines.
+std::set<std::string_view> FindPoolsOnDemand(
+    const std::vector<core::TakeLine>& lines,
+    const std::map<std::string, core::LimitSpec>& definitions) {
+  std::set<std::string_view> pools;
+  for (const core::TakeLine& line : lines) {
+    const auto used = line.definition.has_value() ? definitions.find(line.pool) : definitions.end();
+    if (used != definitions.end() && used->second == *line.definition) {
+      pools.insert(line.pool);
+    }
+  }
+  return pools;
+}
+
 }  // namespace
 
 client::RawRequest EncodeTakeCommand(const std::string& name_space,
@@ -109,6 +125,13 @@ client::RawRequest EncodeTakeCommand(const std::string& name_space,
     price.set_group(line.group);
     if (line.definition.has_value()) {
       api::WriteLimitSpec(*line.definition, *price.mutable_definition());
+    }
+    price.set_is_override(line.is_override);
+    if (line.wait != Duration{}) {
+      api::WriteDuration(line.wait, *price.mutable_wait());
+    }
+    if (line.window.has_value()) {
+      price.set_window(*line.window);
     }
   }
   return {"/holdfast.v1.CentralQuota/Take", request.SerializeAsString()};
@@ -133,16 +156,42 @@ Result<TakeResponse> DecodeTakeResponse(std::string_view body,
     }
     response.definitions.emplace(pool, *spec);
   }
+  const std::set<std::string_view> on_demand = FindPoolsOnDemand(lines, response.definitions);
   response.results.reserve(lines.size());
   for (std::size_t i = 0; i < lines.size(); ++i) {
-    core::TakeResult& result =
-        response.results.emplace_back(api::ReadTakeResult(message.results(static_cast<int>(i))));
+    const v1::TakeResult& wire = message.results(static_cast<int>(i));
+    core::TakeResult& result = response.results.emplace_back(api::ReadTakeResult(wire));
     const auto definition = response.definitions.find(lines[i].pool);
-    if (definition != response.definitions.end()) {
-      result.spec = definition->second;
+    if (definition == response.definitions.end()) {
+      continue;
     }
+    if (wire.has_limit()) {
+      // For older agents, the definition of a pool with a limit of 0 has one token. Without keys
+      // there are no plans, so the limit must be the pool's own.
+      if (result.spec.IsZero() && !result.spec.per_key) {
+        definition->second = result.spec;
+      }
+      continue;
+    }
+    // Release 0.2.0 reports one definition for a pool on demand, but applies that of each group.
+    const bool has_own = lines[i].definition.has_value() && on_demand.contains(lines[i].pool);
+    result.spec = has_own ? *lines[i].definition : definition->second;
   }
   return response;
+}
+
+client::RawRequest EncodeReleaseCheck(const std::string& name_space, const std::string& pool) {
+  v1::ListKeyUsageRequest request;
+  request.set_namespace_(name_space);
+  request.set_pool(pool);
+  request.set_page_size(1);
+  request.set_only_plans(true);
+  return {"/holdfast.v1.CentralQuota/ListKeyUsage", request.SerializeAsString()};
+}
+
+Error OlderServerError() {
+  return LevelTooLowError(core::kPlansLevel,
+                          "its release has neither wait nor refunds for a window");
 }
 
 void LookUpPool(const ServiceCaller& call, const std::string& name_space, const std::string& pool,

@@ -24,12 +24,18 @@ client::RawRequest EncodeTakeCommand(const std::string& name_space,
                                      const std::vector<core::TakeLine>& lines);
 
 struct TakeResponse {
-  std::vector<core::TakeResult> results;               // One for each line.
-  std::map<std::string, core::LimitSpec> definitions;  // One for each pool.
+  std::vector<core::TakeResult> results;  // One for each line, with the limit that was applied.
+  // One for each pool. It is the pool's own definition, and never that of a key's plan.
+  std::map<std::string, core::LimitSpec> definitions;
 };
 // Fails with kUnknownOutcome if the response does not fit the lines.
 Result<TakeResponse> DecodeTakeResponse(std::string_view body,
                                         const std::vector<core::TakeLine>& lines);
+
+// Returns a read that only the servers with feature level 6 know. Older ones fail it with
+// kUnsupported and without a field, and OlderServerError() explains that to a caller.
+client::RawRequest EncodeReleaseCheck(const std::string& name_space, const std::string& pool);
+Error OlderServerError();
 
 // Asks for a leased and for a central pool of this name, both at once. A pool that the agent may
 // not see, or of a kind that the service does not support, is missing. The error is kUnavailable

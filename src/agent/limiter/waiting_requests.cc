@@ -9,6 +9,9 @@
 namespace holdfast::agent {
 namespace {
 
+// The service counts as away if it has responded to no lookup for this long.
+constexpr Duration kLookupSilenceMin = Millis(250);
+
 bool HasUnknownPool(const LimitRequest& request) {
   return std::any_of(request.routes.begin(), request.routes.end(),
                      [](const PriceRoute& route) { return !route.mode.has_value(); });
@@ -21,9 +24,12 @@ bool IsRefusedAnyway(const LimitRequest& request) {
 
 }  // namespace
 
-WaitingRequests::WaitingRequests(PoolRouter& router, MemoryLimits& memory,
-                                 Duration first_lease_wait)
-    : router_(router), memory_(memory), first_lease_wait_(first_lease_wait) {}
+WaitingRequests::WaitingRequests(PoolRouter& router, MemoryLimits& memory, const Options& options)
+    : router_(router),
+      memory_(memory),
+      first_lease_wait_(options.first_lease_wait),
+      admits_unknown_pools_(options.admits_unknown_pools),
+      takes_(options.takes) {}
 
 bool WaitingRequests::IsNeededFor(const LimitRequest& request) {
   return HasUnknownPool(request) || request.Has(limits::Mode::kCentral) ||
@@ -58,6 +64,7 @@ void WaitingRequests::Continue(Id id, BootTime now) {
   if (std::exchange(waiter.has_waited, false)) {
     ++(waiter.has_timed_out ? counts_.waits_timed_out : counts_.waits_ended);
   }
+  AdmitUnknownPools(request, now);
   if (!routed.ok()) {
     request.done(routed.error());
   } else if (is_stopped_ || !request.Has(limits::Mode::kCentral)) {
@@ -65,9 +72,22 @@ void WaitingRequests::Continue(Id id, BootTime now) {
   } else if (memory_.Check(request)) {
     return SubmitTake(id, now);
   } else {
-    memory_.Refuse(request);
+    memory_.Complete(request);
   }
   requests_.erase(id);
+}
+
+// A flood of names delays lookups too, but the service then keeps responding to some of them.
+void WaitingRequests::AdmitUnknownPools(LimitRequest& request, BootTime now) const {
+  if (!admits_unknown_pools_ || now < lookups_.SilentSince(now) + kLookupSilenceMin) {
+    return;
+  }
+  for (std::size_t i = 0; i < request.routes.size(); ++i) {
+    request.routes[i].passes_unknown =
+        !request.routes[i].mode.has_value() &&
+        CentralTakes::Passes(request.prices[i].action, {.allow_when_unavailable = true},
+                             CentralTakes::Outcome::kUnavailable);
+  }
 }
 
 // The lookups start even if the request cannot wait, so that a retry finds its pools.

@@ -43,8 +43,15 @@ class WaitingRequests {
     std::uint64_t waits_timed_out = 0;
   };
 
+  // AgentOptions explains the first two.
+  struct Options {
+    Duration first_lease_wait{};
+    bool admits_unknown_pools = false;
+    CentralTakesOptions takes{};
+  };
+
   // `router` and `memory` must outlive this object.
-  WaitingRequests(PoolRouter& router, MemoryLimits& memory, Duration first_lease_wait);
+  WaitingRequests(PoolRouter& router, MemoryLimits& memory, const Options& options);
 
   // Whether a routed request needs this class. Otherwise MemoryLimits::Finish() can decide it.
   static bool IsNeededFor(const LimitRequest& request);
@@ -90,12 +97,14 @@ class WaitingRequests {
   bool WaitForLeases(Id id, Waiter& waiter, BootTime now);
   bool Wait(Id id, Waiters& list, const std::string& name, BootTime until, BootTime now);
   void Wake(Id id);
+  void AdmitUnknownPools(LimitRequest& request, BootTime now) const;
   void SubmitTake(Id id, BootTime now);
   void OnTakeCompleted(const CentralTakes::Completion& completion, BootTime now);
 
   PoolRouter& router_;
   MemoryLimits& memory_;
   const Duration first_lease_wait_;
+  const bool admits_unknown_pools_;
   CentralTakes takes_;
   LookupQueue lookups_;
 

@@ -30,7 +30,10 @@ class WaitingRequestsTest : public testing::Test {
   // It is empty while the request is waiting.
   using Response = std::shared_ptr<std::vector<limits::Decision>>;
 
-  WaitingRequestsTest() { memory.SetLocalLimits({{"local", slow}}); }
+  explicit WaitingRequestsTest(bool admits_unknown_pools = false)
+      : options{Millis(250), admits_unknown_pools} {
+    memory.SetLocalLimits({{"local", slow}});
+  }
 
   // Does what Agent::Decide() does.
   Response Decide(std::vector<limits::Price> prices, Duration timeout = Seconds(5)) {
@@ -98,6 +101,7 @@ class WaitingRequestsTest : public testing::Test {
   }
 
   const core::LimitSpec slow{.tokens = 1, .period = 1000, .burst = 2000};
+  const WaitingRequests::Options options;
   bucket::TestClock clock;
   client::SeededRandom random{1};
   client::CallShared shared{random, 1};
@@ -105,7 +109,7 @@ class WaitingRequestsTest : public testing::Test {
   client::QuotaLeases leases{shared, hooks, {"shop", "agent", "eu"}, hooks, clock.time};
   MemoryLimits memory{clock, 100, 1};
   PoolRouter router{memory, &leases, {{"saved-shadow"}}, [] {}};
-  WaitingRequests waiting{router, memory, Millis(250)};
+  WaitingRequests waiting{router, memory, options};
   std::vector<CentralTakes::Command> commands;
   std::vector<std::string> lookups;
 };
@@ -266,6 +270,58 @@ TEST_F(WaitingRequestsTest, StopCompletesEveryRequest) {
   EXPECT_EQ(memory.stats().totals().dropped_charges, 1U);
 }
 
+TEST_F(WaitingRequestsTest, OnlyOneModeWithTurnsCanWait) {
+  AddLeasedAndCentralPools();
+  const auto wait = [](const char* pool) {
+    return limits::Price{.pool = pool, .cost = 2000, .wait = Seconds(5)};
+  };
+  EXPECT_EQ(Decide({wait("local"), wait("leased")})->at(1).reason, Reason::kWaitForbidden);
+  EXPECT_EQ(Decide({wait("central"), wait("leased")})->at(1).reason, Reason::kWaitForbidden);
+  LimitRequest mixed{{wait("central"), wait("local")}, BootTime::max(), nullptr};
+  EXPECT_EQ(router.Route(mixed, clock.time).error().field, "wait");
+  EXPECT_TRUE(commands.empty());
+  EXPECT_EQ(Remaining("local"), 2000U);
+  EXPECT_EQ(Remaining("leased"), 3000U);
+}
+
+TEST_F(WaitingRequestsTest, AnOutageReportsUncountedTokensAndAssumesThatAKeyMayHaveAPlan) {
+  core::LimitSpec spec = slow;
+  spec.per_key = spec.allow_when_unavailable = true;
+  router.OnListing({{{"plans", spec}, {"strict", slow}}});
+  const Response large = Decide({{"plans", "ann", 9000}});
+  const Response charge = Decide({{"strict", "", 1500, Action::kCharge}});
+  Decide({{"plans", "ann", 1000, Action::kCheck}});
+  Decide({{"plans", "ann"}, {"strict"}});
+  Advance(spec.timeout);
+  EXPECT_TRUE(large->at(0).admitted);
+  EXPECT_EQ(large->at(0).reason, Reason::kUnavailable);
+  EXPECT_FALSE(charge->at(0).admitted);
+  EXPECT_EQ(memory.stats().UncountedTokens(),
+            (std::map<std::string, double>{{"plans", 9}, {"strict", 1.5}}));
+  EXPECT_TRUE(lookups.empty());
+}
+
+class UnknownPoolsTest : public WaitingRequestsTest {
+ protected:
+  UnknownPoolsTest() : WaitingRequestsTest(/*admits_unknown_pools=*/true) {}
+};
+
+TEST_F(UnknownPoolsTest, TheyPassOnlyWhileNoLookupGetsAResponse) {
+  const Response crowded_out = Decide({{"a"}});
+  Decide({{"b"}});
+  Advance(Millis(200));
+  AnswerLookup("b", PoolLookup{});
+  Advance(Millis(50));
+  EXPECT_EQ(crowded_out->at(0).reason, Reason::kNoLease);
+  Advance(Millis(200));
+  const limits::Decision passed = DecideNow({"a"});
+  EXPECT_TRUE(passed.admitted);
+  EXPECT_EQ(passed.reason, Reason::kUnavailable);
+  EXPECT_FALSE(DecideNow({"a", "", 1000, Action::kRefund}).admitted);
+  EXPECT_FALSE(Decide({{"a"}, {"local", "", 3000}})->at(1).admitted);
+  EXPECT_EQ(memory.stats().UncountedTokens(), (std::map<std::string, double>{{"", 1}}));
+}
+
 class OnDemandPoolTest : public WaitingRequestsTest {
  protected:
   static limits::Price PriceWith(const core::LimitSpec& spec) {
@@ -304,6 +360,14 @@ TEST_F(OnDemandPoolTest, AnAdministratorsTimeoutAndPolicyApply) {
 TEST_F(OnDemandPoolTest, ARuleThatAllowsDuringAnOutageKeepsDoingSo) {
   Take(allowing, slow);
   EXPECT_TRUE(IsAdmittedWithoutService(allowing));
+}
+
+TEST_F(OnDemandPoolTest, AnOverrideIsNeverRemembered) {
+  const std::vector<core::TakeLine> lines{
+      {.pool = "auto/api", .definition = slow, .is_override = true}};
+  router.OnTakeResponse(lines, {{"auto/api", allowing}}, clock.time);
+  router.OnTakeResponse(lines, {{"auto/api", slow}}, clock.time);
+  EXPECT_EQ(router.KnownPools().size(), 1U);
 }
 
 TEST_F(OnDemandPoolTest, TheDefinitionOfADeletedPoolIsForgotten) {

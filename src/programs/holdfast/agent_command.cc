@@ -82,6 +82,9 @@ void AddLimitOptions(Verb& verb, agent_daemon::AgentSettings& settings) {
       .Time("--first-lease-wait", settings.first_lease_wait,
             "How long the first request for a pool may wait for its lease (250ms, or 1s with "
             "--create-pools)")
+      .Choice("--unknown-pools-on-unavailable", settings.unknown_pools, {"deny", "allow"},
+              "What happens while the service is away to requests for a pool that this agent does "
+              "not know, for example because it has started during the outage (deny)")
       .Text("--throttle", settings.throttle,
             "Mode of the limits of CL.THROTTLE: central for exact limits with any number of keys, "
             "local for limits of this agent alone, or leased for one pool per key (leased)")
