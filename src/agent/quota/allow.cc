@@ -9,6 +9,7 @@
 #include "holdfast/v1/agent.pb.h"
 #include "service/api/central_quota.h"
 #include "service/api/fields.h"
+#include "service/limits/decisions.h"
 
 namespace holdfast::agent {
 namespace {
@@ -27,6 +28,12 @@ Result<std::vector<Price>> ReadPrices(const v1::AllowRequest& request) {
     return InvalidArgument("prices", "1 to " + std::to_string(limits::kPricesMax),
                            std::to_string(count) + " prices");
   }
+  Duration wait{};
+  api::FieldReader reader;
+  reader.ReadDuration("wait", request.wait(), wait);
+  if (!reader.status().ok()) {
+    return reader.status().error();
+  }
   std::vector<Price> prices;
   prices.reserve(count);
   for (const v1::AllowRequest::Price& sent : request.prices()) {
@@ -44,6 +51,13 @@ Result<std::vector<Price>> ReadPrices(const v1::AllowRequest& request) {
                           static_cast<core::TakeAction>(sent.action()));
     if (!price.ok()) {
       return price.error();
+    }
+    price->wait = wait;
+    if (sent.has_window()) {
+      price->window = sent.window();
+    }
+    if (const Status valid = limits::CheckWaitAndWindow(*price); !valid.ok()) {
+      return valid.error();
     }
     prices.push_back(std::move(*price));
   }
@@ -79,11 +93,14 @@ void WriteAnswer(const Price& price, const Decision& decision, AllowResponse::An
   answer.set_mode(static_cast<AllowResponse::Mode>(decision.mode));
   answer.set_left(decision.remaining);
   answer.set_debt(decision.debt);
-  if (decision.limit.tokens == 0 && decision.limit.burst == 0) {
+  if (!limits::HasLimit(decision)) {
     return;
   }
   api::WriteLimitSpec(decision.limit, *answer.mutable_limit());
   api::WriteDuration(decision.reset_after, *answer.mutable_reset_after());
+  answer.set_used(decision.used);
+  answer.set_window_start(decision.window.start);
+  answer.set_window_end(decision.window.end);
   if (decision.mode == limits::Mode::kLeased) {
     answer.mutable_lease()->set_rate(decision.limit.tokens);
     answer.mutable_lease()->set_burst(decision.limit.burst);
@@ -93,15 +110,20 @@ void WriteAnswer(const Price& price, const Decision& decision, AllowResponse::An
 Result<AllowResponse> WriteResponse(const std::vector<Price>& prices,
                                     const std::vector<Decision>& decisions) {
   HF_CHECK(decisions.size() == prices.size(), "each price has a decision");
+  if (const auto mistaken = limits::FindMistakenPrice(decisions);
+      mistaken.has_value() && !IsNotFound(decisions[*mistaken].reason)) {
+    return limits::MistakeError(prices[*mistaken], decisions[*mistaken]);
+  }
   AllowResponse response;
   response.set_allowed(true);
   for (std::size_t i = 0; i < prices.size(); ++i) {
     const Decision& decision = decisions[i];
-    if (!decision.admitted && limits::IsMistake(decision.reason) && !IsNotFound(decision.reason)) {
-      return limits::MistakeError(prices[i], decision);
-    }
     response.set_allowed(response.allowed() && decision.admitted);
     WriteAnswer(prices[i], decision, *response.add_answers());
+  }
+  if (const Duration turn = limits::TurnAfter(decisions);
+      response.allowed() && turn > Duration::zero()) {
+    api::WriteDuration(turn, *response.mutable_turn_after());
   }
   return response;
 }

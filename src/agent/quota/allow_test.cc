@@ -95,6 +95,35 @@ TEST_F(AllowTest, ReportsEachPriceInItsMode) {
   EXPECT_FALSE(response.answers(2).has_lease() || response.answers(2).has_limit());
 }
 
+TEST_F(AllowTest, ReportsTheTurnAndTheUsage) {
+  AddPrice("second");
+  AddPrice("month");
+  request.mutable_wait()->set_seconds(30);
+  ASSERT_EQ(Send({{.admitted = true, .turn_after = Seconds(4)},
+                  {.admitted = true,
+                   .mode = limits::Mode::kCentral,
+                   .limit = {.window = core::WindowKind::kMonth},
+                   .used = 7000,
+                   .window = {100, 200}}}),
+            "");
+  EXPECT_EQ(limiter.requests().at(0).prices.at(1).wait, Seconds(30));
+  EXPECT_EQ(response.turn_after().seconds(), 4);
+  const AllowResponse::Answer& month = response.answers(1);
+  EXPECT_TRUE(month.has_limit()) << "a limit of 0 is known";
+  EXPECT_EQ(month.used(), 7000U);
+  EXPECT_EQ(month.window_start(), 100);
+  EXPECT_EQ(month.window_end(), 200);
+}
+
+TEST_F(AllowTest, OnlyARefundNamesAWindow) {
+  auto& price = AddPrice("month");
+  price.set_window(100);
+  EXPECT_EQ(Send(), "window");
+  price.set_action(v1::TakeRequest::REFUND);
+  ASSERT_EQ(Send({{.admitted = true}}), "");
+  EXPECT_EQ(limiter.requests().at(0).prices.at(0).window, 100);
+}
+
 TEST_F(AllowTest, ARefusalHasTheNameOfItsReason) {
   AddPrice("a");
   for (const Reason reason : {Reason::kEmpty, Reason::kAboveBurst, Reason::kNoLease,
@@ -130,6 +159,11 @@ TEST_F(AllowTest, BadInputNeverReachesTheLimiter) {
   price.set_cost(1);
   price.set_action(static_cast<v1::TakeRequest::Action>(256));
   EXPECT_EQ(Send(), "action");
+  price.clear_action();
+  for (const std::int64_t seconds : {-1, 86'401}) {
+    request.mutable_wait()->set_seconds(seconds);
+    EXPECT_EQ(Send(), "wait");
+  }
   while (request.prices_size() <= 256) {
     AddPrice("a");
   }

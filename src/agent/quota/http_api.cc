@@ -34,12 +34,11 @@ void DecideLimit(const HttpApi& api, const http::HttpRequest& request, http::Res
         InvalidArgument("namespace", api.name_space,
                         "an agent serves quota only in the namespace that it was started with")));
   }
-  std::vector<limits::Price> prices{limit.price};
+  std::vector<limits::Price> prices = limit.prices;
   api.limiter->Decide(std::move(prices), BootNow() + kHttpDecisionTimeout,
                       [limit = std::move(limit), respond = std::move(respond)](
                           const Result<std::vector<limits::Decision>>& decisions) {
-                        respond(decisions.ok() ? http::MakeLimitResponse(limit, decisions->front())
-                                               : http::MakeLimitResponse(limit, decisions.error()));
+                        respond(http::MakeLimitResponse(limit, decisions));
                       });
 }
 

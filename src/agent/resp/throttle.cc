@@ -63,7 +63,8 @@ Result<Throttle> ToLeasedThrottle(const resp::ThrottleCommand& command) {
     return InvalidArgument("count", "a smaller max_burst, or a higher count per period",
                            "the rate is too low for a burst of this size");
   }
-  throttle.cost = command.quantity * throttle.price;
+  // All quantities above the limit have the same effect, and a larger one could overflow.
+  throttle.cost = std::min(command.quantity, command.max_burst + 2) * throttle.price;
   throttle.pool = PoolOfKey(command.key, throttle.price);
   return throttle;
 }

@@ -1,5 +1,5 @@
 holdfast_module(limits
-  SOURCES price.cc
+  SOURCES decisions.cc price.cc
   DEPS base core
   TESTS price_test.cc)
 

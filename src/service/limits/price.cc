@@ -5,6 +5,7 @@
 #include <array>
 #include <charconv>
 #include <cmath>
+#include <optional>
 
 #include "common/base/check.h"
 #include "common/base/text.h"
@@ -13,7 +14,7 @@
 namespace holdfast::limits {
 namespace {
 
-constexpr std::size_t kCostDecimals = 3;
+constexpr std::int64_t kCostDecimals = 3;
 
 Reason ReasonOf(core::TakeVerdict verdict) {
   constexpr std::array kReasons{
@@ -23,9 +24,30 @@ Reason ReasonOf(core::TakeVerdict verdict) {
   return kReasons.at(static_cast<std::size_t>(verdict));
 }
 
+// A server of release 0.2.0 does not report the usage, which is then what the bucket lacks.
+MilliTokens UsedOf(const core::TakeResult& result) {
+  const bool has_balance =
+      result.verdict == core::TakeVerdict::kOk || result.verdict == core::TakeVerdict::kEmpty;
+  const MilliTokens capacity = result.spec.Capacity();
+  return result.used > 0 || !has_balance
+             ? result.used
+             : capacity - std::min(result.remaining, capacity) + result.debt;
+}
+
 Error CostError() {
-  return InvalidArgument("cost", "0 to 1000000000000 tokens, with at most three decimals",
+  return InvalidArgument("cost", "0 to 1000000000000 tokens",
                          "the cost is not a valid number of tokens");
+}
+
+// Parses what follows the "e" of a number.
+std::optional<int> ParseExponent(std::string_view text) {
+  if (text.starts_with('+') && !text.starts_with("+-")) {
+    text.remove_prefix(1);
+  }
+  int exponent = 0;
+  const char* const end = text.data() + text.size();
+  const auto [read_to, error] = std::from_chars(text.data(), end, exponent);
+  return error == std::errc() && read_to == end ? std::optional(exponent) : std::nullopt;
 }
 
 Error WaitError(const std::string& pool, const Decision& decision) {
@@ -68,29 +90,70 @@ Result<Price> MakePrice(std::string_view pool, std::string_view key, MilliTokens
   return Price{std::string(pool), core::NormalizeLimitKey(key), cost, action};
 }
 
+Result<Price> ParsePrice(std::string_view pool, std::string_view key, std::string_view cost,
+                         std::string_view action) {
+  Result<Price> price = MakePrice(pool, key, kOneToken, core::TakeAction::kTake);
+  const Result<MilliTokens> tokens = cost.empty() ? kOneToken : ParseCost(cost);
+  const Result<core::TakeAction> effect =
+      action.empty() ? core::TakeAction::kTake : ParseAction(action);
+  if (price.ok() && tokens.ok() && effect.ok()) {
+    price->cost = *tokens;
+    price->action = *effect;
+  } else if (price.ok()) {
+    price = tokens.ok() ? effect.error() : tokens.error();
+  }
+  return price;
+}
+
+Status CheckWaitAndWindow(const Price& price) {
+  return price.wait == Duration::zero() && !price.window.has_value()
+             ? Status()
+             : core::Check(ToTakeLine(price));
+}
+
+// The digits are read as text, because a double cannot hold every cost.
 Result<MilliTokens> ParseCost(std::string_view text) {
-  const std::size_t point = std::min(text.find('.'), text.size());
-  std::string_view decimals = text.substr(std::min(point + 1, text.size()));
-  decimals = decimals.substr(0, decimals.find_last_not_of('0') + 1);
-  if (point == 0 || decimals.size() > kCostDecimals) {
+  const std::size_t mark = text.find_first_of("eE");
+  const std::optional<int> exponent =
+      mark == std::string_view::npos ? 0 : ParseExponent(text.substr(mark + 1));
+  std::string_view decimals = text.substr(0, mark);
+  const std::string_view whole = CutAt(decimals, '.');
+  if (whole.empty() || !exponent.has_value()) {
     return CostError();
   }
-  std::string digits(text.substr(0, point));
-  digits.append(decimals).append(kCostDecimals - decimals.size(), '0');
+  // This many more digits count whole thousandths. The digit after them decides the rounding.
+  std::int64_t places = static_cast<std::int64_t>(whole.size()) + *exponent + kCostDecimals;
   MilliTokens cost = 0;
-  const char* const end = digits.data() + digits.size();
-  const auto [read_to, error] = std::from_chars(digits.data(), end, cost);
-  if (error != std::errc() || read_to != end || cost > kMilliTokensMax) {
+  bool is_positive = false;
+  for (const std::string_view digits : {whole, decimals}) {
+    for (const char digit : digits) {
+      if (digit < '0' || digit > '9' || cost > kMilliTokensMax) {
+        return CostError();
+      }
+      if (places > 0) {
+        cost = cost * 10 + static_cast<MilliTokens>(digit - '0');
+      } else if (places == 0 && digit >= '5') {
+        ++cost;
+      }
+      is_positive = is_positive || digit != '0';
+      --places;
+    }
+  }
+  for (; places > 0 && cost > 0 && cost <= kMilliTokensMax; --places) {
+    cost *= 10;
+  }
+  if (cost > kMilliTokensMax) {
     return CostError();
   }
-  return cost;
+  return is_positive ? std::max<MilliTokens>(cost, 1) : 0;
 }
 
 Result<core::TakeAction> ParseAction(std::string_view text) {
   using core::TakeAction;
+  const std::string name = Lower(text);
   for (const TakeAction action : {TakeAction::kTake, TakeAction::kCheck, TakeAction::kCharge,
                                   TakeAction::kRefund, TakeAction::kReset}) {
-    if (Lower(text) == core::TakeActionName(action)) {
+    if (name == core::TakeActionName(action)) {
       return action;
     }
   }
@@ -131,7 +194,7 @@ Decision ToDecision(const core::TakeResult& result, Mode mode) {
           .reset_after = result.reset_after,
           .limit = result.spec,
           .turn_after = result.turn_after,
-          .used = result.used,
+          .used = UsedOf(result),
           .window = result.window};
 }
 

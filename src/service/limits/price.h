@@ -54,8 +54,13 @@ struct Price {
 // Validates a caller's input, and normalizes the key. The error names the field.
 Result<Price> MakePrice(std::string_view pool, std::string_view key, MilliTokens cost,
                         core::TakeAction action);
-// Parses a cost in tokens, so "2.5" gives 2500. It must be a number from 0 to 10^12 with at most
-// three decimals.
+// The same for a cost and an action as text. An empty one has its default.
+Result<Price> ParsePrice(std::string_view pool, std::string_view key, std::string_view cost,
+                         std::string_view action);
+// Validates the two fields that a front sets after MakePrice().
+Status CheckWaitAndWindow(const Price& price);
+// Parses a cost of 0 to 10^12 tokens, so "2.5" and "25e-1" give 2500. It is rounded to the nearest
+// thousandth, but a cost above 0 never becomes 0.
 Result<MilliTokens> ParseCost(std::string_view text);
 // Parses "take", "check", "charge", "refund" or "reset", in any case.
 Result<core::TakeAction> ParseAction(std::string_view text);

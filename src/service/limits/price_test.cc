@@ -11,11 +11,25 @@ TEST(Price, ParsesCostsExactly) {
   EXPECT_EQ(*ParseCost("2.5"), 2500U);
   EXPECT_EQ(*ParseCost("0.0010"), 1U);
   EXPECT_EQ(*ParseCost("1000000000000"), kMilliTokensMax);
-  for (const char* text : {"", ".5", "-1", "+1", "1e3", "0.0001", "1.2.3", "1000000000000.001",
-                           "99999999999999999999"}) {
+  for (const char* text :
+       {"", ".5", "-1", "+1", "1.2.3", "1000000000000.001", "1000000000000.0005",
+        "99999999999999999999", "1e13", "1e2147483647", "1e", "e1", "1e+-1", "1e1.5", "nan"}) {
     ASSERT_FALSE(ParseCost(text).ok()) << text;
     EXPECT_EQ(ParseCost(text).error().field, "cost");
   }
+}
+
+TEST(Price, RoundsCostsButMakesNoneFree) {
+  EXPECT_EQ(*ParseCost("0.30000000000000004"), 300U);
+  EXPECT_EQ(*ParseCost("0.29999999999999993"), 300U);
+  EXPECT_EQ(*ParseCost("0.0014"), 1U);
+  EXPECT_EQ(*ParseCost("0.0015"), 2U);
+  EXPECT_EQ(*ParseCost("1e3"), 1'000'000U);
+  EXPECT_EQ(*ParseCost("1.25E+2"), 125'000U);
+  EXPECT_EQ(*ParseCost("25e-1"), 2500U);
+  EXPECT_EQ(*ParseCost("1e-7"), 1U);
+  EXPECT_EQ(*ParseCost("9e-2147483648"), 1U);
+  EXPECT_EQ(*ParseCost("0.0000e2147483647"), 0U);
 }
 
 TEST(Price, NamesTheFieldOfBadInput) {
@@ -40,6 +54,13 @@ TEST(Decision, ShadowModeWaivesARefusalButNotAMistake) {
   EXPECT_EQ(ToDecision(result, Mode::kCentral).reason, Reason::kEmpty);
   result.verdict = core::TakeVerdict::kKeyMissing;
   EXPECT_FALSE(ToDecision(result, Mode::kCentral).admitted);
+}
+
+TEST(Decision, DerivesTheUsageThatAnOlderServerOmits) {
+  core::TakeResult result{.remaining = 2000, .spec = {.tokens = 1, .period = 1, .burst = 5000}};
+  EXPECT_EQ(ToDecision(result, Mode::kCentral).used, 3000U);
+  result.used = 9000;
+  EXPECT_EQ(ToDecision(result, Mode::kCentral).used, 9000U);
 }
 
 TEST(Decision, RetryAfterIsNeverEarlyAndHasNoCap) {

@@ -1,6 +1,7 @@
 """Tests HOLDFAST.ALLOW and CL.THROTTLE in every mode, at agents and at servers, with redis-cli and with pipelining
 clients."""
 
+import contextlib
 import shutil
 import signal
 import socket
@@ -246,6 +247,42 @@ class Modes(agents.TestCase):
         self.assertIn("(field cost,", redis.call("HOLDFAST.ALLOW", "api", 6, "KEY", "bob"))
         self.assertEqual(redis.outcome("HOLDFAST.ALLOW", "api", "KEY", "bob")["left"], 4)
 
+    def check_turns_and_plans(self, redis: Redis) -> None:
+        pool = "auto/throttle/4-1-3600"
+        self.central_pool(pool, timeout="20s")
+        self.central_pool("turns", timeout="20s")
+        self.central_pool("era", window="FIXED", period_seconds=10**9, tokens=9000, burst=0, allow_refund=True,
+                          timeout="20s")
+
+        replies = [redis.outcome("HOLDFAST.ALLOW", "turns", cost, "KEY", "ann", "WAIT", 5_400_000)
+                   for cost in ("5e0", 1, 1)]
+        self.assertEqual([(reply["allowed"], "wait_ms" in reply) for reply in replies],
+                         [(1, False), (1, True), (0, False)], replies)
+        self.assertAlmostEqual(replies[1]["wait_ms"], 3_600_000, delta=60_000)
+
+        window = redis.outcome("HOLDFAST.ALLOW", "era", 4, "KEY", "ann")["window"]
+        self.assertEqual([redis.outcome("HOLDFAST.ALLOW", "era", "KEY", "ann", "ACTION", "refund", "WINDOW", start)
+                          ["left"] for start in (1, window)], [5, 6])
+
+        with contextlib.closing(Peer(self.http)) as peer:
+            reply = peer.post("/v1/quota/central/set-plans", {"pool": pool, "changes": [
+                {"key": "pro", "plan": {"tokens": 1000, "period_seconds": 60, "burst": 50_000}},
+                {"key": "closed", "plan": {"tokens": 0, "period_seconds": 60}}]})
+        self.assertTrue(reply.json.get("accepted"), reply)
+        self.wait_for_response(redis, 4, 1, 3600)
+        self.assertEqual(redis.call("CL.THROTTLE", "pro", 4, 1, 3600), [0, 50, 49, -1, 60])
+        self.assertEqual(redis.call("CL.THROTTLE", "pro", 4, 1, 3600, 20)[:3], [0, 50, 29])
+        self.assertEqual(redis.call("CL.THROTTLE", "closed", 4, 1, 3600), [1, 0, 0, -1, 0])
+        closed = redis.outcome("HOLDFAST.ALLOW", pool, "1e-7", "KEY", "closed")
+        self.assertEqual((closed["reason"], closed["limit"]), ("EMPTY", 0))
+
+    def test_turns_and_plans_at_a_server(self) -> None:
+        self.check_turns_and_plans(self.start_server())
+
+    def test_turns_and_plans_at_an_agent(self) -> None:
+        self.start_server()
+        self.check_turns_and_plans(self.start_agent("--throttle", "central", "--first-lease-wait", "20s"))
+
     def test_at_a_server(self) -> None:
         redis = self.start_server()
         self.assertIn("NOTFOUND there is no central pool api", redis.call("HOLDFAST.ALLOW", "api"))
@@ -303,6 +340,8 @@ class Modes(agents.TestCase):
             self.assertIn("run `holdfast feature-level 5`", redis.call("CL.THROTTLE", "k", 9, 1, 1000))
         harness.wait_until(lambda: nodes.run("feature-level", "5").code == 0, "the feature level")
         self.assertEqual([redis.call("CL.THROTTLE", "k", 9, 1, 1000)[2] for redis in (one, two, one)], [9, 8, 7])
+        self.assertIn("needs feature level 6", one.call("HOLDFAST.ALLOW", "auto/throttle/9-1-1000", "KEY", "k",
+                                                        "WAIT", 1))
 
     def test_central_at_an_agent(self) -> None:
         server = self.start_server()

@@ -3,6 +3,7 @@ a server, to an agent's own listener, and to the listener that an agent shares w
 
 import calendar
 import datetime
+import hashlib
 import select
 import signal
 from typing import Any
@@ -48,7 +49,8 @@ class EveryFront(CentralTest):
         fronts = self.fronts()
         for number, peer in enumerate(fronts.values()):
             first = peer.post("/v1/allow", {"pool": "daily", "key": number})
-            self.assertEqual((first.status, first.text), (200, '{"allowed":true}'), first)
+            self.assertEqual(first.json, {"allowed": True, "capacity": 1, "remaining": 0, "used": 1,
+                                          "reset_after_ms": DAY * 1000}, first)
             self.assertEqual(first.headers["RateLimit-Policy"], f'"rate";q=1;w={DAY}, "burst";q=1;w={DAY}')
             self.assertEqual(first.headers["RateLimit"], f'"rate";r=0;t={DAY}')
             for other in fronts.values():
@@ -109,6 +111,125 @@ class EveryFront(CentralTest):
         self.assertEqual(self.connect(self.http).call("GET", "/v1/check?pool=daily&key=127.0.0.1").status, 429)
 
 
+class WholeDecision(CentralTest):
+    """The server starts at feature level 5, and raises it when a request needs that."""
+
+    def monthly(self, pool: str) -> None:
+        """Creates a pool of 100 for each key, whose months begin about two weeks from today."""
+        offset = (datetime.datetime.now(datetime.timezone.utc).day + 13) % 28 * DAY
+        self.central(pool, tokens=100_000, window="CALENDAR_MONTH", window_offset_seconds=offset, per_key=True,
+                     allow_refund=True)
+
+    def left(self, pool: str, key: str = "") -> float:
+        return float(self.post("/v1/allow", {"pool": pool, "key": key, "cost": 0})["remaining"])
+
+    def test_several_pools_pay_together_or_not_at_all(self) -> None:
+        self.central("daily", **{**ONE_A_DAY, "burst": 4000})
+        self.monthly("month")
+        self.central("site", tokens=1000, period_seconds=DAY, burst=100_000)
+        for key, peer in self.fronts().items():
+            prices = [{"pool": "month", "key": key}, {"pool": "daily", "key": key}, {"pool": "site"}]
+            ways = [lambda: peer.post("/v1/allow", {"prices": prices}),
+                    lambda: peer.call("GET", f"/v1/check?pool=month&pool=daily&pool=site;no_key&key={key}"),
+                    lambda: peer.call("GET", f"/v1/check?key={key}&pool=month,daily,site;no_key"),
+                    lambda: peer.call("GET", "/v1/check/headers",
+                                      headers={"X-Holdfast-Pool": "month daily site;no_key", "X-Holdfast-Key": key})]
+            replies = [way() for way in ways * 2]
+            self.assertEqual([reply.status for reply in replies], [200] * 4 + [429] * 4, replies)
+            self.assertEqual((replies[0].json["capacity"], replies[0].json["results"][0]["remaining"]), (4, 99))
+            self.assertRegex(replies[3].headers["RateLimit"], r'^"month";r=96;t=\d+, "daily";r=0;t=\d+, "site";r=')
+            self.assertEqual(replies[4].json["violated-policies"], ["daily"])
+            self.assertEqual([result.get("reason") for result in replies[4].json["results"]], [None, "EMPTY", None])
+            self.assert_problem(peer.post("/v1/allow", {"prices": [prices[0], {"pool": "nowhere"}]}), 404, "pool")
+            self.assertIn("site;no_key", peer.call("GET", f"/v1/check?pool=month,site&key={key}").json["detail"])
+            self.assertEqual(self.left("month", key), 96)
+        self.assertEqual(int(self.left("site")), 88)
+
+    def test_a_request_can_wait_for_its_turn(self) -> None:
+        self.central("daily", tokens=1000, period_seconds=3600, burst=1000, per_key=True)
+        self.monthly("month")
+        for key, peer in self.fronts().items():
+            first, second, third = (peer.post("/v1/allow", {"pool": "daily", "key": key, "wait": "5400s"})
+                                    for _ in range(3))
+            self.assertEqual((first.status, second.status, third.status), (200, 200, 429), third)
+            self.assertNotIn("wait_ms", first.json)
+            self.assertAlmostEqual(second.json["wait_ms"], 3_600_000, delta=60_000)
+            self.assertAlmostEqual(third.json["retry_after_ms"], 1_800_000, delta=60_000)
+            self.assertAlmostEqual(float(third.json["retry_after"][:-1]) * 1000, third.json["retry_after_ms"], places=3)
+            self.assertNotIn("charge", peer.post("/v1/allow", {"pool": "daily", "key": key}).json["detail"])
+            self.assert_problem(peer.post("/v1/allow", {"pool": "month", "key": key, "wait": "1s"}), 400, "wait")
+
+    def test_a_retry_time_is_shorter_than_a_second(self) -> None:
+        self.central("fast", tokens=10_000, period_seconds=1, burst=1000)
+        for peer in self.fronts().values():
+            refused = harness.wait_until(lambda: [reply for reply in (peer.post("/v1/allow", {"pool": "fast"})
+                                                                      for _ in range(3)) if reply.status == 429],
+                                         "a refusal")[0]
+            self.assertIn(refused.json["retry_after_ms"], range(1, 101))
+            self.assertEqual(refused.headers["Retry-After"], "1")
+
+    def test_a_refund_names_its_window(self) -> None:
+        self.monthly("month")
+        for key, peer in self.fronts().items():
+            price = {"pool": "month", "key": key, "cost": 10}
+            window = peer.post("/v1/allow", price).json["window"]
+            used = [peer.post("/v1/allow", {**price, "action": "refund", "window": start}).json["used"]
+                    for start in (window - 400 * DAY, window)]
+            self.assertEqual(used, [10, 0])
+
+    def test_a_plan_has_its_own_limit_and_month(self) -> None:
+        self.monthly("month")
+        now = datetime.datetime.now(datetime.timezone.utc)
+        day = (now.day + 6) % 28 + 1
+        changes = [{"key": "pro", "plan": {"tokens": 5_000_000, "start_day": day}},
+                   {"key": "closed", "plan": {"tokens": 0}}]
+        self.assertTrue(self.post("/v1/quota/central/set-plans", {"pool": "month", "changes": changes})["accepted"])
+        for number, peer in enumerate(self.fronts().values(), 1):
+            reply = peer.post("/v1/allow", {"pool": "month", "key": "pro", "cost": 1e3})
+            self.assertEqual((reply.json.get("capacity"), reply.json.get("used")), (5000, number * 1000), reply)
+            start = datetime.datetime.fromtimestamp(reply.json["window"], datetime.timezone.utc)
+            self.assertEqual(start.day, day)
+            days = calendar.monthrange(start.year, start.month)[1]
+            self.assertEqual(reply.headers["RateLimit-Policy"], f'"rate";q=5000;w={days * DAY}')
+            closed = peer.post("/v1/allow", {"pool": "month", "key": "closed"})
+            self.assertEqual((closed.status, closed.json["capacity"]), (429, 0), closed)
+            self.assertRegex(closed.headers["RateLimit-Policy"], r'^"rate";q=0;w=\d+$')
+
+    def test_a_token_bucket_of_zero_refuses(self) -> None:
+        self.central("closed", tokens=0, period_seconds=60, burst=0)
+        for peer in self.fronts().values():
+            reply = peer.post("/v1/allow", {"pool": "closed", "cost": 1e-7})
+            self.assertEqual((reply.status, reply.json["detail"]), (429, "the limit is 0"), reply)
+            self.assertEqual(reply.headers["RateLimit-Policy"], '"rate";q=0;w=60')
+            self.assertEqual(peer.call("GET", "/v1/check?pool=closed&cost=0").headers["RateLimit"], '"rate";r=0')
+
+    def test_costs_are_rounded_and_keys_hashed(self) -> None:
+        self.monthly("month")
+        for name, peer in self.fronts().items():
+            key = "secret-" + name
+            for cost in (0.1 + 0.2, 1e-7):
+                peer.post("/v1/allow", {"pool": "month", "key": key, "hash_key": True, "cost": cost})
+                peer.call("GET", f"/v1/check?pool=month;hash_key&key_header=X-Key&cost={cost}", headers={"X-Key": key})
+            self.assertEqual(self.left("month", "sha256:" + hashlib.sha256(key.encode()).hexdigest()[:32]), 99.398)
+        self.assertNotIn("secret", str(self.post("/v1/quota/central/describe", {"pool": "month"})))
+
+    def test_an_outage_can_be_a_503_or_pass_uncounted(self) -> None:
+        self.central("strict", **ONE_A_DAY, timeout="1s")
+        self.central("lenient", **ONE_A_DAY, timeout="1s", allow_when_unavailable=True)
+        fronts = self.fronts()
+        for key, peer in fronts.items():
+            self.assertEqual([peer.call("GET", f"/v1/check?pool={pool}&key={key}&refuse=403,503").status
+                              for pool in ("strict", "strict", "lenient", "mistyped")], [200, 403, 200, 503])
+        self.service.kill()
+        for peer in (fronts["own"], fronts["shared"]):
+            self.assertEqual([peer.call("GET", "/v1/check?pool=strict&key=new" + more).status
+                              for more in ("", "&refuse=429,503")], [429, 503])
+            self.assertEqual(peer.post("/v1/allow", {"pool": "lenient", "key": "new"}).json,
+                             {"allowed": True, "counted": False, "reason": "UNAVAILABLE"})
+            self.assertEqual(peer.call("GET", "/v1/check?pool=lenient&key=new").headers["Holdfast-Uncounted"],
+                             "UNAVAILABLE")
+
+
 class Local(AgentTest):
     def test_a_limit_per_address_needs_no_service(self) -> None:
         with open(self.path("rules.yaml"), "w", encoding="utf-8") as file:
@@ -119,6 +240,18 @@ class Local(AgentTest):
                    for last in ("2001:db8::1", "2001:db8:0:1::1", "192.0.2.1, 2001:db8::2")]
         self.assertEqual([reply.status for reply in replies], [200, 200, 429])
         self.assertAlmostEqual(int(replies[-1].headers["Retry-After"]), DAY, delta=60)
+
+    def test_a_local_limit_can_wait_but_a_leased_pool_cannot(self) -> None:
+        with open(self.path("rules.yaml"), "w", encoding="utf-8") as file:
+            file.write("limits:\n  - {name: upstream, rate: 1/h, burst: 1}\n")
+        self.pool(1000, 1000)
+        agent = self.agent("eu", "--rules", self.path("rules.yaml"), "--first-lease-wait", "20s")
+        first, second = (agent.allow("upstream", wait="2h").json for _ in range(2))
+        self.assertEqual((first["used"], "wait_ms" in first), (1, False), first)
+        self.assertAlmostEqual(second["wait_ms"], 3_600_000, delta=60_000)
+        self.assertEqual(agent.allow(wait="1s").json.get("field"), "wait")
+        both = agent.peer.post("/v1/allow", {"prices": [{"pool": "api"}, {"pool": "upstream"}]})
+        self.assertEqual((both.status, both.json["violated-policies"]), (429, ["upstream"]), both)
 
 
 class Waiting(CentralTest):

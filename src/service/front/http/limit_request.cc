@@ -1,109 +1,90 @@
-// Reads the pool, key, cost and action of a rate limit request from its body, query or headers.
+// Reads the prices of a proxy's request from its query or its headers.
 #include "service/front/http/limit_request.h"
 
 #include <algorithm>
 #include <array>
-#include <map>
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/base/limit_key.h"
+#include "common/base/rate_limit_headers.h"
 #include "common/base/text.h"
 #include "common/http/problem.h"
 #include "common/json/reader/reader.h"
 #include "service/front/http/client_address.h"
+#include "service/front/http/limit_body.h"
 #include "service/front/http/limit_response.h"
 
 namespace holdfast::http {
 namespace {
 
-// An error repeats the name of an unknown field only up to this length.
-constexpr std::size_t kEchoedNameMax = 64;
-
 // The fields of a request as text. An empty one has its default.
-struct LimitFields {
-  std::string pool{};
+struct CheckFields {
+  // A list of pools with their options, such as "users;hash_key,site;no_key".
+  std::string pools{};
+  char separator = ',';
   std::string key{};
   std::string cost{};
   std::string action{};
-  std::string name_space{};
 };
 
-Status ReadLimitFields(const LimitFields& fields, LimitRequest& request) {
-  const Result<MilliTokens> cost = fields.cost.empty() ? kOneToken : limits::ParseCost(fields.cost);
-  const Result<core::TakeAction> action =
-      fields.action.empty() ? core::TakeAction::kTake : limits::ParseAction(fields.action);
+// Adds the price for one entry of the list of pools.
+Status AddPrice(std::string_view entry, const CheckFields& fields, LimitRequest& request) {
+  const std::size_t name_end = std::min(entry.find(';'), entry.size());
+  const std::string_view option = entry.substr(name_end);
+  std::string key = option == ";no_key" ? "" : fields.key;
+  if (option == ";hash_key") {
+    key = key.empty() ? key : HashedKey(key);
+  } else if (!option.empty() && option != ";no_key") {
+    return InvalidArgument("pool", "NAME, NAME;hash_key or NAME;no_key",
+                           "the pool has an unknown option");
+  }
   Result<limits::Price> price =
-      limits::MakePrice(fields.pool, fields.key, kOneToken, core::TakeAction::kTake);
-  if (!price.ok() || !cost.ok() || !action.ok()) {
-    return !price.ok() ? price.error() : !cost.ok() ? cost.error() : action.error();
+      limits::ParsePrice(entry.substr(0, name_end), key, fields.cost, fields.action);
+  if (!price.ok()) {
+    return price.error();
   }
   // Browsers, crawlers and proxies send and repeat a GET without anyone's intention.
-  if (request.from_proxy &&
-      (*action == core::TakeAction::kRefund || *action == core::TakeAction::kReset)) {
+  if (price->action == core::TakeAction::kRefund || price->action == core::TakeAction::kReset) {
     return InvalidArgument("action", "take, check or charge",
                            "a refund or a reset needs POST /v1/allow");
   }
-  request.price = std::move(*price);
-  request.price.cost = *cost;
-  request.price.action = *action;
-  request.name_space = fields.name_space;
+  if (std::ranges::count(request.prices, price->pool, &limits::Price::pool) > 0) {
+    return InvalidArgument("pool", "each pool once", "the pool " + price->pool + " is given twice");
+  }
+  request.prices.push_back(std::move(*price));
   return {};
 }
 
-Status ReadAllowMember(const json::JsonMember& member, LimitFields& fields) {
-  const std::string& name = member.name;
-  const auto* text = member.value.As<std::string>();
-  const auto* number = member.value.As<json::JsonNumber>();
-  const char* type = "a string";
-  std::string* field = nullptr;
-  if (name == "pool") {
-    field = &fields.pool;
-  } else if (name == "action") {
-    field = &fields.action;
-  } else if (name == "namespace") {
-    field = &fields.name_space;
-  } else if (name == "key") {
-    field = &fields.key;
-    type = "a string, or an integer of at most 64 bits";
-    // The parser rounds any other number, so two keys could end up in one bucket.
-    if (number != nullptr && number->text.find_first_of(".e") == std::string::npos) {
-      text = &number->text;
+Status ReadPrices(const CheckFields& fields, LimitRequest& request) {
+  const auto count =
+      static_cast<std::size_t>(std::ranges::count(fields.pools, fields.separator)) + 1;
+  if (count > kRateLimitItemsMax) {
+    return InvalidArgument("pool", "at most " + std::to_string(kRateLimitItemsMax) + " pools",
+                           "the request names too many pools");
+  }
+  for (std::string_view rest = fields.pools; request.prices.size() < count;) {
+    if (Status added = AddPrice(CutAt(rest, fields.separator), fields, request); !added.ok()) {
+      return added;
     }
-  } else if (name == "cost") {
-    field = &fields.cost;
-    type = "a number";
-    text = number == nullptr ? nullptr : &number->text;
-  } else {
-    return InvalidArgument(
-        "body", "only the fields pool, key, cost, action and namespace",
-        "the body has an unknown field" + (name.size() <= kEchoedNameMax ? ": " + name : ""));
   }
-  if (text == nullptr) {
-    return InvalidArgument(name, type, "the " + name + " has the wrong type");
-  }
-  *field = *text;
   return {};
 }
 
-Status ReadAllowBody(std::string_view body, LimitRequest& request) {
-  // A client in C may send the zero byte that ends its string.
-  const Result<json::Json> parsed = json::ParseJsonLeniently(body.substr(0, body.find('\0')));
-  const auto* object = parsed.ok() ? parsed->As<json::JsonObject>() : nullptr;
-  if (object == nullptr) {
-    return InvalidArgument("body", "a JSON object", "the body is not a JSON object");
-  }
-  // The last member of each name counts, and errors are reported in the order of the names.
-  std::map<std::string_view, const json::JsonMember*> members;
-  for (const json::JsonMember& member : object->members) {
-    members[member.name] = &member;
-  }
-  LimitFields fields;
-  for (const auto& [name, member] : members) {
-    if (Status status = ReadAllowMember(*member, fields); !status.ok()) {
-      return status;
+// Turns "?pool=a&pool=b" into "?pool=a,b". A pool that follows any other parameter remains a
+// repetition and thus an error, because it may be part of a query that the proxy has appended for
+// its client.
+std::string JoinLeadingPools(std::string target) {
+  constexpr std::string_view kFirst = "?pool=";
+  constexpr std::string_view kNext = "&pool=";
+  if (std::string_view(target).substr(kCheckPath.size()).starts_with(kFirst)) {
+    for (std::size_t at = target.find('&');
+         at != std::string::npos && target.compare(at, kNext.size(), kNext) == 0;
+         at = target.find('&', at)) {
+      target.replace(at, kNext.size(), ",");
     }
   }
-  return ReadLimitFields(fields, request);
+  return target;
 }
 
 // The parameters of a query string, all of which are strings.
@@ -166,11 +147,15 @@ Result<std::string> KeyOfQuery(const HttpRequest& request, const CheckQuery& que
   return query.Get("key");
 }
 
-Status ReadRefusalStatus(const std::string& status, LimitRequest& request) {
-  if (status != "401" && status != "403" && status != "429") {
-    return InvalidArgument("refuse", "401, 403 or 429", "refuse must be 401, 403 or 429");
+Status ReadRefusalStatus(std::string_view text, LimitRequest& request) {
+  const std::string status(CutAt(text, ','));
+  if ((status != "401" && status != "403" && status != "429") ||
+      (!text.empty() && Trim(text) != "503")) {
+    return InvalidArgument("refuse", "401, 403 or 429, optionally followed by \",503\"",
+                           "refuse must be a status such as 429, or a pair such as 429,503");
   }
   request.refusal_status = std::stoi(status);
+  request.wants_503 = !text.empty();
   return {};
 }
 
@@ -181,7 +166,13 @@ Status ReadCheckHeaders(const HttpRequest& http, LimitRequest& request) {
   if (!pool.ok() || !key.ok() || !cost.ok()) {
     return !pool.ok() ? pool.error() : !key.ok() ? key.error() : cost.error();
   }
-  return ReadLimitFields({.pool = *pool, .key = *key, .cost = *cost}, request);
+  // A proxy that merges its header with its client's puts a comma between them, so a comma must not
+  // separate pools here.
+  if (pool->find(',') != std::string::npos) {
+    return InvalidArgument("pool", "pools that are separated by spaces",
+                           "the header X-Holdfast-Pool contains a comma");
+  }
+  return ReadPrices({.pools = *pool, .separator = ' ', .key = *key, .cost = *cost}, request);
 }
 
 Status ReadHeadersOnly(const HttpRequest& http, LimitRequest& request) {
@@ -191,9 +182,12 @@ Status ReadHeadersOnly(const HttpRequest& http, LimitRequest& request) {
 }
 
 Status ReadCheckRequest(const HttpRequest& http, LimitRequest& request) {
-  const Result<std::string> text = QueryToJson(http.target);
+  const Result<std::string> text = QueryToJson(JoinLeadingPools(http.target));
   if (!text.ok()) {
-    return text.error();
+    return text.error().field == "pool"
+               ? InvalidArgument("pool", "once, or repeated at the start of the query",
+                                 "the parameter pool is given twice; write pool=a,b")
+               : text.error();
   }
   const CheckQuery query(*text);
   if (query.Has("refuse")) {
@@ -213,16 +207,21 @@ Status ReadCheckRequest(const HttpRequest& http, LimitRequest& request) {
         "both the query and the header X-Holdfast-Pool name a pool; a proxy that "
         "sets the header should call /v1/check/headers");
   }
+  // Ignoring this like other unknown parameters would store the secret that it was to protect.
+  if (query.Has("hash_key")) {
+    return InvalidArgument("hash_key", "an option of the pool",
+                           "hash_key is not a parameter; write pool=NAME;hash_key");
+  }
   const Result<std::string> key = KeyOfQuery(http, query);
   if (!key.ok()) {
     return key.error();
   }
-  return ReadLimitFields({.pool = query.Get("pool"),
-                          .key = *key,
-                          .cost = query.Get("cost"),
-                          .action = query.Get("action"),
-                          .name_space = query.Get("namespace")},
-                         request);
+  request.name_space = query.Get("namespace");
+  return ReadPrices({.pools = query.Get("pool"),
+                     .key = *key,
+                     .cost = query.Get("cost"),
+                     .action = query.Get("action")},
+                    request);
 }
 
 }  // namespace

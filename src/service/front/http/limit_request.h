@@ -6,7 +6,8 @@
 //
 // A proxy forwards the headers of its own client, and may forward its query too. So /v1/check reads
 // either the query or the X-Holdfast headers, and refuses a request that names a pool in both.
-// /v1/check/headers never reads the query.
+// /v1/check/headers never reads the query. A client could also send any parameter or header that an
+// existing proxy configuration does not know, so a new option must be part of an existing value.
 // docs/reference/agent-api.md lists the parameters.
 #pragma once
 
@@ -15,6 +16,7 @@
 #include <string>
 #include <string_view>
 #include <variant>
+#include <vector>
 
 #include "common/http/http_request.h"
 #include "common/http/http_response.h"
@@ -39,13 +41,18 @@ inline bool IsLimitPath(std::string_view path) {
 inline constexpr const char* kConflictField = "headers";
 
 struct LimitRequest {
-  limits::Price price{};
+  // The 1 to limits::kPricesMax prices, which are paid entirely or not at all.
+  std::vector<limits::Price> prices{};
   // Empty if the request names none.
   std::string name_space{};
+  // Whether the body has `prices`, so that the response has `results`.
+  bool lists_prices = false;
   // Whether the request is for /v1/check, whose decisions have no body.
   bool from_proxy = false;
   // The status that the proxy has chosen for refusals.
   std::optional<int> refusal_status{};
+  // Whether the proxy wants 503 instead of that status for an outage or an unknown pool.
+  bool wants_503 = false;
 };
 
 // Parses a request for one of these paths. For an invalid one it returns the response to send.

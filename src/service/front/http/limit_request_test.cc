@@ -9,6 +9,8 @@
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
 
+#include "common/base/limit_key.h"
+
 namespace holdfast::http {
 namespace {
 
@@ -22,8 +24,18 @@ std::string Parsed(const HttpRequest& http) {
                        nlohmann::json::parse(rejection->body).value("field", ""));
   }
   const auto& request = std::get<LimitRequest>(parsed);
-  return fmt::format("{} {} of {}/{}[{}]", core::TakeActionName(request.price.action),
-                     request.price.cost, request.name_space, request.price.pool, request.price.key);
+  std::vector<std::string> prices;
+  for (const limits::Price& price : request.prices) {
+    prices.push_back(fmt::format("{} {} of {}/{}[{}]", core::TakeActionName(price.action),
+                                 price.cost, request.name_space, price.pool, price.key));
+    if (price.wait > Duration::zero()) {
+      prices.back() += fmt::format(" within {} ms", price.wait / Millis(1));
+    }
+    if (price.window.has_value()) {
+      prices.back() += fmt::format(" in {}", *price.window);
+    }
+  }
+  return fmt::format("{}{}", fmt::join(prices, ", "), request.wants_503 ? " or 503" : "");
 }
 
 std::string ParsedAllow(const std::string& body) {
@@ -46,6 +58,53 @@ TEST(LimitRequest, ReadsABody) {
             "take 1000 of /api[" + core::NormalizeLimitKey(long_key) + "]");
 }
 
+TEST(LimitRequest, ReadsSeveralPrices) {
+  EXPECT_EQ(ParsedAllow(R"({"wait":"0.25s","namespace":"n",
+                            "prices":[{"pool":"a","key":7},{"pool":"b","cost":1e-7}]})"),
+            "take 1000 of n/a[7] within 250 ms, take 1 of n/b[] within 250 ms");
+  EXPECT_EQ(ParsedAllow(R"({"prices":[{"pool":"a","action":"refund","window":86400}]})"),
+            "refund 1000 of /a[] in 86400");
+  nlohmann::json body{{"prices", nlohmann::json::array()}};
+  while (body["prices"].size() < limits::kPricesMax) {
+    body["prices"].push_back({{"pool", "a"}});
+  }
+  EXPECT_TRUE(ParsedAllow(body.dump()).starts_with("take"));
+  body["prices"].push_back({{"pool", "a"}});
+  EXPECT_EQ(ParsedAllow(body.dump()), "400 prices");
+}
+
+TEST(LimitRequest, EveryRouteHashesAKeyAlike) {
+  const std::string key(300, '7');
+  const std::string hashed = "take 1000 of /api[" + HashedKey(key) + "]";
+  EXPECT_EQ(ParsedAllow(R"({"pool":"api","hash_key":true,"key":")" + key + "\"}"), hashed);
+  EXPECT_EQ(ParsedCheck("?pool=api;hash_key&key=" + key), hashed);
+  EXPECT_EQ(ParsedCheck("/headers", {{"x-holdfast-pool", "api;hash_key"}, {"x-holdfast-key", key}}),
+            hashed);
+  EXPECT_EQ(ParsedAllow(R"({"pool":"api","hash_key":true,"key":7})"),
+            ParsedCheck("?pool=api;hash_key&key=7"));
+  // A missing key must stay missing, or all requests without one would share a bucket.
+  EXPECT_EQ(ParsedAllow(R"({"pool":"api","hash_key":true})"), "take 1000 of /api[]");
+  EXPECT_EQ(ParsedCheck("?pool=api;hash_key"), "take 1000 of /api[]");
+}
+
+TEST(LimitRequest, AProxyCanNameSeveralPools) {
+  const std::string both = "take 2000 of /a[k], take 2000 of /b[k], take 2000 of /site[]";
+  EXPECT_EQ(ParsedCheck("?pool=a&pool=b&pool=site;no_key&key=k&cost=2"), both);
+  EXPECT_EQ(ParsedCheck("?key=k&cost=2&pool=a,b,site;no_key"), both);
+  EXPECT_EQ(ParsedCheck("/headers", {{"x-holdfast-pool", "a b site;no_key"},
+                                     {"x-holdfast-key", "k"},
+                                     {"x-holdfast-cost", "2"},
+                                     {"x-holdfast-refuse", "403,503"}}),
+            both + " or 503");
+}
+
+TEST(LimitRequest, AClientCannotAddAPoolOrAnOption) {
+  EXPECT_EQ(ParsedCheck("?pool=api&cost=1&pool=victim"), "400 pool");
+  EXPECT_EQ(ParsedCheck("?cost=1&pool=api&pool=victim"), "400 pool");
+  EXPECT_EQ(ParsedCheck("?pool=api&key=ann&hash_key=true"), "400 hash_key");
+  EXPECT_EQ(ParsedCheck("/headers", {{"x-holdfast-pool", "victim, api"}}), "400 pool");
+}
+
 TEST(LimitRequest, AcceptsUnusualBodies) {
   const std::string body = R"({"pool":"api"})";
   EXPECT_EQ(ParsedAllow("\xef\xbb\xbf" + body), "take 1000 of /api[]");
@@ -64,7 +123,19 @@ TEST(LimitRequest, NamesTheFieldOfABadBody) {
       {R"({"pool":"No Pool"})", "pool"},
       {R"({"pool":"api","cost":"1"})", "cost"},
       {R"({"pool":"api","cost":-1})", "cost"},
-      {R"({"pool":"api","cost":1e-9})", "cost"},
+      {R"({"pool":"api","cost":-1e-9})", "cost"},
+      {R"({"pool":"api","wait":30})", "wait"},
+      {R"({"pool":"api","wait":"soon"})", "wait"},
+      {R"({"pool":"api","wait":"86401s"})", "wait"},
+      {R"({"pool":"api","window":"5","action":"refund"})", "window"},
+      {R"({"pool":"api","window":5})", "window"},
+      {R"({"pool":"api","key":"a","hash_key":"yes"})", "hash_key"},
+      {R"({"prices":[]})", "prices"},
+      {R"({"prices":{"pool":"api"}})", "prices"},
+      {R"({"prices":["api"]})", "prices"},
+      {R"({"prices":[{"pool":"api","wait":"1s"}]})", "prices"},
+      {R"({"prices":[{"pool":"api"}],"key":"ann"})", "prices"},
+      {R"({"prices":[{"pool":"api"},{"pool":"b","cost":-1}]})", "cost"},
       {R"({"pool":"api","cost":1000000000001})", "cost"},
       {R"({"pool":"api","key":null})", "key"},
       {R"({"pool":"api","key":["a"]})", "key"},
@@ -162,6 +233,12 @@ TEST(LimitRequest, NamesTheFieldOfABadQuery) {
       {"?pool=api&cost=x&refuse=403", "cost"},
       {"?pool=api&refuse=200", "refuse"},
       {"?pool=api&refuse=", "refuse"},
+      {"?pool=api&refuse=503", "refuse"},
+      {"?pool=api&refuse=429,200", "refuse"},
+      {"?pool=api,", "pool"},
+      {"?pool=api&pool=api", "pool"},
+      {"?pool=api;hash", "pool"},
+      {"?pool=a,b,c,d,e,f,g,h,i", "pool"},
       {"?pool=api&key=a&key_from=address", "query"},
       {"?pool=api&key_header=", "key_header"},
       {"?pool=api&key_from=cookie", "key_from"},

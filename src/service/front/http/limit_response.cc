@@ -1,19 +1,19 @@
-// Formats the RateLimit headers and the problem body of a rate limit decision.
+// Chooses the status of a rate limit decision, and formats its headers and its body.
 #include "service/front/http/limit_response.h"
 
 #include <algorithm>
-#include <chrono>
-#include <numeric>
 #include <random>
 #include <string>
 #include <utility>
-#include <vector>
 
+#include <fmt/compile.h>
 #include <fmt/format.h>
 
 #include "common/base/check.h"
 #include "common/base/clock.h"
+#include "common/base/rate_limit_headers.h"
 #include "common/http/problem.h"
+#include "service/limits/decisions.h"
 
 namespace holdfast::http {
 namespace {
@@ -21,106 +21,145 @@ namespace {
 using core::WindowKind;
 using limits::Decision;
 using limits::Reason;
+using Decisions = std::span<const Decision>;
 
-// This holds the product of an amount and a period.
-__extension__ using WideNumber = unsigned __int128;
-
-// HTTP structured fields allow integers of at most 15 digits.
-std::uint64_t ClampToFieldInteger(WideNumber number) {
-  return static_cast<std::uint64_t>(std::min<WideNumber>(number, 999'999'999'999'999));
+// Returns what the caller can still spend. A key that the pool has no room for has nothing.
+MilliTokens Spendable(const Decision& decision) {
+  return decision.reason == Reason::kKeyLimit || limits::IsUndecided(decision)
+             ? 0
+             : std::min(decision.remaining, decision.limit.Capacity());
 }
 
-// Returns how long a token bucket takes to gain `amount`, rounded up. Its rate must not be 0.
-std::uint64_t SecondsToGain(const core::LimitSpec& limit, MilliTokens amount) {
-  return ClampToFieldInteger((WideNumber{amount} * limit.period + limit.tokens - 1) / limit.tokens);
+// A refusal without a retry time must not invite a tight loop.
+std::uint64_t RetryMillis(const Decision& decision) {
+  const std::int64_t millis = limits::MillisRoundedUp(decision.retry_after);
+  return millis > 0 ? static_cast<std::uint64_t>(millis) : 1000;
 }
 
-std::uint64_t SecondsRoundedUp(Duration duration) {
-  return static_cast<std::uint64_t>(std::chrono::ceil<std::chrono::seconds>(duration).count());
-}
-
-// Returns the length of the decision's window in seconds.
-std::uint64_t WindowSeconds(const Decision& decision, WallTime now) {
-  namespace chrono = std::chrono;
-  if (decision.limit.window == WindowKind::kFixed) {
-    return decision.limit.period;
-  }
-  // A day before its end lies within the window, even if this clock differs from the server's. The
-  // end is unknown if the service has not responded.
-  const Duration ahead = decision.reset_after > Duration::zero()
-                             ? decision.reset_after - chrono::days(1)
-                             : Duration::zero();
-  const chrono::sys_days inside(chrono::floor<chrono::days>(
-      now.time_since_epoch() + ahead - chrono::seconds(decision.limit.window_offset)));
-  const chrono::year_month_day date(inside);
-  const unsigned days =
-      decision.limit.window == WindowKind::kYear
-          ? (date.year().is_leap() ? 366U : 365U)
-          : static_cast<unsigned>((date.year() / date.month() / chrono::last).day());
-  return std::uint64_t{days} * 86'400;
-}
-
-// Formats the refill of a token bucket. The quota must be a whole number, so the window is the
-// smallest multiple of the period in which the bucket gains one.
-std::string RatePolicy(const Decision& decision) {
-  WideNumber tokens = decision.limit.tokens;
-  WideNumber window = decision.limit.period;
-  bool may_round = false;
-  if (decision.mode == limits::Mode::kLeased) {
-    // A share is an odd number that keeps changing, so it is given per minute if that is within 1
-    // %.
-    tokens *= 60;
-    window *= 60;
-    may_round = tokens >= WideNumber{100} * kOneToken;
-  }
-  const std::uint64_t periods =
-      may_round ? 1
-                : kOneToken / std::gcd(static_cast<std::uint64_t>(tokens % kOneToken), kOneToken);
-  return fmt::format("\"rate\";q={};w={}", ClampToFieldInteger(tokens * periods / kOneToken),
-                     ClampToFieldInteger(window * periods));
-}
-
-// Formats RateLimit-Policy. A token bucket also has the policy "burst", which is its capacity with
-// the time that it takes to fill.
-std::string PolicyField(const Decision& decision, WallTime now) {
+// Returns the period of a token bucket, or the length of the decision's window.
+std::uint64_t PeriodSeconds(const Decision& decision, WallTime now) {
   const core::LimitSpec& limit = decision.limit;
-  const std::uint64_t capacity = ClampToFieldInteger(limit.Capacity() / kOneToken);
-  if (limit.window != WindowKind::kNone) {
-    return fmt::format("\"rate\";q={};w={}", capacity, WindowSeconds(decision, now));
+  if (limit.window == WindowKind::kNone || limit.window == WindowKind::kFixed) {
+    return limit.period;
   }
-  if (limit.tokens == 0) {
-    return RatePolicy(decision);
-  }
-  return fmt::format("{}, \"burst\";q={};w={}", RatePolicy(decision), capacity,
-                     std::max<std::uint64_t>(SecondsToGain(limit, limit.burst), 1));
+  // A server of release 0.2.0 does not name the window.
+  return decision.window.empty()
+             ? EstimateCalendarWindowSeconds(limit.window == WindowKind::kYear, limit.window_offset,
+                                             decision.reset_after, now)
+             : static_cast<std::uint64_t>(decision.window.end - decision.window.start);
 }
 
-// Returns when the bucket has one more whole token, after paying any debt.
-std::uint64_t SecondsUntilMore(const Decision& decision) {
-  const std::uint64_t until_full = SecondsRoundedUp(decision.reset_after);
-  if (decision.limit.window != WindowKind::kNone) {
-    return until_full;
+void AddRateLimitFields(const LimitRequest& request, Decisions decisions, WallTime now,
+                        double jitter, HttpResponse& response) {
+  std::vector<BucketHeaderState> buckets;
+  buckets.reserve(decisions.size());
+  for (std::size_t i = 0; i < decisions.size(); ++i) {
+    const Decision& decision = decisions[i];
+    if (!limits::HasLimit(decision)) {
+      continue;
+    }
+    BucketHeaderState& bucket = buckets.emplace_back(BucketHeaderState{
+        .pool = decisions.size() > 1 ? request.prices[i].pool : std::string_view(),
+        .tokens = decision.limit.tokens,
+        .period = PeriodSeconds(decision, now),
+        .burst = decision.limit.burst,
+        .is_window = decision.limit.window != WindowKind::kNone,
+        .is_leased = decision.mode == limits::Mode::kLeased,
+        .debt = decision.debt,
+        .reset_after = decision.reset_after});
+    if (!decision.admitted || !limits::IsUndecided(decision)) {
+      bucket.remaining = Spendable(decision);
+    }
+    if (!decision.admitted) {
+      bucket.retry_seconds = limits::RetryAfterSeconds(decision.retry_after, jitter);
+    }
   }
-  const std::uint64_t until_next =
-      SecondsToGain(decision.limit, decision.debt + kOneToken - decision.remaining % kOneToken);
-  return until_full > 0 ? std::min(until_next, until_full) : until_next;
+  const RateLimitHeaders headers = FormatRateLimitHeaders(buckets);
+  response.fields.reserve(response.fields.size() + headers.policy.size() + headers.limit.size() +
+                          std::string_view("RateLimit-Policy: \r\nRateLimit: \r\n").size());
+  if (!headers.policy.empty()) {
+    response.AddField("RateLimit-Policy", headers.policy);
+  }
+  if (!headers.limit.empty()) {
+    response.AddField("RateLimit", headers.limit);
+  }
 }
 
-// Formats RateLimit. For a refusal, `t` equals Retry-After.
-std::string LimitField(const Decision& decision, std::int64_t retry_after) {
-  const bool is_turned_away = decision.reason == Reason::kKeyLimit ||
-                              decision.reason == Reason::kUnavailable ||
-                              decision.reason == Reason::kOverloaded;
-  const MilliTokens left =
-      is_turned_away ? 0 : std::min(decision.remaining, decision.limit.Capacity());
-  std::string field = fmt::format("\"rate\";r={}", ClampToFieldInteger(left / kOneToken));
-  if (!decision.admitted) {
-    field += fmt::format(";t={}", retry_after);
-  } else if (decision.limit.tokens > 0) {
-    field += fmt::format(";t={}", SecondsUntilMore(decision));
+// Appends members to a JSON object that already has one. Neither pool names nor reasons need
+// escapes, and every decision would pay for a JsonWriter's search for them.
+class MemberWriter {
+ public:
+  void Raw(std::string_view text) { out_.append(text); }
+
+  // Writes `thousandths` / 1000 exactly, without trailing zeros.
+  void Decimal(std::uint64_t thousandths) {
+    Integer(thousandths / 1000);
+    if (std::uint64_t rest = thousandths % 1000; rest > 0) {
+      out_.push_back('.');
+      for (; rest > 0; rest = rest % 100 * 10) {
+        out_.push_back(static_cast<char>('0' + rest / 100));
+      }
+    }
   }
-  return field;
-}
+
+  template <typename Number>
+  void Integer(Number number) {
+    const fmt::format_int digits(number);
+    Raw({digits.data(), digits.size()});
+  }
+
+  void Bucket(const Decision& decision) {
+    if (limits::HasLimit(decision) && !limits::IsUndecided(decision)) {
+      Balance(decision);
+    }
+    if (!decision.admitted) {
+      Raw(R"(,"retry_after_ms":)");
+      Integer(RetryMillis(decision));
+    }
+  }
+
+  void Results(const LimitRequest& request, Decisions decisions) {
+    Raw(R"(,"results":[)");
+    for (std::size_t i = 0; i < decisions.size(); ++i) {
+      Raw(i == 0 ? R"({"pool":")" : R"(,{"pool":")");
+      Raw(request.prices[i].pool);
+      Raw("\"");
+      Bucket(decisions[i]);
+      if (!decisions[i].admitted) {
+        ReasonMember(decisions[i].reason);
+      }
+      Raw("}");
+    }
+    Raw("]");
+  }
+
+  void ReasonMember(Reason reason) {
+    fmt::format_to(fmt::appender(out_), FMT_COMPILE(R"(,"reason":"{}")"),
+                   limits::ReasonName(reason));
+  }
+
+  std::string Take() const { return fmt::to_string(out_); }
+
+ private:
+  void Balance(const Decision& decision) {
+    Raw(R"(,"capacity":)");
+    Decimal(decision.limit.Capacity());
+    Raw(R"(,"remaining":)");
+    Decimal(Spendable(decision));
+    if (decision.mode != limits::Mode::kLeased) {
+      Raw(R"(,"used":)");
+      Decimal(decision.used);
+    }
+    Raw(R"(,"reset_after_ms":)");
+    Integer(limits::MillisRoundedUp(decision.reset_after));
+    if (!decision.window.empty()) {
+      Raw(R"(,"window":)");
+      Integer(decision.window.start);
+    }
+  }
+
+  fmt::memory_buffer out_;
+};
 
 Problem DraftProblem(int status, const char* type, const char* title, const char* detail) {
   return {.status = status,
@@ -129,39 +168,100 @@ Problem DraftProblem(int status, const char* type, const char* title, const char
           .title = title};
 }
 
-Problem QuotaExceeded(const char* policy, const char* detail) {
-  Problem problem = DraftProblem(429, "quota-exceeded", "Quota exceeded", detail);
-  problem.extensions.emplace_back("violated-policies", std::vector<std::string>{policy});
-  return problem;
-}
-
 Problem ReducedCapacity(const char* detail) {
   return DraftProblem(503, "temporary-reduced-capacity", "Temporary reduced capacity", detail);
 }
 
-// What a flood can cause is a 429, because callers may admit requests after a 503.
-Problem ProblemOfRefusal(const Decision& decision) {
+// Only the debt of a leased pool surely comes from charges. Others can be reserved turns, or the
+// result of a lower limit.
+const char* ExplainExceededQuota(const limits::Price& price, const Decision& decision) {
   if (decision.reason == Reason::kAboveBurst) {
-    return QuotaExceeded("burst",
-                         "the cost exceeds this agent's share of the burst; the agent is "
-                         "requesting a larger share");
+    return "the cost exceeds this agent's share of the burst; the agent is requesting a larger "
+           "share";
   }
-  if (decision.reason == Reason::kNoLease) {
+  if (decision.mode == limits::Mode::kLeased) {
+    return decision.debt > 0 ? "earlier charges have left a debt" : "not enough tokens are left";
+  }
+  if (decision.limit.IsZero()) {
+    return "the limit is 0";
+  }
+  if (price.wait > Duration::zero() && decision.limit.window == WindowKind::kNone) {
+    return "the next free turn is further away than the wait";
+  }
+  return decision.debt > 0 ? "earlier requests have taken more tokens than the bucket had"
+                           : "not enough tokens are left";
+}
+
+// Returns the names that RateLimit-Policy gives to the limits that have refused the request.
+std::vector<std::string> ViolatedPolicies(const LimitRequest& request, Decisions decisions) {
+  if (decisions.size() == 1) {
+    return {decisions.front().reason == Reason::kAboveBurst ? "burst" : "rate"};
+  }
+  std::vector<std::string> pools;
+  for (std::size_t i = 0; i < decisions.size(); ++i) {
+    const Reason reason = decisions[i].reason;
+    if (!decisions[i].admitted && (reason == Reason::kEmpty || reason == Reason::kAboveBurst) &&
+        std::ranges::count(pools, request.prices[i].pool) == 0) {
+      pools.push_back(request.prices[i].pool);
+    }
+  }
+  return pools;
+}
+
+// What a flood can cause is a 429, because callers may admit requests after a 503.
+Problem ProblemOfRefusal(const LimitRequest& request, Decisions decisions, std::size_t binding) {
+  const Reason reason = decisions[binding].reason;
+  if (reason == Reason::kNoLease) {
     return ReducedCapacity(
         "this agent has no lease for the pool: its first lease is still pending, the pool does "
         "not exist or lacks this region, or the service is unreachable");
   }
-  if (decision.reason == Reason::kUnavailable) {
+  if (reason == Reason::kUnavailable) {
     return ReducedCapacity("the service has not decided the request in time");
   }
-  if (decision.reason == Reason::kKeyLimit) {
+  if (reason == Reason::kKeyLimit) {
     return {.status = 429, .detail = "the key is new, and the pool has no room for more keys"};
   }
-  if (decision.reason == Reason::kOverloaded) {
+  if (reason == Reason::kOverloaded) {
     return {.status = 429, .detail = "too many requests are waiting for the service"};
   }
-  return QuotaExceeded("rate", decision.debt > 0 ? "earlier charges have left a debt"
-                                                 : "not enough tokens are left");
+  Problem problem = DraftProblem(429, "quota-exceeded", "Quota exceeded",
+                                 ExplainExceededQuota(request.prices[binding], decisions[binding]));
+  problem.extensions.emplace_back("violated-policies", ViolatedPolicies(request, decisions));
+  return problem;
+}
+
+// These two begin the response, and leave the object in `body` open.
+HttpResponse BeginRefusal(const LimitRequest& request, Decisions decisions, std::size_t binding,
+                          double jitter, MemberWriter& body) {
+  const Decision& decision = decisions[binding];
+  Problem problem = ProblemOfRefusal(request, decisions, binding);
+  problem.reason = limits::ReasonName(decision.reason);
+  const std::string json = ProblemJson(problem);
+  body.Raw(std::string_view(json).substr(0, json.size() - 1));
+  body.Raw(R"(,"retry_after":")");
+  body.Decimal(RetryMillis(decision));
+  body.Raw("s\"");
+  HttpResponse response{.status = problem.status, .content_type = kProblemContentType};
+  response.AddField("Retry-After",
+                    std::to_string(limits::RetryAfterSeconds(decision.retry_after, jitter)));
+  return response;
+}
+
+HttpResponse BeginAdmission(Decisions decisions, MemberWriter& body) {
+  HttpResponse response = JsonResponse({});
+  body.Raw(R"({"allowed":true)");
+  if (const auto uncounted = std::ranges::find_if(decisions, limits::IsUncounted);
+      uncounted != decisions.end()) {
+    body.Raw(R"(,"counted":false)");
+    body.ReasonMember(uncounted->reason);
+    response.AddField("Holdfast-Uncounted", limits::ReasonName(uncounted->reason));
+  }
+  if (const Duration turn = limits::TurnAfter(decisions); turn > Duration::zero()) {
+    body.Raw(R"(,"wait_ms":)");
+    body.Integer(limits::MillisRoundedUp(turn));
+  }
+  return response;
 }
 
 double RandomJitter() {
@@ -170,10 +270,12 @@ double RandomJitter() {
 }
 
 // Many proxies treat any status other than 2xx, 401, 403 and 429 as their own failure, and some
-// then admit everyone. So whatever a client can cause gets the status of a refusal.
+// then admit everyone. So whatever a client can cause gets the status of a refusal, and so does
+// everything else unless the proxy asks for 503.
 HttpResponse ForProxy(const LimitRequest& request, HttpResponse response) {
   if (response.status != 200) {
-    response.status = request.refusal_status.value_or(429);
+    response.status =
+        request.wants_503 && response.status != 429 ? 503 : request.refusal_status.value_or(429);
     if (response.Field("Retry-After").empty()) {
       response.AddField("Retry-After", "1");  // The pool may be created at any time.
     }
@@ -196,44 +298,51 @@ HttpResponse LimitErrorResponse(const LimitRequest& request, const Error& error)
   return ProblemResponse(error, client_can_cause ? request.refusal_status.value_or(400) : 400);
 }
 
+HttpResponse MistakeResponse(const LimitRequest& request, const limits::Price& price,
+                             const Decision& decision) {
+  Error error = limits::MistakeError(price, decision);
+  if (request.from_proxy && request.prices.size() > 1 &&
+      decision.reason == Reason::kKeyUnexpected) {
+    error.message += "; name it as " + price.pool + ";no_key";
+  }
+  return LimitErrorResponse(request, error);
+}
+
 }  // namespace
 
-HttpResponse DescribeDecision(const Decision& decision, WallTime now, double jitter) {
+HttpResponse DescribeDecisions(const LimitRequest& request, Decisions decisions, WallTime now,
+                               double jitter) {
+  const std::size_t binding = limits::FindBindingPrice(request.prices, decisions);
+  const Decision& decision = decisions[binding];
   HF_CHECK(decision.admitted || !limits::IsMistake(decision.reason), "a mistake is an error");
-  HttpResponse response;
-  const std::int64_t retry_after = limits::RetryAfterSeconds(decision.retry_after, jitter);
-  if (decision.admitted) {
-    response = JsonResponse(R"({"allowed":true})");
-  } else {
-    Problem problem = ProblemOfRefusal(decision);
-    problem.reason = limits::ReasonName(decision.reason);
-    response.status = problem.status;
-    response.content_type = kProblemContentType;
-    response.body = ProblemJson(problem.Add("retry_after", fmt::format("{}s", retry_after)));
-    response.AddField("Retry-After", std::to_string(retry_after));
+  MemberWriter body;
+  HttpResponse response = decision.admitted
+                              ? BeginAdmission(decisions, body)
+                              : BeginRefusal(request, decisions, binding, jitter, body);
+  AddRateLimitFields(request, decisions, now, jitter, response);
+  if (request.from_proxy) {
+    return ForProxy(request, std::move(response));
   }
-  if (decision.limit.tokens == 0 && decision.limit.burst == 0) {
-    return response;
+  body.Bucket(decision);
+  if (request.lists_prices) {
+    body.Results(request, decisions);
   }
-  // Without the service, nothing is known about the bucket.
-  const bool is_undecided =
-      decision.reason == Reason::kUnavailable || decision.reason == Reason::kOverloaded;
-  response.AddField("RateLimit-Policy", PolicyField(decision, now));
-  if (!decision.admitted || !is_undecided) {
-    response.AddField("RateLimit", LimitField(decision, retry_after));
-  }
+  body.Raw("}");
+  response.body = body.Take();
   return response;
 }
 
-HttpResponse MakeLimitResponse(const LimitRequest& request, const Result<Decision>& decision) {
-  if (!decision.ok()) {
-    return LimitErrorResponse(request, decision.error());
+HttpResponse MakeLimitResponse(const LimitRequest& request,
+                               const Result<std::vector<Decision>>& decisions) {
+  if (!decisions.ok()) {
+    return LimitErrorResponse(request, decisions.error());
   }
-  if (!decision->admitted && limits::IsMistake(decision->reason)) {
-    return LimitErrorResponse(request, limits::MistakeError(request.price, *decision));
+  HF_CHECK(decisions->size() == request.prices.size(), "each price has a decision");
+  if (const auto mistaken = limits::FindMistakenPrice(*decisions)) {
+    return MistakeResponse(request, request.prices[*mistaken], (*decisions)[*mistaken]);
   }
-  HttpResponse response = DescribeDecision(*decision, WallNow(), RandomJitter());
-  return request.from_proxy ? ForProxy(request, std::move(response)) : std::move(response);
+  const bool is_refused = !std::ranges::all_of(*decisions, &Decision::admitted);
+  return DescribeDecisions(request, *decisions, WallNow(), is_refused ? RandomJitter() : 0);
 }
 
 }  // namespace holdfast::http

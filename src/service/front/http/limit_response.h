@@ -1,7 +1,10 @@
-// Turns a rate limit decision into an HTTP response: the status, Retry-After, and the RateLimit
-// headers and problem types of draft-ietf-httpapi-ratelimit-headers-10. For a leased pool the
-// numbers describe only this agent's share; other agents have their own tokens.
+// Turns a rate limit decision into an HTTP response: the status, the body, Retry-After, and the
+// RateLimit headers and problem types of draft-ietf-httpapi-ratelimit-headers-10. For a leased pool
+// the numbers describe only this agent's share; other agents have their own tokens.
 #pragma once
+
+#include <span>
+#include <vector>
 
 #include "common/base/time.h"
 #include "common/http/http_response.h"
@@ -11,12 +14,14 @@
 
 namespace holdfast::http {
 
-// Returns the response to a request that has been decided, or that has failed.
+// Returns the response to a request that has one decision for each price, or that has failed.
 HttpResponse MakeLimitResponse(const LimitRequest& request,
-                               const Result<limits::Decision>& decision);
+                               const Result<std::vector<limits::Decision>>& decisions);
 
-// Returns the response of /v1/allow to a decision that is not a mistake of the caller: 200, 429 or
-// 503. `now` selects the calendar window, and `jitter` is for limits::RetryAfterSeconds().
-HttpResponse DescribeDecision(const limits::Decision& decision, WallTime now, double jitter);
+// Returns the response to decisions of which none is a mistake of the caller. `now` selects the
+// calendar window if a decision does not name it, and `jitter` is for limits::RetryAfterSeconds().
+HttpResponse DescribeDecisions(const LimitRequest& request,
+                               std::span<const limits::Decision> decisions, WallTime now,
+                               double jitter);
 
 }  // namespace holdfast::http

@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <string>
+#include <vector>
 
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
@@ -28,8 +29,32 @@ WallTime MidnightOf(int year, unsigned month, unsigned day) {
   return WallTime(date.time_since_epoch());
 }
 
-HttpResponse Described(const Decision& decision, WallTime now = {}) {
-  return DescribeDecision(decision, now, 0);
+HttpResponse Described(const Decision& decision, WallTime now = {}, double jitter = 0) {
+  return DescribeDecisions({.prices = {{"api"}}}, {&decision, 1}, now, jitter);
+}
+
+HttpResponse DescribedList(const std::vector<limits::Price>& prices,
+                           const std::vector<Decision>& decisions) {
+  return DescribeDecisions({.prices = prices, .lists_prices = true}, decisions, {}, 0);
+}
+
+HttpResponse ResponseTo(const LimitRequest& request, const Result<Decision>& decision) {
+  return decision.ok() ? MakeLimitResponse(request, std::vector{*decision})
+                       : MakeLimitResponse(request, decision.error());
+}
+
+Decision Paid(MilliTokens remaining) {
+  return {.admitted = true,
+          .mode = Mode::kCentral,
+          .remaining = remaining,
+          .reset_after = Seconds(30),
+          .limit = {.tokens = 100'000, .period = 60, .window = WindowKind::kFixed},
+          .used = 100'000 - remaining,
+          .window = {120, 180}};
+}
+
+Decision Refused(Reason reason, Duration retry_after) {
+  return {.reason = reason, .mode = Mode::kCentral, .retry_after = retry_after, .limit = kOneADay};
 }
 
 std::string PolicyOf(Mode mode, const LimitSpec& limit, Duration reset_after = {},
@@ -46,7 +71,8 @@ nlohmann::json BodyOf(const HttpResponse& response) {
 TEST(LimitResponse, AdmitsWithTheStateOfTheBucket) {
   const auto response = Described({.admitted = true, .remaining = 1'742'999, .limit = kLease});
   EXPECT_EQ(response.status, 200);
-  EXPECT_EQ(response.body, R"({"allowed":true})");
+  EXPECT_EQ(response.body,
+            R"({"allowed":true,"capacity":6000,"remaining":1742.999,"reset_after_ms":0})");
   EXPECT_EQ(response.Field("RateLimit-Policy"), R"("rate";q=30000;w=60, "burst";q=6000;w=12)");
   EXPECT_EQ(response.Field("RateLimit"), R"("rate";r=1742;t=1)");
   EXPECT_EQ(response.Field("Retry-After"), "");
@@ -62,7 +88,8 @@ TEST(LimitResponse, RefusesWithAProblem) {
   EXPECT_EQ(BodyOf(response), nlohmann::json::parse(R"({
     "type": "https://iana.org/assignments/http-problem-types#quota-exceeded",
     "title": "Quota exceeded", "status": 429, "detail": "not enough tokens are left",
-    "reason": "EMPTY", "violated-policies": ["rate"], "retry_after": "2s"})"));
+    "reason": "EMPTY", "violated-policies": ["rate"], "retry_after": "1.6s",
+    "capacity": 6000, "remaining": 0.2, "reset_after_ms": 0, "retry_after_ms": 1600})"));
   EXPECT_EQ(
       BodyOf(Described({.reason = Reason::kAboveBurst, .limit = kLease}))["violated-policies"],
       nlohmann::json::array({"burst"}));
@@ -130,7 +157,8 @@ TEST(LimitResponse, DoesNotShortenALongWait) {
                          .retry_after = Seconds(kDay),
                          .limit = kOneADay};
   EXPECT_EQ(Described(refused).Field("Retry-After"), "86400");
-  const auto late = DescribeDecision(refused, {}, 1);
+  const auto late = Described(refused, {}, 1);
+  EXPECT_EQ(BodyOf(late)["retry_after_ms"], 86'400'000) << "the body has no jitter";
   EXPECT_EQ(late.Field("Retry-After"), "86405");
   EXPECT_EQ(late.Field("RateLimit"), R"("rate";r=0;t=86405)");
 }
@@ -155,17 +183,19 @@ TEST(LimitResponse, InventsNoBalanceWithoutTheService) {
   EXPECT_EQ(response.status, 200);
   EXPECT_NE(response.Field("RateLimit-Policy"), "");
   EXPECT_EQ(response.Field("RateLimit"), "");
+  EXPECT_EQ(response.Field("Holdfast-Uncounted"), "UNAVAILABLE");
+  EXPECT_EQ(response.body, R"({"allowed":true,"counted":false,"reason":"UNAVAILABLE"})");
 }
 
 TEST(LimitResponse, AMistakeNamesItsField) {
-  const LimitRequest request{.price = {"api"}};
+  const LimitRequest request{.prices = {{"api"}}};
   for (const auto& [reason, field] : {std::pair(Reason::kAboveLimit, "cost"),
                                       {Reason::kKeyMissing, "key"},
                                       {Reason::kKeyUnexpected, "key"},
                                       {Reason::kRefundForbidden, "action"},
                                       {Reason::kNoPool, "pool"},
                                       {Reason::kWrongRegion, "region"}}) {
-    const auto response = MakeLimitResponse(request, Decision{.reason = reason});
+    const auto response = ResponseTo(request, Decision{.reason = reason});
     const bool not_found = reason == Reason::kNoPool || reason == Reason::kWrongRegion;
     EXPECT_EQ(response.status, not_found ? 404 : 400);
     EXPECT_EQ(BodyOf(response)["field"], field);
@@ -175,9 +205,9 @@ TEST(LimitResponse, AMistakeNamesItsField) {
 
 TEST(LimitResponse, AProxyGetsYesOrNoWithoutABody) {
   for (const std::optional<int> chosen : {std::optional<int>(), std::optional(403)}) {
-    const LimitRequest request{.price = {"api"}, .from_proxy = true, .refusal_status = chosen};
+    const LimitRequest request{.prices = {{"api"}}, .from_proxy = true, .refusal_status = chosen};
     const auto expect = [&](const Result<Decision>& decision, int status) {
-      const auto response = MakeLimitResponse(request, decision);
+      const auto response = ResponseTo(request, decision);
       EXPECT_EQ(response.status, status);
       EXPECT_EQ(response.body, "");
       EXPECT_EQ(response.Field("Retry-After"), status == 200 ? "" : "1");
@@ -187,11 +217,112 @@ TEST(LimitResponse, AProxyGetsYesOrNoWithoutABody) {
       expect(Decision{.reason = reason}, chosen.value_or(429));
     }
     expect(UnavailableError("no leader"), chosen.value_or(429));
-    const auto no_key = MakeLimitResponse(request, Decision{.reason = Reason::kKeyMissing});
+    const auto no_key = ResponseTo(request, Decision{.reason = Reason::kKeyMissing});
     EXPECT_EQ(no_key.status, chosen.value_or(400));
     EXPECT_EQ(BodyOf(no_key)["field"], "key");
-    EXPECT_EQ(MakeLimitResponse(request, Decision{.reason = Reason::kAboveLimit}).status, 400);
+    EXPECT_EQ(ResponseTo(request, Decision{.reason = Reason::kAboveLimit}).status, 400);
   }
+}
+
+TEST(LimitResponse, AProxyCanAskFor503ButNeverGetsItForAFlood) {
+  const LimitRequest request{
+      .prices = {{"api"}}, .from_proxy = true, .refusal_status = 403, .wants_503 = true};
+  for (const Reason reason : {Reason::kUnavailable, Reason::kNoLease, Reason::kNoPool}) {
+    EXPECT_EQ(ResponseTo(request, Decision{.reason = reason}).status, 503);
+  }
+  EXPECT_EQ(ResponseTo(request, UnavailableError("no leader")).status, 503);
+  for (const Reason reason :
+       {Reason::kEmpty, Reason::kKeyLimit, Reason::kOverloaded, Reason::kKeyMissing}) {
+    EXPECT_EQ(ResponseTo(request, Decision{.reason = reason}).status, 403);
+  }
+  EXPECT_EQ(ResponseTo(request, OverloadedError("the lane is full")).status, 403);
+}
+
+TEST(LimitResponse, TheWindowOfTheDecisionGivesTheLengthOfAMonth) {
+  // This month begins on January 31 and ends on February 28.
+  Decision decision = Paid(1000);
+  decision.limit = {.tokens = 5000, .window = WindowKind::kMonth, .window_offset = 30 * kDay};
+  decision.window = {30 * kDay, 58 * kDay};
+  const auto response = Described(decision, MidnightOf(1970, 2, 10));
+  EXPECT_EQ(response.Field("RateLimit-Policy"), R"("rate";q=5;w=2419200)");
+  EXPECT_EQ(BodyOf(response)["window"], 30 * kDay);
+}
+
+TEST(LimitResponse, ALimitOfZeroIsKnownButAShareOfZeroIsNot) {
+  Decision decision = Refused(Reason::kEmpty, Seconds(60));
+  for (const WindowKind window : {WindowKind::kFixed, WindowKind::kNone}) {
+    decision.limit = {.period = 60, .window = window};
+    const auto response = Described(decision);
+    EXPECT_EQ(response.Field("RateLimit-Policy"), R"("rate";q=0;w=60)");
+    EXPECT_EQ(response.Field("RateLimit"), R"("rate";r=0;t=60)");
+    EXPECT_EQ(BodyOf(response)["capacity"], 0);
+    EXPECT_EQ(BodyOf(response)["detail"], "the limit is 0");
+  }
+  decision.admitted = true;
+  EXPECT_EQ(Described(decision).Field("RateLimit"), R"("rate";r=0)");
+  decision.mode = Mode::kLeased;
+  EXPECT_EQ(Described(decision).fields, "");
+}
+
+TEST(LimitResponse, ADebtMayBeReservedTurns) {
+  Decision decision = Refused(Reason::kEmpty, Millis(100) + Duration(1));
+  decision.debt = 3000;
+  EXPECT_EQ(Described(decision).body.find("charge"), std::string::npos);
+  EXPECT_EQ(BodyOf(Described(decision))["retry_after"], "0.101s");
+  decision.admitted = true;
+  decision.turn_after = Millis(2500) + Duration(1);
+  EXPECT_EQ(BodyOf(Described(decision))["wait_ms"], 2501);
+}
+
+TEST(LimitResponse, ThePriceWithTheFewestRequestsLeftBinds) {
+  const auto response =
+      DescribedList({{"calls"}, {.pool = "bytes", .cost = 20'000}}, {Paid(5000), Paid(40'050)});
+  EXPECT_EQ(response.Field("RateLimit-Policy"), R"("calls";q=100;w=60, "bytes";q=100;w=60)");
+  EXPECT_EQ(response.Field("RateLimit"), R"("calls";r=5;t=30, "bytes";r=40;t=30)");
+  EXPECT_EQ(BodyOf(response), nlohmann::json::parse(R"({"allowed": true,
+    "capacity": 100, "remaining": 40.05, "used": 59.95, "reset_after_ms": 30000, "window": 120,
+    "results": [{"pool": "calls", "capacity": 100, "remaining": 5, "used": 95,
+                 "reset_after_ms": 30000, "window": 120},
+                {"pool": "bytes", "capacity": 100, "remaining": 40.05, "used": 59.95,
+                 "reset_after_ms": 30000, "window": 120}]})"));
+}
+
+TEST(LimitResponse, TheLongestRefusalBindsUnlessItIsAnOutage) {
+  const auto response =
+      DescribedList({{"a"}, {"b"}, {"c"}, {"d"}},
+                    {Paid(0), Refused(Reason::kEmpty, Seconds(2)),
+                     Refused(Reason::kEmpty, Seconds(7)), Refused(Reason::kNoLease, Seconds(9))});
+  const nlohmann::json body = BodyOf(response);
+  EXPECT_EQ(response.status, 429);
+  EXPECT_EQ(response.Field("Retry-After"), "7");
+  EXPECT_EQ(body["violated-policies"], nlohmann::json::array({"b", "c"}));
+  EXPECT_FALSE(body["results"][0].contains("reason"));
+  EXPECT_EQ(body["results"][1]["retry_after_ms"], 2000);
+  EXPECT_EQ(body["results"][3]["reason"], "NO_LEASE");
+}
+
+TEST(LimitResponse, TheHeadersOfManyPricesNameTheEmptiestPoolsOnce) {
+  std::vector<limits::Price> prices;
+  std::vector<Decision> decisions;
+  for (MilliTokens i = 0; i < 20; ++i) {
+    prices.push_back({"p" + std::to_string(i / 2)});
+    decisions.push_back(Paid((19 - i) * kOneToken));
+  }
+  const HttpResponse response = DescribedList(prices, decisions);
+  const std::string_view field = response.Field("RateLimit");
+  EXPECT_TRUE(field.starts_with(R"("p2";r=14;t=30, "p3";r=12;)")) << field;
+  EXPECT_TRUE(field.ends_with(R"("p8";r=2;t=30, "p9";r=0;t=30)")) << field;
+}
+
+TEST(LimitResponse, AForbiddenWaitBlamesAWindowOnlyIfThereIsNothingElse) {
+  Decision window = Paid(0);
+  window.admitted = false;
+  window.reason = Reason::kWaitForbidden;
+  const auto response =
+      MakeLimitResponse({.prices = {{"month"}, {"second"}}},
+                        std::vector{window, Refused(Reason::kWaitForbidden, Duration::zero())});
+  EXPECT_EQ(BodyOf(response)["field"], "wait");
+  EXPECT_EQ(response.body.find("month"), std::string::npos) << response.body;
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <charconv>
 #include <limits>
+#include <type_traits>
 
 #include <fmt/compile.h>
 #include <fmt/format.h>
@@ -14,10 +15,12 @@
 #include "service/api/arguments.h"
 #include "service/core/checks.h"
 #include "service/front/resp/resp_error.h"
+#include "service/limits/decisions.h"
 
 namespace holdfast::resp {
 namespace {
 
+using limits::MillisRoundedUp;
 using limits::Reason;
 
 constexpr std::string_view kAllowName = "HOLDFAST.ALLOW";
@@ -31,11 +34,13 @@ Error ArityError(std::string_view command) {
 
 bool IsAllowOption(std::string_view word) {
   return api::EqualsIgnoringCase(word, "KEY") || api::EqualsIgnoringCase(word, "ACTION") ||
+         api::EqualsIgnoringCase(word, "WAIT") || api::EqualsIgnoringCase(word, "WINDOW") ||
          api::EqualsIgnoringCase(word, "NAMESPACE");
 }
 
-Status ReadThrottleNumber(std::string_view text, const char* field, std::uint64_t least,
-                          std::uint64_t most, std::uint64_t& number) {
+template <typename Number>
+Status ReadNumber(std::string_view text, const char* field, std::type_identity_t<Number> least,
+                  std::type_identity_t<Number> most, Number& number) {
   const char* const end = text.data() + text.size();
   const auto [read_to, error] = std::from_chars(text.data(), end, number);
   if (error != std::errc() || read_to != end || number < least || number > most) {
@@ -47,10 +52,6 @@ Status ReadThrottleNumber(std::string_view text, const char* field, std::uint64_
 
 std::int64_t WholeTokens(MilliTokens tokens) {
   return static_cast<std::int64_t>(tokens / kOneToken);
-}
-
-std::int64_t MillisRoundedUp(Duration time) {
-  return std::chrono::ceil<std::chrono::milliseconds>(time).count();
 }
 
 // redis-cell rounds up to whole seconds, but ignores fractions of a millisecond.
@@ -109,25 +110,40 @@ Result<AllowCommand> ParseAllow(const std::vector<std::string_view>& arguments) 
   }
   std::string_view key;
   Result<core::TakeAction> action = core::TakeAction::kTake;
+  std::int64_t wait_millis = 0;
+  std::optional<std::int64_t> window;
   std::optional<std::string> name_space;
-  for (std::size_t i = first_option; i < arguments.size() && action.ok(); i += 2) {
+  for (std::size_t i = first_option; i < arguments.size(); i += 2) {
+    const std::string_view value = arguments[i + 1];
+    Status read;
     if (api::EqualsIgnoringCase(arguments[i], "KEY")) {
-      key = arguments[i + 1];
+      key = value;
     } else if (api::EqualsIgnoringCase(arguments[i], "ACTION")) {
-      action = limits::ParseAction(arguments[i + 1]);
+      action = limits::ParseAction(value);
+      read = action.ok() ? Status() : action.error();
+    } else if (api::EqualsIgnoringCase(arguments[i], "WAIT")) {
+      read = ReadNumber(value, "wait", 0, MillisRoundedUp(core::kTurnWaitMax), wait_millis);
+    } else if (api::EqualsIgnoringCase(arguments[i], "WINDOW")) {
+      using Range = std::numeric_limits<std::int64_t>;
+      read = ReadNumber(value, "window", Range::min(), Range::max(), window.emplace());
     } else if (api::EqualsIgnoringCase(arguments[i], "NAMESPACE")) {
-      name_space = arguments[i + 1];
+      name_space = value;
     } else {
-      return InvalidArgument("option", "KEY, ACTION or NAMESPACE",
+      read = InvalidArgument("option", "KEY, ACTION, WAIT, WINDOW or NAMESPACE",
                              "unknown option " + core::Quoted(arguments[i]));
     }
-  }
-  if (!action.ok()) {
-    return action.error();
+    if (!read.ok()) {
+      return read.error();
+    }
   }
   Result<limits::Price> price = limits::MakePrice(arguments[1], key, *cost, *action);
   if (!price.ok()) {
     return price.error();
+  }
+  price->wait = Millis(wait_millis);
+  price->window = window;
+  if (const Status valid = limits::CheckWaitAndWindow(*price); !valid.ok()) {
+    return valid.error();
   }
   return AllowCommand{std::move(*price), std::move(name_space)};
 }
@@ -140,7 +156,9 @@ void WriteAllowReply(std::string_view pool, const limits::Decision& decision, Re
   if (cause == Reason::kNone && decision.admitted) {
     cause = decision.reason;
   }
-  const bool has_limit = decision.limit.Capacity() > 0;
+  const bool has_limit = limits::HasLimit(decision);
+  const bool has_window = !decision.window.empty();
+  const bool has_turn = decision.admitted && decision.turn_after > Duration::zero();
   const bool has_debt = decision.debt > 0;
   const bool has_cause = cause != Reason::kNone;
   const auto add = [&writer](std::string_view key) -> RespWriter& {
@@ -148,7 +166,7 @@ void WriteAllowReply(std::string_view pool, const limits::Decision& decision, Re
     return writer;
   };
   writer.Map((decision.admitted ? 2U : 4U) + (has_limit ? 3U : 0U) + (has_debt ? 1U : 0U) +
-             (has_cause ? 1U : 0U));
+             (has_cause ? 1U : 0U) + (has_window ? 1U : 0U) + (has_turn ? 1U : 0U));
   // In RESP2 the map is an array. Clients may read the first four pairs by their position.
   add("allowed").Integer(decision.admitted ? 1 : 0);
   add("left").Integer(WholeTokens(decision.remaining));
@@ -167,6 +185,12 @@ void WriteAllowReply(std::string_view pool, const limits::Decision& decision, Re
   if (has_cause) {
     add("cause").Bulk(limits::ReasonName(cause));
   }
+  if (has_window) {
+    add("window").Integer(decision.window.start);
+  }
+  if (has_turn) {
+    add("wait_ms").Integer(MillisRoundedUp(decision.turn_after));
+  }
 }
 
 Result<ThrottleCommand> ParseThrottle(const std::vector<std::string_view>& arguments,
@@ -175,22 +199,21 @@ Result<ThrottleCommand> ParseThrottle(const std::vector<std::string_view>& argum
     return ArityError(kThrottleName);
   }
   ThrottleCommand command{.key = arguments[1]};
-  Status status = ReadThrottleNumber(arguments[2], "max_burst", 0, count_max, command.max_burst);
+  Status status = ReadNumber(arguments[2], "max_burst", 0, count_max, command.max_burst);
   if (status.ok()) {
-    status = ReadThrottleNumber(arguments[3], "count", 1, count_max, command.count);
+    status = ReadNumber(arguments[3], "count", 1, count_max, command.count);
   }
   if (status.ok()) {
-    status =
-        ReadThrottleNumber(arguments[4], "period", 1, core::kLimitPeriodSecondsMax, command.period);
+    status = ReadNumber(arguments[4], "period", 1, core::kLimitPeriodSecondsMax, command.period);
   }
   if (status.ok() && arguments.size() == 6) {
-    status = ReadThrottleNumber(arguments[5], "quantity", 0,
-                                std::numeric_limits<std::int64_t>::max(), command.quantity);
+    status = ReadNumber(arguments[5], "quantity", 0, std::numeric_limits<std::int64_t>::max(),
+                        command.quantity);
   }
   if (!status.ok()) {
     return status.error();
   }
-  command.quantity = std::min(command.quantity, command.max_burst + 2);
+  command.quantity = std::min(command.quantity, kThrottleCountMax + 2);
   return command;
 }
 
@@ -232,7 +255,8 @@ void WriteThrottleDecision(std::uint64_t limit, const limits::Decision& decision
     reply.limit = decision.limit.Capacity() / kOneToken;
     reply.remaining = decision.remaining / kOneToken;
     reply.reset_after = ThrottleSeconds(decision.reset_after);
-    if (reply.limited && reason == Reason::kEmpty) {
+    // No quantity ever fits a limit of 0.
+    if (reply.limited && reason == Reason::kEmpty && !decision.limit.IsZero()) {
       reply.retry_after = ThrottleSeconds(decision.retry_after);
     }
   } else if (reply.limited) {

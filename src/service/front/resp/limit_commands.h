@@ -32,7 +32,8 @@ struct AllowCommand {
   std::optional<std::string> name_space{};
 };
 
-// Parses `HOLDFAST.ALLOW pool [cost] [KEY key] [ACTION action] [NAMESPACE ns]`.
+// Parses `HOLDFAST.ALLOW pool [cost] [KEY key] [ACTION action] [WAIT ms] [WINDOW start]
+// [NAMESPACE ns]`.
 Result<AllowCommand> ParseAllow(const std::vector<std::string_view>& arguments);
 
 // Writes the map of a decision, or an error if the caller has made a mistake. `cause` adds detail
@@ -48,7 +49,8 @@ struct ThrottleCommand {
   std::uint64_t max_burst = 0;
   std::uint64_t count = 0;
   std::uint64_t period = 0;
-  // It is at most max_burst + 2, because all quantities above the limit have the same effect.
+  // It is at most kThrottleCountMax + 2. It may be above max_burst + 1 and still fit, because a
+  // plan or an administrator's pool can hold more.
   std::uint64_t quantity = 1;
 };
 

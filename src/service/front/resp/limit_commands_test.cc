@@ -178,6 +178,8 @@ TEST(AllowArguments, OptionsFollowTheOptionalCost) {
   EXPECT_EQ(full->price.key, "u");
   EXPECT_EQ(full->price.action, core::TakeAction::kCharge);
   EXPECT_EQ(full->name_space, "n");
+  EXPECT_EQ(ParseAllow({"a", "api", "wait", "250"})->price.wait, Millis(250));
+  EXPECT_EQ(ParseAllow({"a", "api", "WINDOW", "60", "ACTION", "refund"})->price.window, 60);
 }
 
 TEST(AllowArguments, AnErrorNamesTheField) {
@@ -188,6 +190,10 @@ TEST(AllowArguments, AnErrorNamesTheField) {
       {{"a", "API"}, "pool"},
       {{"a", "api", "-1"}, "cost"},
       {{"a", "api", "ACTION", "steal", "ACTION", "take"}, "action"},
+      {{"a", "api", "WAIT", "-1"}, "wait"},
+      {{"a", "api", "WAIT", "86400001"}, "wait"},
+      {{"a", "api", "WINDOW", "x", "ACTION", "refund"}, "window"},
+      {{"a", "api", "WINDOW", "60"}, "window"},
       {{"a", "api", "1", "TTL", "5"}, "option"}};
   for (const auto& [words, field] : cases) {
     const auto command = ParseAllow(words);
@@ -225,6 +231,12 @@ TEST(AllowReplies, OmitWhatDoesNotApply) {
   decision.debt = 0;
   EXPECT_EQ(AllowText(decision),
             "%6 allowed 1 left 0 mode central limit 5 reset_after_ms 9000 cause EMPTY ");
+  decision.limit = {.period = 60, .window = core::WindowKind::kFixed};
+  decision.window = {120, 180};
+  decision.turn_after = Millis(3);
+  EXPECT_EQ(AllowText(decision),
+            "%8 allowed 1 left 0 mode central limit 0 reset_after_ms 9000 cause EMPTY window 120 "
+            "wait_ms 3 ");
   EXPECT_TRUE(AllowText({.reason = Reason::kKeyMissing}).starts_with("-INVALIDARG the pool api"));
 }
 

@@ -19,12 +19,17 @@ core::Command TakeCommand(const std::string& principal, std::string name_space,
                         .key = std::move(price.key),
                         .cost = price.cost,
                         .action = price.action,
-                        .definition = definition});
+                        .definition = definition,
+                        .wait = price.wait,
+                        .window = price.window});
   return {principal, std::move(name_space), std::move(take)};
 }
 
-bool NeedsHigherLevel(const Error& error) {
-  return error.code == ErrorCode::kUnsupported && error.field == "level";
+// A take with WAIT or WINDOW needs a higher level than central pools do, and keeps its own error.
+bool NeedsCentralPoolsLevel(const Error& error) {
+  return error.code == ErrorCode::kUnsupported && error.field == "level" &&
+         error.message.find(fmt::format("needs feature level {}", core::kPlansLevel)) ==
+             std::string::npos;
 }
 
 // A take that the engine has no room for is refused, so that a flood cannot switch a limit off.
@@ -49,7 +54,7 @@ void WriteAllowResult(const std::string& pool, const Result<limits::Decision>& d
                       RespWriter& writer) {
   // Below the feature level of central pools, none exists.
   if (decision.ok() ? decision->reason == limits::Reason::kNoPool
-                    : NeedsHigherLevel(decision.error())) {
+                    : NeedsCentralPoolsLevel(decision.error())) {
     WriteError({ErrorCode::kNotFound,
                 "there is no central pool " + pool +
                     ": create it with `holdfast quota create --mode central`, or send the command "
@@ -67,7 +72,7 @@ void WriteThrottleResult(std::uint64_t limit, const Result<limits::Decision>& de
                          RespWriter& writer) {
   if (decision.ok()) {
     WriteThrottleDecision(limit, *decision, writer);
-  } else if (NeedsHigherLevel(decision.error())) {
+  } else if (NeedsCentralPoolsLevel(decision.error())) {
     writer.Error("UNSUPPORTED",
                  fmt::format("CL.THROTTLE needs feature level {0}; when all nodes run this "
                              "release, run `holdfast feature-level {0}`",
