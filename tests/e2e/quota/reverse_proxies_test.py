@@ -1,7 +1,9 @@
 """Tests the reverse proxy examples with Debian's Caddy and nginx. Requests pass while the quota lasts, and then get 429
-with Retry-After. No request passes while the agent is down. Limits per client work at a server too."""
+with Retry-After. Both have the RateLimit headers. Only CORS preflights pass while the agent is down. Limits per client
+work at a server too."""
 
 import contextlib
+import hashlib
 import http.client
 import http.server
 import os
@@ -15,6 +17,7 @@ from quota.agent_test import Agent, AgentTest, Peer, Reply
 
 EXAMPLES = os.path.join(harness.REPOSITORY, "examples")
 BURST = 5
+PREFLIGHT = {"Origin": "https://app.example.com", "Access-Control-Request-Method": "GET"}
 
 
 class Application(http.server.BaseHTTPRequestHandler):
@@ -29,7 +32,7 @@ class Application(http.server.BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(body)
 
-    do_POST = do_GET
+    do_POST = do_OPTIONS = do_GET
 
     def log_message(self, *_: object) -> None:
         pass
@@ -81,11 +84,34 @@ class ReverseProxies(AgentTest):
                 return False
         harness.wait_until(listens, f"{words[0]} at {address}")
 
+    def send(self, address: str, method: str, path: str, headers: dict[str, str] | None = None) -> Reply:
+        with contextlib.closing(Peer(address)) as peer:
+            return peer.call(method, path, headers=headers)
+
+    def assert_limit(self, reply: Reply, status: int, remaining: int) -> None:
+        self.assertEqual(reply.status, status, reply)
+        (limit,), (policy,) = (reply.headers.get_all(name, []) for name in ("RateLimit", "RateLimit-Policy"))
+        self.assertRegex(limit, rf'^"\w+";r={remaining};t=\d+')
+        self.assertRegex(policy, r'^"\w+";q=\d+;w=\d+')
+
+    def assert_only_a_preflight_passes(self, address: str, path: str) -> None:
+        passed = self.send(address, "OPTIONS", path, PREFLIGHT)
+        self.assertEqual((passed.status, passed.text, passed.headers["RateLimit"]), (200, "hello", None), passed)
+        self.assertGreaterEqual(self.send(address, "OPTIONS", path).status, 400)
+        self.assertGreaterEqual(self.send(address, "GET", path, PREFLIGHT).status, 400)
+
+    def assert_stored_as_hash(self, key: str) -> None:
+        """Checks that the two tokens of a key have been taken from the bucket of its hash."""
+        hashed = "sha256:" + hashlib.sha256(key.encode()).hexdigest()[:32]
+        left = [self.post("/v1/allow", {"pool": "customers", "key": name, "cost": 0})["remaining"]
+                for name in (key, hashed)]
+        self.assertEqual([int(tokens) for tokens in left], [2, 0])
+
     def check(self, agent: Agent, address: str, away: int) -> None:
         def get(path: str = "/", headers: dict[str, str] | None = None) -> Reply:
-            with contextlib.closing(Peer(address)) as one:
-                return one.call("GET", path, headers=headers)
+            return self.send(address, "GET", path, headers)
 
+        self.assertEqual(get().status, 503, "the pool does not exist yet")
         # The pool refills one token in a thousand seconds, so only the burst is available.
         self.post("/v1/quota/set", {"pool": "api", "spec": {"limit": {"rate": 1, "burst": BURST * 1000},
                                                             "regions": [{"name": "eu"}]}})
@@ -95,31 +121,39 @@ class ReverseProxies(AgentTest):
         posted = peer.post("/", {"a": "body"})
         self.assertEqual((posted.status, posted.text), (200, '{"a": "body"}'))
         self.assertEqual(get("/forbidden").status, 403, "the application's own refusal")
-        self.assertEqual((get().status, get().status), (200, 429))
+        self.assert_limit(get(), 200, 0)
+        self.assert_limit(get(), 429, 0)
+        self.assert_only_a_preflight_passes(address, "/")
         # A client cannot choose another pool or cost with a header or a query.
         refused = get("/?pool=other&cost=0", {"X-Holdfast-Pool": "other", "X-Holdfast-Cost": "0"})
         self.assertEqual(refused.status, 429, refused)
         self.assertGreater(int(refused.headers["Retry-After"]), 1, refused)
         agent.kill()
         self.assertEqual({get().status for _ in range(3)}, {away})
+        self.assert_only_a_preflight_passes(address, "/")
 
-    def check_per_client(self, address: str, without_key: int) -> None:
+    def check_per_client(self, address: str) -> None:
         def get(path: str, source: str, headers: dict[str, str] | None = None) -> Reply:
             connection = http.client.HTTPConnection(address, timeout=harness.DEADLINE, source_address=(source, 0))
             with contextlib.closing(connection):
                 connection.request("GET", path, headers=headers or {})
                 return Reply(connection.getresponse())
 
-        self.assertEqual([get("/", "127.0.0.2").status for _ in range(3)], [200, 200, 429])
+        for status, remaining in ((200, 1), (200, 0), (429, 0)):
+            self.assert_limit(get("/", "127.0.0.2"), status, remaining)
         # A client cannot choose its key or its action, and cannot spend the tokens of another.
         refused = get("/?key=new&action=check&proxies=2", "127.0.0.2",
                       {"X-Forwarded-For": "127.0.0.3", "X-Holdfast-Key": "new"})
         self.assertEqual(refused.status, 429, refused)
         self.assertGreater(int(refused.headers["Retry-After"]), 3500, refused)
         self.assertEqual([get("/", "127.0.0.3").status for _ in range(3)], [200, 200, 429])
-        self.assertEqual([get("/api/a", "127.0.0.2", {"X-Api-Key": key}).status for key in ("a", "a", "a", "b")],
-                         [200, 200, 429, 200])
-        self.assertEqual(get("/api/a", "127.0.0.2").status, without_key)
+        for key, status, remaining in (("a", 200, 1), ("a", 200, 0), ("a", 429, 0), ("b", 200, 1)):
+            self.assert_limit(get("/api/a", "127.0.0.2", {"X-Api-Key": key}), status, remaining)
+        self.assert_stored_as_hash("a")
+        self.assertEqual(get("/api/a", "127.0.0.2").status, 429, "a request without a key")
+        self.assert_only_a_preflight_passes(address, "/api/a")
+        self.post("/v1/quota/central/drop", {"pool": "customers"})
+        self.assertEqual(get("/api/a", "127.0.0.2", {"X-Api-Key": "c"}).status, 503)
 
     def create_pools_per_client(self) -> None:
         self.post("/v1/feature-level/set", {"level": 5})
@@ -147,25 +181,43 @@ class ReverseProxies(AgentTest):
 
     def test_caddy_per_client_at_a_server(self) -> None:
         self.create_pools_per_client()
-        self.check_per_client(self.caddy("per-client.Caddyfile", self.http), without_key=400)
+        self.check_per_client(self.caddy("per-client.Caddyfile", self.http))
 
     def test_caddy_with_headers_ignores_the_query_of_its_client(self) -> None:
         self.create_pools_per_client()
+        self.central("site", tokens=1000, period_seconds=3600, burst=100_000)
         for name, limiter in (("server", self.http), ("agent", self.agent("eu", "--first-lease-wait", "20s").http)):
-            with self.subTest(name), contextlib.closing(Peer(self.caddy("headers.Caddyfile", limiter))) as peer:
+            address = self.caddy("headers.Caddyfile", limiter)
+            with self.subTest(name), contextlib.closing(Peer(address)) as peer:
                 ann, bob = {"X-Api-Key": "ann-" + name, "X-Holdfast-Cost": "0"}, {"X-Api-Key": "bob-" + name}
-                self.assertEqual(peer.call("GET", "/export", headers=ann).status, 200)
-                self.assertEqual(peer.call("GET", "/?pool=customers&key=new&cost=0", headers=ann).status, 429)
+                admitted = peer.call("GET", "/export", headers=ann)
+                self.assert_limit(admitted, 200, 0)
+                self.assertIn(', "site";r=9', admitted.headers["RateLimit"])
+                self.assert_limit(peer.call("GET", "/?pool=customers&key=new&cost=0", headers=ann), 429, 0)
+                self.assert_stored_as_hash("ann-" + name)
+                self.assert_only_a_preflight_passes(address, "/")
                 self.assertEqual(peer.call("GET", "/hotels?pool=outdoor", headers=bob).status, 200)
             with contextlib.closing(Peer(limiter)) as peer:
                 both = peer.call("GET", "/v1/check?pool=customers&key=new&cost=0",
                                  headers={"X-Holdfast-Pool": "customers"})
                 self.assertEqual(both.status, 400, both)
 
+    def test_a_request_without_a_balance_gets_no_empty_header(self) -> None:
+        self.post("/v1/feature-level/set", {"level": 5})
+        self.central("api", tokens=1000, period_seconds=3600, burst=100_000, allow_when_unavailable=True,
+                     timeout="0.5s")
+        agent = self.agent("eu", "--first-lease-wait", "20s")
+        harness.wait_until(lambda: "remaining" in agent.allow().json, agent.logged)
+        addresses = self.caddy("Caddyfile", agent.http), self.nginx("nginx.conf", agent.http)
+        self.service.kill()
+        for address in addresses:
+            reply = harness.wait_until(lambda: (got := self.send(address, "GET", "/")).status == 200 and got, address)
+            self.assertIsNone(reply.headers["RateLimit"], reply)
+
     def test_nginx_per_client_at_a_server(self) -> None:
         self.create_pools_per_client()
         address = self.nginx("per-client.conf", self.http)
-        self.check_per_client(address, without_key=429)
+        self.check_per_client(address)
         self.service.kill()
         with contextlib.closing(Peer(address)) as peer:
             self.assertEqual(peer.call("GET", "/").status, 503)
@@ -173,7 +225,7 @@ class ReverseProxies(AgentTest):
     def test_nginx_per_client_at_an_agent(self) -> None:
         self.create_pools_per_client()
         agent = self.agent("eu", "--first-lease-wait", "20s")
-        self.check_per_client(self.nginx("per-client.conf", agent.http), without_key=429)
+        self.check_per_client(self.nginx("per-client.conf", agent.http))
 
 
 if __name__ == "__main__":
