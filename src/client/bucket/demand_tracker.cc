@@ -2,7 +2,7 @@
 #include "client/bucket/demand_tracker.h"
 
 #include <algorithm>
-#include <utility>
+#include <cmath>
 
 namespace holdfast::bucket {
 namespace {
@@ -11,14 +11,8 @@ namespace {
 constexpr std::uint64_t kSecondsToLast = 4;
 // A large cost that nobody retries is forgotten after this time.
 constexpr Duration kLargeCostTimeout = Seconds(20);
-
-MilliTokens PerSecond(std::uint64_t tokens, Duration elapsed) {
-  if (elapsed <= Duration{}) {
-    return 0;
-  }
-  const double rate = static_cast<double>(tokens) * 1e9 / static_cast<double>(elapsed.count());
-  return static_cast<MilliTokens>(std::min(rate, static_cast<double>(kMilliTokensMax)));
-}
+// Refusals are reported for this long after the last request, however often the agent renews.
+constexpr Duration kRefusalsLast = Millis(500);
 
 // Returns whether `a` exceeds `b` by more than 10 %. Smaller differences are not worth reporting.
 bool ClearlyMore(MilliTokens a, MilliTokens b) {
@@ -27,18 +21,14 @@ bool ClearlyMore(MilliTokens a, MilliTokens b) {
 
 }  // namespace
 
-bool DemandTracker::Sample(const Usage& usage, const QuotaSize& lease, Duration elapsed) {
+Urgency DemandTracker::Sample(const Usage& usage, const QuotaSize& lease, Duration elapsed) {
   const Sum delta{usage.requested - seen_.requested, usage.refused - seen_.refused};
   seen_ = {usage.requested, usage.refused};
   unreported_.requested += delta.requested;
   unreported_.refused += delta.refused;
-  unreported_for_ += elapsed;
   idle_for_ = delta.requested > 0 || usage.debt > 0 ? Duration{} : idle_for_ + elapsed;
-  // A debt counts as the rate that would pay it soon (D2).
-  const MilliTokens to_repay = (usage.debt + kSecondsToLast - 1) / kSecondsToLast;
-  previous_rate_ =
-      std::exchange(latest_.requested, std::max(PerSecond(delta.requested, elapsed), to_repay));
-  latest_.refused = PerSecond(delta.refused, elapsed);
+  rate_.AddSample(delta.requested, elapsed);
+  to_repay_ = (usage.debt + kSecondsToLast - 1) / kSecondsToLast;
   waited_ += elapsed;
   if (usage.largest > 0 && usage.largest >= waiting_) {
     waiting_ = usage.largest;
@@ -49,14 +39,16 @@ bool DemandTracker::Sample(const Usage& usage, const QuotaSize& lease, Duration 
     waiting_ = 0;
   }
 
-  const bool running_low = ClearlyMore(latest_.requested, lease.rate) &&
-                           usage.balance / kSecondsToLast < latest_.requested - lease.rate &&
-                           ClearlyMore(latest_.requested, reported_.requested);
-  idle_samples_ = latest_.requested < lease.rate / 2 ? idle_samples_ + 1 : 0;
-  const bool idle = idle_samples_ >= 2 && reported_.requested >= lease.rate / 2 && lease.rate > 0;
+  const MilliTokens requested = RequestedRate();
+  if (ClearlyMore(requested, lease.rate) && ClearlyMore(requested, reported_.requested) &&
+      usage.balance / kSecondsToLast < requested - lease.rate) {
+    return Urgency::kNow;
+  }
+  const bool idle = requested < std::min(lease.rate, reported_.requested) / 2 &&
+                    reported_.requested >= lease.rate / 2;
   const bool large = waiting_ > lease.burst && waiting_ > reported_.largest;
-  const bool newly_refusing = latest_.refused > 0 && reported_.refused == 0;
-  return running_low || idle || large || newly_refusing;
+  const bool newly_refusing = delta.refused > 0 && reported_.refused == 0;
+  return idle || large || newly_refusing ? Urgency::kSoon : Urgency::kNone;
 }
 
 void DemandTracker::AwaitCost(MilliTokens cost) {
@@ -68,14 +60,18 @@ void DemandTracker::AwaitCost(MilliTokens cost) {
 }
 
 Demand DemandTracker::TakeReport() {
-  // Once the pool is idle, older demand is irrelevant.
-  reported_.requested = std::max(
-      latest_.requested,
-      idle_samples_ >= 2 ? previous_rate_ : PerSecond(unreported_.requested, unreported_for_));
-  reported_.refused = std::max(latest_.refused, PerSecond(unreported_.refused, unreported_for_));
+  if (unreported_.requested > 0) {
+    // The two counters are not read together, so the refusals can be ahead.
+    refused_part_ = std::min(
+        static_cast<double>(unreported_.refused) / static_cast<double>(unreported_.requested), 1.0);
+  } else if (idle_for_ >= kRefusalsLast || to_repay_ > 0) {
+    refused_part_ = 0;
+  }
+  reported_.requested = RequestedRate();
+  reported_.refused =
+      static_cast<MilliTokens>(std::ceil(static_cast<double>(reported_.requested) * refused_part_));
   reported_.largest = waiting_;
   unreported_ = {};
-  unreported_for_ = {};
   return reported_;
 }
 

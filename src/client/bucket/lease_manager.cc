@@ -16,15 +16,17 @@
 namespace holdfast::bucket {
 namespace {
 
-// How often demand is sampled.
+// How often demand is sampled, unless SampleInterval() is shorter.
 constexpr Duration kSampleInterval = Millis(500);
-// The shortest interval between renewals after a change of demand.
+// The shortest interval between renewals for a surge, and before one for other changes of demand.
 constexpr Duration kDemandRenewalInterval = Seconds(1);
 // Renewals for offers are sent at once, up to this burst, and then at OfferRenewalInterval().
 constexpr int kOfferRenewalBurst = 20;
 // The first interval at which an urgent request polls, in case no notification arrives. It doubles
 // each time.
 constexpr Duration kUrgentInterval = Millis(10);
+// The same for the first seconds of an incarnation that replaces an expired one.
+constexpr Duration kOutagePollInterval = Millis(25);
 constexpr Duration kMinSendInterval = Millis(10);
 // A response holds at most this many offers (core::kOffersPerResponse), so a full one may be
 // followed by more.
@@ -37,22 +39,35 @@ Duration OfferRenewalInterval(std::size_t pools) {
   return std::clamp<Duration>(static_cast<std::int64_t>(pools) * kPerPool, Millis(50), Millis(100));
 }
 
+// An agent that has only a part of a pool's burst must notice a surge before that part is spent.
+// Each sample visits all pools, so the interval is longer for an agent with many.
+Duration SampleInterval(std::size_t pools, bool has_partial_burst) {
+  constexpr Duration kPerPool = std::chrono::microseconds(100);
+  const Duration shortest = has_partial_burst ? Millis(50) : kSampleInterval;
+  return std::clamp(static_cast<std::int64_t>(pools) * kPerPool, shortest, kSampleInterval);
+}
+
 }  // namespace
 
 void LeaseManager::BeginIncarnation(std::uint64_t start, BootTime now) {
   HF_CHECK(start > start_, "incarnation numbers must rise");
   if (state_ == State::kNotStarted) {
     validity_.Start(now);
+  } else {
+    // After an outage, the stream of notifications may take seconds to come back.
+    poll_until_ = now + kUrgentFor;
+    urgent_interval_ = kOutagePollInterval;
   }
   start_ = start;
   forgotten_epoch_ = 0;
   seq_ = 0;
   state_ = State::kServing;
   pending_renewal_.reset();
-  demand_changed_ = false;
+  urgency_ = Urgency::kNone;
   offer_in_flight_ = false;
   expects_first_offer_ = false;
   sampled_at_ = now;
+  next_sample_ = now + kSampleInterval;
   validity_.EndLeases();
   for (auto& [pool, lease] : leases_) {
     // The service may have given the old size to other agents, so wait for a new offer.
@@ -185,7 +200,7 @@ std::optional<RenewRequest> LeaseManager::Poll(BootTime now) {
   if (state_ != State::kServing) {
     return std::nullopt;
   }
-  if (now >= sampled_at_ + kSampleInterval) {
+  if (now >= next_sample_) {
     SampleDemand(now);
   }
   if (now < std::min(next_send_, SendEarlyAt())) {
@@ -194,6 +209,9 @@ std::optional<RenewRequest> LeaseManager::Poll(BootTime now) {
   if (!pending_renewal_) {
     if (offer_in_flight_ && !HasFirstRequest() && now < urgent_at_) {
       offer_limit_until_ = std::max(offer_limit_until_, now) + OfferRenewalInterval(leases_.size());
+    }
+    if (urgency_ == Urgency::kNow && now >= surge_limit_until_) {
+      surge_limit_until_ = now + kDemandRenewalInterval;
     }
     pending_renewal_ = MakeRenewal();
     first_sent_ = now;
@@ -206,14 +224,17 @@ BootTime LeaseManager::NextWake() const {
   if (state_ != State::kServing) {
     return BootTime::max();
   }
-  return std::min({next_send_, SendEarlyAt(), sampled_at_ + kSampleInterval});
+  return std::min({next_send_, SendEarlyAt(), next_sample_});
 }
 
 BootTime LeaseManager::SendEarlyAt() const {
   if (pending_renewal_) {
     return BootTime::max();
   }
-  BootTime at = demand_changed_ ? first_sent_ + kDemandRenewalInterval : BootTime::max();
+  BootTime at = urgency_ == Urgency::kNone ? BootTime::max() : first_sent_ + kDemandRenewalInterval;
+  if (urgency_ == Urgency::kNow) {
+    at = std::max(sampled_at_, surge_limit_until_);
+  }
   if (offer_in_flight_) {
     const BootTime allowed =
         offer_limit_until_ - (kOfferRenewalBurst - 1) * OfferRenewalInterval(leases_.size());
@@ -230,13 +251,18 @@ bool LeaseManager::IsIdle(const Lease& lease) const {
 }
 
 void LeaseManager::SampleDemand(BootTime now) {
+  bool has_partial_burst = false;
   for (auto& [pool, lease] : leases_) {
     const Usage usage = lease.bucket->Refresh(now);
     lease.refilling = lease.applied.size.rate > 0 && usage.balance < lease.applied.size.burst;
-    demand_changed_ =
-        lease.demand.Sample(usage, lease.applied.size, now - sampled_at_) || demand_changed_;
+    urgency_ =
+        std::max(urgency_, lease.demand.Sample(usage, lease.applied.size, now - sampled_at_));
+    const Offer& offer = lease.applied;
+    has_partial_burst =
+        has_partial_burst || (offer.epoch > 0 && offer.size.burst < offer.pool_burst);
   }
   sampled_at_ = now;
+  next_sample_ = now + SampleInterval(leases_.size(), has_partial_burst);
 }
 
 RenewRequest LeaseManager::MakeRenewal() {
@@ -259,7 +285,7 @@ RenewRequest LeaseManager::MakeRenewal() {
       renew.idle.push_back(pool);
     }
   }
-  demand_changed_ = false;
+  urgency_ = Urgency::kNone;
   offer_in_flight_ = false;
   urgent_at_ = BootTime::max();
   return renew;
@@ -302,7 +328,7 @@ void LeaseManager::SettleUrgentRequests(const RenewResponse& response, BootTime 
   std::erase_if(urgent_, [this](const auto& request) {
     return Covers(leases_.at(request.first), request.second.cost);
   });
-  if (HasFirstRequest()) {
+  if (HasFirstRequest() || (now < poll_until_ && !leases_.empty())) {
     urgent_at_ = std::min(urgent_at_, now + urgent_interval_);
     urgent_interval_ = std::min(2 * urgent_interval_, kUrgentFor);
   }
@@ -371,7 +397,9 @@ void LeaseManager::OnRenewed(Duration valid_for, BootTime now) {
     lease.acknowledgement_due = lease.acknowledgement_due && lease.applied.epoch != receipt.epoch;
   }
   pending_renewal_.reset();
-  demand_changed_ = std::exchange(expects_first_offer_, false) || demand_changed_;
+  if (std::exchange(expects_first_offer_, false)) {
+    urgency_ = std::max(urgency_, Urgency::kSoon);
+  }
   valid_for_ = std::max(valid_for, 10 * kMinSendInterval);
   if (now >= validity_.LeasesUntil()) {
     // Discard the old balance before the leases become valid again, so that no thread spends it.

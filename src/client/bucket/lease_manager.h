@@ -163,8 +163,10 @@ class LeaseManager {
   BootTime next_send_{};
   Duration valid_for_ = Seconds(10);  // The lease duration in the last response.
   BootTime sampled_at_{};
-  bool demand_changed_ = false;   // The demand does not match the leases.
-  bool offer_in_flight_ = false;  // An offer or its acknowledgement is waiting to be delivered.
+  BootTime next_sample_{};
+  Urgency urgency_ = Urgency::kNone;  // The highest among the pools since the last renewal.
+  BootTime surge_limit_until_{};      // Until when no renewal may be sent for Urgency::kNow.
+  bool offer_in_flight_ = false;      // An offer or its acknowledgement is waiting to be delivered.
   // The pending renewal requests a new lease. Its response will be too early to contain the offer.
   bool expects_first_offer_ = false;
   // Until when the early renewals for offers have used up their rate limit.
@@ -172,6 +174,7 @@ class LeaseManager {
   std::map<std::string, UrgentRequest, std::less<>> urgent_;
   BootTime urgent_at_ = BootTime::max();  // When to renew regardless of any rate limit.
   Duration urgent_interval_{};
+  BootTime poll_until_{};  // Until when to poll for offers although no request is urgent.
   // The highest epoch that a forgotten pool of this incarnation had.
   std::uint64_t forgotten_epoch_ = 0;
 };

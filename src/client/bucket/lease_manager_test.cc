@@ -237,18 +237,18 @@ TEST_F(LeaseManagerTest, AFirstRequestAsksForALease) {
   clock.time += Millis(100);
   EXPECT_EQ(Take(Tokens(3)).verdict, Verdict::kNoLease);
   const RenewRequest renew = CompleteRenewal();
-  EXPECT_EQ(clock.time - begin, Seconds(1));
+  EXPECT_EQ(clock.time - begin, Millis(500));
   ASSERT_EQ(renew.demand.size(), 1);
-  EXPECT_EQ(renew.demand[0], (Demand{"api", Tokens(3), Tokens(3), Tokens(3)}));
+  EXPECT_EQ(renew.demand[0], (Demand{"api", Tokens(2), Tokens(2), Tokens(3)}));
 }
 
 TEST_F(LeaseManagerTest, ACostAboveTheBurstGoesWithAnUrgentRenewal) {
   Lease({0, Tokens(50)}, Tokens(50));
   EXPECT_EQ(Take(Tokens(2'500)).verdict, Verdict::kAboveBurst);
   EXPECT_EQ(CompleteRenewal().demand.at(0).largest, Tokens(2'500));
-  EXPECT_EQ(clock.time - begin, Seconds(1));
+  EXPECT_EQ(clock.time - begin, Millis(500));
   CompleteRenewal();
-  EXPECT_GE(clock.time - begin, Seconds(4));
+  EXPECT_GE(clock.time - begin, Millis(3'500));
 }
 
 TEST_F(LeaseManagerTest, ACostAboveTheBurstWaitsUntilItIsPaid) {
@@ -284,9 +284,47 @@ TEST_F(LeaseManagerTest, AStepInDemandCausesOneEarlyRenewal) {
       Respond(*renew);
     }
   }
-  EXPECT_EQ(sent.at(0), Seconds(1));
-  EXPECT_GE(sent.at(1), Seconds(4));
+  EXPECT_EQ(sent.at(0), Millis(500));
+  EXPECT_GE(sent.at(1), Millis(3'500));
   EXPECT_LE(sent.size(), 7);
+}
+
+TEST_F(LeaseManagerTest, ASurgeIsReportedBeforeTheBucketIsEmpty) {
+  Lease({Tokens(10), Tokens(50)}, Tokens(50));
+  CompleteRenewal();
+  const BootTime surge = clock.time;
+  std::optional<RenewRequest> renew;
+  while (!renew.has_value()) {
+    clock.time += Millis(5);
+    ASSERT_TRUE(Take(Tokens(1)).admitted);
+    renew = manager.Poll(clock.time);
+  }
+  EXPECT_LE(clock.time - surge, Millis(100)) << "although a renewal has just been sent";
+  EXPECT_GE(renew->demand.at(0).requested, Tokens(100));
+}
+
+TEST_F(LeaseManagerTest, SurgesCauseOneRenewalASecondAtMost) {
+  Lease({Tokens(1), Tokens(50)});
+  int renewals = 0;
+  for (MilliTokens load = Tokens(1); clock.time < begin + Seconds(5); load += load / 4) {
+    clock.time += Millis(50);
+    pool.Charge(load, clock);
+    if (const auto renew = manager.Poll(clock.time)) {
+      Respond(*renew);
+      ++renewals;
+    }
+  }
+  EXPECT_EQ(renewals, 5);
+}
+
+TEST_F(LeaseManagerTest, AnAgentWithTheWholeBurstSamplesLessOften) {
+  Offer offer = MakeOffer(1, {Tokens(10), Tokens(50)});
+  offer.pool_burst = Tokens(50);
+  CompleteRenewal({offer});
+  CompleteRenewal();
+  clock.time += Millis(500);
+  manager.Poll(clock.time);
+  EXPECT_EQ(manager.NextWake() - clock.time, Millis(500));
 }
 
 TEST_F(LeaseManagerTest, AnIdleLeaseIsReportedSoon) {
@@ -303,7 +341,7 @@ TEST_F(LeaseManagerTest, AnIdleLeaseIsReportedSoon) {
   }
   EXPECT_LE(clock.time - stopped, Millis(3'100));
   CompleteRenewal();
-  EXPECT_GE(clock.time - stopped, Seconds(4));
+  EXPECT_GE(clock.time - stopped, Seconds(3));
 }
 
 TEST_F(LeaseManagerTest, AnUrgentRequestRenewsAtOnceUntilItsCostIsCovered) {

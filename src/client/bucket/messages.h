@@ -34,8 +34,8 @@ struct Acknowledgement {
   bool operator==(const Acknowledgement&) const = default;
 };
 
-// The demand for a pool in thousandths of a token per second: the average since the last renewal or
-// the latest sample, whichever is higher. A pool that a renewal omits has no demand.
+// The demand for a pool in thousandths of a token per second, as RateEstimator measures it. A
+// pool that a renewal omits has no demand.
 struct Demand {
   std::string pool;
   MilliTokens requested = 0;  // Includes refused requests.

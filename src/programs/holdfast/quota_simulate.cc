@@ -9,22 +9,30 @@
 
 #include <fmt/format.h>
 
+#include "absl/strings/numbers.h"
 #include "common/cmdline/quota_text.h"
 #include "programs/holdfast/central_output.h"
 #include "programs/holdfast/limit_replay.h"
 #include "programs/holdfast/pool_plan.h"
 #include "programs/holdfast/verbs.h"
+#include "service/core/quota/limits.h"
 #include "service/core/quota/messages.h"
 #include "tools/quota_sim/replay.h"
 
 namespace holdfast::cli {
 namespace {
 
+constexpr Duration kRoundTripMax = Seconds(10);
+
 struct SimulateOptions {
   PoolOptions pool;
   std::string file;
   std::string plot;
   std::string json;
+  // These apply only to a leased pool.
+  std::optional<Duration> round_trip;
+  std::vector<std::string> partitions;
+  std::optional<std::uint64_t> seed;
 };
 
 struct SimulationReport {
@@ -34,6 +42,7 @@ struct SimulationReport {
   quota_sim::Replay replay;
   std::vector<std::string> regions;  // In the order of the replay.
   std::vector<KeyTotals> refused_keys;
+  MilliTokens refused_by_one_bucket = 0;  // It is set only for a leased pool.
   // The sizes at which nothing and at most 1 % is refused. They are rates per second for a leased
   // pool, and otherwise the tokens of one period or window.
   std::optional<MilliTokens> refuses_nothing;
@@ -76,14 +85,58 @@ Status CheckRegions(const SimulateOptions& options, const SimulationReport& repo
   return {};
 }
 
+// Parses REGION=BEGIN-END.
+Result<quota_sim::Partition> ParsePartition(const std::string& text, const core::PoolSpec& spec) {
+  const std::size_t equals = text.rfind('=');
+  const std::size_t dash = text.find('-', equals);
+  std::uint32_t begin = 0;
+  std::uint32_t end = 0;
+  if (dash == std::string::npos ||
+      !absl::SimpleAtoi(text.substr(equals + 1, dash - equals - 1), &begin) ||
+      !absl::SimpleAtoi(text.substr(dash + 1), &end) || begin >= end) {
+    return InvalidArgument(
+        "partition", "REGION=BEGIN-END",
+        fmt::format("--partition {} needs a region and two rising seconds, as in eu=20-40", text));
+  }
+  const std::string region = text.substr(0, equals);
+  if (std::ranges::count(spec.regions, region, &core::PoolRegion::name) == 0) {
+    return InvalidArgument("partition", "one of --regions",
+                           fmt::format("the pool has no region \"{}\"", region));
+  }
+  return quota_sim::Partition{region, Seconds(begin), Seconds(end)};
+}
+
+Result<quota_sim::Conditions> ConditionsOf(const SimulateOptions& options,
+                                           const core::PoolSpec& spec) {
+  quota_sim::Conditions conditions{.seed = options.seed};
+  conditions.round_trip = options.round_trip.value_or(conditions.round_trip);
+  if (conditions.round_trip > kRoundTripMax) {
+    return InvalidArgument("round-trip", "at most " + ShowDuration(kRoundTripMax),
+                           "the round trip is too long");
+  }
+  for (const std::string& text : options.partitions) {
+    auto partition = ParsePartition(text, spec);
+    if (!partition.ok()) {
+      return partition.error();
+    }
+    conditions.partitions.push_back(std::move(*partition));
+  }
+  return conditions;
+}
+
 Status SimulateLeased(const SimulateOptions& options, SimulationReport& report) {
   report.spec = StateSpecOf(report.plan.leased);
   if (Status valid = core::Check(core::SetPool{"simulated", report.spec}); !valid.ok()) {
     return valid;
   }
+  const auto conditions = ConditionsOf(options, report.spec);
+  if (!conditions.ok()) {
+    return conditions.error();
+  }
   auto demand = quota_sim::ReadDemand(
       options.file,
       {.region = report.spec.regions.size() > 1,
+       .agent = true,
        .default_region = report.spec.regions.size() > 1 ? "" : report.spec.regions.front().name});
   if (!demand.ok()) {
     return demand.error();
@@ -92,16 +145,26 @@ Status SimulateLeased(const SimulateOptions& options, SimulationReport& report) 
   if (Status valid = CheckRegions(options, report); !valid.ok()) {
     return valid;
   }
+  if (const std::size_t agents = quota_sim::CountAgents(report.spec, report.demand);
+      agents > core::kLeasesPerPoolMax) {
+    return InvalidArgument("agent", fmt::format("at most {} agents", core::kLeasesPerPoolMax),
+                           fmt::format("{}: the file has {} agents", options.file, agents));
+  }
   for (const core::PoolRegion& region : report.spec.regions) {
     report.regions.push_back(region.name);
   }
-  report.replay = quota_sim::Play(report.spec, report.demand);
-  report.refuses_nothing = quota_sim::FindRate(report.spec, report.demand, 0);
-  report.refuses_little = quota_sim::FindRate(report.spec, report.demand, 10);
+  report.replay = quota_sim::Play(report.spec, report.demand, *conditions);
+  report.refused_by_one_bucket = quota_sim::RefusedByOneBucket(report.demand, report.spec.limit);
+  report.refuses_nothing = quota_sim::FindRate(report.spec, report.demand, 0, *conditions);
+  report.refuses_little = quota_sim::FindRate(report.spec, report.demand, 10, *conditions);
   return {};
 }
 
 Status SimulateLimit(const SimulateOptions& options, SimulationReport& report) {
+  if (options.round_trip.has_value() || !options.partitions.empty() || options.seed.has_value()) {
+    return InvalidArgument("mode", "leased",
+                           "--round-trip, --partition and --seed apply only to a leased pool");
+  }
   const SimulatedLimit limit{.spec = ToCoreSpec(report.plan.limit),
                              .per_region = report.plan.mode == client::LimitMode::kLocal};
   auto demand = quota_sim::ReadDemand(options.file, {.region = false,
@@ -201,6 +264,10 @@ Object JsonOutput(const SimulationReport& report) {
           {"first_second", report.demand.ShowSecond(0)},
           {"length_ms", ToMillis(Seconds(report.demand.seconds))}});
   append(FieldsOf(report, report.replay.all));
+  if (report.leased()) {
+    append({{"one_bucket_refused_milli", report.refused_by_one_bucket},
+            {"commands", report.replay.commands}});
+  }
   output.push_back({"regions", RegionRows(report)});
   const std::string unit = report.leased() ? "rate_milli" : "tokens_milli";
   Object enough;
@@ -259,6 +326,10 @@ Object TextOutput(const SimulationReport& report) {
     output.push_back({"longest", fmt::format("{} with refusals in each second, from {}",
                                              ShowDuration(Seconds(all.longest)),
                                              demand.ShowSecond(all.longest_from))});
+  }
+  if (all.refused() > 0 && report.leased()) {
+    output.push_back({"ideal", fmt::format("one bucket for all regions would refuse {}",
+                                           ShowTokens(report.refused_by_one_bucket))});
   }
   output.push_back({"enough", EnoughInWords(report)});
   report.plan.AddRemarksTo(output);
@@ -333,7 +404,13 @@ void AddQuotaSimulate(CommandLine& line) {
             "CSV file with a second, a region or a key, and a number of requests in each row")
       .Required();
   AddPoolOptions(verb, options->pool, PoolCommand::kSimulate);
-  verb.Path("--plot", options->plot,
+  verb.Time("--round-trip", options->round_trip,
+            "Round trip between the agents of a leased pool and the service (default 80ms)")
+      .Texts("--partition", options->partitions,
+             "Cut a region off between two seconds of the replay, as in eu=20-40. Repeatable")
+      .Number("--seed", options->seed,
+              "Let the requests of each second arrive at random times, drawn with this seed")
+      .Path("--plot", options->plot,
             "Plot the offered, admitted and leased rates to this file as SVG")
       .Path("--json", options->json,
             "Write the result to this file as JSON, with the plot's points")

@@ -1,6 +1,5 @@
-// The steps of an allocation: set aside the floors and a whole request for each agent, sum up
-// demand by region, share the rate, weigh the bursts, split each region among its agents, and turn
-// the resulting targets into offers.
+// The steps of an allocation: set aside the floors and a whole request for each agent, share the
+// rate, share the burst, and turn the resulting targets into offers.
 #include "service/quota/allocator.h"
 
 #include <algorithm>
@@ -12,17 +11,24 @@
 namespace holdfast::quota {
 namespace {
 
-// Splits `share` equally among `agents` and returns the part with the given index.
-MilliTokens EqualPart(MilliTokens share, std::size_t agents, std::size_t index) {
-  return share / agents + (index < share % agents ? 1 : 0);
-}
+// All agents together keep these fractions (1/N) of the pool for their first requests.
+constexpr MilliTokens kFirstBurstDivisor = 5;
+constexpr MilliTokens kFirstRateDivisor = 50;
+// A burst should hold this many seconds of the part of the peak that its rate does not cover.
+constexpr MilliTokens kSecondsOfDeficit = 20;
+// The pot keeps this fraction (1/N) of what nobody needs. With fewer than N agents it keeps
+// nothing, because each bucket is then large enough to wait for the tokens of the others.
+constexpr MilliTokens kPotDivisor = 4;
+// A bucket that lasts fewer seconds than this is about to refuse requests.
+constexpr MilliTokens kSecondsToLast = 4;
 
 MilliTokens ScaleFloor(MilliTokens floor, Wide floors, MilliTokens total) {
   return floors <= total ? floor : static_cast<MilliTokens>(Wide{total} * floor / floors);
 }
 
-bool IsStarved(const Agent& agent) {
-  return agent.denied && agent.balance <= agent.acknowledged.burst / 4;
+// Returns how fast the agent's balance falls at this rate.
+MilliTokens Deficit(const Agent& agent, MilliTokens rate) {
+  return agent.peak - std::min(agent.peak, rate);
 }
 
 bool HasIdleTokens(const Agent& agent) {
@@ -56,19 +62,17 @@ Tolerance ToleranceOf(const Agent& agent, MilliTokens rate) {
 const std::vector<Offer>& Allocator::Allocate(const Pool& pool) {
   offers_.clear();
   if (!pool.agents.empty()) {
-    SplitFloors(pool);
-    const MilliTokens burst_left = ReserveWholeRequests(pool);
-    SumDemandByRegion(pool);
+    PlanRegions(pool);
+    ReserveWholeRequests(pool);
+    EstimateDemand(pool);
     ShareRate(pool);
-    WeighBursts(pool);
-    SplitRegions(pool);
-    ShareBurst(burst_left);
+    ShareBurst(pool);
     MakeOffers(pool);
   }
   return offers_;
 }
 
-void Allocator::SplitFloors(const Pool& pool) {
+void Allocator::PlanRegions(const Pool& pool) {
   Wide rate_floors = 0;
   Wide burst_floors = 0;
   for (const Region& region : pool.regions) {
@@ -77,41 +81,46 @@ void Allocator::SplitFloors(const Pool& pool) {
   }
   regions_.clear();
   for (const Region& region : pool.regions) {
-    regions_.emplace_back().floor = {ScaleFloor(region.floor.rate, rate_floors, pool.size.rate),
-                                     ScaleFloor(region.floor.burst, burst_floors, pool.size.burst)};
+    RegionPlan& plan = regions_.emplace_back();
+    plan.floor = {ScaleFloor(region.floor.rate, rate_floors, pool.size.rate),
+                  ScaleFloor(region.floor.burst, burst_floors, pool.size.burst)};
+    plan.unused_floor = plan.floor.burst;
   }
   for (const Agent& agent : pool.agents) {
     HF_CHECK(agent.region < regions_.size(), "an agent belongs to no region of the pool");
-    ++regions_[agent.region].agents;
-  }
-  agents_.clear();
-  for (const Agent& agent : pool.agents) {
     RegionPlan& region = regions_[agent.region];
-    agents_.emplace_back().minimum = {EqualPart(region.floor.rate, region.agents, region.served),
-                                      EqualPart(region.floor.burst, region.agents, region.served)};
-    ++region.served;
+    const QuotaSize expected = agent.offered.value_or(agent.acknowledged);
+    ++region.agents;
+    region.expected.rate += expected.rate;
+    region.expected.burst += expected.burst;
   }
 }
 
-MilliTokens Allocator::ReserveWholeRequests(const Pool& pool) {
+void Allocator::ReserveWholeRequests(const Pool& pool) {
+  agents_.assign(pool.agents.size(), {});
+  sharing_ = 0;
   MilliTokens left = pool.size.burst;
   for (const RegionPlan& region : regions_) {
     left -= region.floor.burst;
   }
-  const MilliTokens above_floors = left;
-  const auto reserve = [&](AgentPlan& plan, MilliTokens cost) {
-    const MilliTokens more = cost - std::min(cost, plan.minimum.burst);
-    if (more <= left) {
-      left -= more;
-      plan.minimum.burst += more;
-      plan.required = cost;
-      plan.sharing = true;
+  const auto largest_burst = [&, above_floors = left](std::size_t i) {
+    return regions_[pool.agents[i].region].floor.burst + above_floors;
+  };
+  const auto reserve = [&](std::size_t i, MilliTokens cost) {
+    RegionPlan& region = regions_[pool.agents[i].region];
+    const MilliTokens from_floor = std::min(cost, region.unused_floor);
+    if (cost - from_floor <= left) {
+      left -= cost - from_floor;
+      region.unused_floor -= from_floor;
+      agents_[i] = {.required = cost, .sharing = true};
+      ++region.sharing;
+      ++sharing_;
     }
   };
   // A cost that can never fit beside the other floors does not wait in the queue.
   const auto waits = [&](std::size_t i) {
     const MilliTokens cost = pool.agents[i].waiting.cost();
-    return cost > 0 && cost <= agents_[i].minimum.burst + above_floors;
+    return cost > 0 && cost <= largest_burst(i);
   };
   // Among agents without a waiting cost, those that have a usable lease keep it.
   const auto rank = [&](std::size_t i) {
@@ -125,125 +134,110 @@ MilliTokens Allocator::ReserveWholeRequests(const Pool& pool) {
   std::ranges::sort(cost_queue_, {}, rank);
   for (const std::size_t i : cost_queue_) {
     if (waits(i)) {
-      reserve(agents_[i], pool.agents[i].waiting.cost());
+      reserve(i, pool.agents[i].waiting.cost());
     }
   }
   // An agent whose large cost has to wait keeps a share for the smaller requests that it admits.
   for (const std::size_t i : cost_queue_) {
-    AgentPlan& plan = agents_[i];
-    if (!plan.sharing && (!waits(i) || pool.agents[i].admits)) {
-      reserve(plan, std::min(OrdinaryCost(pool.agents[i]), plan.minimum.burst + above_floors));
+    if (!agents_[i].sharing && (!waits(i) || pool.agents[i].admits)) {
+      reserve(i, std::min(OrdinaryCost(pool.agents[i]), largest_burst(i)));
     }
   }
-  return left;
+  HF_CHECK(sharing_ > 0, "the first agent in the queue always fits");
 }
 
-void Allocator::SumDemandByRegion(const Pool& pool) {
+void Allocator::EstimateDemand(const Pool& pool) {
   Wide demand = 0;
   bool denied = false;
-  any_starved_ = false;
   // The slowly falling demand estimate applies only while there is enough for everyone.
   for (const Agent& agent : pool.agents) {
     demand += agent.demand.PerSecond(false);
     denied = denied || agent.denied;
-    any_starved_ = any_starved_ || IsStarved(agent);
   }
   const bool contended = denied || demand > pool.size.rate;
   for (std::size_t i = 0; i < pool.agents.size(); ++i) {
-    if (!agents_[i].sharing) {
-      continue;
-    }
     const Agent& agent = pool.agents[i];
-    RegionPlan& region = regions_[agent.region];
-    ++region.sharing;
-    region.demand += agent.demand.PerSecond(contended) + RateForWaitingCost(agent);
-    region.demand = std::min(region.demand, pool.size.rate);
-    if (!any_starved_ || !HasIdleTokens(agent)) {
-      region.peak += std::min(pool.size.burst, agent.peak);
-    }
+    const MilliTokens wanted = agent.demand.PerSecond(contended) + RateForWaitingCost(agent);
+    agents_[i].demand = agents_[i].sharing ? std::min(wanted, pool.size.rate) : 0;
   }
+}
+
+template <typename Want>
+void Allocator::Raise(NestedShare& share, const Want& want) {
+  wants_.clear();
+  for (std::size_t i = 0; i < agents_.size(); ++i) {
+    wants_.push_back(agents_[i].sharing ? want(i) : 0);
+  }
+  share.RaiseTo(wants_);
+}
+
+MilliTokens Allocator::KeepForPot(NestedShare& share) const {
+  const MilliTokens kept = sharing_ < kPotDivisor ? 0 : share.left() / kPotDivisor;
+  share.SetAside(kept);
+  return kept;
+}
+
+void Allocator::ShareRest(const Pool& pool, MilliTokens QuotaSize::*amount, NestedShare& share) {
+  wants_.clear();
+  for (std::size_t i = 0; i < agents_.size(); ++i) {
+    const RegionPlan& region = regions_[pool.agents[i].region];
+    const MilliTokens of_floor = region.sharing == 0 ? region.floor.*amount / region.agents : 0;
+    wants_.push_back(agents_[i].sharing ? kMilliTokensMax : of_floor);
+  }
+  share.RaiseTo(wants_);
 }
 
 void Allocator::ShareRate(const Pool& pool) {
-  claims_.clear();
+  rate_.Reset(pool.size.rate);
   for (std::size_t i = 0; i < regions_.size(); ++i) {
-    const MilliTokens floor = regions_[i].floor.rate;
-    claims_.push_back({pool.regions[i].weight, floor, std::max(floor, regions_[i].demand)});
+    rate_.AddRegion(pool.regions[i].weight, regions_[i].floor.rate);
   }
-  fair_share_.Divide(pool.size.rate, claims_);
+  // Every agent of a region with a floor has a lease, however small.
+  for (const Agent& agent : pool.agents) {
+    const RegionPlan& region = regions_[agent.region];
+    rate_.AddAgent(agent.region, region.floor.rate >= region.agents ? 1 : 0);
+  }
+  Raise(rate_, [&](std::size_t i) { return agents_[i].demand; });
   oversubscribed_ = false;
+  for (std::size_t i = 0; i < agents_.size(); ++i) {
+    oversubscribed_ = oversubscribed_ || rate_.share(i) < agents_[i].demand;
+  }
+  // Spare rate first gives each agent 25 % headroom, and refills the buckets of idle ones.
+  const MilliTokens first = pool.size.rate / kFirstRateDivisor / sharing_;
+  Raise(rate_, [&](std::size_t i) { return agents_[i].demand + agents_[i].demand / 4 + first; });
+  kept_for_pot_.rate = KeepForPot(rate_);
+  ShareRest(pool, &QuotaSize::rate, rate_);
+}
+
+void Allocator::ShareBurst(const Pool& pool) {
+  burst_.Reset(pool.size.burst);
   for (std::size_t i = 0; i < regions_.size(); ++i) {
-    oversubscribed_ = oversubscribed_ || claims_[i].share < regions_[i].demand;
+    burst_.AddRegion(pool.regions[i].weight, regions_[i].floor.burst);
   }
-  // Spare rate first gives each region 25 % headroom. The rest is shared, so that idle regions can
-  // start at once.
-  for (const bool headroom : {true, false}) {
-    if (oversubscribed_) {
-      break;
-    }
-    for (std::size_t i = 0; i < regions_.size(); ++i) {
-      Claim& claim = claims_[i];
-      claim.minimum = claim.share;
-      if (regions_[i].sharing > 0) {
-        const MilliTokens demand = regions_[i].demand;
-        claim.maximum = std::max(claim.share, headroom ? demand + demand / 4 : pool.size.rate);
-      }
-    }
-    fair_share_.Divide(pool.size.rate, claims_);
+  MilliTokens rates = 1;
+  for (std::size_t i = 0; i < agents_.size(); ++i) {
+    burst_.AddAgent(pool.agents[i].region, agents_[i].required);
+    rates += agents_[i].sharing ? rate_.share(i) : 0;
   }
-  for (std::size_t i = 0; i < regions_.size(); ++i) {
-    regions_[i].rate = claims_[i].share;
+  // While others need them, the tokens for first requests are at most half a second of the rate.
+  const MilliTokens first = pool.size.burst / kFirstBurstDivisor / sharing_;
+  const MilliTokens least = std::min(first, pool.size.rate / 2 / sharing_);
+  Raise(burst_,
+        [&](std::size_t i) { return least + std::min(pool.agents[i].peak, rate_.share(i)); });
+  // Without spare rate a small agent has no headroom, so its bucket must absorb all of its noise.
+  const MilliTokens seconds = oversubscribed_ ? kSecondsToLast : 1;
+  for (const MilliTokens kept : {least, first}) {
+    Raise(burst_, [&](std::size_t i) {
+      const Agent& agent = pool.agents[i];
+      return kept + agent.peak * seconds + Deficit(agent, rate_.share(i)) * kSecondsOfDeficit;
+    });
   }
-}
-
-void Allocator::WeighBursts(const Pool& pool) {
-  MilliTokens rates = 0;
-  MilliTokens peaks = 0;
-  std::size_t present = 0;
-  for (const RegionPlan& region : regions_) {
-    if (region.sharing > 0) {
-      rates += region.rate;
-      peaks += region.peak;
-      ++present;
-    }
-  }
-  HF_CHECK(present > 0, "the first agent in the queue always fits");
-  // Half of the burst is shared by rate and half by peak. If the peaks are negligible for this
-  // pool, that half is shared equally.
-  const MilliTokens half = pool.size.burst / 2;
-  const MilliTokens whole = std::max({peaks, pool.size.burst / 20, MilliTokens{1}});
-  const MilliTokens same = Portion(half, whole - peaks, whole) / present;
-  for (RegionPlan& region : regions_) {
-    const MilliTokens by_rate = rates > 0 ? Portion(half, region.rate, rates) : half / present;
-    region.burst = by_rate + Portion(half, region.peak, whole) + same;
-  }
-}
-
-void Allocator::SplitRegions(const Pool& pool) {
-  for (RegionPlan& region : regions_) {
-    region.served = 0;
-  }
-  for (std::size_t i = 0; i < pool.agents.size(); ++i) {
-    AgentPlan& plan = agents_[i];
-    RegionPlan& region = regions_[pool.agents[i].region];
-    plan.target = plan.minimum;
-    if (plan.sharing) {
-      plan.target.rate += EqualPart(region.rate - region.floor.rate, region.sharing, region.served);
-      plan.target.burst = EqualPart(region.burst, region.sharing, region.served);
-      ++region.served;
-    }
-  }
-}
-
-void Allocator::ShareBurst(MilliTokens left) {
-  MilliTokens wanted = 0;
-  for (const AgentPlan& plan : agents_) {
-    wanted += plan.target.burst - std::min(plan.target.burst, plan.minimum.burst);
-  }
-  for (AgentPlan& plan : agents_) {
-    const MilliTokens more = plan.target.burst - std::min(plan.target.burst, plan.minimum.burst);
-    plan.target.burst = plan.minimum.burst + (wanted > 0 ? Portion(left, more, wanted) : 0);
-  }
+  kept_for_pot_.burst = KeepForPot(burst_);
+  // The rest follows the rates, so that all buckets take about equally long to fill.
+  Raise(burst_, [&, left = burst_.left()](std::size_t i) {
+    return burst_.share(i) + Portion(left, rate_.share(i), rates);
+  });
+  ShareRest(pool, &QuotaSize::burst, burst_);
 }
 
 void Allocator::MakeOffers(const Pool& pool) {
@@ -252,26 +246,28 @@ void Allocator::MakeOffers(const Pool& pool) {
   for (std::size_t i = 0; i < pool.agents.size(); ++i) {
     const Agent& agent = pool.agents[i];
     const AgentPlan& plan = agents_[i];
+    const RegionPlan& region = regions_[agent.region];
     const QuotaSize expected = agent.offered.value_or(agent.acknowledged);
     const bool offer_pending = agent.offered.has_value();
     const Tolerance tolerance = ToleranceOf(agent, expected.rate);
-    const RegionPlan& region = regions_[agent.region];
     // The pool could serve this agent, so even a small shortfall would cause needless refusals
     // indefinitely.
-    const bool denies_needlessly = agent.denied && region.rate >= region.demand;
-    rates_.push_back(
-        {agent.acknowledged.rate, expected.rate, plan.target.rate, offer_pending,
-         denies_needlessly || expected.rate < plan.minimum.rate ? Tolerance::kNone : tolerance});
+    const bool denies_needlessly = agent.denied && rate_.share(i) >= plan.demand;
+    // Rounding may cost each agent a thousandth of a token.
+    const bool lacks_floor_rate = region.expected.rate + region.agents <= region.floor.rate;
+    const bool lacks_floor_burst = region.expected.burst + region.agents <= region.floor.burst;
+    rates_.push_back({agent.acknowledged.rate, expected.rate, rate_.share(i), offer_pending,
+                      denies_needlessly || lacks_floor_rate ? Tolerance::kNone : tolerance});
     // While tokens are scarce, only agents that can use more burst get it.
-    const Tolerance burst_tolerance = agent.denied      ? Tolerance::kNormal
-                                      : oversubscribed_ ? Tolerance::kUnlimited
-                                                        : tolerance;
-    bursts_.push_back({agent.acknowledged.burst, expected.burst, plan.target.burst, offer_pending,
-                       expected.burst < plan.minimum.burst ? Tolerance::kNone : burst_tolerance,
-                       plan.required});
+    const bool runs_low = agent.balance / kSecondsToLast < Deficit(agent, expected.rate);
+    const Tolerance burst_tolerance = agent.denied || runs_low ? Tolerance::kNormal
+                                      : oversubscribed_        ? Tolerance::kUnlimited
+                                                               : tolerance;
+    bursts_.push_back({agent.acknowledged.burst, expected.burst, burst_.share(i), offer_pending,
+                       lacks_floor_burst ? Tolerance::kNone : burst_tolerance, plan.required});
   }
-  rebalancer_.Rebalance(pool.size.rate, pool.free.rate, rates_);
-  rebalancer_.Rebalance(pool.size.burst, pool.free.burst, bursts_);
+  rebalancer_.Rebalance(pool.size.rate, pool.free.rate, kept_for_pot_.rate, rates_);
+  rebalancer_.Rebalance(pool.size.burst, pool.free.burst, kept_for_pot_.burst, bursts_);
 
   credits_.assign(pool.agents.size(), 0);
   MilliTokens pot = pool.pot;

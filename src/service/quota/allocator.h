@@ -2,14 +2,17 @@
 // replicated state does the accounting and limits each offer to what is free. The result depends
 // only on the input.
 //
-// Rates follow demand with weighted max-min fairness. A region with little demand gets all it wants
-// and the others share the rest, so a flood of retries cannot take another region's fair share.
-// Bursts follow rates and recent peaks. When one region runs out of tokens while another has idle
-// ones, the tokens move with the burst: the idle lease shrinks, and once its agent has acknowledged
-// that, the other lease grows.
+// Rates follow demand with max-min fairness, among the regions and among the agents of each region.
+// One with little demand gets all it wants and the others share the rest, so a flood of retries
+// cannot take another's fair share. Bursts follow recent peaks and rates. When one agent runs out
+// of tokens while another has idle ones, the tokens move with the burst: the idle lease shrinks,
+// and once its agent has acknowledged that, the other lease grows.
+//
+// That takes four round trips, which a small bucket does not outlast in a surge. So a pool with
+// many agents leaves a part of what nobody needs in the pot, which is only two round trips away.
 //
 // A burst that is smaller than one request admits nothing. If the pool is too small to give every
-// agent a whole request, some agents get only their floor and wait for their turn (Q14).
+// agent a whole request, some agents get nothing beyond a floor and wait for their turn (Q14).
 #pragma once
 
 #include <cstddef>
@@ -20,21 +23,20 @@
 
 #include "common/base/quota_size.h"
 #include "service/quota/demand_estimate.h"
-#include "service/quota/fair_share.h"
+#include "service/quota/nested_share.h"
 #include "service/quota/rebalancer.h"
 
 namespace holdfast::quota {
 
 struct Region {
   std::uint32_t weight = 1;  // At least 1.
-  // The region's guaranteed minimum. It stays free while the region has no agent, so that the first
-  // agent can start at once; omit the region to lend its floor to others. Floors that add up to
-  // more than the pool are scaled down.
+  // The guaranteed minimum of the region's agents together. It stays free while the region has no
+  // agent, so that the first agent can start at once; omit the region to lend its floor to others.
+  // Floors that add up to more than the pool are scaled down.
   QuotaSize floor;
 };
 
-// An agent that holds or requests a lease in the pool. A new agent has size 0. The agents of a
-// region get equal parts of the region's share.
+// An agent that holds or requests a lease in the pool. A new agent has size 0.
 struct Agent {
   std::size_t region = 0;  // An index into Pool::regions.
   QuotaSize acknowledged;
@@ -76,43 +78,46 @@ class Allocator {
  private:
   struct RegionPlan {
     std::size_t agents = 0;
-    std::size_t sharing = 0;  // The agents that get more than their floor.
-    std::size_t served = 0;   // The agents that have received their part so far.
-    MilliTokens demand = 0;
-    MilliTokens peak = 0;
+    std::size_t sharing = 0;  // The agents whose burst covers a whole request.
     QuotaSize floor;
-    MilliTokens rate = 0;
-    MilliTokens burst = 0;  // A weight relative to the other regions.
+    MilliTokens unused_floor = 0;  // The part of the floor's burst that covers no such request.
+    QuotaSize expected;            // The sum of its leases, once all offers are acknowledged.
   };
   struct AgentPlan {
-    QuotaSize minimum;         // The floor, with a burst that is raised to `required`.
     MilliTokens required = 0;  // The cost of the request that the burst is sure to cover.
-    bool sharing = false;
-    QuotaSize target;
+    bool sharing = false;      // It gets more than a part of its region's floor.
+    MilliTokens demand = 0;
   };
 
-  void SplitFloors(const Pool& pool);
+  void PlanRegions(const Pool& pool);
   // Decides which agents share the pool, and sets aside a whole request for each: first for waiting
-  // costs, oldest first. Returns the burst that remains.
-  MilliTokens ReserveWholeRequests(const Pool& pool);
-  void SumDemandByRegion(const Pool& pool);
+  // costs, oldest first.
+  void ReserveWholeRequests(const Pool& pool);
+  void EstimateDemand(const Pool& pool);
   void ShareRate(const Pool& pool);
-  void WeighBursts(const Pool& pool);
-  void SplitRegions(const Pool& pool);
-  void ShareBurst(MilliTokens left);
+  void ShareBurst(const Pool& pool);
+  // Raises the share of each sharing agent towards `want(index)`.
+  template <typename Want>
+  void Raise(NestedShare& share, const Want& want);
+  // Sets aside the pot's part of what is left, and returns it.
+  MilliTokens KeepForPot(NestedShare& share) const;
+  // Hands out all that is left, including the floors that the agents of a region do not need.
+  void ShareRest(const Pool& pool, MilliTokens QuotaSize::*amount, NestedShare& share);
   void MakeOffers(const Pool& pool);
 
-  bool any_starved_ = false;     // Some agent refuses requests and has almost no tokens.
-  bool oversubscribed_ = false;  // Some region's demand exceeds its rate.
+  std::size_t sharing_ = 0;      // The number of agents that share the pool.
+  bool oversubscribed_ = false;  // Some agent's demand exceeds its share of the rate.
+  QuotaSize kept_for_pot_;
   std::vector<RegionPlan> regions_;
   std::vector<AgentPlan> agents_;
-  std::vector<Claim> claims_;
+  std::vector<MilliTokens> wants_;
   std::vector<std::size_t> cost_queue_;
   std::vector<LeaseChange> rates_;
   std::vector<LeaseChange> bursts_;
   std::vector<MilliTokens> credits_;
   std::vector<Offer> offers_;
-  FairShare fair_share_;
+  NestedShare rate_;
+  NestedShare burst_;
   Rebalancer rebalancer_;
 };
 

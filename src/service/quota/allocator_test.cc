@@ -108,13 +108,18 @@ class PoolModel {
     ADD_FAILURE() << "the leases keep changing under steady demand";
   }
 
-  // Returns one agent's equal part of its region's floor.
-  QuotaSize Floor(std::size_t i) const {
-    const auto same = static_cast<MilliTokens>(
-        std::count_if(agents_.begin(), agents_.end(),
-                      [&](const Agent& agent) { return agent.region == agents_[i].region; }));
-    const QuotaSize floor = regions_[agents_[i].region].floor;
-    return {floor.rate / same, floor.burst / same};
+  // Checks that the agents of each region together have its floor, apart from rounding.
+  void CheckFloors() const {
+    for (const Agent& any : agents_) {
+      QuotaSize sum;
+      for (const Agent& agent : agents_) {
+        sum.rate += agent.region == any.region ? agent.acknowledged.rate : 0;
+        sum.burst += agent.region == any.region ? agent.acknowledged.burst : 0;
+      }
+      const QuotaSize floor = regions_[any.region].floor;
+      EXPECT_GE(sum.rate + agents_.size(), floor.rate - floor.rate / 500);
+      EXPECT_GE(sum.burst + agents_.size(), floor.burst - floor.burst / 500);
+    }
   }
 
  private:
@@ -132,9 +137,11 @@ class PoolModel {
     ASSERT_LE(offer.credit, std::min(burst, pot_));
     pot_ -= offer.credit;
     unfilled_ += burst - offer.credit;
-    const QuotaSize floor = Floor(offer.agent);
-    EXPECT_GE(offer.size.rate, std::min(floor.rate, agent.acknowledged.rate));
-    EXPECT_GE(offer.size.burst, std::min(floor.burst, agent.acknowledged.burst));
+    if (std::ranges::count(agents_, agent.region, &Agent::region) == 1) {
+      const QuotaSize floor = regions_[agent.region].floor;
+      EXPECT_GE(offer.size.rate, std::min(floor.rate, agent.acknowledged.rate));
+      EXPECT_GE(offer.size.burst, std::min(floor.burst, agent.acknowledged.burst));
+    }
   }
 
   QuotaSize size_;
@@ -181,13 +188,46 @@ TEST_F(AllocatorTest, AFloodTakesNobodysFairShare) {
   EXPECT_THAT(Rates(), testing::ElementsAre(300'000, 160'000, 40'000));
 }
 
-TEST_F(AllocatorTest, AgentsOfARegionShareEqually) {
+TEST_F(AllocatorTest, ARegionsShareFollowsTheDemandOfItsAgents) {
   model_.Join(0);
-  model_.Demand(0, 400'000, true);
-  model_.Demand(1, 400'000, true);
-  model_.Demand(2, 400'000, true);
+  model_.Join(0);
+  for (const std::size_t flooded : {0U, 1U, 2U}) {
+    model_.Demand(flooded, 400'000, true);
+  }
+  model_.Demand(3, 30'000, true);
   model_.Converge();
-  EXPECT_THAT(Rates(), testing::ElementsAre(83'333, 166'666, 166'666, 83'333));
+  EXPECT_THAT(Rates(), testing::ElementsAre(136'665, 166'666, 166'666, 30'000, 1));
+  EXPECT_GE(model_.agent(4).balance, 50'000u) << "an idle agent keeps tokens for first requests";
+  model_.Demand(4, 400'000, true);
+  model_.Converge();
+  EXPECT_THAT(Rates(), testing::ElementsAre(68'333, 166'666, 166'666, 30'000, 68'333));
+}
+
+TEST(AllocatorFloors, AFloorGoesToTheAgentThatNeedsIt) {
+  PoolModel model(kSize, {{1, {400'000, 0}}, {1, {}}});
+  for (const std::size_t region : {0U, 0U, 1U}) {
+    model.Join(region);
+  }
+  model.Demand(0, 500'000, true);
+  model.Demand(2, 500'000, true);
+  model.Converge();
+  EXPECT_EQ(model.agent(0).acknowledged.rate, 399'999u);
+}
+
+TEST(AllocatorPot, AQuietPoolOfManyAgentsKeepsTokensForASurge) {
+  PoolModel model(kSize, {Region{}});
+  for (int i = 0; i < 8; ++i) {
+    model.Join(0);
+    model.Converge();
+  }
+  const MilliTokens pot = model.pot();
+  EXPECT_GE(pot, kSize.burst / 8);
+  EXPECT_LT(model.Counted().rate, kSize.rate * 7 / 8) << "the pot refills at the free rate";
+  const MilliTokens balance = model.agent(0).balance;
+  model.agent(0).peak = kSize.burst / 2;
+  model.Propose();
+  model.Acknowledge(0);
+  EXPECT_EQ(model.agent(0).balance, balance + pot) << "before the others have given anything";
 }
 
 TEST_F(AllocatorTest, TheFloorOfAnAbsentRegionStaysFree) {
@@ -203,7 +243,7 @@ TEST_F(AllocatorTest, TheFloorOfAnAbsentRegionStaysFree) {
 
 TEST_F(AllocatorTest, IdleTokensMoveToAStarvedRegion) {
   model_.Converge();
-  model_.Demand(0, 500'000, true);
+  model_.Demand(0, 1'000'000, true);
   model_.Propose();
   EXPECT_FALSE(model_.agent(0).offered) << "nothing is free yet";
   EXPECT_EQ(model_.agent(1).offered, kRegion.floor);
@@ -277,10 +317,7 @@ TEST_P(RandomPool, NeverOffersMoreThanIsFree) {
   model.Converge();
   EXPECT_LE(model.Counted().rate, model.size().rate);
   EXPECT_LE(model.Counted().burst, model.size().burst);
-  for (std::size_t i = 0; i < model.agents(); ++i) {
-    EXPECT_GE(model.agent(i).acknowledged.rate, model.Floor(i).rate);
-    EXPECT_GE(model.agent(i).acknowledged.burst, model.Floor(i).burst);
-  }
+  model.CheckFloors();
 }
 
 // No region gets clearly less than another, unless that covers its demand.

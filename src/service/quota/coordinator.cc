@@ -176,7 +176,7 @@ void Coordinator::AssumeDemands(const std::string& name_space, const core::PoolV
       Demand& demand = known->second;
       demand.region = lease.region;
       demand.estimate.Update(size.rate, Duration::zero(), kMilliTokensMax);
-      demand.last = {.pool = view.pool, .rate = size.rate, .peak = size.burst};
+      demand.last = {.pool = view.pool, .rate = size.rate, .peak = size.rate};
       demand.reported_at = now;
       // If the agent's next report omits the pool, its demand drops to zero.
       reported_pools_[Key(name_space, lease.agent)].insert(view.pool);

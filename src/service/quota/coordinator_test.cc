@@ -104,6 +104,13 @@ TEST_F(CoordinatorTest, ANewLeaderKeepsLeasesUntilTheirAgentsReport) {
   EXPECT_EQ(RateOf("b"), 0U) << "it has reported no demand";
 }
 
+TEST_F(CoordinatorTest, ANewLeaderTakesNoLargeBurstForASurge) {
+  view_.spec.limit = view_.in_force = {10'000, 1'000'000};
+  view_.leases = {LeaseOf("a", {5'000, 500'000}), LeaseOf("b", {5'000, 500'000})};
+  Report("a", {{.pool = "p", .rate = 5'000, .peak = 5'000, .balance = 500'000}});
+  EXPECT_FALSE(coordinator_.DecideOffers("default", view_, kNow).has_value());
+}
+
 TEST_F(CoordinatorTest, APoolThatAReportOmitsHasNoDemand) {
   Report("a", {{.pool = "p", .rate = 50'000, .denied = true}});
   EXPECT_EQ(coordinator_.TakePoolQueries(9).size(), 1U);

@@ -12,10 +12,9 @@ namespace holdfast::quota {
 // smoothed.
 class DemandEstimate {
  public:
-  // Adds a report. `offered` is the tokens per second that were requested in the agent's last
-  // measuring window, whether admitted or refused, with retries discounted. That window must be
-  // short (half a second), or it hides part of a change in load. `passed` is the time since the
-  // previous report. `rate` is the pool's rate, which caps the estimate.
+  // Adds a report. `offered` is the tokens per second that the agent has measured, whether admitted
+  // or refused (Q17). `passed` is the time since the previous report. `rate` is the pool's rate,
+  // which caps the estimate.
   void Update(MilliTokens offered, Duration passed, MilliTokens rate);
 
   // Returns the estimate. `contended` means that some agent of the pool refuses requests or soon

@@ -13,6 +13,8 @@ namespace {
 constexpr MilliTokens kSmallestOfferDivisor = 8;
 // A shortfall below this fraction (1/N) of the target is always ignored.
 constexpr MilliTokens kNegligibleDivisor = 500;
+// The pot may be short by this fraction (1/N) of the pool.
+constexpr MilliTokens kPotToleranceDivisor = 16;
 
 bool FallsShort(const LeaseChange& change, MilliTokens total) {
   if (change.expected >= change.target) {
@@ -39,18 +41,21 @@ bool FallsShort(const LeaseChange& change, MilliTokens total) {
 
 }  // namespace
 
-void Rebalancer::Rebalance(MilliTokens total, MilliTokens free, std::vector<LeaseChange>& changes) {
+void Rebalancer::Rebalance(MilliTokens total, MilliTokens free, MilliTokens keep_free,
+                           std::vector<LeaseChange>& changes) {
   for (LeaseChange& change : changes) {
     change.next = change.expected;
   }
-  Shrink(total, free, changes);
+  Shrink(total, free, keep_free, changes);
   Grow(total, free, changes);
 }
 
-void Rebalancer::Shrink(MilliTokens total, MilliTokens free, std::vector<LeaseChange>& changes) {
+void Rebalancer::Shrink(MilliTokens total, MilliTokens free, MilliTokens keep_free,
+                        std::vector<LeaseChange>& changes) {
   shrinking_.clear();
   Wide leased = 0;
-  Wide missing = 0;
+  // The pot has a tolerance too.
+  Wide missing = free + total / kPotToleranceDivisor < keep_free ? keep_free : 0;
   // What pending offers will free is not included, since an unreachable agent frees nothing for a
   // while.
   Wide available = free;

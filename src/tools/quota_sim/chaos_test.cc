@@ -117,10 +117,10 @@ TEST(Chaos, TracesAreTheRecordedOnes) {
   for (std::uint64_t seed = 1; seed <= 8; ++seed) {
     traces.push_back(RunWithAllFaults(seed).trace);
   }
-  EXPECT_THAT(traces, testing::ElementsAre(6984914247414790201U, 13854173510449039312U,
-                                           17394151266169223246U, 17797436981334347986U,
-                                           12088529048206169700U, 17847184354892626075U,
-                                           1960605031003889126U, 7544388544900191737U));
+  EXPECT_THAT(traces, testing::ElementsAre(14894019710957641215U, 3491472222493363769U,
+                                           6503541521839002253U, 11387123719547628759U,
+                                           9041641594825627965U, 9852219447353249324U,
+                                           14410353206066487734U, 16247291907582332745U));
 }
 
 #ifdef HOLDFAST_PLANTED_BUGS

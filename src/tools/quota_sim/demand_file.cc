@@ -13,6 +13,7 @@
 #include <fmt/format.h>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "common/base/text_file.h"
 #include "common/csv/cell.h"
 #include "common/csv/reader.h"
@@ -31,6 +32,7 @@ constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 enum Column : std::size_t { kSecond, kRegion, kKey, kRequests };
 constexpr std::size_t kColumns = 4;
 constexpr std::array<const char*, kColumns> kNames{"second", "region", "key", "requests"};
+constexpr const char* kAgent = "agent";
 
 // Returns the column that a header name stands for, if it is known.
 std::optional<Column> ColumnNamed(std::string_view name) {
@@ -84,6 +86,9 @@ class Reader {
   // passed.
   std::int64_t AddDay(std::int64_t second, std::uint32_t region);
   Status Finish();
+  const char* NameOf(Column column) const {
+    return column == kKey && needs_.agent ? kAgent : kNames[column];
+  }
   Error FieldError(Column column, std::string_view value, const std::string& limit,
                    const std::string& why) const;
 
@@ -111,8 +116,8 @@ class Reader {
 Error Reader::FieldError(Column column, std::string_view value, const std::string& limit,
                          const std::string& why) const {
   return InvalidArgument(
-      kNames[column], limit,
-      fmt::format("line {}: {} \"{}\" {}", line_, kNames[column], value.substr(0, 40), why));
+      NameOf(column), limit,
+      fmt::format("line {}: {} \"{}\" {}", line_, NameOf(column), value.substr(0, 40), why));
 }
 
 Result<Demand> Reader::Read(std::string_view text) {
@@ -204,6 +209,8 @@ bool Reader::PlaceNamedColumns(const Fields& fields) {
     const auto column = ColumnNamed(fields[i]);
     if (column && !found[*column] && (column != kKey || needs_.key)) {
       found[*column] = i;
+    } else if (needs_.agent && !found[kKey] && absl::EqualsIgnoreCase(fields[i], kAgent)) {
+      found[kKey] = i;
     }
   }
   const std::vector<Column> needed = ExpectedColumns(needs_.region);
@@ -271,7 +278,7 @@ Status Reader::CheckFieldCount(const Fields& fields) const {
   const auto* missing = std::find_if(positions_.begin(), positions_.end() - 1,
                                      [&](const auto& place) { return place >= fields.size(); });
   return InvalidArgument(
-      kNames[static_cast<std::size_t>(missing - positions_.begin())],
+      NameOf(static_cast<Column>(missing - positions_.begin())),
       ListColumns(positions_[kRegion].has_value()),
       fields.size() == expected
           ? fmt::format("line {}: there is a value in a column that is empty in the first row",

@@ -1,6 +1,6 @@
 // Reads recorded demand for `holdfast quota simulate`: a CSV file whose rows each hold a second, a
-// region, possibly a key, and a number of requests. docs/reference/cli.md lists the accepted
-// variants.
+// region, possibly a key or an agent, and a number of requests. docs/reference/cli.md lists the
+// accepted variants.
 #pragma once
 
 #include <cstddef>
@@ -25,6 +25,8 @@ inline constexpr std::uint64_t kDemandRequestsMax = 1'000'000'000;  // Per row.
 struct DemandNeeds {
   bool region = true;  // If false, the column is optional.
   bool key = false;    // If false, a key column is ignored.
+  // If true, an optional column named "agent" is read in place of the key.
+  bool agent = false;
   std::uint32_t seconds_max = kDemandSecondsMax;
   std::string default_region{};  // The region of a row that names none, if the column is optional.
 };
@@ -41,7 +43,7 @@ struct Demand {
 
   // Sorted by name. Rows without a region belong to DemandNeeds::default_region.
   std::vector<std::string> regions;
-  // In the order of their first rows. Without DemandNeeds::key there is one empty key.
+  // In the order of their first rows. Without a column for them there is one empty key.
   std::vector<std::string> keys;
   // The line on which each region first appears, from 1.
   std::vector<std::size_t> first_lines;

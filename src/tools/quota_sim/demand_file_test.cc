@@ -144,5 +144,17 @@ TEST(DemandFile, HasBounds) {
   EXPECT_EQ(Rows(text).substr(0, 50), "line 1000001: there are more than 1000000 rows; ag");
 }
 
+TEST(DemandFile, AColumnOfAgentsIsOptional) {
+  const DemandNeeds needs{.agent = true};
+  const auto demand =
+      ParseDemand("second,user,Agent,region,requests\n0,u,x,eu,1\n0,u,y,eu,2\n", needs);
+  ASSERT_TRUE(demand.ok());
+  EXPECT_EQ(demand->keys, (std::vector<std::string>{"x", "y"}));
+  EXPECT_EQ(demand->rows.size(), 2);
+  EXPECT_EQ(ParseDemand("0,eu,1\n", needs)->keys.size(), 1);
+  EXPECT_EQ(ParseDemand("second,region,agent,requests\n0,eu,#N/A,1\n", needs).error().field,
+            "agent");
+}
+
 }  // namespace
 }  // namespace holdfast::quota_sim

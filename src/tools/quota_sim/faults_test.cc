@@ -79,6 +79,17 @@ TEST_F(Faults, RateFollowsDemandWithoutNotifications) {
   RecordProperty("slowest_ms", static_cast<int>(ToMillis(slowest)));
 }
 
+// The stream of notifications comes back later than the renewals do.
+TEST_F(Faults, AnAgentThatWasCutOffGetsItsShareWithoutNotifications) {
+  SetLoads(run_, 400, 50, 50);
+  run_.Run(Seconds(60));
+  run_.link(kA) = {.cut = true, .notifies = false};
+  run_.Run(Seconds(20));
+  run_.link(kA).cut = false;
+  run_.RunUntil([&] { return run_.pool().leases.size() == 3; }, kLease);
+  EXPECT_LE(run_.RunUntil([&] { return run_.size(kA).rate >= Tokens(380); }, kLease), Millis(700));
+}
+
 // A duplicate acknowledgement frees nothing twice, and a duplicate offer brings no tokens.
 TEST_F(Faults, DuplicateMessagesChangeNothing) {
   Options options = ThreeRegions();

@@ -10,6 +10,7 @@
 
 #include "service/core/quota/messages.h"
 #include "tools/quota_sim/demand_file.h"
+#include "tools/quota_sim/demand_player.h"
 
 namespace holdfast::quota_sim {
 
@@ -47,17 +48,22 @@ struct Replay {
   std::vector<ReplayTotals> regions;  // In the order of the pool's regions.
   std::uint32_t point_seconds = 1;
   std::vector<std::vector<Point>> points;  // At most 1,000 points for each region.
+  std::uint64_t commands = 0;  // The log entries that the agents and the coordinator caused.
 };
 
 // Replays the demand. The pool must be valid and must list every region of the demand. It starts
-// with leases in place and a full burst. The requests of a second arrive evenly within it.
-Replay Play(const core::PoolSpec& spec, const Demand& demand);
+// with leases in place and a full burst.
+Replay Play(const core::PoolSpec& spec, const Demand& demand, const Conditions& conditions = {});
+
+// Returns what a single bucket for all regions would refuse, which is a lower bound for any split.
+MilliTokens RefusedByOneBucket(const Demand& demand, QuotaSize size);
 
 // Returns the lowest round rate at which the pool refuses at most `thousandths` of the demand.
 // Returns nothing if even four times the rate that a single bucket would need is too low, which
-// means that the burst or the regions are the obstacle.
+// means that the burst or the regions are the obstacle. Partitions are left out, since no rate
+// makes up for them.
 std::optional<MilliTokens> FindRate(const core::PoolSpec& spec, const Demand& demand,
-                                    std::uint32_t thousandths);
+                                    std::uint32_t thousandths, Conditions conditions = {});
 
 // What a plot says about the limit.
 struct PlotLabels {

@@ -124,7 +124,7 @@ constexpr std::array<std::array<MilliTokens, 3>, 9> kSteadyLoads{{{100, 50, 0},
 TEST_F(Shares, SteadyDemandMovesNothing) {
   for (const auto& [a, b, c] : kSteadyLoads) {
     SetLoads(run_, a, b, c);
-    run_.Run(Seconds(120));
+    run_.Run(Seconds(720));  // The smallest excess takes 600 s to spend the burst.
     const std::uint64_t before = run_.offers();
     run_.Run(Seconds(120));
     EXPECT_EQ(run_.offers(), before) << a << " " << b << " " << c;

@@ -1,4 +1,4 @@
-// One region's agent in the quota simulator. It runs the real LeaseManager and Bucket, and
+// An agent in the quota simulator. It runs the real LeaseManager and Bucket, and
 // generates the requests that take tokens from them. All times in its interface are true time.
 #pragma once
 

@@ -49,11 +49,12 @@ core::Outcome SimulatedService::Apply(core::CommandBody&& body, BootTime true_ti
   return std::move(applied_.outcomes[0]);
 }
 
-bucket::RenewResponse SimulatedService::Renew(const std::string& agent,
+bucket::RenewResponse SimulatedService::Renew(const std::string& agent, const std::string& region,
                                               const bucket::RenewRequest& renew,
                                               const std::vector<quota::DemandReport>& demand,
                                               BootTime true_time) {
-  core::RenewQuota command{agent, agent, renew.start, renew.seq == 1, {}};
+  ++commands_;
+  core::RenewQuota command{agent, region, renew.start, renew.seq == 1, {}};
   for (const bucket::Acknowledgement& receipt : renew.acknowledged) {
     command.receipts.push_back({receipt.pool, receipt.epoch, receipt.cut});
   }
@@ -65,7 +66,7 @@ bucket::RenewResponse SimulatedService::Renew(const std::string& agent,
     for (const core::QuotaOffer& offer : renewed->offers) {
       response.offers.push_back(OfferOf(offer));
     }
-    coordinator_.RecordDemand(kNameSpace, agent, agent, demand, time_);
+    coordinator_.RecordDemand(kNameSpace, agent, region, demand, time_);
   } else {
     response.expired = true;
   }
@@ -120,6 +121,7 @@ void SimulatedService::Decide(BootTime true_time) {
       if (!offer.has_value()) {
         continue;
       }
+      ++commands_;
       const core::Outcome outcome = Apply(std::move(*offer), true_time);
       for (const auto& [agent, offered] : std::get<core::QuotaOffered>(outcome).offers) {
         offered_.push_back(agent);

@@ -24,8 +24,9 @@ class SimulatedService {
                    std::int32_t clock_error, BootTime true_time);
 
   void Set(const core::PoolSpec& spec, BootTime true_time);
-  // Handles a renewal. `agent` is also the name of the agent's region.
-  bucket::RenewResponse Renew(const std::string& agent, const bucket::RenewRequest& renew,
+  // Handles a renewal.
+  bucket::RenewResponse Renew(const std::string& agent, const std::string& region,
+                              const bucket::RenewRequest& renew,
                               const std::vector<quota::DemandReport>& demand, BootTime true_time);
   // Advances the state time, so that leases expire.
   void Tick(BootTime true_time);
@@ -41,6 +42,8 @@ class SimulatedService {
   // Returns the pool's state after the most recent call.
   const core::PoolView& pool() const { return pool_; }
   std::uint64_t offers() const { return offers_; }
+  // Returns how many renewals and resizing commands a real service would have written to its log.
+  std::uint64_t commands() const { return commands_; }
   // Returns the agents that were offered something since the last call.
   std::vector<std::string> TakeOffered() { return std::exchange(offered_, {}); }
 
@@ -56,6 +59,7 @@ class SimulatedService {
   core::PoolView pool_;
   std::vector<std::string> offered_;
   std::uint64_t offers_ = 0;
+  std::uint64_t commands_ = 0;
   std::uint64_t index_ = 0;
   std::uint64_t epoch_ = 0;
   Timestamp time_{};

@@ -22,11 +22,15 @@ Simulation::Simulation(const Options& options)
       next_tick_(now_ + kTickInterval),
       service_(options.spec, options.feature_level, options.service_clock_error, now_),
       bound_(service_.pool().in_force) {
-  for (const core::PoolRegion& region : options.spec.regions) {
-    const std::size_t i = agents_.size();
+  for (std::size_t region = 0; region < options.spec.regions.size(); ++region) {
+    const std::size_t agents = region < options.agents.size() ? options.agents[region] : 1;
+    regions_.insert(regions_.end(), agents, options.spec.regions[region].name);
+  }
+  for (std::size_t i = 0; i < regions_.size(); ++i) {
     const std::int32_t error = i < options.clock_errors.size() ? options.clock_errors[i] : 0;
     const bucket::LeaseManagerOptions leases{.idle_after = options.idle_after, .seed = random_()};
-    agents_.push_back(std::make_unique<SimulatedAgent>(region.name, error, leases, now_));
+    agents_.push_back(
+        std::make_unique<SimulatedAgent>(fmt::format("agent-{}", i), error, leases, now_));
     links_.push_back(options.link);
   }
 }
@@ -107,24 +111,24 @@ void Simulation::Serve(BootTime to) {
   now_ = to;
 }
 
-void Simulation::Poll(std::size_t region) {
-  SimulatedAgent& agent = *agents_[region];
+void Simulation::Poll(std::size_t index) {
+  SimulatedAgent& agent = *agents_[index];
   const auto renew = agent.Poll(now_);
   if (renew.has_value()) {
-    Send(region, [this, region, renew = *renew, demand = agent.MakeDemandReport(*renew, now_)] {
-      OnRenewal(region, renew, demand);
+    Send(index, [this, index, renew = *renew, demand = agent.MakeDemandReport(*renew, now_)] {
+      OnRenewal(index, renew, demand);
     });
   }
 }
 
-void Simulation::OnRenewal(std::size_t region, const bucket::RenewRequest& renew,
+void Simulation::OnRenewal(std::size_t index, const bucket::RenewRequest& renew,
                            const std::vector<quota::DemandReport>& demand) {
   if (!up_) {
     return;
   }
   const bucket::RenewResponse response =
-      service_.Renew(agents_[region]->name(), renew, demand, now_);
-  Send(region, [this, region, response] { agents_[region]->OnResponse(response, now_); });
+      service_.Renew(agents_[index]->name(), regions_[index], renew, demand, now_);
+  Send(index, [this, index, response] { agents_[index]->OnResponse(response, now_); });
   NotifyOfferedAgents();
 }
 
@@ -138,8 +142,8 @@ void Simulation::NotifyOfferedAgents() {
   }
 }
 
-void Simulation::Send(std::size_t region, const std::function<void()>& arrive) {
-  const Link& link = links_[region];
+void Simulation::Send(std::size_t index, const std::function<void()>& arrive) {
+  const Link& link = links_[index];
   const auto up_to = [this](Duration most) {
     return most == Duration{} ? most
                               : Duration(static_cast<std::int64_t>(
@@ -149,8 +153,8 @@ void Simulation::Send(std::size_t region, const std::function<void()>& arrive) {
     return percent > 0 && random_() % 100 < percent;
   };
   const auto put = [&](Duration later) {
-    arriving_.At(now_ + later, [this, region, arrive] {
-      if (!links_[region].cut) {
+    arriving_.At(now_ + later, [this, index, arrive] {
+      if (!links_[index].cut) {
         arrive();
       }
     });

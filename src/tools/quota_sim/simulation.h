@@ -1,5 +1,5 @@
 // The quota simulator: one pool in virtual time. It runs the real replicated state and coordinator,
-// and a real LeaseManager and Bucket in each region. Links delay, lose and duplicate messages,
+// and a real LeaseManager and Bucket in each agent. Links delay, lose and duplicate messages,
 // clocks drift, and processes die. It has one thread and no I/O, and the same options and calls
 // give the same run.
 //
@@ -28,7 +28,7 @@
 
 namespace holdfast::quota_sim {
 
-// The network between one region and the service, in both directions.
+// The network between one agent and the service, in both directions.
 struct Link {
   Duration delay = Millis(40);
   Duration jitter{};           // The largest extra delay.
@@ -42,8 +42,10 @@ struct Link {
 
 struct Options {
   core::PoolSpec spec;
+  // The number of agents in each region. Missing entries are 1.
+  std::vector<std::size_t> agents;
   Link link;
-  // Each region's clock error in millionths. Missing entries are 0.
+  // Each agent's clock error in millionths. Missing entries are 0.
   std::vector<std::int32_t> clock_errors;
   std::int32_t service_clock_error = 0;
   std::uint32_t feature_level = core::kStrictRulesLevel;
@@ -58,9 +60,9 @@ class Simulation {
   // The pool must pass core::Check().
   explicit Simulation(const Options& options);
 
-  // Regions are numbered in name order.
-  SimulatedAgent& agent(std::size_t region) { return *agents_[region]; }
-  Link& link(std::size_t region) { return links_[region]; }
+  // Agents are numbered region by region, and regions in name order.
+  SimulatedAgent& agent(std::size_t index) { return *agents_[index]; }
+  Link& link(std::size_t index) { return links_[index]; }
   void SetPool(const core::PoolSpec& spec) { service_.Set(spec, now_); }
   // Stops the service, so that no renewal gets a response.
   void Stop() { up_ = false; }
@@ -76,11 +78,12 @@ class Simulation {
   Duration RunUntil(const std::function<bool()>& done, Duration limit);
 
   BootTime now() const { return now_; }
-  // Returns the size that the region is using now.
-  QuotaSize size(std::size_t region) const { return agents_[region]->Size(now_); }
+  // Returns the size that the agent is using now.
+  QuotaSize size(std::size_t index) const { return agents_[index]->Size(now_); }
   Counts total() const;
   const core::PoolView& pool() const { return service_.pool(); }
   std::uint64_t offers() const { return service_.offers(); }
+  std::uint64_t commands() const { return service_.commands(); }
   // Returns all tokens in buckets and in the pot.
   MilliTokens tokens() const;
   MilliTokens worst_burst() const { return bound_.worst_burst(); }
@@ -90,11 +93,11 @@ class Simulation {
  private:
   BootTime NextMoment(BootTime end) const;
   void Serve(BootTime to);
-  void Poll(std::size_t region);
-  void OnRenewal(std::size_t region, const bucket::RenewRequest& renew,
+  void Poll(std::size_t index);
+  void OnRenewal(std::size_t index, const bucket::RenewRequest& renew,
                  const std::vector<quota::DemandReport>& demand);
   void NotifyOfferedAgents();
-  void Send(std::size_t region, const std::function<void()>& arrive);
+  void Send(std::size_t index, const std::function<void()>& arrive);
   void CheckInvariants();
   void RecordViolation(const std::string& rule);
 
@@ -105,6 +108,7 @@ class Simulation {
   bool up_ = true;
   SimulatedService service_;
   std::vector<std::unique_ptr<SimulatedAgent>> agents_;
+  std::vector<std::string> regions_;  // The region of each agent.
   std::vector<Link> links_;
   // The virtual-time queue: the messages in flight, by arrival time.
   sim::Scheduler arriving_{now_};

@@ -45,6 +45,28 @@ class QuotaSimulate(harness.TestCase):
         again = self.simulate(EXAMPLE, *POOL[2:], "--rate", f"{enough / 1000}/s")
         self.assertRegex(again.out, r"(?m)^refused +0 \(0.00 %\)$")
 
+    def test_agents_a_round_trip_and_a_partition(self) -> None:
+        path = self.write("second,region,agent,requests\n" + "".join(
+            f"{second},eu,busy,400\n{second},eu,quiet,20\n{second},us,,30\n" for second in range(60)))
+        words = (path, *POOL, "--round-trip", "150ms", "--seed", "7", "-o", "json")
+        whole = self.simulate(*words).json
+        self.assertEqual((whole["asked_milli"], whole["refused_milli"]), (27_000_000, 0))
+        self.assertLess(whole["commands"], 3 * 60)
+        self.assertEqual(self.simulate(*words).json, whole)
+        cut = self.simulate(*words, "--partition", "us=10-40").json
+        eu, us = cut["regions"]
+        self.assertEqual((eu["refused_milli"], cut["one_bucket_refused_milli"]), (0, 0))
+        self.assertTrue(20_000 <= us["longest_ms"] <= 27_000, "from the end of its lease until it has a new one")
+
+    def test_wrong_conditions_are_named(self) -> None:
+        good = self.write("0,eu,1\n")
+        for partition in ("eu", "eu=5", "eu=9-3", "eu=a-b", "1-2", "asia=1-2"):
+            self.assert_error(self.simulate(good, *POOL, "--partition", partition, "-o", "json"), 64, field="partition")
+        self.assert_error(self.simulate(good, *POOL, "--round-trip", "1m", "-o", "json"), 64, field="round-trip")
+        self.assert_error(self.simulate(good, "--limit", "5/h", "--seed", "1", "-o", "json"), 64, field="mode")
+        crowd = self.write("second,region,agent,requests\n" + "".join(f"0,eu,{agent},1\n" for agent in range(256)))
+        self.assert_error(self.simulate(crowd, *POOL, "-o", "json"), 64, field="agent", contains="257 agents")
+
     def test_a_shadow_refuses_nothing(self) -> None:
         self.assertRegex(self.simulate(EXAMPLE, *POOL, "--shadow").out, r"(?m)^refused +would be [1-9]")
 
