@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 
 const MAX_COMPRESSED_BYTES = 200_000;
-const LIBRARIES = ["preact", "uplot"];
+const LIBRARIES = ["@noble/hashes", "preact", "uplot"];
 
 const sources = fileURLToPath(new URL("src", import.meta.url));
 const esbuild = createRequire(join(process.cwd(), "package.json"))("esbuild");

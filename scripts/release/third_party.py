@@ -13,7 +13,7 @@ from release.build import CHECKOUT, Build, ReleaseError, run
 from release.etcd import NAME, Etcd, architecture
 
 # esbuild is a dependency of the console too, but none of its code is in the bundle.
-CONSOLE_LIBRARIES = ("preact", "uplot")
+CONSOLE_LIBRARIES = ("@noble/hashes", "preact", "uplot")
 NOTICE = """This folder has the copyright notices and licences of the third-party code in this release of Holdfast.
 The notices of Debian's packages refer to /usr/share/common-licenses, of which common-licenses/ is a copy.
 
@@ -72,7 +72,8 @@ def compiled_in(build: Build, bundled: set[Package]) -> set[Package]:
     for name in CONSOLE_LIBRARIES:
         folder = build.folder / "console/node_modules" / name
         version = json.loads((folder / "package.json").read_text("utf-8"))["version"]
-        packages.add(Package(name, version, f"pkg:npm/{name}@{version}", f"{name}={version}", folder / "LICENSE"))
+        purl = f"pkg:npm/{urllib.parse.quote(name)}@{version}"
+        packages.add(Package(name, version, purl, f"{name}={version}", folder / "LICENSE"))
     return packages
 
 
@@ -83,7 +84,7 @@ def add_licences(folder: pathlib.Path, packages: set[Package]) -> None:
         (folder / "README").write_text(NOTICE, "utf-8")
     with (folder / "README").open("a", encoding="utf-8") as notice:
         for source, licence in sorted({package.source: package.licence for package in sorted(packages)}.items()):
-            shutil.copyfile(licence, folder / (source.partition("=")[0] + ".txt"))
+            shutil.copyfile(licence, folder / (source.partition("=")[0].lstrip("@").replace("/", "-") + ".txt"))
             notice.write(source + "\n")
 
 
