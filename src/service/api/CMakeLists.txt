@@ -5,7 +5,7 @@ holdfast_module(api
           lock_table.cc problem.cc quota_table.cc recovery_table.cc region_table.cc resp_locks.cc
           resp_sessions.cc run_table.cc session_table.cc table.cc
   DEPS api_json auth base core engine observe proto quota rights
-  LIBS absl::strings fmt::fmt
+  LIBS absl::flat_hash_map absl::strings fmt::fmt
   TESTS alarms_test.cc auth_test.cc convert_test.cc table_test.cc
   TEST_LABELS unit threaded)
 target_compile_definitions(holdfast_api PRIVATE HOLDFAST_VERSION="${PROJECT_VERSION}")

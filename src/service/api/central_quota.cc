@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/container/flat_hash_map.h"
 #include "holdfast/v1/central_quota.pb.h"
 #include "service/api/any_verb.h"
 #include "service/api/fields.h"
@@ -45,8 +46,7 @@ void WriteTakeResult(const core::TakeResult& result, v1::TakeResult& out) {
 // Agents of release 0.2.0 reject a whole response, with the results of other pools, if one of its
 // definitions has a limit of 0. So that is sent as the smallest limit, and each result has the real
 // one.
-void WritePoolOfResult(const core::TakeResult& result, v1::LimitSpec& out) {
-  const core::LimitSpec& spec = result.pool_spec.has_value() ? *result.pool_spec : result.spec;
+void WritePoolDefinition(const core::LimitSpec& spec, v1::LimitSpec& out) {
   WriteLimitSpec(spec, out);
   if (spec.IsZero()) {
     out.set_tokens(kOneToken);
@@ -273,12 +273,23 @@ Status WriteTake(const v1::TakeRequest& request, engine::Reply& reply, v1::TakeR
     return UnexpectedReply("Take");
   }
   response.set_admitted((*taken)->Succeeded());
+  // The definition that the response has for each pool. A later line may have changed a pool.
+  absl::flat_hash_map<std::string_view, const core::LimitSpec*> sent;
   for (const core::TakeResult& result : (*taken)->results) {
     const std::string& pool = request.prices(response.results_size()).pool();
-    if (result.verdict != core::TakeVerdict::kNoPool && !response.pools().contains(pool)) {
-      WritePoolOfResult(result, (*response.mutable_pools())[pool]);
+    v1::TakeResult& out = *response.add_results();
+    WriteTakeResult(result, out);
+    if (result.verdict == core::TakeVerdict::kNoPool) {
+      continue;
     }
-    WriteTakeResult(result, *response.add_results());
+    const auto [entry, is_first] =
+        sent.try_emplace(pool, result.pool_spec.has_value() ? &*result.pool_spec : &result.spec);
+    if (is_first) {
+      WritePoolDefinition(*entry->second, (*response.mutable_pools())[pool]);
+    }
+    if (result.spec != *entry->second) {
+      WriteLimitSpec(result.spec, *out.mutable_limit());
+    }
   }
   return {};
 }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/planted.h"
+#include "service/core/central/wait_rule.h"
 
 namespace holdfast::core {
 
@@ -70,26 +71,15 @@ bool TakeGroup::HasRoomForKey(const Bucket& bucket) const {
          (in_pool < bucket.pool->meter.spec().max_keys && in_service < kServiceKeysMax);
 }
 
-// Every token bucket is held up until the group's turn. If they had different keys, one customer
-// who is far behind could stop all others at a bucket that they share.
 bool TakeGroup::MayWait() const {
-  bool has_token_bucket = false;
-  std::optional<std::string_view> key;
+  WaitRule rule;
   for (const Bucket& bucket : buckets_) {
     if (bucket.pool == nullptr) {
       return true;  // The missing pool is the mistake to report.
     }
-    const LimitSpec& spec = bucket.meter().spec();
-    has_token_bucket = has_token_bucket || spec.window == WindowKind::kNone;
+    rule.Add(bucket.meter().spec(), bucket.key);
   }
-  for (const Bucket& bucket : buckets_) {
-    const LimitSpec& spec = bucket.meter().spec();
-    if (spec.window == WindowKind::kNone && !spec.shadow &&
-        std::exchange(key, bucket.key).value_or(bucket.key) != bucket.key) {
-      return false;
-    }
-  }
-  return has_token_bucket;
+  return rule.IsMet();
 }
 
 bool TakeGroup::DecideBucket(Bucket& bucket, bool is_wait_forbidden) {
