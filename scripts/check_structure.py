@@ -116,7 +116,7 @@ class Checker:
             self.check_arrows(path)
             self.check_functions(path, code)
             self.ban(path, code.replace("operator co_await", "operator"), AWAIT_BANNED)
-            if module_of(path) == CORE and not is_test(path):
+            if module_of(path) == CORE and not is_test(path) and "/test_" not in path:
                 self.check_core(path, code)
         self.check_libraries()
         self.check_dead_files()

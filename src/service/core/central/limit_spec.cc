@@ -14,13 +14,11 @@ Status CheckCapacity(MilliTokens tokens) {
 }
 
 Status CheckRate(MilliTokens tokens, std::uint64_t period, MilliTokens burst) {
-  if (tokens == 0 && burst != 0) {
-    return InvalidArgument("tokens", "at least 1, or 0 together with a burst of 0",
-                           "a token bucket with a burst needs a rate");
-  }
-  return First({CheckRange(tokens, 0, kMilliTokensMax, "tokens"),
+  // An empty definition is a mistake, and not a limit of 0.
+  const bool is_zero = tokens == 0 && burst == 0 && period != 0;
+  return First({CheckRange(tokens, is_zero ? 0 : 1, kMilliTokensMax, "tokens"),
                 CheckRange(period, 1, kLimitPeriodSecondsMax, "period"),
-                tokens == 0 ? Status() : CheckRange(burst, kOneToken, kMilliTokensMax, "burst")});
+                is_zero ? Status() : CheckRange(burst, kOneToken, kMilliTokensMax, "burst")});
 }
 
 Status CheckWindow(const LimitSpec& spec) {
