@@ -22,10 +22,16 @@ bool IsUncounted(TakeRefusal refusal) {
   return IsUndecided(refusal) || refusal == TakeRefusal::kNoLease;
 }
 
+// A pool in shadow mode refuses nothing, even if another pool has refused the request.
+bool HasRefused(bool admitted, const DecidedBucket& bucket) {
+  return !admitted && bucket.result.refusal != TakeRefusal::kNone && !bucket.spec.shadow;
+}
+
 // The smallest rank binds. A bucket's own refusal comes before one that is caused by an outage.
 std::tuple<int, Duration, std::uint64_t> RankOf(bool admitted, const Price& price,
-                                                const PriceResult& result) {
-  if (!admitted && result.refusal != TakeRefusal::kNone) {
+                                                const DecidedBucket& bucket) {
+  const PriceResult& result = bucket.result;
+  if (HasRefused(admitted, bucket)) {
     return {IsUncounted(result.refusal) ? 1 : 0, -result.retry_after, 0};
   }
   return {result.limit.has_value() ? 2 : 3, Duration::zero(),
@@ -57,7 +63,7 @@ BucketHeaderState HeaderStateOf(bool admitted, const DecidedBucket& bucket) {
       .remaining = result.refusal == TakeRefusal::kKeyLimit ? 0 : result.remaining,
       .debt = result.debt,
       .reset_after = result.reset_after};
-  if (!admitted && result.refusal != TakeRefusal::kNone) {
+  if (HasRefused(admitted, bucket)) {
     state.retry_seconds = ToRetrySeconds(result.retry_after);
   }
   return state;
@@ -93,14 +99,15 @@ TakeResult MakeTakeResult(bool admitted, const std::vector<Price>& prices,
   for (std::size_t i = 0; i < buckets.size(); ++i) {
     const PriceResult& price = buckets[i].result;
     result.prices.push_back(price);
-    if (i == 0 ||
-        RankOf(admitted, prices[i], price) < RankOf(admitted, prices[binding], result.binding)) {
+    if (i == 0 || RankOf(admitted, prices[i], buckets[i]) <
+                      RankOf(admitted, prices[binding], buckets[binding])) {
       binding = i;
       result.binding = price;
     }
-    if (!admitted) {
+    if (HasRefused(admitted, buckets[i])) {
       result.retry_after = std::max(result.retry_after, price.retry_after);
-    } else if (IsUncounted(price.refusal)) {
+    }
+    if (admitted && IsUncounted(price.refusal)) {
       result.counted = false;
     }
   }

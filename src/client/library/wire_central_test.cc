@@ -36,6 +36,19 @@ TEST(WireCentral, ARefusalWaitsForTheSlowestBucket) {
   EXPECT_EQ(DecodeAllow(response.SerializeAsString(), {{"a"}}).error().code, ErrorCode::kInternal);
 }
 
+TEST(WireCentral, APoolInShadowModeDoesNotDelayARetry) {
+  v1::TakeResponse response;
+  for (const int seconds : {900, 3}) {
+    v1::TakeResult& result = *response.add_results();
+    result.set_verdict(v1::TakeResult::EMPTY);
+    result.mutable_retry_after()->set_seconds(seconds);
+  }
+  (*response.mutable_pools())["trial"].set_shadow(true);
+  const auto result = DecodeTake(response.SerializeAsString(), {{"trial"}, {"api"}});
+  EXPECT_EQ(result->retry_after, Seconds(3));
+  EXPECT_EQ(result->binding.retry_after, Seconds(3));
+}
+
 TEST(WireCentral, RefusalsHaveTheNamesOfTheApi) {
   for (int number = 0; number <= v1::AllowResponse::Refusal_MAX + 1; ++number) {
     const auto refusal = static_cast<v1::AllowResponse::Refusal>(number);
