@@ -19,7 +19,7 @@ holdfast_test(holdfast_integration_signals_test
   LABELS integration threaded)
 holdfast_test(holdfast_integration_library_test
   SOURCES central_pools_test.cc library_test.cc verify_test.cc
-  DEPS client server_fixture verify
+  DEPS client process server_fixture verify
   LABELS integration threaded)
 holdfast_test(holdfast_integration_etcd_test
   SOURCES etcd_contract_test.cc

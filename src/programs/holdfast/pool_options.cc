@@ -105,8 +105,9 @@ Status Apply(const PoolOptions& options, client::PoolSpec& spec) {
   const auto set = [](const auto& option, auto& field) { field = option.value_or(field); };
   if (options.rate.has_value()) {
     if (options.rate->tokens == 0) {
-      return InvalidArgument("rate", "at least 0.001/s for a leased pool",
-                             "only a central pool can have a rate of 0");
+      return InvalidArgument(
+          "rate", "at least 0.001/s for a leased pool",
+          "a rate of 0 is too low for leasing: create a pool with --mode central");
     }
     spec.limit.rate = options.rate->tokens / options.rate->period;
     if (spec.limit.rate == 0) {

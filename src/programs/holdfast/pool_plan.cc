@@ -256,7 +256,8 @@ Result<PoolPlan> PlanNewPool(const PoolOptions& options) {
     mode = *options.mode == "central" ? LimitMode::kCentral
            : *options.mode == "local" ? LimitMode::kLocal
                                       : LimitMode::kLeased;
-  } else if (options.per_key || options.limit.has_value() || options.rate->tokens == 0) {
+  } else if (options.per_key || options.limit.has_value() ||
+             (options.rate->tokens == 0 && GivenLeasedOptions(options).empty())) {
     mode = LimitMode::kCentral;
   } else if (NeedsCentralMode(*options.rate)) {
     return PlanTooSlowForLeasing(options);

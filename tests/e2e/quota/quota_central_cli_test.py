@@ -117,7 +117,7 @@ class CentralPools(harness.TestCase):
                 ("--limit 0.5/h", "limit", "one whole token"),
                 ("--limit 9999G/h", "limit", "too high"),
                 ("--limit 5/3months", "limit", "several calendar months"),
-                ("--limit 5/month --window-offset 29d", "window_offset", "too large"),
+                ("--limit 5/month --window-offset 31d", "window_offset", "too large"),
                 ("--limit 5/h --regions eu", "regions", "for leased pools"),
                 ("--limit 5/h --max-keys 9", "max_keys", "not per key"),
                 ("--limit 5/h --per-key --max-keys 0", "max_keys", ""),

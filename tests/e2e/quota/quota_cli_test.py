@@ -156,9 +156,10 @@ class Quota(harness.TestCase):
             return harness.run("__complete", env={"COMP_LINE": line}).out.split()
 
         self.assertEqual(completed("holdfast quota "),
-                         ["charge", "create", "delete", "demo", "explain", "get", "list", "refund", "reset", "set",
-                          "simulate", "take", "top"])
-        self.assertEqual(completed("holdfast quota set api --no-"), ["--no-allow-refund", "--no-shadow"])
+                         ["charge", "create", "delete", "demo", "explain", "get", "import", "list", "refund", "reset",
+                          "set", "simulate", "take", "top", "usage", "wait"])
+        self.assertEqual(completed("holdfast quota set api --no-"),
+                         ["--no-allow-refund", "--no-shadow", "--no-store-keys"])
 
 
 class Access(harness.TestCase):

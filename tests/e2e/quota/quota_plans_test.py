@@ -1,0 +1,285 @@
+"""Tests the commands for plans and usage, on a real server."""
+
+import concurrent.futures
+import csv
+import datetime
+import hashlib
+import io
+import signal
+from typing import Any
+
+from lib import harness
+from lib.rpc_classes import grpc, messages_of
+
+LONG_KEY = "customer-with-a-long-name"
+# The months begin on a day that is not near, so that no window ends while a test runs.
+FAR_DAY = 15 if not 13 <= datetime.datetime.now(datetime.timezone.utc).day <= 16 else 1
+
+
+class PlansCase(harness.TestCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.holdfast = self.server()
+        self.quota(f"create plan --per-key --limit 100/month --window-offset {FAR_DAY - 1}d --allow-refund")
+
+    def quota(self, line: str, *words: str, code: int = 0) -> dict:
+        return self.holdfast.json("quota", *line.split(), *words, code=code)
+
+    def run_quota(self, line: str, *words: str) -> harness.Answer:
+        return self.holdfast.run("quota", *line.split(), *words)
+
+    def level(self) -> int:
+        return self.holdfast.json("status")["feature_level"]
+
+    def file(self, text: str, encoding: str = "utf-8") -> str:
+        with open(self.path("plans.csv"), "w", encoding=encoding, newline="") as file:
+            file.write(text)
+        return file.name
+
+    def plans(self, pool: str = "plan") -> dict:
+        return {row["key"]: row["plan"] for row in self.quota(f"usage {pool} --plans")["keys"]}
+
+
+class OneKey(PlansCase):
+    def test_a_key_keeps_its_count_through_every_change(self) -> None:
+        self.quota("take plan acme --cost 80")
+        first = self.run_quota("set plan --key acme --limit 10/month")
+        self.assertRegex(first.out, r"(?m)^plan +10/month$")
+        self.assertIn("raised to 6", first.err)
+        self.quota("take plan acme", code=75)
+        self.quota("take plan other --cost 50")
+        changed = self.quota(f"set plan acme --start-day {FAR_DAY}")
+        self.assertEqual(changed["change"], "changed")
+        self.assertEqual(changed["plan"], {"tokens_milli": 10_000, "start_day": FAR_DAY})
+        self.quota("set plan --limit 200/month")
+        bucket = self.quota("get plan acme")
+        self.assertEqual((bucket["used_milli"], bucket["limit_milli"], bucket["plans"]), (80_000, 10_000, 1))
+        self.assertEqual(self.quota("set plan acme --remove")["change"], "removed")
+        self.assertEqual(self.quota("take plan acme")["remaining_milli"], 119_000)
+
+    def test_a_mistake_names_its_field_and_changes_nothing(self) -> None:
+        self.quota("create bucket --per-key --rate 5/s")
+        self.quota("create plain --limit 5/h")
+        for line, field, contains in (
+                ("set plan a --limit 5/d", "limit", "5/d has another window than the pool, which admits 100/month"),
+                ("set plan a --rate 5/s", "rate", "100/month"), ("set bucket a --limit 5/h", "limit", "5/s"),
+                ("set plan a --start-day 32", "start_day", "32"), ("set bucket a --start-day 2", "start_day", "months"),
+                ("set plan a --shadow", "key", "whole pool"), ("set plan a", "key", "no option"),
+                ("set plan a --remove --start-day 2", "key", "at once"), ("set plan --remove", "key", "name the key"),
+                ("set plain a --limit 1/h", "key", "not per key"), ("set plain --store-keys", "store_keys", "per key"),
+                ("usage plan a --plans", "plans", "all keys"), ("usage plan --csv", "csv", "both")):
+            with self.subTest(line):
+                self.assert_error(self.run_quota(line, "--json"), 64, field=field, contains=contains)
+        for empty_key in ([""], ["--key", ""]):
+            self.assert_error(self.run_quota("set plan --limit 0/month --json", *empty_key), 64, contains="empty")
+        self.assertEqual(self.quota("set plan a --remove")["change"], "none")
+        self.quota("set plan --no-store-keys")
+        self.assertEqual(self.level(), 5)
+
+    def test_a_limit_of_zero_refuses_everything(self) -> None:
+        self.assertEqual(self.quota("create closed --per-key --rate 0/s")["feature_level_raised_to"], 6)
+        self.quota("set closed paying --rate 5/s")
+        self.quota("take closed paying")
+        self.quota("set plan banned --limit 0/month")
+        for bucket in ("closed other", "plan banned"):
+            refused = self.quota(f"take {bucket}", code=75)
+            self.assertEqual((refused["reason"], refused["limit_milli"]), ("EMPTY", 0))
+            self.assertIn("the limit is 0", self.quota(f"explain {bucket}")["why"])
+        for line in ("list", "top --once", "get closed", "usage closed"):
+            self.assertEqual(self.run_quota(line).code, 0, line)
+
+    def test_a_kept_burst_gets_a_warning(self) -> None:
+        self.quota("create bucket --per-key --rate 1000/min")
+        self.assertNotIn("warning", self.quota("set bucket acme --rate 5000/min"))
+        self.assertIn("--burst 10 ", self.quota("set bucket --rate 10/min")["warning"])
+        self.assertIn("--burst 50 ", self.quota("set bucket acme --rate 50/min")["warning"])
+
+    def test_a_month_can_begin_on_the_31st(self) -> None:
+        self.assertEqual(self.quota("create late --limit 10/month --window-offset 30d")["feature_level_raised_to"], 6)
+        self.quota("set plan acme --start-day 31")
+        for bucket in ("late", "plan acme"):
+            start = datetime.datetime.fromtimestamp(self.quota(f"take {bucket}")["window_start"], datetime.timezone.utc)
+            self.assertEqual((start + datetime.timedelta(days=1)).day, 1)
+
+    def test_a_secret_key_is_hashed_by_every_command(self) -> None:
+        hashed = "sha256:" + hashlib.sha256(b"secret").hexdigest()[:32]
+        self.quota("import plan --hash-key", self.file("key,limit\nsecret,7\n"))
+        self.assertEqual(self.quota("set plan secret --hash-key --limit 8/month")["change"], "changed")
+        self.assertEqual(self.quota("take plan secret --hash-key")["key"], hashed)
+        self.assertEqual(self.quota("get plan --key secret --hash-key")["remaining_milli"], 7000)
+        self.assertEqual(self.quota("usage plan secret --hash-key")["current"]["used_milli"], 1000)
+        self.assertEqual(list(self.plans()), [hashed])
+
+
+class Usage(PlansCase):
+    def test_overage_is_counted_from_level_6(self) -> None:
+        self.assertIn("holdfast feature-level 6", self.run_quota("usage plan").err)
+        self.assertEqual(self.level(), 5)
+        self.holdfast.json("feature-level", "6")
+        self.quota("charge plan acme --cost 350")
+        self.quota("charge plan acme --cost 0.30000000000000004")
+        self.quota("charge plan acme --cost 1e-7")
+        answer = self.run_quota("usage plan acme --json")
+        self.assertEqual(answer.err, "")
+        current = answer.json["current"]
+        self.assertEqual((current["used_milli"], current["limit_milli"], current["remaining_milli"]),
+                         (350_301, 100_000, 0))
+        self.assertEqual(self.quota("get plan acme")["used_milli"], 350_301)
+
+    def test_a_refund_corrects_the_window_that_it_names(self) -> None:
+        self.holdfast.json("feature-level", "6")
+        self.quota("create short --limit 100/3s --allow-refund")
+        window = self.quota("take short --cost 40")["window_start"]
+        self.quota(f"refund short --cost 5 --window {window - 3600}")
+        self.quota(f"refund short --cost 15 --window {window}")
+
+        def previous() -> dict | None:
+            usage = self.quota("usage short")
+            return usage["previous"] if usage["current"]["window_start"] > window else None
+
+        self.assertEqual(harness.wait_until(previous, "the next window"), {
+            "used_milli": 25_000, "limit_milli": 100_000, "remaining_milli": 75_000, "window_start": window,
+            "window_end": window + 3})
+
+    def test_long_keys_are_listed_once_they_are_stored(self) -> None:
+        self.quota("take plan", LONG_KEY)
+        listed = self.run_quota("usage plan --json")
+        self.assertEqual(listed.json["keys"][0]["key_hash"], hashlib.sha256(LONG_KEY.encode()).hexdigest()[:30])
+        self.assertEqual(listed.err.count("--store-keys"), 1)
+        self.assertEqual(self.quota("set plan --store-keys")["feature_level_raised_to"], 6)
+        self.quota("set plan --limit 50/month")
+        self.quota("take plan", LONG_KEY)
+        self.assertRegex(self.run_quota("usage plan").out, rf"(?m)^ +2 +50 +48 .* {LONG_KEY}$")
+        self.quota("set plan --no-store-keys")
+        self.assertFalse(self.quota("get plan")["store_keys"])
+
+    def test_keys_stay_text_and_an_export_can_be_imported(self) -> None:
+        for key in ("=1+1", "+49", "-1", "@a", "\ta", "\r=a", "007", "'a", "\x1b[2J", "a,\"b\"", "\u00e4"):
+            self.assertEqual(self.run_quota("set plan --limit 1.234/month --start-day 30 --", key).code, 0)
+        self.assertNotRegex(self.run_quota("usage plan").out, "[\x1b\t]")
+        for line in ("usage plan --csv", "usage plan --csv --plans"):
+            exported = self.run_quota(line).out
+            rows = list(csv.DictReader(io.StringIO(exported)))
+            self.assertEqual([(row["key"][0] in "=+-@\t\r", float(row["limit"])) for row in rows],
+                             [(False, 1.234)] * 11)
+        self.quota("create copy --per-key --limit 5/month")
+        self.quota("import copy", self.file(exported))
+        self.assertEqual(self.plans("copy"), self.plans())
+
+
+class Import(PlansCase):
+    def test_a_file_is_counted_and_then_applied(self) -> None:
+        for key in ("same", "raised", "gone", "unlisted"):
+            self.quota(f"set plan {key} --limit 5/month --start-day 31")
+        path = self.file("Key;Limit;Notes\r\nsame;5;x\r\n\r\nraised;1.000,5\r\ngone;remove\r\nnew;2k/month\r\n",
+                         "utf-16")
+        counts = {"outcome": "OK", "pool": "plan", "rows": 4, "added": 1, "changed": 1, "removed": 1, "unchanged": 1}
+        self.assertEqual(self.quota("import plan --dry-run", path), {**counts, "dry_run": True})
+        with open(path, "rb") as file:
+            answer = harness.run("quota", "import", "plan", "-", "--json", "--endpoints", self.holdfast.address,
+                                 stdin=file)
+        self.assertEqual(answer.json, counts)
+        self.assertIn("Notes", answer.err)
+        kept = {"tokens_milli": 5000, "start_day": 31}
+        self.assertEqual(self.plans(), {"same": kept, "unlisted": kept, "new": {"tokens_milli": 2_000_000},
+                                        "raised": {"tokens_milli": 1_000_500, "start_day": 31}})
+
+    def test_one_bad_row_stops_the_whole_file(self) -> None:
+        rows = "".join(f"k{number},5\n" for number in range(600))
+        answer = self.run_quota("import plan", self.file(f"key,limit\n{rows}k7,6\n1.2E+15,5\n"))
+        self.assertEqual(answer.code, 64)
+        self.assertRegex(answer.err, r"line 602: .*line 9.*\n.*line 603: .*rounded.*\n.*nothing was imported")
+        self.quota("import plan --dry-run", self.file(f"key,limit\n{rows}"))
+        self.assertEqual((self.plans(), self.level()), ({}, 5))
+
+    def test_many_rows_take_several_calls_and_pages(self) -> None:
+        days = {f"k{number}": number % 31 + 1 for number in range(2300)}
+        path = self.file("key,limit,start_day\n" + "".join(f"{key},5,{day}\n" for key, day in days.items()))
+        self.assertEqual(self.quota("import plan", path)["added"], 2300)
+        path = self.file("key,limit\n" + "".join(f"{key},6\n" for key in days))
+        self.assertEqual(self.quota("import plan", path)["changed"], 2300)
+        self.assertEqual(self.plans(), {key: {"tokens_milli": 6000, "start_day": day} for key, day in days.items()})
+        self.assertEqual(len(self.run_quota("usage plan --csv").out.splitlines()), 2301)
+
+
+class Relay(grpc.GenericRpcHandler):
+    """Forwards calls to a server. `edit` gets the method, the request, the context and a function that forwards."""
+
+    def __init__(self, test: PlansCase, edit: Any) -> None:
+        self.channel, self.edit = grpc.insecure_channel(test.holdfast.address), edit
+        self.address = f"127.0.0.1:{harness.free_port()}"
+        server = grpc.server(concurrent.futures.ThreadPoolExecutor(1), [self])
+        server.add_insecure_port(self.address)
+        server.start()
+        test.addCleanup(self.channel.close)
+        test.addCleanup(server.stop, None)
+
+    def service(self, details: Any) -> Any:
+        forward = self.channel.unary_unary(details.method)
+        return grpc.unary_unary_rpc_method_handler(
+            lambda request, context: self.edit(details.method.rpartition("/")[2], request, context, forward))
+
+    def words(self, line: str) -> list[str]:
+        return ["quota", *line.split(), "--endpoints", self.address, "--json"]
+
+
+class Interrupted(PlansCase):
+    def import_with(self, on_second_call: Any) -> harness.Answer:
+        calls = []
+
+        def edit(method: str, request: bytes, context: Any, forward: Any) -> bytes:
+            calls.append(method)
+            if method == "SetKeyPlans" and calls.count(method) == 2:
+                on_second_call(context, command)
+            return forward(request)
+
+        path = self.file("key,limit\n" + "".join(f"k{number},5\n" for number in range(20_000)))
+        command = harness.Background(Relay(self, edit).words(f"import plan {path}"))
+        self.addCleanup(command.close)
+        answer = command.wait()
+        self.assertEqual(answer.json["next_line"] - 2, self.quota("get plan")["plans"])
+        return answer
+
+    def test_a_failure_says_how_far_the_import_got(self) -> None:
+        answer = self.import_with(lambda context, _: context.abort(grpc.StatusCode.PERMISSION_DENIED, "revoked"))
+        self.assertEqual((answer.code, answer.json["added"]), (77, 500))
+
+    def test_so_does_a_signal(self) -> None:
+        answer = self.import_with(lambda _, command: command.send(signal.SIGINT))
+        self.assertEqual((answer.code, answer.json["outcome"]), (75, "CANCELLED"))
+
+
+class ReleasedServer(PlansCase):
+    def test_nothing_that_it_ignores_appears_to_work(self) -> None:
+        messages = messages_of("proto", "holdfast/v1/central_quota.proto")
+
+        def as_released(method: str, request: bytes, context: Any, forward: Any) -> bytes:
+            if method in ("SetKeyPlans", "ListKeyUsage"):
+                context.abort(grpc.StatusCode.UNIMPLEMENTED, "")
+            if method == "Take":
+                take = messages["holdfast.v1.TakeRequest"].FromString(request)
+                for field in ("wait", "window"):
+                    take.prices[0].ClearField(field)
+                request = take.SerializeToString()
+            if method != "DescribeCentralPool":
+                return forward(request)
+            pool = messages["holdfast.v1.CentralPool"].FromString(forward(request))
+            pool.ClearField("usage")
+            return pool.SerializeToString()
+
+        self.quota("create bucket --mode central --rate 1/d --burst 5")
+        self.quota("take plan acme --cost 5")
+        relay = Relay(self, as_released)
+        path = self.file("key,limit\na,5\n")
+        for line in ("set plan acme --limit 5/month", "set plan acme --remove", f"import plan {path}", "usage plan",
+                     "usage plan acme", "set plan --store-keys", "create new --per-key --limit 5/h --store-keys",
+                     "wait bucket", "refund plan acme --window 0"):
+            with self.subTest(line):
+                self.assert_error(harness.run(*relay.words(line)), 64, contains="newer than 0.2.0")
+        self.assertEqual(harness.run(*relay.words("get plan acme")).json["used_milli"], 5000)
+        self.assertEqual(self.quota("get bucket")["remaining_milli"], 5000)
+        self.quota("get new", code=64)
+
+
+if __name__ == "__main__":
+    harness.main()
