@@ -172,7 +172,10 @@ QuotaRules::~QuotaRules() {
 agent::GrpcFront::Methods QuotaRules::methods() {
   return {
       {agent::kAllow, agent::Allow(agent_)},
-      {envoy::kShouldRateLimit, envoy::ShouldRateLimit([this] { return CurrentRules(); }, agent_)}};
+      {envoy::kShouldRateLimit, envoy::ShouldRateLimit([this] { return CurrentRules(); }, agent_,
+                                                       [this](const std::string& pool) {
+                                                         return agent_.IgnoresOverrides(pool);
+                                                       })}};
 }
 
 std::shared_ptr<const envoy::Rules> QuotaRules::CurrentRules() const {

@@ -30,7 +30,7 @@ using WireLimit = rls::RateLimitResponse::RateLimit;
 // created, so it is ignored for leased rules and for rules with a pool.
 Status ApplyOverride(const rls::RateLimitRequest& request, const rls::RateLimitDescriptor& wire,
                      const std::vector<Entry>& entries, const Rules& rules,
-                     Descriptor& descriptor) {
+                     const IgnoresOverrides& ignores_overrides, Descriptor& descriptor) {
   const auto domain = rules.domains.find(request.domain());
   const Rule* const matched = descriptor.rule;
   if (domain == rules.domains.end() || entries.empty() ||
@@ -48,7 +48,7 @@ Status ApplyOverride(const rls::RateLimitRequest& request, const rls::RateLimitD
   }
   const Limit limit{wire.limit().requests_per_unit(), static_cast<Unit>(unit)};
   descriptor.override_rule = std::make_unique<const Rule>(
-      MakeOverrideRule(request.domain(), entries, limit, matched, settings));
+      MakeOverrideRule(request.domain(), entries, limit, matched, settings, ignores_overrides));
   descriptor.rule = descriptor.override_rule.get();
   return {};
 }
@@ -217,7 +217,8 @@ bool Descriptor::IsAdjustment() const {
 }
 
 Result<std::vector<Descriptor>> MatchDescriptors(const rls::RateLimitRequest& request,
-                                                 const Rules& rules) {
+                                                 const Rules& rules,
+                                                 const IgnoresOverrides& ignores_overrides) {
   if (request.domain().empty()) {
     return InvalidArgument("domain", "not empty", "the domain is missing");
   }
@@ -237,7 +238,9 @@ Result<std::vector<Descriptor>> MatchDescriptors(const rls::RateLimitRequest& re
     Descriptor& descriptor = descriptors[i];
     descriptor.rule = rules.Find(request.domain(), entries[i]);
     if (wire.has_limit()) {
-      if (Status valid = ApplyOverride(request, wire, entries[i], rules, descriptor); !valid.ok()) {
+      if (Status valid =
+              ApplyOverride(request, wire, entries[i], rules, ignores_overrides, descriptor);
+          !valid.ok()) {
         return valid.error();
       }
     }

@@ -45,7 +45,8 @@ struct Descriptor {
 // Validates a request, and finds the rule and the price of each descriptor. `rules` must outlive
 // the result.
 Result<std::vector<Descriptor>> MatchDescriptors(const rls::RateLimitRequest& request,
-                                                 const Rules& rules);
+                                                 const Rules& rules,
+                                                 const IgnoresOverrides& ignores_overrides);
 
 void WriteStatus(const Descriptor& descriptor, rls::RateLimitResponse_DescriptorStatus& status);
 

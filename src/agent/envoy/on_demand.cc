@@ -100,13 +100,15 @@ void DefineOnDemand(const PoolName& path, Rule& rule) {
 }
 
 Rule MakeOverrideRule(std::string_view domain, const std::vector<Entry>& entries, Limit limit,
-                      const Rule* matched, const RuleSettings& settings) {
+                      const Rule* matched, const RuleSettings& settings,
+                      const IgnoresOverrides& ignores_overrides) {
   Rule rule;
   rule.settings = settings;
   rule.limit = limit;
   if (limit.requests == 0) {
     rule.kind = Rule::Kind::kForbidden;
-  } else if (matched != nullptr && SharesCountWith(*matched, limit)) {
+  } else if (matched != nullptr && SharesCountWith(*matched, limit) &&
+             !(ignores_overrides && ignores_overrides(matched->pool.ToString()))) {
     rule.key = matched->key;
     DefineOnDemand(PoolName(), rule);
     rule.pool = matched->pool;

@@ -328,8 +328,10 @@ Result<rls::RateLimitResponse> RequestEvaluator::MakeResponse() const {
 
 void HandleRateLimitRequest(const rls::RateLimitRequest& request,
                             std::shared_ptr<const Rules> rules, limits::Limiter& limiter,
-                            BootTime deadline, double jitter, ResponseCallback done) {
-  Result<std::vector<Descriptor>> descriptors = MatchDescriptors(request, *rules);
+                            BootTime deadline, double jitter, ResponseCallback done,
+                            const IgnoresOverrides& ignores_overrides) {
+  Result<std::vector<Descriptor>> descriptors =
+      MatchDescriptors(request, *rules, ignores_overrides);
   if (!descriptors.ok()) {
     return done(descriptors.error());
   }

@@ -25,6 +25,7 @@ using ResponseCallback =
 // by `deadline`, and any error of the limiter unless a rule refuses the request.
 void HandleRateLimitRequest(const ::envoy::service::ratelimit::v3::RateLimitRequest& request,
                             std::shared_ptr<const Rules> rules, limits::Limiter& limiter,
-                            BootTime deadline, double jitter, ResponseCallback done);
+                            BootTime deadline, double jitter, ResponseCallback done,
+                            const IgnoresOverrides& ignores_overrides = nullptr);
 
 }  // namespace holdfast::envoy

@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -75,6 +76,9 @@ struct Rule {
     return kind == Kind::kOnDemand && settings.counts_refused && !charge;
   }
 };
+
+// Returns whether the service would ignore an override for this pool. It may be null.
+using IgnoresOverrides = std::function<bool(const std::string& pool)>;
 
 // An entry of `limits`, which every front of the agent can use as a pool.
 struct LocalLimit {

@@ -19,6 +19,7 @@ using RulesSource = std::function<std::shared_ptr<const Rules>()>;
 
 // Returns the method. While the rules have no domain every call fails, so that forgetting --rules
 // admits nothing. `limiter` must outlive the method.
-agent::GrpcFront::Method ShouldRateLimit(RulesSource source, limits::Limiter& limiter);
+agent::GrpcFront::Method ShouldRateLimit(RulesSource source, limits::Limiter& limiter,
+                                         IgnoresOverrides ignores_overrides);
 
 }  // namespace holdfast::envoy

@@ -225,6 +225,10 @@ void Agent::OnLeasedPoolCreated(const std::string& pool) {
   parts_->dispatcher->SetRenewalsFailing(false);
 }
 
+bool Agent::IgnoresOverrides(const std::string& pool) const {
+  return parts_->router->IgnoresOverrides(pool);
+}
+
 std::string Agent::Metrics() const {
   return FormatLimiterMetrics(parts_->leases.get(), parts_->memory, parts_->dispatcher->snapshot());
 }

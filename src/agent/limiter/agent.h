@@ -67,6 +67,10 @@ class Agent final : public limits::Limiter {
   // next request then waits for a lease, even if the pool was missing a moment ago.
   void OnLeasedPoolCreated(const std::string& pool);
 
+  // Whether the service would ignore an override for this pool on demand, because an administrator
+  // has defined it and the feature level is below 6. The agent learns that with a delay.
+  bool IgnoresOverrides(const std::string& pool) const;
+
   // Returns the agent's metrics in the Prometheus text format.
   std::string Metrics() const;
 

@@ -5,9 +5,9 @@
 #include <limits>
 #include <utility>
 
-#include "agent/limiter/wait_rule.h"
 #include "common/base/check.h"
 #include "common/base/planted.h"
+#include "service/core/central/wait_rule.h"
 
 namespace holdfast::agent {
 namespace {
@@ -190,7 +190,7 @@ void LocalLimits::CollectTargets(std::span<const Line> lines, Time time) {
 }
 
 bool LocalLimits::MayWait() const {
-  WaitRule rule;
+  core::WaitRule rule;
   for (const Target& target : targets_) {
     if (target.limit == nullptr) {
       return true;  // The missing limit is the mistake to report.

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "agent/limiter/leased_takes.h"
-#include "agent/limiter/wait_rule.h"
+#include "service/core/central/wait_rule.h"
 
 namespace holdfast::agent {
 namespace {
@@ -43,7 +43,7 @@ bool StartDecisions(LimitRequest& request) {
 }
 
 bool MayWait(const LimitRequest& request) {
-  WaitRule rule;
+  core::WaitRule rule;
   for (std::size_t i = 0; i < request.prices.size(); ++i) {
     rule.Add(request.routes[i].spec, request.prices[i].key);
   }

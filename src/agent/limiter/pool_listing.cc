@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/library/wire.h"
 #include "client/library/wire_inspection.h"
 #include "common/base/errors.h"
 #include "holdfast/v1/central_quota.pb.h"
@@ -37,6 +38,7 @@ class PoolLister : public std::enable_shared_from_this<PoolLister> {
   void OnIdentity(const Result<std::string>& body);
   void RequestPage(const std::string& token);
   void OnPage(const Result<std::string>& body);
+  void Finish();
 
   const ServiceCaller call_;
   const std::string name_space_;
@@ -69,7 +71,7 @@ void PoolLister::OnIdentity(const Result<std::string>& body) {
 void PoolLister::RequestPage(const std::string& token) {
   if (prefixes_.empty() || listing_.pools.size() >= kListedPoolsMax ||
       ++calls_ > kListingCallsMax) {
-    return done_(std::move(listing_));
+    return Finish();
   }
   v1::ListCentralPoolsRequest request;
   request.set_namespace_(name_space_);
@@ -105,6 +107,29 @@ void PoolLister::OnPage(const Result<std::string>& body) {
   }
   prefixes_.pop_back();
   RequestPage({});
+}
+
+void PoolLister::Finish() {
+  std::vector<std::string> defined;
+  for (const auto& [name, spec] : listing_.pools) {
+    if (name.starts_with(core::kOnDemandPrefix)) {
+      defined.push_back(name);
+    }
+  }
+  if (defined.empty()) {
+    return done_(std::move(listing_));
+  }
+  call_(client::EncodeGetStatus(), client::Repeat::kRead,
+        [self = shared_from_this(), defined](const Result<std::string>& body) {
+          const auto status = body.ok() ? client::DecodeStatus(*body) : body.error();
+          if (!status.ok() && !IsFinalRefusal(status.error())) {
+            return self->done_(status.error());
+          }
+          if (!status.ok() || status->feature_level < core::kPlansLevel) {
+            self->listing_.ignoring_overrides = defined;
+          }
+          self->done_(std::move(self->listing_));
+        });
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 limits, reloading, `Allow`, and health checks."""
 
 import os
+import pathlib
 import shlex
 import signal
 import time
@@ -246,7 +247,7 @@ class DropIn(EnvoyTest):
         self.assertAlmostEqual(status.duration_until_reset.seconds, left, delta=10)
         self.assertAlmostEqual(int(refused.response_headers_to_add[0].value), left, delta=15)
 
-        own = self.request(("remote_address", "192.0.2.1", 4))
+        own = self.request(("remote_address", "192.0.2.1", 2))
         own.descriptors[0].limit.requests_per_unit = 5
         own.descriptors[0].limit.unit = status.current_limit.YEAR
         self.assertEqual([self.codes(self.decide(caller, own))[0] for caller in (first, second)], ["OK", "OVER_LIMIT"])
@@ -301,6 +302,94 @@ class DropIn(EnvoyTest):
         agent, caller = self.rules_agent(rules)
         self.assertEqual(agent.peer.post("/v1/allow", {"pool": "plan", "key": "Ann"}).status, 200)
         self.assertEqual([self.admitted(caller, "user", user) for user in ("Ann", "Bob")], [1, 2])
+
+
+class Counting(EnvoyTest):
+    RULES = "domain: shop\ndescriptors:\n" + "".join(
+        f"  - {{key: {key}, rate_limit: {{unit: year, requests_per_unit: {limit}}}}}\n"
+        for key, limit in (("wide", 20), ("narrow", 10), ("budget", 100)))
+
+    def remainders(self, caller: rpc_classes.Caller) -> list[tuple[int, ...]]:
+        """Sends 15 requests with two limits, as the integration tests of envoyproxy/ratelimit do."""
+        responses = [self.decide(caller, self.request(("wide", "a", None), ("narrow", "a", None))) for _ in range(15)]
+        self.assertEqual([self.codes(response) for response in responses],
+                         [["OK", "OK", "OK"]] * 10 + [["OVER_LIMIT", "OK", "OVER_LIMIT"]] * 5)
+        for response in responses:
+            self.assertEqual([status.current_limit.requests_per_unit for status in response.statuses], [20, 10])
+        return [tuple(status.limit_remaining for status in response.statuses) for response in responses]
+
+    def served(self, caller: rpc_classes.Caller) -> int:
+        """Checks with 0 hits, and then reports a cost of 30. Returns how many of 10 checks have passed."""
+        served = 0
+        for _ in range(10):
+            if self.codes(self.decide(caller, self.request(("budget", "ann", 0))))[0] == "OK":
+                self.decide(caller, self.request(("budget", "ann", 30)))
+                served += 1
+        return served
+
+    def test_the_option_counts_as_ratelimit_does(self) -> None:
+        for mode in ("central", "local"):
+            agent, caller = self.rules_agent(self.write_rules(self.RULES), "--rules-mode", mode,
+                                             "--rules-counting", "ratelimit")
+            self.assertEqual(self.remainders(caller), [(19 - i, max(9 - i, 0)) for i in range(15)], mode)
+            self.assertEqual(self.served(caller), 4, mode)
+            self.assertNotIn("0 hits", agent.logged())
+        self.assertEqual(self.service.json("status")["feature_level"], 5)
+
+    def test_the_default_reports_true_remainders_and_warns_of_a_budget(self) -> None:
+        agent, caller = self.rules_agent(self.write_rules(self.RULES), "--rules-mode", "central")
+        self.assertEqual(self.remainders(caller), [(max(19 - i, 10), max(9 - i, 0)) for i in range(15)])
+        self.assertEqual(self.served(caller), 10)
+        warnings = [line for line in agent.logged().splitlines() if "0 hits" in line]
+        self.assertIn(len(warnings), (1, 2))
+        self.assertIn("rules.yaml:5", warnings[0])
+
+
+class Overrides(EnvoyTest):
+    RULES = "domain: shop\ndescriptors:\n  - {key: user, rate_limit: {unit: year, requests_per_unit: 5}}\n"
+
+    def override(self, caller: rpc_classes.Caller, *descriptors: tuple[str, str, int]) -> int:
+        """Sends 12 requests whose descriptors carry these limits, and returns how many were admitted."""
+        request = self.request(*((key, value, None) for key, value, _ in descriptors))
+        for descriptor, (_, _, limit) in zip(request.descriptors, descriptors):
+            descriptor.limit.requests_per_unit = limit
+            descriptor.limit.unit = self.messages["RateLimitResponse"]().statuses.add().current_limit.YEAR
+        responses = [self.decide(caller, request) for _ in range(12)]
+        self.assertEqual([status.current_limit.requests_per_unit for status in responses[0].statuses],
+                         [limit for _, _, limit in descriptors])
+        return sum(self.codes(response)[0] == "OK" for response in responses)
+
+    def test_a_key_has_one_count_in_each_mode_and_at_each_level(self) -> None:
+        for mode, level in (("local", 5), ("central", 5), ("central", 6)):
+            self.post("/v1/feature-level/set", {"level": level})
+            _, caller = self.rules_agent(self.write_rules(self.RULES), "--rules-mode", mode)
+            ann, bob = f"ann-{level}", f"bob-{level}"
+            self.assertEqual(self.admitted(caller, "user", ann, attempts=2), 2)
+            self.assertEqual([self.override(caller, ("user", ann, limit)) for limit in (10, 8, 13, 0)], [8, 0, 3, 0])
+            self.assertEqual([self.admitted(caller, "user", user) for user in (ann, bob)], [0, 5])
+            self.assertEqual(self.override(caller, ("team", ann, 3), ("org", ann, 7)), 3, "neither has a rule")
+            self.assertEqual(self.override(caller, ("org", ann, 9)), 6)
+            self.assertEqual(self.service.json("status")["feature_level"], level)
+
+    def test_a_pool_that_an_administrator_has_created_does_not_hide_an_override(self) -> None:
+        self.central("auto/envoy/shop/user/:any/year", tokens=5000, period_seconds=YEAR, window="FIXED", per_key=True)
+        for level, after_two_hits in ((5, 10), (6, 8)):
+            self.post("/v1/feature-level/set", {"level": level})
+            state = pathlib.Path(self.path(f"state-{level}"))
+            _, caller = self.rules_agent(self.write_rules(self.RULES), "--rules-mode", "central",
+                                         "--data-dir", str(state))
+            harness.wait_until((state / "pools").exists, "the listing")
+            self.assertEqual(self.admitted(caller, "user", f"ann-{level}", attempts=2), 2)
+            self.assertEqual(self.override(caller, ("user", f"ann-{level}", 10)), after_two_hits)
+
+    def test_the_counts_of_the_previous_release_stay_in_force(self) -> None:
+        old = "auto/envoy/shop/override-10/year"
+        definition = {"tokens": 10_000, "period_seconds": YEAR, "window": "FIXED", "per_key": True}
+        self.post("/v1/quota/take",
+                  {"prices": [{"pool": old, "key": "user=ann", "cost": 6000, "definition": definition}]})
+        _, caller = self.rules_agent(self.write_rules(self.RULES), "--rules-mode", "central")
+        self.assertEqual([self.override(caller, ("user", user, 10)) for user in ("ann", "bob")], [4, 10])
+        self.assertEqual(int(self.post("/v1/quota/central/describe", {"pool": old})["keys"]), 1)
 
 
 class Reload(EnvoyTest):

@@ -1,11 +1,13 @@
 """Tests how an agent combines the three modes with a real service: outages, restarts, rights, floods of unknown names
 and shutdown."""
 
+import pathlib
 import signal
 import time
-from typing import Any
+from typing import Any, Callable
 
 from lib import rpc_classes
+from lib import cluster
 from lib import harness
 from lib.resp import Resp, command
 from locks import security_test
@@ -66,6 +68,11 @@ class LimiterTest(security_test.Secured):
         self.addCleanup(self.end, agent)
         return agent
 
+    def wait_until_known(self, pool: str) -> None:
+        """Waits until the agent has saved the definition of a pool."""
+        file = pathlib.Path(self.path("state/pools"))
+        harness.wait_until(lambda: file.exists() and pool.encode() in file.read_bytes(), "the definition of " + pool)
+
     def resp(self, agent: Agent) -> Resp:
         connection = Resp(agent.resp, 3)
         self.addCleanup(connection.close)
@@ -80,6 +87,7 @@ class Outages(LimiterTest):
         self.create("unused", *DAILY, "--on-unavailable", "allow")
         agent = self.agent("--region", "eu")
         self.assertEqual(agent.statuses("deny", "allow", "shadow"), [200, 200, 200])
+        self.wait_until_known("unused")
         self.service.kill()
         self.assertEqual(agent.allow("deny").json["reason"], "UNAVAILABLE")
         self.assertEqual(agent.allow("allow", action="charge").status, 200)
@@ -91,12 +99,53 @@ class Outages(LimiterTest):
 
         self.assertEqual(agent.stop(), 0)
         agent.start()
-        self.assertEqual(agent.statuses("deny", "allow", "shadow", "unused"), [503, 200, 200, 503])
-        self.assertEqual(agent.metric("admitted_while_unavailable_total"), 1)
+        self.assertEqual(agent.statuses("deny", "allow", "shadow", "unused"), [503, 200, 200, 200])
+        self.assertEqual(agent.metric("admitted_while_unavailable_total"), 2)
 
         self.service.start()
         harness.wait_until(lambda: agent.allow("deny").status == 200, "the second token")
         self.assertEqual(agent.statuses("deny"), [429], "the requests during the outage have spent nothing")
+
+    def check_outage(self, begin: Callable[[], Any], end: Callable[[], Any]) -> None:
+        self.create("llm", "--per-key", "--limit", "1000/year", "--on-unavailable", "allow", "--decision-timeout", "1s")
+        agent = self.agent("--throttle", "local")
+        self.assertEqual(agent.allow("llm", key="ann").json["used"], 1)
+        begin()
+
+        def is_quick() -> bool:
+            started = time.monotonic()
+            self.assertEqual(agent.allow("llm", key="ann", action="check").status, 200)
+            return time.monotonic() - started < 0.5
+
+        harness.wait_until(lambda: all(is_quick() for _ in range(20)), "decisions that do not wait for the timeout")
+        charged = agent.allow("llm", key="ann", action="charge", cost=500).json
+        self.assertEqual((charged["counted"], charged["reason"]), (False, "UNAVAILABLE"))
+        self.assertEqual(agent.metric('uncounted_tokens_total{pool="llm"}'), 500)
+        end()
+        harness.wait_until(lambda: "the service is back" in agent.logged(), "a probe without any request")
+        self.assertEqual(agent.allow("llm", key="ann").json["used"], 2)
+        self.assertEqual(agent.logged().count("the service is away"), 1)
+        self.assertIn("dropped_charges=1", agent.logged())
+
+    def test_requests_do_not_wait_for_a_service_that_refuses_connections(self) -> None:
+        self.check_outage(self.service.kill, self.service.start)
+
+    def test_requests_do_not_wait_for_a_service_that_is_silent(self) -> None:
+        self.addCleanup(self.service.kill)
+        self.check_outage(lambda: harness.pause(self.service.process),
+                          lambda: self.service.process.send_signal(signal.SIGCONT))
+
+    def test_an_agent_that_starts_in_an_outage_can_admit_unknown_pools(self) -> None:
+        self.service.kill()
+        strict = self.agent("--throttle", "local", wait="300ms")
+        self.assertEqual(strict.allow("api").json["reason"], "NO_LEASE")
+        strict.stop()
+        agent = self.agent("--throttle", "local", "--unknown-pools-on-unavailable", "allow", wait="300ms")
+        admitted = agent.allow("api", key="ann")
+        self.assertEqual((admitted.status, admitted.json["counted"]), (200, False))
+        self.assertEqual(agent.allow("api", key="ann", action="refund").status, 503)
+        self.service.start()
+        harness.wait_until(lambda: agent.allow("api").status == 404, "the lookup")
 
     def test_a_damaged_file_is_reported_and_replaced(self) -> None:
         self.create("api", *DAILY)
@@ -190,6 +239,62 @@ class Names(LimiterTest):
         self.assertIn("raised the feature level to 5", self.service.logged())
 
 
+class PlansAndTurns(LimiterTest):
+    def test_a_key_gets_its_plan_and_the_agent_remembers_only_the_pool(self) -> None:
+        self.create("api", "--per-key", "--limit", "2/year", "--on-unavailable", "allow", "--allow-refund")
+        server = agent_test.Peer(self.service.address)
+        self.addCleanup(server.close)
+        plans = [{"key": "pro", "plan": {"tokens": 10_000}}, {"key": "banned", "plan": {"tokens": 0}}]
+        self.assertEqual(server.post("/v1/quota/central/set-plans", {"pool": "api", "changes": plans}).status, 200)
+        agent = self.agent("--throttle", "local")
+        pro = agent.allow("api", key="pro", cost=7).json
+        self.assertEqual((pro["capacity"], pro["remaining"], pro["used"]), (10, 3, 7))
+        self.assertEqual(agent.allow("api", key="free").json["capacity"], 2)
+        for _ in range(2):
+            banned = agent.allow("api", key="banned").json
+            self.assertEqual((banned["reason"], banned["capacity"]), ("EMPTY", 0))
+        self.assertEqual([agent.allow("api", key="pro", action="refund", window=window).json["used"]
+                          for window in (pro["window"] - 1, pro["window"])], [7, 6])
+        self.service.kill()
+        self.assertEqual(agent.allow("api", key="pro", cost=3).status, 200, "the pool's limit is not the key's")
+
+    def test_central_and_local_buckets_reserve_turns(self) -> None:
+        self.create("central", "--mode", "central", "--rate", "1/h", "--burst", "1")
+        self.create("leased", *LEASED)
+        rules = self.write("rules.yaml", "limits:\n  - {name: local, rate: 1/h}\n  - {name: closed, rate: 0/h}\n")
+        agent = self.agent("--region", "eu", "--rules", rules)
+        self.assertEqual(self.service.json("status")["feature_level"], 5)
+        for pool in ("central", "local"):
+            self.assertEqual(agent.statuses(pool, pool), [200, 429])
+            self.assertAlmostEqual(agent.allow(pool, wait="5400s").json["wait_ms"], 3_600_000, delta=60_000)
+            self.assertAlmostEqual(agent.allow(pool, wait="5400s").json["retry_after_ms"], 1_800_000, delta=60_000)
+        self.assertEqual(self.service.json("status")["feature_level"], 6)
+        self.assertEqual(agent.allow("closed", wait="1s").json["reason"], "EMPTY")
+        mixed = agent.call("POST", "/v1/allow", {"prices": [{"pool": "central"}, {"pool": "local"}], "wait": "1s"})
+        for mistake in (agent.allow("leased", wait="1s"), mixed):
+            self.assertEqual((mistake.status, mistake.json["field"]), (400, "wait"))
+
+
+class BelowTheLevel(harness.TestCase):
+    def test_a_wait_fails_alone_until_the_cluster_has_the_level(self) -> None:
+        service = cluster.Cluster("--set", "initial_feature_level=5", size=1)
+        self.addCleanup(service.close)
+        service.json("quota", "create", "api", "--mode", "central", "--rate", "1/d", "--burst", "1000",
+                     "--decision-timeout", "10s")
+        agent = Agent(self.path("agent.log"),
+                      ["--endpoints", service.endpoints, "--pools", "api", "--first-lease-wait", "10s"], {})
+        self.addCleanup(self.end, agent)
+        connection = Resp(agent.resp, 3)
+        self.addCleanup(connection.close)
+        connection.raw((command("HOLDFAST.ALLOW", "api") + command("HOLDFAST.ALLOW", "api", 1, "WAIT", 1000)) * 50)
+        replies = [connection.reply() for _ in range(100)]
+        self.assertEqual([reply["allowed"] for reply in replies[::2]], [1] * 50)
+        for reply in replies[1::2]:
+            self.assertIn("feature level 6", str(reply))
+        service.json("feature-level", "6")
+        self.assertEqual(agent.allow("api", wait="1s").json["remaining"], 949)
+
+
 class Rights(LimiterTest):
     def start_service(self) -> harness.Server:
         self.admin = self.with_token(security_test.token("root"))
@@ -210,6 +315,14 @@ class Rights(LimiterTest):
         for reply in replies[1::2]:
             self.assertIn("may not use the pool seen/api", str(reply))
         self.assertEqual(connection.call("HOLDFAST.ALLOW", "app/api", 0)["left"], 949)
+
+    def test_a_limited_agent_learns_the_pools_that_it_may_use(self) -> None:
+        for pool in ("app/api", "seen/api", "secret"):
+            self.create(pool, *DAILY, "--on-unavailable", "allow")
+        agent = self.agent("--throttle", "local", env=self.user, wait="0s")
+        self.wait_until_known("app/api")
+        self.service.kill()
+        self.assertEqual(agent.statuses("app/api", "seen/api", "secret"), [200, 503, 503])
 
     def test_a_limited_agent_gets_an_on_demand_pool_from_a_new_server(self) -> None:
         connection = self.resp(self.agent("--throttle", "central", env=self.user))
