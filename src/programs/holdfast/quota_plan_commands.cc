@@ -358,7 +358,7 @@ void AddQuotaImportCommand(CommandLine& line) {
       .Flag("--dry-run", flags->dry_run, "Check the file, and only count what would change")
       .Flag("--hash-key", flags->file.hash_keys, kHashKeyHelp)
       .Text("--encoding", flags->file.encoding,
-            "Encoding of a file that is not Unicode, such as windows-1252")
+            "Encoding of input that is not Unicode, such as windows-1252")
       .Choice("--decimal", flags->decimal, {"point", "comma"},
               "Decimal separator, if a number such as 1.000 leaves it open")
       .Example("holdfast quota import plan customers.csv --dry-run")
