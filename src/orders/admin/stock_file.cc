@@ -62,11 +62,8 @@ Status CheckSkuCell(const std::string& sku) {
   if (csv::IsRoundedNumber(sku)) {
     return CellError("sku", sku, "was rounded by a spreadsheet: format the column as text");
   }
-  const std::string word = Lower(sku.substr(0, sku.size() - (sku.ends_with(':') ? 1 : 0)));
-  for (const char* sum : {"total", "totals", "subtotal", "grand total", "sum"}) {
-    if (word == sum) {
-      return CellError("sku", sku, "looks like the sum of other rows: delete the row");
-    }
+  if (csv::IsSumLabel(sku)) {
+    return CellError("sku", sku, "looks like the sum of other rows: delete the row");
   }
   if (sku == "." || sku == "..") {
     return CellError("sku", sku, "cannot be part of a URL");
