@@ -1,8 +1,9 @@
-// Checks the decisions of central pools in the log (C1 to C7, D1 and D4 in
+// Checks the decisions of central pools in the log (C1 to C13, D1 and D4 in
 // docs/internals/protocols/quota-modes.md). Each result must be the one that a naive model of the
 // pool gives, so a pool may neither admit too much nor refuse without need.
 #pragma once
 
+#include <cstdint>
 #include <map>
 #include <string>
 #include <vector>
@@ -20,9 +21,21 @@ class CentralRules final : public Rules {
  public:
   std::string Observe(const core::Batch& batch, const core::Applied& applied,
                       bool backlog) override;
+  // Describes each key of each pool that an administrator has created, and lists their usage.
+  std::string JudgeAnswers(const AnswerQuery& answer) const override;
 
  private:
+  LimitSetModel& ModelOf(const std::string& name_space);
+  std::string ObserveChange(const core::Command& command, const core::Outcome& outcome);
+  std::string JudgePool(const AnswerQuery& answer, const std::string& name_space,
+                        const std::string& name, const PoolModel& pool) const;
+
   std::map<std::string, LimitSetModel> namespaces_;
+  bool has_plans_level_ = false;
+  // These are of the last batch.
+  std::uint64_t index_ = 0;
+  Duration now_{};
+  WallTime wall_{};
 };
 
 }  // namespace holdfast::check

@@ -27,4 +27,13 @@ std::string HistoryChecker::Observe(const core::Batch& batch, const core::Applie
   return first;
 }
 
+std::string HistoryChecker::JudgeAnswers(const AnswerQuery& answer) const {
+  for (const auto& rules : rules_) {
+    if (std::string broken = rules->JudgeAnswers(answer); !broken.empty()) {
+      return broken;
+    }
+  }
+  return {};
+}
+
 }  // namespace holdfast::check

@@ -14,8 +14,9 @@ class HistoryChecker {
  public:
   HistoryChecker();
 
-  // See Rules::Observe.
+  // See Rules for both methods.
   std::string Observe(const core::Batch& batch, const core::Applied& applied, bool backlog);
+  std::string JudgeAnswers(const AnswerQuery& answer) const;
 
  private:
   std::vector<std::unique_ptr<Rules>> rules_;

@@ -3,13 +3,14 @@
 
 #include <algorithm>
 #include <chrono>
+#include <utility>
 
 namespace holdfast::check {
 namespace {
 
 using core::TakeAction;
 using core::TakeVerdict;
-using core::WindowKind;
+using Report = PreviousWindowModel::Report;
 
 constexpr std::int64_t kPerMilliToken = 1'000'000'000;
 // The model and the real limit round each refill differently. They may differ by this much.
@@ -20,36 +21,43 @@ constexpr Duration kSweptWithin = Seconds(10);
 // Longer times are not reported exactly.
 constexpr Duration kExactTimeMax = std::chrono::years(50);
 
+__extension__ __int128 AmountOf(MilliTokens tokens) {
+  return static_cast<__int128>(tokens) * kPerMilliToken;
+}
+
+MilliTokens NeededBy(const BucketRequest& request) {
+  return std::max(request.Cost(TakeAction::kTake), request.Cost(TakeAction::kCheck));
+}
+
 }  // namespace
 
-std::chrono::seconds WindowEnd(const core::LimitSpec& spec, WallTime wall) {
-  namespace chrono = std::chrono;
-  const chrono::seconds offset(spec.window_offset);
-  const chrono::seconds time = chrono::floor<chrono::seconds>(wall.time_since_epoch()) - offset;
-  if (spec.window == WindowKind::kFixed) {
-    const chrono::seconds length(spec.period);
-    return time - (time % length + length) % length + length + offset;
-  }
-  const chrono::year_month_day today{chrono::sys_days(chrono::floor<chrono::days>(time))};
-  const chrono::year_month next = spec.window == WindowKind::kMonth
-                                      ? today.year() / today.month() + chrono::months(1)
-                                      : (today.year() + chrono::years(1)) / chrono::January;
-  return chrono::sys_days(next / 1).time_since_epoch() + offset;
-}
-
-Duration ShortestWindow(const core::LimitSpec& spec) {
-  if (spec.window == WindowKind::kFixed) {
-    return std::chrono::seconds(spec.period);
-  }
-  return std::chrono::days(spec.window == WindowKind::kMonth ? 28 : 365);
-}
-
 LimitModel::Amount LimitModel::Refill(Duration time) const {
-  return spec_.window == WindowKind::kNone ? Amount{spec_.tokens} * time.count() / spec_.period : 0;
+  return HasWindows() ? 0 : Amount{spec_.tokens} * time.count() / spec_.period;
+}
+
+// A limit of 0 never refills, so no time is true for it.
+bool LimitModel::IsTimeFor(Duration time, Amount amount) const {
+  return spec_.tokens == 0 || time >= kExactTimeMax ||
+         (Refill(time) >= amount - kRoundingError &&
+          Refill(time - Duration(1)) <= amount + kRoundingError);
 }
 
 LimitModel::Amount LimitModel::SpentAt(const Bucket& bucket, Duration time) const {
   return std::max<Amount>(0, bucket.spent - Refill(time - bucket.as_of));
+}
+
+LimitModel::Bucket LimitModel::BucketOf(const std::string& key) const {
+  const auto found = buckets_.find(key);
+  return found == buckets_.end() ? Bucket{} : found->second;
+}
+
+bool LimitModel::IsCertainlySpent(const Bucket& bucket) const {
+  return !bucket.may_be_forgotten && SpentAt(bucket, now_) > kRoundingError;
+}
+
+bool LimitModel::IsRecent(const Bucket& bucket) const {
+  const Duration then = now_ - kSweptWithin;
+  return bucket.as_of >= then || SpentAt(bucket, then) > 0;
 }
 
 void LimitModel::SetSpec(const core::LimitSpec& spec, Duration now) {
@@ -61,31 +69,72 @@ void LimitModel::SetSpec(const core::LimitSpec& spec, Duration now) {
   most_keys_ = std::max(most_keys_, spec.max_keys);
 }
 
+void LimitModel::SetUsageRules(UsageRules rules, Duration now) {
+  // Until now, the counts of an idle pool were dropped for good.
+  if (rules.keeps_previous && !rules_.keeps_previous && HasWindows() &&
+      now - changed_ >= ShortestWindow(spec_)) {
+    AllowForgetting();
+  }
+  rules_ = rules;
+}
+
 void LimitModel::Advance(Duration now, WallTime wall) {
   now_ = now;
   wall_ = wall;
-  if (spec_.window != WindowKind::kNone) {
+  if (HasWindows()) {
     AdvanceWindow();
   }
+  if (rules_.keeps_previous) {
+    last_limit_ = spec_.Capacity();
+  }
+}
+
+core::WindowSpan LimitModel::SpanBefore(const core::WindowSpan& span) const {
+  return SpanAt(WallTime(Seconds(span.start - 1)));
 }
 
 void LimitModel::AllowForgetting() {
   for (auto& [key, bucket] : buckets_) {
     bucket.may_be_forgotten = true;
+    previous_ = {Report::kUnknown, {}};
   }
 }
 
-void LimitModel::AdvanceWindow() {
-  const std::chrono::seconds shown = WindowEnd(spec_, wall_);
-  if (shown > latest_window_) {
-    buckets_.clear();
-    latest_window_ = shown;
+void LimitModel::EndWindow(const core::WindowSpan& next) {
+  const bool follows = next.start == latest_window_;
+  bool is_certain = earliest_window_ == latest_window_;
+  std::map<std::string, PreviousWindowModel::Count> counts;
+  for (const auto& [key, bucket] : std::exchange(buckets_, {})) {
+    is_certain = is_certain && !bucket.may_be_forgotten;
+    if (follows && bucket.spent > 0) {
+      counts[key] = {static_cast<MilliTokens>(bucket.spent / kPerMilliToken), last_limit_};
+    }
   }
-  // Counts that are a whole window old may be dropped, whatever the clock shows.
-  if (shown > earliest_window_ || now_ - changed_ >= ShortestWindow(spec_)) {
+  // A pool without counts may have dropped them before it began to keep the previous window.
+  const bool is_required =
+      follows && rules_.keeps_previous && (last_limit_.has_value() || !counts.empty());
+  const Report report = is_required ? Report::kRequired : Report::kOptional;
+  previous_ = {is_certain ? report : Report::kUnknown, std::move(counts)};
+  earliest_window_ = latest_window_ = next.end;
+}
+
+void LimitModel::AdvanceWindow() {
+  const core::WindowSpan span = SpanAt(wall_);
+  const std::int64_t shown = span.end;
+  if (shown > latest_window_) {
+    EndWindow(span);
+  }
+  // Counts that are a whole window old may be dropped, whatever the clock shows. Those of the
+  // previous window last for one more.
+  const Duration idle = is_plan_ ? Duration{} : now_ - changed_;
+  if (idle >= 2 * ShortestWindow(spec_)) {
+    previous_.AllowForgetting();
+  }
+  if (shown > earliest_window_ || idle >= ShortestWindow(spec_)) {
     AllowForgetting();
   }
   if (shown > earliest_window_) {
+    previous_ = {Report::kUnknown, {}};
     earliest_window_ = shown;
   }
   if (shown == latest_window_) {
@@ -98,57 +147,138 @@ void LimitModel::AdvanceWindow() {
     return;
   }
   // The counts pass to the window in which the waiting time has ended.
-  if (WindowEnd(spec_, wall_ - overdue) != shown) {
+  const bool is_still_open = SpanAt(wall_ - overdue).end == shown;
+  if (!is_still_open) {
     AllowForgetting();
   }
-  if (earliest_window_ == latest_window_) {
+  const bool is_adopted = earliest_window_ == latest_window_;
+  previous_ = {is_adopted && is_still_open ? Report::kForbidden : Report::kUnknown, {}};
+  if (is_adopted) {
     latest_window_ = shown;
     behind_since_.reset();
   }
   earliest_window_ = shown;
 }
 
+LimitModel LimitModel::Extract(const std::string& key) {
+  LimitModel planned = *this;
+  planned.is_plan_ = true;
+  planned.buckets_.clear();
+  planned.buckets_.insert(buckets_.extract(key));
+  planned.previous_ = previous_.Extract(key);
+  return planned;
+}
+
+void LimitModel::SetStartDay(std::uint32_t start_day) {
+  last_limit_ = spec_.Capacity();
+  if (std::exchange(start_day_, start_day) == start_day) {
+    return;
+  }
+  // A key that is ahead of the clock may stay so, by up to a month more.
+  const bool was_known = KnowsWindow();
+  earliest_window_ = SpanAt(wall_).end;
+  latest_window_ = was_known ? earliest_window_ : SpanAt(WallTime(Seconds(latest_window_))).end;
+}
+
+void LimitModel::Merge(const LimitModel& planned) {
+  for (auto [key, bucket] : planned.buckets_) {
+    bucket.spent = planned.SpentAt(bucket, now_);
+    bucket.as_of = now_;
+    bucket.had_plan = true;
+    buckets_[key] = bucket;
+    changed_ = IsCertainlySpent(bucket) ? now_ : changed_;
+  }
+  previous_.Merge(planned.previous_);
+}
+
 bool LimitModel::HasState() const {
-  return std::any_of(buckets_.begin(), buckets_.end(), [this](const auto& entry) {
-    return !entry.second.may_be_forgotten && SpentAt(entry.second, now_) > kRoundingError;
-  });
+  return std::any_of(buckets_.begin(), buckets_.end(),
+                     [this](const auto& entry) { return IsCertainlySpent(entry.second); });
+}
+
+bool LimitModel::HasUsage(const std::string& key) const {
+  return IsCertainlySpent(BucketOf(key)) || (rules_.keeps_previous && previous_.HasCount(key));
 }
 
 bool LimitModel::ExceedsKeyLimit() const {
   return buckets_.size() > most_keys_ &&
          static_cast<std::uint64_t>(
              std::count_if(buckets_.begin(), buckets_.end(), [this](const auto& entry) {
-               return !entry.second.may_be_forgotten &&
-                      SpentAt(entry.second, now_) > kRoundingError;
+               return !entry.second.had_plan && IsCertainlySpent(entry.second);
              })) > most_keys_;
 }
 
 bool LimitModel::MayBeAtKeyLimit(std::uint64_t new_keys) const {
-  const auto recent = std::count_if(buckets_.begin(), buckets_.end(), [this](const auto& entry) {
-    const Duration then = now_ - kSweptWithin;
-    return entry.second.as_of >= then || SpentAt(entry.second, then) > 0;
-  });
-  return static_cast<std::uint64_t>(recent) + new_keys >= spec_.max_keys;
+  const auto recent = std::count_if(buckets_.begin(), buckets_.end(),
+                                    [this](const auto& entry) { return IsRecent(entry.second); });
+  return !is_plan_ && static_cast<std::uint64_t>(recent) + new_keys >= spec_.max_keys;
+}
+
+MilliTokens LimitModel::CapacityFor(const BucketRequest& request) const {
+  return request.limit.value_or(spec_.Capacity());
+}
+
+LimitModel::Amount LimitModel::MostOwed(const BucketRequest& request) const {
+  return AmountOf(CapacityFor(request) + spec_.max_debt.value_or(CapacityFor(request)));
+}
+
+LimitModel::Amount LimitModel::Owed(const BucketRequest& request, Amount spent) const {
+  return HasWindows() && rules_.counts_overage ? std::min(spent, MostOwed(request)) : spent;
+}
+
+bool LimitModel::Waits(const BucketRequest& request) const {
+  return request.wait > Duration{} && !HasWindows() && !spec_.shadow;
+}
+
+bool LimitModel::IsCounted(const core::TakeResult& result) const {
+  const bool does_not_fit =
+      result.verdict == TakeVerdict::kEmpty || result.verdict == TakeVerdict::kAboveLimit;
+  return result.admitted && (result.verdict == TakeVerdict::kOk ||
+                             (does_not_fit && HasWindows() && rules_.counts_overage));
+}
+
+bool LimitModel::MayNeedTurn(const BucketRequest& request, Duration turn_after) const {
+  const Amount missing = SpentAt(BucketOf(request.key), now_) + AmountOf(NeededBy(request)) -
+                         AmountOf(spec_.Capacity());
+  return Waits(request) && Refill(turn_after - Duration(1)) <= missing + kRoundingError;
 }
 
 std::optional<TakeVerdict> LimitModel::FindMistake(const BucketRequest& request) const {
   if (request.key.empty() == spec_.per_key) {
     return spec_.per_key ? TakeVerdict::kKeyMissing : TakeVerdict::kKeyUnexpected;
   }
-  if (!spec_.allow_refund &&
-      (request.Has(TakeAction::kRefund) || request.Has(TakeAction::kReset))) {
+  if (!spec_.allow_refund && (request.Has(TakeAction::kRefund) || request.Has(TakeAction::kReset) ||
+                              !request.named_refunds.empty())) {
     return TakeVerdict::kRefundForbidden;
   }
-  if (std::max(request.Cost(TakeAction::kTake), request.Cost(TakeAction::kCheck)) >
-      spec_.Capacity()) {
+  if (CapacityFor(request) > 0 && NeededBy(request) > CapacityFor(request)) {
     return TakeVerdict::kAboveLimit;
   }
   return std::nullopt;
 }
 
-std::string LimitModel::Judge(const BucketRequest& request, const core::TakeResult& result,
+// While the clock is behind, only the result tells which window is the current one.
+void LimitModel::ApplyNamedRefunds(BucketRequest& request, const core::TakeResult& result) {
+  for (const auto& [start, cost] : request.named_refunds) {
+    if (!HasWindows() || start == result.window.start) {
+      request.costs[TakeAction::kRefund] += cost;
+    } else if (start == SpanBefore(result.window).start && IsCounted(result)) {
+      previous_.Refund(request.key, cost);
+    }
+  }
+}
+
+std::string LimitModel::Judge(BucketRequest request, const core::TakeResult& result,
                               std::uint64_t& evictions) {
-  const std::optional<TakeVerdict> mistake = FindMistake(request);
+  if (result.verdict == TakeVerdict::kWaitForbidden) {
+    return {};  // It concerns the whole group, which LimitSetModel judges.
+  }
+  std::optional<TakeVerdict> mistake = FindMistake(request);
+  // A window in shadow mode counts even such a cost, for which it needs room.
+  if (mistake == TakeVerdict::kAboveLimit && result.verdict == TakeVerdict::kKeyLimit &&
+      spec_.shadow && rules_.counts_overage) {
+    mistake.reset();
+  }
   if (mistake == TakeVerdict::kRefundForbidden && result.verdict != mistake) {
     return "D4: a refund or reset is accepted without allow_refund";
   }
@@ -157,11 +287,11 @@ std::string LimitModel::Judge(const BucketRequest& request, const core::TakeResu
     return std::string("C1: the verdict ") + TakeVerdictName(result.verdict) +
            " does not fit the request";
   }
-  if (mistake.has_value()) {
+  if (result.verdict > TakeVerdict::kAboveLimit) {
     return {};
   }
-  const auto known = buckets_.find(request.key);
-  const Bucket before = known == buckets_.end() ? Bucket{} : known->second;
+  ApplyNamedRefunds(request, result);
+  const Bucket before = BucketOf(request.key);
   const Amount spent_before = SpentAt(before, now_);
   Amount spent = spent_before;
   if (std::string broken = JudgeDecision(request, result, spent); !broken.empty()) {
@@ -174,81 +304,132 @@ std::string LimitModel::Judge(const BucketRequest& request, const core::TakeResu
   }
   if (spent != spent_before) {
     // A request that has spent nothing does not keep the counts of an idle window alive.
-    const bool has_spent = result.admitted && result.verdict == TakeVerdict::kOk && spent > 0;
-    changed_ = has_spent ? now_ : changed_;
-    buckets_[request.key] = {spent, now_};
+    changed_ = IsCounted(result) && spent > 0 ? now_ : changed_;
+    buckets_[request.key] = {spent, now_, false, before.had_plan && IsRecent(before)};
   }
   return {};
 }
 
 std::string LimitModel::JudgeDecision(const BucketRequest& request, const core::TakeResult& result,
                                       Amount& spent) const {
-  const auto cost = [&](TakeAction action) {
-    return Amount{request.Cost(action)} * kPerMilliToken;
-  };
-  const Amount capacity = Amount{spec_.Capacity()} * kPerMilliToken;
   const Amount refunded =
-      request.Has(TakeAction::kReset) ? 0 : std::max<Amount>(0, spent - cost(TakeAction::kRefund));
+      request.Has(TakeAction::kReset)
+          ? 0
+          : std::max<Amount>(0, spent - AmountOf(request.Cost(TakeAction::kRefund)));
   const bool needs_tokens = request.Has(TakeAction::kTake) || request.Has(TakeAction::kCheck);
-  const Amount missing =
-      refunded + std::max(cost(TakeAction::kTake), cost(TakeAction::kCheck)) - capacity;
-  const bool is_window = spec_.window != WindowKind::kNone;
+  const Amount missing_now =
+      Owed(request, refunded) + AmountOf(NeededBy(request)) - AmountOf(CapacityFor(request));
+  const Amount missing = missing_now - (Waits(request) ? Refill(request.wait) : 0);
   if (result.verdict == TakeVerdict::kOk && needs_tokens && missing > kRoundingError) {
-    return is_window ? "C4: a window admits more than its limit"
-                     : "C3: a bucket admits more than it holds";
+    return HasWindows() ? "C4: a window admits more than its limit"
+                        : "C3: a bucket admits more than it holds";
   }
   if (result.verdict == TakeVerdict::kEmpty &&
-      (!needs_tokens || missing <= (is_window ? 0 : -kRoundingError))) {
+      (!needs_tokens || missing <= (HasWindows() ? 0 : -kRoundingError))) {
     return "C5: a request is refused although its bucket has the tokens";
   }
   if (result.verdict == TakeVerdict::kKeyLimit && spent > kRoundingError) {
     return "C7: the key limit refuses a key that has state";
   }
-  if (result.verdict == TakeVerdict::kOk && result.admitted) {
-    const Amount taken = refunded + cost(TakeAction::kTake);
-    const Amount most =
-        capacity + Amount{spec_.max_debt.value_or(spec_.Capacity())} * kPerMilliToken;
-    const Amount charged = taken + cost(TakeAction::kCharge);
-    spent = std::min(charged, std::max(most, taken));
-    if (const Amount error = Amount{result.capped} * kPerMilliToken - (charged - spent);
-        error < -kRoundingError || error >= kPerMilliToken + kRoundingError) {
-      return "D1: a charge is not capped at max_debt";
+  if (IsCounted(result)) {
+    if (Waits(request) && missing_now - Refill(result.turn_after) > kRoundingError) {
+      return "C13: a turn comes before its bucket can pay";
+    }
+    spent = refunded;
+    if (std::string broken = JudgePayment(request, result, spent); !broken.empty()) {
+      return broken;
     }
   }
+  if (std::string broken = JudgeAmounts(request, result, spent); !broken.empty()) {
+    return broken;
+  }
   // The retry time of a request that also returns tokens is not specified.
-  return JudgeReport(result, spent, request.Has(TakeAction::kRefund) ? 0 : missing);
+  const bool can_retry = result.verdict == TakeVerdict::kEmpty && !request.Has(TakeAction::kRefund);
+  return JudgeTimes(result, spent, can_retry ? missing : 0);
 }
 
-std::string LimitModel::JudgeReport(const core::TakeResult& result, Amount spent,
-                                    Amount missing) const {
-  // The remaining tokens are rounded down, and a debt is rounded up.
-  const Amount reported =
-      (Amount{spec_.Capacity()} - Amount{result.remaining} + Amount{result.debt}) * kPerMilliToken;
-  if (reported < spent - kRoundingError) {
-    return spec_.window == WindowKind::kNone
-               ? "C3: a bucket has gained tokens that it has not earned"
-               : "C4: a window has forgotten what was spent in it";
+std::string LimitModel::JudgePayment(const BucketRequest& request, const core::TakeResult& result,
+                                     Amount& spent) const {
+  // A bucket that would be full before the turn loses the refills in between.
+  if (Waits(request) && request.Cost(TakeAction::kTake) > 0) {
+    spent = std::max(spent, Refill(result.turn_after));
   }
-  if (reported >= spent + kPerMilliToken + kRoundingError) {
+  const Amount taken = spent + AmountOf(request.Cost(TakeAction::kTake));
+  const Amount charged = taken + AmountOf(request.Cost(TakeAction::kCharge));
+  const Amount kept = std::min(charged, std::max(MostOwed(request), taken));
+  spent = HasWindows() && rules_.counts_overage ? charged : kept;
+  const Amount error = AmountOf(result.capped) - (charged - kept);
+  const bool is_wrong = error < -kRoundingError || error >= kPerMilliToken + kRoundingError;
+  return is_wrong && result.verdict == TakeVerdict::kOk ? "D1: a charge is not capped at max_debt"
+                                                        : "";
+}
+
+std::string LimitModel::JudgeAmounts(const BucketRequest& request, const core::TakeResult& result,
+                                     Amount spent) const {
+  // The remaining tokens are rounded down. A debt and the usage are rounded up.
+  const Amount owed = Owed(request, spent);
+  const Amount reported = AmountOf(CapacityFor(request) + result.debt) - AmountOf(result.remaining);
+  if (reported < owed - kRoundingError) {
+    if (result.turn_after > Duration{} && Waits(request)) {
+      return "C13: a bucket has not paid as of the turn";
+    }
+    return HasWindows() ? "C4: a window has forgotten what was spent in it"
+                        : "C3: a bucket has gained tokens that it has not earned";
+  }
+  if (reported >= owed + kPerMilliToken + kRoundingError) {
     return result.admitted ? "C1: a bucket has lost more than the admitted requests cost"
                            : "C1: a refused request has taken tokens";
   }
-  const bool is_refused = result.verdict == TakeVerdict::kEmpty && missing > 0;
-  if (spec_.window != WindowKind::kNone) {
-    const bool is_exact = earliest_window_ == latest_window_ && !behind_since_.has_value();
-    const Duration left = WindowEnd(spec_, wall_) - wall_.time_since_epoch();
-    return is_exact && (result.reset_after != left || (is_refused && result.retry_after != left))
-               ? "C5: the reported end of a window is false"
-               : "";
+  const Amount error = AmountOf(result.used) - spent;
+  return error < -kRoundingError || error >= kPerMilliToken + kRoundingError
+             ? "C12: the usage is not what was admitted"
+             : "";
+}
+
+std::string LimitModel::JudgeTimes(const core::TakeResult& result, Amount spent,
+                                   Amount missing) const {
+  if (!HasWindows()) {
+    if (missing > 0 && !IsTimeFor(result.retry_after, missing)) {
+      return "C5: the retry time of a bucket is false";
+    }
+    return IsTimeFor(result.reset_after, spent) && result.window.empty()
+               ? ""
+               : "C5: the reset time of a bucket is false";
   }
-  const auto is_time_for = [this](Duration time, Amount amount) {
-    return time >= kExactTimeMax || (Refill(time) >= amount - kRoundingError &&
-                                     Refill(time - Duration(1)) <= amount + kRoundingError);
-  };
-  if (is_refused && !is_time_for(result.retry_after, missing)) {
-    return "C5: the retry time of a bucket is false";
+  if (result.window.end < earliest_window_ || result.window.end > latest_window_ ||
+      result.window != SpanAt(WallTime(Seconds(result.window.start)))) {
+    return "C4: the counts are reported for the wrong window";
   }
-  return is_time_for(result.reset_after, spent) ? "" : "C5: the reset time of a bucket is false";
+  const Duration left = Seconds(result.window.end) - wall_.time_since_epoch();
+  return KnowsWindow() &&
+                 (result.reset_after != left || (missing > 0 && result.retry_after != left))
+             ? "C5: the reported end of a window is false"
+             : "";
+}
+
+std::string LimitModel::JudgeUsage(const std::string& key, const core::KeyUsage& usage) const {
+  const Bucket bucket = BucketOf(key);
+  const Amount spent =
+      bucket.may_be_forgotten && usage.current.used == 0 ? 0 : SpentAt(bucket, now_);
+  const Amount error = AmountOf(usage.current.used) - spent;
+  if (error < -kRoundingError || error >= kPerMilliToken + kRoundingError) {
+    return "C12: a query does not show what was admitted";
+  }
+  if (usage.current.limit != spec_.Capacity()) {
+    return "C10: a query does not show the limit of the key";
+  }
+  if (std::string broken =
+          JudgeTimes({.reset_after = usage.reset_after, .window = usage.current.window}, spent, 0);
+      !broken.empty()) {
+    return broken;
+  }
+  if (!HasWindows() || !rules_.keeps_previous) {
+    return PreviousWindowModel(Report::kForbidden, {}).Judge(key, usage.previous);
+  }
+  if (usage.previous.has_value() && usage.previous->window != SpanBefore(usage.current.window)) {
+    return "C12: the previous window is not the one before the current";
+  }
+  return previous_.Judge(key, usage.previous);
 }
 
 }  // namespace holdfast::check

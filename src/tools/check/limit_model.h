@@ -1,6 +1,7 @@
-// A naive model of one central pool or local limit, which judges the results that the real one has
-// given. It shares no arithmetic with core::LimitMeter: each bucket stores what it has spent and
-// when. C1 to C8 and D1 to D4 are the rules in docs/internals/protocols/quota-modes.md.
+// A naive model of the buckets that share one limit and one clock, which judges the results that
+// the real ones have given. It shares no arithmetic with core::LimitMeter: each bucket stores what
+// it has spent and when. C1 to C13 and D1 to D4 are the rules in
+// docs/internals/protocols/quota-modes.md.
 #pragma once
 
 #include <cstdint>
@@ -10,23 +11,29 @@
 #include <string>
 
 #include "common/base/time.h"
-#include "service/core/central/limit_spec.h"
+#include "service/core/central/messages.h"
+#include "tools/check/window_model.h"
 
 namespace holdfast::check {
-
-// Returns the end of the window that contains `wall`, as a time since the Unix epoch.
-std::chrono::seconds WindowEnd(const core::LimitSpec& spec, WallTime wall);
-// Returns the length of the shortest window of a limit that has windows.
-Duration ShortestWindow(const core::LimitSpec& spec);
 
 // The sum of the lines that one request has for one bucket.
 struct BucketRequest {
   std::string key;
   // The costs by action. An action that the request does not have is absent.
   std::map<core::TakeAction, MilliTokens> costs;
+  // The refunds that name a window, by its first second. They are not part of `costs`.
+  std::map<std::int64_t, MilliTokens> named_refunds{};
+  std::optional<MilliTokens> limit{};  // The override that applies (C11).
+  Duration wait{};
 
   bool Has(core::TakeAction action) const { return costs.contains(action); }
   MilliTokens Cost(core::TakeAction action) const { return Has(action) ? costs.at(action) : 0; }
+};
+
+// The parts of C12 that apply to a limit.
+struct UsageRules {
+  bool counts_overage = false;
+  bool keeps_previous = false;
 };
 
 class LimitModel {
@@ -37,19 +44,32 @@ class LimitModel {
   const core::LimitSpec& spec() const { return spec_; }
   // Changes the limit. The buckets keep what they have spent.
   void SetSpec(const core::LimitSpec& spec, Duration now);
+  void SetUsageRules(UsageRules rules, Duration now);
   // Moves to the time of a request.
   void Advance(Duration now, WallTime wall);
 
+  // These follow a key that gets a plan, changes its first day, or loses its plan (C10). Call
+  // Advance() first, on both models.
+  LimitModel Extract(const std::string& key);
+  void SetStartDay(std::uint32_t start_day);
+  void Merge(const LimitModel& planned);
+
   // Returns whether some bucket is certain to have state.
   bool HasState() const;
+  // Returns whether a listing is certain to have a count for `key`.
+  bool HasUsage(const std::string& key) const;
   // The limit may have been deleted and created again, and may then have forgotten its window.
-  void AllowRecreation() { earliest_window_ = std::chrono::seconds::min(); }
+  void AllowRecreation() { earliest_window_ = kNoWindow; }
 
+  // Returns whether the bucket may be unable to pay any earlier than `turn_after` (C13).
+  bool MayNeedTurn(const BucketRequest& request, Duration turn_after) const;
   // Returns the rule that `result` breaks, or an empty text, and applies the request if it was
   // carried out. `evictions` is the number of counted evictions that no result has shown yet. A
   // bucket that is full too early uses up one of them (L1).
-  std::string Judge(const BucketRequest& request, const core::TakeResult& result,
+  std::string Judge(BucketRequest request, const core::TakeResult& result,
                     std::uint64_t& evictions);
+  // Returns the rule that the answer to a query breaks, or an empty text.
+  std::string JudgeUsage(const std::string& key, const core::KeyUsage& usage) const;
 
   // These judge the key limit of a central pool (C7). Call them after all buckets of a group.
   bool ExceedsKeyLimit() const;
@@ -59,31 +79,62 @@ class LimitModel {
   // Billionths of a MilliToken.
   __extension__ using Amount = __int128;
 
+  static constexpr std::int64_t kNoWindow = std::numeric_limits<std::int64_t>::min();
+
   struct Bucket {
     Amount spent = 0;
     Duration as_of{};
     bool may_be_forgotten = false;  // Its window may have ended.
+    bool had_plan = false;          // It has come in past the key limit.
   };
 
   Amount Refill(Duration time) const;
+  bool IsTimeFor(Duration time, Amount amount) const;
   Amount SpentAt(const Bucket& bucket, Duration time) const;
+  Bucket BucketOf(const std::string& key) const;
+  bool IsCertainlySpent(const Bucket& bucket) const;
+  bool IsRecent(const Bucket& bucket) const;
+
+  bool HasWindows() const { return spec_.window != core::WindowKind::kNone; }
+  bool KnowsWindow() const { return earliest_window_ == latest_window_ && !behind_since_; }
+  core::WindowSpan SpanAt(WallTime wall) const { return WindowAt(spec_, start_day_, wall); }
+  core::WindowSpan SpanBefore(const core::WindowSpan& span) const;
   void AdvanceWindow();
+  void EndWindow(const core::WindowSpan& next);
   void AllowForgetting();
+
+  MilliTokens CapacityFor(const BucketRequest& request) const;
+  // Returns the most that a bucket can have paid and owe together.
+  Amount MostOwed(const BucketRequest& request) const;
+  Amount Owed(const BucketRequest& request, Amount spent) const;
+  bool Waits(const BucketRequest& request) const;
+  bool IsCounted(const core::TakeResult& result) const;
   std::optional<core::TakeVerdict> FindMistake(const BucketRequest& request) const;
+  void ApplyNamedRefunds(BucketRequest& request, const core::TakeResult& result);
   // These judge a result on the assumption that the bucket had spent `spent`, which they update.
   std::string JudgeDecision(const BucketRequest& request, const core::TakeResult& result,
                             Amount& spent) const;
-  std::string JudgeReport(const core::TakeResult& result, Amount spent, Amount missing) const;
+  std::string JudgePayment(const BucketRequest& request, const core::TakeResult& result,
+                           Amount& spent) const;
+  std::string JudgeAmounts(const BucketRequest& request, const core::TakeResult& result,
+                           Amount spent) const;
+  // `missing` is what a refused request lacks, or 0 if it has no retry time.
+  std::string JudgeTimes(const core::TakeResult& result, Amount spent, Amount missing) const;
 
   core::LimitSpec spec_;
+  UsageRules rules_;
+  bool is_plan_ = false;
+  std::uint32_t start_day_ = 0;
   std::map<std::string, Bucket> buckets_;
+  PreviousWindowModel previous_;
+  std::optional<MilliTokens> last_limit_;  // The limit at the last request, if that is certain.
   Duration now_;
   Duration changed_;  // When a bucket last changed.
   WallTime wall_{};
   std::uint64_t most_keys_ = spec_.max_keys;  // The largest max_keys so far.
-  // The counts belong to a window whose end lies between these two.
-  std::chrono::seconds earliest_window_ = std::chrono::seconds::min();
-  std::chrono::seconds latest_window_ = std::chrono::seconds::min();
+  // The counts belong to a window whose end lies between these two seconds.
+  std::int64_t earliest_window_ = kNoWindow;
+  std::int64_t latest_window_ = kNoWindow;
   std::optional<Duration> behind_since_;  // Since when the clock has shown an earlier window.
 };
 

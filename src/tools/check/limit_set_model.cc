@@ -2,73 +2,150 @@
 #include "tools/check/limit_set_model.h"
 
 #include <algorithm>
-#include <utility>
+#include <set>
 
 #include "common/base/check.h"
 
 namespace holdfast::check {
 namespace {
 
+using core::TakeVerdict;
+using core::WindowKind;
+
 bool LetsGroupPass(const core::TakeResult& result) {
-  return result.verdict == core::TakeVerdict::kOk ||
-         (result.spec.shadow && result.verdict <= core::TakeVerdict::kAboveLimit);
+  return result.verdict == TakeVerdict::kOk ||
+         (result.spec.shadow && result.verdict <= TakeVerdict::kAboveLimit);
 }
 
 bool HasSameBuckets(const core::LimitSpec& a, const core::LimitSpec& b) {
   return core::FindImmutableChange(a, b) == nullptr;
 }
 
+// A group whose pools all exist may wait if it has a token bucket, and if the token buckets that
+// can delay it have one key (C13).
+bool HasForbiddenWait(const LimitSetModel::Group& group) {
+  if (group.lines.front().wait == Duration{}) {
+    return false;
+  }
+  bool has_token_bucket = false;
+  std::set<std::string> keys;
+  for (std::size_t i = 0; i < group.lines.size(); ++i) {
+    const core::TakeResult& result = group.results[i];
+    if (result.verdict == TakeVerdict::kNoPool) {
+      return false;
+    }
+    has_token_bucket = has_token_bucket || result.spec.window == WindowKind::kNone;
+    if (result.spec.window == WindowKind::kNone && !result.spec.shadow) {
+      keys.insert(group.lines[i].key);
+    }
+  }
+  return !has_token_bucket || keys.size() > 1;
+}
+
+bool Fits(const core::PlanChange& change, const core::LimitSpec& pool) {
+  return !change.plan.has_value() ||
+         ((change.plan->period != 0) == (pool.window == WindowKind::kNone) &&
+          (change.plan->start_day == 0 || pool.window == WindowKind::kMonth));
+}
+
 }  // namespace
+
+LimitSetModel::Limit& LimitSetModel::Create(const std::string& name, const core::LimitSpec& spec,
+                                            bool on_demand, Duration now) {
+  Limit& limit =
+      limits_.insert_or_assign(name, Limit{PoolModel(spec, now), on_demand}).first->second;
+  ApplyUsageRules(limit, now);
+  return limit;
+}
+
+// A key with a plan has the rules that its pool had then, and these do not change any more.
+void LimitSetModel::ApplyUsageRules(Limit& limit, Duration now) const {
+  limit.model.shared().SetUsageRules(
+      {rules_.counts_overage, rules_.keeps_previous && !limit.on_demand}, now);
+}
+
+void LimitSetModel::SetUsageRules(UsageRules rules, Duration now) {
+  rules_ = rules;
+  for (auto& [name, limit] : limits_) {
+    ApplyUsageRules(limit, now);
+  }
+}
 
 void LimitSetModel::Set(const std::string& name, const core::LimitSpec& spec, Duration now) {
   const auto found = limits_.find(name);
   // A limit that was created on demand may have disappeared, and left its name to another kind.
   if (found == limits_.end() ||
       (found->second.on_demand && !HasSameBuckets(found->second.model.spec(), spec))) {
-    limits_.insert_or_assign(name, Limit{LimitModel(spec, now)});
+    Create(name, spec, /*on_demand=*/false, now);
     return;
   }
   found->second.model.SetSpec(spec, now);
   if (std::exchange(found->second.on_demand, false)) {
-    found->second.model.AllowRecreation();
+    found->second.model.shared().AllowRecreation();
+    ApplyUsageRules(found->second, now);
   }
+}
+
+std::string LimitSetModel::Judge(const core::SetKeyPlans& command, const core::KeyPlansSet& outcome,
+                                 Duration now) {
+  const auto found = limits_.find(command.pool);
+  const bool is_valid =
+      found != limits_.end() && !found->second.on_demand && found->second.model.spec().per_key &&
+      std::all_of(command.changes.begin(), command.changes.end(),
+                  [&](const auto& change) { return Fits(change, found->second.model.spec()); });
+  if (outcome.Succeeded() != is_valid) {
+    return "C10: plans are not accepted exactly if they fit their pool, in " + command.pool;
+  }
+  core::KeyPlansSet expected;
+  for (std::size_t i = 0; is_valid && i < command.changes.size(); ++i) {
+    found->second.model.ChangePlan(command.changes[i], now, command.stamp, expected);
+  }
+  return outcome.added == expected.added && outcome.changed == expected.changed &&
+                 outcome.removed == expected.removed
+             ? ""
+             : "C10: the changes of plans are counted wrongly, in " + command.pool;
 }
 
 std::string LimitSetModel::Judge(const Group& group) {
   HF_CHECK(group.lines.size() == group.results.size(), "each line has one result");
   const bool passes = std::all_of(group.results.begin(), group.results.end(), LetsGroupPass);
+  const bool is_forbidden = HasForbiddenWait(group);
   for (std::size_t i = 0; i < group.lines.size(); ++i) {
     if (group.results[i].admitted != passes) {
       return "C1: a group is not admitted exactly if all its buckets can pay";
+    }
+    if (is_forbidden != (group.results[i].verdict == TakeVerdict::kWaitForbidden)) {
+      return "C13: a wait is not refused exactly if its group cannot have a turn";
     }
     if (const std::string broken = FollowLimit(group, group.lines[i], group.results[i]);
         !broken.empty()) {
       return broken + ", in " + group.lines[i].pool;
     }
   }
-  return JudgeBuckets(group);
+  const Buckets buckets = CollectBuckets(group);
+  if (std::string broken = JudgeTurn(group, buckets); !broken.empty()) {
+    return broken;
+  }
+  return JudgeBuckets(group, buckets);
 }
 
 std::string LimitSetModel::FollowLimit(const Group& group, const core::TakeLine& line,
                                        const core::TakeResult& result) {
-  const bool exists = result.verdict != core::TakeVerdict::kNoPool;
+  const bool exists = result.verdict != TakeVerdict::kNoPool;
+  const core::LimitSpec reported = result.pool_spec.value_or(result.spec);
   if (const auto found = limits_.find(line.pool); found != limits_.end()) {
-    LimitModel& model = found->second.model;
-    model.Advance(group.now, group.wall);
+    PoolModel& pool = found->second.model;
+    pool.shared().Advance(group.now, group.wall);
+    if (pool.HasPlan(line.key)) {
+      pool.ModelOf(line.key).Advance(group.now, group.wall);
+    }
     if (!found->second.on_demand) {
-      return exists && result.spec == model.spec() ? "" : "C3: a take ignores the definition";
+      return exists && reported == pool.spec() ? "" : "C3: a take ignores the definition";
     }
-    if (exists && HasSameBuckets(model.spec(), result.spec)) {
-      if (model.spec() != result.spec) {
-        model.SetSpec(result.spec, group.now);
-      }
-      if (result.spec.window != core::WindowKind::kNone && (evictions_ > 0 || !model.HasState())) {
-        model.AllowRecreation();
-        model.Advance(group.now, group.wall);
-      }
-      return {};
+    if (exists && HasSameBuckets(pool.spec(), reported)) {
+      return FollowOnDemand(group, line.pool, reported);
     }
-    if (evictions_ == 0 && model.HasState()) {
+    if (evictions_ == 0 && pool.shared().HasState()) {
       return "C3: a limit disappears although a bucket is not full";
     }
     limits_.erase(found);
@@ -79,36 +156,99 @@ std::string LimitSetModel::FollowLimit(const Group& group, const core::TakeLine&
   if (!line.definition.has_value()) {
     return "C1: a take finds a limit that nobody has created";
   }
-  limits_.emplace(line.pool, Limit{LimitModel(result.spec, group.now), true})
-      .first->second.model.Advance(group.now, group.wall);
+  Create(line.pool, reported, /*on_demand=*/true, group.now)
+      .model.shared()
+      .Advance(group.now, group.wall);
   return {};
 }
 
-std::string LimitSetModel::JudgeBuckets(const Group& group) {
-  // This maps each limit and key to the sum of its lines, and to the result of the first one.
-  std::map<std::pair<std::string, std::string>, std::pair<BucketRequest, const core::TakeResult*>>
-      buckets;
+std::string LimitSetModel::FollowOnDemand(const Group& group, const std::string& name,
+                                          const core::LimitSpec& reported) {
+  PoolModel& pool = limits_.at(name).model;
+  const bool may_be_new = evictions_ > 0 || !pool.shared().HasState();
+  core::LimitSpec expected = may_be_new ? reported : pool.spec();
+  for (const core::TakeLine& line : group.lines) {
+    if (line.pool == name && line.definition.has_value() && !line.is_override &&
+        HasSameBuckets(*line.definition, reported)) {
+      expected = *line.definition;
+    }
+  }
+  if (reported != expected) {
+    return "C11: a pool on demand does not have its last definition that was no override";
+  }
+  if (pool.spec() != reported) {
+    pool.SetSpec(reported, group.now);
+  }
+  if (reported.window != WindowKind::kNone && may_be_new) {
+    pool.shared().AllowRecreation();
+    pool.shared().Advance(group.now, group.wall);
+  }
+  return {};
+}
+
+LimitSetModel::Buckets LimitSetModel::CollectBuckets(const Group& group) {
+  Buckets buckets;
   for (std::size_t i = 0; i < group.lines.size(); ++i) {
     const core::TakeLine& line = group.lines[i];
-    if (group.results[i].verdict != core::TakeVerdict::kNoPool) {
-      const auto added = buckets.try_emplace({line.pool, line.key}, BucketRequest{line.key, {}},
-                                             &group.results[i]);
-      added.first->second.first.costs[line.action] += line.cost;
+    if (group.results[i].verdict == TakeVerdict::kNoPool) {
+      continue;
+    }
+    BucketRequest& request =
+        buckets.try_emplace({line.pool, line.key}, BucketRequest{line.key, {}}, &group.results[i])
+            .first->second.first;
+    request.wait = line.wait;
+    (line.window.has_value() ? request.named_refunds[*line.window] : request.costs[line.action]) +=
+        line.cost;
+    PoolModel& pool = limits_.at(line.pool).model;
+    if (line.is_override && !pool.HasPlan(line.key) &&
+        HasSameBuckets(*line.definition, pool.spec())) {
+      request.limit = std::min(request.limit.value_or(kMilliTokensMax), line.definition->tokens);
+    }
+    if (line.key.empty() != pool.spec().per_key && line.cost > 0) {
+      pool.AddKey(line.key);
+    }
+  }
+  return buckets;
+}
+
+// Each bucket checks later that the turn is not too early for it.
+std::string LimitSetModel::JudgeTurn(const Group& group, const Buckets& buckets) {
+  const Duration turn_after = group.results.front().turn_after;
+  const Duration longest = group.results.front().admitted ? group.lines.front().wait : Duration{};
+  if (turn_after < Duration{} || turn_after > longest ||
+      std::any_of(group.results.begin(), group.results.end(), [&](const core::TakeResult& result) {
+        return result.turn_after != turn_after;
+      })) {
+    return "C13: a group does not have one turn within its wait";
+  }
+  const auto needs_turn = [&](const auto& entry) {
+    const auto& [pool, key] = entry.first;
+    return limits_.at(pool).model.ModelOf(key).MayNeedTurn(entry.second.first, turn_after);
+  };
+  return turn_after == Duration{} || std::any_of(buckets.begin(), buckets.end(), needs_turn)
+             ? ""
+             : "C13: a turn comes later than all its buckets can pay";
+}
+
+std::string LimitSetModel::JudgeBuckets(const Group& group, const Buckets& buckets) {
+  for (const auto& [name, bucket] : buckets) {
+    const auto& [request, result] = bucket;
+    LimitModel& model = limits_.at(name.first).model.ModelOf(name.second);
+    core::LimitSpec applied = model.spec();
+    applied.tokens = request.limit.value_or(applied.tokens);
+    if (result->spec != applied) {
+      return "C10: a take does not get the limit of its plan, override or pool, in " + name.first;
+    }
+    if (const std::string broken = model.Judge(request, *result, evictions_); !broken.empty()) {
+      return broken + ", for the key '" + name.second + "', in " + name.first;
     }
   }
   for (const auto& [name, bucket] : buckets) {
-    LimitModel& model = limits_.at(name.first).model;
-    if (const std::string broken = model.Judge(bucket.first, *bucket.second, evictions_);
-        !broken.empty()) {
-      return broken + ", in " + name.first;
-    }
-  }
-  for (const auto& [name, bucket] : buckets) {
-    const LimitModel& model = limits_.at(name.first).model;
+    const LimitModel& model = limits_.at(name.first).model.ModelOf(name.second);
     if (group.has_key_limit && model.ExceedsKeyLimit()) {
       return "C7: more keys have state than max_keys allows, in " + name.first;
     }
-    if (group.has_key_limit && bucket.second->verdict == core::TakeVerdict::kKeyLimit &&
+    if (group.has_key_limit && bucket.second->verdict == TakeVerdict::kKeyLimit &&
         !model.MayBeAtKeyLimit(buckets.size() - 1)) {
       return "C7: a new key is refused although there is room, in " + name.first;
     }

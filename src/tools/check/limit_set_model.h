@@ -1,14 +1,15 @@
 // A naive model of a set of limits: the central pools of one namespace, or the local limits of one
-// start of an agent. It judges each request as a whole, and leaves the buckets to LimitModel.
+// start of an agent. It judges each request as a whole, and leaves the buckets to PoolModel.
 #pragma once
 
 #include <cstdint>
 #include <map>
 #include <span>
 #include <string>
+#include <utility>
 
 #include "service/core/central/messages.h"
-#include "tools/check/limit_model.h"
+#include "tools/check/pool_model.h"
 
 namespace holdfast::check {
 
@@ -24,27 +25,47 @@ class LimitSetModel {
     bool has_key_limit = true;
   };
 
-  // These follow the changes of an administrator.
-  void Set(const std::string& name, const core::LimitSpec& spec, Duration now);
-  void Drop(const std::string& name) { limits_.erase(name); }
-  // Each counted eviction allows one bucket to become full too early (L1).
-  void AddEvictions(std::uint64_t count) { evictions_ += count; }
-
-  // Returns the first rule that the results break, or an empty text.
-  std::string Judge(const Group& group);
-
- private:
   struct Limit {
-    LimitModel model;
+    PoolModel model;
     bool on_demand = false;
   };
 
+  // These follow the changes of an administrator.
+  void Set(const std::string& name, const core::LimitSpec& spec, Duration now);
+  void SetStoreKeys(const std::string& name, bool stores_keys) {
+    limits_.at(name).model.SetStoreKeys(stores_keys);
+  }
+  void Drop(const std::string& name) { limits_.erase(name); }
+  void SetUsageRules(UsageRules rules, Duration now);
+  // Each counted eviction allows one bucket to become full too early (L1).
+  void AddEvictions(std::uint64_t count) { evictions_ += count; }
+
+  // These return the first rule that the results break, or an empty text.
+  std::string Judge(const Group& group);
+  std::string Judge(const core::SetKeyPlans& command, const core::KeyPlansSet& outcome,
+                    Duration now);
+
+  // It includes the limits on demand that have disappeared since their last request.
+  const std::map<std::string, Limit>& limits() const { return limits_; }
+
+ private:
+  // This maps each limit and key to the sum of its lines, and to the result of the first one.
+  using Buckets = std::map<std::pair<std::string, std::string>,
+                           std::pair<BucketRequest, const core::TakeResult*>>;
+
+  Limit& Create(const std::string& name, const core::LimitSpec& spec, bool on_demand, Duration now);
+  void ApplyUsageRules(Limit& limit, Duration now) const;
   // Checks that the result comes from the right definition, and moves the limit to the present.
   std::string FollowLimit(const Group& group, const core::TakeLine& line,
                           const core::TakeResult& result);
-  std::string JudgeBuckets(const Group& group);
+  std::string FollowOnDemand(const Group& group, const std::string& name,
+                             const core::LimitSpec& reported);
+  Buckets CollectBuckets(const Group& group);
+  std::string JudgeTurn(const Group& group, const Buckets& buckets);
+  std::string JudgeBuckets(const Group& group, const Buckets& buckets);
 
   std::map<std::string, Limit> limits_;
+  UsageRules rules_;
   std::uint64_t evictions_ = 0;  // The counted evictions that no result has shown yet.
 };
 

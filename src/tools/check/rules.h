@@ -5,12 +5,17 @@
 // with the history. Not thread-safe.
 #pragma once
 
+#include <functional>
 #include <string>
 
 #include "service/core/command.h"
 #include "service/core/event.h"
+#include "service/core/view.h"
 
 namespace holdfast::check {
+
+// Answers a query at the state and the time of the last batch.
+using AnswerQuery = std::function<core::View(const core::Query&)>;
 
 class Rules {
  public:
@@ -24,6 +29,9 @@ class Rules {
   // may outlive its deadline. Every batch must be passed once, in order.
   virtual std::string Observe(const core::Batch& batch, const core::Applied& applied,
                               bool backlog) = 0;
+  // Makes queries as a client could, and returns the first rule that an answer breaks, or an empty
+  // text. It may be called after any batch.
+  virtual std::string JudgeAnswers(const AnswerQuery& /*answer*/) const { return {}; }
 };
 
 }  // namespace holdfast::check

@@ -7,7 +7,8 @@ holdfast_module(sim
           hold_checker.cc job_load.cc lease_load.cc local_caller.cc sharing.cc snapshot_checker.cc take_checker.cc
   DEPS agent_limiter agent_sessions base bucket check client core engine gossip journal quota quota_sim redis_locks region
        relay replication replication_testing scheduler storage_testing
-  TESTS hold_checker_test.cc)
+  TESTS central_property_test.cc hold_checker_test.cc
+  TEST_DEPS check_testing)
 
 holdfast_program(holdfast-sim SOURCES main.cc DEPS sim
                  LIBS fmt::fmt nlohmann_json::nlohmann_json)

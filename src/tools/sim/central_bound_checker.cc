@@ -1,4 +1,4 @@
-// Adds up the takes and the credits of every interval that ends with a new take.
+// Adds up the takes and the credits of every interval that contains a new take.
 #include "tools/sim/central_bound_checker.h"
 
 #include <algorithm>
@@ -6,15 +6,64 @@
 
 namespace holdfast::sim {
 
-MilliTokens CentralBoundChecker::Rate() const {
-  const bool refills = spec_.window == core::WindowKind::kNone && spec_.period > 0;
-  return refills ? (spec_.tokens + spec_.period - 1) / spec_.period : 0;
+CentralBoundChecker::Size CentralBoundChecker::Size::Of(const core::LimitSpec& spec) {
+  const bool refills = spec.window == core::WindowKind::kNone && spec.period > 0;
+  return {refills ? (spec.tokens + spec.period - 1) / spec.period : 0, spec.Capacity()};
+}
+
+void CentralBoundChecker::Key::Add(const Credit& credit) {
+  credits.push_back(credit);
+  std::erase_if(takes, [&](const auto& entry) {
+    return entry.second.waits && entry.second.latest >= credit.at;
+  });
+}
+
+void CentralBoundChecker::Key::Resize(BootTime now, Size to) {
+  if (to != size) {
+    Add({.at = now, .rate = std::exchange(size, to).rate});
+  }
+}
+
+CentralBoundChecker::Key& CentralBoundChecker::KeyOf(const std::string& key) {
+  return keys_.try_emplace(key, Key{Size::Of(spec_)}).first->second;
 }
 
 void CentralBoundChecker::OnDefinition(BootTime now, const core::LimitSpec& spec) {
-  if (spec != spec_) {
-    credits_.push_back({.at = now, .rate = Rate(), .capacity = spec_.Capacity()});
-    spec_ = spec;
+  spec_ = spec;
+  for (auto& [name, key] : keys_) {
+    key.Resize(now, key.follows_pool ? Size::Of(spec) : key.size);
+  }
+}
+
+void CentralBoundChecker::OnBucketsForgotten(BootTime now) {
+  for (auto& [name, key] : keys_) {
+    key.Add({.at = now, .fills = true});
+  }
+}
+
+void CentralBoundChecker::OnStamp(BootTime now, WallTime stamp) {
+  const WallTime before = std::exchange(stamp_, stamp).value_or(stamp);
+  if (spec_.window == core::WindowKind::kNone) {
+    return;
+  }
+  const auto has_begun = [&](std::uint32_t start_day) {
+    return check::WindowAt(spec_, start_day, before).end <
+           check::WindowAt(spec_, start_day, stamp).end;
+  };
+  for (auto& [name, key] : keys_) {
+    if (has_begun(0) || std::any_of(key.start_days.begin(), key.start_days.end(), has_begun)) {
+      key.Add({.at = now, .fills = true});
+    }
+  }
+}
+
+void CentralBoundChecker::OnPlansSet(BootTime now, const core::SetKeyPlans& command) {
+  OnStamp(now, command.stamp);
+  for (const auto& [name, plan] : command.changes) {
+    Key& key = KeyOf(name);
+    key.follows_pool = !plan.has_value();
+    key.Resize(now, Size::Of(plan.has_value() ? core::ApplyPlan(*plan, spec_) : spec_));
+    key.start_days.insert(plan.value_or(core::KeyPlan{}).start_day);
   }
 }
 
@@ -22,23 +71,26 @@ void CentralBoundChecker::OnDecided(BootTime now, const check::LimitSetModel::Gr
                                     std::size_t index) {
   const core::TakeLine& line = group.lines[index];
   const core::TakeResult& result = group.results[index];
-  OnDefinition(now, result.spec);
-  if (spec_.window != core::WindowKind::kNone) {
-    // The counts also end if nothing was spent for a whole window, whatever the clock shows.
-    const std::chrono::seconds window = check::WindowEnd(spec_, group.wall);
-    if (std::exchange(window_, window) < window ||
-        group.now - spent_at_ >= check::ShortestWindow(spec_)) {
-      OnBucketsForgotten(now);
-    }
+  OnDefinition(now, result.pool_spec.value_or(result.spec));
+  Key& key = KeyOf(line.key);
+  key.follows_pool = !result.pool_spec.has_value();
+  key.Resize(now, Size::Of(result.spec));
+  OnStamp(now, group.wall);
+  // The counts also end if nothing was spent for a whole window, whatever the clock shows.
+  if (spec_.window != core::WindowKind::kNone &&
+      group.now - spent_at_ >= check::ShortestWindow(spec_)) {
+    OnBucketsForgotten(now);
   }
-  if (!result.admitted || result.verdict != core::TakeVerdict::kOk) {
+  if (!result.admitted) {
     return;
   }
   if (spec_.allow_refund && line.action == core::TakeAction::kRefund) {
-    credits_.push_back({.at = now, .key = line.key, .refund = line.cost});
+    if (result.window.empty() || line.window.value_or(result.window.start) == result.window.start) {
+      key.Add({.at = now, .refund = line.cost});
+    }
   } else if (spec_.allow_refund && line.action == core::TakeAction::kReset) {
-    credits_.push_back({.at = now, .key = line.key, .fills = true});
-  } else if (line.cost > 0 &&
+    key.Add({.at = now, .fills = true});
+  } else if (result.verdict == core::TakeVerdict::kOk && line.cost > 0 && key.start_days.empty() &&
              std::all_of(group.lines.begin(), group.lines.end(), [](const core::TakeLine& other) {
                return other.action == core::TakeAction::kTake;
              })) {
@@ -46,33 +98,55 @@ void CentralBoundChecker::OnDecided(BootTime now, const check::LimitSetModel::Gr
   }
 }
 
-bool CentralBoundChecker::Admit(const std::string& key, MilliTokens cost, BootTime requested,
-                                BootTime now) {
-  std::multimap<BootTime, MilliTokens>& admitted = admitted_[key];
-  admitted.emplace(requested, cost);
+bool CentralBoundChecker::Key::IsWithinBound(BootTime end, Duration longest_wait) const {
   MilliTokens taken = 0;
-  MilliTokens rate = Rate();
-  MilliTokens capacity = spec_.Capacity();
+  Size largest;
   MilliTokens refunds = 0;
   std::uint64_t fills = 1;
-  auto credit = credits_.rbegin();
-  for (auto take = admitted.rbegin(); take != admitted.rend(); ++take) {
-    for (; credit != credits_.rend() && credit->at >= take->first; ++credit) {
-      if (!credit->key.has_value() || credit->key == key) {
-        rate = std::max(rate, credit->rate);
-        capacity = std::max(capacity, credit->capacity);
-        refunds += credit->refund;
-        fills += credit->fills ? 1 : 0;
-      }
+  auto credit = credits.rbegin();
+  for (auto entry = takes.rbegin(); entry != takes.rend(); ++entry) {
+    const auto& [start, take] = *entry;
+    if (take.latest > end) {
+      continue;
     }
-    taken += take->second;
-    // The clock of a simulated leader runs up to 1 % fast.
-    const auto millis = static_cast<std::uint64_t>((now - take->first) / Millis(1)) + 1;
-    if (taken > rate * millis * 101 / 100'000 + 1 + fills * capacity + refunds) {
+    for (; credit != credits.rend() && credit->at >= start; ++credit) {
+      largest.rate = std::max(largest.rate, credit->rate);
+      refunds += credit->refund;
+      fills += credit->fills ? 1 : 0;
+    }
+    taken += take.cost;
+    largest = {std::max(largest.rate, take.size.rate),
+               std::max(largest.capacity, take.size.capacity)};
+    // The clock of a simulated leader runs up to 1 % fast, also while a caller waits.
+    const Duration length = end - start + (end - start + longest_wait) / 100;
+    const auto millis = static_cast<std::uint64_t>(length / Millis(1)) + 1;
+    if (taken > largest.rate * millis / 1000 + 1 + fills * largest.capacity + refunds) {
       return false;
     }
   }
   return true;
+}
+
+bool CentralBoundChecker::Admit(const core::TakeLine& line, const core::TakeResult& result,
+                                BootTime requested, BootTime now) {
+  Key& key = KeyOf(line.key);
+  const bool can_delay = result.spec.window == core::WindowKind::kNone && !result.spec.shadow;
+  const Duration wait = can_delay ? result.turn_after : Duration{};
+  if (wait > Duration{} && !key.credits.empty() && key.credits.back().at >= requested) {
+    return true;
+  }
+  longest_wait_ = std::max(longest_wait_, wait);
+  key.takes.emplace(requested + wait,
+                    Take{now + wait, line.cost, Size::Of(result.spec), wait > Duration{}});
+  // A turn that was reserved earlier can come after this one.
+  std::set<BootTime> ends;
+  for (const auto& [start, take] : key.takes) {
+    if (take.latest >= now + wait) {
+      ends.insert(take.latest);
+    }
+  }
+  return std::all_of(ends.begin(), ends.end(),
+                     [&](BootTime end) { return key.IsWithinBound(end, longest_wait_); });
 }
 
 }  // namespace holdfast::sim

@@ -18,7 +18,8 @@ constexpr Duration kRefusalCachedAtMost = Seconds(1);
 void CentralCaller::Start() {
   takes_ = std::make_unique<agent::CentralTakes>(
       agent::CentralTakesOptions{.waiting_lines_max = dice_.OneIn(3) ? 24U : 1000U,
-                                 .cached_refusals_max = dice_.OneIn(3) ? 2U : 1000U});
+                                 .cached_refusals_max = dice_.OneIn(3) ? 2U : 1000U,
+                                 .endpoints = static_cast<std::size_t>(site_.size())});
   fails_at_.clear();
   refused_at_.clear();
   WakeAt(site_.now());
@@ -45,7 +46,7 @@ void CentralCaller::Turn() {
   if (Now() >= next_requests_) {
     next_requests_ = Now() + dice_.UpTo(kPauseBetweenBursts);
     for (std::uint64_t left = is_finishing_ ? 0 : 1 + dice_.Below(6); left > 0; --left) {
-      Submit(catalog_.DrawRequest(dice_));
+      Submit(catalog_.DrawRequest(dice_, Clocks().Wall(site_.now())));
     }
   }
   for (const auto& [command, at] : std::map(fails_at_)) {

@@ -39,8 +39,19 @@ void LimitsLoad::Prepare() {
 }
 
 void LimitsLoad::OnApplied(const core::Batch& batch, const core::Applied& applied) {
-  if (!has_ended_) {
-    checker_.OnApplied(batch, applied);
+  if (has_ended_) {
+    return;
+  }
+  checker_.OnApplied(batch, applied);
+  // A restore can lower the level. Requests then fail until somebody has raised it again.
+  for (const core::Outcome& outcome : applied.outcomes) {
+    if (const auto* set = std::get_if<core::FeatureLevelSet>(&outcome);
+        set != nullptr && set->level >= core::kPlansLevel && !catalog_.uses_plans_level()) {
+      catalog_.UsePlansLevel();
+      if (level_ == core::kPlansLevel) {
+        site_.Count("pools raised to level 6");
+      }
+    }
   }
 }
 
@@ -55,7 +66,7 @@ void LimitsLoad::Administer() {
     return;
   }
   if (raises_level_) {
-    SubmitAsAdmin({"admin", "", core::SetFeatureLevel{core::CentralMessages::kFirstLevel}});
+    SubmitAsAdmin({"admin", "", core::SetFeatureLevel{level_}});
   }
   for (const auto& [name, spec] : catalog_.named()) {
     SubmitAsAdmin({"admin", "default", core::SetCentralPool{name, spec}});
@@ -67,6 +78,12 @@ void LimitsLoad::Administer() {
 }
 
 void LimitsLoad::MakeRandomChanges() {
+  if (raises_level_ && dice_.OneIn(25)) {
+    level_ = core::kPlansLevel;
+  }
+  for (int left = catalog_.uses_plans_level() ? 2 : 0; left > 0; --left) {
+    SubmitAsAdmin({"admin", "default", catalog_.DrawPlans(dice_, Clocks().Wall(site_.now()))});
+  }
   if (dice_.OneIn(2)) {
     const std::string name = catalog_.ChangeAny(dice_);
     if (dice_.OneIn(8)) {
@@ -99,6 +116,8 @@ bool LimitsLoad::RetryUntilAdmitted(const core::TakeLine& line) {
 }
 
 void LimitsLoad::CheckAtEnd() {
+  catalog_.ReplaceLimitsOfZero(dice_);
+  site_.RunFor(2 * kAdministerEvery);
   for (const core::TakeLine& line : catalog_.TakeFromEach(kOneToken)) {
     if (catalog_.SpecOf(line.pool).window <= core::WindowKind::kFixed &&
         site_.violation().empty() && !RetryUntilAdmitted(line)) {

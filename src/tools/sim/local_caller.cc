@@ -6,7 +6,9 @@
 namespace holdfast::sim {
 
 LocalCaller::LocalCaller(Site& site, ClientLog& log, std::string name, const Dice& dice)
-    : Client(site, log, std::move(name), dice), catalog_(dice_, Time().wall) {}
+    : Client(site, log, std::move(name), dice), catalog_(dice_, Time().wall) {
+  catalog_.UsePlansLevel();
+}
 
 agent::LocalLimits::Time LocalCaller::Time() const {
   return {Timestamp(Now().time_since_epoch()), Clocks().Wall(site_.now()) + wall_step_};
@@ -42,9 +44,26 @@ void LocalCaller::Turn() {
     limits_->RemoveFullBuckets(Time(), 4);
   }
   for (std::uint64_t left = dice_.Below(8); left > 0; --left) {
-    Decide(catalog_.DrawRequest(dice_));
+    Decide(DrawRequest());
   }
   WakeAt(site_.now() + dice_.UpTo(Millis(300)));
+}
+
+// A local result does not have the limit's own definition if an override applies. A read with that
+// definition therefore goes first, so that an override never creates the limit.
+std::vector<core::TakeLine> LocalCaller::DrawRequest() {
+  std::vector<core::TakeLine> lines;
+  for (const core::TakeLine& line : catalog_.DrawRequest(dice_, Time().wall)) {
+    if (line.is_override) {
+      lines.push_back({.pool = line.pool,
+                       .key = line.key,
+                       .cost = 0,
+                       .definition = catalog_.SpecOf(line.pool),
+                       .wait = line.wait});
+    }
+    lines.push_back(line);
+  }
+  return lines;
 }
 
 // A limit may also see the clock when the agent looks for full buckets. The reads show the model
@@ -60,11 +79,16 @@ void LocalCaller::Decide(const std::vector<core::TakeLine>& lines) {
   views.reserve(lines.size());
   for (const core::TakeLine& line : lines) {
     views.push_back({line.pool, line.key, line.cost, line.action,
-                     line.definition.has_value() ? &*line.definition : nullptr});
+                     line.definition.has_value() ? &*line.definition : nullptr, line.is_override,
+                     line.wait, line.window});
   }
   const std::uint64_t evictions_before = limits_->counts().evictions;
   std::vector<core::TakeResult> results;
   const bool admitted = limits_->Take(views, Time(), results);
+  for (std::size_t i = 0; i < lines.size(); ++i) {
+    const core::LimitSpec& own = catalog_.SpecOf(lines[i].pool);
+    results[i].pool_spec = results[i].spec == own ? std::nullopt : std::optional(own);
+  }
   if (const std::string broken =
           model_.Judge({lines, results, Time().now.time_since_epoch(), Time().wall, false});
       !broken.empty()) {

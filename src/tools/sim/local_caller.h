@@ -32,6 +32,7 @@ class LocalCaller final : public Client {
   agent::LocalLimits::Time Time() const;
   void LoadRules();
   void StepWallClock();
+  std::vector<core::TakeLine> DrawRequest();
   void Decide(const std::vector<core::TakeLine>& lines);
 
   Duration wall_step_{};

@@ -328,6 +328,8 @@ const std::vector<std::string>& RareEventsOfMixedRuns() {
                                                   "hand-over to several readers",
                                                   "reader refused behind a waiter",
                                                   "take admitted",
+                                                  "plans set",
+                                                  "turn reserved",
                                                   "central pools restored",
                                                   kForgottenState};
   return events;

@@ -121,11 +121,24 @@ class Site {
           !rule.empty()) {
         Violated(rule);
       }
+      if (batch.index % kJudgeAnswersEvery == 0) {
+        JudgeAnswers(machine);
+      }
     }
     if (on_applied) {
       on_applied(batch, applied);
     }
   }
+
+  void JudgeAnswers(const core::Machine& machine) {
+    const std::string rule = checker_->JudgeAnswers(
+        [&](const core::Query& query) { return machine.Answer(query, machine.now()); });
+    if (!rule.empty()) {
+      Violated(rule);
+    }
+  }
+
+  static constexpr std::uint64_t kJudgeAnswersEvery = 128;
 
   Site& whole_;
   const std::string label_;

@@ -27,7 +27,8 @@ void TakeChecker::OnRequested(agent::CentralTakes::Take& take) {
   take.lines.push_back({.pool = kRequestIdPool,
                         .key = std::to_string(take.id),
                         .cost = 0,
-                        .definition = kRequestIdSpec});
+                        .definition = kRequestIdSpec,
+                        .wait = take.lines.front().wait});
   take.specs.push_back(kRequestIdSpec);
   Request& request = requests_.emplace_back(Request{take.lines, site_.now()});
   for (const core::LimitSpec& spec : take.specs) {
@@ -44,6 +45,11 @@ void TakeChecker::OnApplied(const core::Batch& batch, const core::Applied& appli
       bounds_[set->pool].OnDefinition(site_.now(), set->spec);
     } else if (const auto* drop = std::get_if<core::DropCentralPool>(&body)) {
       bounds_[drop->pool].OnBucketsForgotten(site_.now());
+    } else if (const auto* plans = std::get_if<core::KeyPlansSet>(&applied.outcomes[i]);
+               plans != nullptr && plans->Succeeded()) {
+      site_.Count("plans set");
+      const auto& command = std::get<core::SetKeyPlans>(body);
+      bounds_[command.pool].OnPlansSet(site_.now(), command);
     } else if (const auto* taken = std::get_if<core::TokensTaken>(&applied.outcomes[i])) {
       for (const auto& group : check::GroupsOf(batch, std::get<core::TakeTokens>(body), *taken)) {
         OnGroupApplied(group);
@@ -62,8 +68,10 @@ void TakeChecker::OnGroupApplied(const check::LimitSetModel::Group& group) {
     site_.Violated("C2: a take is applied twice");
   }
   request.admitted_in_log = group.results.front().admitted;
+  request.turn_in_log = group.results.front().turn_after;
   CheckNothingSpent(request);
-  for (std::size_t i = 0; i < group.lines.size(); ++i) {
+  // The last line only identifies the request.
+  for (std::size_t i = 0; i + 1 < group.lines.size(); ++i) {
     if (group.results[i].verdict != core::TakeVerdict::kNoPool) {
       bounds_[group.lines[i].pool].OnDecided(site_.now(), group, i);
     }
@@ -110,10 +118,14 @@ void TakeChecker::OnCompleted(const agent::CentralTakes::Completion& completion)
 
 void TakeChecker::CheckDecision(const Request& request,
                                 const agent::CentralTakes::Completion& completion) {
-  if (request.admitted_in_log != completion.admitted) {
+  if (request.admitted_in_log != completion.admitted ||
+      request.turn_in_log != completion.results.front().turn_after) {
     return site_.Violated("C1: a caller is told a decision that the log does not have");
   }
   site_.Count(completion.admitted ? "take admitted" : "take refused");
+  if (request.turn_in_log > Duration{}) {
+    site_.Count("turn reserved");
+  }
   for (std::size_t i = 0; i < request.lines.size(); ++i) {
     const core::TakeLine& line = request.lines[i];
     const core::TakeResult& result = completion.results.at(i);
@@ -123,9 +135,13 @@ void TakeChecker::CheckDecision(const Request& request,
     if (result.capped > 0) {
       site_.Count("charge capped");
     }
+    if (completion.admitted && !result.window.empty() &&
+        line.window.value_or(result.window.start) != result.window.start) {
+      site_.Count("refund for another window");
+    }
     if (completion.admitted && result.verdict == core::TakeVerdict::kOk &&
         line.action == core::TakeAction::kTake && line.cost > 0 &&
-        !bounds_[line.pool].Admit(line.key, line.cost, request.requested_at, site_.now())) {
+        !bounds_[line.pool].Admit(line, result, request.requested_at, site_.now())) {
       site_.Violated("C1: the callers of " + line.pool + " were admitted more than its bound");
     }
   }

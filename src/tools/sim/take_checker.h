@@ -38,6 +38,7 @@ class TakeChecker {
     bool only_shadow = true;  // All its pools are in shadow mode.
     bool passes_when_unavailable = true;
     std::optional<bool> admitted_in_log{};
+    Duration turn_in_log{};
     std::optional<agent::CentralTakes::Outcome> outcome{};
   };
 

@@ -24,6 +24,11 @@ const core::Applied& CheckedMachine::Apply(const core::Batch& batch) {
   return applied_;
 }
 
+void CheckedMachine::JudgeAnswers() {
+  Fail(history_.JudgeAnswers(
+      [this](const core::Query& query) { return machine_->Answer(query, machine_->now()); }));
+}
+
 void CheckedMachine::ReplaceBySnapshot() {
   std::string bytes;
   machine_->Save([&](std::string_view piece) { bytes.append(piece); });

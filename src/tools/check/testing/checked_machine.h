@@ -15,6 +15,8 @@ class CheckedMachine {
  public:
   // Applies the batch. The answer is valid until the next call.
   const core::Applied& Apply(const core::Batch& batch);
+  // Judges the answers to queries at the present state.
+  void JudgeAnswers();
   // Goes on with a copy that went through the snapshot's bytes.
   void ReplaceBySnapshot();
   // Compares the digests of both machines. Slow.

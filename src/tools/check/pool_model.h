@@ -1,0 +1,59 @@
+// A naive model of one central pool or local limit. The keys without a plan share one LimitModel,
+// and each key with a plan has its own (C10 in docs/internals/protocols/quota-modes.md).
+#pragma once
+
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "service/core/central/messages.h"
+#include "tools/check/limit_model.h"
+
+namespace holdfast::check {
+
+class PoolModel {
+ public:
+  PoolModel(const core::LimitSpec& spec, Duration now) : shared_(spec, now) {}
+
+  const core::LimitSpec& spec() const { return shared_.spec(); }
+  bool HasPlan(const std::string& key) const { return plans_.contains(key); }
+  // Returns the model of the keys without a plan, or the one that `key` belongs to.
+  LimitModel& shared() { return shared_; }
+  LimitModel& ModelOf(const std::string& key);
+
+  void SetSpec(const core::LimitSpec& spec, Duration now);
+  void SetStoreKeys(bool stores_keys);
+  // Follows a change of plan, and counts it in `outcome`.
+  void ChangePlan(const core::PlanChange& change, Duration now, WallTime stamp,
+                  core::KeyPlansSet& outcome);
+  // Remembers a key, so that answers can be judged for it.
+  void AddKey(const std::string& key) { keys_.insert(key); }
+  const std::set<std::string>& keys() const { return keys_; }
+
+  // These return the rule that the answer to a query breaks, or an empty text.
+  std::string Judge(const core::DescribeCentralPool& query, const core::CentralPoolView& view,
+                    Duration now) const;
+  std::string Judge(const core::ListKeyUsage& query, const core::KeyUsageView& view,
+                    Duration now) const;
+
+ private:
+  struct PlannedKey {
+    core::KeyPlan plan;
+    LimitModel model;
+  };
+
+  // Returns a copy of the key's model at the time of a query, which changes nothing.
+  LimitModel ModelAt(const std::string& key, Duration now, WallTime wall) const;
+  bool IsRightText(const std::string& key, const std::string& listed) const;
+  std::string JudgeUsage(const std::string& key, const LimitModel& model,
+                         const core::KeyUsage& usage) const;
+
+  LimitModel shared_;
+  std::map<std::string, PlannedKey> plans_;
+  std::set<std::string> keys_;
+  bool stores_keys_ = false;
+  bool has_stored_all_keys_ = false;
+};
+
+}  // namespace holdfast::check
