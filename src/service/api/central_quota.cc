@@ -38,19 +38,22 @@ void WriteTakeResult(const core::TakeResult& result, v1::TakeResult& out) {
   out.set_used(result.used);
   out.set_window_start(result.window.start);
   out.set_window_end(result.window.end);
-  if (result.pool_spec.has_value() || result.spec.IsZero()) {
+  if (result.pool_spec.has_value() || result.spec.NeedsPlansLevel()) {
     WriteLimitSpec(result.spec, *out.mutable_limit());
   }
 }
 
 // Agents of release 0.2.0 reject a whole response, with the results of other pools, if one of its
-// definitions has a limit of 0. So that is sent as the smallest limit, and each result has the real
-// one.
+// definitions has a value that they do not allow. So the nearest allowed value is sent, and each
+// result has the real definition.
 void WritePoolDefinition(const core::LimitSpec& spec, v1::LimitSpec& out) {
   WriteLimitSpec(spec, out);
   if (spec.IsZero()) {
     out.set_tokens(kOneToken);
     out.set_burst(spec.window == core::WindowKind::kNone ? kOneToken : 0);
+  }
+  if (spec.window == core::WindowKind::kMonth) {
+    out.set_window_offset_seconds(std::min(spec.window_offset, core::kPlainOffsetMax));
   }
 }
 

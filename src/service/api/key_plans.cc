@@ -7,6 +7,7 @@
 #include "holdfast/v1/central_quota.pb.h"
 #include "service/api/any_verb.h"
 #include "service/api/fields.h"
+#include "service/core/central/mistakes.h"
 #include "service/observe/audit.h"
 
 namespace holdfast::api {
@@ -14,12 +15,6 @@ namespace {
 
 // The last byte of a digest is not that of the SHA-256.
 constexpr std::size_t kKeyHashDigits = 30;
-
-Error NoCentralPoolError(const std::string& pool) {
-  return {ErrorCode::kNotFound,
-          "there is no central pool " + pool + ": create it with `holdfast quota create --per-key`",
-          "pool", "an existing central pool"};
-}
 
 core::KeyPlan ReadKeyPlan(const v1::KeyPlan& plan) {
   return {plan.has_tokens() ? std::optional(plan.tokens()) : std::nullopt, plan.period_seconds(),
@@ -43,18 +38,22 @@ void WriteWindowUsage(const core::WindowUsage& usage, v1::WindowUsage& out) {
   out.set_end(usage.window.end);
 }
 
-Result<EngineRequest> ReadSetKeyPlans(v1::SetKeyPlansRequest& request,
-                                      const std::string& principal) {
-  SetDefaultNamespace(request);
+core::SetKeyPlans CommandOf(const v1::SetKeyPlansRequest& request) {
   core::SetKeyPlans set{request.pool(), {}};
   for (const v1::SetKeyPlansRequest::Change& change : request.changes()) {
     set.changes.push_back(
         {core::NormalizeLimitKey(change.key()),
          change.has_plan() ? std::optional(ReadKeyPlan(change.plan())) : std::nullopt});
   }
+  return set;
+}
+
+Result<EngineRequest> ReadSetKeyPlans(v1::SetKeyPlansRequest& request,
+                                      const std::string& principal) {
+  SetDefaultNamespace(request);
   FieldReader reader;
   reader.CheckReason(request.reason());
-  return reader.Finish(core::Command{principal, request.namespace_(), std::move(set)});
+  return reader.Finish(core::Command{principal, request.namespace_(), CommandOf(request)});
 }
 
 void AuditKeyPlansReason(const Surroundings& server, const Caller& caller,
@@ -67,51 +66,21 @@ void AuditKeyPlansReason(const Surroundings& server, const Caller& caller,
   }
 }
 
-Status MisfitError(const v1::SetKeyPlansRequest& request, const core::KeyPlansSet& set) {
-  const int index = static_cast<int>(set.misfit);
-  const Status fits =
-      index < request.changes_size()
-          ? core::CheckPlanFits(ReadKeyPlan(request.changes(index).plan()), set.spec)
-          : Status();
-  if (fits.ok()) {
-    return UnexpectedReply("SetKeyPlans");
-  }
-  return request.changes_size() == 1
-             ? fits.error()
-             : fits.error().WithContext("change " + std::to_string(index + 1));
-}
-
 Status WriteSetKeyPlans(const v1::SetKeyPlansRequest& request, engine::Reply& reply,
                         v1::SetKeyPlansResponse& response) {
   const auto set = OutcomeOf<core::KeyPlansSet>(reply, request.namespace_(), "SetKeyPlans");
   if (!set.ok()) {
     return set.error();
   }
-  using SetResult = core::KeyPlansSet::Result;
-  switch ((*set)->result) {
-    case SetResult::kSet:
-      response.set_accepted(true);
-      response.set_added((*set)->added);
-      response.set_changed((*set)->changed);
-      response.set_removed((*set)->removed);
-      break;
-    case SetResult::kPlanLimit:
-      response.set_limit("plans=" + std::to_string(core::kPlansMax));
-      break;
-    case SetResult::kNoPool:
-      return NoCentralPoolError(request.pool());
-    case SetResult::kNotPerKey:
-      return InvalidArgument(
-          "pool", "a per-key pool",
-          "the pool " + request.pool() + " has no keys, so it cannot have plans");
-    case SetResult::kOnDemand:
-      return InvalidArgument("pool", "a pool that an administrator has created",
-                             "the pool " + request.pool() +
-                                 " was created on demand and would disappear with its plans: "
-                                 "define it with `holdfast quota create` first");
-    case SetResult::kMisfit:
-      return MisfitError(request, **set);
+  if ((*set)->result == core::KeyPlansSet::Result::kPlanLimit) {
+    response.set_limit("plans=" + std::to_string(core::kPlansMax));
+  } else if (!(*set)->Succeeded()) {
+    return core::FindPlanMistake(CommandOf(request), **set);
   }
+  response.set_accepted((*set)->Succeeded());
+  response.set_added((*set)->added);
+  response.set_changed((*set)->changed);
+  response.set_removed((*set)->removed);
   return {};
 }
 
@@ -141,7 +110,7 @@ Status WriteListKeyUsage(const v1::ListKeyUsageRequest& request, engine::Reply& 
     return page.error();
   }
   if (!(*page)->exists) {
-    return NoCentralPoolError(request.pool());
+    return core::NoCentralPoolError(request.pool());
   }
   for (const core::KeyUsage& usage : (*page)->keys) {
     WriteKeyUsage(usage, *response.add_keys());

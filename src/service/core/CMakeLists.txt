@@ -3,6 +3,7 @@ holdfast_module(core
           validate.cc
           central/bucket_table.cc central/central_pools.cc central/central_quota.cc central/limit_meter.cc
           central/central_pool.cc central/limit_spec.cc central/messages.cc central/planned_key.cc
+          central/mistakes.cc
           central/pool_reader.cc central/take_group.cc central/window_calendar.cc central/window_history.cc
           domains/domains.cc domains/messages.cc inspection/inspection.cc inspection/messages.cc
           inspection/case_folding.cc inspection/text_filter.cc

@@ -9,6 +9,7 @@
 
 #include "common/base/check.h"
 #include "common/base/text.h"
+#include "service/core/central/mistakes.h"
 #include "service/core/checks.h"
 
 namespace holdfast::limits {
@@ -16,11 +17,13 @@ namespace {
 
 constexpr std::int64_t kCostDecimals = 3;
 
+// The reason for each verdict of the core.
+constexpr std::array kReasons{
+    Reason::kNone,          Reason::kEmpty,           Reason::kKeyLimit,
+    Reason::kAboveLimit,    Reason::kNoPool,          Reason::kKeyMissing,
+    Reason::kKeyUnexpected, Reason::kRefundForbidden, Reason::kWaitForbidden};
+
 Reason ReasonOf(core::TakeVerdict verdict) {
-  constexpr std::array kReasons{
-      Reason::kNone,          Reason::kEmpty,           Reason::kKeyLimit,
-      Reason::kAboveLimit,    Reason::kNoPool,          Reason::kKeyMissing,
-      Reason::kKeyUnexpected, Reason::kRefundForbidden, Reason::kWaitForbidden};
   return kReasons.at(static_cast<std::size_t>(verdict));
 }
 
@@ -48,19 +51,6 @@ std::optional<int> ParseExponent(std::string_view text) {
   const char* const end = text.data() + text.size();
   const auto [read_to, error] = std::from_chars(text.data(), end, exponent);
   return error == std::errc() && read_to == end ? std::optional(exponent) : std::nullopt;
-}
-
-Error WaitError(const std::string& pool, const Decision& decision) {
-  if (decision.mode == Mode::kLeased) {
-    return InvalidArgument(
-        "wait", "only for central or local token buckets",
-        pool + " is leased, so it cannot reserve a turn: create a pool with --mode central");
-  }
-  return InvalidArgument(
-      "wait", "only for token buckets that have the same key, or none",
-      decision.limit.window == core::WindowKind::kNone
-          ? "a request cannot wait for the token buckets of different keys"
-          : pool + " has windows, so it cannot reserve a turn: create a pool with --rate");
 }
 
 }  // namespace
@@ -201,43 +191,29 @@ Decision ToDecision(const core::TakeResult& result, Mode mode) {
 Error MistakeError(const Price& price, const Decision& decision) {
   HF_CHECK(IsMistake(decision.reason), "the decision is not about a mistake");
   const std::string pool = "the pool " + price.pool;
-  switch (decision.reason) {
-    case Reason::kNoPool:
-      return {ErrorCode::kNotFound,
-              "there is no pool " + price.pool + ": create it with `holdfast quota create`", "pool",
-              "an existing pool"};
-    case Reason::kWrongRegion:
-      return {ErrorCode::kNotFound,
-              pool + " does not include this agent's region: `holdfast quota get " + price.pool +
-                  "` lists its regions",
-              "region", "a region of the pool"};
-    case Reason::kKeyMissing:
-      return InvalidArgument("key", "at least one byte",
-                             pool + " is per key, but the request has no key");
-    case Reason::kKeyUnexpected:
-      return InvalidArgument("key", "none", pool + " is not per key, but the request has a key");
-    case Reason::kRefundForbidden:
-      return InvalidArgument("action", "take, check or charge",
-                             pool + (decision.mode == Mode::kLeased
-                                         ? " is leased, so it has no refunds or resets"
-                                         : " does not allow refunds or resets: set allow_refund"));
-    case Reason::kWaitForbidden:
-      return WaitError(pool, decision);
-    case Reason::kAboveLimit:
-    case Reason::kNone:
-    case Reason::kEmpty:
-    case Reason::kAboveBurst:
-    case Reason::kNoLease:
-    case Reason::kKeyLimit:
-    case Reason::kUnavailable:
-    case Reason::kOverloaded:
-      break;
+  if (decision.reason == Reason::kNoPool) {
+    return {ErrorCode::kNotFound,
+            "there is no pool " + price.pool + ": create it with `holdfast quota create`", "pool",
+            "an existing pool"};
   }
-  const std::string most =
-      decision.limit.window == core::WindowKind::kNone ? "the burst of " : "the limit of ";
-  return InvalidArgument(
-      "cost", "at most " + most + "the pool",
-      "the cost exceeds " + most + pool + ", so the request can never be admitted");
+  if (decision.reason == Reason::kWrongRegion) {
+    return {ErrorCode::kNotFound,
+            pool + " does not include this agent's region: `holdfast quota get " + price.pool +
+                "` lists its regions",
+            "region", "a region of the pool"};
+  }
+  if (decision.mode == Mode::kLeased && decision.reason == Reason::kRefundForbidden) {
+    return InvalidArgument("action", "take, check or charge",
+                           pool + " is leased, so it has no refunds or resets");
+  }
+  if (decision.mode == Mode::kLeased && decision.reason == Reason::kWaitForbidden) {
+    return InvalidArgument(
+        "wait", "only for central or local token buckets",
+        pool + " is leased, so it cannot reserve a turn: create a pool with --mode central");
+  }
+  const auto verdict = std::ranges::find(kReasons, decision.reason) - kReasons.begin();
+  return core::TakeMistakeError(static_cast<core::TakeVerdict>(verdict), price.pool,
+                                decision.limit);
 }
 
 std::int64_t RetryAfterSeconds(Duration retry_after, double jitter) {

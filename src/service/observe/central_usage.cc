@@ -154,9 +154,10 @@ void CentralUsage::AddMetrics(metrics::MetricFamilies& families) const {
               &PoolCounts::let_through);
   add_counter("holdfast_quota_central_charged_tokens_total",
               "Tokens that were charged to a central pool after a request.", &PoolCounts::charged);
-  add_counter("holdfast_quota_central_capped_tokens_total",
-              "The part of these charges that was dropped because it exceeded the pool's max_debt.",
-              &PoolCounts::capped);
+  add_counter(
+      "holdfast_quota_central_capped_tokens_total",
+      "The part of these charges that is not owed, because it exceeded the pool's max_debt.",
+      &PoolCounts::capped);
   add_counter("holdfast_quota_central_refunds_total", "Refunds and resets of a central pool.",
               &PoolCounts::refunds);
   families.Gauge("holdfast_quota_central_keys",

@@ -209,11 +209,11 @@ void CentralPools::SetPlan(CentralPool& pool, const std::string& key,
       planned->bucket = {};
     }
   }
+  if (plan.has_value()) {
+    return planned->Change(*plan, pool.meter.spec(), now, wall);
+  }
   const LimitMeter meter = planned->Advance(pool.meter.spec(), now, wall);
   const FineTokens spent = meter.Spent(planned->bucket.full_at);
-  if (plan.has_value()) {
-    return planned->Change(*plan, spent, pool.meter.spec(), now, wall);
-  }
   const BucketState state{pool.meter.counter() + spent, planned->bucket.previous};
   pool.plans.erase(digest);
   --plans_;

@@ -26,6 +26,7 @@ class CentralPools {
   explicit CentralPools(Namespaces& namespaces) : namespaces_(namespaces) {}
   // Call this before any other method. The level must outlive this object.
   void FollowFeatureLevel(const std::uint32_t* level) { feature_level_ = level; }
+  bool HasUsage() const { return *feature_level_ >= kPlansLevel; }
 
   const ByName& by_name() const { return pools_; }
   // Returns the number of buckets that have state, in all pools.
@@ -73,7 +74,6 @@ class CentralPools {
 
  private:
   CentralPool& Insert(std::unique_ptr<CentralPool> pool);
-  bool HasUsage() const { return *feature_level_ >= kPlansLevel; }
   bool KeepsPreviousWindow(const CentralPool& pool) const;
   void Forget(BucketTable table);
   void ForgetBuckets(CentralPool& pool);

@@ -2,9 +2,12 @@
 #include "service/core/central/central_quota.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "common/base/planted.h"
+#include "service/core/central/mistakes.h"
 #include "service/core/central/pool_reader.h"
+#include "service/core/central/wait_rule.h"
 
 namespace holdfast::core {
 namespace {
@@ -47,8 +50,45 @@ Status CentralQuota::Admit(NamespaceId id, const SetCentralPool& /*command*/) co
   return leased_.CheckLocal(id);
 }
 
-Status CentralQuota::Admit(NamespaceId id, const TakeTokens& /*command*/) const {
-  return leased_.CheckLocal(id);
+Status CentralQuota::Admit(NamespaceId id, const TakeTokens& command) const {
+  const Status is_local = leased_.CheckLocal(id);
+  return !is_local.ok() || pools_.HasUsage() || command.AddedFieldsLevel() == 0
+             ? is_local
+             : FindMistakeInTake(id, command);
+}
+
+Status CentralQuota::Admit(NamespaceId id, const SetKeyPlans& command) const {
+  return pools_.HasUsage()
+             ? Status()
+             : FindPlanMistake(command,
+                               CheckPlanChanges(pools_.Find(id, command.pool), command, 0));
+}
+
+// There are no plans yet, so the definitions of the pools decide.
+Status CentralQuota::FindMistakeInTake(NamespaceId id, const TakeTokens& command) const {
+  WaitRule rule;
+  for (auto line = command.lines.begin(); line != command.lines.end(); ++line) {
+    const CentralPool* pool = pools_.Find(id, line->pool);
+    if (pool == nullptr && !line->definition.has_value()) {
+      return NoCentralPoolError(line->pool);
+    }
+    const bool is_defined_by_line =
+        pool == nullptr || (pool->on_demand && line->definition.has_value());
+    const LimitSpec& spec = is_defined_by_line ? *line->definition : pool->meter.spec();
+    BucketChange change;
+    change.Add(line->action, line->cost);
+    const TakeVerdict mistake = FindMistake(spec, !line->key.empty(), change);
+    if (mistake != TakeVerdict::kOk && !(spec.shadow && IsWaivedInShadowMode(mistake))) {
+      return TakeMistakeError(mistake, line->pool, spec);
+    }
+    rule.Add(spec, line->key);
+    if (line + 1 == command.lines.end() || line[1].group != line->group) {
+      if (!std::exchange(rule, {}).IsMet() && line->wait > Duration{}) {
+        return TakeMistakeError(TakeVerdict::kWaitForbidden, line->pool, spec);
+      }
+    }
+  }
+  return {};
 }
 
 CentralPoolSet CentralQuota::Run(Context& context, const Origin& from,
@@ -137,10 +177,13 @@ CentralPool* CentralQuota::FindOrDefine(const Context& context, NamespaceId id,
                ? &pools_.Create(id, line.pool, *line.definition, /*on_demand=*/true, context.now)
                : nullptr;
   }
-  if (pool->on_demand && (!line.is_override || Planted(Bug::kOverrideIsStored)) &&
-      pool->meter.spec() != *line.definition &&
-      FindImmutableChange(pool->meter.spec(), *line.definition) == nullptr) {
-    pools_.Change(*pool, *line.definition, /*on_demand=*/true, context.now);
+  LimitSpec spec = *line.definition;
+  if (line.is_override && !Planted(Bug::kOverrideIsStored)) {
+    spec.tokens = pool->meter.spec().tokens;
+  }
+  if (pool->on_demand && pool->meter.spec() != spec &&
+      FindImmutableChange(pool->meter.spec(), spec) == nullptr) {
+    pools_.Change(*pool, spec, /*on_demand=*/true, context.now);
   }
   return pool;
 }

@@ -30,6 +30,9 @@ class CentralQuota final : public Part {
   // has been spent.
   Status Admit(NamespaceId id, const SetCentralPool& command) const;
   Status Admit(NamespaceId id, const TakeTokens& command) const;
+  // Below kPlansLevel, this and the method for takes also reject the mistakes in a command that
+  // needs that level. A single server would otherwise raise it for a command that does nothing.
+  Status Admit(NamespaceId id, const SetKeyPlans& command) const;
 
   CentralPoolView Answer(const Look& look, const DescribeCentralPool& query) const;
   CentralPoolsView Answer(const Look& look, const ListCentralPools& query) const;
@@ -49,6 +52,7 @@ class CentralQuota final : public Part {
   std::string FindInconsistency(const Timers& timers, const EpochFloors& floors) const override;
 
  private:
+  Status FindMistakeInTake(NamespaceId id, const TakeTokens& command) const;
   // Returns the line's pool, after creating or changing it as its definition says, or else null.
   CentralPool* FindOrDefine(const Context& context, NamespaceId id, const TakeLine& line);
 

@@ -128,8 +128,27 @@ TEST_F(KeyPlansTest, APlanDoesNotCarryAnEndedWindowOver) {
   wall_ = MidnightOf(2028, 3, 2);
   Plan(LimitOf(50, 15));
   EXPECT_EQ(Usage().current.used, 0U);
-  EXPECT_EQ(Usage().previous->used, 60 * kOneToken);
-  EXPECT_EQ(Usage().previous->limit, 100 * kOneToken);
+  EXPECT_EQ(
+      Usage().previous,
+      (WindowUsage{60 * kOneToken, 100 * kOneToken, {SecondOf(2028, 2, 1), SecondOf(2028, 3, 1)}}));
+  wall_ = MidnightOf(2028, 3, 15);
+  EXPECT_EQ(Usage().previous->window, (WindowSpan{SecondOf(2028, 2, 15), SecondOf(2028, 3, 15)}));
+}
+
+TEST_F(KeyPlansTest, ARefundFindsItsCountAfterTheStartDayHasChanged) {
+  LimitSpec spec = WindowOf(100, WindowKind::kMonth);
+  spec.allow_refund = true;
+  Set(spec);
+  const std::int64_t february = Take(50).window.start;
+  wall_ = MidnightOf(2028, 3, 20);
+  const std::int64_t march = Take(90).window.start;
+  Plan(LimitOf(1000, 15));
+  Refund(1, february);
+  const std::int64_t own_month = Refund(40, march).window.start;
+  EXPECT_EQ(List(), (Counts{{"k", {50, 49}}}));
+  Plan(std::nullopt);
+  Refund(20, own_month);
+  EXPECT_EQ(List(), (Counts{{"k", {30, 49}}}));
 }
 
 TEST_F(KeyPlansTest, ALimitOfZeroRefusesEveryCost) {
@@ -194,6 +213,9 @@ TEST_F(KeyPlansTest, AnOverrideUsesTheKeysCountAndIsNotStored) {
   const std::vector<TakeResult> both = TakeAll({take(3, true), take(9, true, "other")});
   EXPECT_EQ(both[0].remaining, 0U);
   EXPECT_EQ(both[1].remaining, 8 * kOneToken);
+  TakeLine shadow = take(2, true);
+  shadow.definition->shadow = true;
+  EXPECT_TRUE(TakeAll({shadow}).front().admitted);
   EXPECT_EQ(Describe("auto/p").spec.tokens, kOneToken);
 }
 
@@ -326,6 +348,14 @@ TEST_F(CentralQuotaTest, BelowTheLevelOfPlansNothingNewIsCountedOrAdmitted) {
            TakeTokens{{waits}}, TakeTokens{{refund}}, SetKeyPlans{"p", {{"k"}}},
            SetCentralPool{"p", spec, true}, SetCentralPool{"p", WindowOf(0, WindowKind::kMonth)}}) {
     EXPECT_EQ(machine_->Admit({"tester", "default", body}).error().field, "level");
+  }
+  // A single server asks this before it raises the level.
+  for (const auto& [body, field] : std::vector<std::pair<CommandBody, std::string>>{
+           {TakeTokens{{waits}}, "wait"},
+           {TakeTokens{{{.pool = "missing", .wait = Seconds(1)}}}, "pool"},
+           {TakeTokens{{refund}}, "action"},
+           {SetKeyPlans{"missing", {{"k"}}}, "pool"}}) {
+    EXPECT_EQ(machine_->AdmitAt(kPlansLevel, {"tester", "default", body}).error().field, field);
   }
   wall_ += days(31);
   EXPECT_FALSE(Describe("p", "k").usage->previous.has_value());

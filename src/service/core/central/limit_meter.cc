@@ -31,7 +31,9 @@ FineTokens Excess(FineTokens a, FineTokens b) {
 }
 
 MilliTokens RoundedUp(FineTokens tokens) {
-  return static_cast<MilliTokens>((tokens + kFinePerMilli - 1) / kFinePerMilli);
+  // A fast bucket that is held up for a distant turn can owe more than 64 bits hold.
+  return static_cast<MilliTokens>(std::min<FineTokens>((tokens + kFinePerMilli - 1) / kFinePerMilli,
+                                                       std::numeric_limits<MilliTokens>::max()));
 }
 
 std::int64_t SecondOf(WallTime wall) {

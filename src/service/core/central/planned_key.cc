@@ -14,18 +14,22 @@ LimitMeter PlannedKey::Advance(const LimitSpec& pool, Timestamp now, WallTime wa
   } else if (shift.previous == WindowHistory::Previous::kCleared) {
     bucket.previous = 0;
   }
+  if (shift.previous != WindowHistory::Previous::kUnchanged) {
+    former_previous = {};
+  }
   bucket.full_at = shift.has_ended ? 0 : bucket.full_at;
   meter = advanced.state();
   return advanced;
 }
 
-void PlannedKey::Change(const KeyPlan& to, FineTokens spent, const LimitSpec& pool, Timestamp now,
-                        WallTime wall) {
+void PlannedKey::Change(const KeyPlan& to, const LimitSpec& pool, Timestamp now, WallTime wall) {
+  const LimitMeter before = Advance(pool, now, wall);
   meter.settled = 0;
   meter.settled_at = now;
-  bucket.full_at = spent;
+  bucket.full_at = before.Spent(bucket.full_at);
   if (to.start_day != plan.start_day) {
-    // The counts pass to the window that contains the present under the new first day.
+    former_previous = PreviousWindow(before);
+    // The count passes to the window that contains the present under the new first day.
     LimitMeter moved(ApplyPlan(to, pool), to.start_day, {.settled_at = now});
     static_cast<void>(moved.Advance(now, wall));
     meter = moved.state();
@@ -35,13 +39,13 @@ void PlannedKey::Change(const KeyPlan& to, FineTokens spent, const LimitSpec& po
 }
 
 void PlannedKey::Save(Saver& saver) const {
-  saver(key, plan, history, bucket.previous);
+  saver(key, plan, history, bucket.previous, former_previous);
   SaveFineTokens(saver, bucket.full_at);
   meter.Save(saver);
 }
 
 void PlannedKey::Load(ArchiveReader& reader, const LimitSpec& pool) {
-  reader(key, plan, history, bucket.previous);
+  reader(key, plan, history, bucket.previous, former_previous);
   bucket.full_at = LoadFineTokens(reader);
   meter.Load(reader);
   if (!Check(plan).ok() || !CheckPlanFits(plan, pool).ok()) {

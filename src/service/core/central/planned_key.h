@@ -16,13 +16,18 @@ struct PlannedKey {
   MeterState meter{};
   WindowHistory history{};
   BucketState bucket{};
+  // The dates of the previous window, if the first day has changed since it ended.
+  WindowSpan former_previous{};
 
   // Moves the key to the time of a request, and returns the meter that decides it. `pool` is the
   // definition of the key's pool.
   LimitMeter Advance(const LimitSpec& pool, Timestamp now, WallTime wall);
-  // Continues under another plan. Call Advance() first, whose meter knows what has been `spent`.
-  void Change(const KeyPlan& to, FineTokens spent, const LimitSpec& pool, Timestamp now,
-              WallTime wall);
+  // Continues under another plan, with what has been spent.
+  void Change(const KeyPlan& to, const LimitSpec& pool, Timestamp now, WallTime wall);
+  // `advanced` is the result of Advance().
+  WindowSpan PreviousWindow(const LimitMeter& advanced) const {
+    return former_previous.empty() ? advanced.PreviousWindow() : former_previous;
+  }
 
   void Save(Saver& saver) const;
   void Load(ArchiveReader& reader, const LimitSpec& pool);

@@ -21,7 +21,12 @@ PoolReader::Key PoolReader::Read(const KeyDigest& digest) const {
   if (const PlannedKey* stored = pool_.FindPlan(digest)) {
     PlannedKey planned = *stored;
     const LimitMeter meter = planned.Advance(meter_.spec(), now_, wall_);
-    return {meter, planned.bucket, true, planned.plan, planned.history.previous_limit()};
+    return {meter,
+            planned.bucket,
+            true,
+            planned.plan,
+            planned.history.previous_limit(),
+            planned.former_previous};
   }
   Key key{.meter = meter_, .previous_limit = history_.previous_limit()};
   const std::optional<BucketState> stored = pool_.buckets.Find(digest);
@@ -42,7 +47,9 @@ KeyUsage PoolReader::UsageOf(const KeyDigest& digest, const Key& key) const {
                  .current = {now.used, now.spec.Capacity(), now.window},
                  .reset_after = now.reset_after};
   if (key.previous_limit.has_value() && !now.window.empty()) {
-    usage.previous = {key.state.previous, *key.previous_limit, key.meter.PreviousWindow()};
+    usage.previous = {
+        key.state.previous, *key.previous_limit,
+        key.former_previous.empty() ? key.meter.PreviousWindow() : key.former_previous};
   }
   return usage;
 }

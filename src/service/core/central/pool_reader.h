@@ -28,6 +28,7 @@ class PoolReader {
     bool has_state = false;  // The key has a bucket in the current window, or a plan.
     std::optional<KeyPlan> plan{};
     std::optional<MilliTokens> previous_limit{};
+    WindowSpan former_previous{};  // That of PlannedKey.
   };
 
   Key Read(const KeyDigest& digest) const;

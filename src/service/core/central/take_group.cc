@@ -44,15 +44,22 @@ void TakeGroup::Load(Bucket& bucket, Timestamp now, WallTime stamp) {
   }
 }
 
-// A refund for another window returns nothing to this one, but needs the same permission.
 void TakeGroup::AddCost(const TakeLine& line, Bucket& bucket) {
-  const WindowSpan current = bucket.meter().window();
-  const bool is_late = line.window.has_value() && !current.empty() &&
-                       *line.window != current.start && !Planted(Bug::kLateRefundCreditsNow);
-  bucket.change.Add(line.action, is_late ? 0 : line.cost);
-  if (is_late && *line.window == bucket.meter().PreviousWindow().start) {
-    bucket.late_refund += line.cost;
+  const LimitMeter& meter = bucket.meter();
+  if (!line.window.has_value() || meter.window().empty() || *line.window == meter.window().start ||
+      Planted(Bug::kLateRefundCreditsNow)) {
+    return bucket.change.Add(line.action, line.cost);
   }
+  const WindowSpan previous =
+      bucket.planned != nullptr ? bucket.planned->PreviousWindow(meter) : meter.PreviousWindow();
+  const bool is_previous = *line.window == previous.start;
+  // A window that overlaps the current one is from before a change of the first day, which has
+  // moved its count here.
+  const bool is_current = !is_previous && *line.window > meter.PreviousWindow().start &&
+                          *line.window < meter.window().end;
+  bucket.late_refund += is_previous ? line.cost : 0;
+  // A refund for another window returns nothing to this one, but needs the same permission.
+  bucket.change.Add(line.action, is_current ? line.cost : 0);
 }
 
 // The keys that earlier buckets of the group would add count too.
