@@ -2,11 +2,14 @@
 
 import json
 import os
+import subprocess
+import sys
 import xml.etree.ElementTree
 
 from lib import harness
 
 EXAMPLE = os.path.join(os.path.dirname(__file__), "../../../examples/quota/demand.csv")
+BENCHMARK = os.path.join(os.path.dirname(__file__), "../../../bench/quota_shares.py")
 POOL = ("--rate", "30000/min", "--burst", "6000", "--regions", "eu,us")
 SVG = "{http://www.w3.org/2000/svg}"
 
@@ -57,6 +60,13 @@ class QuotaSimulate(harness.TestCase):
         eu, us = cut["regions"]
         self.assertEqual((eu["refused_milli"], cut["one_bucket_refused_milli"]), (0, 0))
         self.assertTrue(20_000 <= us["longest_ms"] <= 27_000, "from the end of its lease until it has a new one")
+
+    def test_the_scenarios_of_the_benchmark_meet_their_targets(self) -> None:
+        printed = subprocess.run([sys.executable, BENCHMARK, harness.BINARY, "--simulate", "--times", "2"],
+                                 stdout=subprocess.PIPE, check=True).stdout
+        percents = {row["scenario"]: row["mean_percent"] for row in map(json.loads, printed.splitlines())}
+        for scenario, target in (("steady", 97), ("move", 95), ("heal", 95), ("burst", 85)):
+            self.assertGreaterEqual(percents[scenario], target, scenario)
 
     def test_wrong_conditions_are_named(self) -> None:
         good = self.write("0,eu,1\n")
