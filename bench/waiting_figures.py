@@ -4,13 +4,15 @@
 equal   Twenty workers take one token each, again and again.
 mixed   One of the twenty takes the whole burst of 5 each time.
 
-The script exits with 1 if the workers use less than 97% of the limit, if the times at which their calls return exceed
-the bound, or if a worker is starved. docs/reference/benchmarks.md explains the figures.
+The script exits with 1 if the workers use less than 97% of the limit, if the times of their turns exceed the bound,
+or if a worker is starved. docs/reference/benchmarks.md explains the figures.
 """
 
 import argparse
 import contextlib
+import math
 import os
+import statistics
 import sys
 import tempfile
 import time
@@ -29,12 +31,15 @@ import holdfast  # type: ignore[import]  # noqa: E402
 RATE = 10
 WORKERS = 20
 TARGET = 0.97
-# A call returns after its turn by the delay of the response and of the thread, which moves it closer to the next ones.
-LATENESS_MAX = 0.05
+# The server rounds a wait up to this.
+RESOLUTION = 0.001
 
 
 class Turn(NamedTuple):
-    time: float
+    """The turn was between `earliest`, which counts from the start of the call, and the call's return."""
+
+    earliest: float
+    returned: float
     cost: int
     waited: float
 
@@ -42,20 +47,22 @@ class Turn(NamedTuple):
 def work(address: str, pool: str, cost: int, end: float) -> list[Turn]:
     turns = []
     with holdfast.Client(address) as client:
-        while time.monotonic() < end:
+        while (started := time.monotonic()) < end:
             decision = client.allow(pool, cost=cost, wait=60)
             assert decision.allowed, decision
-            turns.append(Turn(time.monotonic(), cost, decision.waited))
+            turns.append(Turn(started + decision.waited - RESOLUTION, time.monotonic(), cost, decision.waited))
     return turns
 
 
 def largest_excess(turns: list[Turn], burst: int) -> float:
-    """Returns by how many tokens the fullest interval exceeds the rate times its length plus the burst."""
-    level = highest = 0.0
-    for previous, turn in zip(turns[:1] + turns, turns):
-        level = max(level - (turn.time - previous.time) * RATE, 0) + turn.cost
-        highest = max(highest, level)
-    return highest - burst
+    """Returns the most tokens by which the turns in any interval exceed the rate times its length plus the burst."""
+    excess = -math.inf
+    for index, first in enumerate(turns):
+        spent, end = 0, first.returned
+        for turn in turns[index:]:
+            spent, end = spent + turn.cost, max(end, turn.returned)
+            excess = max(excess, spent - (end - first.earliest) * RATE - burst)
+    return excess
 
 
 def measure(address: str, pool: str, costs: list[int], seconds: float) -> bool:
@@ -68,15 +75,17 @@ def measure(address: str, pool: str, costs: list[int], seconds: float) -> bool:
     with ThreadPoolExecutor(len(costs)) as threads:
         by_worker = list(threads.map(lambda cost: work(address, pool, cost, end), costs))
     turns = sorted(turn for own in by_worker for turn in own)
-    spent, offered = sum(turn.cost for turn in turns if turn.time <= end), RATE * seconds + burst
+    spent, offered = sum(turn.cost for turn in turns if turn.returned <= end), RATE * seconds + burst
     excess, counts = largest_excess(turns, burst), [len(own) for own in by_worker]
-    print(f"{pool}: used {spent} of {offered:g} tokens ({spent / offered:.1%}); the fullest interval exceeds the bound "
-          f"by {excess:.2f} tokens ({excess / RATE * 1000:.0f} ms); each worker has {min(counts)} to {max(counts)} "
-          f"turns; the one with cost {costs[0]} has {counts[0]}; the longest wait is "
-          f"{max(turn.waited for turn in turns):.2f} s")
+    longest, lateness = max(turn.waited for turn in turns), [(turn.returned - turn.earliest) * 1000 for turn in turns]
+    print(f"{pool}: {spent} of {offered:g} tokens are used ({spent / offered:.1%})\n"
+          f"  the fullest interval is {abs(excess):.3f} tokens {'ABOVE' if excess > 0 else 'below'} the bound\n"
+          f"  each worker has {min(counts)} to {max(counts)} turns, and the one with cost {costs[0]} has {counts[0]}\n"
+          f"  the longest wait is {longest:.2f} s\n"
+          f"  a call returns at most {statistics.median(lateness):.1f} ms after its turn in the median, and "
+          f"{max(lateness):.1f} ms at worst")
     # In the order of arrival, nobody waits for more than one turn of each worker.
-    is_fair = max(turn.waited for turn in turns) <= sum(costs) / RATE + LATENESS_MAX
-    return spent / offered >= TARGET and excess <= LATENESS_MAX * RATE and is_fair
+    return spent / offered >= TARGET and excess <= 0 and longest <= sum(costs) / RATE + RESOLUTION
 
 
 def main() -> int:
