@@ -27,27 +27,29 @@ func (o *outage) countFailure(started, now time.Duration) {
 	}
 }
 
-// outageDetector lets rate limit calls fail at once while the service is silent (rule C29). The
-// tolerance of a call is the time for which it waits for one endpoint.
+// outageDetector lets rate limit calls fail at once while the service is silent (rule C29).
 type outageDetector struct {
 	mu        sync.Mutex
 	decidedAt time.Duration
 	outage    *outage
 }
 
+// toleranceOf returns the time after which an endpoint counts as silent for a call.
+func toleranceOf(timeout time.Duration) time.Duration { return shorter(timeout, attemptTimeout) }
+
 // nearly returns the part of a timeout that counts as all of it, because a timer may end early.
 func nearly(timeout time.Duration) time.Duration { return timeout - timeout/10 }
 
-// check fails if all endpoints have failed, and for as long as this call would wait.
-func (d *outageDetector) check(now, tolerance time.Duration, endpoints int) *Error {
+// check fails if all endpoints have failed, and for as long as the timeout of this call.
+func (d *outageDetector) check(now, timeout time.Duration, endpoints int) *Error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	o := d.current(now)
 	if o == nil {
 		return nil
 	}
-	o.calledAt, o.probeTimeout = now, longer(o.probeTimeout, tolerance)
-	if o.failures < endpoints || now-o.since < nearly(tolerance) {
+	o.calledAt, o.probeTimeout = now, longer(o.probeTimeout, toleranceOf(timeout))
+	if o.failures < endpoints || now-o.since < nearly(timeout) {
 		return nil
 	}
 	return newError(codeUnavailable, "the service has not responded for %v, so the request was not sent",
@@ -62,7 +64,8 @@ func (d *outageDetector) recordDecision(now time.Duration) {
 
 // recordFailure returns the outage that begins with this call, for which the caller must send probes.
 // A quick failure begins none, because the next call finds out just as quickly by itself.
-func (d *outageDetector) recordFailure(started, now, tolerance time.Duration) *outage {
+func (d *outageDetector) recordFailure(started, now, timeout time.Duration) *outage {
+	tolerance := toleranceOf(timeout)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if o := d.current(now); o != nil {
@@ -72,7 +75,7 @@ func (d *outageDetector) recordFailure(started, now, tolerance time.Duration) *o
 	if now-started < nearly(tolerance) || d.decidedAt > started {
 		return nil
 	}
-	timeout := longer(tolerance, shortestProbeTimeout)
+	timeout = longer(tolerance, shortestProbeTimeout)
 	d.outage = &outage{since: started, probeTimeout: timeout, probedAt: now, calledAt: now, failedAt: now, failures: 1}
 	return d.outage
 }

@@ -63,10 +63,8 @@ func pricesOf(m wire.AllowRequest) []*wire.AllowPrice {
 }
 
 func (c *Client) allow(ctx context.Context, message wire.AllowRequest, o quotaCallOptions) (Decision, error) {
-	tolerance := shorter(o.timeout, attemptTimeout)
 	if deadline, ok := ctx.Deadline(); ok {
-		left := time.Until(deadline)
-		o.wait, tolerance = shorter(o.wait, left), shorter(tolerance, left)
+		o.wait = shorter(o.wait, time.Until(deadline))
 	}
 	message.Wait = wire.Duration(longer(o.wait, 0).Truncate(time.Millisecond))
 	var decision Decision
@@ -74,7 +72,7 @@ func (c *Client) allow(ctx context.Context, message wire.AllowRequest, o quotaCa
 		if err = contextError(ctx); err != nil {
 			return err
 		}
-		decision, err = c.decideUnlessSilent(ctx, message, o.timeout, tolerance)
+		decision, err = c.decideUnlessSilent(ctx, message, o.timeout)
 		switch policy := o.onUnavailable; {
 		case policy == "":
 		case err != nil && isOutage(ctx, err):
@@ -127,17 +125,20 @@ func (c *Client) sleepUntilTurn(ctx context.Context, delay time.Duration) *Error
 }
 
 func (c *Client) decideUnlessSilent(
-	ctx context.Context, message wire.AllowRequest, timeout, tolerance time.Duration,
+	ctx context.Context, message wire.AllowRequest, timeout time.Duration,
 ) (Decision, *Error) {
-	started := c.now()
-	if err := c.outages.check(started, tolerance, len(c.endpoints.all)); err != nil {
+	started, limit := c.now(), timeout
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = shorter(limit, time.Until(deadline))
+	}
+	if err := c.outages.check(started, limit, len(c.endpoints.all)); err != nil {
 		return Decision{}, err
 	}
 	decision, err := c.decide(ctx, message, timeout)
 	if err == nil {
 		c.outages.recordDecision(c.now())
 	} else if isOutage(ctx, err) {
-		if outage := c.outages.recordFailure(started, c.now(), tolerance); outage != nil {
+		if outage := c.outages.recordFailure(started, c.now(), limit); outage != nil {
 			go c.probeDuring(outage, *pricesOf(message)[0])
 		}
 	}

@@ -54,7 +54,7 @@ func Key(key string) QuotaOption { return func(o *quotaOptions) { o.price.Key = 
 // HashKey makes the service store only a hash of the key, as it should of an API key.
 func HashKey() QuotaOption { return func(o *quotaOptions) { o.price.HashKey = true } }
 
-// Cost sets the number of tokens, which is rounded up to thousandths. The default is 1.
+// Cost sets the number of tokens, which is rounded to thousandths. The default is 1.
 func Cost(tokens float64) QuotaOption {
 	rounded := roundCost(tokens)
 	return func(o *quotaOptions) { o.price.Cost = &rounded }
@@ -122,13 +122,10 @@ func (o quotaOptions) check() *Error {
 	return checkUTF8("key", o.price.Key)
 }
 
-// roundCost rounds up to thousandths, but not because of an error of floating point, as in 0.1 + 0.2.
+// roundCost rounds to thousandths, but never down to 0. An earlier release would reject 0.1 + 0.2.
 func roundCost(cost float64) float64 {
 	if !(cost > 0 && cost < 1e12) {
 		return cost
 	}
-	if nearest := math.Round(cost * 1000); math.Abs(cost*1000-nearest) < 1e-6+cost*1e-9 {
-		return nearest / 1000
-	}
-	return math.Ceil(cost*1000) / 1000
+	return math.Max(math.Round(cost*1000), 1) / 1000
 }

@@ -33,12 +33,12 @@ func TestOnlyTheQuotaOptionsThatAreUsedAreSent(t *testing.T) {
 	m := newMock(t)
 	client, tenth := m.client(Config{}), 0.1
 	mustAllow(t, client, Cost(tenth+0.2), Window(0), WaitForTurn(0))
-	mustAllow(t, client, Cost(1.0/3), Window(60), HashKey(), WaitForTurn(time.Minute))
+	mustAllow(t, client, Cost(1e-7), Window(60), HashKey(), WaitForTurn(time.Minute))
 	_, err := client.AllowAll(ctx, []Price{PriceIn("a", Cost(2)), PriceIn("b", Key("bob"))}, Key("ann"))
 	must(t, err)
 	for i, want := range []string{
 		"map[cost:0.3 pool:api]",
-		"map[cost:0.334 hash_key:true pool:api wait:60s window:60]",
+		"map[cost:0.001 hash_key:true pool:api wait:60s window:60]",
 		"map[prices:[map[cost:2 key:ann pool:a] map[key:bob pool:b]]]",
 	} {
 		equal(t, fmt.Sprint(m.await("allow", i+1).fields), want)
@@ -165,7 +165,7 @@ func TestOneProbeReplacesAllCallsUntilItGetsAResponse(t *testing.T) {
 	eventually(t, "the recovery", func() bool { return allow(ctx, client) == nil })
 }
 
-func TestOutageNeedsAllEndpointsAndTheWholeToleranceAndRunningProbes(t *testing.T) {
+func TestOutageNeedsAllEndpointsAndTheWholeTimeoutAndRunningProbes(t *testing.T) {
 	var d outageDetector
 	equal(t, d.recordFailure(0, second/10, second), nil)
 	o := d.recordFailure(0, second, second)

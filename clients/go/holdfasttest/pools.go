@@ -199,7 +199,7 @@ func (l *line) headerItems(byPool bool) (policy, state string) {
 	return policy, fmt.Sprintf("%q;r=%.0f;t=%.0f", name, left, math.Ceil(moreIn))
 }
 
-func describeLines(lines []*line, byPool bool) decision {
+func describeLines(lines []*line, withResults bool) decision {
 	var policies, states []string
 	var results []*wire.AllowResult
 	binding, listed := lines[0], map[*pool]bool{}
@@ -207,10 +207,10 @@ func describeLines(lines []*line, byPool bool) decision {
 		if l.delay > binding.delay || l.delay == binding.delay && l.requestsLeft() < binding.requestsLeft() {
 			binding = l
 		}
-		if byPool {
+		if withResults {
 			results = append(results, l.result())
 		}
-		if policy, state := l.headerItems(byPool); !listed[l.pool] {
+		if policy, state := l.headerItems(len(lines) > 1); !listed[l.pool] {
 			policies, states, listed[l.pool] = append(policies, policy), append(states, state), true
 		}
 	}

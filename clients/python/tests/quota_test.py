@@ -17,11 +17,11 @@ class Requests(TestCase):
     def test_only_the_options_that_are_used_are_sent(self):
         client = self.client()
         client.allow("api", cost=0.1 + 0.2)
-        client.allow("api", 7, cost=1 / 3, action="refund", window=60, hash_key=True, wait=math.inf)
+        client.allow("api", 7, cost=1e-7, action="refund", window=60, hash_key=True, wait=math.inf)
         client.allow_all(holdfast.Price(pool, cost=123456789.123) for pool in "ab")
         self.assertEqual([request.body for request in self.server.received], [
             {"pool": "api", "cost": 0.3, "action": "take"},
-            {"pool": "api", "key": "7", "cost": 0.334, "action": "refund", "window": 60, "hash_key": True,
+            {"pool": "api", "key": "7", "cost": 0.001, "action": "refund", "window": 60, "hash_key": True,
              "wait": "86400s"},
             {"prices": [{"pool": pool, "cost": 123456789.123, "action": "take"} for pool in "ab"]}])
 
@@ -140,7 +140,7 @@ class Outages(TestCase):
         self.assertRaisesRegex(holdfast.Unavailable, "was not sent", client.allow, "api", timeout=0.05)
 
     def test_a_short_timeout_does_not_fail_the_calls_that_wait_longer(self):
-        client = self.client(timeout=600, attempt_timeout=600)
+        client = self.client(timeout=600, attempt_timeout=0.5)
         self.server.hold_back("allow", 2)
         self.assertFalse(client.allow("api", timeout=0.5, on_unavailable="deny"))
         self.server.wait_for("allow", 2)

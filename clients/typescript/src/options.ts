@@ -155,7 +155,7 @@ export interface Price {
   pool: string;
   /** The bucket of a per-key pool, such as a user's ID. */
   key?: string | undefined;
-  /** The number of tokens, which is rounded up to thousandths. The default is 1. */
+  /** The number of tokens, which is rounded to thousandths. The default is 1. */
   cost?: number | undefined;
   /** The default is `take`. */
   action?: "take" | "check" | "charge" | "refund" | "reset" | undefined;

@@ -34,14 +34,14 @@ export class OutageDetector {
     this.#scope = scope;
   }
 
-  /** Throws if all endpoints have failed, and for as long as this call would wait. */
-  check(toleranceMs: number): void {
+  /** Throws if all endpoints have failed, and for as long as the timeout of this call. */
+  check(timeoutMs: number, toleranceMs: number): void {
     const outage = this.#current();
     if (outage === undefined) return;
     outage.calledAt = this.#scope.now();
     outage.probeTimeoutMs = Math.max(outage.probeTimeoutMs, toleranceMs);
     const silenceMs = Math.round(outage.calledAt - outage.since);
-    if (outage.failures >= this.#scope.rpc.failover.count && silenceMs >= NEARLY * toleranceMs) {
+    if (outage.failures >= this.#scope.rpc.failover.count && silenceMs >= NEARLY * timeoutMs) {
       const problem = `the service has not responded for ${silenceMs} ms`;
       throw new UnavailableError(`${problem}, so the request was not sent`);
     }

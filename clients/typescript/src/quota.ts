@@ -75,7 +75,7 @@ export class Quota {
     const startedAt = now();
     const limitMs = timeoutMs ?? rpc.config.timeoutMs;
     const toleranceMs = Math.min(limitMs, rpc.config.attemptTimeoutMs);
-    this.#outages.check(toleranceMs);
+    this.#outages.check(limitMs, toleranceMs);
     try {
       // There is no second attempt after a timeout, so the caller's own time applies to the first.
       const attemptTimeoutMs = timeoutMs ?? toleranceMs;
@@ -127,16 +127,13 @@ function formatPrice(pool: string, price: Omit<Price, "pool">): wire.AllowPrice 
   return { pool, key, cost: roundCost(cost), action, window, hash_key: hashKey || undefined };
 }
 
-/** Rounds up to thousandths, but not because of an error of floating point, as in 0.1 + 0.2. */
+/** Rounds to thousandths, but never down to 0. An earlier release would reject 0.1 + 0.2. */
 function roundCost(cost: number | undefined): number | undefined {
   if (cost === undefined) return undefined;
   if (!(Number.isFinite(cost) && cost >= 0)) {
     throw new InvalidArgumentError("cost", "a number from 0", `cost is ${String(cost)}`);
   }
-  if (cost >= 1e12) return cost;
-  const nearest = Math.round(cost * 1000);
-  const isExact = Math.abs(cost * 1000 - nearest) < 1e-6 + cost * 1e-9;
-  return (isExact ? nearest : Math.ceil(cost * 1000)) / 1000;
+  return cost === 0 || cost >= 1e12 ? cost : Math.max(Math.round(cost * 1000), 1) / 1000;
 }
 
 /** A flood must not switch the limit off, and a refund that is lost must not look like a success. */

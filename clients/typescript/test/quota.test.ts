@@ -30,7 +30,7 @@ test("only the options that are used are sent, and invalid ones send nothing", a
   const server = await MockServer.start(t);
   const client = server.client();
   await client.allow("api", { cost: 0.1 + 0.2, hashKey: false, waitMs: 0 });
-  await client.allow("api", { cost: 1 / 3, window: 60, hashKey: true, waitMs: Infinity });
+  await client.allow("api", { cost: 1e-7, window: 60, hashKey: true, waitMs: Infinity });
   await client.allowAll([{ pool: "a", cost: 123456789.123 }, { pool: "b" }]);
   for (const options of [{ waitMs: -1 }, { timeoutMs: 0 }, { onUnavailable: true }, { wait: 1 }]) {
     await assert.rejects(client.allow("api", options as never), { code: "INVALID_ARGUMENT" });
@@ -41,7 +41,7 @@ test("only the options that are used are sent, and invalid ones send nothing", a
   const sent = server.requests.map(({ body }) => body);
   assert.deepEqual(sent, [
     { pool: "api", cost: 0.3 },
-    { pool: "api", cost: 0.334, window: 60, hash_key: true, wait: "86400.000s" },
+    { pool: "api", cost: 0.001, window: 60, hash_key: true, wait: "86400.000s" },
     { prices: [{ pool: "a", cost: 123456789.123 }, { pool: "b" }] },
   ]);
 });

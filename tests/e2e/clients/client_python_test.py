@@ -206,6 +206,28 @@ class Features(Case):
                 """, key, HOLDFAST_ENDPOINTS=address)
             self.assertEqual(output.splitlines(), ["True  1 False", "False EMPTY 1 True"])
 
+    def test_an_agent_pays_several_pools_and_its_refusal_in_an_outage_follows_the_callers_choice(self):
+        for name, *limit in ("plan", "--limit", "100/year"), ("burst", "--rate", "1/d", "--burst", "5"):
+            self.service.json("quota", "create", name, "--per-key", "--allow-refund", "--timeout", "2s", *limit)
+        agent = self.start_agent("--pools", "plan,burst", "--http", f"127.0.0.1:{harness.free_port()}")
+        output = self.run_program("""
+            import holdfast
+            with holdfast.Client() as client:
+                paid = client.allow_all([holdfast.Price("plan", "ann", 30), holdfast.Price("burst", "ann")])
+                print(paid.limit, *[each.remaining for each in paid.results])
+                for window in paid.results[0].window - 1, paid.results[0].window:
+                    print(client.allow("plan", "ann", cost=0.1 + 0.2, action="refund", window=window).used)
+            """, HOLDFAST_ENDPOINTS=agent.address)
+        self.assertEqual(output.split(), ["100", "70", "4", "30", "29.7"])
+        self.service.kill()
+        output = self.run_program("""
+            import holdfast
+            for policy in None, "allow":
+                decision = holdfast.Client().allow("plan", "ann", on_unavailable=policy)
+                print(decision.allowed, decision.counted, decision.reason)
+            """, HOLDFAST_ENDPOINTS=agent.address)
+        self.assertEqual(output.splitlines(), ["False False UNAVAILABLE", "True False UNAVAILABLE"])
+
     def test_the_http_guard_accepts_the_current_fence_and_rejects_an_old_one(self):
         class Upstream(http.server.BaseHTTPRequestHandler):
             def do_DELETE(self):

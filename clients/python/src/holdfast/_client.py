@@ -176,7 +176,7 @@ class Client(BaseClient):
         """Asks a rate limit for `cost` tokens. A refusal is a result, and not an exception.
 
         Args:
-            cost: The number of tokens, which is rounded up to thousandths.
+            cost: The number of tokens, which is rounded to thousandths.
             wait: If a token bucket can pay within this time, the call reserves that turn and sleeps until it.
             window: For a refund, the `window` of the decision that has charged the cost.
             hash_key: Whether the service stores only a hash of the key, as it should of an API key.

@@ -44,13 +44,13 @@ class OutageDetector:
         self._decided_at = -math.inf
         self._outage: Outage | None = None
 
-    def check(self, tolerance: float) -> None:
-        """Raises `Unavailable` if all endpoints have failed, and for as long as this call would wait."""
+    def check(self, timeout: float, tolerance: float) -> None:
+        """Raises `Unavailable` if all endpoints have failed, and for as long as the timeout of this call."""
         if outage := self._current():
             outage.called_at = now()
             outage.probe_timeout = max(outage.probe_timeout, tolerance)
             silence = outage.called_at - outage.since
-            if outage.failures >= self._endpoints and silence >= NEARLY * tolerance:
+            if outage.failures >= self._endpoints and silence >= NEARLY * timeout:
                 raise Unavailable(f"the service has not responded for {silence:.1f} s, so the request was not sent")
 
     def record_decision(self) -> None:

@@ -37,11 +37,10 @@ class Price:
 
 
 def round_cost(cost: float) -> float:
-    """Rounds a cost up to thousandths, but not because of an error of floating point, as in 0.1 + 0.2."""
+    """Rounds to thousandths, but never down to 0. An earlier release would reject a cost such as 0.1 + 0.2."""
     if not isinstance(cost, float) or not 0 < cost < 1e12:
         return cost
-    nearest = round(cost * 1000)
-    return (nearest if abs(cost * 1000 - nearest) < 1e-6 + cost * 1e-9 else math.ceil(cost * 1000)) / 1000
+    return max(math.floor(cost * 1000 + 0.5), 1) / 1000
 
 
 def format_price(price: Price) -> _wire.AllowPrice:
@@ -108,7 +107,7 @@ class LimitCall:
         core = self._core
         deadline = min(self.deadline, now() + self._timeout)
         tolerance = min(self._timeout, core.config.attempt_timeout)
-        core.outages.check(tolerance)
+        core.outages.check(self._timeout, tolerance)
         try:
             decision = await _send(core, self._fields, cancel, deadline, len(core.config.endpoints))
         except RETRYABLE:

@@ -81,7 +81,7 @@ export class Pools {
       (b.delayMs - a.delayMs || requestsLeft(a) - requestsLeft(b)) > 0 ? b : a,
     );
     const results = prices && lines.map((line) => ({ pool: line.name, ...describe(line) }));
-    const headers = formatHeaders(lines, prices !== undefined);
+    const headers = formatHeaders(lines);
     if (!allowed) headers["retry-after"] = String(Math.ceil(binding.delayMs / 1000));
     const outcome = allowed && { allowed, wait_ms: Math.ceil(turnMs) };
     const text = JSON.stringify({ ...outcome, ...describe(binding), results });
@@ -154,7 +154,8 @@ function describe(line: Line): wire.AllowResult {
   };
 }
 
-function formatHeaders(lines: readonly Line[], byPool: boolean): ResponseHeaders {
+function formatHeaders(lines: readonly Line[]): ResponseHeaders {
+  const byPool = lines.length > 1;
   const [policies, states]: [string[], string[]] = [[], []];
   for (const line of new Map(lines.map((each) => [each.name, each])).values()) {
     const { pool, bucket, delayMs } = line;

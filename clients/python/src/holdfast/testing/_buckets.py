@@ -109,7 +109,7 @@ def allow(pools: dict[str, Pool], request: Json, time: float) -> Response:
             line.pay(turn)
     binding = min(lines, key=lambda line: (-line.delay,
                                            max(line.pool.burst - line.bucket.missing, 0) // (line.cost or 1)))
-    body, headers = binding.describe(), _format_headers(lines, "prices" in request)
+    body, headers = binding.describe(), _format_headers(lines)
     if "prices" in request:
         body["results"] = [{"pool": line.name, **line.describe()} for line in lines]
     if turn <= wait:
@@ -117,7 +117,8 @@ def allow(pools: dict[str, Pool], request: Json, time: float) -> Response:
     return Response(429, {**headers, "retry-after": str(math.ceil(binding.delay))}, body, time)
 
 
-def _format_headers(lines: list[Line], by_pool: bool) -> dict[str, str]:
+def _format_headers(lines: list[Line]) -> dict[str, str]:
+    by_pool = len(lines) > 1
     items = {line.name: line.format_items(line.name if by_pool else "rate") for line in lines}
     policy, state = (", ".join(parts) for parts in zip(*items.values()))
     if not by_pool:
