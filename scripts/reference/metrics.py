@@ -22,7 +22,7 @@ PARTS = {
     "agent quota": "agent_requests agent_let_through agent_reserve agent_balance agent_rate agent_burst agent_pools "
                    "agent_lease agent_renewals agent_decisions agent_admitted agent_cached_refusals agent_take "
                    "agent_waiting_takes agent_wasted agent_dropped_charges agent_capped agent_first_lease agent_pool "
-                   "agent_local agent_rules",
+                   "agent_local agent_rules agent_uncounted",
     "agent sessions": "agent_process agent_holds agent_sessions agent_links agent_jeopardies agent_expiries agent_log "
                       "agent_let_go agent_cached agent_redis",
     "agent connections": "agent_connections",
@@ -33,6 +33,7 @@ PARTS = {
 # A scrape shows the labels of a metric only in its samples, and these metrics have none until a rare event occurs.
 # tests/e2e/orders/orders_metrics_test.py causes those events, and compares the labels with the page.
 LABELS_OF_RARE_METRICS = {
+    "holdfast_agent_uncounted_tokens_total": ["pool"],
     "holdfast_orders_conflicts_total": ["key"],
     "holdfast_orders_decisions_total": ["action"],
     "holdfast_orders_throttles_total": ["key"],
