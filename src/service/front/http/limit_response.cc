@@ -2,6 +2,7 @@
 #include "service/front/http/limit_response.h"
 
 #include <algorithm>
+#include <optional>
 #include <random>
 #include <string>
 #include <utility>
@@ -28,6 +29,10 @@ MilliTokens Spendable(const Decision& decision) {
   return decision.reason == Reason::kKeyLimit || limits::IsUndecided(decision)
              ? 0
              : std::min(decision.remaining, decision.limit.Capacity());
+}
+
+bool HasBalance(const Decision& decision) {
+  return limits::HasLimit(decision) && !limits::IsUndecided(decision);
 }
 
 // A refusal without a retry time must not invite a tight loop.
@@ -85,6 +90,22 @@ void AddRateLimitFields(const LimitRequest& request, Decisions decisions, WallTi
   }
 }
 
+// Returns the start of the window that all decisions with a window have. A refund needs it even if
+// a token bucket binds.
+std::optional<std::int64_t> FindSharedWindow(Decisions decisions) {
+  std::optional<std::int64_t> shared;
+  for (const Decision& decision : decisions) {
+    if (!HasBalance(decision) || decision.window.empty()) {
+      continue;
+    }
+    if (shared.has_value() && *shared != decision.window.start) {
+      return std::nullopt;
+    }
+    shared = decision.window.start;
+  }
+  return shared;
+}
+
 // Appends members to a JSON object that already has one. Neither pool names nor reasons need
 // escapes, and every decision would pay for a JsonWriter's search for them.
 class MemberWriter {
@@ -108,9 +129,13 @@ class MemberWriter {
     Raw({digits.data(), digits.size()});
   }
 
-  void Bucket(const Decision& decision) {
-    if (limits::HasLimit(decision) && !limits::IsUndecided(decision)) {
+  void Bucket(const Decision& decision, std::optional<std::int64_t> window) {
+    if (HasBalance(decision)) {
       Balance(decision);
+    }
+    if (window.has_value()) {
+      Raw(R"(,"window":)");
+      Integer(*window);
     }
     if (!decision.admitted) {
       Raw(R"(,"retry_after_ms":)");
@@ -124,7 +149,7 @@ class MemberWriter {
       Raw(i == 0 ? R"({"pool":")" : R"(,{"pool":")");
       Raw(request.prices[i].pool);
       Raw("\"");
-      Bucket(decisions[i]);
+      Bucket(decisions[i], FindSharedWindow(decisions.subspan(i, 1)));
       if (!decisions[i].admitted) {
         ReasonMember(decisions[i].reason);
       }
@@ -152,10 +177,6 @@ class MemberWriter {
     }
     Raw(R"(,"reset_after_ms":)");
     Integer(limits::MillisRoundedUp(decision.reset_after));
-    if (!decision.window.empty()) {
-      Raw(R"(,"window":)");
-      Integer(decision.window.start);
-    }
   }
 
   fmt::memory_buffer out_;
@@ -323,7 +344,7 @@ HttpResponse DescribeDecisions(const LimitRequest& request, Decisions decisions,
   if (request.from_proxy) {
     return ForProxy(request, std::move(response));
   }
-  body.Bucket(decision);
+  body.Bucket(decision, FindSharedWindow(decisions));
   if (request.lists_prices) {
     body.Results(request, decisions);
   }

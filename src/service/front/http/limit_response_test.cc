@@ -287,6 +287,22 @@ TEST(LimitResponse, ThePriceWithTheFewestRequestsLeftBinds) {
                  "reset_after_ms": 30000, "window": 120}]})"));
 }
 
+TEST(LimitResponse, TheWindowIsTheOneThatAllWindowsShare) {
+  const Decision bucket{.admitted = true, .mode = Mode::kCentral, .limit = kOneADay};
+  std::vector decisions{bucket, Paid(5000), Paid(9000)};
+  const auto body = [&] { return BodyOf(DescribedList({{"a"}, {"b"}, {"c"}}, decisions)); };
+  EXPECT_EQ(body()["capacity"], 1);
+  EXPECT_EQ(body()["window"], 120);
+  EXPECT_FALSE(body()["results"][0].contains("window"));
+
+  decisions[2].window = {60, 180};
+  EXPECT_FALSE(body().contains("window"));
+  decisions[0] = Paid(0);
+  EXPECT_FALSE(body().contains("window"));
+  EXPECT_EQ(body()["results"][1]["window"], 120);
+  EXPECT_EQ(body()["results"][2]["window"], 60);
+}
+
 TEST(LimitResponse, TheLongestRefusalBindsUnlessItIsAnOutage) {
   const auto response =
       DescribedList({{"a"}, {"b"}, {"c"}, {"d"}},
