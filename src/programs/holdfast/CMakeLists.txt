@@ -12,7 +12,7 @@ holdfast_module(cli
   DEPS agent_daemon base client cluster_setup cmdline codec connect console core csv demo demo_console demo_locks
        demo_quota demo_regions engine exec guard journal limits membership process quota_sim replication server
        storage supervisor verify
-  LIBS absl::strings CLI11::CLI11 fmt::fmt nlohmann_json::nlohmann_json
+  LIBS absl::strings absl::time CLI11::CLI11 fmt::fmt nlohmann_json::nlohmann_json
   TESTS key_plan_test.cc limit_replay_test.cc pool_plan_test.cc quota_explain_test.cc)
 
 holdfast_program(holdfast SOURCES main.cc DEPS cli LIBS absl::synchronization)

@@ -24,7 +24,7 @@ Status EditWindowLimit(const KeyPlanEdit& edit, const client::LimitSpec& pool,
   }
   PoolOptions options;
   options.limit = edit.limit;
-  client::LimitSpec given;
+  client::LimitSpec given = pool;
   Apply(options, given);
   if (given.window != pool.window || given.period_seconds != pool.period_seconds) {
     return InvalidArgument(

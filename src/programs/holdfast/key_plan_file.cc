@@ -21,17 +21,25 @@
 namespace holdfast::cli {
 namespace {
 
-// The positions in PlanColumns().
-enum PlanColumn : std::size_t { kKeyCell, kLimitCell, kBurstCell, kStartDayCell, kKeyHashCell };
+// The positions in PlanColumns(). The last is the burst of a token bucket or the start day of a
+// month, and other windows do not have it.
+enum PlanColumn : std::size_t { kKeyCell, kLimitCell, kKeyHashCell, kDetailCell };
 
-// Either name of the limit is accepted, so that a value of the wrong kind gets its own message.
-std::vector<csv::Column> PlanColumns(bool has_windows) {
+// Columns for other kinds of pools are left out, so that one sheet can serve several pools. Either
+// name of the limit is accepted, so that a value of the wrong kind gets its own message.
+std::vector<csv::Column> PlanColumns(client::LimitWindow window) {
   using Names = std::vector<std::string>;
-  return {{{"key"}, true},
-          {has_windows ? Names{"limit", "rate"} : Names{"rate", "limit"}, true},
-          {{"burst"}},
-          {{"start_day", "billing day"}},
-          {{"key_hash"}}};
+  const bool has_windows = window != client::LimitWindow::kNone;
+  std::vector<csv::Column> columns = {
+      {{"key"}, true},
+      {has_windows ? Names{"limit", "rate"} : Names{"rate", "limit"}, true},
+      {{"key_hash"}}};
+  if (!has_windows) {
+    columns.push_back({.names = {"burst"}});
+  } else if (window == client::LimitWindow::kMonth) {
+    columns.push_back({.names = {"start_day", "billing day"}});
+  }
+  return columns;
 }
 
 Error PlanCellError(const std::string& column, std::string_view cell, std::string_view what) {
@@ -56,9 +64,7 @@ class PlanRowParser {
       return client::KeyPlanChange{.key = std::move(*key)};
     }
     KeyPlanEdit edit;
-    for (const Status& status :
-         {ReadLimit(cells[kLimitCell], edit), ReadBurst(cells[kBurstCell], edit),
-          ReadStartDay(cells[kStartDayCell], edit)}) {
+    for (const Status& status : {ReadLimit(cells[kLimitCell], edit), ReadDetail(cells, edit)}) {
       if (!status.ok()) {
         return status.error();
       }
@@ -142,18 +148,20 @@ class PlanRowParser {
                  edit.limit);
   }
 
-  Status ReadBurst(const std::string& cell, KeyPlanEdit& edit) const {
-    if (cell.empty()) {
+  Status ReadDetail(const std::vector<std::string>& cells, KeyPlanEdit& edit) const {
+    if (cells.size() <= kDetailCell || cells[kDetailCell].empty()) {
       return {};
     }
+    return has_windows_ ? ReadStartDay(cells[kDetailCell], edit)
+                        : ReadBurst(cells[kDetailCell], edit);
+  }
+
+  Status ReadBurst(const std::string& cell, KeyPlanEdit& edit) const {
     const Result<std::string> text = NormalizeAmount("burst", cell);
     return text.ok() ? Store(ParseTokens("burst", *text, 0), edit.burst) : text.error();
   }
 
   static Status ReadStartDay(const std::string& cell, KeyPlanEdit& edit) {
-    if (cell.empty()) {
-      return {};
-    }
     const Result<std::int64_t> day = csv::ParseWholeNumber(cell, 0);
     if (!day.ok() || *day < 1 || *day > 31) {
       return PlanCellError("start_day", cell, "is not a day from 1 to 31");
@@ -246,8 +254,7 @@ Result<PlanFile> ParsePlanFile(std::string_view bytes, const client::LimitSpec& 
   if (HasTooManyRows(*text)) {
     return TooManyRows();
   }
-  Result<csv::Table> table =
-      csv::Table::Open(*text, PlanColumns(pool.window != client::LimitWindow::kNone));
+  Result<csv::Table> table = csv::Table::Open(*text, PlanColumns(pool.window));
   if (!table.ok()) {
     return table.error();
   }
@@ -257,7 +264,7 @@ Result<PlanFile> ParsePlanFile(std::string_view bytes, const client::LimitSpec& 
                            "plan: export it with --plans");
   }
   PlanFile file;
-  file.has_start_days = table->HasColumn(kStartDayCell);
+  file.has_start_days = pool.window == client::LimitWindow::kMonth && table->HasColumn(kDetailCell);
   file.ignored_columns = table->GetIgnoredNames();
   std::erase_if(file.ignored_columns, IsUsageColumn);
   if (const Status read =

@@ -61,6 +61,18 @@ TEST(PlanFile, ReadsWhatSpreadsheetsSave) {
             (KeyPlan{.tokens = 2500, .period_seconds = 60, .burst = 2500}));
 }
 
+TEST(PlanFile, OneSheetServesEveryKindOfPool) {
+  const std::string sheet = "key,limit,start_day,rate,burst\na,500,15,5/s,20";
+  EXPECT_EQ(PlanIn(sheet), (KeyPlan{.tokens = 500'000, .start_day = 15}));
+  EXPECT_EQ(PlanIn(sheet, kBucketPool),
+            (KeyPlan{.tokens = 5000, .period_seconds = 1, .burst = 20'000}));
+  EXPECT_EQ(
+      PlanIn(sheet, {.tokens = 1000, .period_seconds = 60, .window = client::LimitWindow::kFixed}),
+      KeyPlan{.tokens = 500'000});
+  EXPECT_THAT(ParsePlanFile(sheet, kMonthlyPool, {})->ignored_columns,
+              testing::ElementsAre("rate", "burst"));
+}
+
 TEST(PlanFile, AProblemNamesItsLineAndCause) {
   for (const auto& [row, cause] :
        {std::pair{"a;5", "also in line 2"},
@@ -74,13 +86,11 @@ TEST(PlanFile, AProblemNamesItsLineAndCause) {
         {"b;many", "not a number"},
         {"b;0,5", "one whole token"},
         {"b;5/d", "5/d has another window than the pool, which admits 100/month"},
-        {"b;5;32", "1 to 31"},
-        {"b;5;1;2", "no burst"}}) {
-    EXPECT_THAT(ProblemIn(std::string("key;limit;start_day;burst\na;1\n") + row),
+        {"b;5;32", "1 to 31"}}) {
+    EXPECT_THAT(ProblemIn(std::string("key;limit;start_day\na;1\n") + row),
                 testing::AllOf(testing::StartsWith("line 3: "), HasSubstr(cause)));
   }
   EXPECT_THAT(ProblemIn("key,rate\na,5", kBucketPool), HasSubstr("no unit of time"));
-  EXPECT_THAT(ProblemIn("key,rate,start_day\na,5/s,2", kBucketPool), HasSubstr("no months"));
   EXPECT_THAT(ProblemIn("key,limit\nsha256:ab,5", kMonthlyPool, {.hash_keys = true}),
               HasSubstr("already a hash"));
   EXPECT_THAT(ProblemIn("key,amount\na,5"), HasSubstr("no column \"limit\""));

@@ -21,6 +21,18 @@ Result<std::uint32_t> ParseWeight(const std::string& text) {
   return weight;
 }
 
+// A pool's window cannot be changed, so a change may omit it. The period is then 0.
+Result<WindowLimit> ParseChangedLimit(const std::string& field, std::string_view text) {
+  if (text.find_first_of("/pP") != std::string_view::npos) {
+    return ParseWindowLimitOrZero(field, text);
+  }
+  const Result<MilliTokens> tokens = ParseTokens(field, text, 0);
+  if (!tokens.ok()) {
+    return tokens.error();
+  }
+  return WindowLimit{ExactRate{*tokens, 0}, 0};
+}
+
 using Regions = std::vector<client::PoolRegion>;
 
 // Applies REGION=VALUE pairs, such as "a=2" from --weight, to the named regions.
@@ -154,7 +166,10 @@ void Apply(const PoolOptions& options, client::LimitSpec& spec) {
     spec.period_seconds = options.rate->period;
     spec.window = client::LimitWindow::kNone;
   }
-  if (options.limit.has_value()) {
+  if (options.limit.has_value() && options.limit->rate.period == 0 &&
+      spec.window != client::LimitWindow::kNone) {
+    spec.tokens = options.limit->rate.tokens;
+  } else if (options.limit.has_value()) {
     const std::uint64_t months = options.limit->months;
     spec.tokens = options.limit->rate.tokens;
     spec.period_seconds = months == 0 ? options.limit->rate.period : 0;
@@ -193,8 +208,11 @@ void AddPoolOptions(Verb& verb, PoolOptions& options, PoolCommand command) {
                      : "Tokens that may be spent at once, beyond the rate; a leased pool requires "
                        "it (the tokens of one period)")
       .Parsed("--limit", "RATE", options.limit,
-              simulates ? ParseWindowLimit : ParseWindowLimitOrZero,
-              "Central: tokens in each window, instead of a rate: 100/h, 1000/month")
+              change      ? ParseChangedLimit
+              : simulates ? ParseWindowLimit
+                          : ParseWindowLimitOrZero,
+              change ? "Central: tokens in each window of the pool: 1000/month, or only 1000"
+                     : "Central: tokens in each window, instead of a rate: 100/h, 1000/month")
       .Parsed("--window-offset", "TIME", options.window_offset, ParseOffset,
               "Central: how much later than in UTC a window begins, such as 5h or -05:30 (0)")
       .Flag("--per-key", options.per_key,

@@ -231,7 +231,8 @@ class PlanImport {
       }
       const auto result = SendPlans(invocation_, client_, flags_.pool, changes);
       if (!result.ok()) {
-        PrintError(invocation_.format, result.error(), Report());
+        PrintError(invocation_.format, result.error(),
+                   Report(/*is_unsure=*/result.error().code == ErrorCode::kUnknownOutcome));
         return ExitCodeOf(result.error());
       }
       level_notice.Print();
@@ -251,14 +252,25 @@ class PlanImport {
   }
 
   int PrintReport(Object output, ExitCode code) const {
-    for (Field& field : Report()) {
+    for (Field& field : Report(/*is_unsure=*/false)) {
       output.push_back(std::move(field));
     }
     Print(invocation_.format, output);
     return code;
   }
 
-  Object Report() const {
+  // `is_unsure` means that the last request may have been carried out without a response.
+  std::string DescribeProgress(std::size_t next_line, bool is_unsure) const {
+    if (counts_.rows == 0 && !is_unsure) {
+      return "nothing was imported";
+    }
+    return (counts_.rows == 0 ? "the first rows may have been imported"
+                              : fmt::format("the {} rows before line {} were imported",
+                                            counts_.rows, next_line)) +
+           "; it is safe to import the whole file again";
+  }
+
+  Object Report(bool is_unsure) const {
     Object report = {
         {"pool", flags_.pool},
         {"rows", file_.rows.size()},
@@ -271,9 +283,7 @@ class PlanImport {
     } else if (counts_.rows < file_.rows.size()) {
       const std::size_t line = file_.rows[counts_.rows].line;
       report.push_back({.key = "next_line", .value = line, .json_only = true});
-      report.push_back({"note", fmt::format("the {} rows before line {} were imported; it is safe "
-                                            "to import the whole file again",
-                                            counts_.rows, line)});
+      report.push_back({"note", DescribeProgress(line, is_unsure)});
     }
     return report;
   }
@@ -349,7 +359,8 @@ void AddQuotaImportCommand(CommandLine& line) {
   line.OnService("quota import", "",
                  "Set the plans of many keys from a CSV file. Its columns are key and limit, with "
                  "start_day for a monthly pool, or key, rate and burst for a token bucket. "
-                 "The word remove as a limit or a rate removes a plan. Other keys keep theirs. "
+                 "Other columns are ignored. The word remove as a limit or a rate removes a plan. "
+                 "Other keys keep theirs. "
                  "Nothing is changed if any row is invalid. Safe to retry.")
       .Text("POOL", flags->pool, "Name of a per-key pool")
       .Required()

@@ -1,13 +1,18 @@
 // The subcommands `quota take`, `wait`, `charge`, `refund` and `reset`, which act on one bucket.
 #include <charconv>
+#include <chrono>
 #include <memory>
 #include <optional>
 #include <stop_token>
 #include <string>
 #include <utility>
 
+#include <absl/time/time.h>
+#include <fmt/format.h>
+
 #include "client/connect/service.h"
 #include "client/exec/signals.h"
+#include "common/base/clock.h"
 #include "common/cmdline/quota_text.h"
 #include "programs/holdfast/central_output.h"
 #include "programs/holdfast/feature_level.h"
@@ -20,6 +25,9 @@ namespace holdfast::cli {
 namespace {
 
 using client::TakeAction;
+
+// A window that has counted something has begun, but this machine's clock may be wrong.
+constexpr std::chrono::years kWindowAheadMax{1};
 
 struct TakeFlags {
   BucketArguments bucket;
@@ -38,12 +46,26 @@ Result<MilliTokens> ParseCostOption(const std::string& field, std::string_view t
   return exact.ok() || !rounded.ok() ? std::move(exact) : std::move(rounded);
 }
 
+// `quota take` prints the start of a window in seconds, and `quota usage` as a time.
 Result<std::int64_t> ParseWindowStart(const std::string& field, std::string_view text) {
+  const auto invalid = [&](const char* problem) {
+    return InvalidArgument(field, "the window_start that `quota take` or `quota usage` has printed",
+                           fmt::format("window \"{}\" {}", text, problem));
+  };
   std::int64_t start = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), start);
   if (error != std::errc() || end != text.data() + text.size()) {
-    return InvalidArgument(field, "the window_start that `quota take` has printed",
-                           "window \"" + std::string(text) + "\" is not a number of seconds");
+    absl::Time time;
+    if (!absl::ParseTime(absl::RFC3339_full, std::string(text), &time, nullptr) ||
+        time == absl::InfinitePast()) {
+      return invalid("is neither a number of seconds nor a time such as 2026-01-01T00:00:00Z");
+    }
+    start = absl::ToUnixSeconds(time);
+  }
+  if (start >
+      std::chrono::floor<std::chrono::seconds>(WallNow().time_since_epoch() + kWindowAheadMax)
+          .count()) {
+    return invalid("is more than a year in the future; a number counts seconds, not milliseconds");
   }
   return start;
 }
@@ -110,7 +132,10 @@ Status CheckBeforeRaising(client::Client& client, const TakeFlags& flags,
 int PrintTake(Format format, const client::Price& price, const client::TakeResult& result,
               bool waits) {
   if (result.cancelled) {
-    Print(format, {{"outcome", "CANCELLED"}, {"pool", price.pool}});
+    // A signal can also arrive while the request that reserves the turn is on its way.
+    Print(format, {{"outcome", "CANCELLED"},
+                   {"pool", price.pool},
+                   {"note", "a turn that was already reserved stays spent"}});
     return kNotAcquired;
   }
   Object output = {{"outcome", result.admitted ? "OK" : "REFUSED"},
@@ -122,8 +147,15 @@ int PrintTake(Format format, const client::Price& price, const client::TakeResul
   if (waits && result.admitted) {
     output.push_back(WaitField(format, "waited", result.waited));
   }
+  // JSON keeps the zeros of a bucket that was not reached, because scripts expect those fields.
+  const bool lacks_balance = !result.counted && !result.binding.limit.has_value();
   for (Field& field : BucketFields(format, result.binding)) {
+    const bool explains = field.key == "reason" || (field.key == "retry_after" && !result.admitted);
+    field.json_only = field.json_only || (lacks_balance && !explains);
     output.push_back(std::move(field));
+  }
+  if (result.admitted && !result.counted) {
+    output.push_back({"counted", false});
   }
   Print(format, output);
   return result.admitted ? kDone : kNotAcquired;
@@ -190,8 +222,9 @@ void AddTakeCommand(CommandLine& line, TakeAction action, const char* path, cons
     verb.Flag("--check", flags->check, "Only check whether the request would be admitted");
   }
   if (action == TakeAction::kRefund) {
-    verb.Parsed("--window", "NUMBER", flags->window, ParseWindowStart,
-                "The window_start of the request that took the tokens (the current window)");
+    verb.Parsed("--window", "START", flags->window, ParseWindowStart,
+                "The window_start of the request that took the tokens, in Unix seconds or as a "
+                "time such as 2026-01-01T00:00:00Z (the current window)");
   }
   verb.Example(example)
       .Exits({kOutcomeUnknown, kNotAcquired})
@@ -203,11 +236,11 @@ void AddTakeCommand(CommandLine& line, TakeAction action, const char* path, cons
 
 void AddWaitCommand(CommandLine& line) {
   auto flags = std::make_shared<TakeFlags>();
-  Verb verb =
-      line.OnService("quota wait", "",
-                     "Wait for a turn of a token bucket. The command reserves the next free turn "
-                     "and sleeps until it. The exit code is 75, and nothing is spent, if the turn "
-                     "is further away than --wait. An interrupted command has spent its turn.");
+  Verb verb = line.OnService(
+      "quota wait", "",
+      "Wait for a turn of a token bucket. The command reserves the next free turn "
+      "and sleeps until it. If the turn is further away than --wait, it is not reserved. If a "
+      "signal ends the sleep, the turn stays spent. The exit code is 75 in both cases.");
   AddTakeOptions(verb, *flags, TakeAction::kTake);
   verb.Time("--wait", flags->wait, "How far away the turn may be (24h, which is the maximum)")
       .Example("holdfast quota wait partner-api --wait 1m && call-partner")

@@ -164,6 +164,25 @@ class CentralPools(harness.TestCase):
         self.assert_error(take("keyed"), 64, field="key")
         self.assert_error(take("none"), 64, field="pool")
 
+    def test_an_agent_has_no_balance_to_show_in_an_outage(self) -> None:
+        address = f"127.0.0.1:{harness.free_port()}"
+        agent = harness.Daemon(self.path("agent.log"))
+        self.addCleanup(agent.kill)
+        agent.launch([harness.BINARY, "agent", "--endpoints", self.holdfast.address, "--grpc", address,
+                      "--http", f"127.0.0.1:{harness.free_port()}", "--pools", "allow,deny"], "agent is ready")
+
+        def take(*words: str) -> harness.Answer:
+            return harness.run("quota", "take", *words, "--agent", "--endpoints", address)
+
+        for policy in ("allow", "deny"):
+            self.quota("create", policy, "--per-key", "--limit", "100/year", "--on-unavailable", policy)
+            harness.wait_until(lambda: "used" in take(policy, "ann").out, "a decision of the service")
+        self.holdfast.kill()
+        self.assertRegex(take("allow", "ann").out, r"key +ann\nreason +UNAVAILABLE\ncounted +no\n$")
+        self.assertRegex(take("deny", "ann").out, r"key +ann\nreason +UNAVAILABLE\nretry_after .*\n$")
+        fields = take("allow", "ann", "--json").json
+        self.assertEqual((fields["counted"], fields["remaining_milli"], fields["reset_after_ms"]), (False, 0, 0))
+
 
 class WithoutCentralQuota(grpc.GenericRpcHandler):
     """Forwards calls to a server, but lacks the methods of central pools, as an older release does."""

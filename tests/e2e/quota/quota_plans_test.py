@@ -57,6 +57,15 @@ class OneKey(PlansCase):
         self.assertEqual(self.quota("set plan acme --remove")["change"], "removed")
         self.assertEqual(self.quota("take plan acme")["remaining_milli"], 119_000)
 
+    def test_a_plain_number_is_a_limit_in_the_window_of_the_pool(self) -> None:
+        self.quota("create hourly --per-key --limit 5/h")
+        for pool, unit in (("plan", "month"), ("hourly", "h")):
+            self.assertRegex(self.run_quota(f"set {pool} acme --limit 5000").out, rf"(?m)^plan +5,000/{unit}$")
+            self.assertRegex(self.run_quota(f"set {pool} --limit 2k").out, rf"(?m)^limit +2,000/{unit}$")
+        self.quota("create bucket --per-key --rate 5/s")
+        for line in ("set bucket acme", "set bucket"):
+            self.assert_error(self.run_quota(line, "--limit", "5", "--json"), 64, contains="token bucket")
+
     def test_a_mistake_names_its_field_and_changes_nothing(self) -> None:
         self.quota("create bucket --per-key --rate 5/s")
         self.quota("create plain --limit 5/h")
@@ -141,6 +150,16 @@ class Usage(PlansCase):
             "used_milli": 25_000, "limit_milli": 100_000, "remaining_milli": 75_000, "window_start": window,
             "window_end": window + 3})
 
+    def test_a_refund_accepts_the_window_of_an_export(self) -> None:
+        seconds = self.quota("take plan acme --cost 40")["window_start"]
+        exported = next(csv.DictReader(io.StringIO(self.run_quota("usage plan --csv").out)))["window_start"]
+        for window, contains in ((f"{seconds}000", "milliseconds"), ("2999-01-01T00:00:00Z", "future"),
+                                 ("yesterday", "neither"), (exported[:-1], "neither")):
+            self.assert_error(self.run_quota("refund plan acme --json --window", window), 64, field="window",
+                              contains=contains)
+        self.assertEqual(self.quota("refund plan acme --cost 15 --window", exported)["used_milli"], 25_000)
+        self.assertEqual(self.quota("refund plan acme --window 2020-01-01T01:00:00+01:00")["used_milli"], 25_000)
+
     def test_long_keys_are_listed_once_they_are_stored(self) -> None:
         self.quota("take plan", LONG_KEY)
         listed = self.run_quota("usage plan --json")
@@ -224,13 +243,13 @@ class Relay(grpc.GenericRpcHandler):
 
 
 class Interrupted(PlansCase):
-    def import_with(self, on_second_call: Any) -> harness.Answer:
+    def import_with(self, on_call: Any, name: str = "SetKeyPlans", number: int = 2) -> harness.Answer:
         calls = []
 
         def edit(method: str, request: bytes, context: Any, forward: Any) -> bytes:
             calls.append(method)
-            if method == "SetKeyPlans" and calls.count(method) == 2:
-                on_second_call(context, command)
+            if method == name and calls.count(method) == number:
+                on_call(context, command)
             return forward(request)
 
         path = self.file("key,limit\n" + "".join(f"k{number},5\n" for number in range(20_000)))
@@ -247,6 +266,10 @@ class Interrupted(PlansCase):
     def test_so_does_a_signal(self) -> None:
         answer = self.import_with(lambda _, command: command.send(signal.SIGINT))
         self.assertEqual((answer.code, answer.json["outcome"]), (75, "CANCELLED"))
+
+    def test_an_import_that_ends_before_its_first_rows_says_so(self) -> None:
+        answer = self.import_with(lambda _, command: command.send(signal.SIGINT), "DescribeCentralPool", 1)
+        self.assertEqual((answer.code, answer.json["note"]), (75, "nothing was imported"))
 
 
 class ReleasedServer(PlansCase):

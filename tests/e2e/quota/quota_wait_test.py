@@ -46,6 +46,8 @@ class AtServer(harness.TestCase):
         worker.send(signal.SIGINT)
         answer = worker.wait()
         self.assertEqual((answer.code, answer.json["outcome"]), (75, "CANCELLED"))
+        self.assertIn("stays spent", answer.json["note"])
+        self.assertGreater(self.quota("get slow")["debt_milli"], 0)
 
     def test_only_a_token_bucket_that_is_not_leased_has_turns(self) -> None:
         for line, contains in (("leased", "--mode central"), ("hourly", "--rate"), ("slow --wait 25h", "wait")):
