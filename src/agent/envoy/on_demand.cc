@@ -113,9 +113,7 @@ Rule MakeOverrideRule(std::string_view domain, const std::vector<Entry>& entries
     DefineOnDemand(PoolName(), rule);
     rule.pool = matched->pool;
   } else {
-    // An override changes only the capacity of a pool, so rules that differ in refunds need two.
-    rule = MakeDescriptorRule(domain, settings.allow_refund ? "override-refundable" : "override",
-                              entries, limit, settings);
+    rule = MakeDescriptorRule(domain, "override", entries, limit, settings);
   }
   if (matched != nullptr) {
     rule.charge = matched->charge;

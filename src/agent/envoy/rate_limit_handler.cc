@@ -327,16 +327,15 @@ Result<rls::RateLimitResponse> RequestEvaluator::MakeResponse() const {
 }  // namespace
 
 void HandleRateLimitRequest(const rls::RateLimitRequest& request,
-                            std::shared_ptr<const Rules> rules, limits::Limiter& limiter,
-                            BootTime deadline, double jitter, ResponseCallback done,
-                            const IgnoresOverrides& ignores_overrides) {
+                            std::shared_ptr<const Rules> rules, const Backend& backend,
+                            BootTime deadline, double jitter, ResponseCallback done) {
   Result<std::vector<Descriptor>> descriptors =
-      MatchDescriptors(request, *rules, ignores_overrides);
+      MatchDescriptors(request, *rules, backend.ignores_overrides);
   if (!descriptors.ok()) {
     return done(descriptors.error());
   }
-  std::make_shared<RequestEvaluator>(std::move(*descriptors), std::move(rules), limiter, deadline,
-                                     jitter, std::move(done))
+  std::make_shared<RequestEvaluator>(std::move(*descriptors), std::move(rules), backend.limiter,
+                                     deadline, jitter, std::move(done))
       ->Continue();
 }
 

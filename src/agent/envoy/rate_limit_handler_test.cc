@@ -145,7 +145,7 @@ class HandlerTest : public testing::Test {
 
   void Start(const rls::RateLimitRequest& request) {
     result_.reset();
-    HandleRateLimitRequest(request, rules_, limiter_, deadline_, 0,
+    HandleRateLimitRequest(request, rules_, {limiter_}, deadline_, 0,
                            [this](Result<Response> result) {
                              EXPECT_FALSE(result_.has_value()) << "a second response";
                              result_ = std::move(result);

@@ -15,7 +15,7 @@ namespace rls = ::envoy::service::ratelimit::v3;
 agent::GrpcFront::Method ShouldRateLimit(RulesSource source, limits::Limiter& limiter,
                                          IgnoresOverrides ignores_overrides) {
   return agent::MethodOf<rls::RateLimitRequest, rls::RateLimitResponse>(
-      [source = std::move(source), &limiter, ignores_overrides = std::move(ignores_overrides)](
+      [source = std::move(source), backend = Backend{limiter, std::move(ignores_overrides)}](
           const rls::RateLimitRequest& request, BootTime deadline, ResponseCallback done) {
         std::shared_ptr<const Rules> rules = source();
         if (rules->domains.empty()) {
@@ -25,8 +25,8 @@ agent::GrpcFront::Method ShouldRateLimit(RulesSource source, limits::Limiter& li
         }
         thread_local std::minstd_rand random{std::random_device{}()};
         const double jitter = std::uniform_real_distribution<double>(0, 1)(random);
-        HandleRateLimitRequest(request, std::move(rules), limiter, deadline, jitter,
-                               std::move(done), ignores_overrides);
+        HandleRateLimitRequest(request, std::move(rules), backend, deadline, jitter,
+                               std::move(done));
       });
 }
 

@@ -16,6 +16,10 @@ namespace {
 constexpr Duration kCommandTimeoutMin = Seconds(1);
 // A probe must be able to connect, however short the timeouts of the pools are.
 constexpr Duration kProbeTimeoutMin = Millis(500);
+// The search for a command passes over this many lines whose buckets are in flight. Only a short
+// search is repeated for each new take.
+constexpr std::size_t kLinesPassedOverMax = 2 * core::kTakeLinesMax;
+constexpr std::size_t kLinesSearchedAgainMax = 32;
 constexpr Duration kPermissionTestTime = Seconds(60);
 constexpr std::size_t kPermittedPoolsMax = 16'384;
 
@@ -90,9 +94,9 @@ void CentralTakes::Submit(Take take, BootTime now) {
   const std::uint64_t serial = ++last_serial_;
   waiting_lines_ += take.lines.size();
   deadlines_.emplace(take.deadline, serial);
-  pending_.emplace_hint(
-      pending_.end(), serial,
-      Pending{std::move(take), timeout, needs_level, queue_.insert(queue_.end(), serial)});
+  pending_.emplace_hint(pending_.end(), serial,
+                        Pending{std::move(take), timeout, needs_level, responses_,
+                                queue_.insert(queue_.end(), serial)});
 }
 
 // Sets the fields that follow from the outcome, and counts.
@@ -145,12 +149,14 @@ void CentralTakes::ExpireAll() {
 }
 
 std::optional<CentralTakes::InFlight> CentralTakes::EndCommand(std::uint64_t command) {
+  is_queue_blocked_ = false;
   auto node = in_flight_.extract(command);
   return node.empty() ? std::nullopt : std::optional(std::move(node.mapped()));
 }
 
 void CentralTakes::RecordResponse() {
   health_.RecordResponse();
+  ++responses_;
   is_outage_ = false;
   longest_timeout_ = {};
 }
@@ -292,17 +298,19 @@ std::uint64_t CentralTakes::ChooseProbe(BootTime now) const {
   });
 }
 
-// Commands may overtake each other, so two that are in flight must not name the same bucket.
-bool CentralTakes::HasBucketInFlight(const Take& take) const {
-  return std::any_of(in_flight_.begin(), in_flight_.end(), [&](const auto& entry) {
-    return !entry.second.tests_level &&
-           std::any_of(take.lines.begin(), take.lines.end(), [&](const core::TakeLine& line) {
-             return entry.second.buckets.contains(HashOfBucket(line));
+// Commands may overtake each other, so two that are in flight must not name the same bucket. Nor
+// may a take overtake an earlier one that has been passed over for that reason.
+bool CentralTakes::IsBlocked(const Take& take, const BucketSet& passed_over) const {
+  return std::any_of(take.lines.begin(), take.lines.end(), [&](const core::TakeLine& line) {
+    const std::size_t bucket = HashOfBucket(line);
+    return passed_over.contains(bucket) ||
+           std::any_of(in_flight_.begin(), in_flight_.end(), [&](const auto& entry) {
+             return !entry.second.tests_level && entry.second.buckets.contains(bucket);
            });
   });
 }
 
-std::vector<std::uint64_t> CentralTakes::ChooseTakes(bool tests_level, BootTime now) const {
+std::vector<std::uint64_t> CentralTakes::ChooseTakes(bool tests_level, BootTime now) {
   // Tests of permissions take turns with other commands, so forbidden pools cannot crowd those out.
   const bool may_test = std::none_of(in_flight_.begin(), in_flight_.end(), [](const auto& entry) {
     return entry.second.tests_permission;
@@ -310,10 +318,24 @@ std::vector<std::uint64_t> CentralTakes::ChooseTakes(bool tests_level, BootTime 
   std::vector<std::uint64_t> chosen;
   const Take* tested = nullptr;
   std::size_t lines = 0;
+  BucketSet passed_over;
+  std::size_t lines_passed_over = 0;
   for (const std::uint64_t serial : queue_) {
     const Pending& pending = pending_.at(serial);
     const Take& take = pending.take;
     if (NeedsLevelTest(pending) != tests_level) {
+      continue;
+    }
+    // Stopping at such a take would let two commands keep cutting each other short.
+    if (!tests_level && IsBlocked(take, passed_over)) {
+      for (const core::TakeLine& line : take.lines) {
+        passed_over.insert(HashOfBucket(line));
+      }
+      lines_passed_over += take.lines.size();
+      is_queue_blocked_ = lines_passed_over > kLinesSearchedAgainMax;
+      if (lines_passed_over > kLinesPassedOverMax) {
+        break;
+      }
       continue;
     }
     if (tested != nullptr) {
@@ -327,7 +349,7 @@ std::vector<std::uint64_t> CentralTakes::ChooseTakes(bool tests_level, BootTime 
       tested = &take;
     }
     lines += take.lines.size();
-    if (lines > core::kTakeLinesMax || (!tests_level && HasBucketInFlight(take))) {
+    if (lines > core::kTakeLinesMax) {
       break;
     }
     chosen.push_back(serial);
@@ -379,7 +401,8 @@ void CentralTakes::SendQueued(BootTime now) {
   if (!has_plans_level_ && takes_that_need_level_ > 0 && level_tests() == 0) {
     send_next(/*tests_level=*/true);
   }
-  while (!queue_.empty() && in_flight_.size() - level_tests() < options_.commands_max &&
+  while (!queue_.empty() && !is_queue_blocked_ &&
+         in_flight_.size() - level_tests() < options_.commands_max &&
          send_next(/*tests_level=*/false)) {
   }
 }
@@ -392,10 +415,19 @@ void CentralTakes::SendProbe(BootTime now) {
   in_flight_.emplace(id, InFlight{.sent_at = now, .deadline = deadline});
 }
 
+// A take that is still queued although the service has responded meanwhile has lost to other takes.
+// It must not pass as if the service were away (C6).
+void CentralTakes::Expire(std::uint64_t serial, BootTime now) {
+  const Pending& pending = pending_.at(serial);
+  const bool is_crowded_out =
+      pending.queued.has_value() && health_.is_reachable() && responses_ > pending.responses_before;
+  is_outage_ = is_outage_ || health_.IsAwayFor(Duration{}, now);
+  Complete(serial, {.outcome = is_crowded_out ? Outcome::kOverloaded : Outcome::kUnavailable});
+}
+
 CentralTakes::Output CentralTakes::Advance(BootTime now) {
   while (!deadlines_.empty() && deadlines_.begin()->first <= now) {
-    is_outage_ = is_outage_ || health_.IsAwayFor(Duration{}, now);
-    Complete(deadlines_.begin()->second, {.outcome = Outcome::kUnavailable});
+    Expire(deadlines_.begin()->second, now);
   }
   if (health_.is_reachable()) {
     SendQueued(now);

@@ -122,10 +122,12 @@ class CentralTakes {
   static bool Passes(core::TakeAction action, const core::LimitSpec& spec, Outcome outcome);
 
  private:
+  using BucketSet = absl::flat_hash_set<std::size_t>;  // The hashes of pools and keys.
   struct Pending {
     Take take;           // Its deadline includes `timeout`.
     Duration timeout{};  // That of its pools.
     bool needs_level = false;
+    std::uint64_t responses_before = 0;  // The value of `responses_` at its arrival.
     // The take's place in `queue_`, unless it is in flight.
     std::optional<std::list<std::uint64_t>::iterator> queued{};
   };
@@ -138,7 +140,7 @@ class CentralTakes {
   struct InFlight {
     std::vector<Group> groups{};
     std::vector<core::TakeLine> lines{};
-    absl::flat_hash_set<std::size_t> buckets{};  // The hashes of the lines' pools and keys.
+    BucketSet buckets{};
     BootTime sent_at{};
     BootTime deadline{};
     // Whether all takes name the same pools, so that a denial of permission concerns each of them.
@@ -160,8 +162,9 @@ class CentralTakes {
   bool NeedsLevelTest(const Pending& pending) const;
   bool NeedsPermissionTest(const Take& take, BootTime now) const;
   std::uint64_t ChooseProbe(BootTime now) const;
-  bool HasBucketInFlight(const Take& take) const;
-  std::vector<std::uint64_t> ChooseTakes(bool tests_level, BootTime now) const;
+  bool IsBlocked(const Take& take, const BucketSet& passed_over) const;
+  std::vector<std::uint64_t> ChooseTakes(bool tests_level, BootTime now);
+  void Expire(std::uint64_t serial, BootTime now);
   void SendQueued(BootTime now);
   void SendProbe(BootTime now);
   void Send(const std::vector<std::uint64_t>& serials, BootTime now);
@@ -173,6 +176,9 @@ class CentralTakes {
   std::map<std::uint64_t, InFlight> in_flight_;  // By command id.
   std::size_t waiting_lines_ = 0;
   std::uint64_t last_serial_ = 0;
+  std::uint64_t responses_ = 0;
+  // So many takes wait for buckets in flight that the queue is not searched until a command ends.
+  bool is_queue_blocked_ = false;
 
   // While the service is not reachable, a command may wait long for a connection. It therefore
   // carries only one take, and ends at its deadline.

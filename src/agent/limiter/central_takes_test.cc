@@ -2,6 +2,7 @@
 #include "agent/limiter/central_takes.h"
 
 #include <deque>
+#include <random>
 
 #include <gtest/gtest.h>
 
@@ -203,6 +204,53 @@ TEST_F(CentralTakesTest, ABacklogDeniesInsteadOfTimingOut) {
   EXPECT_EQ(outcomes[Outcome::kUnavailable], 0);
   EXPECT_GT(outcomes[Outcome::kOverloaded], 0);
   EXPECT_GT(outcomes[Outcome::kDecided], 15'000) << "the commands stay full";
+}
+
+TEST_F(CentralTakesTest, HotKeysKeepTheirOrderAndNeverTimeOutAtAHealthyService) {
+  for (const auto& [keys, per_round] :
+       std::vector<std::pair<unsigned, int>>{{10, 1}, {3, 20}, {10, 20}, {2, 80}, {10, 80}}) {
+    CentralTakes hot;
+    std::minstd_rand random(keys);
+    std::deque<std::pair<BootTime, CentralTakes::Command>> due;
+    std::map<std::string, MilliTokens> last_sent;
+    std::map<Outcome, int> outcomes;
+    for (int round = 0; round < (per_round == 1 ? 2000 : 500); ++round) {
+      now += Millis(2);
+      for (int i = 0; i < per_round; ++i) {
+        ++last_id;
+        hot.Submit({last_id, {{"api", std::to_string(random() % keys), last_id}}, {spec}}, now);
+      }
+      for (; !due.empty() && due.front().first <= now; due.pop_front()) {
+        const CentralTakes::Command& command = due.front().second;
+        const core::TakeResult paid{.admitted = true, .spec = spec};
+        hot.OnResponse(command.id, std::vector(command.lines.size(), paid), now);
+      }
+      const CentralTakes::Output output = hot.Advance(now);
+      for (const CentralTakes::Command& command : output.commands) {
+        due.emplace_back(now + Millis(40), command);
+        for (const core::TakeLine& line : command.lines) {
+          ASSERT_LT(std::exchange(last_sent[line.key], line.cost), line.cost);
+        }
+      }
+      for (const CentralTakes::Completion& completion : output.completions) {
+        ++outcomes[completion.outcome];
+      }
+    }
+    EXPECT_EQ(outcomes[Outcome::kUnavailable], 0) << keys << " keys, " << per_round;
+    EXPECT_EQ(outcomes[Outcome::kOverloaded] > 0, per_round == 80) << keys << " keys";
+  }
+}
+
+TEST_F(CentralTakesTest, ATakeThatExpiresInTheQueueOfARespondingServiceIsDenied) {
+  spec.allow_when_unavailable = true;
+  Submit({"api", "a"});
+  const std::uint64_t crowded_out = Submit({"api", "a"});
+  Submit({"api", "b"});
+  ASSERT_EQ(commands.size(), 2U) << "another bucket passes the one that waits";
+  Admit(commands[1]);
+  Advance(spec.timeout);
+  EXPECT_EQ(completions.at(crowded_out).outcome, Outcome::kOverloaded);
+  EXPECT_FALSE(completions.at(crowded_out).admitted);
 }
 
 TEST_F(CentralTakesTest, CachesARefusalForThatCostOrMoreWithTheTrueRetryTime) {

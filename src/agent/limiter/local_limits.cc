@@ -179,7 +179,9 @@ void LocalLimits::CollectTargets(std::span<const Line> lines, Time time) {
     Advance(*limit, time);
     // No earlier window is kept. A refund for one returns nothing, but needs the same permission.
     const core::WindowSpan current = limit->meter.window();
-    const bool is_late = !current.empty() && line.window.value_or(current.start) != current.start;
+    const bool is_late =
+        !current.empty() && line.window.has_value() &&
+        (*line.window <= limit->meter.PreviousWindow().start || *line.window >= current.end);
     target.change.Add(line.action, is_late ? 0 : line.cost);
     target.change.wait = line.wait;
     if (line.is_override) {

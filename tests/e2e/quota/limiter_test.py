@@ -1,12 +1,14 @@
 """Tests how an agent combines the three modes with a real service: outages, restarts, rights, floods of unknown names
 and shutdown."""
 
+import concurrent.futures
 import pathlib
 import signal
 import time
 from typing import Any, Callable
 
 from lib import rpc_classes
+import grpc
 from lib import cluster
 from lib import harness
 from lib.resp import Resp, command
@@ -254,7 +256,7 @@ class PlansAndTurns(LimiterTest):
             banned = agent.allow("api", key="banned").json
             self.assertEqual((banned["reason"], banned["capacity"]), ("EMPTY", 0))
         self.assertEqual([agent.allow("api", key="pro", action="refund", window=window).json["used"]
-                          for window in (pro["window"] - 1, pro["window"])], [7, 6])
+                          for window in (pro["window"] - 400 * 86400, pro["window"])], [7, 6])
         self.service.kill()
         self.assertEqual(agent.allow("api", key="pro", cost=3).status, 200, "the pool's limit is not the key's")
 
@@ -293,6 +295,31 @@ class BelowTheLevel(harness.TestCase):
             self.assertIn("feature level 6", str(reply))
         service.json("feature-level", "6")
         self.assertEqual(agent.allow("api", wait="1s").json["remaining"], 949)
+
+    def test_a_server_that_would_ignore_a_window_never_gets_the_refund(self) -> None:
+        messages = rpc_classes.messages_of("proto", "holdfast/v1/central_quota.proto")
+        spec = {"tokens": 9000, "period_seconds": 1, "burst": 9000, "allow_refund": True, "timeout": {"seconds": 10}}
+        pool = messages["holdfast.v1.CentralPool"](exists=True, spec=spec).SerializeToString()
+        taken = messages["holdfast.v1.TakeResponse"](results=[{"admitted": True}]).SerializeToString()
+        takes: list[bytes] = []
+
+        def take(request: bytes, _: Any) -> bytes:
+            takes.append(request)
+            return taken
+
+        # Like release 0.2.0, this server has none of the methods of feature level 6.
+        server = grpc.server(concurrent.futures.ThreadPoolExecutor(2), handlers=[grpc.method_handlers_generic_handler(
+            "holdfast.v1.CentralQuota", {"DescribeCentralPool": grpc.unary_unary_rpc_method_handler(lambda *_: pool),
+                                         "Take": grpc.unary_unary_rpc_method_handler(take)})])
+        address = f"127.0.0.1:{harness.free_port()}"
+        server.add_insecure_port(address)
+        server.start()
+        self.addCleanup(server.stop, None)
+        agent = Agent(self.path("agent.log"), ["--endpoints", address, "--pools", "api", "--first-lease-wait", "10s"],
+                      {})
+        self.addCleanup(self.end, agent)
+        self.assertEqual((agent.allow("api", action="refund", window=60).json["field"], takes), ("level", []))
+        self.assertEqual((agent.allow("api", action="refund").status, len(takes)), (200, 1))
 
 
 class Rights(LimiterTest):
