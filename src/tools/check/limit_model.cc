@@ -115,6 +115,7 @@ void LimitModel::EndWindow(const core::WindowSpan& next) {
       follows && rules_.keeps_previous && (last_limit_.has_value() || !counts.empty());
   const Report report = is_required ? Report::kRequired : Report::kOptional;
   previous_ = {is_certain ? report : Report::kUnknown, std::move(counts)};
+  former_previous_.reset();
   earliest_window_ = latest_window_ = next.end;
 }
 
@@ -153,6 +154,7 @@ void LimitModel::AdvanceWindow() {
   }
   const bool is_adopted = earliest_window_ == latest_window_;
   previous_ = {is_adopted && is_still_open ? Report::kForbidden : Report::kUnknown, {}};
+  former_previous_.reset();
   if (is_adopted) {
     latest_window_ = shown;
     behind_since_.reset();
@@ -171,13 +173,13 @@ LimitModel LimitModel::Extract(const std::string& key) {
 
 void LimitModel::SetStartDay(std::uint32_t start_day) {
   last_limit_ = spec_.Capacity();
-  if (std::exchange(start_day_, start_day) == start_day) {
+  if (start_day_ == start_day) {
     return;
   }
-  // A key that is ahead of the clock may stay so, by up to a month more.
-  const bool was_known = KnowsWindow();
-  earliest_window_ = SpanAt(wall_).end;
-  latest_window_ = was_known ? earliest_window_ : SpanAt(WallTime(Seconds(latest_window_))).end;
+  former_previous_ = PreviousSpan(SpanAt(WallTime(Seconds(latest_window_ - 1))));
+  start_day_ = start_day;
+  earliest_window_ = latest_window_ = SpanAt(wall_).end;
+  behind_since_.reset();
 }
 
 void LimitModel::Merge(const LimitModel& planned) {
@@ -260,10 +262,12 @@ std::optional<TakeVerdict> LimitModel::FindMistake(const BucketRequest& request)
 // While the clock is behind, only the result tells which window is the current one.
 void LimitModel::ApplyNamedRefunds(BucketRequest& request, const core::TakeResult& result) {
   for (const auto& [start, cost] : request.named_refunds) {
-    if (!HasWindows() || start == result.window.start) {
+    const core::WindowSpan& current = result.window;
+    if (HasWindows() && start != current.start && start == PreviousSpan(current).start) {
+      previous_.Refund(request.key, IsCounted(result) ? cost : 0);
+    } else if (!HasWindows() || (SpanBefore(current).start < start && start < current.end)) {
+      // A window that begins in between overlaps the current one.
       request.costs[TakeAction::kRefund] += cost;
-    } else if (start == SpanBefore(result.window).start && IsCounted(result)) {
-      previous_.Refund(request.key, cost);
     }
   }
 }
@@ -426,8 +430,8 @@ std::string LimitModel::JudgeUsage(const std::string& key, const core::KeyUsage&
   if (!HasWindows() || !rules_.keeps_previous) {
     return PreviousWindowModel(Report::kForbidden, {}).Judge(key, usage.previous);
   }
-  if (usage.previous.has_value() && usage.previous->window != SpanBefore(usage.current.window)) {
-    return "C12: the previous window is not the one before the current";
+  if (usage.previous.has_value() && usage.previous->window != PreviousSpan(usage.current.window)) {
+    return "C12: the previous window has the wrong dates";
   }
   return previous_.Judge(key, usage.previous);
 }

@@ -99,6 +99,9 @@ class LimitModel {
   bool KnowsWindow() const { return earliest_window_ == latest_window_ && !behind_since_; }
   core::WindowSpan SpanAt(WallTime wall) const { return WindowAt(spec_, start_day_, wall); }
   core::WindowSpan SpanBefore(const core::WindowSpan& span) const;
+  core::WindowSpan PreviousSpan(const core::WindowSpan& current) const {
+    return former_previous_.value_or(SpanBefore(current));
+  }
   void AdvanceWindow();
   void EndWindow(const core::WindowSpan& next);
   void AllowForgetting();
@@ -127,6 +130,8 @@ class LimitModel {
   std::uint32_t start_day_ = 0;
   std::map<std::string, Bucket> buckets_;
   PreviousWindowModel previous_;
+  // The dates of the previous window, if the first day has changed since it ended.
+  std::optional<core::WindowSpan> former_previous_;
   std::optional<MilliTokens> last_limit_;  // The limit at the last request, if that is certain.
   Duration now_;
   Duration changed_;  // When a bucket last changed.

@@ -168,13 +168,15 @@ std::string LimitSetModel::FollowOnDemand(const Group& group, const std::string&
   const bool may_be_new = evictions_ > 0 || !pool.shared().HasState();
   core::LimitSpec expected = may_be_new ? reported : pool.spec();
   for (const core::TakeLine& line : group.lines) {
-    if (line.pool == name && line.definition.has_value() && !line.is_override &&
+    if (line.pool == name && line.definition.has_value() &&
         HasSameBuckets(*line.definition, reported)) {
+      const MilliTokens tokens = line.is_override ? expected.tokens : line.definition->tokens;
       expected = *line.definition;
+      expected.tokens = tokens;
     }
   }
   if (reported != expected) {
-    return "C11: a pool on demand does not have its last definition that was no override";
+    return "C11: a pool on demand ignores a definition, or keeps the limit of an override";
   }
   if (pool.spec() != reported) {
     pool.SetSpec(reported, group.now);

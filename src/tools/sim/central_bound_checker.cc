@@ -2,9 +2,25 @@
 #include "tools/sim/central_bound_checker.h"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 namespace holdfast::sim {
+namespace {
+
+// A refund does so if the window that it names can overlap the current one (C12).
+bool MayCreditCurrentWindow(const core::TakeLine& line, const core::TakeResult& result) {
+  if (!line.window.has_value() || result.window.empty()) {
+    return true;
+  }
+  // A calendar window is at most three days longer than the shortest.
+  const bool is_fixed = result.spec.window == core::WindowKind::kFixed;
+  const Duration longest = check::ShortestWindow(result.spec) + std::chrono::days(is_fixed ? 0 : 3);
+  return *line.window + longest / Seconds(1) > result.window.start &&
+         *line.window < result.window.end;
+}
+
+}  // namespace
 
 CentralBoundChecker::Size CentralBoundChecker::Size::Of(const core::LimitSpec& spec) {
   const bool refills = spec.window == core::WindowKind::kNone && spec.period > 0;
@@ -85,7 +101,7 @@ void CentralBoundChecker::OnDecided(BootTime now, const check::LimitSetModel::Gr
     return;
   }
   if (spec_.allow_refund && line.action == core::TakeAction::kRefund) {
-    if (result.window.empty() || line.window.value_or(result.window.start) == result.window.start) {
+    if (MayCreditCurrentWindow(line, result)) {
       key.Add({.at = now, .refund = line.cost});
     }
   } else if (spec_.allow_refund && line.action == core::TakeAction::kReset) {

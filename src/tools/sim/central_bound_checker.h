@@ -5,7 +5,7 @@
 //
 // - R t + B for a token bucket, or N for a window, with the largest that the key had in the
 //   interval, from its plan, an override or the pool;
-// - plus the permitted refunds, except those for another window;
+// - plus the permitted refunds, except those for a window that is over;
 // - plus B or N for each permitted reset, each restore and each deletion of the pool;
 // - plus N each time that a later window begins, whether the clock has run or jumped there.
 //
