@@ -203,6 +203,8 @@ DESCRIPTIONS = {
     "AllowResponse": "The numbers describe the refusing price with the longest retry time, or else the one that can be "
                      "paid the fewest more times. A number that is not known is absent.",
     "AllowResponse.counted": "It is present, and false, if the request was admitted without being counted.",
+    "AllowResponse.window": "The first second of the window that all prices with windows share. It is absent if they "
+                            "differ.",
     "AllowResponse.results": "One result for each of `prices`, in the same order.",
     "AllowResponse.wait_ms": "The milliseconds until the reserved turn. Sleep that long before you act.",
     **{f"{message}.{name}": text for message in ("AllowResponse", "AllowResult")

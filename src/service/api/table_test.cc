@@ -42,6 +42,9 @@ void Fill(Message& message) {
       reflection.SetString(&message, type.FindFieldByName("key"), "a");
     } else if (name == "regions" || name == "prices") {
       Fill(*reflection.AddMessage(&message, &field));
+    } else if (name == "changes") {
+      Message& change = *reflection.AddMessage(&message, &field);
+      change.GetReflection()->SetString(&change, field.message_type()->FindFieldByName("key"), "a");
     } else if (name == "rate" || name == "burst" || name == "start" || name == "tokens" ||
                name == "period_seconds") {
       reflection.SetUInt64(&message, &field, 1000);

@@ -262,7 +262,7 @@ class Modes(agents.TestCase):
 
         window = redis.outcome("HOLDFAST.ALLOW", "era", 4, "KEY", "ann")["window"]
         self.assertEqual([redis.outcome("HOLDFAST.ALLOW", "era", "KEY", "ann", "ACTION", "refund", "WINDOW", start)
-                          ["left"] for start in (1, window)], [5, 6])
+                          ["left"] for start in (0, window)], [5, 6])
 
         with contextlib.closing(Peer(self.http)) as peer:
             reply = peer.post("/v1/quota/central/set-plans", {"pool": pool, "changes": [
