@@ -141,8 +141,7 @@ TEST_F(CentralPoolsTest, ADecisionHasItsBindingPriceAndHeaders) {
   ASSERT_EQ(refused->headers.size(), 3U);
   EXPECT_EQ(refused->headers[0].second, "\"rate\";r=4;t=" + refused->headers[2].second);
   const std::int64_t window = both->binding.window.value();
-  EXPECT_EQ(client->Take({{"all", "", 1000, TakeAction::kRefund, window - 1}})->binding.used,
-            6000U);
+  EXPECT_EQ(client->Take({{"all", "", 1000, TakeAction::kRefund, 0}})->binding.used, 6000U);
   EXPECT_EQ(client->Take({{"all", "", 1000, TakeAction::kRefund, window}})->binding.used, 5000U);
 }
 

@@ -184,6 +184,7 @@ class Reasons(Case):
             self.assertTrue(self.root.post(path, **request, reason=reason)["accepted"])
             expected += [(kind, verb, "root", "ours", verb.lower(), text)
                          for kind, text in (("command", None), ("reason", reason), ("command", None))]
+        self.root.post("/v1/feature-level/set", level=6)
         self.root.post("/v1/quota/central/set-plans", 400, namespace="ours", pool="set_central_pool", reason=reason,
                        changes=[{"key": "a-customer"}])
         expected += [(kind, "SET_KEY_PLANS", "root", "ours", "set_central_pool", text)

@@ -201,7 +201,7 @@ TEST_F(KeyPlansTest, TheServiceHoldsAMillionPlans) {
 }
 
 TEST_F(KeyPlansTest, AnOverrideUsesTheKeysCountAndIsNotStored) {
-  const auto take = [this](std::uint64_t limit, bool is_override, const char* key = "k") {
+  const auto take = [](std::uint64_t limit, bool is_override, const char* key = "k") {
     return TakeLine{.pool = "auto/p",
                     .key = key,
                     .definition = WindowOf(limit, WindowKind::kFixed, 60),
