@@ -2,7 +2,7 @@
 """Counts the instructions that a server executes per lock operation, rate limit decision, order and DynamoDB put.
 
 usage: bench/instructions.py BUILD_DIRECTORY
-                             [locks|reused|shared|semaphore|http|https|allow|allow-tls|allow-month|orders|puts ...]
+           [locks|reused|shared|semaphore|http|https|allow|allow-tls|allow-month|allow-resp|take|orders|puts ...]
 
 `locks` pipelines 64 locks over RESP, each under a new name. `shared` instead takes shared locks of one name that has
 10,000 other holders, and `semaphore` adds a limit, so that each hold has a slot. Compare those two with `reused`, which
@@ -10,7 +10,8 @@ takes exclusive locks of the same 64 names in each round, at the same feature le
 
 `http` and `https` send one request for a lock on each of 64 connections before they read the responses, and `allow` and
 `allow-tls` do the same with /v1/allow. `allow-month` has a monthly window instead of a token bucket, and runs at the
-latest feature level, which counts its usage.
+latest feature level, which counts its usage. `allow-resp` pipelines 64 decisions over RESP, and `take` has 64 in one
+request to /v1/quota/take.
 
 Each server runs under callgrind (Debian's valgrind), which counts all of its threads, but not the kernel.
 Counting starts after a warm-up. Timer-driven work is counted too, so compare two builds on a
@@ -40,6 +41,7 @@ from lib.kubernetes import make_certificate  # type: ignore[import]  # noqa: E40
 
 PIPELINE = 64  # locks or decisions per round
 OTHER_HOLDERS = 10_000
+TOKEN_BUCKET = "--rate 1/15min --burst 100000"
 # The loads over RESP have a second listener here, for the command line.
 API_ADDRESS = f"127.0.0.1:{harness.free_port()}"
 
@@ -140,14 +142,38 @@ def http_locks(server: Server) -> Iterator[Round]:
         yield one_round
 
 
-@contextlib.contextmanager
-def allow(server: Server, limit: str = "--rate 1/15min --burst 100000") -> Iterator[Round]:
+def create_pool(server: Server, address: str, limit: str = TOKEN_BUCKET) -> None:
     subprocess.run([server.program, "quota", "create", "users", "--mode", "central", "--per-key", *limit.split(),
-                    "--endpoints", f"127.0.0.1:{server.port}", "--timeout", "60s",
-                    *(["--ca", server.ca] if server.ca else [])], check=True, stdout=subprocess.DEVNULL)
+                    "--endpoints", address, "--timeout", "60s", *(["--ca", server.ca] if server.ca else [])],
+                   check=True, capture_output=True)
+
+
+@contextlib.contextmanager
+def allow(server: Server, limit: str = TOKEN_BUCKET) -> Iterator[Round]:
+    create_pool(server, f"127.0.0.1:{server.port}", limit)
     bodies = [{"pool": "users", "key": f"user-{i}"} for i in range(PIPELINE)]
     with http_clients(server) as post_all:
         yield lambda _: len(post_all("/v1/allow", bodies))
+
+
+@contextlib.contextmanager
+def allow_over_resp(server: Server) -> Iterator[Round]:
+    create_pool(server, API_ADDRESS)
+    commands = [*(f"HOLDFAST.ALLOW users KEY user-{i}" for i in range(PIPELINE)), "PING"]
+    with socket.create_connection(("127.0.0.1", server.port)) as connection, connection.makefile("rb") as replies:
+        def one_round(_: int) -> int:
+            connection.sendall("".join(map(resp_array, commands)).encode())
+            return b"".join(iter(replies.readline, b"+PONG\r\n")).count(b"allowed")
+
+        yield one_round
+
+
+@contextlib.contextmanager
+def take(server: Server) -> Iterator[Round]:
+    create_pool(server, f"127.0.0.1:{server.port}")
+    body = {"prices": [{"pool": "users", "key": f"user-{i}", "group": i} for i in range(PIPELINE)]}
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", server.port)) as connection:
+        yield lambda _: PIPELINE * post(connection, "/v1/quota/take", body, {"Content-Type": "application/json"})
 
 
 def post(connection: http.client.HTTPConnection, path: str, body: object, headers: dict[str, str]) -> int:
@@ -207,6 +233,8 @@ LOADS = {
     "allow-tls": Load(allow, HOLDFAST, rounds=100, tls=True),
     "allow-month": Load(functools.partial(allow, limit="--limit 100000/month"),
                         ["holdfast", "server", "--set", "initial_feature_level=latest", *HOLDFAST[2:]], rounds=100),
+    "allow-resp": Load(allow_over_resp, [*HOLDFAST, API_ADDRESS, "--resp"], rounds=500),
+    "take": Load(take, HOLDFAST, rounds=500),
     "orders": Load(orders, ["holdfast-orders", "serve", "--listen"]),
     "puts": Load(puts, ["holdfast-dynamodb", "--listen"]),
 }

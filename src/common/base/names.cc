@@ -78,6 +78,11 @@ std::string Quoted(std::string_view text) {
 }
 
 Status ValidateResource(std::string_view resource) {
+  // Every request is checked, and many names have nothing but letters.
+  if (!resource.empty() && resource.size() <= kResourceBytesMax &&
+      std::ranges::all_of(resource, IsLowerOrDigit)) {
+    return {};
+  }
   const std::string why = WhyNoResource(resource);
   if (why.empty()) {
     return {};

@@ -54,6 +54,23 @@ void AppendEscaped(std::string_view text, ShortEscapes escapes, std::string& out
   }
 }
 
+// Most of a response is short names and numbers. It is much quicker to append each in one piece.
+void AppendQuoted(std::string_view text, bool has_comma, bool has_colon, std::string& out) {
+  constexpr std::size_t kShortBytesMax = 60;
+  if (text.size() > kShortBytesMax) {
+    out.append(has_comma ? ",\"" : "\"").append(text).append(has_colon ? "\":" : "\"");
+    return;
+  }
+  char piece[kShortBytesMax + 4];
+  piece[0] = ',';
+  piece[1] = '"';
+  char* end = std::copy(text.begin(), text.end(), piece + 2);
+  end[0] = '"';
+  end[1] = ':';
+  const char* begin = has_comma ? piece : piece + 1;
+  out.append(begin, static_cast<std::size_t>(end - begin) + (has_colon ? 2 : 1));
+}
+
 // `text` begins with invalid UTF-8. Returns the length of its longest prefix that more bytes could
 // have completed to a character, or 1 if there is none.
 std::size_t TruncatedSequenceLength(std::string_view text) {
@@ -111,16 +128,13 @@ void JsonWriter::String(std::string_view text) {
 }
 
 void JsonWriter::EscapedName(std::string_view name) {
-  EscapedString(name);
-  out_.push_back(':');
+  AppendQuoted(name, /*has_comma=*/!first_, /*has_colon=*/true, out_);
   first_ = true;
 }
 
 void JsonWriter::EscapedString(std::string_view text) {
-  Separate();
-  out_.push_back('"');
-  out_.append(text);
-  out_.push_back('"');
+  AppendQuoted(text, /*has_comma=*/!first_, /*has_colon=*/false, out_);
+  first_ = false;
 }
 
 void JsonWriter::Integer(std::int64_t number) {

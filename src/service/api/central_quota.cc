@@ -2,6 +2,7 @@
 #include "service/api/central_quota.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "absl/container/flat_hash_map.h"
@@ -278,6 +279,7 @@ Status WriteTake(const v1::TakeRequest& request, engine::Reply& reply, v1::TakeR
   response.set_admitted((*taken)->Succeeded());
   // The definition that the response has for each pool. A later line may have changed a pool.
   absl::flat_hash_map<std::string_view, const core::LimitSpec*> sent;
+  auto entry = sent.end();
   for (const core::TakeResult& result : (*taken)->results) {
     const std::string& pool = request.prices(response.results_size()).pool();
     v1::TakeResult& out = *response.add_results();
@@ -285,10 +287,14 @@ Status WriteTake(const v1::TakeRequest& request, engine::Reply& reply, v1::TakeR
     if (result.verdict == core::TakeVerdict::kNoPool) {
       continue;
     }
-    const auto [entry, is_first] =
-        sent.try_emplace(pool, result.pool_spec.has_value() ? &*result.pool_spec : &result.spec);
-    if (is_first) {
-      WritePoolDefinition(*entry->second, (*response.mutable_pools())[pool]);
+    // Neighbouring prices are mostly for the same pool.
+    if (entry == sent.end() || entry->first != pool) {
+      bool is_first = false;
+      std::tie(entry, is_first) =
+          sent.try_emplace(pool, result.pool_spec.has_value() ? &*result.pool_spec : &result.spec);
+      if (is_first) {
+        WritePoolDefinition(*entry->second, (*response.mutable_pools())[pool]);
+      }
     }
     if (result.spec != *entry->second) {
       WriteLimitSpec(result.spec, *out.mutable_limit());

@@ -281,7 +281,8 @@ std::span<const Command> Commands() {
 }
 
 const Command* FindCommand(std::string_view name) {
-  return FindCommandIn(Commands(), name);
+  // Holdfast's own commands also pass through here, and only they have a dot.
+  return name.find('.') == std::string_view::npos ? FindCommandIn(Commands(), name) : nullptr;
 }
 
 std::optional<Value> CheckArity(int arity, Arguments arguments) {

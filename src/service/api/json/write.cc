@@ -104,6 +104,16 @@ std::uint64_t Magnitude(std::int64_t number) {
   return number < 0 ? 0 - bits : bits;
 }
 
+template <typename Integer>
+void WriteQuotedInteger(json::JsonWriter& out, Integer number) {
+  // Fields without a value are written too, so this is the most common number by far.
+  if (number == 0) {
+    return out.Raw(R"("0")");
+  }
+  const fmt::format_int digits(number);
+  out.EscapedString({digits.data(), digits.size()});
+}
+
 // Builds a number, a duration or a timestamp without allocating.
 class ShortText {
  public:
@@ -111,11 +121,12 @@ class ShortText {
 
   // Pads the number with zeros to `width` digits.
   void AddDigits(std::uint64_t number, std::size_t width = 1) {
-    const std::size_t begin = size_;
-    for (; number != 0 || size_ - begin < width; number /= 10) {
-      Add(static_cast<char>('0' + number % 10));
+    const fmt::format_int digits(number);
+    for (; width > digits.size(); --width) {
+      Add('0');
     }
-    std::reverse(bytes_.data() + begin, bytes_.data() + size_);
+    std::copy_n(digits.data(), digits.size(), bytes_.data() + size_);
+    size_ += digits.size();
   }
 
   // Adds a decimal point and 3, 6 or 9 digits, or nothing for zero.
@@ -155,11 +166,11 @@ void WriteJsonKey(json::JsonWriter& out, std::string_view key) {
 }
 
 void WriteJsonInt64(json::JsonWriter& out, std::int64_t number) {
-  out.EscapedString(fmt::format_int(number).c_str());
+  WriteQuotedInteger(out, number);
 }
 
 void WriteJsonUint64(json::JsonWriter& out, std::uint64_t number) {
-  out.EscapedString(fmt::format_int(number).c_str());
+  WriteQuotedInteger(out, number);
 }
 
 void WriteJsonDouble(json::JsonWriter& out, double number) {

@@ -25,7 +25,7 @@ std::optional<BucketState> BucketTable::Find(const KeyDigest& key) const {
 void BucketTable::Set(const KeyDigest& key, const BucketState& state, std::string_view text) {
   buckets_.insert_or_assign(key, Pack(state));
   earliest_full_at_ = std::min(earliest_full_at_, state.full_at);
-  if (!text.empty()) {
+  if (!text.empty()) [[unlikely]] {
     texts_.try_emplace(key, text);
   }
 }

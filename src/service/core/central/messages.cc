@@ -55,8 +55,9 @@ bool TokensTaken::Succeeded() const {
 }
 
 std::uint32_t TakeTokens::AddedFieldsLevel() const {
+  // Every take passes here several times, and this form is inlined without unrolling.
   const auto is_new = [](const TakeLine& line) { return line.NeedsPlansLevel(); };
-  return std::any_of(lines.begin(), lines.end(), is_new) ? kPlansLevel : 0;
+  return std::ranges::any_of(lines, is_new) ? kPlansLevel : 0;
 }
 
 std::uint32_t TokensTaken::AddedFieldsLevel() const {

@@ -11,7 +11,7 @@ namespace holdfast::core {
 
 void TakeGroup::Add(const TakeLine& line, CentralPool* pool) {
   const KeyDigest digest = KeyDigest::Of(line.key);
-  const auto known = std::find_if(buckets_.begin(), buckets_.end(), [&](const Bucket& bucket) {
+  const auto known = std::ranges::find_if(buckets_, [&](const Bucket& bucket) {
     return bucket.pool == pool && bucket.digest == digest;
   });
   lines_.push_back({&line, static_cast<std::size_t>(known - buckets_.begin())});

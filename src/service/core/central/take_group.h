@@ -37,7 +37,7 @@ class TakeGroup {
     std::optional<MilliTokens> override_capacity{};
     MilliTokens late_refund = 0;  // What is returned to the previous window.
     PlannedKey* planned = nullptr;
-    std::optional<LimitMeter> own_meter{};  // It is set for a plan or an override.
+    std::optional<LimitMeter> own_meter;  // It is set for a plan or an override.
     BucketState state{};
     bool has_state = false;  // The key needs no room, because it has a bucket or a plan.
     bool is_new = false;     // The group gives it state, which it did not have.

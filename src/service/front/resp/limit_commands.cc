@@ -86,7 +86,8 @@ LimitCommand FindLimitCommand(std::string_view name) {
   if (api::EqualsIgnoringCase(name, kThrottleName)) {
     return LimitCommand::kThrottle;
   }
-  return api::EqualsIgnoringCase(name, kAllowName) ? LimitCommand::kAllow : LimitCommand::kNone;
+  return name == kAllowName || api::EqualsIgnoringCase(name, kAllowName) ? LimitCommand::kAllow
+                                                                         : LimitCommand::kNone;
 }
 
 void WriteParseError(const Error& error, RespWriter& writer) {
