@@ -83,9 +83,8 @@ def export(address: str) -> None:
         raise SystemExit(f"the export has {count} keys")
 
 
-def lock_latency(server: Server, beside: multiprocessing.Process) -> Json:
+def lock_latency(connection: Connection, beside: multiprocessing.Process) -> Json:
     """Acquires locks one after another for as long as the process runs."""
-    connection = Connection(server)
     times: list[float] = []
     begin = time.perf_counter()
     beside.start()
@@ -109,10 +108,12 @@ def plans(binary: str, folder: str) -> Json:
         for batch in batches(PLANS):
             post(connection, "central/set-plans", pool="p",
                  changes=[{"key": key, "plan": {"tokens": 5000, "start_day": 31}} for key in batch])
-        return {"set_seconds": round(time.perf_counter() - begin, 1),
-                "bytes_per_plan": round((server.settled_mb() - empty) * 1e6 / PLANS),
-                "idle": lock_latency(server, multiprocessing.Process(target=time.sleep, args=(10,))),
-                "export": lock_latency(server, multiprocessing.Process(target=export, args=(server.http,)))}
+        seconds, megabytes = time.perf_counter() - begin, server.settled_mb() - empty
+        locks = Connection(server)  # Both parts share it, because a second one would repeat its request numbers.
+        return {"set_seconds": round(seconds, 1),
+                "bytes_per_plan": round(megabytes * 1e6 / PLANS),
+                "idle": lock_latency(locks, multiprocessing.Process(target=time.sleep, args=(10,))),
+                "export": lock_latency(locks, multiprocessing.Process(target=export, args=(server.http,)))}
 
 
 def main() -> None:
