@@ -13,6 +13,7 @@
 
 #include "client/connect/service.h"
 #include "client/exec/signals.h"
+#include "common/base/errors.h"
 #include "common/base/text_file.h"
 #include "common/csv/cell.h"
 #include "common/process/program_path.h"
