@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "client/connect/service.h"
+#include "common/base/errors.h"
 #include "programs/holdfast/pool_lookup.h"
 #include "programs/holdfast/quota_plan_commands.h"
 #include "programs/holdfast/usage_output.h"
