@@ -63,15 +63,23 @@ enum class Bug {
   kEpochFromBackup,          // a restore counts its epoch on from that of the backup
   kExpiryIgnoresPause,       // reservations expire after a restore without an operator's consent
   kCountIgnoresReceipts,     // a count applies its difference although the stock was corrected
-  kKeyGuardIgnored,          // a key is changed although it is not as it was seen
-  kKeyChangeDecidedTwice,    // a change of keys that is sent again is decided again
-  kStaleReadConfirmsHolder,  // a leader that may be deposed says who holds a key
-  kOutdatedChangePublishes,  // a change of keys that is not applied publishes its messages
-  kAllottedTokenReused,      // a token without a lease is not counted
-  kLeaseVersionIgnored,      // a Lease object is written although it has changed since it was read
-  kLeaseTakenFromHolder,     // a candidate takes a Lease object whose lease is still running
-  kRestoredLeaseRenews,      // a Lease object from a backup can be renewed
-  kRedlockTrustsItsMajority,   // validity is not checked again when the token is there
+  kRestoredOperationRuns,    // The reconciler resumes an operation that was pending in a backup.
+  kPauseCoversNewCarts,      // A reservation from after a restore waits for the operator too.
+  kRemovalIgnoresOrders,     // An item is removed although a reservation has had it.
+  kReceiptIgnoresRemoval,    // A receipt adds units to an item that was removed after the plan.
+  kDiscountRoundedPerReturn,   // Each return rounds its own share of a discount.
+  kRefundExceedsPayment,       // A refund does not count the amounts that were refunded before.
+  kDestinationsShareMark,      // An event counts as sent to all destinations once one has it.
+  kDestinationWaitsForOthers,  // A destination gets an event only after all had the one before.
+  kKeyGuardIgnored,            // a key is changed although it is not as it was seen
+  kKeyChangeDecidedTwice,      // a change of keys that is sent again is decided again
+  kStaleReadConfirmsHolder,    // a leader that may be deposed says who holds a key
+  kOutdatedChangePublishes,    // a change of keys that is not applied publishes its messages
+  kAllottedTokenReused,        // a token without a lease is not counted
+  kLeaseVersionIgnored,       // a Lease object is written although it has changed since it was read
+  kLeaseTakenFromHolder,      // a candidate takes a Lease object whose lease is still running
+  kRestoredLeaseRenews,       // a Lease object from a backup can be renewed
+  kRedlockTrustsItsMajority,  // validity is not checked again when the token is there
   kRedlockCountsYoungMasters,  // a master that has just started has a vote
   kGuardLetsNewerOvertake,     // a newer token is passed on while an older write is in flight
   kGuardForgetsUnanswered,     // a write without an answer counts as over

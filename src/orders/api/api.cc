@@ -64,6 +64,7 @@ constexpr auto kRoutes = std::to_array<Route>({
     {"POST", "/v1/items/{sku}/counts", For::kUsers, kPostOperation, "", Kind::kCount},
     {"POST", "/v1/items/{sku}/receipts", For::kUsers, kPostOperation, "", Kind::kReceive},
     {"POST", "/v1/items/{sku}/adjustments", For::kUsers, kPostOperation, "", Kind::kAdjust},
+    {"POST", "/v1/items/{sku}/remove", For::kUsers, kPostOperation, "", Kind::kRemove},
     {"POST", "/v1/events", For::kUsers, kPostEvent},
     {"GET", "/v1/operations", For::kAll, kGetOperation, "idempotency_key principal"},
     {"GET", "/v1/operations/{id}", For::kAll, kGetOperation},

@@ -266,7 +266,9 @@ HandlerTask GetItems(ApiCall& call, StoreClient& store, StockReader& reader) {
     if (!stock.ok()) {
       co_return stock.error();
     }
-    items.push_back(FormatStock(*stock));
+    if (stock->IsVisible()) {
+      items.push_back(FormatStock(*stock));
+    }
   }
   co_return JsonAnswer(
       JsonOut()("items", items).Maybe("next_page", EncodePageToken(page->next)).Take());

@@ -143,7 +143,7 @@ HandlerTask GetMetrics(const Metrics& metrics, const Seal& seal, BacklogReader& 
   out.Gauge("holdfast_orders_queued", "Transactions that are waiting in the queue of an item.",
             queues.waiting());
   out.Gauge("holdfast_orders_expiry_paused",
-            "1 if reservations do not expire, because the store was restored or promoted and no "
+            "1 if the reservations from before a restore or a promotion do not expire, because no "
             "operator has run `resume-expiry` yet.",
             seal.expiry_paused);
   if (backlog.ok()) {

@@ -49,6 +49,11 @@ Task<Result<Verbatim>> MakeListRow(const ListSources& sources, const OpenKind& k
   out("due", open.due).Maybe("why", GetText(*record, kAttention));
   out.Maybe("attempts", GetNumber(*record, kFailedAttempts))
       .Maybe("error", GetText(*record, kLastError));
+  if (operation.ok() && operation->restored) {
+    // These let an operator look the request up in the records of its caller.
+    out("kind", operation->kind)("principal", operation->principal);
+    out("idempotency_key", operation->key);
+  }
   if (in_review && operation.ok()) {
     const Result<std::vector<AuditRow>> evidence = co_await sources.audit.Read(open.id);
     if (evidence.ok()) {
@@ -109,7 +114,8 @@ HandlerTask GetList(ApiCall& call, StoreClient& store, AuditLog& audit,
   std::vector<Verbatim> rows;
   const ListSources sources{store, audit, recovery};
   Status status = NotFoundError(
-      "there is no such list; the lists are attention, operations, events and reservations");
+      "there is no such list; the lists are attention, operations, restored, events and "
+      "reservations");
   for (const OpenKind& kind : kOpenKinds) {
     if (attention || call.subject == kind.list) {
       status = co_await AddListRows(sources, kind, lanes, *limit + 1, rows);
@@ -117,6 +123,10 @@ HandlerTask GetList(ApiCall& call, StoreClient& store, AuditLog& audit,
         break;
       }
     }
+  }
+  if (call.subject == "restored" || (attention && status.ok())) {
+    lanes.assign(1, kRestoredLane);
+    status = co_await AddListRows(sources, kOpenKinds.front(), lanes, *limit + 1, rows);
   }
   if (!status.ok()) {
     co_return status.error();

@@ -127,7 +127,7 @@ HandlerTask GetOrder(ApiCall& call, StoreClient& store) {
 HandlerTask GetItem(ApiCall& call, StoreClient& store, StockReader& reader) {
   RetryContext retry(store);
   const Result<Stock> stock = co_await reader.ReadStock(retry, Cause::kLookup, call.subject);
-  if (!stock.ok() || stock->item.shards == 0) {
+  if (!stock.ok() || !stock->IsVisible()) {
     co_return stock.ok() ? NoSuch("item " + Quoted(call.subject)) : stock.error();
   }
   co_return JsonAnswer(FormatStock(*stock).text);

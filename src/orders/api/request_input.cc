@@ -108,6 +108,7 @@ BodyReader MakeReader(Kind kind, const Json& json, Status& status) {
     case Kind::kRelease:
     case Kind::kExpire:
     case Kind::kGather:
+    case Kind::kRemove:
       break;
   }
   return knowing();
@@ -197,6 +198,8 @@ Result<Request> ParseRequest(Kind kind, const std::string& subject, std::string_
   if (kind == Kind::kReceive || kind == Kind::kAdjust || kind == Kind::kCount) {
     request.item = subject;
     ReadStockRequest(reader, request);
+  } else if (kind == Kind::kRemove) {
+    request.item = subject;
   } else {
     request.order = request.creates_order() ? "" : subject;
     ReadOrderRequest(reader, request, status);

@@ -112,11 +112,11 @@ std::string RenderPage(const Settings& settings, const Seal& seal, const Metrics
          fmt::format("<p>{} in {}, {}, at {}. Counts cover this service since it started.<main>",
                      EscapeHtml(settings.name), EscapeHtml(settings.region),
                      NameOf(seal.role.value_or(settings.role)), TimeText(now)) +
-         Section(
-             "Unfinished work (counted up to 1,000)",
-             (seal.expiry_paused ? Row("expiry of reservations", "paused until resume-expiry", true)
-                                 : "") +
-                 BacklogRows(backlog)) +
+         Section("Unfinished work (counted up to 1,000)",
+                 (seal.expiry_paused
+                      ? Row("expiry of restored reservations", "paused until resume-expiry", true)
+                      : "") +
+                     BacklogRows(backlog)) +
          Section("Stock compared with the ledger",
                  metrics.drift.has_value()
                      ? Alarm("drift at " + TimeText(metrics.checked), *metrics.drift)

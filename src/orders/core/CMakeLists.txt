@@ -1,7 +1,8 @@
 # The protocol of docs/internals/protocols/orders.md, without I/O. Its scenario tests are in tools/orders_sim.
 holdfast_module(orders
   SOURCES audit_log.cc backlog.cc consistency.cc consistency_entries.cc consistency_stock.cc delivery_window.cc
-          demoting_sink.cc event.cc item_queues.cc json.cc ledger_list.cc mirror.cc new_item.cc open_index.cc
+          demoting_sink.cc event.cc item_queues.cc item_removal.cc json.cc ledger_list.cc mirror.cc new_item.cc
+          open_index.cc
           operation_lookup.cc operation_runner.cc order_rules.cc order_service.cc outbox.cc planner.cc
           poll_schedule.cc reconciler.cc records.cc recovery.cc relay.cc replay.cc retention.cc retry_context.cc
           seal.cc seal_access.cc stock.cc store_client.cc store_outcome.cc unknown_outcome.cc writes.cc

@@ -14,6 +14,7 @@ Task<Result<Backlog>> BacklogReader::Read() {
   constexpr std::size_t kOperationsInReview = 2;
   constexpr std::size_t kEventsInReview = 3;
   constexpr std::size_t kOrdersInReview = 4;
+  constexpr std::size_t kRestored = 5;
   const std::vector<std::string> lanes = store_.seal().Lanes();
   const std::vector<std::string> review(1, kReviewLane);
   std::vector<Task<Result<std::vector<OpenRecord>>>> reads;
@@ -24,6 +25,8 @@ Task<Result<Backlog>> BacklogReader::Read() {
   for (const Table table : {Table::kOperations, Table::kEvents, Table::kOrders}) {
     reads.push_back(ReadOldestOpen(store_, table, review, kCounted));
   }
+  const std::vector<std::string> restored(1, kRestoredLane);
+  reads.push_back(ReadOldestOpen(store_, Table::kOperations, restored, kCounted));
   const std::vector<Result<std::vector<OpenRecord>>> open = co_await All(reads);
   for (const auto& read : open) {
     if (!read.ok()) {
@@ -34,7 +37,9 @@ Task<Result<Backlog>> BacklogReader::Read() {
   Backlog backlog{
       .attention = std::ssize(*open[kOperationsInReview]) + std::ssize(*open[kOrdersInReview]),
       .unsent = std::ssize(*open[kEvents]),
-      .refused = std::ssize(*open[kEventsInReview])};
+      .refused = std::ssize(*open[kEventsInReview]),
+      .restored = std::ssize(*open[kRestored])};
+  backlog.attention += backlog.restored;
   for (const auto operations : {kOperations, kOperationsInReview}) {
     for (const OpenRecord& operation : *open[operations]) {
       ++(now - operation.due >= reconcile_after_ ? backlog.reconciling : backlog.pending);

@@ -16,10 +16,12 @@ struct Backlog {
   std::int64_t unsent = 0;     // Events that wait to be sent.
   std::int64_t refused = 0;    // Events that need manual review.
   std::int64_t lag_ms = 0;     // The age of the oldest event that is unsent and not refused.
+  // Operations that a recovery has found pending. They count as `attention` too.
+  std::int64_t restored = 0;
   static void Fields(auto& self, auto& io) {
     io("pending", self.pending)("reconciling", self.reconciling)("attention", self.attention);
     io("oldest_ms", self.oldest_ms)("unsent", self.unsent)("refused", self.refused);
-    io("lag_ms", self.lag_ms);
+    io("lag_ms", self.lag_ms).Maybe("restored", self.restored);
   }
 };
 

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "orders/core/consistency.h"
+#include "orders/core/event.h"
 #include "orders/core/ledger_list.h"
 #include "orders/core/mirror.h"
 #include "orders/core/writes.h"
@@ -48,6 +49,7 @@ void SumEntry(const ListedEntry& listed, Sums& sums, LedgerCheckpoint* next,
   }
   const LedgerEntry& entry = *listed.entry;
   report.highest_epoch = std::max(report.highest_epoch, entry.epoch);
+  report.needs_format_3 = report.needs_format_3 || GetEventVersion(entry) == 3;
   for (const StockChange& change : entry.changes) {
     Readings& readings = sums.shards[{change.item, change.shard}];
     AddChange(entry, change, readings.ledger, readings.defined);
@@ -144,9 +146,10 @@ std::vector<Write> CheckShards(const Sums& sums, Role role, ConsistencyReport& r
     const auto& [item, number] = shard;
     if (!CheckShard(ShardKey(item, number), readings, role, report)) {
       const std::int64_t rev = readings.after.rev;
-      writes.push_back(ShardWrite(
-          {item, readings.defined.shards, readings.defined.currency, readings.defined.revision},
-          number, {readings.ledger.counts, rev + 1, readings.ledger.entries}));
+      Item defined = readings.defined;
+      defined.name = item;
+      writes.push_back(
+          ShardWrite(defined, number, {readings.ledger.counts, rev + 1, readings.ledger.entries}));
       writes.back().conditions = {NumberIs("rev", rev)};
     }
     if (report.items.empty() || report.items.back().item != item) {
@@ -154,6 +157,10 @@ std::vector<Write> CheckShards(const Sums& sums, Role role, ConsistencyReport& r
     }
     report.items.back().counts.Add(readings.after.counts);
   }
+  std::erase_if(report.items, [&](const ConsistencyReport::ItemTotals& totals) {
+    const auto first = sums.shards.find({totals.item, 0});
+    return first != sums.shards.end() && first->second.stored.removed && totals.counts == Counts();
+  });
   for (const auto& [name, balance] : sums.accounts) {
     report.accounts.push_back({name.first, name.second, fmt::format("{}", balance)});
   }

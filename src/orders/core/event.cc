@@ -24,6 +24,13 @@ bool FitsVersion1(const LedgerEntry& entry) {
 
 }  // namespace
 
+std::int64_t GetEventVersion(const LedgerEntry& entry) {
+  if (entry.kind >= Kind::kRemove) {
+    return 3;
+  }
+  return FitsVersion1(entry) ? 1 : 2;
+}
+
 Event MakeEvent(LedgerEntry entry, const std::string& region) {
   Event event{.id = EventKey(entry.aggregate(), entry.seq()).id,
               .aggregatetype = entry.order.has_value() ? "order" : "stock",
@@ -31,7 +38,7 @@ Event MakeEvent(LedgerEntry entry, const std::string& region) {
               .type = entry.kind,
               .seq = entry.seq(),
               .region = region,
-              .schema_version = FitsVersion1(entry) ? 1 : 2,
+              .schema_version = GetEventVersion(entry),
               .epoch = entry.epoch};
   if (entry.epoch != 0) {
     event.id += '@' + std::to_string(entry.epoch);

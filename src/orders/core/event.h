@@ -11,8 +11,7 @@ namespace holdfast::orders {
 // An event as it is delivered. The first four fields and `payload` are named as in Debezium's
 // outbox.
 struct Event {
-  // An event has version 1 unless it has content that release 98848d7 does not know.
-  static constexpr std::int64_t kVersionMax = 2;
+  static constexpr std::int64_t kVersionMax = 3;
 
   std::string id = {};  // ORDER/SEQ, or ORDER/SEQ@EPOCH after a restore.
   std::string aggregatetype = {};
@@ -29,6 +28,9 @@ struct Event {
     io("schema_version", self.schema_version)("payload", self.payload);
   }
 };
+// Returns the lowest version of the events, and format of the tables, that can hold `entry`.
+// Release 98848d7 knows version 1, and release 0.2.0 version 2.
+std::int64_t GetEventVersion(const LedgerEntry& entry);
 // Wraps a ledger entry as an event that comes from `region`.
 Event MakeEvent(LedgerEntry entry, const std::string& region);
 

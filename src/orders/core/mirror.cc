@@ -9,6 +9,7 @@
 #include "common/base/planted.h"
 #include "orders/core/json.h"
 #include "orders/core/order_rules.h"
+#include "orders/core/seal_access.h"
 #include "orders/core/writes.h"
 
 namespace holdfast::orders {
@@ -48,7 +49,7 @@ bool AreValid(const std::vector<Posting>& postings) {
 
 Status ValidateEvent(const Event& event, const Seal& seal, WallTime now) {
   if (!IsInRange(event.schema_version, 1, Event::kVersionMax)) {
-    return InvalidArgument("schema_version", "1 .. 2",
+    return InvalidArgument("schema_version", "1 .. 3",
                            "this event was written by a newer release: upgrade this mirror");
   }
   if (Status valid = ValidateEntry(event.payload); !valid.ok()) {
@@ -156,6 +157,13 @@ Task<Result<ApplyResult>> Mirror::Apply(const Event& event) {
   if (const Status valid = ValidateEvent(event, store_.seal(), store_.env().NowMillis());
       !valid.ok()) {
     co_return valid.error();
+  }
+  if (GetEventVersion(event.payload) == 3) {
+    const Status raised =
+        co_await RequireFormat3(store_, "schema_version", "a mirror that receives this event");
+    if (!raised.ok()) {
+      co_return raised.error();
+    }
   }
   RetryContext retry(store_);
   retry.SetLogContext(event.payload.operation, "");

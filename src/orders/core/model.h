@@ -59,11 +59,13 @@ enum class Kind {
   kCount,
   kExtend,
   kChange,
-  kReturn
+  kReturn,
+  // Format 2 does not have the kinds from here on.
+  kRemove
 };
 constexpr auto NamesOf(Kind /*any*/) {
   return std::array{"buy",    "reserve", "confirm", "release", "expire", "cancel", "receive",
-                    "adjust", "gather",  "count",   "extend",  "change", "return"};
+                    "adjust", "gather",  "count",   "extend",  "change", "return", "remove"};
 }
 
 // The state of an operation. kReconciling is never stored: it is how callers see an operation that
@@ -160,6 +162,8 @@ struct Request {
     return kind < Kind::kCount && parts.empty() && !charges.has_value() && reference.empty() &&
            !metadata.has_value() && (!creates_order() || !customer.empty());
   }
+  // Returns whether release 0.2.0 would misread this request or its ledger entry.
+  bool needs_format_3() const { return kind >= Kind::kRemove; }
 
   static void Fields(auto& self, auto& io) {
     io("kind", self.kind).Maybe("customer", self.customer).Maybe("currency", self.currency);
@@ -250,17 +254,21 @@ struct Posting {
 // The definition of a product. Its stock is divided into shards to reduce write conflicts.
 struct Item {
   std::string name = {};
-  // The number of shards only grows. Zero means that the item does not exist.
+  // The number of shards only grows. Zero means that the item has never existed.
   std::int64_t shards = 0;
   // The item is sold only in this currency. Empty allows any.
   std::string currency = {};
-  std::int64_t revision = 0;  // The number of times that the currency was replaced.
+  // The number of times that the currency was replaced, or the item was removed or created again.
+  std::int64_t revision = 0;
+  // A removed item keeps its shards, because its ledger entries refer to them.
+  bool removed = false;
 
+  bool exists() const { return shards > 0 && !removed; }
   // Returns a number that grows with each change of the definition.
   std::int64_t version() const { return shards + revision; }
   static void Fields(auto& self, auto& io) {
     io("name", self.name)("shards", self.shards).Maybe("currency", self.currency);
-    io.Maybe("revision", self.revision);
+    io.Maybe("revision", self.revision).Maybe("removed", self.removed);
   }
 };
 
@@ -325,6 +333,7 @@ struct Operation {
   std::string entry = {};      // The JSON of its ledger entry, once it has committed.
   std::string failure = {};    // JSON. It is set when the operation fails.
   std::string attention = {};  // Why the operation needs manual review, if it does.
+  bool restored = false;       // A recovery has found it pending, and has put it on its list.
 
   bool has_ended() const { return state != State::kPending; }
   bool is_from_caller() const { return !principal.empty(); }

@@ -11,6 +11,7 @@
 #include "common/base/planted.h"
 #include "orders/core/json.h"
 #include "orders/core/operation_lookup.h"
+#include "orders/core/seal_access.h"
 #include "orders/core/writes.h"
 
 namespace holdfast::orders {
@@ -65,6 +66,11 @@ Task<SubmitResult> OperationRunner::Submit(const KeyedRequest& keyed, const std:
     KeyedRequest rekeyed = keyed;
     rekeyed.key += "+";
     co_return co_await Submit(rekeyed, actor);
+  }
+  if (store_.seal().IsRestored(operation)) {
+    // The service must not promise to finish it, because only another request may (rule O20).
+    co_return SubmitResult{.code = Code::kUnknown,
+                           .error = UnavailableError("it did not finish in time")};
   }
   const Code code = operation.has_ended() ? Code::kEnded : Code::kAccepted;
   co_return SubmitResult{code, std::move(operation)};
@@ -126,7 +132,10 @@ Task<Result<Operation>> OperationRunner::Admit(RetryContext& retry, OutcomeResol
       co_return earlier;
     }
   }
-  const Status valid = co_await planner_.Validate(retry, keyed.request);
+  Status valid = co_await planner_.Validate(retry, keyed.request);
+  if (valid.ok() && keyed.request.needs_format_3()) {
+    valid = co_await RequireFormat3(store_, "body", "this request");
+  }
   if (!valid.ok()) {
     // A request that was admitted once keeps its response, even if it would be invalid by now.
     const Key key = OperationKey(fresh.operation().id);
@@ -158,7 +167,7 @@ std::optional<SubmitResult> OperationRunner::RespondToRetry(const Operation& fre
     ++metrics_.record_replays;
     return SubmitResult{SubmitResult::Code::kEnded, stored, true};
   }
-  if (!recovery_.IsAbandoned(stored)) {
+  if (!recovery_.IsAbandoned(stored) && !store_.seal().IsRestored(stored)) {
     return SubmitResult{SubmitResult::Code::kStillRunning, stored};
   }
   return std::nullopt;

@@ -10,9 +10,11 @@
 
 #include "common/base/errors.h"
 #include "common/base/planted.h"
+#include "orders/core/item_removal.h"
 #include "orders/core/json.h"
 #include "orders/core/new_item.h"
 #include "orders/core/order_rules.h"
+#include "orders/core/seal_access.h"
 
 namespace holdfast::orders {
 namespace {
@@ -161,7 +163,7 @@ std::size_t CountShards(const Order& order) {
 
 // Checks that `item` exists and is sold in `currency`, unless that is empty.
 Status CheckSold(const Item& item, const std::string& currency, const std::string& field) {
-  if (item.shards == 0) {
+  if (!item.exists()) {
     return InvalidArgument(field, "an item that has had a receipt",
                            "there is no item " + Quoted(item.name));
   }
@@ -218,7 +220,14 @@ Task<Plan> Planner::PlanOrderChange(RetryContext& retry, LedgerEntry entry,
   }
   // A request is in time if it began before the reservation ended. While expiry is paused after a
   // restore, the operator must be able to confirm the reservations that were paid.
-  const bool late = operation.begun > before.expires && !seal_.expiry_paused;
+  bool late = operation.begun > before.expires;
+  if (late && before.state == OrderState::kHeld) {
+    const Result<bool> paused = co_await IsExpiryPausedFor(retry, *last);
+    if (!paused.ok()) {
+      co_return paused.error();
+    }
+    late = !*paused;
+  }
   std::optional<Failure> failure = CheckState(*last, request, late);
   // The key of an expiry names the entry that it was decided on.
   if (!failure.has_value() && request.kind == Kind::kExpire &&
@@ -291,8 +300,9 @@ Item Planner::DefineItem(const Item& found, const Request& request, LedgerEntry&
   const bool is_new = found.shards == 0;
   item.shards = std::max(found.shards,
                          is_new && request.shards == 0 ? settings_.default_shards : request.shards);
-  if (!request.currency.empty() && request.currency != found.currency) {
+  if (found.removed || (!request.currency.empty() && request.currency != found.currency)) {
     item.currency = request.currency;
+    item.removed = false;
     item.revision += is_new ? 0 : 1;
   }
   if (item.version() > found.version()) {
@@ -310,7 +320,10 @@ Task<Plan> Planner::PlanIntake(RetryContext& retry, LedgerEntry entry, const Req
   if (!found.ok()) {
     co_return found.error();
   }
-  if (found->shards > 0 && !request.currency.empty() && request.currency != found->currency) {
+  if (found->removed && request.kind == Kind::kAdjust) {
+    co_return ItemRemoved(request.item);
+  }
+  if (found->exists() && !request.currency.empty() && request.currency != found->currency) {
     co_return WrongCurrency(*found, request.currency);
   }
   const Item item = DefineItem(*found, request, entry);
@@ -323,7 +336,7 @@ Task<Plan> Planner::PlanIntake(RetryContext& retry, LedgerEntry entry, const Req
 
 // Plans a write-off or a gathering. A gathering puts the removed units back into the fullest of
 // their shards.
-Task<Plan> Planner::PlanRemoval(RetryContext& retry, LedgerEntry entry, const Request& request) {
+Task<Plan> Planner::PlanWithdrawal(RetryContext& retry, LedgerEntry entry, const Request& request) {
   Demand demand{.quantity = std::abs(request.quantity)};
   std::optional<Plan> alternative =
       co_await FindUnits(retry, stock_, entry.operation, request.item, demand, false);
@@ -359,8 +372,8 @@ Task<Plan> Planner::PlanCount(RetryContext& retry, LedgerEntry entry, const Requ
   const Item item = DefineItem(stock->item, request, entry);
   stock->shards.resize(static_cast<std::size_t>(item.shards));
   for (std::size_t shard = 0; shard < stock->shards.size(); ++shard) {
+    basis.shards.push_back(stock->shards[shard]);
     Counts& counts = stock->shards[shard].counts;
-    basis.shards.push_back(counts);
     // A shard can be below zero after a promotion that lost a receipt.
     const std::int64_t deficit = std::max<std::int64_t>(0, -counts.available);
     ReceiveUnits(entry, item.name, static_cast<std::int64_t>(shard), deficit);
@@ -404,8 +417,11 @@ Task<Plan> Planner::MakePlan(RetryContext& retry, const Operation& operation,
   if (request.kind == Kind::kCount) {
     return PlanCount(retry, std::move(entry), request);
   }
+  if (request.kind == Kind::kRemove) {
+    return PlanItemRemoval(retry, stock_, std::move(entry), request);
+  }
   if (request.kind == Kind::kGather || request.quantity < 0) {
-    return PlanRemoval(retry, std::move(entry), request);
+    return PlanWithdrawal(retry, std::move(entry), request);
   }
   return PlanIntake(retry, std::move(entry), request);
 }
@@ -414,7 +430,7 @@ Status Planner::ValidateStockRequest(const Item& item, const Request& request) c
   if (request.kind != Kind::kReceive && request.kind != Kind::kCount) {
     return CheckSold(item, "", "sku");
   }
-  if (item.shards == 0) {
+  if (!item.exists()) {
     if (Status named = CheckNewItemName(item.name); !named.ok()) {
       return named;
     }
@@ -427,7 +443,7 @@ Status Planner::ValidateStockRequest(const Item& item, const Request& request) c
   if (request.currency.empty() || request.currency == item.currency) {
     return {};
   }
-  if (item.shards > 0 && request.kind == Kind::kReceive) {
+  if (item.exists() && request.kind == Kind::kReceive) {
     return InvalidArgument("currency", "that of the item",
                            WrongCurrency(item, request.currency).detail);
   }

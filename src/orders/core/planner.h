@@ -56,7 +56,7 @@ class Planner {
   Task<Plan> PlanLines(RetryContext& retry, Effect effect, const Order* before, Order after,
                        bool optimistic);
   Task<Plan> PlanIntake(RetryContext& retry, LedgerEntry entry, const Request& request);
-  Task<Plan> PlanRemoval(RetryContext& retry, LedgerEntry entry, const Request& request);
+  Task<Plan> PlanWithdrawal(RetryContext& retry, LedgerEntry entry, const Request& request);
   Task<Plan> PlanCount(RetryContext& retry, LedgerEntry entry, const Request& request);
   Item DefineItem(const Item& found, const Request& request, LedgerEntry& entry);
   Status ValidateStockRequest(const Item& item, const Request& request) const;

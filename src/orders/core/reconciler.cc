@@ -3,6 +3,7 @@
 #include "orders/core/reconciler.h"
 
 #include <algorithm>
+#include <set>
 
 #include "common/base/log.h"
 #include "common/base/planted.h"
@@ -10,6 +11,7 @@
 #include "orders/core/json.h"
 #include "orders/core/open_index.h"
 #include "orders/core/operation_lookup.h"
+#include "orders/core/seal_access.h"
 #include "orders/core/writes.h"
 
 namespace holdfast::orders {
@@ -32,6 +34,8 @@ struct Reconciler::Scan {
   OpenIndexCursor cursor;
   int slowdown = 1;     // Multiplies the polling interval.
   Duration overdue{0};  // Records that became due more recently are left to the leader.
+  // The reservations whose expiry is known to be paused. They are not read again meanwhile.
+  std::set<std::string> paused = {};
 };
 
 Task<Result<ReconcileResult>> Reconciler::RunOnce(std::size_t limit, bool dry_run) {
@@ -100,41 +104,49 @@ Task<> Reconciler::ScanForever(PollSchedule& schedule, Scan& scan) {
   const Duration every = scan.slowdown * schedule.interval();
   for (bool more_work = true;;) {
     scan.overdue = co_await schedule.WaitForNextPoll(every, more_work);
+    const std::size_t paused = scan.paused.size();
     const std::vector<Finding> findings = co_await ScanOnce(scan, kRecordsPerPass, false);
     more_work = findings.size() == kRecordsPerPass &&
-                std::any_of(findings.begin(), findings.end(), EndedAnOperation);
+                (scan.paused.size() > paused ||
+                 std::any_of(findings.begin(), findings.end(), EndedAnOperation));
   }
 }
 
 Task<std::vector<Reconciler::Finding>> Reconciler::ScanOnce(Scan& scan, std::size_t limit,
                                                             bool dry_run) {
-  if (store_.seal().role != Role::kHome || (scan.table == Table::kOrders && IsExpiryPaused())) {
+  if (store_.seal().role != Role::kHome || limit == 0) {
     co_return std::vector<Finding>();
+  }
+  if (!IsExpiryPaused()) {
+    scan.paused.clear();
   }
   const WallTime until = env_.NowMillis() - scan.overdue -
                          (scan.table == Table::kOrders ? Duration(0) : recovery_.reconcile_after());
-  const Result<std::vector<std::string>> ids = co_await scan.cursor.Next(until, limit);
+  const Result<std::vector<std::string>> ids =
+      co_await scan.cursor.Next(until, limit + scan.paused.size());
   if (!ids.ok()) {
     co_return std::vector<Finding>(1, ids.error());
   }
   std::vector<Task<Finding>> tasks;
   for (const std::string& id : *ids) {
-    tasks.push_back(ReconcileRecord(scan.table, id, dry_run));
+    if (tasks.size() < limit && !scan.paused.contains(id)) {
+      tasks.push_back(ReconcileRecord(scan, id, dry_run));
+    }
   }
   co_return co_await All(tasks);
 }
 
 // The index may be stale, so the decision is based on a consistent read of the record.
-Task<Reconciler::Finding> Reconciler::ReconcileRecord(Table table, const std::string& id,
+Task<Reconciler::Finding> Reconciler::ReconcileRecord(Scan& scan, const std::string& id,
                                                       bool dry_run) {
-  const Key key{table, id};
+  const Key key{scan.table, id};
   RetryContext retry(store_);
   const Result<Record> record = co_await retry.Read(Cause::kSweep, key);
   if (!record.ok() || record->Find(kLane) == nullptr) {
     co_return record.ok() ? Finding(std::nullopt) : record.error();
   }
-  if (table == Table::kOrders) {
-    co_return co_await ReconcileOrder(key, *record, dry_run);
+  if (scan.table == Table::kOrders) {
+    co_return co_await ReconcileOrder(scan, key, *record, dry_run);
   }
   co_return co_await ReconcileOperation(key, *record, dry_run);
 }
@@ -145,11 +157,14 @@ Task<Reconciler::Finding> Reconciler::ReconcileOperation(const Key& key, const R
   if (!operation.ok()) {
     co_return co_await MarkForReview(key, record, operation.error(), dry_run);
   }
+  if (store_.seal().IsRestored(*operation)) {
+    co_return co_await ListAsRestored(*operation, dry_run);
+  }
   const RecoveryPolicy::Step step = recovery_.ChooseStep(*operation);
-  // An operation from the backup may have ended differently in the history that was lost, so it
-  // waits for the operator too.
-  const bool waits = IsExpiryPaused() && (operation->kind == Kind::kExpire ||
-                                          ToEpochMillis(operation->begun) < store_.seal().epoch);
+  // The key of an expiry ends with the epoch of its reservation's last entry. One of this epoch was
+  // begun after the restore, and so for a reservation that is not paused.
+  const bool waits = IsExpiryPaused() && operation->kind == Kind::kExpire &&
+                     !operation->key.ends_with('@' + std::to_string(store_.seal().epoch));
   if (step == RecoveryPolicy::Step::kNone || waits) {
     co_return Finding(std::nullopt);
   }
@@ -169,8 +184,8 @@ Task<Reconciler::Finding> Reconciler::ReconcileOperation(const Key& key, const R
 }
 
 // Expires a reservation whose time is over, through an operation like any other.
-Task<Reconciler::Finding> Reconciler::ReconcileOrder(const Key& key, const Record& record,
-                                                     bool dry_run) {
+Task<Reconciler::Finding> Reconciler::ReconcileOrder(Scan& scan, const Key& key,
+                                                     const Record& record, bool dry_run) {
   const Result<LedgerEntry> last = ParseOrderEntry(record);
   if (!last.ok()) {
     co_return co_await MarkForReview(key, record, last.error(), dry_run);
@@ -180,11 +195,19 @@ Task<Reconciler::Finding> Reconciler::ReconcileOrder(const Key& key, const Recor
   if (order->state != OrderState::kHeld || order->expires > env_.NowMillis()) {
     co_return Finding(std::nullopt);
   }
+  RetryContext retry(store_);
+  const Result<bool> paused = co_await IsExpiryPausedFor(retry, *last);
+  if (!paused.ok()) {
+    co_return paused.error();
+  }
+  if (*paused && IsExpiryPaused()) {
+    scan.paused.insert(key.id);
+    co_return Finding(std::nullopt);
+  }
   // Every reconciler derives the same idempotency key, so the expiry happens once.
   const KeyedRequest expiry{.key = MakeExpiryKey(*last),
                             .request = {.kind = Kind::kExpire, .order = order->id}};
   const std::string hash = HashOfKey(expiry.principal, expiry.key);
-  RetryContext retry(store_);
   const Result<Record> begun = co_await retry.Read(Cause::kSweep, OperationKey(hash));
   // An expiry that has already begun is found by the scan of pending operations.
   if (!begun.ok() || !begun->empty()) {
@@ -200,6 +223,22 @@ Task<Reconciler::Finding> Reconciler::ReconcileOrder(const Key& key, const Recor
     decision.state = result.operation.state;
   }
   co_return Finding(decision);
+}
+
+// A recovery lists its operations itself, unless release 0.2.0 has made it.
+Task<Reconciler::Finding> Reconciler::ListAsRestored(const Operation& operation, bool dry_run) {
+  if (operation.restored) {
+    co_return Finding(std::nullopt);
+  }
+  const Decision decision{Action::kMarkForReview, operation.id, "pending since before a restore"};
+  Status status;
+  if (!dry_run) {
+    status = co_await AuditDecision(operation.id, decision, kByReconciler);
+  }
+  if (!dry_run && status.ok()) {
+    status = co_await SendWrite(store_, Cause::kAudit, RestoredWrite(operation.id));
+  }
+  co_return status.ok() ? Finding(decision) : status.error();
 }
 
 // Moves a record that cannot be parsed to the review list.

@@ -65,9 +65,10 @@ class Reconciler {
   std::vector<Scan> MakeScans();
   Task<> ScanForever(PollSchedule& schedule, Scan& scan);
   Task<std::vector<Finding>> ScanOnce(Scan& scan, std::size_t limit, bool dry_run);
-  Task<Finding> ReconcileRecord(Table table, const std::string& id, bool dry_run);
+  Task<Finding> ReconcileRecord(Scan& scan, const std::string& id, bool dry_run);
   Task<Finding> ReconcileOperation(const Key& key, const Record& record, bool dry_run);
-  Task<Finding> ReconcileOrder(const Key& key, const Record& record, bool dry_run);
+  Task<Finding> ReconcileOrder(Scan& scan, const Key& key, const Record& record, bool dry_run);
+  Task<Finding> ListAsRestored(const Operation& operation, bool dry_run);
   Task<Finding> MarkForReview(const Key& key, const Record& record, const Error& damage,
                               bool dry_run);
   Task<Result<Operation>> CarryOut(const Operation& operation, const Decision& decision,

@@ -146,7 +146,8 @@ Result<Operation> ParseOperation(const Record& record) {
                    .ended_by = GetText(record, "by"),
                    .entry = GetEntryText(record),
                    .failure = GetText(record, "failure"),
-                   .attention = GetText(record, kAttention)};
+                   .attention = GetText(record, kAttention),
+                   .restored = GetText(record, kLane) == kRestoredLane};
 }
 
 Result<LedgerEntry> ParseEntry(const Record& record) {
@@ -195,7 +196,8 @@ Shard ParseShard(const Record& record) {
 
 Item ParseItem(const std::string& name, const Record& shard_0) {
   return {name, std::clamp<std::int64_t>(GetNumber(shard_0, "shards"), 0, kShardsMax),
-          GetText(shard_0, "currency"), GetNumber(shard_0, "revision")};
+          GetText(shard_0, "currency"), GetNumber(shard_0, "revision"),
+          GetNumber(shard_0, "removed") != 0};
 }
 
 void SetUnlessEmpty(Record& record, const char* name, const std::string& text) {

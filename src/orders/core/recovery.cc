@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 
 #include "common/base/log.h"
 #include "common/base/planted.h"
@@ -64,8 +65,42 @@ Seal BeginEpoch(Seal seal, WallTime now, std::int64_t highest) {
   seal.epoch = std::max({clock, seal.epoch + 1, highest + 1});
   seal.expiry_paused = true;
   // Release 98848d7 knows no epochs, so it must not open this store again.
-  seal.format = Seal::kFormat;
+  seal.format = std::max(seal.format, Seal::kFormat);
   return seal;
+}
+
+Task<Result<std::int64_t>> MarkRestoredOperations(StoreClient& store) {
+  std::vector<std::string> lanes = store.seal().Lanes();
+  lanes.insert(lanes.end(), {kReviewLane, kRestoredLane});
+  std::set<std::string> hashes;
+  const RecordVisitor collect = [&](const Record& record, std::vector<Write>& /*writes*/) {
+    hashes.insert(GetText(record, kId));
+  };
+  for (const std::string& lane : lanes) {
+    const PageQuery open{.table = Table::kOperations, .index = Index::kOpen, .partition = lane};
+    const Status scanned = co_await ScanTable(store, Cause::kConsistency, open, collect);
+    if (!scanned.ok()) {
+      co_return scanned.error();
+    }
+  }
+  std::vector<Write> writes;
+  for (const std::string& hash : hashes) {
+    RetryContext retry(store);
+    const Result<Record> record = co_await retry.Read(Cause::kConsistency, OperationKey(hash));
+    if (!record.ok()) {
+      co_return record.error();
+    }
+    const Result<Operation> operation = ParseOperation(*record);
+    if (operation.ok() && !operation->has_ended() && operation->is_from_caller() &&
+        !Planted(Bug::kRestoredOperationRuns)) {
+      writes.push_back(RestoredWrite(operation->id));
+    }
+  }
+  const Status written = co_await SendWrites(store, Cause::kConsistency, writes);
+  if (!written.ok()) {
+    co_return written.error();
+  }
+  co_return std::ssize(writes);
 }
 
 Task<Status> BeginRollForward(StoreClient& store, ConsistencyChecker& checker, Seal seal) {
@@ -77,6 +112,11 @@ Task<Status> BeginRollForward(StoreClient& store, ConsistencyChecker& checker, S
   const Status marked = co_await SendWrite(store, Cause::kSeal, std::move(write));
   if (!marked.ok()) {
     co_return marked;
+  }
+  if (seal.format == Seal::kFormat) {
+    // Events of any version are accepted, and Recover() stores the format that they need.
+    seal.format = Seal::kFormatMax;
+    store.SetSeal(seal);
   }
   // An event can only follow an entry whose transaction is whole.
   const CheckOptions check;
@@ -99,7 +139,14 @@ Task<Result<ConsistencyReport>> Recover(StoreClient& store, ConsistencyChecker& 
   // The seal may come from an older backup than the other tables.
   seal.lanes = std::clamp(report->lanes, seal.lanes, Seal::kLanesMax);
   seal.role = options.promote ? Role::kHome : seal.role;
+  seal.format = report->needs_format_3 ? Seal::kFormatMax : seal.format;
   if (options.lost_history && seal.role == Role::kHome) {
+    store.SetSeal(seal);
+    const Result<std::int64_t> restored = co_await MarkRestoredOperations(store);
+    if (!restored.ok()) {
+      co_return restored.error();
+    }
+    report->restored = *restored;
     seal = BeginEpoch(seal, store.env().NowMillis(), report->highest_epoch);
   }
   seal.promoted = options.promote ? seal.epoch : seal.promoted;
@@ -135,7 +182,7 @@ Task<Status> Upgrade(StoreClient& store, Duration settle) {
     co_return Status();
   }
   Seal seal = store.seal();
-  seal.format = Seal::kFormat;
+  seal.format = std::max(seal.format, Seal::kFormat);
   Status status = co_await ChangeSeal(store, seal);
   if (status.ok()) {
     co_await store.env().Pause(settle);

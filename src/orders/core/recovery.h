@@ -1,5 +1,5 @@
 // The steps that change what a store is: the start of an epoch after a restore or a promotion, the
-// end of the pause of expiry, a demotion, and the upgrade of the format (rules O17 and O19 in
+// end of the pause of expiry, a demotion, and the upgrade of the format (rules O17, O19 and O20 in
 // docs/internals/protocols/orders.md). Each can be run again if it was interrupted.
 #pragma once
 
@@ -14,6 +14,10 @@ namespace holdfast::orders {
 // Returns the seal with which a home continues after it has lost a part of its history. `highest`
 // is the highest epoch in its ledger.
 Seal BeginEpoch(Seal seal, WallTime now, std::int64_t highest);
+
+// Moves the pending operations of callers to the list of restored operations, and returns the
+// length of that list. It must be called before a new epoch is stored, while no service runs.
+Task<Result<std::int64_t>> MarkRestoredOperations(StoreClient& store);
 
 struct RecoveryOptions {
   Seal seal = {};             // The seal to start from, with the role and the identity to store.

@@ -38,6 +38,7 @@ class RetryContext {
   RetryContext(StoreClient& store, Duration timeout)
       : store_(store), env_(store.env()), deadline_(env_.MonotonicNow() + timeout) {}
 
+  StoreClient& store() const { return store_; }
   // Sets the operation id and the trace context that log lines carry.
   void SetLogContext(const std::string& operation, const std::string& traceparent);
 

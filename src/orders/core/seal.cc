@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "common/base/planted.h"
 #include "orders/core/json.h"
 #include "orders/core/records.h"
 
@@ -17,6 +18,7 @@ Record SealToRecord(const Seal& seal) {
   SetUnlessEmpty(record, "events_cursor", seal.events_cursor);
   SetUnlessEmpty(record, "operations_cursor", seal.operations_cursor);
   record.Set("format", values::Number(seal.format));
+  SetUnlessZero(record, "format_allowed", seal.format_allowed);
   record.Set("lanes", values::Number(seal.lanes));
   record.Set("indexed", values::Number(seal.indexed ? 1 : 0));
   record.Set("compress", values::Number(seal.compress ? 1 : 0));
@@ -41,12 +43,20 @@ std::string Seal::LaneOf(std::string_view id) const {
   return std::to_string(PickBucket(id, lanes));
 }
 
+bool Seal::IsRestored(const Operation& operation) const {
+  // The time finds the operations of a recovery by release 0.2.0, which did not list them.
+  return !operation.has_ended() && operation.is_from_caller() &&
+         (operation.restored || ToEpochMillis(operation.begun) < epoch) &&
+         !Planted(Bug::kRestoredOperationRuns);
+}
+
 Key SealKey() {
   return {Table::kAudit, "store", "seal"};
 }
 
 Seal ParseSeal(const Record& record) {
   return {.format = std::max<std::int64_t>(GetNumber(record, "format"), 1),
+          .format_allowed = GetNumber(record, "format_allowed"),
           .role = Named<Role>(GetText(record, "role")),
           .tables = GetText(record, "tables"),
           .folder = GetText(record, "folder"),
@@ -76,11 +86,12 @@ Write WholeSealWrite(const Seal& seal) {
   return {.key = SealKey(), .replace = true, .set = SealToRecord(seal)};
 }
 
-Error NeedsUpgrade(const std::string& field, const std::string& what) {
-  return InvalidArgument(field, "tables of format 2",
-                         what +
-                             " needs tables of format 2: once all instances run this release, "
-                             "run `holdfast-orders setup --upgrade`");
+Error NeedsUpgrade(const std::string& field, const std::string& what, std::int64_t format) {
+  const std::string tables = "tables of format " + std::to_string(format);
+  return InvalidArgument(field, tables,
+                         what + " needs " + tables +
+                             ": once all instances run this release, run `holdfast-orders setup "
+                             "--upgrade`");
 }
 
 }  // namespace holdfast::orders

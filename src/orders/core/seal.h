@@ -16,13 +16,17 @@ namespace holdfast::orders {
 
 // The defaults are those of a new store.
 struct Seal {
+  // A store has format 2 until a feature needs format 3, so that release 0.2.0 can be put back.
   static constexpr std::int64_t kFormat = 2;
+  static constexpr std::int64_t kFormatMax = 3;
   static constexpr std::int64_t kDefaultLanes = 8;
   static constexpr std::int64_t kLanesMax = 256;
   static constexpr Duration kRefreshEvery = Seconds(1);
 
   // The format that services write. Release 98848d7 can share tables of format 1.
   std::int64_t format = kFormat;
+  // The format to which a service may raise the store, because no older release shares it.
+  std::int64_t format_allowed = kFormatMax;
   std::optional<Role> role = Role::kHome;  // Empty until a service has used the store.
   // These identify the tables and the data directory. If either differs, the store is a copy.
   std::string tables = {};
@@ -36,8 +40,9 @@ struct Seal {
 
   // Zero until the first restore or promotion, and then its time in milliseconds (rule O17).
   std::int64_t epoch = 0;
-  std::int64_t promoted = 0;   // The epoch at which this store was last promoted.
-  bool expiry_paused = false;  // Reservations do not expire until an operator resumes that.
+  std::int64_t promoted = 0;  // The epoch at which this store was last promoted.
+  // Reservations from before the epoch do not expire until an operator resumes that.
+  bool expiry_paused = false;
 
   // Sent events from before this time may have been removed.
   WallTime events_removed_before{};
@@ -49,6 +54,9 @@ struct Seal {
   std::vector<std::string> Lanes() const;
   // Returns the lane for the operation or order `id`.
   std::string LaneOf(std::string_view id) const;
+  // Returns whether `operation` was left pending by a history that a restore or a promotion has cut
+  // off, so that its caller may have been told anything (rule O20).
+  bool IsRestored(const Operation& operation) const;
 };
 
 Key SealKey();
@@ -59,7 +67,8 @@ Seal ParseSeal(const Record& record);
 Write SealWrite(const Seal& before, const Seal& after);
 Write WholeSealWrite(const Seal& seal);
 
-// Returns the error for `what`, a feature that needs format 2 or the lists.
-Error NeedsUpgrade(const std::string& field, const std::string& what);
+// Returns the error for `what`, a feature that needs a higher format or the lists.
+Error NeedsUpgrade(const std::string& field, const std::string& what,
+                   std::int64_t format = Seal::kFormat);
 
 }  // namespace holdfast::orders

@@ -1,6 +1,10 @@
 // The store requests for the seal.
 #include "orders/core/seal_access.h"
 
+#include "common/base/errors.h"
+#include "common/base/log.h"
+#include "common/base/planted.h"
+#include "orders/core/json.h"
 #include "orders/core/records.h"
 
 namespace holdfast::orders {
@@ -13,7 +17,7 @@ Task<Status> RefreshSeal(StoreClient& store) {
   }
   if (!record->empty()) {
     Seal seal = ParseSeal(*record);
-    if (seal.format > Seal::kFormat) {
+    if (seal.format > Seal::kFormatMax) {
       seal.role.reset();  // A service without a role changes nothing.
     }
     store.SetSeal(std::move(seal));
@@ -41,11 +45,52 @@ Task<Status> ChangeSeal(StoreClient& store, Seal after) {
     write.conditions.push_back(
         NumberIs("events_removed_before", ToEpochMillis(store.seal().events_removed_before)));
   }
+  if (after.format != store.seal().format) {
+    // Format 3 needs the lists, so a delayed copy of the step to format 2 cannot follow it.
+    write.conditions.push_back(NumberIs("indexed", store.seal().indexed ? 1 : 0));
+  }
   const Status written = co_await SendWrite(store, Cause::kSeal, std::move(write));
   if (!written.ok()) {
     co_return written;
   }
   co_return co_await RefreshSeal(store);
+}
+
+Task<Result<bool>> IsExpiryPausedFor(RetryContext& retry, const LedgerEntry& last) {
+  HF_CHECK(last.order.has_value(), "the last entry of a reservation contains it");
+  const Seal& seal = retry.store().seal();
+  if (!seal.expiry_paused || last.epoch != seal.epoch || Planted(Bug::kPauseCoversNewCarts)) {
+    co_return seal.expiry_paused;
+  }
+  if (last.seq() == 1) {
+    co_return false;
+  }
+  // A reservation from the backup stays paused if it is changed, because it may still have been
+  // paid in the history that was lost.
+  const Result<Record> first = co_await retry.Read(Cause::kPlan, LedgerKey(last.aggregate()));
+  if (!first.ok()) {
+    co_return first.error();
+  }
+  co_return GetNumber(*first, kEpoch) != last.epoch;
+}
+
+Task<Status> RequireFormat3(StoreClient& store, std::string field, std::string what) {
+  Seal seal = store.seal();
+  if (seal.format >= 3) {
+    co_return Status();
+  }
+  if (seal.format_allowed < 3 || !seal.indexed) {
+    co_return NeedsUpgrade(field, what, 3);
+  }
+  seal.format = 3;
+  const Status changed = co_await ChangeSeal(store, seal);
+  if (!changed.ok() || store.seal().format < 3) {
+    co_return changed.ok() ? UnavailableError("the format of the tables could not be raised")
+                           : changed;
+  }
+  log::Info("the tables now have format 3, which release 0.2.0 cannot open needed_by={}",
+            Quoted(what));
+  co_return Status();
 }
 
 }  // namespace holdfast::orders

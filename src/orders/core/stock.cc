@@ -16,8 +16,10 @@ Item StockReader::ParseAndCache(const std::string& name, const Record& shard_0) 
   if (cache_.size() >= kCachedItemsMax) {
     cache_.clear();
   }
-  if (item.shards > 0) {
+  if (item.exists()) {
     cache_[name] = {item, env_.MonotonicNow()};
+  } else {
+    cache_.erase(name);
   }
   return item;
 }

@@ -19,6 +19,9 @@ struct Stock {
   std::vector<Shard> shards = {};
 
   Counts Sum() const;
+  // Returns whether readers see the item. A removed one has units again if a roll forward has
+  // brought back entries that its removal did not know.
+  bool IsVisible() const { return item.exists() || Sum() != Counts(); }
 };
 
 // Reads items and their stock, and caches the item definitions. An item that does not exist is

@@ -2,6 +2,7 @@
 #include "orders/core/writes.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "common/base/check.h"
 #include "common/base/planted.h"
@@ -18,6 +19,17 @@ void SetItem(Record& record, const Item& item) {
   record.Set("shards", values::Number(item.shards));
   SetUnlessEmpty(record, "currency", item.currency);
   SetUnlessZero(record, "revision", item.revision);
+  SetUnlessZero(record, "removed", item.removed ? 1 : 0);
+}
+
+// Changes the definition in an existing record of shard 0.
+void UpdateItem(Write& write, const Item& item) {
+  SetItem(write.set, item);
+  for (const char* name : {"currency", "removed"}) {
+    if (item.revision > 0 && write.set.Find(name) == nullptr) {
+      write.remove.push_back(name);
+    }
+  }
 }
 
 void SetEnd(Record& record, const Operation& operation, const Seal& seal) {
@@ -114,6 +126,14 @@ Write LaneWrite(const Key& key, const std::string& lane, const std::string& why)
           .conditions = {{kDue, Condition::Op::kAtLeast, values::Number(0)}}};
 }
 
+Write RestoredWrite(const std::string& operation) {
+  Write write = LaneWrite(OperationKey(operation), kRestoredLane,
+                          "it was pending when the store was restored or promoted, and its caller "
+                          "may have been told that it failed");
+  write.conditions.push_back(TextIs("id", operation));
+  return write;
+}
+
 void SetOpen(Record& record, const Seal& seal, const std::string& id, WallTime due) {
   record.Set(kDue, values::Number(ToEpochMillis(due)));
   record.Set(kLane, values::String(seal.LaneOf(id)));
@@ -185,6 +205,9 @@ void EntryWrites::AddStock(const PlanBasis& basis, Transaction& writes) const {
   const bool counts = !basis.shards.empty() && !Planted(Bug::kCountIgnoresReceipts);
   // A mirror gets entries in any order, and keeps the latest definition.
   const bool defines = entry_.item.has_value() && entry_.item->version() > basis.item.version();
+  // Units must not be added to an item that has been removed since the plan (rule O21).
+  bool checks_revision = role_ == Role::kHome && basis.item.exists() && !defines && !counts &&
+                         !Planted(Bug::kReceiptIgnoresRemoval);
   for (const StockChange& change : entry_.changes) {
     Write write = CounterWrite(change, 1);
     if (change.by.available < 0 && role_ == Role::kHome) {
@@ -194,18 +217,30 @@ void EntryWrites::AddStock(const PlanBasis& basis, Transaction& writes) const {
     if (counts) {
       // A return that is written off lowers `received`, and could hide a receipt without
       // `returned`.
-      const Counts& read = basis.shards.at(static_cast<std::size_t>(change.shard));
-      write.conditions.push_back(NumberIs("received", read.received));
-      write.conditions.push_back(NumberIs("returned", read.returned));
+      const Shard& read = basis.shards.at(static_cast<std::size_t>(change.shard));
+      write.conditions.push_back(NumberIs("received", read.counts.received));
+      write.conditions.push_back(NumberIs("returned", read.counts.returned));
+      if (entry_.kind == Kind::kRemove) {
+        write.conditions.push_back(NumberIs("entries", read.entries));
+      }
+    }
+    if (change.shard == 0 && std::exchange(checks_revision, false)) {
+      write.conditions.push_back(NumberIs("revision", basis.item.revision));
     }
     if (change.shard == 0 && (defines || counts)) {
       write.conditions.push_back(NumberIs("shards", basis.item.shards));
       write.conditions.push_back(NumberIs("revision", basis.item.revision));
     }
     if (change.shard == 0 && defines) {
-      SetItem(write.set, *entry_.item);
+      UpdateItem(write, *entry_.item);
     }
     writes.push_back(std::move(write));
+  }
+  if (checks_revision) {
+    // The entry does not change shard 0, so this write only carries the condition.
+    writes.push_back({.key = ShardKey(basis.item.name, 0),
+                      .add = {{"entries", values::Number(0)}},
+                      .conditions = {NumberIs("revision", basis.item.revision)}});
   }
 }
 

@@ -25,6 +25,8 @@ Write TrimWrite(const std::string& operation);
 // Moves a record to another lane, on condition that it is still unfinished. `why` is the reason for
 // a manual review.
 Write LaneWrite(const Key& key, const std::string& lane, const std::string& why);
+// Moves a pending operation to the list of restored operations (rule O20).
+Write RestoredWrite(const std::string& operation);
 // Puts a record into the index of unfinished work. `id` selects the lane.
 void SetOpen(Record& record, const Seal& seal, const std::string& id, WallTime due);
 
@@ -32,8 +34,8 @@ void SetOpen(Record& record, const Seal& seal, const std::string& id, WallTime d
 
 // The states of the records from which an entry was planned. The writes require them.
 struct PlanBasis {
-  Item item = {};                            // For an entry that changes or counts an item.
-  std::vector<Counts> shards = {};           // For a count: the counters of each shard.
+  Item item = {};                            // For an entry that adds units, or defines an item.
+  std::vector<Shard> shards = {};            // For a count or a removal.
   std::vector<std::string> operations = {};  // The ids of the order's earlier operations.
 };
 

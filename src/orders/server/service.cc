@@ -193,8 +193,9 @@ Status Serve(const Config& config, const std::function<void(const std::string&)>
   }
   if (home && service.store().seal().expiry_paused) {
     log::Warning(
-        "reservations do not expire, because this store was restored or promoted: run "
-        "`holdfast-orders resume-expiry` once the paid ones are confirmed");
+        "earlier reservations do not expire, because this store was restored or promoted: run "
+        "`holdfast-orders resume-expiry` once the paid ones are confirmed, and review "
+        "`holdfast-orders list restored`");
   }
   ready((config.tls.certificate.empty() ? "http://" : "https://") + server.address());
   host.loop().EndTurn();

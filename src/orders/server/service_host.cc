@@ -2,6 +2,7 @@
 // copy.
 #include "orders/server/service_host.h"
 
+#include <algorithm>
 #include <array>
 
 #include <fmt/core.h>
@@ -105,7 +106,13 @@ Status ServiceHost::OpenTables(Config& config, Purpose purpose) {
 Status ServiceHost::MarkFolder() {
   StoreClient& store = service_->store();
   Seal seal = store.seal();
+  seal.format_allowed = Seal::kFormatMax;  // No other process can share a data directory.
   if (copied_ && seal.role == Role::kHome) {
+    // This comes before the new marker, so that a start which is interrupted does it again.
+    if (const Result<std::int64_t> listed = loop_.Run(MarkRestoredOperations(store));
+        !listed.ok()) {
+      return listed.error();
+    }
     if (!found_.has_lists) {
       if (const auto created = loop_.Run(tables_->Create()); !created.ok()) {
         return created.error();
@@ -134,7 +141,7 @@ Result<Seal> ServiceHost::PrepareRecovery(bool lost_history, bool promote) {
   seal.tables = found_.ids;
   // An epoch needs format 2. So do records whose seal is lost, because they may have either format.
   if (lost_history && (seal.role == Role::kHome || promote || !found_.sealed)) {
-    seal.format = Seal::kFormat;
+    seal.format = std::max(seal.format, Seal::kFormat);
     seal.compress = folder_.empty();
   }
   if (!found_.has_lists && seal.format > 1) {

@@ -340,12 +340,13 @@ Task<Result<Tables::Inspection>> Tables::Inspect() {
   }
   found.seal = ParseSeal(*record);
   found.sealed = !record->empty();
-  if (found.seal.format > Seal::kFormat) {
+  if (found.seal.format > Seal::kFormatMax) {
     co_return UnsupportedError("these tables were written by a newer release");
   }
   found.restored = used && found.seal.tables != found.ids;
   if (!found.sealed && found.has_lists) {
     found.seal.format = Seal::kFormat;
+    found.seal.format_allowed = used ? 0 : Seal::kFormatMax;
     found.seal.indexed = !used;
   }
   co_return found;

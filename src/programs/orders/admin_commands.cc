@@ -1,5 +1,6 @@
 // The subcommands for operators. Each sends a request to the API and prints the response.
 #include <filesystem>
+#include <map>
 
 #include <fmt/core.h>
 
@@ -118,6 +119,48 @@ struct Resolved {
   static void Fields(auto& self, auto& io) { io("state", self.state); }
 };
 
+struct ListedOperations {
+  struct Row {
+    std::string id;
+    static void Fields(auto& self, auto& io) { io("id", self.id); }
+  };
+  std::vector<Row> rows;
+  static void Fields(auto& self, auto& io) { io("rows", self.rows); }
+};
+
+// Fails all operations on the list `restored`. One that its caller has repeated meanwhile stays
+// committed.
+int FailRestored(const cli::Invocation& invocation, const AdminOptions& options,
+                 const AdminClient& client) {
+  if (!options.fail) {
+    return Fail(invocation,
+                InvalidArgument("action", "--fail",
+                                "restored operations can only be resumed one by one, by their ID"));
+  }
+  const std::string body = JsonOut()("reason", options.reason)("action", "fail").Take();
+  std::map<State, std::int64_t> results;
+  for (bool more = true; more;) {
+    const auto list = client.Read<ListedOperations>("/v1/lists/restored?limit=1000");
+    if (!list.ok()) {
+      return Fail(invocation, list.error());
+    }
+    for (const ListedOperations::Row& row : list->rows) {
+      const Result<std::string> json = client.Post("/v1/operations/" + row.id + "/resolve", body);
+      const Result<Resolved> now = json.ok() ? FromJson<Resolved>(*json) : json.error();
+      if (!now.ok() || now->state < State::kCommitted) {
+        return Fail(invocation, now.ok() ? UnknownOutcomeError("the operation " + row.id +
+                                                               " has not ended: try again")
+                                         : now.error());
+      }
+      ++results[now->state];
+    }
+    more = !list->rows.empty();
+  }
+  return Show(
+      invocation,
+      JsonOut()("failed", results[State::kFailed])("committed", results[State::kCommitted]).Take());
+}
+
 int RunResolve(const cli::Invocation& invocation, const AdminOptions& options,
                const AdminClient& client) {
   if (options.resume + options.fail + options.resend != 1) {
@@ -125,6 +168,9 @@ int RunResolve(const cli::Invocation& invocation, const AdminOptions& options,
         invocation,
         InvalidArgument("action", "one of them",
                         "pass --resume or --fail for an operation, or --resend for events"));
+  }
+  if (options.subject == "restored") {
+    return FailRestored(invocation, options, client);
   }
   const std::string id = fetch::PercentEncode(SplitKey(options.subject).first);
   JsonOut body;
@@ -304,7 +350,7 @@ void AddAdminCommands(cli::CommandLine& line) {
   add("list", "List what needs manual review or is unfinished, oldest first.", Purpose::kInspect,
       RunList)
       .Text("LIST", options->subject,
-            "What to list: attention (default), operations, events or reservations")
+            "What to list: attention (default), operations, restored, events or reservations")
       .Number("--limit", options->limit, "Maximum number of rows, up to 1000 (100)")
       .Example("holdfast-orders list operations")
       .Exits({});
@@ -324,7 +370,9 @@ void AddAdminCommands(cli::CommandLine& line) {
       "Resume or fail a pending operation, or resend refused events. A finished operation never "
       "changes.",
       Purpose::kChange, RunResolve)
-      .Text("ID", options->subject, "ID, as shown by `list`")
+      .Text(
+          "ID", options->subject,
+          "ID, as shown by `list`. With --fail, `restored` stands for all operations on that list")
       .Required()
       .Flag("--resume", options->resume, "Try to finish the operation now")
       .Flag("--go-on", options->resume, "Older name of --resume")

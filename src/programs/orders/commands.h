@@ -16,6 +16,7 @@ void AddServiceCommands(cli::CommandLine& line);
 void AddAdminCommands(cli::CommandLine& line);
 void AddImportCommand(cli::CommandLine& line);
 void AddExportCommand(cli::CommandLine& line);
+void AddRemoveCommand(cli::CommandLine& line);
 void AddDemoCommand(cli::CommandLine& line);
 void AddBenchCommand(cli::CommandLine& line);
 

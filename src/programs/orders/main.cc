@@ -26,6 +26,7 @@ int main(int argc, char** argv) {
   holdfast::orders::AddAdminCommands(line);
   holdfast::orders::AddImportCommand(line);
   holdfast::orders::AddExportCommand(line);
+  holdfast::orders::AddRemoveCommand(line);
   holdfast::orders::AddDemoCommand(line);
   holdfast::orders::AddBenchCommand(line);
   return line.Run(argc, argv);

@@ -54,6 +54,7 @@ int RunRecovery(const cli::Invocation& invocation, const ServiceOptions& options
   host.FinishRecovery();
   const Seal& sealed = service.store().seal();
   out.Maybe("epoch", sealed.epoch).Maybe("expiry_paused", sealed.expiry_paused);
+  out.Maybe("restored_operations", report->restored);
   return Show(invocation, out.Take(), events->complete() ? cli::kDone : cli::kNotAcquired);
 }
 

@@ -1,6 +1,7 @@
 // The subcommands that open a store themselves: serve, follow and setup.
 #include "programs/orders/service_commands.h"
 
+#include <algorithm>
 #include <filesystem>
 
 #include <fmt/core.h>
@@ -69,7 +70,10 @@ Status ChangeLayout(const ServiceOptions& options, const Config& config, JsonOut
     return NeedsUpgrade("lanes", "--lanes");
   }
   const bool shared = config.store != "embedded";
-  seal.format = options.upgrade ? Seal::kFormat : seal.format;
+  if (options.upgrade) {
+    seal.format = std::max(seal.format, Seal::kFormat);
+    seal.format_allowed = Seal::kFormatMax;
+  }
   seal.compress = shared && seal.format > 1;
   Status status = (*host)->loop().Run(ChangeSeal(store, seal));
   if (status.ok() && options.upgrade) {
@@ -208,9 +212,8 @@ void AddServiceCommands(cli::CommandLine& line) {
       .Flag("--cloudformation", options->cloudformation,
             "Print a CloudFormation template instead of creating the tables")
       .Flag("--upgrade", options->upgrade,
-            "Raise tables of format 1 to format 2, and list their entries by time and by item. All "
-            "instances must run this release, and earlier ones cannot open the tables afterwards. "
-            "With "
+            "Allow all features of this release, once all instances run it. Tables of format 1 are "
+            "raised to format 2 at once, and to format 3 when a feature first needs it. With "
             "--cloudformation, include the table and the index that format 2 needs")
       .Number("--lanes", options->lanes,
               "Number of partitions of each index, from 8 to 256. It can only grow (8)")

@@ -2,7 +2,7 @@ if(NOT HOLDFAST_TESTS)
   return()
 endif()
 holdfast_module(orders_sim
-  SOURCES invariant_checker.cc memory_store.cc simulation.cc workload.cc
+  SOURCES invariant_checker.cc memory_store.cc restore_checker.cc simulation.cc workload.cc
   DEPS base keyspace orders orders_store scheduler values
   LIBS fmt::fmt
   TESTS carts_test.cc recovery_test.cc relay_test.cc scenario_test.cc stores_test.cc

@@ -1,6 +1,8 @@
 // The invariants that the order simulator checks after every write.
 #include "tools/orders_sim/invariant_checker.h"
 
+#include <algorithm>
+
 #include "orders/core/json.h"
 #include "orders/core/records.h"
 
@@ -76,11 +78,14 @@ void InvariantChecker::OnWrite(const std::vector<Key>& keys) {
   }
   for (const std::string& operation : new_entries) {
     CheckCount(entries_.at(operation));
+    CheckRemoval(entries_.at(operation));
   }
 }
 
 void InvariantChecker::MoveTo(MemoryStore& home) {
   InvariantChecker fresh(home);
+  fresh.restores_ = std::move(restores_);
+  fresh.restores_.OnRestore(home);
   fresh.sent_ = std::move(sent_);
   fresh.violation_ = std::move(violation_);
   *this = std::move(fresh);
@@ -94,6 +99,26 @@ void InvariantChecker::MoveTo(MemoryStore& home) {
   adopting_ = true;
   OnWrite(keys);
   adopting_ = false;
+  for (const auto& [id, order] : orders_) {
+    restored_orders_.insert(id);
+  }
+}
+
+void InvariantChecker::ExpectNoUnrequestedEffect() {
+  const std::string effect = restores_.FindUnrequestedEffect(*home_);
+  Expect(effect.empty(), "a restore runs no request by itself", effect);
+}
+
+bool InvariantChecker::HoldsNewReservation() const {
+  return std::any_of(orders_.begin(), orders_.end(), [&](const auto& order) {
+    return order.second.state == OrderState::kHeld && !restored_orders_.contains(order.first);
+  });
+}
+
+void InvariantChecker::OnResume(const std::string& hash) {
+  if (!GetText(home_->Peek(OperationKey(hash)), "principal").empty()) {
+    restores_.OnRequest(hash);
+  }
 }
 
 void InvariantChecker::CheckRecord(const Key& key, const Record& before, const Record& after) {
@@ -127,6 +152,7 @@ void InvariantChecker::CheckRecord(const Key& key, const Record& before, const R
 void InvariantChecker::OnRequest(const KeyedRequest& keyed) {
   const std::string hash = HashOfKey(keyed.principal, keyed.key);
   begun_at_.emplace(hash, stock_.size() - 1);
+  restores_.OnRequest(hash);
   if (keyed.request.kind == Kind::kCount) {
     counted_.emplace(hash, keyed.request.quantity);
   }
@@ -190,6 +216,23 @@ void InvariantChecker::CheckCount(const LedgerEntry& entry) {
          entry.operation);
 }
 
+void InvariantChecker::CheckRemoval(const LedgerEntry& entry) {
+  for (const StockChange& change : entry.changes) {
+    if (entry.order.has_value()) {
+      ordered_items_.insert(change.item);
+    }
+    if (adopting_ || entry.order.has_value()) {
+      continue;
+    }
+    const Item item = ParseItem(change.item, home_->Peek(ShardKey(change.item, 0)));
+    const Counts& counts = stock_.back()[ShardKey(change.item, change.shard).id];
+    Expect(entry.kind != Kind::kRemove || (item.removed && !ordered_items_.contains(item.name)),
+           "a removed item was never ordered", entry.operation);
+    Expect(!item.removed || change.by.available <= 0 || counts == Counts(),
+           "a removed item gets no units", entry.operation);
+  }
+}
+
 void InvariantChecker::CheckRefunds(const LedgerEntry& entry) {
   const auto add = [&](const std::string& name, std::int64_t amount) {
     std::int64_t& charged = charged_[entry.aggregate() + name];
@@ -210,9 +253,9 @@ void InvariantChecker::CheckLedgerEntry(const Record& before, const Record& afte
   Expect(before.empty(), "an operation has one effect", entry.operation);
   Expect(entry.note.empty() || fulfilled_.insert(entry.note).second, "one request has one effect",
          entry.note);
-  Expect(
-      adopting_ || entry.kind != Kind::kExpire || !ParseSeal(home_->Peek(SealKey())).expiry_paused,
-      "expiry waits for the operator", entry.operation);
+  Expect(entry.kind != Kind::kExpire || !restored_orders_.contains(entry.aggregate()) ||
+             !ParseSeal(home_->Peek(SealKey())).expiry_paused,
+         "expiry waits for the operator", entry.operation);
   CheckRefunds(entry);
   for (const StockChange& change : entry.changes) {
     by_ledger_[ShardKey(change.item, change.shard).id].Add(change.by);
@@ -255,6 +298,9 @@ void InvariantChecker::OnResponse(const KeyedRequest& keyed, const SubmitResult&
     return;
   }
   const Operation& told = result.operation;
+  if (!keyed.key.empty()) {
+    restores_.OnResponse(OperationKey(told.id).id, told.state);
+  }
   const Result<Operation> stored = ParseOperation(home_->Peek(OperationKey(told.id)));
   Expect(
       stored.ok() && stored->id == told.id &&

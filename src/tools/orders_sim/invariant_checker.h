@@ -12,6 +12,7 @@
 #include "orders/core/operation_runner.h"
 #include "orders/core/records.h"
 #include "tools/orders_sim/memory_store.h"
+#include "tools/orders_sim/restore_checker.h"
 
 namespace holdfast::orders {
 
@@ -24,14 +25,20 @@ class InvariantChecker {
   // A request's note must be unique to that request: the checker uses it to detect a double effect.
   void OnRequest(const KeyedRequest& keyed);
   void OnResponse(const KeyedRequest& keyed, const SubmitResult& result);
+  // Reports that an operator is about to resume the operation whose key has this hash.
+  void OnResume(const std::string& hash);
   void OnEventSent(const Event& event);
   void OnEventAcknowledged(const Event& event) {
     acknowledged_.insert(EventKey(event.aggregateid, event.seq).id);
   }
-  // Continues with a restored or promoted store. Only the ids of the events that were sent are kept
-  // from the history so far.
+  // Continues with a restored or promoted store. Only the ids of the events that were sent, and
+  // what the callers were told, are kept from the history so far.
   void MoveTo(MemoryStore& home);
 
+  // Expects that no request from before the last restore has taken effect by itself.
+  void ExpectNoUnrequestedEffect();
+  // Returns whether a reservation that was made since the last restore is still held.
+  bool HoldsNewReservation() const;
   // Expects `store` to have the entries and the stock that the home had after its last change.
   void ExpectCopy(MemoryStore& store, const char* rule);
   // Expects `store` to have each ledger entry of the home. It may also have lost ones.
@@ -52,6 +59,7 @@ class InvariantChecker {
   void CheckRecord(const Key& key, const Record& before, const Record& after);
   void CheckOperation(const Record& before, const Record& after);
   void CheckCount(const LedgerEntry& entry);
+  void CheckRemoval(const LedgerEntry& entry);
   void CheckRefunds(const LedgerEntry& entry);
   void CheckOutOfStock(const Record& failed);
   void CheckLedgerEntry(const Record& before, const Record& after);
@@ -75,6 +83,9 @@ class InvariantChecker {
   // For each hash of a key, the index in `stock_` at which its request was first seen.
   std::map<std::string, std::size_t> begun_at_;
   std::map<std::string, std::int64_t> counted_;  // The quantity of each count, by its key's hash.
+  std::set<std::string> restored_orders_;
+  std::set<std::string> ordered_items_;
+  RestoreChecker restores_;
   bool adopting_ = false;  // The records are those of a new home, and not changes.
   std::string violation_;
 };

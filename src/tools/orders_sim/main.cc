@@ -20,7 +20,7 @@ struct PlantedBug {
   Bug bug;
   const char* rule;  // The bug counts as caught only by a violation that starts with this text.
 };
-constexpr std::array<PlantedBug, 12> kPlantedBugs = {{
+constexpr auto kPlantedBugs = std::to_array<PlantedBug>({
     {"stock-back", Bug::kStockBackAfterTimeout, "the stock adds up"},
     {"new-key", Bug::kNewKeyAtRetry, "one request has one effect"},
     {"token-only", Bug::kTokenIsOnlyGuard, "an operation has one effect"},
@@ -33,7 +33,11 @@ constexpr std::array<PlantedBug, 12> kPlantedBugs = {{
     {"blind-count", Bug::kCountIgnoresReceipts, "a count sets the stock"},
     {"reused-event-id", Bug::kEpochFromBackup, "an event id names one entry"},
     {"unpaused-expiry", Bug::kExpiryIgnoresPause, "expiry waits for the operator"},
-}};
+    {"paused-new-cart", Bug::kPauseCoversNewCarts, "a new reservation expires during the pause"},
+    {"revived-order", Bug::kRestoredOperationRuns, "a restore runs no request by itself"},
+    {"ordered-removed", Bug::kRemovalIgnoresOrders, "a removed item was never ordered"},
+    {"late-receipt", Bug::kReceiptIgnoresRemoval, "a removed item gets no units"},
+});
 
 // The result of one run, with the field names that sim::RunSeeds expects.
 struct SeedResult {

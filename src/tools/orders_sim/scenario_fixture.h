@@ -20,6 +20,7 @@ class Scenario : public ::testing::Test, public Store, public Sink {
     service.emplace(Settings(), *this, env);
   }
   ~Scenario() override {
+    checker.ExpectNoUnrequestedEffect();
     EXPECT_EQ(checker.violation().substr(0, checker.violation().find(':')), expected_violation);
   }
 

@@ -1,6 +1,7 @@
 // The actors, the faults and the phases of a simulation run.
 #include "tools/orders_sim/simulation.h"
 
+#include <algorithm>
 #include <deque>
 
 #include <fmt/core.h>
@@ -92,6 +93,7 @@ class Simulation final : public Sink, public Peers {
   void RunWithFaultsAndLosses();
   void ReplaceHome(bool promote);
   void RollForward(OrderService& service);
+  void AwaitNewReservations();
   void AwaitEnd();
   void CheckLists(OrderService& service);
   void RunWithoutFaults();
@@ -212,7 +214,13 @@ Task<> Simulation::Serve(OrderService& service, const KeyedRequest& keyed,
 Task<> Simulation::RunOperator(OrderService& service, Key open) {
   const Decision decision{env_.OneIn(2) ? Action::kFail : Action::kResume, std::move(open.id),
                           "a whim"};
-  if (open.table == Table::kOperations && !service.store().seal().expiry_paused) {
+  // Resuming a pending expiry would be the operator's consent to it, so that waits too.
+  const Record record = home_->store.Peek({open.table, decision.id});
+  const bool is_expiry = GetText(record, "kind") == NameOf(Kind::kExpire);
+  if (open.table == Table::kOperations && !(is_expiry && service.store().seal().expiry_paused)) {
+    if (decision.action == Action::kResume) {
+      checker_.OnResume(decision.id);
+    }
     const Result<Operation> resolved = co_await service.reconciler().Resolve(decision, "sim");
     if (resolved.ok()) {
       checker_.OnResponse({}, {SubmitResult::Code::kAccepted, *resolved});
@@ -351,6 +359,7 @@ void Simulation::ReplaceHome(bool promote) {
   }
   home_->store.Watch(nullptr);
   AddHistoryToResult();
+  checker_.ExpectNoUnrequestedEffect();
   const bool rolls_forward = !promote && env_.OneIn(2);
   if (promote || rolls_forward) {
     EndFaults();
@@ -366,7 +375,7 @@ void Simulation::ReplaceHome(bool promote) {
     }
   }
   RecoveryOptions options{ParseSeal(home_->store.Peek(SealKey())), true, promote, true};
-  options.seal.format = Seal::kFormat;
+  options.seal.format = std::max(options.seal.format, Seal::kFormat);
   OrderService service({.seal = options.seal}, home_->store, env_);
   if (rolls_forward) {
     RollForward(service);
@@ -379,6 +388,7 @@ void Simulation::ReplaceHome(bool promote) {
   ++result_.counts[promote         ? "promotions"
                    : rolls_forward ? "restores, rolled forward"
                                    : "restores"];
+  result_.counts["operations restored"] += report.ok() ? report->restored : 0;
   mirror_is_new_ = promote;
   mirror_is_ahead_ = !promote && !rolls_forward;
   checker_.MoveTo(home_->store);
@@ -389,6 +399,9 @@ void Simulation::ReplaceHome(bool promote) {
 }
 
 void Simulation::RollForward(OrderService& service) {
+  const Status begun =
+      env_.Run(BeginRollForward(service.store(), service.checker(), service.settings().seal));
+  checker_.Expect(begun.ok(), "a restored store takes its mirror's events", "it cannot begin");
   std::multimap<std::int64_t, LedgerEntry> by_seq;
   for (const auto& [key, record] : mirror_region_->store.Dump()) {
     if (key.table == Table::kLedger) {
@@ -403,13 +416,22 @@ void Simulation::RollForward(OrderService& service) {
   }
 }
 
+void Simulation::AwaitNewReservations() {
+  const BootTime end = env_.MonotonicNow() + kRecoveryTimeout;
+  while (checker_.HoldsNewReservation() && env_.MonotonicNow() < end) {
+    env_.Advance(Seconds(5));
+  }
+  checker_.Expect(!checker_.HoldsNewReservation(), "a new reservation expires during the pause",
+                  "one is still held");
+}
+
 void Simulation::AwaitEnd() {
   std::vector<Key> open;
   const BootTime end = env_.MonotonicNow() + kRecoveryTimeout;
   do {
     for (const Key& key : open) {
-      // Refused events wait for an operator.
-      if (key.table == Table::kEvents) {
+      // Refused events and restored operations wait for an operator.
+      if (key.table == Table::kEvents || GetText(home_->store.Peek(key), kLane) == kRestoredLane) {
         env_.Run(RunOperator(AnyService(), key));
       }
     }
@@ -453,6 +475,9 @@ void Simulation::RunWithoutFaults() {
     Restart(node);
   }
   OrderService& service = AnyService();
+  if (service.store().seal().expiry_paused) {
+    AwaitNewReservations();
+  }
   while (!service.store().seal().indexed || service.store().seal().expiry_paused) {
     env_.Run(Administer(service));
   }
@@ -461,6 +486,7 @@ void Simulation::RunWithoutFaults() {
     env_.Run(Administer(service));
   }
   AwaitEnd();
+  checker_.ExpectNoUnrequestedEffect();
   const char* rule = "the other region gets all events and adds up";
   mirror_is_ahead_ ? checker_.ExpectEntries(mirror_region_->store, rule)
                    : checker_.ExpectCopy(mirror_region_->store, rule);

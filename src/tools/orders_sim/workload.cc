@@ -16,6 +16,9 @@ void Workload::Remember(const Order& order) {
 }
 
 Request Workload::MakeRequest() {
+  if (removes_items_ && env_.OneIn(3)) {
+    return MakeMistake();
+  }
   const std::int64_t what = env_.Between(0, 9);
   if (what < 4 && !orders_.empty()) {
     return MakeOrderChange(
@@ -36,6 +39,21 @@ Request Workload::MakeRequest() {
     request.metadata = Metadata{{"long enough to be compressed", std::string(256, 'x')}};
   }
   return request;
+}
+
+// An item that is created and removed again and again, and is seldom ordered.
+Request Workload::MakeMistake() {
+  const std::string item = "mistake";
+  const std::int64_t what = env_.Between(0, 11);
+  if (what == 0) {
+    return {
+        .kind = Kind::kReserve, .currency = "EUR", .lines = {{item, 1, 100}}, .hold_seconds = 1};
+  }
+  if (what < 6) {
+    return {.kind = Kind::kRemove, .item = item};
+  }
+  const Kind kind = what == 6 ? Kind::kCount : what == 7 ? Kind::kAdjust : Kind::kReceive;
+  return {.kind = kind, .item = item, .quantity = env_.Between(1, 3)};
 }
 
 Request Workload::MakeStockRequest() {

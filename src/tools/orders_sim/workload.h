@@ -22,6 +22,7 @@ class Workload {
   std::string AnyItem();
 
  private:
+  Request MakeMistake();
   Request MakeStockRequest();
   Request MakeOrderChange(const Order& order);
   std::vector<Line> MakeLines();
@@ -31,6 +32,7 @@ class Workload {
   const std::int64_t items_ = env_.Between(1, 3);
   const std::int64_t quantity_max_ = env_.OneIn(3) ? 1 : 4;
   const bool counts_often_ = env_.OneIn(4);
+  const bool removes_items_ = env_.OneIn(4);
   std::vector<Order> orders_;
 };
 
