@@ -1,5 +1,5 @@
 /*
- * Partial changes of an order, and counts of stock: rules O15 and O16 of
+ * Partial changes of an order, refunds, and counts of stock: rules O15, O16 and O22 of
  * docs/internals/protocols/orders.md. orders.pml shows that an operation takes effect at most once,
  * so an operation is a single step here. Its plan may rest on reads of any age.
  *
@@ -8,6 +8,8 @@
  *
  * Planted errors, each a -D that must be found:
  *   plant REFUNDS_AGAIN  a full cancel also refunds what was already returned
+ *   plant IGNORES_ALLOWANCE  a return pays in full although an amount was refunded before
+ *   plant PAYS_KEPT_FEE  a return after a refunded amount also pays out an earlier restocking fee
  *   plant STATE_ONLY  a transaction requires the order's state, but not its seq
  *   plant IGNORES_RECEIPTS COUNT=1  a count has no condition on `received`
  *   plant RECEIVED_ONLY COUNT=1  a count has no condition on `returned`, so a return that is
@@ -57,6 +59,8 @@ typedef Order {
   byte quantity;
   byte refunded; /* Units */
   byte charge;   /* What is left of it */
+  byte allowance; /* Refunded without goods, and not yet deducted from a return */
+  byte fee;       /* Kept from refunds */
 }
 
 Order stored;
@@ -72,14 +76,17 @@ inline Copy(to, from) {
   to.state = from.state;
   to.quantity = from.quantity;
   to.refunded = from.refunded;
-  to.charge = from.charge
+  to.charge = from.charge;
+  to.allowance = from.allowance;
+  to.fee = from.fee
 }
 
 /* The first unit of the line is from shard 0, and the others are from shard 1. */
 #define Share(units, s) ((s) == 0 -> Min(units, 1) : (units) - Min(units, 1))
 #define Holds(o, s) (o.state == HELD -> Share(o.quantity, s) : 0)
 #define Keeps(o, s) (o.state == SOLD -> Share(o.quantity, s) - Share(o.refunded, s) : 0)
-#define Owes(o) (o.state == SOLD -> o.quantity - o.refunded + o.charge : 0)
+#define Worth(o) (o.quantity - o.refunded + o.charge)
+#define Owes(o) ((o.state == SOLD -> Worth(o) : 0) - o.allowance + o.fee)
 
 #ifdef STATE_ONLY
 #define Unchanged (before.state == stored.state)
@@ -122,7 +129,24 @@ inline Refund() {
     before.refunded = 0
 #endif
   fi;
-  after.state = (after.refunded == after.quantity && after.charge == 0 -> CLOSED : SOLD)
+  after.state = (Worth(after) == 0 -> CLOSED : SOLD);
+#if defined(PAYS_KEPT_FEE)
+  after.allowance = Min(after.allowance, Worth(after) + after.fee);
+#elif !defined(IGNORES_ALLOWANCE)
+  after.allowance = Min(after.allowance, Worth(after));
+#endif
+  if
+  :: Owes(after) < Owes(before) -> printf("a fee is kept\n"); after.fee++
+  :: skip
+  fi
+}
+
+/* Kept fees are paid back last. */
+inline RefundAmount() {
+  select(by : 1 .. Owes(before));
+  printf("the amount %d is refunded\n", by);
+  after.allowance = Min(before.allowance + by, Worth(before));
+  after.fee = before.fee - (by - (after.allowance - before.allowance))
 }
 
 /* Plans any request that `before` allows, and commits it. */
@@ -143,11 +167,14 @@ inline Commit() {
     after.quantity = by
   :: before.state == HELD -> printf("the reservation is released\n"); after.state = CLOSED
   :: before.state == SOLD -> Refund()
+  :: Owes(before) > 0 -> RefundAmount()
   fi;
   by = Owes(after) - Owes(before);
   charged = charged + (by > 0 -> by : 0);
   paid_back = paid_back + (by < 0 -> -by : 0);
   Must(no more is refunded than was charged, paid_back <= charged);
+  Must(a closed order has paid back all but its fees,
+       after.state != CLOSED || charged - paid_back == after.fee);
   Book(0);
   Book(1);
   Must(postings and order agree, charged - paid_back == Owes(after));
@@ -172,7 +199,7 @@ end:
   do
   :: atomic { printf("a slow planner reads seq %d\n", stored.seq); Copy(seen, stored) }
   :: atomic {
-    stored.seq < ENTRIES && stored.state != CLOSED ->
+    stored.seq < ENTRIES && (stored.state != CLOSED || stored.fee > 0) ->
     if
     :: Copy(before, stored)
     :: printf("by the slow planner: "); Copy(before, seen)
