@@ -35,7 +35,7 @@ struct Node {
 Settings MakeSettings(VirtualEnvironment& env) {
   Settings settings;
   settings.retry_timeout = env.OneIn(2) ? Seconds(8) : Seconds(1);
-  settings.give_up_after = Seconds(env.Between(12, 60));
+  settings.give_up_after = Seconds(env.OneIn(2) ? 3600 : env.Between(12, 60));
   settings.poll_interval = Seconds(5);
   settings.default_shards = env.Between(1, 4);
   settings.changes_max = env.OneIn(2) ? 3 : kChangesMax;
