@@ -1,5 +1,5 @@
 /*
- * Restores of an order store, and its mirror: rules O17 to O19 of docs/internals/protocols/orders.md.
+ * Restores of an order store, and its mirror: rules O17 to O20 of docs/internals/protocols/orders.md.
  *
  * The model follows one order. A restore returns the home to any history that it ever had, so
  * backups need no bound. Any event that was ever written can reach the mirror at any time and any
@@ -10,6 +10,9 @@
  *
  * An entry is "replaced" once a later epoch has written a history of the order without it.
  *
+ * With OPERATION=1, the model follows one request and its caller instead. A restore returns the
+ * request's record to any state that it ever had.
+ *
  * Planted errors, each a -D that must be found:
  *   plant NEXT_EPOCH  the new epoch is that of the backup plus one
  *   plant CLOCK_BEHIND  the clock at a restore is not past the epoch of the restore before it
@@ -17,7 +20,10 @@
  *   plant KEEPS_BRANCH  an entry is undone only if its seq is at least that of the event
  *   plant IGNORES_PAUSE  the scan for expired reservations ignores the pause
  *   plant RESUMES_EXPIRY  an expiry that was PENDING in the backup is resumed during the pause
+ *   plant ONLY_PAUSED OPERATION=1  a restored operation runs once the operator resumes expiry
+ *   plant BY_CLOCK OPERATION=1  a restored operation is recognized only by the time at which it began
  * Other bounds:
+ *   also OPERATION=1
  *   deep RESTORES=3
  */
 
@@ -132,16 +138,17 @@ inline Write() {
 #define Clock restores
 #endif
 
-/* O19 */
+/* O19: only a reservation from before the restore waits. */
+#define IsNew (Epoch(last[HOME]) == epoch)
 #ifdef IGNORES_PAUSE
 #define MayBeginExpiry true
 #else
-#define MayBeginExpiry (!paused)
+#define MayBeginExpiry (!paused || IsNew)
 #endif
 #ifdef RESUMES_EXPIRY
 #define MayResumeExpiry true
 #else
-#define MayResumeExpiry (!paused)
+#define MayResumeExpiry (!paused || IsNew)
 #endif
 
 #define MayWrite (Seq(last[HOME]) < SEQS)
@@ -151,7 +158,7 @@ inline Write() {
 
 inline Expire() {
   printf("the reservation expires: ");
-  Must(nothing expires until the operator resumes expiry, resumed);
+  Must(no restored reservation expires until the operator resumes expiry, resumed || IsNew);
   expiring = false;
   Write()
 }
@@ -183,6 +190,75 @@ inline Converge() {
   Must(both stores agree after a roll forward, ledger[MIRROR] == ledger[HOME])
 }
 
+#ifdef OPERATION
+#define ABSENT 0
+#define PENDING 1
+#define COMMITTED 2
+#define FAILED 3
+
+byte record;
+byte backups = Bit(ABSENT); /* The states that the record has had */
+bool listed; /* The record is on the list of restored operations. */
+bool looks_old; /* It began before the epoch, according to a clock that may have been ahead. */
+bool logged; /* Its event has reached a file or a mirror. */
+bool wanted; /* Since the last restore, its caller or an operator has asked for it. */
+
+/* O20 */
+#if defined(ONLY_PAUSED)
+#define ReconcilerWaits (paused && looks_old)
+#elif defined(BY_CLOCK)
+#define ReconcilerWaits looks_old
+#else
+#define ReconcilerWaits (listed || looks_old)
+#endif
+
+inline Store(state) {
+  record = state;
+  backups = backups | Bit(state)
+}
+
+/* Whoever runs the operation finds the item in stock or not, and the caller may learn the result. */
+inline Run() {
+  if
+  :: printf("the operation commits\n");
+    Must(after a restore an operation takes effect only on request, wanted);
+    Store(COMMITTED)
+  :: printf("the operation fails\n");
+    Store(FAILED)
+  fi
+}
+
+init {
+  byte state;
+  do
+  :: atomic { record == ABSENT -> printf("the caller sends it\n"); wanted = true; Store(PENDING) }
+  :: atomic { record == PENDING -> printf("it is asked for again: "); wanted = true; Run() }
+  :: atomic { record == PENDING && !ReconcilerWaits -> printf("the reconciler finds it: "); Run() }
+  :: atomic { record == COMMITTED -> logged = true }
+  :: atomic { paused -> printf("expiry is resumed\n"); paused = false }
+  :: atomic {
+    restores < RESTORES ->
+    restores++;
+    select(state : ABSENT .. FAILED);
+    record = (Has(backups, state) -> state : ABSENT);
+    printf("the record is restored to state %d\n", record);
+    if
+    :: logged -> printf("the store is rolled forward\n"); record = COMMITTED
+    :: skip
+    fi;
+    listed = record == PENDING;
+    if
+    :: looks_old = false
+    :: looks_old = listed
+    fi;
+    paused = true;
+    wanted = false;
+    state = 0
+  }
+  :: break
+  od
+}
+#else
 init {
   byte e;
   byte other;
@@ -224,3 +300,4 @@ init {
   :: atomic { !paused && !expiring -> Converge(); break }
   od
 }
+#endif
