@@ -148,6 +148,14 @@ paths:
       parameters: *keyed
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Count"}}}}
       responses: *made
+  /v1/items/{sku}/remove:
+    parameters: *sku
+    post:
+      operationId: removeItem
+      summary: Remove an item that was never ordered or reserved, and write off its units
+      parameters: *keyed
+      requestBody: {content: {application/json: {schema: {$ref: "#/components/schemas/Release"}}}}
+      responses: *changed
   /v1/operations:
     get:
       operationId: findOperation
@@ -288,7 +296,7 @@ paths:
       responses: *store
   /v1/lists/{list}:
     parameters:
-      - {name: list, in: path, required: true, schema: {type: string, enum: [attention, operations, events, reservations]}}
+      - {name: list, in: path, required: true, schema: {type: string, enum: [attention, operations, restored, events, reservations]}}
     get:
       operationId: listOpen
       summary: List unfinished work, or work that needs manual review (readers and administrators only)
@@ -404,7 +412,7 @@ components:
     Currency: {type: string, pattern: "^[A-Za-z]{3}$"}
     Quantity: {type: integer, minimum: 1, maximum: 1000000000}
     Amount: {type: integer, format: int64, minimum: 0, maximum: 9007199254740991}
-    Kind: {type: string, enum: [buy, reserve, confirm, release, expire, cancel, receive, adjust, gather, count, extend, change, return]}
+    Kind: {type: string, enum: [buy, reserve, confirm, release, expire, cancel, receive, adjust, gather, count, extend, change, return, remove]}
     HoldSeconds: {type: integer, minimum: 1, maximum: 2592000}
     Shards: {type: integer, minimum: 1, maximum: 64}
     TimeBound: {type: string, description: "A time in RFC 3339, or a date, which stands for its midnight in UTC"}
@@ -684,14 +692,15 @@ components:
         counted: {type: integer, format: int64, description: The units on hand that a count has reported}
         order: {$ref: "#/components/schemas/Order"}
         item:
-          description: Present if the operation created the item, added shards or replaced its currency
+          description: Present if the operation created the item, added shards, replaced its currency or removed it
           type: object
           required: [name, shards]
           properties:
             name: {type: string}
             shards: {type: integer}
             currency: {type: string}
-            revision: {type: integer, description: The number of times that the currency was replaced}
+            revision: {type: integer, description: "The number of new currencies, removals and new creations"}
+            removed: {type: boolean}
         postings:
           description: Amounts in the currency of the order, which sum to zero
           type: array
@@ -718,7 +727,7 @@ components:
         seq: {type: integer}
         region: {type: string}
         epoch: {$ref: "#/components/schemas/Epoch"}
-        schema_version: {type: integer, enum: [1, 2], description: It is 1 unless the event has content that version 1 lacks}
+        schema_version: {type: integer, enum: [1, 2, 3], description: It is 1 unless the event has content that version 1 lacks}
         payload: {$ref: "#/components/schemas/Entry"}
     Request:
       description: >
@@ -733,7 +742,8 @@ components:
         reason:
           type: string
           enum: [OUT_OF_STOCK, WRONG_STATE, EXPIRED, EXCEEDS_ORDER, AMBIGUOUS_LINE, INVALID_TOTAL, TOO_MANY_CHANGES,
-                 TOO_MANY_SHARDS, BELOW_RESERVED, TOO_MANY_UNITS, WRONG_CURRENCY, TOO_LATE, GIVEN_UP]
+                 TOO_MANY_SHARDS, BELOW_RESERVED, TOO_MANY_UNITS, WRONG_CURRENCY, TOO_LATE, GIVEN_UP,
+                 ITEM_ORDERED, ITEM_REMOVED]
         detail: {type: string}
         item: {type: string}
     AuditRow:
@@ -804,6 +814,9 @@ components:
               attempts: {type: integer, description: The number of failed deliveries of an event}
               error: {type: string, description: Why the last delivery of an event failed}
               evidence: {type: array, items: {$ref: "#/components/schemas/AuditRow"}}
+              kind: {$ref: "#/components/schemas/Kind"}
+              principal: {type: string, description: "Like kind and idempotency_key, only for a restored operation"}
+              idempotency_key: {type: string}
     Pass:
       type: object
       required: [dry_run, count, decisions]
@@ -868,7 +881,7 @@ components:
         format: {type: integer, description: The format of the tables}
         lanes: {type: integer, description: The number of partitions of the indexes by time and of unfinished work}
         epoch: {$ref: "#/components/schemas/Epoch"}
-        expiry_paused: {type: boolean, description: Reservations do not expire until an operator resumes that}
+        expiry_paused: {type: boolean, description: Reservations from before the epoch do not expire until an operator resumes that}
         leads: {type: boolean}
         pending: {type: integer}
         reconciling: {type: integer}
@@ -877,6 +890,7 @@ components:
         unsent: {type: integer}
         refused: {type: integer}
         lag_ms: {type: integer, format: int64}
+        restored: {type: integer, description: Operations that a restore has found pending. They count as attention too}
     Problem:
       type: object
       required: [type, title, status, detail, reason]
