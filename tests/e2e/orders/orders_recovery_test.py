@@ -13,6 +13,7 @@ import shutil
 import subprocess
 import threading
 
+from lib import dynamodb
 from lib import dynamodb_model
 from lib import harness
 from lib import orders
@@ -84,6 +85,26 @@ class Case(orders.TestCase):
             for buyer in buyers:
                 buyer.result()
 
+    def refuse(self, service, *keys):
+        """Orders lamps while they are sold out, then receives ten, and returns the ids of the refused orders."""
+        self.commit(service, "/v1/items/lamp/counts", {"quantity": 0})
+        replies = [service.post("/v1/orders", order("lamp"), key=key).json for key in keys]
+        self.assertEqual(["OUT_OF_STOCK"] * len(keys), [reply["reason"] for reply in replies])
+        self.commit(service, "/v1/items/lamp/receipts", {"quantity": 10})
+        return [reply["operation"] for reply in replies]
+
+    def make_pending(self, store, ids):
+        """Turns failed operations into what a backup has of them if it is taken just before they fail."""
+        for one in ids:
+            dynamodb_model.call(
+                store, "UpdateItem", TableName="holdfast-operations", Key={"pk": {"S": one[:32]}},
+                UpdateExpression="SET #s = :pending, lane = :lane, due = begun REMOVE failure, ended, #b, #p",
+                ExpressionAttributeNames={"#s": "state", "#b": "by", "#p": "purge"},
+                ExpressionAttributeValues={":pending": {"S": "PENDING"}, ":lane": {"S": "0"}})
+
+    def restored_keys(self, service, name="restored"):
+        return [row["idempotency_key"] for row in self.tool("list", name, "--server", service.url)["rows"]]
+
     def assert_balanced(self, service):
         report = self.tool("check", "--server", service.url)
         self.assertEqual((True, []), (report["balanced"], report["flaws"]))
@@ -149,6 +170,36 @@ class Backups(Case):
         self.tool("resume-expiry", "--server", restored.url, *REASON)
         harness.wait_until(lambda: restored.get(f"/v1/orders/{unpaid}").json["state"] == "BACK", "the expiry")
         self.assertEqual((0, 1), (restored.metric("expiry_paused"), restored.get("/v1/items/rope").json["sold"]))
+
+    def test_a_new_reservation_expires_in_a_copy_of_a_stopped_store(self):
+        self.home.stop()
+        self.copy("home", "moved")
+        moved = self.serve("moved")
+        cart = self.commit(moved, "/v1/reservations", order("rope", hold_seconds=1))
+        harness.wait_until(lambda: moved.get(f"/v1/orders/{cart}").json["state"] == "BACK", "the expiry")
+        self.assert_restored(moved)
+
+    def test_pending_operations_wait_for_their_callers_or_an_operator(self):
+        ids = self.refuse(self.home, "repeated", "resumed", "failed", "failed too")
+        self.back_up()
+        backup = dynamodb.Server("--data-dir", self.path("backup"))
+        self.addCleanup(backup.kill)
+        self.make_pending(backup, ids)
+        backup.stop()
+        restored = self.serve("backup", "--reconcile-after", "1ms", "--retry-timeout", "1s")
+        server = ("--server", restored.url)
+        self.tool("resume-expiry", *server, *REASON)
+        self.assertEqual(0, self.tool("reconcile", *server)["count"])
+        for name in ("restored", "attention"):
+            self.assertCountEqual(["repeated", "resumed", "failed", "failed too"], self.restored_keys(restored, name))
+        self.assertEqual((4, 4), (status(restored)["restored"], restored.metric("attention")))
+        self.assertEqual(ids[0], self.commit(restored, body=order("lamp"), key="repeated"))
+        self.assertEqual("COMMITTED", self.tool("resolve", ids[1], "--resume", *server, *REASON)["state"])
+        self.tool("resolve", "restored", "--resume", *server, *REASON, code=64)
+        self.assertEqual({"failed": 2, "committed": 0}, self.tool("resolve", "restored", "--fail", *server, *REASON))
+        self.assertEqual("GIVEN_UP", restored.post("/v1/orders", order("lamp"), key="failed").json["reason"])
+        self.assertEqual(([], 2), (self.restored_keys(restored), restored.get("/v1/items/lamp").json["sold"]))
+        self.assertEqual(2, status(restored)["format"])
 
     def lose_an_order_and_restore_in_place(self, restart):
         """Copies a backup over the files of the live folder, as `cp -r backup/. home` does."""
@@ -218,6 +269,18 @@ class RollForward(Case):
         self.tool("follow", "--data-dir", self.path("mirror"), "--from", self.path("events"))
         self.assertEqual(3, self.recover(self.path("mirror"))["applied"])
         self.assert_complete()
+
+    def test_a_removed_item_stays_removed_and_raises_the_format(self):
+        self.commit(self.home, "/v1/items/a%2Fb/receipts", {"quantity": 3})
+        self.assertEqual(3, self.tool("remove", "a/b", "--server", self.home.url)["written_off"])
+        for item, code, cause in (("rope", 1, "has been ordered"), ("a/b", 64, "there is no item")):
+            self.assertIn(cause, self.tool("remove", item, "--server", self.home.url, code=code)["error"]["message"])
+        wait_until_sent(self.home)
+        self.recover(self.path("events"))
+        restored = self.serve("backup")
+        self.assertEqual(["rope"], [item["item"] for item in restored.get("/v1/items").json["items"]])
+        self.assertEqual((404, 3), (restored.get("/v1/items/a%2Fb").status, status(restored)["format"]))
+        self.assert_balanced(restored)
 
     def test_a_torn_last_line_is_reported_and_another_source_completes_it(self):
         pathlib.Path(self.path("torn")).write_bytes(b"".join(self.lines)[:-40])
@@ -410,6 +473,40 @@ class OnDynamoDb(Case):
         self.assertEqual(entries[1:], [self.commit(restored, key=key) for key in ("torn", "lost")])
         self.assertCountEqual(entries, listed(restored, "/v1/ledger?item=rope&since=2020-01-01"))
         self.assert_balanced(restored)
+
+    def test_a_pending_operation_takes_effect_only_if_its_event_says_so(self):
+        home = self.instance("--events", self.path("events"))
+        sold, refused = self.refuse(home, "sold", "refused")
+        home.stop()
+        self.make_pending(self.store, (sold, refused))
+        snapshot = self.snapshot()
+        self.tool("resolve", refused, "--fail", *self.options, *REASON)
+        self.tool("resolve", sold, "--resume", *self.options, *REASON)
+        home.start()
+        wait_until_sent(home)
+        home.stop()
+        tables = self.restore(snapshot)
+        report = self.tool("recover", *self.options, *tables, "--from", self.path("events"))
+        self.assertEqual(1, report["restored_operations"])
+        restored = self.instance(*tables)
+        self.assertEqual(["refused"], self.restored_keys(restored))
+        self.assertIn(sold, ledger(restored))
+        self.assert_balanced(restored)
+
+    def test_tables_of_format_2_get_format_3_only_after_an_upgrade(self):
+        home = self.instance()
+        self.stock(home)
+        home.stop()
+        # Release 0.2.0 does not write this attribute.
+        self.call("UpdateItem", TableName="holdfast-audit", Key={"pk": {"S": "store"}, "sk": {"S": "seal"}},
+                  UpdateExpression="REMOVE format_allowed")
+        home.start()
+        refusal = self.tool("remove", "rope", "--server", home.url, code=64)
+        self.assertIn("setup --upgrade", refusal["error"]["message"])
+        self.assertEqual(2, self.tool("setup", "--upgrade", *self.options)["format"])
+        harness.wait_until(lambda: home.post("/v1/items/rope/remove", {}).status == 200, "the removal")
+        self.assertEqual(3, status(home)["format"])
+        self.assertEqual(3, self.tool("setup", "--upgrade", *self.options)["format"])
 
     def test_repair_begins_an_epoch_only_in_restored_tables(self):
         home = self.instance()
