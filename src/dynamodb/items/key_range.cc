@@ -177,10 +177,9 @@ std::optional<Failure> CheckFilter(const Query& query, const KeySchema& key) {
   if (query.filter.has_value()) {
     expression::ForEachPath(*query.filter, [&](const expression::Path& path) {
       if (!failure.has_value() && key.Contains(path.attribute)) {
-        failure = ValidationFailure(
-            "Filter Expression can only contain non-primary key attributes: Primary key "
-            "attribute: " +
-            path.attribute);
+        failure = ValidationFailure(fmt::format(
+            "{} can only contain non-primary key attributes: Primary key attribute: {}",
+            query.has_legacy_filter ? "QueryFilter" : "Filter Expression", path.attribute));
       }
     });
   }

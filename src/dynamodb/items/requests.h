@@ -83,6 +83,8 @@ struct Query {
   // error.
   std::optional<std::vector<expression::Path>> projection = {};
   bool all_attributes = false;  // Select=ALL_ATTRIBUTES
+  // If true, `filter` comes from the parameter QueryFilter, which errors must then name.
+  bool has_legacy_filter = false;
 };
 
 struct Scan {

@@ -33,6 +33,13 @@ std::string LengthLimit(std::size_t length, std::size_t low, std::size_t high) {
                       : fmt::format("have length less than or equal to {}", high);
 }
 
+std::string ListLengthLimits(std::size_t low, std::size_t high) {
+  return fmt::format(
+      "[Member must have length less than or equal to {}, Member must have length greater than or "
+      "equal to {}]",
+      high, low);
+}
+
 }  // namespace
 
 void Constraints::Add(std::string_view shown, std::string_view path, std::string_view constraint) {
@@ -106,10 +113,12 @@ void Constraints::MapKeys(std::string_view shown, std::string_view path) {
 
 void Constraints::MapValues(std::string_view shown, std::string_view path, std::size_t low,
                             std::size_t high) {
-  Add(Quote(shown), path,
-      fmt::format("Map value must satisfy constraint: [Member must have length less than or equal "
-                  "to {}, Member must have length greater than or equal to {}]",
-                  high, low));
+  Add(Quote(shown), path, "Map value must satisfy constraint: " + ListLengthLimits(low, high));
+}
+
+void Constraints::ListMembers(std::string_view shown, std::string_view path, std::size_t low,
+                              std::size_t high) {
+  AddMember(Quote(shown), path, "satisfy constraint: " + ListLengthLimits(low, high));
 }
 
 Status Constraints::Check() const {

@@ -23,14 +23,15 @@ inline bool IsNameCharacter(char c) {
          c == '-' || c == '.';
 }
 
-// The limit for the name of a key attribute or of the time-to-live attribute.
+// The limit for the name of a key attribute, a projected attribute or the time-to-live attribute.
+// In the definition of an index it counts bytes, and elsewhere characters.
 inline constexpr std::size_t kAttributeNameMax = 255;
 
 class Constraints {
  public:
   // `path` names the member as DynamoDB does in its messages, such as "tableName". `shown` is the
-  // value as the message should quote it. NotNull, Pattern, MapKeys and MapValues always record a
-  // violation; the other methods check first.
+  // value as the message should quote it. NotNull, Pattern, MapKeys, MapValues and ListMembers
+  // always record a violation; the other methods check first.
   void NotNull(std::string_view path);
   void Enum(std::string_view value, std::string_view path,
             std::initializer_list<std::string_view> allowed);
@@ -48,6 +49,9 @@ class Constraints {
   // These report a map with an invalid table name as a key, or with a list of the wrong length.
   void MapKeys(std::string_view shown, std::string_view path);
   void MapValues(std::string_view shown, std::string_view path, std::size_t low, std::size_t high);
+  // Reports a list with a string of the wrong length.
+  void ListMembers(std::string_view shown, std::string_view path, std::size_t low,
+                   std::size_t high);
 
   // Returns kInvalidArgument with the combined message if any violation was recorded.
   Status Check() const;

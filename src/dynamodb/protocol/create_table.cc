@@ -27,6 +27,7 @@ struct CreateRequest {
   std::optional<StreamSpecification> stream;
   Tags tags;
   bool is_replica = false;
+  bool has_vector_indexes = false;
 };
 
 std::optional<std::vector<IndexRequest>> ReadIndexes(const MemberReader& request, bool local,
@@ -62,6 +63,8 @@ CreateRequest ReadRequest(const MemberReader& members) {
   request.deletion_protected = members.Bool("DeletionProtectionEnabled").value_or(false);
   request.tags = ReadTags(members);
   request.is_replica = members.Has("GlobalTableSourceArn");
+  request.has_vector_indexes =
+      !members.Objects("VectorIndexes").value_or(std::vector<MemberReader>()).empty();
   return request;
 }
 
@@ -89,6 +92,9 @@ std::optional<items::Failure> AddIndex(items::Outcome<items::Index>&& built, ite
   auto& index = std::get<items::Index>(built);
   if (table.FindIndex(index.name) != nullptr) {
     return InvalidParameters("Duplicate index name: " + index.name);
+  }
+  if (std::optional<items::Failure> failure = CheckIncludedCount(table, index)) {
+    return failure;
   }
   table.indexes.push_back(std::move(index));
   return std::nullopt;
@@ -187,6 +193,9 @@ std::optional<items::Failure> AddStream(const StreamSpecification& specification
 }
 
 items::Outcome<items::Table> MakeTable(const CreateRequest& request, const Context& context) {
+  if (request.has_vector_indexes) {
+    return InvalidParameters("This server has no vector search: VectorIndexes is not supported");
+  }
   if (std::optional<items::Failure> failure = CheckThroughput(request)) {
     return *std::move(failure);
   }

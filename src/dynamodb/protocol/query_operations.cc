@@ -24,8 +24,11 @@ std::string ReadSelect(const MemberReader& members) {
 }
 
 // Checks that Select is consistent with the projection and the index of the request.
-void CheckSelect(const std::string& select, bool has_projection, bool has_index,
+void CheckSelect(const std::string& select, const MemberReader& members, bool has_index,
                  ItemRequestParser& parser) {
+  const char* projection =
+      members.Has("AttributesToGet") ? "AttributesToGet" : "ProjectionExpression";
+  const bool has_projection = members.Has(projection);
   if (select == "SPECIFIC_ATTRIBUTES" && !has_projection) {
     parser.Fail(
         "Must specify the AttributesToGet or ProjectionExpression when choosing to get "
@@ -35,7 +38,7 @@ void CheckSelect(const std::string& select, bool has_projection, bool has_index,
         "One or more parameter values were invalid: ALL_PROJECTED_ATTRIBUTES can be used only when "
         "Querying using an IndexName");
   } else if (!select.empty() && select != "SPECIFIC_ATTRIBUTES" && has_projection) {
-    parser.Fail(fmt::format("Cannot specify the ProjectionExpression when choosing to get {}",
+    parser.Fail(fmt::format("Cannot specify the {} when choosing to get {}", projection,
                             select == "COUNT" ? "only the Count" : select));
   }
 }
@@ -134,6 +137,7 @@ ApiResponse Query(const Context& context, const JsonObject& request) {
   }
   ItemRequestParser parser(request, OperationKind::kRead);
   query.filter = parser.ParseCondition("FilterExpression");
+  query.has_legacy_filter = members.Has("QueryFilter");
   std::optional<expression::Condition> key = parser.ParseCondition("KeyConditionExpression");
   if (!key.has_value()) {
     parser.Fail(
@@ -143,7 +147,7 @@ ApiResponse Query(const Context& context, const JsonObject& request) {
   query.projection = parser.ParseProjection();
   parser.CheckAllPlaceholdersUsed();
   ReadStart(members, parser, query);
-  CheckSelect(select, query.projection.has_value(), !query.index.empty(), parser);
+  CheckSelect(select, members, !query.index.empty(), parser);
   if (std::optional<ApiResponse> rejection = parser.Rejection()) {
     return *std::move(rejection);
   }
@@ -176,7 +180,7 @@ ApiResponse Scan(const Context& context, const JsonObject& request) {
   scan.projection = parser.ParseProjection();
   parser.CheckAllPlaceholdersUsed();
   ReadStart(members, parser, scan);
-  CheckSelect(select, scan.projection.has_value(), !scan.index.empty(), parser);
+  CheckSelect(select, members, !scan.index.empty(), parser);
   if (std::optional<ApiResponse> rejection = parser.Rejection()) {
     return *std::move(rejection);
   }

@@ -100,15 +100,6 @@ ApiResponse DescribeContributorInsights(const Context& context, const JsonObject
   });
 }
 
-ApiResponse DescribeKinesisStreamingDestination(const Context& context, const JsonObject& json) {
-  return RespondForTable(context, json, [](const items::Table& table, JsonWriter& out) {
-    out.Name("TableName");
-    out.String(table.name);
-    out.Name("KinesisDataStreamDestinations");
-    out.Raw("[]");
-  });
-}
-
 ApiResponse DescribeTableReplicaAutoScaling(const Context& context, const JsonObject& json) {
   return RespondForTable(context, json, [](const items::Table& table, JsonWriter& out) {
     out.Name("TableAutoScalingDescription");
@@ -161,6 +152,8 @@ constexpr std::pair<std::string_view, Operation> kTableOperations[] = {
     {"DescribeTable", DescribeTable},
     {"DescribeTableReplicaAutoScaling", DescribeTableReplicaAutoScaling},
     {"DescribeTimeToLive", DescribeTimeToLive},
+    {"DisableKinesisStreamingDestination", DisableKinesisStreamingDestination},
+    {"EnableKinesisStreamingDestination", EnableKinesisStreamingDestination},
     {"GetResourcePolicy", GetResourcePolicy},
     {"ListBackups", EmptyList<kBackups>},
     {"ListContributorInsights", EmptyList<kInsights>},
@@ -172,6 +165,7 @@ constexpr std::pair<std::string_view, Operation> kTableOperations[] = {
     {"TagResource", TagResource},
     {"UntagResource", UntagResource},
     {"UpdateContinuousBackups", UpdateContinuousBackups},
+    {"UpdateKinesisStreamingDestination", UpdateKinesisStreamingDestination},
     {"UpdateTable", UpdateTable},
     {"UpdateTimeToLive", UpdateTimeToLive},
 };

@@ -20,6 +20,11 @@ ApiResponse DescribeTimeToLive(const Context& context, const JsonObject& request
 ApiResponse UpdateContinuousBackups(const Context& context, const JsonObject& request);
 ApiResponse DescribeContinuousBackups(const Context& context, const JsonObject& request);
 
+ApiResponse EnableKinesisStreamingDestination(const Context& context, const JsonObject& request);
+ApiResponse DisableKinesisStreamingDestination(const Context& context, const JsonObject& request);
+ApiResponse UpdateKinesisStreamingDestination(const Context& context, const JsonObject& request);
+ApiResponse DescribeKinesisStreamingDestination(const Context& context, const JsonObject& request);
+
 ApiResponse TagResource(const Context& context, const JsonObject& request);
 ApiResponse UntagResource(const Context& context, const JsonObject& request);
 ApiResponse ListTagsOfResource(const Context& context, const JsonObject& request);

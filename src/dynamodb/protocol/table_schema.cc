@@ -10,6 +10,7 @@ namespace holdfast::dynamodb {
 namespace {
 
 constexpr std::size_t kIncludedMax = 20;
+constexpr std::size_t kIncludedInTableMax = 100;
 constexpr std::int64_t kUnitsMin = 1;
 constexpr std::int64_t kUnitsMax = 1'000'000'000'000;
 
@@ -29,6 +30,17 @@ std::string FormatKeySchema(const std::vector<KeyElement>& key) {
                                    element.partition ? "HASH" : "RANGE"));
   }
   return fmt::format("[{}]", fmt::join(elements, ", "));
+}
+
+void CheckIncludedNames(const std::vector<std::string>& names, const MemberReader& projection) {
+  const std::string shown = fmt::format("[{}]", fmt::join(names, ", "));
+  const std::string path = projection.PathTo("NonKeyAttributes");
+  projection.constraints().Length(shown, path, names.size(), 1, kIncludedMax);
+  if (std::any_of(names.begin(), names.end(), [](const std::string& name) {
+        return name.empty() || name.size() > kAttributeNameMax;
+      })) {
+    projection.constraints().ListMembers(shown, path, 1, kAttributeNameMax);
+  }
 }
 
 std::string JoinKeyNames(const std::vector<KeyElement>& key) {
@@ -124,6 +136,13 @@ std::optional<items::Failure> ReadProjection(const IndexRequest& request, items:
 
 items::Outcome<items::Index> MakeIndex(const IndexRequest& request, const items::KeySchema& key,
                                        bool local) {
+  for (const KeyElement& element : request.key) {
+    if (element.name.size() > kAttributeNameMax) {
+      return InvalidParameters(
+          fmt::format("The name of a key attribute exceeds {} bytes for index: {}",
+                      kAttributeNameMax, request.name));
+    }
+  }
   items::Index index;
   index.name = request.name;
   index.key = key;
@@ -201,9 +220,7 @@ IndexRequest ReadIndex(const MemberReader& index, bool local) {
     request.projection = projection->Enum("ProjectionType", {"ALL", "INCLUDE", "KEYS_ONLY"});
     request.included = projection->Strings("NonKeyAttributes");
     if (request.included.has_value()) {
-      projection->constraints().Length(fmt::format("[{}]", fmt::join(*request.included, ", ")),
-                                       projection->PathTo("NonKeyAttributes"),
-                                       request.included->size(), 1, kIncludedMax);
+      CheckIncludedNames(*request.included, *projection);
     }
   }
   if (!local) {
@@ -253,6 +270,22 @@ items::Outcome<items::Index> MakeLocalIndex(const IndexRequest& request,
                     request.name, key.partition.front().name, table_key.partition.front().name));
   }
   return MakeIndex(request, key, true);
+}
+
+std::optional<items::Failure> CheckIncludedCount(const items::Table& table,
+                                                 const items::Index& added) {
+  std::size_t count = added.included.size();
+  for (const items::Index& index : table.indexes) {
+    count += index.included.size();
+  }
+  // Earlier releases had no limit, so a stored table may already be above it.
+  if (added.included.empty() || count <= kIncludedInTableMax) {
+    return std::nullopt;
+  }
+  return InvalidParameters(
+      fmt::format("Number of projected attributes in all indexes exceeds limit of {}, number of "
+                  "projected attributes:{}",
+                  kIncludedInTableMax, count));
 }
 
 std::optional<items::Failure> CheckUnits(const items::Throughput& throughput) {

@@ -55,6 +55,9 @@ items::Outcome<items::Index> MakeLocalIndex(const IndexRequest& request,
                                             const Definitions& definitions,
                                             const items::KeySchema& table_key);
 
+// Checks the number of NonKeyAttributes that all indexes of the table would have with `added`.
+std::optional<items::Failure> CheckIncludedCount(const items::Table& table,
+                                                 const items::Index& added);
 // Checks provisioned capacity against DynamoDB's upper bound.
 std::optional<items::Failure> CheckUnits(const items::Throughput& throughput);
 // Checks that the attributes of `key` have the same types as in `definitions`, if they occur there.

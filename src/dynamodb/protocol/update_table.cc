@@ -34,6 +34,7 @@ struct UpdateRequest {
   std::optional<StreamSpecification> stream;
   std::optional<bool> deletion_protected;
   bool has_replicas = false;
+  bool has_vector_indexes = false;
 };
 
 IndexUpdate ReadIndexUpdate(const MemberReader& member) {
@@ -83,6 +84,8 @@ UpdateRequest ReadUpdateRequest(const MemberReader& members) {
        {"ReplicaUpdates", "MultiRegionConsistency", "GlobalTableWitnessUpdates"}) {
     request.has_replicas = request.has_replicas || members.Has(name);
   }
+  request.has_vector_indexes =
+      !members.Objects("VectorIndexUpdates").value_or(std::vector<MemberReader>()).empty();
   return request;
 }
 
@@ -241,6 +244,9 @@ std::optional<items::Failure> ApplyIndexCreation(const UpdateRequest& request,
   if (std::optional<items::Failure> failure = CheckSameTypes(index.key, UsedDefinitions(table))) {
     return failure;
   }
+  if (std::optional<items::Failure> failure = CheckIncludedCount(table, index)) {
+    return failure;
+  }
   const auto global = std::count_if(table.indexes.begin(), table.indexes.end(),
                                     [](const items::Index& one) { return !one.local; });
   if (static_cast<std::size_t>(global) >= kGlobalIndexesMax) {
@@ -351,6 +357,9 @@ ApiResponse UpdateTable(const Context& context, const JsonObject& json) {
   std::optional<items::Failure> failure;
   if (request.has_replicas) {
     failure = InvalidParameters("This server has no global tables: replicas are not supported");
+  } else if (request.has_vector_indexes) {
+    failure =
+        InvalidParameters("This server has no vector search: VectorIndexUpdates is not supported");
   } else {
     failure = CheckCombination(request);
   }

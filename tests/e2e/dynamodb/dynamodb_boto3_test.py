@@ -91,6 +91,16 @@ class Tables(Boto3):
         found = table.query(IndexName="by_group", KeyConditionExpression=Key("g").eq("odd"))
         self.assertEqual(sorted(item["c"] for item in found["Items"]), list(range(1, 40, 2)))
 
+    def test_kinesis_destination(self):
+        self.table()
+        arn = f"arn:aws:kinesis:{dynamodb.REGION}:{dynamodb.ACCOUNT}:stream/changes"
+        for change, status in ((self.client.enable_kinesis_streaming_destination, "ACTIVE"),
+                               (self.client.disable_kinesis_streaming_destination, "DISABLED")):
+            change(TableName=self.name, StreamArn=arn)
+            described = self.client.describe_kinesis_streaming_destination(TableName=self.name)
+            self.assertEqual(described["KinesisDataStreamDestinations"],
+                             [{"StreamArn": arn, "DestinationStatus": status}])
+
     def test_time_to_live(self):
         table = self.table()
         specification = {"AttributeName": "end", "Enabled": True}

@@ -11,18 +11,21 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 
 
 class JavaScript(harness.TestCase):
-    def assert_passes(self, program):
+    def assert_passes(self, program, *words):
         folder = node.install(os.path.join(HERE, "dynamodb_js"))
         server = dynamodb.Server("--memory")
         self.addCleanup(server.kill)
         done = subprocess.run(
-            ["node", os.path.join(folder, program), server.url], text=True,
+            ["node", os.path.join(folder, program), server.url, *words], text=True,
             env={**os.environ, **dynamodb.client_environment(self.folder)}, stdin=subprocess.DEVNULL,
             capture_output=True, timeout=120, check=False)
         self.assertEqual((done.returncode, done.stdout), (0, "all as expected\n"), done.stderr)
 
     def test_client(self):
         self.assert_passes("client.mjs")
+
+    def test_every_operation_is_implemented_or_listed_as_unsupported(self):
+        self.assert_passes("operations.mjs", os.path.join(harness.REPOSITORY, "docs/reference/dynamodb.md"))
 
     def test_streams(self):
         self.assert_passes("streams.mjs")
