@@ -4,11 +4,14 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <string_view>
 
 #include "common/csv/writer.h"
 #include "common/fetch/fetch.h"
 #include "orders/core/json.h"
 #include "orders/core/model.h"
+#include "orders/core/new_item.h"
+#include "orders/core/order_rules.h"
 
 namespace holdfast::orders {
 namespace {
@@ -17,6 +20,7 @@ namespace {
 // entries of a newer service can be exported too.
 struct ExportedOrder {
   std::string id;
+  std::string state;
   std::string customer;
   std::string currency;
   std::vector<Line> lines;
@@ -25,6 +29,7 @@ struct ExportedOrder {
   static void Fields(auto& self, auto& io) {
     io("id", self.id).Maybe("customer", self.customer)("currency", self.currency);
     io("lines", self.lines).Maybe("reference", self.reference).Maybe("metadata", self.metadata);
+    io.Maybe("state", self.state);
   }
 };
 
@@ -64,6 +69,19 @@ struct RowDetail {
   const Posting* posting = nullptr;
 };
 
+// Returns the number of decimal places of a currency's minor unit, if ISO 4217 gives it one.
+std::optional<std::int64_t> GetDecimals(const std::string& currency) {
+  const auto is_in = [&](std::string_view codes) { return codes.find(currency) != codes.npos; };
+  if (currency.size() != 3 || !CheckNewCurrency(currency, {}).ok() ||
+      is_in("XAG XAU XBA XBB XBC XBD XDR XPD XPT XSU XTS XUA XXX")) {
+    return std::nullopt;
+  }
+  if (is_in("BIF CLP DJF GNF ISK JPY KMF KRW PYG RWF UGX UYI VND VUV XAF XOF XPF")) {
+    return 0;
+  }
+  return is_in("BHD IQD JOD KWD LYD OMR TND") ? 3 : is_in("CLF UYW") ? 4 : 2;
+}
+
 void WriteHeader(csv::Writer& out) {
   for (const char* name : {"date", "time", "kind", "type", "item"}) {
     out.Text(name);
@@ -73,7 +91,8 @@ void WriteHeader(csv::Writer& out) {
   }
   for (const char* name :
        {"unit_price", "account", "amount", "currency", "customer", "order_reference", "reference",
-        "note", "order_metadata", "metadata", "principal", "order", "operation", "epoch"}) {
+        "note", "order_metadata", "metadata", "principal", "order", "operation", "epoch",
+        "closed_reason", "decimals"}) {
     out.Text(name);
   }
   out.EndRow();
@@ -100,7 +119,12 @@ void WriteExportRow(const ExportedEntry& entry, const RowDetail& row, csv::Write
                          : out.Text("").Text("");
   out.Text(order.currency).Text(order.customer).Text(order.reference).Text(entry.reference);
   out.Text(entry.note).Text(order.metadata.text).Text(entry.metadata.text).Text(entry.principal);
-  out.Text(order.id).Text(entry.operation).Number(entry.epoch).EndRow();
+  out.Text(order.id).Text(entry.operation).Number(entry.epoch);
+  const std::optional<OrderState> state = Named<OrderState>(order.state);
+  const std::optional<Kind> kind = Named<Kind>(entry.kind);
+  out.Text(state.has_value() && kind.has_value() ? GetClosedReason(*state, *kind) : "");
+  const std::optional<std::int64_t> decimals = GetDecimals(order.currency);
+  (decimals.has_value() ? out.Number(*decimals) : out.Text("")).EndRow();
 }
 
 void WriteEntryRows(const ExportedEntry& entry, const std::string& only_item, csv::Writer& out) {

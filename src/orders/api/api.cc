@@ -26,6 +26,8 @@ enum Handler {
   kPostResolve,
   kPostResend,
   kPostReplay,
+  kPostResumeDestination,
+  kPostDropDestination,
   kPostBackup,
   kPostResumeExpiry,
   kPostDemote,
@@ -56,6 +58,7 @@ constexpr auto kRoutes = std::to_array<Route>({
     {"POST", "/v1/orders", For::kUsers, kPostOperation, "", Kind::kBuy},
     {"POST", "/v1/orders/{id}/cancel", For::kUsers, kPostOperation, "", Kind::kCancel},
     {"POST", "/v1/orders/{id}/returns", For::kUsers, kPostOperation, "", Kind::kReturn},
+    {"POST", "/v1/orders/{id}/refunds", For::kUsers, kPostOperation, "", Kind::kRefund},
     {"POST", "/v1/reservations", For::kUsers, kPostOperation, "", Kind::kReserve},
     {"POST", "/v1/reservations/{id}/confirm", For::kUsers, kPostOperation, "", Kind::kConfirm},
     {"POST", "/v1/reservations/{id}/release", For::kUsers, kPostOperation, "", Kind::kRelease},
@@ -75,12 +78,14 @@ constexpr auto kRoutes = std::to_array<Route>({
     {"GET", "/v1/items/{sku}", For::kAll, kGetItem},
     {"GET", "/v1/ledger", For::kAll, kGetLedger, "order item since until sort limit page"},
     {"GET", "/v1/ledger/{id}", For::kAll, kGetEntry},
-    {"GET", "/v1/lists/{list}", For::kReaders, kGetList, "limit"},
+    {"GET", "/v1/lists/{list}", For::kReaders, kGetList, "limit destination"},
     {"GET", "/v1/books", For::kAdmins, kGetConsistency},
     {"POST", "/v1/reconcile", For::kAdmins, kPostReconcile},
     {"POST", "/v1/operations/{id}/resolve", For::kAdmins, kPostResolve},
     {"POST", "/v1/events/{id}/resend", For::kAdmins, kPostResend},
     {"POST", "/v1/events/replay", For::kAdmins, kPostReplay},
+    {"POST", "/v1/destinations/{destination}/resume", For::kAdmins, kPostResumeDestination},
+    {"POST", "/v1/destinations/{destination}/drop", For::kAdmins, kPostDropDestination},
     {"POST", "/v1/backup", For::kAdmins, kPostBackup},
     {"POST", "/v1/expiry/resume", For::kAdmins, kPostResumeExpiry},
     {"POST", "/v1/demote", For::kAdmins, kPostDemote},
@@ -103,9 +108,13 @@ HandlerTask Dispatch(Handler handler, ApiCall& call, OrderService& service) {
     case kPostResolve:
       return PostResolve(call, service.reconciler(), service.audit(), service.recovery());
     case kPostResend:
-      return PostResend(call, service.store(), service.audit());
+      return PostResend(call, service.settings(), service.store(), service.audit());
     case kPostReplay:
-      return PostReplay(call, service.store(), service.audit());
+      return PostReplay(call, service.settings(), service.store(), service.audit());
+    case kPostResumeDestination:
+      return PostResumeDestination(call, service.settings(), service.store(), service.audit());
+    case kPostDropDestination:
+      return PostDropDestination(call, service.settings(), service.store(), service.audit());
     case kPostBackup:
       return PostBackup(call, service.back_up());
     case kPostResumeExpiry:
@@ -129,7 +138,8 @@ HandlerTask Dispatch(Handler handler, ApiCall& call, OrderService& service) {
     case kGetEntry:
       return GetEntry(call, service.store());
     case kGetList:
-      return GetList(call, service.store(), service.audit(), service.recovery());
+      return GetList(call, service.settings(), service.store(), service.audit(),
+                     service.recovery());
     case kGetConsistency:
       return GetConsistency(service.checker());
     case kGetStatus:

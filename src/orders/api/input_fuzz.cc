@@ -24,7 +24,8 @@ void CheckRead(const Result<T>& read) {
 }
 
 void Feed(const std::string& text) {
-  for (const Kind kind : {Kind::kReserve, Kind::kConfirm, Kind::kChange, Kind::kReturn}) {
+  for (const Kind kind :
+       {Kind::kReserve, Kind::kConfirm, Kind::kChange, Kind::kReturn, Kind::kRefund}) {
     CheckRead(ParseRequest(kind, "", text));
   }
   CheckRead(ParseRequest(Kind::kChange, "", R"({"metadata":)" + text + '}'));

@@ -45,6 +45,16 @@ TEST(OrderInput, ThePathNamesTheItemOrTheOrder) {
             R"({"kind":"cancel","order":"17"})");
 }
 
+TEST(OrderInput, ARefundFieldThatAsksForNothingIsNotStored) {
+  const Request request =
+      ParseRequest(Kind::kCancel, "17", R"({"restocking_fee":0,"share_discount":false})").value();
+  EXPECT_EQ(ToJson(request), R"({"kind":"cancel","order":"17"})");
+  EXPECT_FALSE(request.needs_format_3());
+  for (const char* body : {R"({"restocking_fee":1})", R"({"share_discount":true})"}) {
+    EXPECT_TRUE(ParseRequest(Kind::kCancel, "17", body).value().needs_format_3()) << body;
+  }
+}
+
 TEST(OrderInput, ABodyIsAJsonObjectInUtf8) {
   EXPECT_EQ(BlamedField(ParseRequest(Kind::kCancel, "1", "\xef\xbb\xbf{}")), "accepted");
   for (const char* body : {"[]", "7", "{", "{\"note\":\"\xff\"}"}) {
@@ -87,6 +97,17 @@ TEST(OrderInput, EachKindHasItsOwnMembersAndLimits) {
       {Kind::kCancel, R"({"charges":[{"type":"tax","amount":-1}]})", "charges[0].amount"},
       {Kind::kCancel, R"({"charges":[{"type":"tax","amount":1},{"type":"tax","amount":2}]})",
        "charges[1].name"},
+      {Kind::kCancel, R"({"amount":1})", "amount"},
+      {Kind::kCancel, R"({"restocking_fee":-1})", "restocking_fee"},
+      {Kind::kCancel, R"({"restocking_fee":5.00})", "restocking_fee"},
+      {Kind::kCancel, R"({"share_discount":"yes"})", "share_discount"},
+      {Kind::kConfirm, R"({"restocking_fee":1})", "restocking_fee"},
+      {Kind::kChange, R"({"share_discount":true})", "accepted"},
+      {Kind::kRefund, "{}", "amount"},
+      {Kind::kRefund, R"({"amount":0})", "amount"},
+      {Kind::kRefund, R"({"amount":10.00})", "amount"},
+      {Kind::kRefund, R"({"amount":9007199254740991})", "accepted"},
+      {Kind::kRefund, R"({"amount":1,"lines":[{"item":"a","quantity":1}]})", "lines"},
       {Kind::kReturn, "{}", "restock"},
       {Kind::kReturn, R"({"restock":false,"lines":[{"item":"a","quantity":1}]})", "accepted"},
       {Kind::kReserve, R"({"customer":"c","currency":"EUR","hold_seconds":2592001})",

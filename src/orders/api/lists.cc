@@ -237,7 +237,7 @@ HandlerTask GetOrders(ApiCall& call, StoreClient& store) {
   for (const ListedEntry& listed : page->entries) {
     const LedgerEntry* entry = listed.entry.ok() ? &*listed.entry : nullptr;
     if (entry != nullptr && entry->order.has_value()) {
-      orders.push_back({ToJson(*entry->order)});
+      orders.push_back(FormatOrder(*entry));
     } else {
       damaged.push_back(listed.operation);
     }

@@ -4,6 +4,7 @@
 #include "orders/api/input.h"
 #include "orders/api/routes.h"
 #include "orders/core/operation_lookup.h"
+#include "orders/core/order_rules.h"
 
 namespace holdfast::orders {
 namespace {
@@ -72,6 +73,15 @@ Task<Result<Operation>> FindOperation(ApiCall& call, StoreClient& store) {
 
 }  // namespace
 
+Verbatim FormatOrder(const LedgerEntry& last) {
+  HF_CHECK(last.order.has_value(), "the last entry of an order contains it");
+  JsonOut out;
+  Order::Fields(*last.order, out);
+  // The reason is derived instead of stored, so orders of earlier releases have it too.
+  const std::string_view reason = GetClosedReason(last.order->state, last.kind);
+  return out.Maybe("closed_reason", reason).Nested();
+}
+
 Verbatim FormatStock(const Stock& stock) {
   std::vector<Verbatim> shards;
   for (const Shard& shard : stock.shards) {
@@ -117,11 +127,11 @@ HandlerTask GetOperation(ApiCall& call, StoreClient& store, AuditLog& audit,
 
 HandlerTask GetOrder(ApiCall& call, StoreClient& store) {
   const Result<Record> record = co_await ReadExisting(store, OrderKey(call.subject), "such order");
-  const Result<Order> order = record.ok() ? ParseOrder(*record) : record.error();
-  if (!order.ok()) {
-    co_return order.error();
+  const Result<LedgerEntry> last = record.ok() ? ParseOrderEntry(*record) : record.error();
+  if (!last.ok()) {
+    co_return last.error();
   }
-  co_return JsonAnswer(ToJson(*order));
+  co_return JsonAnswer(FormatOrder(*last).text);
 }
 
 HandlerTask GetItem(ApiCall& call, StoreClient& store, StockReader& reader) {

@@ -88,16 +88,19 @@ BodyReader MakeReader(Kind kind, const Json& json, Status& status) {
   };
   switch (kind) {
     case Kind::kBuy:
-      return knowing("customer", "currency", "lines", "charges");
+      return knowing("customer", "currency", "lines", "charges", "share_discount");
     case Kind::kReserve:
-      return knowing("customer", "currency", "lines", "charges", "hold_seconds");
+      return knowing("customer", "currency", "lines", "charges", "share_discount", "hold_seconds");
     case Kind::kConfirm:
+      return knowing("lines", "charges", "share_discount");
     case Kind::kCancel:
-      return knowing("lines", "charges");
+      return knowing("lines", "charges", "share_discount", "restocking_fee");
     case Kind::kReturn:
-      return knowing("lines", "charges", "restock");
+      return knowing("lines", "charges", "share_discount", "restocking_fee", "restock");
+    case Kind::kRefund:
+      return knowing("amount");
     case Kind::kChange:
-      return knowing("lines", "charges", "hold_seconds");
+      return knowing("lines", "charges", "share_discount", "hold_seconds");
     case Kind::kExtend:
       return knowing("hold_seconds");
     case Kind::kReceive:
@@ -138,6 +141,10 @@ void ReadOrderRequest(BodyReader& reader, Request& request, Status& status) {
   request.currency = reader.ReadCurrency("currency", required_if(request.creates_order()));
   request.hold_seconds =
       reader.ReadInteger("hold_seconds", required_if(kind == Kind::kExtend), 1, kHoldSecondsMax);
+  request.amount = reader.ReadInteger("amount", required_if(kind == Kind::kRefund), 1, kAmountMax);
+  request.restocking_fee =
+      reader.ReadInteger("restocking_fee", BodyReader::kOptional, 0, kAmountMax);
+  request.share_discount = reader.ReadBool("share_discount");
   // Some languages write an empty list as null, which must not be taken for the whole order.
   if (!request.creates_order() && kind != Kind::kChange && reader.IsNull("lines")) {
     reader.Refuse("lines", "a list",
@@ -173,8 +180,10 @@ void ReadOrderRequest(BodyReader& reader, Request& request, Status& status) {
     request.write_off = !reader.ReadBool("restock");
   }
   if (kind == Kind::kChange && request.lines.empty() && !request.charges.has_value() &&
-      request.hold_seconds == 0 && request.reference.empty() && !request.metadata.has_value()) {
-    reader.Refuse("", "lines, charges, hold_seconds, reference or metadata", "changes nothing");
+      !request.share_discount && request.hold_seconds == 0 && request.reference.empty() &&
+      !request.metadata.has_value()) {
+    reader.Refuse("", "lines, charges, share_discount, hold_seconds, reference or metadata",
+                  "changes nothing");
   }
 }
 

@@ -28,21 +28,29 @@ HandlerTask PostOperation(ApiCall& call, OperationRunner& operations,
                           const RecoveryPolicy& recovery, Environment& env, Metrics& metrics);
 HandlerTask PostResolve(ApiCall& call, Reconciler& reconciler, AuditLog& audit,
                         const RecoveryPolicy& recovery);
-HandlerTask PostResend(ApiCall& call, StoreClient& store, AuditLog& audit);
 HandlerTask PostReconcile(ApiCall& call, Reconciler& reconciler);
 HandlerTask PostEvent(ApiCall& call, Mirror& mirror);
 
 // These are defined in store_routes.cc.
 HandlerTask PostBackup(ApiCall& call, const OrderService::BackUp& back_up);
-HandlerTask PostReplay(ApiCall& call, StoreClient& store, AuditLog& audit);
 HandlerTask PostSealDecision(ApiCall& call, SealDecision::Action action, StoreClient& store,
                              AuditLog& audit);
+
+// These are defined in destination_routes.cc.
+HandlerTask PostReplay(ApiCall& call, const Settings& settings, StoreClient& store,
+                       AuditLog& audit);
+HandlerTask PostResend(ApiCall& call, const Settings& settings, StoreClient& store,
+                       AuditLog& audit);
+HandlerTask PostResumeDestination(ApiCall& call, const Settings& settings, StoreClient& store,
+                                  AuditLog& audit);
+HandlerTask PostDropDestination(ApiCall& call, const Settings& settings, StoreClient& store,
+                                AuditLog& audit);
 
 // These are defined in lists.cc and open_lists.cc.
 HandlerTask GetOrders(ApiCall& call, StoreClient& store);
 HandlerTask GetItems(ApiCall& call, StoreClient& store, StockReader& reader);
 HandlerTask GetLedger(ApiCall& call, StoreClient& store);
-HandlerTask GetList(ApiCall& call, StoreClient& store, AuditLog& audit,
+HandlerTask GetList(ApiCall& call, const Settings& settings, StoreClient& store, AuditLog& audit,
                     const RecoveryPolicy& recovery);
 Result<std::size_t> ParseLimit(ApiCall& call);
 // Returns a query for this range. An empty text leaves that end open.
@@ -57,6 +65,8 @@ HandlerTask GetOperation(ApiCall& call, StoreClient& store, AuditLog& audit,
 HandlerTask GetOrder(ApiCall& call, StoreClient& store);
 HandlerTask GetItem(ApiCall& call, StoreClient& store, StockReader& reader);
 HandlerTask GetEntry(ApiCall& call, StoreClient& store);
+// Returns the order of an entry as reads and lists show it.
+Verbatim FormatOrder(const LedgerEntry& last);
 Verbatim FormatStock(const Stock& stock);
 HandlerTask GetConsistency(ConsistencyChecker& checker);
 // Responds with the operation, its state history and its audit rows.

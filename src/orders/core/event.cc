@@ -22,10 +22,21 @@ bool FitsVersion1(const LedgerEntry& entry) {
          (!entry.order.has_value() || FitsVersion1(*entry.order));
 }
 
+// A return can use up an allowance, which then shows only in its postings.
+bool HasRefundFieldsOfVersion3(const LedgerEntry& entry) {
+  const auto is_allowance = [](const Posting& posting) {
+    return posting.account == kAllowanceAccount;
+  };
+  return entry.order.has_value() &&
+         (entry.order->share_discount || entry.order->allowance != 0 ||
+          entry.order->restocking_fee != 0 ||
+          std::any_of(entry.postings.begin(), entry.postings.end(), is_allowance));
+}
+
 }  // namespace
 
 std::int64_t GetEventVersion(const LedgerEntry& entry) {
-  if (entry.kind >= Kind::kRemove) {
+  if (entry.kind >= Kind::kRemove || HasRefundFieldsOfVersion3(entry)) {
     return 3;
   }
   return FitsVersion1(entry) ? 1 : 2;

@@ -61,11 +61,13 @@ enum class Kind {
   kChange,
   kReturn,
   // Format 2 does not have the kinds from here on.
-  kRemove
+  kRemove,
+  kRefund
 };
 constexpr auto NamesOf(Kind /*any*/) {
-  return std::array{"buy",    "reserve", "confirm", "release", "expire", "cancel", "receive",
-                    "adjust", "gather",  "count",   "extend",  "change", "return", "remove"};
+  return std::array{"buy",    "reserve", "confirm", "release", "expire",
+                    "cancel", "receive", "adjust",  "gather",  "count",
+                    "extend", "change",  "return",  "remove",  "refund"};
 }
 
 // The state of an operation. kReconciling is never stored: it is how callers see an operation that
@@ -156,6 +158,11 @@ struct Request {
   std::string reference = {};
   std::optional<Metadata> metadata = {};
 
+  std::int64_t amount = 0;          // What a refund without goods pays back.
+  std::int64_t restocking_fee = 0;  // What a cancellation or a return keeps from its refund.
+  // A cancellation or a return asks this for itself, and any other kind for the order.
+  bool share_discount = false;
+
   bool creates_order() const { return kind == Kind::kBuy || kind == Kind::kReserve; }
   // Returns whether release 98848d7 could run this request, and so format 1 can store it.
   bool fits_format_1() const {
@@ -163,7 +170,9 @@ struct Request {
            !metadata.has_value() && (!creates_order() || !customer.empty());
   }
   // Returns whether release 0.2.0 would misread this request or its ledger entry.
-  bool needs_format_3() const { return kind >= Kind::kRemove; }
+  bool needs_format_3() const {
+    return kind >= Kind::kRemove || restocking_fee != 0 || share_discount;
+  }
 
   static void Fields(auto& self, auto& io) {
     io("kind", self.kind).Maybe("customer", self.customer).Maybe("currency", self.currency);
@@ -172,6 +181,8 @@ struct Request {
     io.Maybe("shards", self.shards).Maybe("note", self.note).Maybe("parts", self.parts);
     io.Maybe("charges", self.charges).Maybe("write_off", self.write_off);
     io.Maybe("reference", self.reference).Maybe("metadata", self.metadata);
+    io.Maybe("amount", self.amount).Maybe("restocking_fee", self.restocking_fee);
+    io.Maybe("share_discount", self.share_discount);
   }
 };
 
@@ -192,12 +203,19 @@ struct Order {
   std::int64_t refunded = 0;
   std::string reference = {};
   Metadata metadata = {};
+  // Each refund of lines also reverses their share of the discounts.
+  bool share_discount = false;
+  // The part of `refunded` that was paid without goods, and that no return has used up yet.
+  std::int64_t allowance = 0;
+  // The sum of the fees that were kept from refunds, and have not been paid back since.
+  std::int64_t restocking_fee = 0;
   static void Fields(auto& self, auto& io) {
     io("id", self.id)("state", self.state)("seq", self.seq)("customer", self.customer);
     io("currency", self.currency)("total", self.total)("lines", self.lines);
     io("created", self.created).Maybe("expires", self.expires).Maybe("charges", self.charges);
     io.Maybe("refunded", self.refunded).Maybe("reference", self.reference);
-    io.Maybe("metadata", self.metadata);
+    io.Maybe("metadata", self.metadata).Maybe("share_discount", self.share_discount);
+    io.Maybe("allowance", self.allowance).Maybe("restocking_fee", self.restocking_fee);
   }
 };
 
@@ -243,6 +261,10 @@ struct StockChange {
     }
   }
 };
+
+// The accounts of an order's `allowance` and `restocking_fee`.
+constexpr const char* kAllowanceAccount = "allowance";
+constexpr const char* kRestockingFeeAccount = "restocking_fee";
 
 // One side of a double-entry booking, in the currency of the order.
 struct Posting {

@@ -10,81 +10,10 @@
 #include "common/base/check.h"
 #include "common/base/planted.h"
 #include "orders/core/json.h"
+#include "orders/core/refund_rules.h"
 
 namespace holdfast::orders {
 namespace {
-
-Failure ExceedsOrder(std::string detail, std::string item = {}) {
-  return {"EXCEEDS_ORDER", std::move(detail), std::move(item)};
-}
-
-// Adds the quantity of each part to the `refunded` of its line.
-std::optional<Failure> MarkParts(const std::vector<LinePart>& parts, std::vector<Line>& lines) {
-  for (const LinePart& part : parts) {
-    const auto matches = [&](const Line& line) {
-      return line.item == part.item && part.unit_price.value_or(line.unit_price) == line.unit_price;
-    };
-    if (std::count_if(lines.begin(), lines.end(), matches) > 1) {
-      return Failure{
-          "AMBIGUOUS_LINE",
-          fmt::format("the order has {} at several prices: give its unit_price", Quoted(part.item)),
-          part.item};
-    }
-    const auto line = std::find_if(lines.begin(), lines.end(), matches);
-    const std::int64_t left = line == lines.end() ? 0 : line->quantity - line->refunded;
-    if (part.quantity > left) {
-      return ExceedsOrder(
-          fmt::format("{} of {} wanted, but the order has {} left{}", part.quantity,
-                      Quoted(part.item), left, part.unit_price.has_value() ? " at that price" : ""),
-          part.item);
-    }
-    line->refunded += part.quantity;
-  }
-  return std::nullopt;
-}
-
-std::optional<Failure> MarkCharges(const std::vector<Charge>& parts, std::vector<Charge>& charges) {
-  for (const Charge& part : parts) {
-    const auto matches = [&](const Charge& charge) {
-      return charge.type == part.type && charge.name == part.name;
-    };
-    auto charge = std::find_if(charges.begin(), charges.end(), matches);
-    // The name may be left out if the order has only one charge of the type.
-    const auto same_type = [&](const Charge& other) { return other.type == part.type; };
-    const auto of_type = std::count_if(charges.begin(), charges.end(), same_type);
-    if (part.name.empty() && of_type == 1) {
-      charge = std::find_if(charges.begin(), charges.end(), same_type);
-    }
-    if (charge == charges.end() && part.name.empty() && of_type > 1) {
-      return Failure{
-          "AMBIGUOUS_LINE",
-          fmt::format("the order has several charges of the type {}: give the name of one",
-                      NameOf(part.type))};
-    }
-    if (charge == charges.end()) {
-      return ExceedsOrder(fmt::format("the order has no {} with the name {}", NameOf(part.type),
-                                      Quoted(part.name)));
-    }
-    const std::int64_t left = std::abs(charge->amount - charge->refunded);
-    if (std::abs(part.amount) > left) {
-      return ExceedsOrder(fmt::format("{} of {} wanted, but the order has {} left",
-                                      std::abs(part.amount), NameOf(part.type), left));
-    }
-    charge->refunded += part.amount;
-  }
-  return std::nullopt;
-}
-
-std::int64_t SumRefunds(const Order& order) {
-  std::int64_t sum = 0;
-  for (const Line& line : order.lines) {
-    sum += line.refunded * line.unit_price;
-  }
-  for (const Charge& charge : order.charges) {
-    sum += charge.refunded;
-  }
-  return sum;
-}
 
 // Keeps only the given parts of a reservation. The rest is released.
 std::optional<Failure> KeepParts(const std::vector<LinePart>& parts, Order& order) {
@@ -103,55 +32,10 @@ std::optional<Failure> KeepParts(const std::vector<LinePart>& parts, Order& orde
   return std::nullopt;
 }
 
-void RefundRest(Order& order) {
-  order.state = OrderState::kClosed;
-  const auto touched = [](const auto& part) { return part.refunded != 0; };
-  if (std::none_of(order.lines.begin(), order.lines.end(), touched) &&
-      std::none_of(order.charges.begin(), order.charges.end(), touched)) {
-    return;
-  }
-  for (Line& line : order.lines) {
-    line.refunded = line.quantity;
-  }
-  for (Charge& charge : order.charges) {
-    charge.refunded = charge.amount;
-  }
-  order.refunded = order.total;
-}
-
-std::optional<Failure> RefundParts(const Request& request, Order& order) {
-  std::optional<Failure> failure = MarkParts(request.parts, order.lines);
-  if (!failure.has_value() && request.charges.has_value()) {
-    failure = MarkCharges(*request.charges, order.charges);
-  }
-  if (failure.has_value()) {
-    return failure;
-  }
-  const std::int64_t refund = SumRefunds(order) - order.refunded;
-  if (refund < 0 || refund > order.total - order.refunded) {
-    return ExceedsOrder(fmt::format(
-        "the refund would be {}, and must be from 0 to {}: reverse the share of the discount that "
-        "belongs to the refunded lines",
-        refund, order.total - order.refunded));
-  }
-  order.refunded += refund;
-  if (std::all_of(order.lines.begin(), order.lines.end(),
-                  [](const Line& line) { return line.refunded == line.quantity; }) &&
-      std::all_of(order.charges.begin(), order.charges.end(),
-                  [](const Charge& charge) { return charge.refunded == charge.amount; })) {
-    order.state = OrderState::kClosed;
-  }
-  return std::nullopt;
-}
-
-bool IsRefund(const Request& request) {
-  return request.kind == Kind::kCancel || request.kind == Kind::kReturn;
-}
-
 // Returns whether the request leaves the order in its state, so that it could be repeated for ever.
 bool IsPartial(const Request& request) {
   return request.kind == Kind::kExtend || request.kind == Kind::kChange ||
-         (IsRefund(request) && (!request.parts.empty() || request.charges.has_value()));
+         (IsRefund(request) && !RefundsRest(request));
 }
 
 // Adds `sign` times the units that `order` holds or has sold to the changes of `entry`. `sold` is
@@ -184,7 +68,7 @@ void Post(const char* account, std::int64_t amount, std::vector<Posting>& postin
 
 // Adds `sign` times what the customer owes for `order` to `postings`.
 void AddDebt(const Order& order, std::int64_t sign, std::vector<Posting>& postings) {
-  if (order.state != OrderState::kSold) {
+  if (order.state != OrderState::kSold && order.restocking_fee == 0) {
     return;
   }
   Post("receivable", sign * (order.total - order.refunded), postings);
@@ -193,6 +77,10 @@ void AddDebt(const Order& order, std::int64_t sign, std::vector<Posting>& postin
   }
   for (const Charge& charge : order.charges) {
     Post(NameOf(charge.type), -sign * (charge.amount - charge.refunded), postings);
+  }
+  if (order.allowance != 0 || order.restocking_fee != 0) {
+    Post(kAllowanceAccount, sign * order.allowance, postings);
+    Post(kRestockingFeeAccount, -sign * order.restocking_fee, postings);
   }
 }
 
@@ -233,6 +121,8 @@ bool IsWellFormed(const Order& order) {
   const auto well_formed = [](const auto& part) { return IsWellFormedPart(part); };
   return IsInRange(order.seq, 1, kSeqMax) && order.customer.size() <= kNameBytesMax &&
          IsInRange(order.total, 0, kAmountMax) && IsInRange(order.refunded, 0, order.total) &&
+         IsInRange(order.allowance, 0, order.refunded) &&
+         IsInRange(order.restocking_fee, 0, order.total - order.refunded) &&
          order.lines.size() <= kLinesMax && order.charges.size() <= kChargesMax &&
          std::all_of(order.lines.begin(), order.lines.end(), well_formed) &&
          std::all_of(order.charges.begin(), order.charges.end(), well_formed);
@@ -300,6 +190,13 @@ std::optional<Failure> SetTotal(Order& order) {
   return std::nullopt;
 }
 
+const char* GetClosedReason(OrderState state, Kind last) {
+  if (state != OrderState::kClosed) {
+    return "";
+  }
+  return last == Kind::kRelease ? "released" : last == Kind::kExpire ? "expired" : "refunded";
+}
+
 std::optional<Failure> CheckState(const LedgerEntry& last, const Request& request, bool late) {
   HF_CHECK(last.order.has_value(), "the last entry of an order contains it");
   const Order& order = *last.order;
@@ -309,10 +206,13 @@ std::optional<Failure> CheckState(const LedgerEntry& last, const Request& reques
     return Failure{"EXPIRED", "the reservation expired, and was restocked at " + TimeText(last.at)};
   }
   const OrderState needed = IsRefund(request) ? OrderState::kSold : OrderState::kHeld;
-  if (order.state != needed) {
+  // A fee that was kept can still be paid back after the order has closed.
+  if (order.state != needed && (request.kind != Kind::kRefund || order.restocking_fee == 0)) {
+    const std::string reason = GetClosedReason(order.state, last.kind);
     return Failure{"WRONG_STATE",
-                   fmt::format("the order is {}; to {} it, it has to be {}", NameOf(order.state),
-                               NameOf(request.kind), NameOf(needed))};
+                   fmt::format("the order is {}{}; to {} it, it has to be {}", NameOf(order.state),
+                               reason.empty() ? "" : " (" + reason + ')', NameOf(request.kind),
+                               NameOf(needed))};
   }
   if (needs_time && late) {
     return Failure{"EXPIRED", "the reservation ended at " + TimeText(order.expires)};
@@ -329,12 +229,9 @@ std::optional<Failure> CheckState(const LedgerEntry& last, const Request& reques
 std::optional<Failure> ApplyRequest(const Request& request, WallTime now, Order& order) {
   ++order.seq;
   if (IsRefund(request)) {
-    if (IsPartial(request)) {
-      return RefundParts(request, order);
-    }
-    RefundRest(order);
-    return std::nullopt;
+    return ApplyRefund(request, order);
   }
+  order.share_discount = order.share_discount || request.share_discount;
   if (request.kind == Kind::kExtend || request.kind == Kind::kChange) {
     if (request.hold_seconds > 0) {
       order.expires = std::max(order.expires, now + Seconds(request.hold_seconds));

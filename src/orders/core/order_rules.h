@@ -33,6 +33,10 @@ UnitsByItem GetUnits(const Order& order);
 // Computes the total of `order`. Fails if it is negative or too large.
 std::optional<Failure> SetTotal(Order& order);
 
+// Returns why an order is closed, which is "released", "expired" or "refunded", or an empty string
+// if it is not closed. `last` is the kind of the entry that left it in `state`.
+const char* GetClosedReason(OrderState state, Kind last);
+
 // Returns why `request` cannot change the order whose last entry is `last`, if it cannot. `late`
 // means that the request came after the end of the reservation.
 std::optional<Failure> CheckState(const LedgerEntry& last, const Request& request, bool late);

@@ -192,7 +192,8 @@ Task<Plan> Planner::PlanNewOrder(RetryContext& retry, LedgerEntry entry, const R
               .created = entry.at,
               .charges = request.charges.value_or(std::vector<Charge>()),
               .reference = request.reference,
-              .metadata = request.metadata.value_or(Metadata())};
+              .metadata = request.metadata.value_or(Metadata()),
+              .share_discount = request.share_discount};
   if (request.kind == Kind::kReserve) {
     order.expires = entry.at + (request.hold_seconds > 0 ? Seconds(request.hold_seconds)
                                                          : settings_.default_hold);

@@ -2,9 +2,11 @@ if(NOT HOLDFAST_TESTS)
   return()
 endif()
 holdfast_module(orders_sim
-  SOURCES invariant_checker.cc memory_store.cc restore_checker.cc simulation.cc workload.cc
+  SOURCES destination_actors.cc
+          invariant_checker.cc memory_store.cc money_checker.cc restore_checker.cc simulation.cc workload.cc
   DEPS base keyspace orders orders_store scheduler values
   LIBS fmt::fmt
-  TESTS carts_test.cc recovery_test.cc relay_test.cc scenario_test.cc stores_test.cc
+  TESTS carts_test.cc destinations_test.cc
+        item_removal_test.cc recovery_test.cc refunds_test.cc relay_test.cc scenario_test.cc stores_test.cc
   TEST_LABELS scenario)
 holdfast_program(holdfast-orders-sim SOURCES main.cc DEPS orders_sim scheduler)

@@ -1,6 +1,7 @@
 // Tests the operations on carts and counts one situation at a time, and their cost on DynamoDB.
 #include <gtest/gtest.h>
 
+#include "tools/orders_sim/money_checker.h"
 #include "tools/orders_sim/scenario_fixture.h"
 
 namespace holdfast::orders {
@@ -65,6 +66,23 @@ TEST_F(Carts, TwoRefundsOfTheLastUnitRace) {
     return std::nullopt;
   });
   EXPECT_EQ(Try(Ropes(Kind::kReturn, order, 2)), "EXCEEDS_ORDER");
+}
+
+TEST_F(Carts, AReturnSeesAnAmountThatIsRefundedWhileItIsPlanned) {
+  Receive(3);
+  Request request = RopeOrder(3);
+  request.charges = {{ChargeType::kDiscount, "", -100}};
+  request.share_discount = true;
+  const std::string order = Submit("cart", request).operation.id;
+  EXPECT_EQ(Try(Ropes(Kind::kReturn, order, 1)), "");
+  EXPECT_EQ(StoredOrder(order).refunded, 67);
+  Intercept<Transaction>(1, [&](const StoreRequest&) {
+    EXPECT_EQ(Try({.kind = Kind::kRefund, .order = order, .amount = 100}), "");
+    return std::nullopt;
+  });
+  const SubmitResult last = Submit("rest", Ropes(Kind::kReturn, order, 2));
+  EXPECT_EQ(GetPosting(*FromJson<LedgerEntry>(last.operation.entry), "receivable"), -33);
+  EXPECT_EQ(StoredOrder(order).refunded, 200);
 }
 
 TEST_F(Carts, APartialConfirmReleasesTheRest) {

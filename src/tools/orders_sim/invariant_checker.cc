@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "orders/core/destinations.h"
 #include "orders/core/json.h"
 #include "orders/core/records.h"
 
@@ -17,10 +18,7 @@ struct Implied {
 
 void AddImplied(const Order& order, Implied& implied) {
   const bool sold = order.state == OrderState::kSold;
-  const auto owe = [&](const char* account, std::int64_t amount) {
-    implied.accounts[account] -= sold ? amount : 0;
-    implied.accounts["receivable"] += sold ? amount : 0;
-  };
+  AddBalances(order, implied.accounts);
   for (const Line& line : order.lines) {
     std::int64_t unit = 0;
     for (const Allocation& part : line.shards) {
@@ -29,10 +27,6 @@ void AddImplied(const Order& order, Implied& implied) {
       unit += part.quantity;
       counts.sold += sold ? std::clamp<std::int64_t>(unit - line.refunded, 0, part.quantity) : 0;
     }
-    owe("sales", (line.quantity - line.refunded) * line.unit_price);
-  }
-  for (const Charge& charge : order.charges) {
-    owe(NameOf(charge.type), charge.amount - charge.refunded);
   }
 }
 
@@ -59,8 +53,15 @@ void InvariantChecker::Expect(bool holds, const char* rule, const std::string& d
 void InvariantChecker::OnWrite(const std::vector<Key>& keys) {
   bool counts = false;
   std::vector<std::string> new_entries;
+  // DestinationActors checks what becomes of an event once it is distributed.
+  const auto is_delivery = [](const Key& key) {
+    return key.table == Table::kEvents && !DestinationOf(key.id).empty();
+  };
+  if (!adopting_ && keys.size() > 1 && is_delivery(keys.back())) {
+    acknowledged_.insert(keys.front().id);
+  }
   for (const Key& key : keys) {
-    if (key.table == Table::kAudit || key.table == Table::kMovements) {
+    if (key.table == Table::kAudit || key.table == Table::kMovements || is_delivery(key)) {
       continue;
     }
     const Record after = home_->Peek(key);
@@ -152,6 +153,7 @@ void InvariantChecker::CheckRecord(const Key& key, const Record& before, const R
 void InvariantChecker::OnRequest(const KeyedRequest& keyed) {
   const std::string hash = HashOfKey(keyed.principal, keyed.key);
   begun_at_.emplace(hash, stock_.size() - 1);
+  money_.OnRequest(keyed.request);
   restores_.OnRequest(hash);
   if (keyed.request.kind == Kind::kCount) {
     counted_.emplace(hash, keyed.request.quantity);
@@ -257,6 +259,8 @@ void InvariantChecker::CheckLedgerEntry(const Record& before, const Record& afte
              !ParseSeal(home_->Peek(SealKey())).expiry_paused,
          "expiry waits for the operator", entry.operation);
   CheckRefunds(entry);
+  const char* broken = money_.OnEntry(entry);
+  Expect(broken == nullptr, broken, entry.operation);
   for (const StockChange& change : entry.changes) {
     by_ledger_[ShardKey(change.item, change.shard).id].Add(change.by);
   }
@@ -278,7 +282,8 @@ void InvariantChecker::CheckTotals() {
   for (const auto& [id, order] : orders_) {
     AddImplied(order, implied);
   }
-  for (const char* account : {"receivable", "sales", "shipping", "tax", "discount", "fee"}) {
+  for (const char* account : {"receivable", "sales", "shipping", "tax", "discount", "fee",
+                              kAllowanceAccount, kRestockingFeeAccount}) {
     Expect(accounts_[account] == implied.accounts[account], "the money adds up", account);
   }
   auto& stock = stock_.emplace_back();

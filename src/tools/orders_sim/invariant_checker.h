@@ -12,6 +12,7 @@
 #include "orders/core/operation_runner.h"
 #include "orders/core/records.h"
 #include "tools/orders_sim/memory_store.h"
+#include "tools/orders_sim/money_checker.h"
 #include "tools/orders_sim/restore_checker.h"
 
 namespace holdfast::orders {
@@ -66,6 +67,7 @@ class InvariantChecker {
   void CheckTotals();
 
   MemoryStore* home_;
+  MoneyChecker money_;
   std::map<Table, std::map<std::string, Record>> tables_;
   std::vector<std::pair<Key, Record>> history_;
   std::map<std::string, Counts> by_ledger_;  // By shard.

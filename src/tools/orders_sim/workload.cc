@@ -10,7 +10,7 @@ std::string Workload::AnyItem() {
 }
 
 void Workload::Remember(const Order& order) {
-  if (order.state != OrderState::kClosed) {
+  if (order.state != OrderState::kClosed || order.restocking_fee > 0) {
     orders_.push_back(order);
   }
 }
@@ -34,6 +34,7 @@ Request Workload::MakeRequest() {
                   .hold_seconds = env_.Between(1, 30)};
   if (env_.OneIn(2)) {
     request.charges = MakeCharges();
+    request.share_discount = refunds_vary_ && env_.OneIn(2);
   }
   if (env_.OneIn(8)) {
     request.metadata = Metadata{{"long enough to be compressed", std::string(256, 'x')}};
@@ -71,6 +72,11 @@ Request Workload::MakeStockRequest() {
 }
 
 Request Workload::MakeOrderChange(const Order& order) {
+  if (refunds_vary_ && order.state != OrderState::kHeld &&
+      (order.state == OrderState::kClosed || env_.OneIn(3))) {
+    const std::int64_t left = order.total - order.refunded;
+    return {.kind = Kind::kRefund, .order = order.id, .amount = env_.Between(1, left + 1)};
+  }
   constexpr std::array kOfHeld = {Kind::kConfirm, Kind::kConfirm, Kind::kRelease, Kind::kExtend,
                                   Kind::kChange};
   const bool sold = order.state == OrderState::kSold;
@@ -91,6 +97,10 @@ Request Workload::MakeOrderChange(const Order& order) {
     request.charges = {Charge{part.type, part.name, part.amount / env_.Between(1, 2)}};
   } else if ((request.kind == Kind::kChange || request.kind == Kind::kConfirm) && env_.OneIn(4)) {
     request.charges = MakeCharges();
+  }
+  if (refunds_vary_ && request.kind != Kind::kRelease && request.kind != Kind::kExtend) {
+    request.share_discount = env_.OneIn(2);
+    request.restocking_fee = sold && env_.OneIn(3) ? env_.Between(1, 60) : 0;
   }
   return request;
 }
