@@ -42,6 +42,7 @@ AREAS = (
          "console"),
     Area("the examples for other systems", r"examples/(redis|kubernetes|nginx|caddy|envoy|quota)/",
          "e2e.(guards_examples|kubernetes_apiserver|reverse_proxies|agent_envoy|quota_simulate)"),
+    Area("the sample stock files", r"examples/stock/", "e2e.orders_csv"),
     Area("the client libraries", r"clients/|examples/|scripts/(wire|generate_wire)",
          "e2e.conformance e2e.client_ e2e.deployed_faults e2e.examples e2e.openapi e2e.guards_shared", "clients"),
     Area("the C++ client", r"src/client/", "integration_library e2e.conformance_cpp e2e.(lock|terminal|library)$ "

@@ -128,6 +128,65 @@ TEST_F(Import, AResumedImportSendsWhatIsLeftDespiteRefusedRows) {
   EXPECT_EQ(import.rows()[2].state, RowProgress::kRefused);
 }
 
+TEST_F(Import, ABatchFinishesAPendingRowAsItWasSentAndCorrectsNothingMeanwhile) {
+  StockFileOptions options{.add = true, .batch = "PO-7"};
+  const std::string key = MakeBatchKey(options, "a", 1);
+  documents["/v1/operations?idempotency_key=" + key] =
+      R"({"state":"RECONCILING","request":{"kind":"receive","item":"a","quantity":5,"note":"x"}})";
+  const StockFile longer = *ParseStockFile("sku,qty\na,5\na,2\n", options);
+  StockImport resumed(longer, sender, 4);
+  ASSERT_TRUE(Finish(resumed.Check()).ok());
+  ASSERT_TRUE(Finish(resumed.Apply()).ok());
+  ASSERT_EQ(posts.size(), 2U);
+  EXPECT_EQ(posts[0].idempotency_key + posts[0].json, key + R"({"quantity":5,"note":"x"})");
+  EXPECT_EQ(posts[1].idempotency_key, MakeBatchKey(options, "a", 2));
+
+  options.correct = true;
+  const StockFile corrected = *ParseStockFile("sku,qty\na,6\n", options);
+  StockImport correction(corrected, sender, 4);
+  ASSERT_TRUE(Finish(correction.Check()).ok());
+  EXPECT_FALSE(correction.MayApply());
+}
+
+TEST_F(Import, TheKeysOfABatchNeverFollowOneThatWasRefused) {
+  const StockFileOptions options{.add = true, .batch = "PO-7"};
+  const StockFile twice = *ParseStockFile("sku,qty\na,5\na,2\n", options);
+  on_post = [](const AdminRequest& /*any*/) { return AdminResponse{422, InternalError("no")}; };
+  StockImport first(twice, sender, 4);
+  ASSERT_TRUE(Finish(first.Check()).ok());
+  ASSERT_TRUE(Finish(first.Apply()).ok());
+  EXPECT_EQ(posts.size(), 1U);
+  documents["/v1/operations?idempotency_key=" + posts[0].idempotency_key] =
+      R"({"state":"FAILED","request":{"kind":"receive","item":"a","quantity":5}})";
+  StockImport second(twice, sender, 4);
+  ASSERT_TRUE(Finish(second.Check()).ok());
+  EXPECT_EQ(second.Count(RowProgress::kRefused), 2U);
+}
+
+TEST_F(Import, ACountFollowsAnyNumberOfEarlierOnesOfItsBatch) {
+  const StockFileOptions options{.batch = "nightly"};
+  const StockFile count = *ParseStockFile("sku,qty,currency\na,5,EUR\n", options);
+  for (std::size_t number = 1; number <= 20; ++number) {
+    StockImport next(count, sender, 1);
+    ASSERT_TRUE(Finish(next.Check()).ok());
+    ASSERT_EQ(next.rows()[0].key, MakeBatchKey(options, "a", number));
+    documents["/v1/operations?idempotency_key=" + next.rows()[0].key] = R"({"state":"COMMITTED"})";
+  }
+}
+
+TEST_F(Import, ASaleAfterTheCheckIsSubtractedToo) {
+  const StockFile count = *ParseStockFile("sku,qty\na,9\n", {.as_of = WallTime()});
+  documents["/v1/items/a"] = kFiveReserved;
+  StockImport late(count, sender, 1);
+  ASSERT_TRUE(Finish(late.Check()).ok());
+  documents["/v1/ledger?item=a&since=1970-01-01T00:00:00.000Z&sort=newest&limit=200&page="] =
+      R"({"entries":[{"operation":"o","kind":"confirm","at":"2026-03-01T12:00:00.000Z","order":{},
+          "changes":[{"item":"a","shard":0,"reserved":-3,"available":1,"sold":2},
+                     {"item":"b","shard":0,"reserved":-1,"sold":1}]}]})";
+  ASSERT_TRUE(Finish(late.Apply()).ok());
+  EXPECT_EQ(posts[0].json, R"({"quantity":7,"metadata":{"file_quantity":"9"}})");
+}
+
 TEST_F(Import, RetriesAnOpenOutcomeWithTheSameKey) {
   const std::vector<AdminResponse> first = {{0, UnknownOutcomeError("lost")},
                                             Reply(202),
@@ -218,11 +277,11 @@ TEST_F(Export, WritesEachPageAsRowsOfItemsAndPostings) {
   for (const char* detail : {"stock,a,0,-3,0,3,0,10,,", "stock,b,0,-2,0,2,0,,,",
                              "posting,,,,,,,,receivable,33", "posting,,,,,,,,sales,-33"}) {
     expected += std::string("2026-03-01,2026-03-01T12:00:00.000Z,buy,") + detail +
-                R"(,EUR,,R1,,'=1,"{""k"":""v""}",,shop,op1,op1,0)" + "\r\n";
+                R"(,EUR,,R1,,'=1,"{""k"":""v""}",,shop,op1,op1,0,,2)" + "\r\n";
   }
   EXPECT_EQ(pieces[0].substr(pieces[0].find('\n') + 1), expected);
   EXPECT_EQ(pieces[1],
-            "2026-03-02,2026-03-02T00:00:00.000Z,future,none,,,,,,,,,,,,,,,,,,,op2,2\r\n");
+            "2026-03-02,2026-03-02T00:00:00.000Z,future,none,,,,,,,,,,,,,,,,,,,op2,2,,\r\n");
   EXPECT_EQ(summary->entries, 2U);
   EXPECT_EQ(summary->first_damaged, "d1");
 }

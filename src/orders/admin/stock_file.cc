@@ -1,126 +1,54 @@
-// The columns of a stock file, the checks of its rows, and its keys.
+// The checks of the rows of a stock file, and their keys.
 #include "orders/admin/stock_file.h"
 
 #include <algorithm>
-#include <tuple>
+#include <numeric>
 
 #include <absl/strings/ascii.h>
 #include <fmt/core.h>
 
 #include "common/base/check.h"
 #include "common/base/id.h"
-#include "common/base/text.h"
 #include "common/csv/cell.h"
 #include "common/csv/encoding.h"
-#include "common/csv/table.h"
+#include "orders/admin/stock_cells.h"
+#include "orders/admin/stock_shop_export.h"
 #include "orders/api/input.h"
+#include "orders/core/json.h"
 
 namespace holdfast::orders {
 namespace {
 
-// The positions in GetStockColumns().
-enum StockColumn : std::size_t {
-  kSkuCell,
-  kQuantityCell,
-  kCurrencyCell,
-  kShardsCell,
-  kNoteCell,
-  kReferenceCell
-};
-
-Result<std::vector<csv::Column>> GetStockColumns(const StockFileOptions& options) {
-  // "available" is not a name of the quantity, because a count includes the reserved units.
-  std::vector<csv::Column> columns = {
-      {{"sku", "item", "item code", "item number", "product code", "article"}, true},
-      {{"quantity", "qty", "count", "counted", "stock", "on hand", "units"}, true},
-      {{"currency"}},
-      {{"shards"}},
-      {{"note", "notes"}},
-      {{"reference"}}};
-  for (const auto& given : options.headers) {
-    const auto column = std::find_if(columns.begin(), columns.end(), [&](const csv::Column& one) {
-      return one.names.front() == given.first;
-    });
-    if (column == columns.end()) {
-      return InvalidArgument("column", "sku, quantity, currency, shards, note or reference",
-                             "there is no column " + Quoted(given.first));
-    }
-    *column = {{given.second}, true};
-  }
-  return columns;
-}
-
-Error CellError(const char* column, std::string_view cell, std::string_view what) {
-  return InvalidArgument(column, "", fmt::format("{} {} {}", column, csv::QuoteCell(cell), what));
-}
-
-// Refuses the names that the API would accept, but that a spreadsheet made by accident.
-Status CheckSkuCell(const std::string& sku) {
-  if (csv::IsSpreadsheetError(sku)) {
-    return CellError("sku", sku, "is a spreadsheet error: correct the cell, or delete the row");
-  }
-  if (csv::IsRoundedNumber(sku)) {
-    return CellError("sku", sku, "was rounded by a spreadsheet: format the column as text");
-  }
-  if (csv::IsSumLabel(sku)) {
-    return CellError("sku", sku, "looks like the sum of other rows: delete the row");
-  }
-  if (sku == "." || sku == "..") {
-    return CellError("sku", sku, "cannot be part of a URL");
-  }
-  return CheckName("sku", sku);
-}
-
-Result<std::int64_t> ParseNumberCell(const char* column, const std::string& cell, char decimal_mark,
-                                     std::int64_t min, std::int64_t max) {
-  Result<std::int64_t> number = csv::ParseWholeNumber(cell, decimal_mark);
-  if (!number.ok()) {
-    const char* hint =
-        number.error().field == "decimal" ? ", or pass --decimal point or --decimal comma" : "";
-    return CellError(
-        column, cell,
-        cell.empty() ? "is empty: write 0, or delete the row" : number.error().message + hint);
-  }
-  if (*number < min || *number > max) {
-    return CellError(column, cell, fmt::format("is not between {} and {}", min, max));
-  }
-  return number;
-}
-
-Result<StockRow> ParseStockRow(const csv::Row& from, char separator, char decimal_mark) {
+Result<StockRow> ParseStockRow(const csv::Row& from, NumberNotation notation) {
   const std::vector<std::string>& cells = from.cells;
   if (const Status named = CheckSkuCell(cells[kSkuCell]); !named.ok()) {
     return named.error();
   }
-  // Where the comma is the decimal separator, Excel puts semicolons between cells.
-  if (decimal_mark == 0 && separator == ',' && csv::HasGroups(cells[kQuantityCell], ',')) {
-    decimal_mark = '.';
-  }
   const Result<std::int64_t> quantity =
-      ParseNumberCell("quantity", cells[kQuantityCell], decimal_mark, 0, kQuantityMax);
+      ParseNumberCell("quantity", cells[kQuantityCell], notation, 0, kQuantityMax);
   const Result<std::int64_t> shards =
       cells[kShardsCell].empty() ? 0
-                                 : ParseNumberCell("shards", cells[kShardsCell], 0, 1, kShardsMax);
+                                 : ParseNumberCell("shards", cells[kShardsCell], {}, 1, kShardsMax);
   if (!quantity.ok() || !shards.ok()) {
     return quantity.ok() ? shards.error() : quantity.error();
   }
-  StockRow row{from.line, cells[kSkuCell], *quantity, absl::AsciiStrToUpper(cells[kCurrencyCell]),
-               *shards};
-  const auto make_body = [&](std::int64_t units) {
-    JsonOut body;
-    body("quantity", units).Maybe("currency", row.currency).Maybe("shards", row.shards);
-    return body.Maybe("note", cells[kNoteCell]).Maybe("reference", cells[kReferenceCell]).Take();
-  };
+  StockRow row{from.line,
+               cells[kSkuCell],
+               1,
+               absl::AsciiStrToUpper(cells[kCurrencyCell]),
+               *shards,
+               cells[kNoteCell],
+               cells[kReferenceCell]};
   // The service's own parser checks the other cells, which are the same for a count and a receipt.
-  if (const Result<Request> valid = ParseRequest(Kind::kReceive, row.sku, make_body(1));
+  if (const Result<Request> valid = ParseRequest(Kind::kReceive, row.sku, MakeStockBody(row));
       !valid.ok()) {
     return valid.error();
   }
-  row.body = make_body(row.quantity);
+  row.quantity = *quantity;
   return row;
 }
 
-// Rows are sent concurrently, so two rows of one item must not depend on their order.
+// The rows of one item must not depend on their order, because sorting a file keeps its keys.
 Status CheckRepeatedSku(const StockRow& first, const StockRow& again, bool add) {
   if (!add) {
     return CellError("sku", again.sku,
@@ -134,87 +62,251 @@ Status CheckRepeatedSku(const StockRow& first, const StockRow& again, bool add) 
 }
 
 // The keys depend only on the values, so they survive saving the file in another format or sorting
-// it. Changing this function would make a repeated import take effect twice.
-void AssignKeys(StockFile& file, const std::string& batch) {
-  std::vector<StockRow*> sorted;
-  for (StockRow& row : file.rows) {
-    sorted.push_back(&row);
+// it. Changing them would make a repeated import take effect twice.
+void AssignKeys(StockFile& file) {
+  std::vector<std::pair<std::string, std::string>> values;
+  for (const StockRow& row : file.rows) {
+    values.emplace_back(row.sku, MakeStockBody(row));
   }
-  std::stable_sort(sorted.begin(), sorted.end(), [](const StockRow* a, const StockRow* b) {
-    return std::tie(a->sku, a->body) < std::tie(b->sku, b->body);
-  });
-  std::string content = JsonOut()("add", file.add)("batch", batch).Take();
-  for (const StockRow* row : sorted) {
-    content += Quoted(row->sku) + row->body;
-  }
-  file.id = ToHex(Hash128(content));
+  std::vector<std::size_t> sorted(values.size());
+  std::iota(sorted.begin(), sorted.end(), 0);
+  std::stable_sort(sorted.begin(), sorted.end(),
+                   [&](std::size_t a, std::size_t b) { return values[a] < values[b]; });
+  file.id = MakeImportId(file.options.add, file.options.batch, std::move(values));
   for (std::size_t i = 0; i < sorted.size(); ++i) {
-    sorted[i]->key = fmt::format("import-{}-{}", file.id, i + 1);
+    file.rows[sorted[i]].key = MakeImportKey(file.id, i + 1);
   }
 }
 
-Status ReadStockRows(csv::Table& table, char decimal_mark, StockFile& file) {
+Status ReadStockRows(StockTable& source, StockFile& file) {
+  const NumberNotation notation{source.table.separator(), file.options.decimal_mark};
   std::map<std::string, std::size_t> first_rows;
-  for (auto next = table.Next(); !next.ok() || next->has_value(); next = table.Next()) {
-    if (file.rows.size() + file.problems.size() == kStockRowsMax) {
-      return InvalidArgument("file", fmt::format("{} rows", kStockRowsMax),
-                             "the file has too many rows: split it");
-    }
-    if (!next.ok()) {
-      file.problems.push_back(next.error().message);
-      continue;
-    }
-    Result<StockRow> row = ParseStockRow(**next, table.separator(), decimal_mark);
+  const auto add_row = [&](const csv::Row& from) -> Status {
+    Result<StockRow> row = ParseStockRow(from, notation);
     Status valid = row.ok() ? Status() : row.error();
     if (valid.ok()) {
       const auto [first, is_new] = first_rows.emplace(row->sku, file.rows.size());
-      valid = is_new ? Status() : CheckRepeatedSku(file.rows[first->second], *row, file.add);
+      valid =
+          is_new ? Status() : CheckRepeatedSku(file.rows[first->second], *row, file.options.add);
     }
-    if (valid.ok()) {
-      file.needs_format_2 = file.needs_format_2 || !(*next)->cells[kReferenceCell].empty();
-      file.rows.push_back(std::move(*row));
-    } else {
-      file.problems.push_back(fmt::format("line {}: {}", (*next)->line, valid.error().message));
+    if (!valid.ok()) {
+      return valid.error().WithContext(fmt::format("line {}", from.line));
     }
+    file.needs_format_2 = file.needs_format_2 || !row->reference.empty();
+    file.rows.push_back(std::move(*row));
+    return {};
+  };
+  if (source.layout == StockLayout::kPlain) {
+    return ForEachStockRow(source.table, file, add_row);
   }
-  if (file.rows.empty() && file.problems.empty()) {
-    return InvalidArgument("file", "at least one row", "the file has no rows below its header");
+  const Result<std::vector<csv::Row>> rows = ReadShopExport(source, file.options, file);
+  if (!rows.ok()) {
+    return rows.error();
+  }
+  for (const csv::Row& row : *rows) {
+    if (const Status added = add_row(row); !added.ok()) {
+      file.problems.push_back(added.error().message);
+    }
   }
   return {};
 }
 
+// Reads the rows in one layout, with their names as they are written.
+Result<StockFile> ReadInLayout(std::string_view text, StockLayout layout,
+                               const StockFileOptions& options) {
+  Result<StockTable> source = OpenStockTable(text, layout, options.headers);
+  if (!source.ok()) {
+    return source.error();
+  }
+  StockFile file;
+  file.options = options;
+  file.layout = layout;
+  file.needs_format_2 = !options.add;
+  if (layout == StockLayout::kPlain) {
+    file.ignored_columns = source->table.GetIgnoredNames();
+  }
+  if (const Status read = ReadStockRows(*source, file); !read.ok()) {
+    return read.error();
+  }
+  AssignKeys(file);
+  return file;
+}
+
+// Release 0.2.0 read every file as a plain one. Notes the keys under which it may have booked rows.
+void AddReleasedKeys(std::string_view text, StockFile& file) {
+  const Result<StockFile> released = ReadInLayout(text, StockLayout::kPlain, file.options);
+  const bool imported = released.ok() && released->problems.empty();
+  file.needs_as_of = !imported || released->id != file.id;
+  std::size_t same = 0;
+  for (std::size_t i = 0; imported && i < released->rows.size() && same < file.rows.size(); ++i) {
+    if (released->rows[i].line == file.rows[same].line) {
+      file.rows[same++].released_key = released->rows[i].key;
+    }
+  }
+}
+
+// A spreadsheet may drop the apostrophes, so the keys are made from the names without them.
+void UnescapeNames(StockFile& file) {
+  bool changed = false;
+  for (StockRow& row : file.rows) {
+    if (file.layout == StockLayout::kPlain) {
+      row.released_key = row.key;
+    }
+    if (std::string plain = UnescapeSku(row.sku, file.is_from_shopify()); plain != row.sku) {
+      row.escaped_sku = std::exchange(row.sku, std::move(plain));
+      changed = true;
+    }
+  }
+  if (changed) {
+    AssignKeys(file);
+  }
+  for (StockRow& row : file.rows) {
+    if (row.released_key == row.key) {
+      std::string().swap(row.released_key);
+    }
+  }
+}
+
+void WarnOfColumns(StockFile& file) {
+  const auto state =
+      std::find_if(file.ignored_columns.begin(), file.ignored_columns.end(), NamesStockState);
+  const bool chosen = file.options.headers.contains("quantity");
+  if (state != file.ignored_columns.end() && !chosen && !file.options.add) {
+    file.warnings.push_back(
+        fmt::format("the column {} is ignored: if the quantity includes units that may not be "
+                    "sold, choose another with --column quantity=NAME",
+                    csv::QuoteCell(*state)));
+  }
+  if (file.layout == StockLayout::kInventoryStates && chosen) {
+    file.warnings.emplace_back(
+        "--column replaces the available units: committed or unavailable units in that column are "
+        "put on sale");
+  }
+}
+
 // Adds the flag that solves the problem to an error of the CSV reader.
-Error WithFlagHint(Error error, const StockFileOptions& options) {
+Error WithFlagHint(Error error, const StockFileOptions& options, StockLayout layout) {
   if (error.field == "encoding" && options.encoding.empty()) {
     error.message += "; save it as CSV UTF-8, or name its encoding, as in --encoding windows-1252";
+  } else if (error.field == "header" && layout == StockLayout::kShopifyProducts) {
+    error.message +=
+        "; a Shopify store with several locations has its stock only in the "
+        "inventory export";
   } else if (error.field == "header") {
     error.message += "; rename the column, or give its name, as in --column quantity=Amount";
   }
   return error;
 }
 
+Result<StockFileOptions> NormalizeOptions(StockFileOptions options) {
+  if (options.correct && (!options.add || options.batch.empty())) {
+    return InvalidArgument("correct", "--add and --batch",
+                           "--correct needs --add, and the --batch of the delivery");
+  }
+  if (options.as_of.has_value() && options.add) {
+    return InvalidArgument("as-of", "a count", "--as-of cannot be combined with --add");
+  }
+  if (!options.currency.empty() && ParseCurrency(options.currency).empty()) {
+    return InvalidArgument("currency", "three letters", "--currency must be a code such as EUR");
+  }
+  options.currency = ParseCurrency(options.currency);
+  for (std::string& code : options.extra_currencies) {
+    absl::AsciiStrToUpper(&code);
+  }
+  return options;
+}
+
+Error NoRowsError(const StockFile& file) {
+  std::string reasons;
+  for (const auto& [reason, rows] : file.skipped) {
+    reasons += fmt::format("{}{} {}", reasons.empty() ? "" : ", ", rows.count, NameOf(reason));
+  }
+  return InvalidArgument("file", "at least one row",
+                         reasons.empty() ? "the file has no rows below its header"
+                                         : "no row has stock to import; skipped: " + reasons);
+}
+
 }  // namespace
 
+void StockFile::Skip(SkipReason reason, std::size_t line) {
+  ++skipped.try_emplace(reason, SkippedRows{0, line}).first->second.count;
+}
+
 Result<StockFile> ParseStockFile(std::string_view bytes, const StockFileOptions& options) {
-  const Result<std::vector<csv::Column>> columns = GetStockColumns(options);
+  const Result<StockFileOptions> valid = NormalizeOptions(options);
   const Result<std::string> text =
-      columns.ok() ? csv::DecodeText(bytes, options.encoding) : columns.error();
-  Result<csv::Table> table = text.ok() ? csv::Table::Open(*text, *columns) : text.error();
-  if (!table.ok()) {
-    return WithFlagHint(table.error(), options);
+      valid.ok() ? csv::DecodeText(bytes, options.encoding) : valid.error();
+  if (!text.ok()) {
+    return WithFlagHint(text.error(), options, StockLayout::kPlain);
   }
-  StockFile file;
-  file.add = options.add;
-  file.needs_format_2 = !options.add;
-  for (const std::string& code : options.extra_currencies) {
-    file.extra_currencies.push_back(absl::AsciiStrToUpper(code));
+  const StockLayout layout =
+      options.layout.has_value() ? *options.layout : DetectStockLayout(*text, options.headers);
+  if (layout == StockLayout::kPlain && !options.locations.empty()) {
+    return InvalidArgument("location", "an inventory export",
+                           "--location needs an inventory export, and this is a plain file");
   }
-  file.ignored_columns = table->GetIgnoredNames();
-  if (const Status read = ReadStockRows(*table, options.decimal_mark, file); !read.ok()) {
-    return read.error();
+  Result<StockFile> file = ReadInLayout(*text, layout, *valid);
+  if (!file.ok()) {
+    return WithFlagHint(file.error(), options, layout);
   }
-  AssignKeys(file, options.batch);
+  if (file->rows.empty() && file->problems.empty()) {
+    return NoRowsError(*file);
+  }
+  if (layout != StockLayout::kPlain) {
+    AddReleasedKeys(*text, *file);
+  }
+  UnescapeNames(*file);
+  WarnOfColumns(*file);
   return file;
+}
+
+Status ForEachStockRow(csv::Table& table, StockFile& file,
+                       const std::function<Status(csv::Row)>& visit) {
+  std::size_t rows = 0;
+  for (auto next = table.Next(); !next.ok() || next->has_value(); next = table.Next()) {
+    if (++rows > kStockRowsMax) {
+      return InvalidArgument("file", fmt::format("{} rows", kStockRowsMax),
+                             "the file has too many rows: split it");
+    }
+    if (const Status read = next.ok() ? visit(std::move(**next)) : next.error(); !read.ok()) {
+      file.problems.push_back(read.error().message);
+    }
+  }
+  return {};
+}
+
+std::string MakeStockBody(const StockRow& row, const Metadata& metadata) {
+  JsonOut body;
+  body("quantity", row.quantity).Maybe("currency", row.currency).Maybe("shards", row.shards);
+  body.Maybe("note", row.note).Maybe("reference", row.reference);
+  return body.Maybe("metadata", metadata).Take();
+}
+
+std::string MakeImportId(bool add, const std::string& batch,
+                         std::vector<std::pair<std::string, std::string>> rows) {
+  std::sort(rows.begin(), rows.end());
+  std::string content = JsonOut()("add", add)("batch", batch).Take();
+  for (const auto& [sku, body] : rows) {
+    content += Quoted(sku) + body;
+  }
+  return ToHex(Hash128(content));
+}
+
+std::string MakeImportKey(const std::string& id, std::size_t number) {
+  return fmt::format("import-{}-{}", id, number);
+}
+
+std::string MakeBatchKey(const StockFileOptions& options, const std::string& sku,
+                         std::size_t number) {
+  HF_CHECK(!options.batch.empty() && number > 0, "the operations of a named batch are numbered");
+  const std::string name = JsonOut()("add", options.add)("batch", options.batch)("sku", sku).Take();
+  return fmt::format("batch-{}-{}", ToHex(Hash128(name)), number);
+}
+
+std::string DescribeLines(const std::vector<std::size_t>& lines) {
+  HF_CHECK(!lines.empty(), "there is a line to describe");
+  return lines.size() == 1 ? fmt::format("line {}", lines.front())
+                           : fmt::format("line {} and {} more", lines.front(), lines.size() - 1);
 }
 
 }  // namespace holdfast::orders

@@ -2,14 +2,21 @@
 // docs/guides/stock-csv.md describes the file.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
+#include "common/base/time.h"
+#include "common/csv/table.h"
 #include "holdfast/result.h"
+#include "orders/admin/stock_layout.h"
 #include "orders/core/model.h"
 
 namespace holdfast::orders {
@@ -20,14 +27,26 @@ inline constexpr std::size_t kStockRowsMax = 1'000'000;
 struct StockFileOptions {
   // If true, the quantities were delivered. Otherwise they were counted.
   bool add = false;
-  // Another name gives the same rows other keys.
+  // The name of the count or the delivery. One name books each row once.
   std::string batch = {};
+  // Whether to book the difference where the delivery has booked another quantity of an item.
+  bool correct = false;
+  // The time after which the counts do not reflect the service's sales. kEndOfTime means that they
+  // reflect all of them.
+  std::optional<WallTime> as_of = {};
   // The code page of a file that is not in Unicode.
   std::string encoding = {};
   // The decimal separator, or zero if it is not known.
   char decimal_mark = 0;
-  // The file's own header for some of the columns.
-  std::map<std::string, std::string> headers = {};
+  // The file's layout, if it is not to be recognized by its header.
+  std::optional<StockLayout> layout = {};
+  StockHeaders headers = {};
+  // The locations whose units may be sold, or "all".
+  std::vector<std::string> locations = {};
+  // Whether to import the products that the shop does not offer.
+  bool include_unpublished = false;
+  // The currency of the new items whose rows have none.
+  std::string currency = {};
   // The currencies outside of ISO 4217 that the service accepts.
   std::vector<std::string> extra_currencies = {};
 };
@@ -39,28 +58,92 @@ struct StockRow {
   // These are empty or zero if the row does not give them.
   std::string currency = {};
   std::int64_t shards = 0;
-  // The JSON body and the idempotency key of the row's request.
-  std::string body = {};
+  std::string note = {};
+  std::string reference = {};
+  // The name as it is written, if an apostrophe was removed from it.
+  std::string escaped_sku = {};
+  // The idempotency key that follows from the values of the whole file.
   std::string key = {};
+  // The key that release 0.2.0 gave this line, if it could import the file and read other values.
+  std::string released_key = {};
+};
+
+// Why a row of the file becomes no operation.
+enum class SkipReason {
+  kNoSku,
+  kUnpublished,
+  kRepeated,
+  kNotTracked,
+  kStockOfParent,
+  kParent,
+  kNotStocked,
+  kOtherLocation,
+  kSummed,
+  kNoItem,
+  kAddsNothing
+};
+constexpr auto NamesOf(SkipReason /*any*/) {
+  return std::array{"no_sku",          "unpublished", "repeated_sku", "not_tracked",
+                    "stock_of_parent", "parent",      "not_stocked",  "other_location",
+                    "summed",          "no_item",     "adds_nothing"};
+}
+
+struct SkippedRows {
+  std::size_t count = 0;
+  std::size_t first_line = 0;
 };
 
 struct StockFile {
-  // These two are as in the options.
-  bool add = false;
-  std::vector<std::string> extra_currencies;
+  // Counts a line that has no StockRow.
+  void Skip(SkipReason reason, std::size_t line);
+  bool is_from_shopify() const {
+    return layout != StockLayout::kPlain && layout != StockLayout::kWooCommerce;
+  }
+
+  // The currencies of these options are in upper case.
+  StockFileOptions options;
+  StockLayout layout = StockLayout::kPlain;
   // Whether the rows are counts or have references, which tables of format 1 cannot store.
   bool needs_format_2 = false;
-  // A digest of the values of all rows, which every key contains.
+  // Whether a count of an item with sales needs the option `as_of`. That is so for the export of a
+  // shop, unless release 0.2.0 imported the same values from it.
+  bool needs_as_of = false;
+  // A digest of the values of all rows, which the key of each row contains.
   std::string id;
   // The valid rows, in the order of the file.
   std::vector<StockRow> rows;
+  std::map<SkipReason, SkippedRows> skipped;
   // One sentence for each invalid row, which begins with its line. A file that has any must not be
   // imported.
   std::vector<std::string> problems;
+  // These sentences do not prevent the import.
+  std::vector<std::string> warnings;
+  // This is empty for the export of a shop, most of whose columns are not about stock.
   std::vector<std::string> ignored_columns;
 };
 
-// Fails if the bytes are not a table with the required columns and at least one row.
+// Fails if the bytes are not a table with the required columns and at least one row with stock.
 Result<StockFile> ParseStockFile(std::string_view bytes, const StockFileOptions& options);
+
+// Calls `visit` for each row of the table. Its errors, and the rows that cannot be split into
+// cells, become problems of `file`. Fails if there are too many rows.
+Status ForEachStockRow(csv::Table& table, StockFile& file,
+                       const std::function<Status(csv::Row)>& visit);
+
+// Returns the JSON body of a request for the row, with `metadata` unless that is empty.
+std::string MakeStockBody(const StockRow& row, const Metadata& metadata = {});
+
+// Returns the digest of a file that has these rows, each as its name and its body, in any order.
+std::string MakeImportId(bool add, const std::string& batch,
+                         std::vector<std::pair<std::string, std::string>> rows);
+// Returns the key of a file's row. The rows are sorted by name and body, and numbered from 1.
+std::string MakeImportKey(const std::string& id, std::size_t number);
+// Returns the key of the operation with that number among those of a named batch on one item. The
+// numbers begin at 1 and have no gaps, so the keys reveal what the batch has booked.
+std::string MakeBatchKey(const StockFileOptions& options, const std::string& sku,
+                         std::size_t number);
+
+// Returns a text such as "line 4" or "line 4 and 2 more". There must be a line.
+std::string DescribeLines(const std::vector<std::size_t>& lines);
 
 }  // namespace holdfast::orders

@@ -14,7 +14,7 @@ std::string FirstResult(const std::string& text, const StockFileOptions& options
   if (!file.ok()) {
     return file.error().message;
   }
-  return file->problems.empty() ? file->rows.front().body : file->problems.front();
+  return file->problems.empty() ? MakeStockBody(file->rows.front()) : file->problems.front();
 }
 
 std::set<std::string> KeysOf(const std::string& text, const StockFileOptions& options = {}) {
@@ -77,6 +77,24 @@ TEST(StockFile, KeysDependOnValuesModeAndBatchOnly) {
   }
   // An import that one release began must be resumed by the next.
   EXPECT_EQ(*keys.begin(), "a import-5e0d7beaeb325349d64c462e6515abd4-1");
+  EXPECT_EQ(MakeBatchKey({.add = true, .batch = "PO-7"}, "a", 2),
+            "batch-b6ac07f227e8424f3b411c161d91ff61-2");
+  EXPECT_EQ(KeysOf(text, {.currency = "EUR"}), keys);
+}
+
+TEST(StockFile, AnApostropheIsRemovedOnlyBeforeANumberOrAFormula) {
+  EXPECT_EQ(KeysOf("sku,qty\n'007,1\n'=a,'2\n"), KeysOf("sku,qty\n007,1\n=a,2\n"));
+  for (const std::string name : {"'90s-shirt", "'", "'Tis", "''7"}) {
+    EXPECT_EQ(ParseStockFile("sku,qty\n" + name + ",1\n", {})->rows[0].sku, name);
+  }
+}
+
+TEST(StockFile, RefusesOptionsThatWouldHaveNoEffect) {
+  const std::string text = "sku,qty\na,1\n";
+  EXPECT_TRUE(FirstResult(text, {.add = true, .correct = true}).starts_with("--correct needs"));
+  EXPECT_TRUE(FirstResult(text, {.add = true, .as_of = kEndOfTime}).starts_with("--as-of cannot"));
+  EXPECT_TRUE(FirstResult(text, {.locations = {"all"}}).starts_with("--location needs"));
+  EXPECT_TRUE(FirstResult(text, {.currency = "euro"}).starts_with("--currency must"));
 }
 
 }  // namespace

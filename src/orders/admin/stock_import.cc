@@ -2,131 +2,229 @@
 #include "orders/admin/stock_import.h"
 
 #include <algorithm>
+#include <cstdint>
 
 #include <fmt/core.h>
 
+#include "common/base/check.h"
 #include "common/fetch/fetch.h"
+#include "orders/admin/stock_earlier_files.h"
 #include "orders/core/json.h"
-#include "orders/core/new_item.h"
 #include "orders/core/seal.h"
 
 namespace holdfast::orders {
 namespace {
 
-struct EarlierOperation {
-  State state = State::kPending;
-  Failure failure;
-  static void Fields(auto& self, auto& io) {
-    io("state", self.state).Maybe("failure", self.failure);
-  }
-};
-
-// Release 98848d7 does not report the format of its tables.
-struct TableFormat {
-  std::int64_t format = 1;
-  static void Fields(auto& self, auto& io) { io.Maybe("format", self.format); }
-};
-
-struct ItemDocument {
-  ItemStock stock;
-  std::vector<Verbatim> shards;
-  static void Fields(auto& self, auto& io) {
-    io("available", self.stock.available)("reserved", self.stock.reserved)("shards", self.shards);
-    io.Maybe("currency", self.stock.currency);
-  }
-};
-
-// Reads a document that need not exist.
-template <typename T>
-Task<Result<std::optional<T>>> ReadIfFound(RetryingSender& sender, std::string target) {
-  AdminRequest request{.target = std::move(target)};
-  const AdminResponse response = co_await sender.Send(std::move(request));
-  const Result<T> found = response.body.ok() ? FromJson<T>(*response.body) : response.body.error();
-  if (found.ok()) {
-    co_return std::optional<T>(*found);
-  }
-  // A field means that the path is unknown, and not the record.
-  if (found.error().code == ErrorCode::kNotFound && found.error().field != "path") {
-    co_return std::optional<T>();
-  }
-  co_return found.error();
-}
-
-// Returns why the service would refuse the row, or an empty string.
-std::string PredictRefusal(const StockFile& file, const StockRow& row,
-                           const std::optional<ItemStock>& item) {
-  const bool add = file.add;
-  const std::string sku = Quoted(row.sku);
-  if (!row.currency.empty() && row.currency != item.value_or(ItemStock()).currency &&
-      !CheckNewCurrency(row.currency, file.extra_currencies).ok()) {
-    return fmt::format("currency {} is not in ISO 4217: correct it, or pass --allow-currency",
-                       row.currency);
-  }
-  if (const Status named = item.has_value() ? Status() : CheckNewItemName(row.sku); !named.ok()) {
-    return named.error().message;
-  }
-  if (!item.has_value()) {
-    return add || !row.currency.empty()
-               ? ""
-               : fmt::format(
-                     "there is no item {}: correct the name, or give a currency to create it", sku);
-  }
-  if (add && !row.currency.empty() && row.currency != item->currency) {
-    return fmt::format("{} is sold in {}, not in {}", sku,
-                       item->currency.empty() ? "any currency" : item->currency, row.currency);
-  }
-  if (row.shards > 0 && row.shards < item->shards) {
-    return fmt::format("{} has {} shards, and their number only grows", sku, item->shards);
-  }
-  if (!add && row.quantity < item->reserved) {
-    return fmt::format("{} of {} counted, but {} are reserved", row.quantity, sku, item->reserved);
-  }
-  return "";
-}
-
 // Returns whether a failed response is about one row. Any other would be the same for all rows.
 bool IsAboutRow(const AdminResponse& response) {
   const std::string& field = response.body.error().field;
   return response.status == 422 ||
-         (response.status == 400 && (field == "sku" || field == "currency" || field == "shards"));
+         (response.status == 400 &&
+          (field == "sku" || field == "currency" || field == "shards" || field == "quantity"));
+}
+
+AdminRequest MakeRowRequest(bool add, StockRow row, const RowProgress& progress) {
+  Metadata metadata;
+  if (!add && progress.quantity != row.quantity) {
+    metadata[kFileQuantityKey] = std::to_string(row.quantity);
+  }
+  const bool takes_back = progress.quantity < 0;
+  row.quantity = progress.quantity;
+  row.currency = takes_back ? "" : progress.currency;
+  row.shards = takes_back ? 0 : row.shards;
+  const char* route = !add ? "counts" : takes_back ? "adjustments" : "receipts";
+  return {"POST", fmt::format("/v1/items/{}/{}", fetch::PercentEncode(progress.sku), route),
+          progress.pending_body.empty() ? MakeStockBody(row, metadata) : progress.pending_body,
+          progress.key};
 }
 
 }  // namespace
 
 StockImport::StockImport(const StockFile& file, RetryingSender& sender, std::size_t concurrency)
-    : file_(file), sender_(sender), concurrency_(concurrency), rows_(file.rows.size()) {
-  HF_CHECK(file.problems.empty(), "only a valid file is imported");
-  HF_CHECK(concurrency > 0, "an import makes progress");
+    : file_(file),
+      client_(sender, concurrency),
+      rows_(file.rows.size()),
+      keys_(file.options.batch.empty() ? KeyKind::kOfFile : KeyKind::kOfBatch),
+      warnings_(file.warnings) {
+  HF_CHECK(file.problems.empty() && !file.rows.empty(), "only a valid file is imported");
 }
 
 Task<Status> StockImport::Check() {
   if (file_.needs_format_2) {
-    const auto service = co_await ReadIfFound<TableFormat>(sender_, "/v1/status");
-    if (!service.ok()) {
-      co_return service.error();
+    const Result<std::int64_t> format = co_await client_.ReadFormat();
+    if (!format.ok()) {
+      co_return format.error();
     }
-    if (service->value_or(TableFormat()).format < 2) {
-      co_return NeedsUpgrade("file",
-                             file_.add ? "the column reference" : "an import without --add");
+    if (*format < 2) {
+      co_return NeedsUpgrade(
+          "file", file_.options.add ? "the column reference" : "an import without --add");
     }
   }
-  co_return co_await RunOnRows(RowProgress::kUnchecked, &StockImport::CheckRow);
+  const StockClient::Step read_row = [this](std::size_t row) { return ReadRow(row); };
+  Status status = co_await client_.ForEach(rows_.size(), read_row);
+  if (status.ok()) {
+    for (std::size_t row = 0; row < rows_.size(); ++row) {
+      items_[rows_[row].sku].rows.push_back(row);
+    }
+    status = co_await ForEachItem(&StockImport::ReadItem);
+  }
+  EarlierFileSearch search(file_, items_, client_);
+  if (status.ok() && file_.options.add && !resumed_) {
+    status = co_await search.Run();
+  }
+  if (!status.ok()) {
+    co_return status;
+  }
+  for (const auto& [sku, item] : items_) {
+    PlanItem(file_, item, keys_, rows_);
+  }
+  HF_CHECK(Count(RowProgress::kUnchecked) == 0, "a check that succeeds has decided every row");
+  // A batch that has booked rows before is no copy of another delivery.
+  if (!search.warning().empty() && Count(RowProgress::kImportedBefore) == 0 && MayApply()) {
+    warnings_.push_back(search.warning());
+  }
+  WarnOfRows();
+  co_return Status();
+}
+
+// Chooses the name of the row's item, and looks for an operation under the keys of this file.
+Task<Status> StockImport::ReadRow(std::size_t row) {
+  const StockRow& from = file_.rows[row];
+  RowProgress& progress = rows_[row];
+  progress.sku = from.sku;
+  if (!from.escaped_sku.empty()) {
+    const auto escaped = co_await client_.ReadItem(from.escaped_sku);
+    if (!escaped.ok()) {
+      co_return escaped.error();
+    }
+    progress.sku = escaped->has_value() ? from.escaped_sku : from.sku;
+  }
+  for (const KeyKind kind : {KeyKind::kOfFile, KeyKind::kOfRelease}) {
+    const std::string& key = kind == KeyKind::kOfFile ? from.key : from.released_key;
+    if (key.empty() || progress.state != RowProgress::kUnchecked) {
+      continue;
+    }
+    const auto earlier = co_await client_.ReadByKey(key);
+    if (!earlier.ok()) {
+      co_return earlier.error();
+    }
+    if (earlier->has_value()) {
+      AdoptBooking((*earlier)->ToBooking(key), progress);
+      resumed_ = resumed_ || progress.state != RowProgress::kRefused;
+      keys_ = kind;
+    }
+  }
+  ++reads_;
+  co_return Status();
+}
+
+Task<Status> StockImport::ReadItem(const std::string& sku, ItemHistory& item) {
+  const auto stock = co_await client_.ReadItem(sku);
+  if (!stock.ok()) {
+    co_return stock.error();
+  }
+  item.stock = *stock;
+  if (SubtractsSales() && item.stock.has_value()) {
+    const WallTime since = file_.options.as_of.value_or(kEndOfTime);
+    const Result<std::int64_t> gone = co_await client_.ReadUnitsGone(sku, since);
+    if (!gone.ok()) {
+      co_return gone.error();
+    }
+    item.units_gone = *gone;
+  }
+  Status status;
+  if (!file_.options.batch.empty()) {
+    status = co_await client_.ReadBatch(file_.options, sku, item);
+  }
+  reads_ += item.rows.size();
+  co_return status;
+}
+
+// The items are begun in the order of the file.
+Task<Status> StockImport::ForEachItem(Task<Status> (StockImport::*step)(const std::string&,
+                                                                        ItemHistory&)) {
+  std::vector<std::pair<const std::string, ItemHistory>*> ordered;
+  for (auto& item : items_) {
+    ordered.push_back(&item);
+  }
+  std::sort(ordered.begin(), ordered.end(), [](const auto* a, const auto* b) {
+    return a->second.rows.front() < b->second.rows.front();
+  });
+  const StockClient::Step run = [&](std::size_t i) {
+    return (this->*step)(ordered[i]->first, ordered[i]->second);
+  };
+  co_return co_await client_.ForEach(ordered.size(), run);
+}
+
+void StockImport::WarnOfRows() {
+  std::vector<std::size_t> escaped;
+  std::vector<std::size_t> sold;
+  std::vector<std::size_t> removed;
+  std::vector<std::size_t> created;
+  std::int64_t gained = 0;
+  for (std::size_t i = 0; i < rows_.size(); ++i) {
+    const RowProgress& row = rows_[i];
+    const ItemStock item = row.item.value_or(ItemStock());
+    if (row.state == RowProgress::kReady && row.sku != file_.rows[i].sku) {
+      escaped.push_back(file_.rows[i].line);
+    }
+    if (row.state == RowProgress::kReady && !row.item.has_value() && row.quantity > 0) {
+      created.push_back(file_.rows[i].line);
+    }
+    if (row.state == RowProgress::kImportedBefore && !row.item.has_value()) {
+      removed.push_back(file_.rows[i].line);
+    }
+    if (row.state == RowProgress::kReady && !file_.options.add && item.sold > 0 &&
+        row.quantity > 0) {
+      sold.push_back(file_.rows[i].line);
+      gained += std::max<std::int64_t>(0, row.quantity - item.on_hand());
+    }
+  }
+  if (!sold.empty() && !file_.options.as_of.has_value()) {
+    warnings_.push_back(fmt::format(
+        "a count must leave out units that are sold but not yet shipped, or they are sold again; "
+        "this one {} items with sales ({})",
+        gained > 0 ? fmt::format("adds {} to the stock of", gained) : "includes",
+        DescribeLines(sold)));
+  }
+  const bool is_inventory = file_.layout == StockLayout::kInventoryStates ||
+                            file_.layout == StockLayout::kShopifyLocations;
+  if (is_inventory && !created.empty()) {
+    warnings_.push_back(
+        fmt::format("an inventory export does not mark drafts or archived products, so check that "
+                    "the new items are for sale ({})",
+                    DescribeLines(created)));
+  }
+  if (!removed.empty()) {
+    warnings_.push_back(
+        fmt::format("a row was imported before, but its item was removed or has another name ({}): "
+                    "to create it, import that row under a new --batch",
+                    DescribeLines(removed)));
+  }
+  if (!escaped.empty()) {
+    warnings_.push_back(
+        fmt::format("an item exists with the apostrophe in its name, and keeps being used ({})",
+                    DescribeLines(escaped)));
+  }
+}
+
+Question StockImport::GetQuestion() const {
+  Question question = Question::kNone;
+  for (const RowProgress& row : rows_) {
+    question = std::max(question, row.question);
+  }
+  return question;
 }
 
 bool StockImport::MayApply() const {
-  return Count(RowProgress::kUnchecked) == 0 && (resumed_ || Count(RowProgress::kRefused) == 0);
+  return Count(RowProgress::kUnchecked) == 0 && GetQuestion() <= Question::kCurrency &&
+         (resumed_ || Count(RowProgress::kRefused) == 0);
 }
 
 Task<Status> StockImport::Apply() {
   HF_CHECK(MayApply(), "nothing is sent before all rows are checked");
-  return RunOnRows(RowProgress::kReady, &StockImport::SendRow);
-}
-
-void StockImport::Stop(Error why) {
-  if (status_.ok()) {
-    status_ = std::move(why);
-  }
-  sender_.StopRetrying();
+  const Status status = co_await ForEachItem(&StockImport::SendItem);
+  co_return Count(RowProgress::kReady) == 0 ? Status() : status;
 }
 
 std::size_t StockImport::Count(RowProgress::State state) const {
@@ -134,72 +232,47 @@ std::size_t StockImport::Count(RowProgress::State state) const {
       rows_.begin(), rows_.end(), [&](const RowProgress& row) { return row.state == state; }));
 }
 
-Task<Status> StockImport::RunOnRows(RowProgress::State state, Step step) {
-  std::size_t next = 0;
-  std::vector<Task<>> workers;
-  while (workers.size() < concurrency_) {
-    workers.push_back(RunWorker(state, step, next));
-  }
-  co_await All(workers);
-  HF_CHECK(!status_.ok() || Count(state) == 0, "a pass that succeeds has decided every row");
-  co_return Count(state) == 0 ? Status() : status_;
+bool StockImport::SubtractsSales() const {
+  return file_.options.as_of.value_or(kEndOfTime) < kEndOfTime;
 }
 
-Task<> StockImport::RunWorker(RowProgress::State state, Step step, std::size_t& next) {
-  while (status_.ok() && next < rows_.size()) {
-    const std::size_t i = next++;
-    if (rows_[i].state == state) {
-      const Status done = co_await (this->*step)(file_.rows[i], rows_[i]);
-      if (!done.ok()) {
-        Stop(done.error());
-      }
+// The rows of an item are sent one by one, so that the numbers of its batch keys have no gaps.
+Task<Status> StockImport::SendItem(const std::string& /*sku*/, ItemHistory& item) {
+  bool refused = false;
+  for (const std::size_t row : item.rows) {
+    RowProgress& progress = rows_[row];
+    if (progress.state != RowProgress::kReady) {
+      continue;
     }
+    if (refused && keys_ == KeyKind::kOfBatch) {
+      progress.state = RowProgress::kRefused;
+      progress.problem = "an earlier row of the same item was refused";
+      continue;
+    }
+    Status status = client_.status();
+    if (status.ok()) {
+      status = co_await SendRow(file_.rows[row], progress);
+    }
+    if (!status.ok()) {
+      co_return status;
+    }
+    refused = progress.state == RowProgress::kRefused;
   }
-  co_return Done();
-}
-
-Task<Status> StockImport::CheckRow(const StockRow& row, RowProgress& progress) {
-  if (file_.add && row.quantity == 0) {
-    progress.state = RowProgress::kSkipped;
-    co_return Status();
-  }
-  const std::string operation_path = "/v1/operations?idempotency_key=" + row.key;
-  const auto earlier = co_await ReadIfFound<EarlierOperation>(sender_, operation_path);
-  if (!earlier.ok()) {
-    co_return earlier.error();
-  }
-  if (earlier->has_value() && (*earlier)->state == State::kFailed) {
-    progress.state = RowProgress::kRefused;
-    progress.problem = "an earlier run was refused, so this file cannot set the row again: " +
-                       (*earlier)->failure.detail;
-    co_return Status();
-  }
-  resumed_ = resumed_ || earlier->has_value();
-  if (earlier->has_value() && (*earlier)->state == State::kCommitted) {
-    progress.state = RowProgress::kImportedBefore;
-    co_return Status();
-  }
-  const std::string item_path = "/v1/items/" + fetch::PercentEncode(row.sku);
-  const auto item = co_await ReadIfFound<ItemDocument>(sender_, item_path);
-  if (!item.ok()) {
-    co_return item.error();
-  }
-  if (item->has_value()) {
-    progress.item = (*item)->stock;
-    progress.item->shards = std::ssize((*item)->shards);
-  }
-  // A pending operation may still commit, so only the service can say what becomes of it.
-  progress.problem = earlier->has_value() ? "" : PredictRefusal(file_, row, progress.item);
-  progress.state = progress.problem.empty() ? RowProgress::kReady : RowProgress::kRefused;
   co_return Status();
 }
 
 Task<Status> StockImport::SendRow(const StockRow& row, RowProgress& progress) {
-  AdminRequest request{"POST",
-                       fmt::format("/v1/items/{}/{}", fetch::PercentEncode(row.sku),
-                                   file_.add ? "receipts" : "counts"),
-                       row.body, row.key};
-  const AdminResponse response = co_await sender_.Send(std::move(request));
+  // The check of a large file takes a while, during which the service keeps selling.
+  if (SubtractsSales() && progress.item.has_value() && progress.pending_body.empty()) {
+    const WallTime since = file_.options.as_of.value_or(kEndOfTime);
+    const Result<std::int64_t> gone = co_await client_.ReadUnitsGone(progress.sku, since);
+    if (!gone.ok()) {
+      co_return gone.error();
+    }
+    progress.quantity = std::max<std::int64_t>(0, row.quantity - *gone);
+  }
+  AdminRequest request = MakeRowRequest(file_.options.add, row, progress);
+  const AdminResponse response = co_await client_.Send(std::move(request));
   if (response.body.ok()) {
     progress.state = RowProgress::kImported;
   } else if (IsAboutRow(response)) {

@@ -1,12 +1,15 @@
 """`holdfast-orders import` and `export`, against a running service and on a store that they open themselves."""
 
 import csv
+import hashlib
 import http.server
 import io
 import json
+import os
 import signal
 import subprocess
 import threading
+import urllib.parse
 
 from lib import harness
 from lib import orders
@@ -60,6 +63,25 @@ class CsvCase(orders.TestCase):
 
     def load(self, text, *flags, encoding="utf-8", code=0):
         return self.tool("import", self.save(text, encoding), *self.where, *flags, code=code)
+
+    def load_text(self, text, *flags):
+        """Returns the lines that a person sees."""
+        done = subprocess.run([orders.program(), "import", self.save(text), *self.where, *flags], text=True,
+                              env=self.environment(), stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              timeout=harness.DEADLINE, check=False)
+        return [line for line in done.stdout.splitlines() if "ing: " not in line or "warning: " in line]
+
+    def deliver_as_released(self, rows, batch="", sent=None):
+        """Books the first `sent` of the rows, each a name and a body, under the keys of release 0.2.0."""
+        def compact(value):
+            return json.dumps(value, separators=(",", ":"))
+        ordered = sorted(rows, key=lambda row: (row[0], compact(row[1])))
+        content = compact({"add": True, "batch": batch}) + "".join(compact(sku) + compact(to) for sku, to in ordered)
+        digest = hashlib.sha256(content.encode()).hexdigest()[:32]
+        for sku, body in rows[:sent]:
+            if body["quantity"]:
+                self.shop.post(f"/v1/items/{urllib.parse.quote(sku)}/receipts", body,
+                               key=f"import-{digest}-{ordered.index((sku, body)) + 1}")
 
     def stock(self):
         return {item["item"]: item["available"] for item in self.shop.get("/v1/items?limit=1000").json["items"]}
@@ -123,6 +145,137 @@ class Deliveries(CsvCase):
                          [(number, f"größe-{number}") for number in range(1, 602)])
 
 
+class Batches(CsvCase):
+    def deliver(self, rows, *flags, code=0):
+        return self.load("sku,quantity\n" + rows, "--add", "--batch", "PO-7", *flags, code=code)
+
+    def check_corrections(self):
+        self.deliver("rope,30\nhook,1\nrope,5\n")
+        refused = self.deliver("nail,2\nhook,10\nrope,5\nrope,30\n", code=75)
+        self.assertIn("--correct", refused["error"]["message"])
+        self.assertEqual(refused["problems"],
+                         [{"message": 'line 3: this batch has booked 1 of "hook", but the file has 10'}])
+        self.assertEqual(self.stock(), {"rope": 35, "hook": 1})
+        for imported in (2, 0):
+            self.assertEqual(self.deliver("nail,2\nhook,10\nrope,5\nrope,30\n", "--correct")["imported"], imported)
+            self.assertEqual(self.stock(), {"rope": 35, "hook": 10, "nail": 2})
+        self.deliver("nail,2\nnail,2\n")
+        self.deliver("rope,30\nhook,0\n", "--correct")
+        self.assertEqual(self.stock(), {"rope": 30, "hook": 0, "nail": 4})
+        self.shop.post("/v1/orders", orders.order("rope", 29))
+        self.assertIn("only 1 are available", self.deliver("rope,3\n", "--correct", code=75)["problems"][0]["message"])
+
+    def test_an_edited_delivery_books_only_what_has_changed(self):
+        self.check_corrections()
+
+    def test_the_same_on_dynamodb(self):
+        self.shop = self.service("serve", *self.tables()[1])
+        self.where = ("--server", self.shop.url)
+        self.check_corrections()
+
+    def test_a_corrected_count_leaves_the_other_items_alone(self):
+        self.load("sku,quantity\nrope,10\nhook,1\n", "--batch", "June", "--currency", "EUR")
+        self.shop.post("/v1/orders", orders.order("rope", 3))
+        self.assertEqual(self.load("sku,quantity\nhook,11\nrope,10\n", "--batch", "June")["imported_before"], 1)
+        self.assertEqual(self.stock(), {"rope": 7, "hook": 11})
+
+    def test_a_batch_of_the_release_is_recognized_in_an_edited_file(self):
+        self.shop.post("/v1/items/gone/receipts", {"quantity": 1, "currency": "EUR"})
+        self.deliver_as_released([("rope", {"quantity": 30, "currency": "EUR", "shards": 2, "note": "wet"}),
+                                  ("hook", {"quantity": 1}), ("gone", {"quantity": 4, "currency": "EUR"})], "PO-7")
+        self.deliver_as_released([("rope", {"quantity": 100})], "PO-8")
+        self.deliver("hook,10\nrope,30\n", code=75)
+        for _ in range(2):
+            self.deliver("hook,10\nrope,30\nnail,2\n", "--correct")
+            self.assertEqual(self.stock(), {"rope": 130, "hook": 10, "gone": 5, "nail": 2})
+
+    def test_an_interrupted_batch_of_the_release_is_recognized_by_the_rest_of_the_file(self):
+        self.deliver_as_released([(sku, {"quantity": 1}) for sku in ("rope", "hook", "nail")], "PO-7", sent=2)
+        self.deliver("rope,1\nhook,2\nnail,1\n", "--correct")
+        self.assertEqual(self.stock(), {"rope": 1, "hook": 2, "nail": 1})
+
+    def test_an_edited_delivery_without_a_name_is_booked_with_a_warning(self):
+        self.assertEqual(self.load("sku,quantity\nrope,30\nhook,1\n", "--add")["warnings"], [])
+        warning, = self.load("sku,quantity\nrope,30\nhook,10\n", "--add", "--dry-run")["warnings"]
+        self.assertIn("1 of these rows were also in the delivery of", warning["message"])
+
+    def test_a_removed_item_is_not_taken_for_imported(self):
+        self.deliver("rope,30\n")
+        self.tool("remove", "rope", *self.where)
+        self.assertIn("was removed", self.deliver("rope,30\n")["warnings"][0]["message"])
+
+
+class Apostrophes(CsvCase):
+    def test_a_number_loses_its_apostrophe_unless_an_item_has_it(self):
+        self.shop.post("/v1/items/'7002/receipts", {"quantity": 1})
+        report = self.load("sku,quantity\n'7001,5\n'7002,5\n'90s-shirt,5\n", "--add")
+        self.assertIn("keeps being used (line 3)", report["warnings"][0]["message"])
+        self.assertEqual(self.stock(), {"7001": 5, "'7002": 6, "'90s-shirt": 5})
+
+    def test_an_import_that_the_release_began_books_nothing_twice(self):
+        for batch in ("", "PO-7"):
+            self.deliver_as_released([(sku, {"quantity": 5}) for sku in ("rope", "'7001", "'7002")], batch, sent=2)
+            for imported in (1, 0):
+                report = self.load("sku,quantity\nrope,5\n'7001,5\n'7002,5\n", "--add", "--batch", batch)
+                self.assertEqual(report["imported"], imported)
+        self.assertEqual(self.stock(), {"rope": 10, "'7001": 10, "7002": 10})
+
+
+def sample(name):
+    with open(os.path.join(orders.REPOSITORY, "examples", "stock", name + ".csv"), encoding="utf-8") as file:
+        return file.read()
+
+
+class ShopExports(CsvCase):
+    def test_each_sample_imports_also_as_a_spreadsheet_saves_it(self):
+        stock = {"rope-60": 12, "rope-70": 0, "4160": 1200}
+        for name, flags, expected, skipped in (
+                ("shopify-products", (), stock, {"no_sku": 1, "unpublished": 2, "not_tracked": 1, "no_item": 1}),
+                ("shopify-products-new-headers", (), stock, {"unpublished": 2, "no_item": 1}),
+                ("shopify-inventory-all-states", ("--location", "Warehouse"), stock, {"other_location": 3}),
+                ("shopify-inventory-available", ("--location", "all"), stock | {"rope-60": 14, "rope-70": 3}, {}),
+                ("woocommerce-products", (), stock | {"chalk": 8},
+                 {"parent": 1, "stock_of_parent": 1, "not_tracked": 1, "unpublished": 2, "no_item": 1})):
+            with self.subTest(name):
+                flags += ("--currency", "EUR", "--batch", name)
+                report = self.load(sample(name), *flags)
+                self.assertEqual(self.stock(), expected)
+                self.assertEqual({row["reason"]: row["rows"] for row in report["skipped_rows"]}, skipped)
+                self.assertEqual(report["rows"], report["imported"] + report["skipped"])
+                header, *rows = csv.reader(io.StringIO(sample(name).lstrip("\ufeff").replace("'", "")))
+                saved = io.StringIO()
+                csv.writer(saved, delimiter=";").writerows([["Stock in June"], header, *reversed(rows)])
+                again = self.load(saved.getvalue(), *flags, encoding="utf-16")
+                self.assertEqual((again["import"], again["imported"]), (report["import"], 0))
+
+    def test_the_first_line_says_what_to_do_or_what_was_done(self):
+        self.assertIn("--location", self.load_text(sample("shopify-inventory-available"))[0])
+        self.assertIn("--currency EUR", self.load_text(sample("woocommerce-products"))[0])
+        lines = self.load_text("sku,quantity,price,color,size\nrope,1,2,red,S\n", "--currency", "eur")
+        self.assertEqual(lines[0].split(), ["imported", "1"])
+        self.assertEqual([line for line in lines if "column" in line],
+                         ['holdfast-orders: ignored the column "price" and 2 more'])
+
+    def test_the_currency_of_an_existing_item_stays(self):
+        self.shop.post("/v1/items/rope/receipts", {"quantity": 1, "currency": "CHF"})
+        self.load("sku,quantity\nrope,5\nhook,5\n", "--currency", "EUR")
+        self.assertEqual([self.shop.get("/v1/items/" + sku).json["currency"] for sku in ("rope", "hook")],
+                         ["CHF", "EUR"])
+
+    def test_an_export_does_not_sell_again_what_was_sold_or_reserved_since(self):
+        text = sample("shopify-products")
+        self.load(text, "--currency", "EUR")
+        exported = self.shop.post("/v1/orders", orders.order("rope-60", 3)).json["at"]
+        self.shop.post("/v1/reservations", orders.order("rope-60", 2))
+        self.assertIn("--as-of", self.load(text, "--batch", "again", code=75)["error"]["message"])
+        self.load(text, "--batch", "again", "--as-of", "2200-01-01", code=64)
+        self.assertEqual(self.load(text, "--batch", "again", "--as-of", exported)["subtracted"], 3)
+        self.assertEqual(self.stock()["rope-60"], 7)
+        self.assertEqual(self.load(text, "--batch", "again")["imported"], 0)
+        self.load(text, "--batch", "later", "--as-of", "now")
+        self.assertEqual(self.stock()["rope-60"], 10)
+
+
 class Counts(CsvCase):
     def setUp(self):
         super().setUp()
@@ -142,6 +295,11 @@ class Counts(CsvCase):
         self.assertEqual(self.load(text)["imported_before"], 2)
         self.assertEqual([(row["kind"], row["available"], row["reference"]) for row in self.rows("--item", "rope")],
                          [("receive", "10", ""), ("reserve", "-3", ""), ("count", "-2", "R-1"), ("buy", "-1", "")])
+
+    def test_a_count_of_an_item_with_sales_repeats_the_rule_for_unshipped_units(self):
+        self.assertEqual(self.load("sku,quantity\nrope,12\n", "--dry-run")["warnings"], [])
+        self.shop.post("/v1/orders", orders.order("rope", 4))
+        self.assertRegex(self.load_text("sku,quantity\nrope,10\n")[0], "warning: .*not yet shipped.*adds 4 ")
 
     def test_a_count_below_the_reserved_units_can_be_repeated_once_they_are_released(self):
         held = self.shop.post("/v1/reservations", orders.order("rope", 4)).json["operation"]

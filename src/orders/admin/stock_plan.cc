@@ -1,0 +1,233 @@
+// Matches the rows of an item with its earlier bookings, and predicts the service's refusals.
+#include "orders/admin/stock_plan.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include <fmt/core.h>
+
+#include "common/base/check.h"
+#include "orders/core/json.h"
+#include "orders/core/new_item.h"
+
+namespace holdfast::orders {
+namespace {
+
+void RefuseRow(RowProgress& progress, std::string problem, Question question = Question::kNone) {
+  progress.state = RowProgress::kRefused;
+  progress.problem = std::move(problem);
+  progress.question = question;
+}
+
+// Returns why the service would refuse the request for the row, or an empty string.
+std::string PredictRefusal(const StockFileOptions& options, const StockRow& row,
+                           const RowProgress& request) {
+  const std::optional<ItemStock>& item = request.item;
+  const std::string sku = Quoted(request.sku);
+  const std::string& currency = request.currency;
+  if (request.quantity < 0) {
+    const std::int64_t available = item.value_or(ItemStock()).available;
+    return available >= -request.quantity
+               ? ""
+               : fmt::format("the correction takes back {} of {}, but only {} are available",
+                             -request.quantity, sku, available);
+  }
+  if (!currency.empty() && currency != item.value_or(ItemStock()).currency &&
+      !CheckNewCurrency(currency, options.extra_currencies).ok()) {
+    return fmt::format("currency {} is not in ISO 4217: correct it, or pass --allow-currency",
+                       currency);
+  }
+  if (!item.has_value()) {
+    const Status named = CheckNewItemName(request.sku);
+    return named.ok() ? "" : named.error().message;
+  }
+  if (options.add && !currency.empty() && currency != item->currency) {
+    return fmt::format("{} is sold in {}, not in {}", sku,
+                       item->currency.empty() ? "any currency" : item->currency, currency);
+  }
+  if (row.shards > 0 && row.shards < item->shards) {
+    return fmt::format("{} has {} shards, and their number only grows", sku, item->shards);
+  }
+  if (!options.add && request.quantity < item->reserved) {
+    return fmt::format("{} of {} counted, but {} are reserved", request.quantity, sku,
+                       item->reserved);
+  }
+  return "";
+}
+
+class ItemPlanner {
+ public:
+  ItemPlanner(const StockFile& file, const ItemHistory& item, KeyKind keys,
+              std::vector<RowProgress>& progress)
+      : file_(file), item_(item), keys_(keys), progress_(progress), batch_keys_(item.batch_keys) {
+    for (const std::size_t row : item.rows) {
+      progress[row].item = item.stock;
+      if (progress[row].state == RowProgress::kUnchecked) {
+        open_.push_back(row);
+      }
+    }
+  }
+
+  void PlanCount();
+  void PlanDelivery();
+
+ private:
+  const Booking* FindBooking(State state) const;
+  void PlanCorrection(std::int64_t difference);
+  void PlanRequest(std::size_t row, std::int64_t quantity, KeyKind keys);
+
+  const StockFile& file_;
+  const ItemHistory& item_;
+  const KeyKind keys_;
+  std::vector<RowProgress>& progress_;
+  std::size_t batch_keys_;
+  // The rows for which nothing was sent under the keys of this file.
+  std::vector<std::size_t> open_;
+};
+
+const Booking* ItemPlanner::FindBooking(State state) const {
+  const auto found = std::find_if(item_.bookings.begin(), item_.bookings.end(),
+                                  [&](const Booking& one) { return one.state == state; });
+  return found == item_.bookings.end() ? nullptr : &*found;
+}
+
+void ItemPlanner::PlanRequest(std::size_t row, std::int64_t quantity, KeyKind keys) {
+  const StockRow& from = file_.rows[row];
+  const StockFileOptions& options = file_.options;
+  RowProgress& progress = progress_[row];
+  // A failed operation is deleted in time. A later key would then follow a gap, and be overlooked.
+  if (const Booking* failed = FindBooking(State::kFailed); failed != nullptr) {
+    AdoptBooking(*failed, progress);
+    return;
+  }
+  progress.quantity = quantity;
+  progress.currency =
+      from.currency.empty() && !item_.stock.has_value() ? options.currency : from.currency;
+  if (std::string problem = PredictRefusal(options, from, progress); !problem.empty()) {
+    RefuseRow(progress, std::move(problem));
+  } else if (!options.add && !item_.stock.has_value() && progress.currency.empty()) {
+    RefuseRow(progress,
+              fmt::format("there is no item {}: correct the name, or give a currency to create it",
+                          Quoted(progress.sku)),
+              Question::kCurrency);
+  } else {
+    progress.state = RowProgress::kReady;
+    progress.key = keys == KeyKind::kOfBatch ? MakeBatchKey(options, progress.sku, ++batch_keys_)
+                   : keys == KeyKind::kOfRelease && !from.released_key.empty() ? from.released_key
+                                                                               : from.key;
+  }
+}
+
+void ItemPlanner::PlanCount() {
+  const ItemStock stock = item_.stock.value_or(ItemStock());
+  const Booking* last = item_.bookings.empty() ? nullptr : &item_.bookings.back();
+  for (const std::size_t row : open_) {
+    const StockRow& from = file_.rows[row];
+    RowProgress& progress = progress_[row];
+    const bool is_defined = item_.stock.has_value() && from.shards <= stock.shards &&
+                            (from.currency.empty() || from.currency == stock.currency);
+    if (row != item_.rows.front()) {
+      RefuseRow(progress, fmt::format("{} is also counted in line {}: keep one row",
+                                      Quoted(progress.sku), file_.rows[item_.rows.front()].line));
+    } else if (last != nullptr && last->quantity == from.quantity &&
+               (is_defined || last->state != State::kCommitted)) {
+      AdoptBooking(*last, progress);
+    } else if (FindBooking(State::kPending) != nullptr) {
+      RefuseRow(progress, "an earlier count of this batch is still pending: try again later");
+    } else if (file_.needs_as_of && !file_.options.as_of.has_value() && stock.sold > 0 &&
+               from.quantity > 0) {
+      RefuseRow(progress,
+                fmt::format("{} of {} were sold here, and the export may still include them",
+                            stock.sold, Quoted(progress.sku)),
+                Question::kSales);
+    } else {
+      PlanRequest(row, std::max<std::int64_t>(0, from.quantity - item_.units_gone), keys_);
+    }
+  }
+}
+
+void ItemPlanner::PlanCorrection(std::int64_t difference) {
+  HF_CHECK(difference != 0, "the batch has booked another quantity");
+  const std::size_t row = open_.empty() ? item_.rows.front() : open_.front();
+  std::int64_t wanted = 0;
+  for (const std::size_t one : item_.rows) {
+    wanted += file_.rows[one].quantity;
+  }
+  if (!file_.options.correct) {
+    RefuseRow(progress_[row],
+              fmt::format("this batch has booked {} of {}, but the file has {}",
+                          wanted - difference, Quoted(progress_[row].sku), wanted),
+              Question::kCorrection);
+  } else if (FindBooking(State::kPending) != nullptr) {
+    RefuseRow(progress_[row], "an earlier row of this batch is still pending: try again later");
+  } else {
+    PlanRequest(row, difference, KeyKind::kOfBatch);
+  }
+}
+
+void ItemPlanner::PlanDelivery() {
+  std::multimap<std::int64_t, const Booking*> unmatched;
+  std::int64_t difference = 0;
+  for (const Booking& booking : item_.bookings) {
+    if (booking.state != State::kFailed) {
+      unmatched.emplace(booking.quantity, &booking);
+      difference -= booking.quantity;
+    }
+  }
+  std::vector<std::size_t> added;
+  for (const std::size_t row : open_) {
+    const std::int64_t quantity = file_.rows[row].quantity;
+    difference += quantity;
+    progress_[row].state = quantity == 0 ? RowProgress::kSkipped : RowProgress::kImportedBefore;
+    if (const auto same = unmatched.find(quantity); same != unmatched.end()) {
+      AdoptBooking(*same->second, progress_[row]);
+      unmatched.erase(same);
+    } else if (quantity > 0) {
+      added.push_back(row);
+    }
+  }
+  if (unmatched.empty()) {
+    for (const std::size_t row : added) {
+      PlanRequest(row, file_.rows[row].quantity, keys_);
+    }
+  } else if (difference != 0) {
+    PlanCorrection(difference);
+  } else if (const Booking* pending = FindBooking(State::kPending); pending != nullptr) {
+    AdoptBooking(*pending, progress_[item_.rows.front()]);
+  }
+}
+
+}  // namespace
+
+void AdoptBooking(const Booking& booking, RowProgress& progress) {
+  if (booking.state == State::kFailed) {
+    RefuseRow(progress,
+              "an earlier run was refused, so this row needs another --batch: " + booking.failure);
+  } else if (booking.state == State::kCommitted) {
+    progress.state = RowProgress::kImportedBefore;
+  } else {
+    // A pending operation may still commit, so only the service can say what becomes of it.
+    progress.state = RowProgress::kReady;
+    progress.sku = booking.sku;
+    progress.key = booking.key;
+    progress.quantity = booking.quantity;
+    progress.pending_body = booking.body;
+  }
+}
+
+void PlanItem(const StockFile& file, const ItemHistory& item, KeyKind keys,
+              std::vector<RowProgress>& progress) {
+  HF_CHECK(!item.rows.empty() && progress.size() == file.rows.size(), "the item has rows");
+  ItemPlanner planner(file, item, keys, progress);
+  file.options.add ? planner.PlanDelivery() : planner.PlanCount();
+  if (!item.other_caller.empty()) {
+    RowProgress& first = progress[item.rows.front()];
+    RefuseRow(first,
+              fmt::format("{} has booked {} in a batch of this name", Quoted(item.other_caller),
+                          Quoted(first.sku)),
+              Question::kOtherCaller);
+  }
+}
+
+}  // namespace holdfast::orders
