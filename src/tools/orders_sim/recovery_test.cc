@@ -60,6 +60,99 @@ TEST_F(Recovery, APaidReservationWaitsForTheOperator) {
   EXPECT_EQ(Reconcile().at(0).id, unpaid);
 }
 
+TEST_F(Recovery, OnlyTheReservationsOfTheBackupArePaused) {
+  Receive(300);
+  std::string old;
+  for (int i = 0; i < 250; ++i) {
+    old = Submit(std::to_string(i), RopeOrder(1, Kind::kReserve)).operation.id;
+  }
+  Restore(store.Dump());
+  service->Spawn(service->reconciler().RunForever(service->schedule()));
+  const std::string fresh = Submit("new", RopeOrder(1, Kind::kReserve)).operation.id;
+  for (const std::string& order : {old, old, fresh}) {
+    EXPECT_EQ(Try({.kind = Kind::kExtend, .hold_seconds = 1000, .order = order}), "");
+  }
+  env.Advance(Seconds(1002));
+  EXPECT_EQ(Rope().reserved, 250);
+  EXPECT_EQ(Try({.kind = Kind::kConfirm, .order = fresh}), "EXPIRED");
+  EXPECT_EQ(Try({.kind = Kind::kConfirm, .order = old}), "");
+}
+
+// The operation is pending in the backup, and its caller is then told that it failed.
+class RefusedAfterBackup : public Recovery {
+ public:
+  void SetUp() override {
+    id = MakePendingOperation().id;
+    const MemoryStore::Contents backup = store.Dump();
+    const Decision fail{Action::kFail, id, "sold out"};
+    ASSERT_TRUE(env.Run(service->reconciler().Resolve(fail, "me")).ok());
+    ASSERT_EQ(Submit("a", RopeOrder()).operation.state, State::kFailed);
+    Restore(backup);
+    const SealDecision resume{.by = "me"};
+    ASSERT_TRUE(env.Run(CarryOutSealDecision(service->store(), service->audit(), resume)).ok());
+  }
+
+  std::string id;
+};
+
+TEST_F(RefusedAfterBackup, ItIsNeitherResumedNorGivenUp) {
+  for (const Duration pause : {Seconds(20), Seconds(4000)}) {
+    env.Advance(pause);
+    EXPECT_TRUE(Reconcile().empty());
+  }
+  EXPECT_EQ(Stored(id).state, State::kPending);
+  EXPECT_EQ(ReadBacklog().restored, 1);
+  EXPECT_EQ(ReadBacklog().attention, 1);
+}
+
+TEST_F(RefusedAfterBackup, ItsCallerMayRepeatItButIsPromisedNothing) {
+  RespondWith<Transaction>(1000, {StoreStatus::kUnknown});
+  EXPECT_EQ(Submit("a", RopeOrder()).code, Code::kUnknown);
+  interceptor = nullptr;
+  env.Advance(Seconds(20));
+  EXPECT_TRUE(Reconcile().empty());
+  EXPECT_EQ(Submit("a", RopeOrder()).operation.state, State::kCommitted);
+  EXPECT_EQ(ReadBacklog().restored, 0);
+}
+
+TEST_F(RefusedAfterBackup, AnOperatorMayResumeIt) {
+  checker.OnResume(OperationKey(id).id);
+  const Decision resume{Action::kResume, id, "the customer has paid"};
+  EXPECT_EQ(env.Run(service->reconciler().Resolve(resume, "me"))->state, State::kCommitted);
+}
+
+TEST_F(RefusedAfterBackup, ItIsListedEvenIfAnEarlierReleaseHasMadeTheRecovery) {
+  Record record = store.Peek(OperationKey(id));
+  record.Set(kLane, values::String("0"));
+  store.Poke(OperationKey(id), record);
+  env.Advance(Seconds(20));
+  EXPECT_EQ(Reconcile().at(0).action, Action::kMarkForReview);
+  EXPECT_TRUE(Stored(id).restored);
+}
+
+TEST_F(Recovery, AnOperationFromAfterARestoreIsFinishedAsUsual) {
+  Restore(store.Dump());
+  MakePendingOperation();
+  env.Advance(Seconds(20));
+  EXPECT_EQ(Reconcile().at(0).state, State::kCommitted);
+}
+
+TEST_F(Recovery, AMirrorTakesARemovalAndANewItemInEitherOrder) {
+  Request receipt = five_ropes;
+  receipt.currency = "EUR";
+  const Event created = Commit("a", receipt);
+  const Event removed = Commit("b", {.kind = Kind::kRemove, .item = "rope"});
+  const Event again = Commit("c", five_ropes);
+  for (const Event& event : {created, again, removed}) {
+    EXPECT_EQ(Mirrored(event), "applied");
+  }
+  EXPECT_EQ(removed.schema_version, 3);
+  EXPECT_EQ(ParseSeal(mirror_store.Peek(SealKey())).format, 3);
+  EXPECT_EQ(ToJson(ParseItem("rope", mirror_store.Peek(ShardKey("rope", 0)))),
+            R"({"name":"rope","shards":1,"revision":2})");
+  checker.ExpectCopy(mirror_store, "the mirror has the new item");
+}
+
 TEST_F(Recovery, AnEpochIsNewEvenIfTheClockIsBehind) {
   const WallTime now(Millis(1000));
   EXPECT_EQ(BeginEpoch({}, now, 0).epoch, 1000);
