@@ -8,6 +8,7 @@
 #include <poll.h>
 #include <spawn.h>
 #include <sys/wait.h>
+#include <sysexits.h>
 #include <unistd.h>
 
 #include "common/base/environment.h"
@@ -49,10 +50,13 @@ Result<std::string> RunCommand(const std::string& command, std::size_t bytes_max
   const FileDescriptor read_end(ends[0]);
   const FileDescriptor write_end(ends[1]);
   const pid_t child = Spawn(command, write_end.get());
+  if (child == 0) {
+    return UnavailableError("cannot start the command");
+  }
   const auto deadline = std::chrono::steady_clock::now() + time_max;
   std::string text;
   int status = -1;
-  bool ended = child == 0;
+  bool ended = false;
   while (text.size() <= bytes_max && !stop.stop_requested() &&
          std::chrono::steady_clock::now() < deadline) {
     ended = ended || waitpid(child, &status, WNOHANG) != 0;
@@ -71,10 +75,17 @@ Result<std::string> RunCommand(const std::string& command, std::size_t bytes_max
     waitpid(child, nullptr, 0);
   }
   if (text.size() > bytes_max) {
-    return UnavailableError("the command prints more than " + std::to_string(bytes_max) + " bytes");
+    return UnauthenticatedError("the command prints more than " + std::to_string(bytes_max) +
+                                " bytes");
+  }
+  if (!ended) {
+    return UnavailableError("the command did not exit in time");
   }
   if (status != 0) {
-    return UnavailableError(ended ? "the command failed" : "the command did not exit in time");
+    const bool is_transient = !WIFEXITED(status) || WEXITSTATUS(status) == EX_UNAVAILABLE ||
+                              WEXITSTATUS(status) == EX_TEMPFAIL;
+    return MakeError(is_transient ? ErrorCode::kUnavailable : ErrorCode::kUnauthenticated,
+                     "the command failed");
   }
   return text;
 }

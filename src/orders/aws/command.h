@@ -11,7 +11,9 @@
 namespace holdfast::aws {
 
 // Runs `command` through the shell and returns its standard output. The process is killed if it
-// prints more than `bytes_max`, runs longer than `time_max`, or `stop` is requested.
+// prints more than `bytes_max`, runs longer than `time_max`, or `stop` is requested. The error is
+// kUnavailable if another run may succeed: the command could not be started, did not exit by
+// itself, or exited with EX_UNAVAILABLE or EX_TEMPFAIL.
 Result<std::string> RunCommand(const std::string& command, std::size_t bytes_max, Duration time_max,
                                const std::stop_token& stop);
 

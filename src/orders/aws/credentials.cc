@@ -11,8 +11,9 @@
 
 namespace holdfast::aws {
 
-Error NoCredentialsError(const std::string& message) {
-  return UnauthenticatedError("no credentials for AWS: " + message);
+Error NoCredentialsError(const std::string& message, bool is_transient) {
+  return MakeError(is_transient ? ErrorCode::kUnavailable : ErrorCode::kUnauthenticated,
+                   "no credentials for AWS: " + message);
 }
 
 std::optional<std::chrono::system_clock::time_point> ParseExpiration(const std::string& text) {
@@ -55,7 +56,8 @@ Result<Credentials> ValidateCredentials(Credentials credentials, const std::stri
 Result<Credentials> ParseDocument(const Result<std::string>& text, const char* token_name,
                                   const std::string& source) {
   if (!text.ok()) {
-    return NoCredentialsError(source + ": " + text.error().message);
+    return NoCredentialsError(source + ": " + text.error().message,
+                              text.error().code == ErrorCode::kUnavailable);
   }
   const Result<json::Json> json = json::ParseJson(*text);
   const auto* object = json.ok() ? json->As<json::JsonObject>() : nullptr;

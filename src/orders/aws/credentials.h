@@ -22,8 +22,9 @@ struct Credentials {
   std::string source = {};
 };
 
-// Returns the kUnauthenticated error with which every source fails.
-Error NoCredentialsError(const std::string& message);
+// Returns the error with which every source fails. It is kUnavailable if the failure may pass by
+// itself, so that a service manager starts the program again, and otherwise kUnauthenticated.
+Error NoCredentialsError(const std::string& message, bool is_transient = false);
 
 // Parses a time in the forms of ISO 8601 or of HTTP. A time without a zone is in UTC.
 std::optional<std::chrono::system_clock::time_point> ParseExpiration(const std::string& text);
@@ -32,7 +33,8 @@ std::optional<std::chrono::system_clock::time_point> ParseExpiration(const std::
 Result<Credentials> ValidateCredentials(Credentials credentials, const std::string& expiration);
 
 // Parses the JSON document that a credential process, a container or an instance returns, or
-// reports why there is none. `token_name` is the member that has the session token.
+// reports why there is none. Only an error of `text` that is kUnavailable counts as transient.
+// `token_name` is the member that has the session token.
 Result<Credentials> ParseDocument(const Result<std::string>& text, const char* token_name,
                                   const std::string& source);
 

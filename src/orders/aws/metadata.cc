@@ -28,7 +28,8 @@ Result<std::string> FetchMetadata(const char* method, const std::string& url,
                         .direct = true},
                        policy, stop);
   if (response.status != 200) {
-    return UnavailableError(DescribeFailure(response));
+    return MakeError(IsTransient(response) ? ErrorCode::kUnavailable : ErrorCode::kUnauthenticated,
+                     DescribeFailure(response));
   }
   return std::move(response.body);
 }

@@ -37,7 +37,8 @@ Result<Credentials> LoadUnexpired(const Source& source, const std::stop_token& s
     return NoCredentialsError(
         fmt::format("the credentials from {} expired at {}", source.name,
                     absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::FromChrono(*found->expires),
-                                     absl::UTCTimeZone())));
+                                     absl::UTCTimeZone())),
+        source.is_service);
   }
   HF_CHECK(!found.ok() || found->source == source.name, "credentials name their source");
   return found;

@@ -13,8 +13,8 @@
 
 namespace holdfast::aws {
 
-// Loads the first credentials, and blocks meanwhile. It logs their source. A kUnauthenticated error
-// names the source that has failed.
+// Loads the first credentials, and blocks meanwhile. It logs their source. An error names the
+// source that has failed, and is kUnavailable if a later call may succeed.
 Result<Credentials> FindCredentials(const SearchOptions& search);
 
 // When the next refresh is due, counted from the end of the last one.

@@ -13,7 +13,8 @@
 namespace holdfast::aws {
 
 bool IsTransient(const fetch::Response& response) {
-  return response.status == 0 || response.status == 429 || response.status >= 500;
+  return response.status == 0 || response.status == 408 || response.status == 429 ||
+         response.status >= 500;
 }
 
 std::optional<Duration> GetRetryDelay(const RetryPolicy& policy, const fetch::Response& response,

@@ -20,7 +20,7 @@ struct RetryPolicy {
   std::function<bool(const fetch::Response&)> is_retryable;
 };
 
-// Returns whether there was no response, or one with the status 429 or 5xx.
+// Returns whether there was no response, or one with the status 408, 429 or 5xx.
 bool IsTransient(const fetch::Response& response);
 
 // Returns the delay before the next attempt, or nothing if the response to `attempt` is final.

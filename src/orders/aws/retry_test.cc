@@ -8,7 +8,7 @@ namespace {
 
 TEST(AwsRetry, OnlyTransientFailuresAreRetriedAndOnlyUpToTheLimit) {
   const RetryPolicy policy{.attempts_max = 3, .is_retryable = IsTransient};
-  for (const int status : {0, 429, 500, 503}) {
+  for (const int status : {0, 408, 429, 500, 503}) {
     EXPECT_EQ(GetRetryDelay(policy, {status}, 2, 0.5), Seconds(1)) << status;
     EXPECT_EQ(GetRetryDelay(policy, {status}, 3, 0.5), std::nullopt) << status;
   }

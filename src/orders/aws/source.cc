@@ -71,7 +71,7 @@ Result<Source> ChooseWebIdentity(const SearchOptions& search, const Profile& pro
         fmt::format("AWS_MAX_ATTEMPTS or max_attempts is \"{}\", not a positive integer", text));
   }
   return Source{DescribeWebIdentity(role),
-                std::bind_front(LoadFromWebIdentity, std::move(identity))};
+                std::bind_front(LoadFromWebIdentity, std::move(identity)), true};
 }
 
 Result<Source> ChooseFromProfile(const Profile& profile) {
@@ -117,8 +117,8 @@ Result<Source> ChooseMetadataService(const Profile& profile) {
         legacy_file));
   }
   const std::string url = FindContainerUrl();
-  return url.empty() ? Source{kInstanceSource, std::bind_front(LoadFromInstance, profile)}
-                     : Source{kContainerSource, std::bind_front(LoadFromContainer, url)};
+  return url.empty() ? Source{kInstanceSource, std::bind_front(LoadFromInstance, profile), true}
+                     : Source{kContainerSource, std::bind_front(LoadFromContainer, url), true};
 }
 
 }  // namespace

@@ -27,6 +27,8 @@ struct Source {
   std::string name;
   // Gets the credentials, and may block.
   std::function<Result<Credentials>(const std::stop_token&)> load;
+  // If true, a service issues the credentials, and will replace expired ones by itself.
+  bool is_service = false;
 };
 
 // Reads the environment and the profile, and contacts nothing. It fails if no source is configured,

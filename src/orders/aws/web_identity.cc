@@ -1,8 +1,11 @@
 // The request to STS, which is an unsigned form, and its response, which is XML.
 #include "orders/aws/web_identity.h"
 
+#include <algorithm>
+#include <array>
 #include <ctime>
 #include <sstream>
+#include <string_view>
 
 #include <absl/strings/str_replace.h>
 #include <boost/property_tree/xml_parser.hpp>
@@ -22,6 +25,13 @@ using Xml = boost::property_tree::ptree;
 constexpr std::size_t kStsResponseBytesMax = std::size_t{32} << 10U;
 constexpr std::size_t kStsErrorBytesMax = 500;
 constexpr Duration kStsTimeout = Seconds(10);
+
+// The AWS SDKs retry these error codes whatever the status is, and also those that contain
+// "Throttl", such as Throttling and RequestThrottledException.
+constexpr std::array<std::string_view, 7> kTransientCodes = {
+    "IDPCommunicationError",   "PriorRequestNotComplete", "RequestLimitExceeded",
+    "RequestTimeout",          "RequestTimeoutException", "SlowDown",
+    "TooManyRequestsException"};
 
 // Returns an empty tree if the text is not XML.
 Xml ParseXml(const std::string& text) {
@@ -69,10 +79,16 @@ std::string DescribeWebIdentity(const std::string& role_arn) {
 }
 
 bool IsRetryableStsFailure(const fetch::Response& response) {
-  const std::string code = GetText(ParseXml(response.body), "ErrorResponse.Error.Code");
-  // STS has several codes for throttling, such as Throttling and RequestThrottledException.
-  return IsTransient(response) || code == "IDPCommunicationError" ||
-         code.find("Throttl") != std::string::npos;
+  const Xml xml = ParseXml(response.body);
+  const std::string code = GetText(xml, "ErrorResponse.Error.Code");
+  if (code == "InvalidIdentityToken") {
+    // STS also has this code for a token that it could not check, because the identity provider
+    // did not send its keys in time.
+    return GetText(xml, "ErrorResponse.Error.Message").find("retrieve verification key") !=
+           std::string::npos;
+  }
+  return IsTransient(response) || code.find("Throttl") != std::string::npos ||
+         std::find(kTransientCodes.begin(), kTransientCodes.end(), code) != kTransientCodes.end();
 }
 
 Result<Credentials> ParseStsResponse(const fetch::Response& response, const WebIdentity& identity,
@@ -100,7 +116,8 @@ Result<Credentials> ParseStsResponse(const fetch::Response& response, const WebI
   return NoCredentialsError(
       fmt::format("{}: STS at {}: {}", source,
                   fetch::ParseTarget(identity.sts.endpoint, "endpoint").value().host,
-                  EscapeLine(cause.substr(0, kStsErrorBytesMax))));
+                  EscapeLine(cause.substr(0, kStsErrorBytesMax))),
+      IsRetryableStsFailure(response));
 }
 
 Result<Credentials> LoadFromWebIdentity(const WebIdentity& identity, const std::stop_token& stop) {

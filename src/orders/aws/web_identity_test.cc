@@ -61,12 +61,17 @@ TEST(AwsWebIdentity, OtherBodiesAreNotQuoted) {
 }
 
 TEST(AwsWebIdentity, ThrottlingAndAnUnreachableProviderAreRetried) {
-  for (const char* code : {"Throttling", "RequestThrottledException", "IDPCommunicationError"}) {
+  for (const char* code :
+       {"Throttling", "RequestThrottledException", "IDPCommunicationError", "RequestTimeout"}) {
     EXPECT_TRUE(IsRetryableStsFailure(MakeStsError(400, code))) << code;
+    EXPECT_EQ(ParseWithToken(MakeStsError(400, code)).error().code, ErrorCode::kUnavailable);
   }
   for (const char* code : {"InvalidIdentityToken", "ExpiredTokenException", "AccessDenied"}) {
     EXPECT_FALSE(IsRetryableStsFailure(MakeStsError(400, code))) << code;
+    EXPECT_EQ(ParseWithToken(MakeStsError(400, code)).error().code, ErrorCode::kUnauthenticated);
   }
+  EXPECT_TRUE(IsRetryableStsFailure(MakeStsError(
+      400, "InvalidIdentityToken", "Couldn't retrieve verification key from your provider")));
   EXPECT_TRUE(IsRetryableStsFailure({503, "<html>"}));
 }
 

@@ -12,6 +12,7 @@
 #include "common/net/descriptors.h"
 #include "dynamodb/keyspace/rocks_keyspace.h"
 #include "orders/aws/endpoint.h"
+#include "orders/aws/metadata.h"
 #include "orders/aws/provider.h"
 #include "orders/aws/signature.h"
 #include "orders/server/folder_marker.h"
@@ -73,6 +74,40 @@ class EmbeddedBackend final : public Backend {
   boost::asio::thread_pool copier_{1};
 };
 
+// Carries the requests that create and inspect the tables. A rejection of one of these ends the
+// program with an exit code that systemd does not restart. This class therefore reports rejections
+// that pass by themselves as missing responses, which are retried.
+class StartupTransport final : public DynamoTransport {
+ public:
+  StartupTransport(DynamoTransport& next, bool is_instance)
+      : next_(next), is_instance_(is_instance) {}
+
+  Task<DynamoResponse> Call(DynamoRequest request) override {
+    DynamoResponse reply = co_await next_.Call(std::move(request));
+    if (reply.status == 200) {
+      co_return reply;
+    }
+    std::string error = DecodeResponse(reply, false).text;
+    // If the credentials have expired meanwhile, the next start finds out whether that lasts.
+    if (reply.status == DynamoResponse::kNotSent || IsTransient(error)) {
+      co_return DynamoResponse{DynamoResponse::kNoResponse, std::move(error)};
+    }
+    co_return reply;
+  }
+
+ private:
+  // The clock may not be set yet after a boot. An instance serves expired credentials for as long
+  // as EC2 cannot issue new ones.
+  bool IsTransient(const std::string& error) const {
+    return error.starts_with("InvalidSignatureException: Signature expired") ||
+           error.starts_with("InvalidSignatureException: Signature not yet current") ||
+           (is_instance_ && error.starts_with("ExpiredTokenException"));
+  }
+
+  DynamoTransport& next_;
+  const bool is_instance_;
+};
+
 class DynamoDbBackend final : public Backend, public DynamoTransport {
  public:
   DynamoDbBackend(EventLoop& loop, const Config& config, aws::Location location,
@@ -80,11 +115,12 @@ class DynamoDbBackend final : public Backend, public DynamoTransport {
       : loop_(loop),
         location_(std::move(location)),
         timeout_(config.store_timeout),
+        startup_(*this, first.source == aws::kInstanceSource),
         credentials_(std::move(search), std::move(first)),
         store_(*this, config.tables) {}
 
   Store& store() override { return store_; }
-  DynamoTransport& transport() override { return *this; }
+  DynamoTransport& transport() override { return startup_; }
 
   Task<DynamoResponse> Call(DynamoRequest request) override {
     const Result<aws::Credentials> keys = credentials_.Get();
@@ -129,6 +165,7 @@ class DynamoDbBackend final : public Backend, public DynamoTransport {
   EventLoop& loop_;
   const aws::Location location_;
   const Duration timeout_;
+  StartupTransport startup_;
   aws::CredentialsProvider credentials_;
   DynamoStore store_;
 };

@@ -5,6 +5,8 @@ import datetime
 import json
 import os
 import pathlib
+import re
+import signal
 import subprocess
 import threading
 import unittest.mock
@@ -21,6 +23,7 @@ SECRET = "hush"  # in every secret and token
 ROLES = "/latest/meta-data/iam/security-credentials/"
 INSTANCE = ("--credentials", "instance")
 NO_CONTAINER = {"AWS_CONTAINER_CREDENTIALS_FULL_URI": None}  # which has no default
+UNAVAILABLE = 69
 NO_REGION = {"AWS_REGION": None, "AWS_DEFAULT_REGION": None}
 
 
@@ -326,7 +329,7 @@ class Machines(Case):
 
     def test_only_an_instance_may_return_expired_keys(self):
         self.metadata.ttl = -60
-        self.assert_refused("from the container expired", *INSTANCE)
+        self.assert_refused("from the container expired", *INSTANCE, code=UNAVAILABLE)
         self.assertEqual(temporary("ROLE"), self.signer(*INSTANCE, env=NO_CONTAINER))
 
     def test_no_fall_back_to_version_1(self):
@@ -416,7 +419,7 @@ class WebIdentity(Case):
         self.sts.failures = [(400, "IDPCommunicationError"), (503, "ServiceUnavailable")]
         self.assertEqual(temporary("POD"), self.signer(env=self.pod))
         self.sts.failures = [(400, "Throttling")] * 2
-        self.assert_refused("Throttling", *INSTANCE, env=self.pod | {"AWS_MAX_ATTEMPTS": "2"})
+        self.assert_refused("Throttling", *INSTANCE, env=self.pod | {"AWS_MAX_ATTEMPTS": "2"}, code=UNAVAILABLE)
         self.assertEqual(5, len(self.sts.requests))
 
     def test_rotation_expiry_and_return(self):
@@ -443,6 +446,86 @@ class WebIdentity(Case):
         before = len(self.sts.requests)
         harness.wait_until(lambda: len(self.sts.requests) > before, service.logged)
         self.assertEqual(0, service.stop(), service.logged())
+
+
+class RejectingHandler(dynamodb_model.Handler):
+    def do_POST(self):
+        self.rfile.read(int(self.headers["Content-Length"]))
+        name, message = self.server.error
+        self.reply(400, json.dumps({"__type": name, "message": message}).encode())
+
+
+class Restarts(Case):
+    """The systemd unit must restart the service after a failure that passes, and only then."""
+
+    def unit_setting(self, name):
+        unit = pathlib.Path(harness.REPOSITORY, "deploy/orders/holdfast-orders.service").read_text()
+        return re.search(f"^{name}=(.*)", unit, re.M)[1].split()
+
+    def launch(self, *words, env=None):
+        process = subprocess.Popen(
+            [orders.program(), "serve", "--store", "dynamodb", "--listen", f"127.0.0.1:{harness.free_port()}", *words],
+            env=self.environment(env), stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
+        self.addCleanup(process.communicate)
+        self.addCleanup(process.kill)
+        return process
+
+    def assert_restarted(self, expected, cause, *words, env=None):
+        with self.subTest(cause):
+            process = self.launch(*words, env=env)
+            _, logged = process.communicate(timeout=harness.DEADLINE)
+            self.assertIn(cause, logged)
+            self.assertEqual(UNAVAILABLE if expected else 77, process.returncode, logged)
+            self.assertEqual(expected, str(process.returncode) not in self.unit_setting("RestartPreventExitStatus"))
+
+    def pod(self):
+        return {"AWS_ROLE_ARN": WebIdentity.ROLE, "AWS_MAX_ATTEMPTS": "1",
+                "AWS_WEB_IDENTITY_TOKEN_FILE": self.write("token", token_of("POD"))}
+
+    def test_sts(self):
+        for status, code, expected in ((503, "ServiceUnavailable", True), (400, "IDPCommunicationError", True),
+                                       (400, "RequestTimeout", True), (403, "AccessDenied", False)):
+            self.sts.failures = [(status, code)]
+            self.assert_restarted(expected, code, env=self.pod())
+
+    def test_metadata_services(self):
+        self.metadata.status = 503
+        self.assert_restarted(True, "the container: HTTP 503", *INSTANCE)
+        self.assert_restarted(True, "the instance: HTTP 503", *INSTANCE, env=NO_CONTAINER)
+        self.metadata.status = 404
+        self.assert_restarted(False, "the instance: HTTP 404", *INSTANCE, env=NO_CONTAINER)
+
+    def test_sources_that_are_not_up_yet(self):
+        closed = f"http://127.0.0.1:{harness.free_port()}"
+        self.assert_restarted(True, "STS at", env=self.pod() | {"AWS_ENDPOINT_URL_STS": closed})
+        self.assert_restarted(True, "the instance", *INSTANCE,
+                              env=NO_CONTAINER | {"AWS_EC2_METADATA_SERVICE_ENDPOINT": closed})
+
+    def test_credential_process(self):
+        for script, expected in (("false || exit 75", True), ("kill -KILL $$", True), ("exit 1", False)):
+            self.write("config", f"[default]\ncredential_process = sh -c '{script}'\n")
+            self.assert_restarted(expected, "the command failed")
+
+    def test_rejections_by_dynamodb(self):
+        store = dynamodb_model.Listener(RejectingHandler)
+        self.addCleanup(store.close)
+        for name, message, words, expected in (
+                ("InvalidSignatureException", "Signature expired: the clock is behind", (), True),
+                ("InvalidSignatureException", "Signature not yet current: the clock is ahead", (), True),
+                ("ExpiredTokenException", "the keys of the instance", INSTANCE, True),
+                ("ExpiredTokenException", "the keys of the environment", (), False),
+                ("AccessDeniedException", "the role lacks a right", INSTANCE, False)):
+            store.error = name, message
+            self.assert_restarted(expected, message, "--endpoint", store.url, *words, env=variables("A") | NO_CONTAINER)
+
+    def test_a_reload_while_it_starts(self):
+        """systemd counts an end by SIGHUP as a success, unless the unit says otherwise."""
+        self.sts.responding.clear()
+        self.addCleanup(self.sts.responding.set)
+        process = self.launch(env=self.pod())
+        harness.wait_until(lambda: self.sts.requests, "a request to STS")
+        process.send_signal(signal.SIGHUP)
+        self.assertIn(signal.Signals(-process.wait(harness.DEADLINE)).name, self.unit_setting("RestartForceExitStatus"))
 
 
 class SignatureHandler(dynamodb_model.Handler):
