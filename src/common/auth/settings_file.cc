@@ -165,6 +165,14 @@ bool IsList(const std::string& key) {
 }
 
 Status ReadNode(const std::string& key, const toml::node& node, const TakeSetting& take) {
+  // An address may contain commas, so those of `events` are passed on one by one.
+  if (std::vector<std::string> texts; key == "events" && ReadTexts(key, node, texts).ok()) {
+    Status status;
+    for (const std::string& text : texts) {
+      status = status.ok() ? take(key, text) : status;
+    }
+    return status;
+  }
   std::optional<std::string> text = TextOf(node);
   if (std::vector<std::string> texts; IsList(key) && ReadTexts(key, node, texts).ok()) {
     text = fmt::format("{}", fmt::join(texts, ","));
@@ -178,6 +186,20 @@ Status ReadNode(const std::string& key, const toml::node& node, const TakeSettin
   return take(key, *text);
 }
 
+Status ReadSection(const std::string& name, const toml::table& section, const TakeSetting& take) {
+  for (const auto& [inner_key, node] : section) {
+    const std::string key = name + "." + std::string(inner_key.str());
+    // Only [destination.NAME] is a table within a table.
+    const Status status = name == "destination" && node.is_table()
+                              ? ReadSection(key, *node.as_table(), take)
+                              : ReadNode(key, node, take);
+    if (!status.ok()) {
+      return status;
+    }
+  }
+  return {};
+}
+
 Status ReadTable(const toml::table& table, std::vector<Identity>& identities,
                  const TakeSetting& take) {
   for (const auto& [key, node] : table) {
@@ -186,12 +208,7 @@ Status ReadTable(const toml::table& table, std::vector<Identity>& identities,
     if (name == "identity") {
       status = ReadIdentities(node, identities);
     } else if (const toml::table* inner = node.as_table()) {
-      for (const auto& [inner_key, inner_node] : *inner) {
-        status = ReadNode(name + "." + std::string(inner_key.str()), inner_node, take);
-        if (!status.ok()) {
-          return status;
-        }
-      }
+      status = ReadSection(name, *inner, take);
     } else {
       status = ReadNode(name, node, take);
     }

@@ -39,6 +39,8 @@ void SettingFlags::AddFlag(Verb& verb, const settings::Setting& setting, const s
   value.key = key;
   if (setting.kind == settings::Setting::Kind::kBoolean) {
     verb.Flag(flag.c_str(), value.is_set, help.c_str());
+  } else if (setting.kind == settings::Setting::Kind::kList) {
+    verb.Texts(flag.c_str(), value.texts, help.c_str());
   } else if (IsPathSetting(key)) {
     verb.Path(flag.c_str(), value.text, help.c_str());
   } else {
@@ -51,6 +53,11 @@ std::vector<std::pair<std::string, std::string>> SettingFlags::Given() const {
   for (const Value& value : values_) {
     if (value.is_set || value.text.has_value()) {
       given.emplace_back(value.key, value.text.value_or("true"));
+    } else if (!value.texts.empty()) {
+      given.emplace_back(value.key, "");
+    }
+    for (const std::string& text : value.texts) {
+      given.emplace_back(value.key, text);
     }
   }
   return given;

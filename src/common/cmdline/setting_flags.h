@@ -23,14 +23,16 @@ class SettingFlags {
   void Add(Verb& verb, const settings::Setting& setting, const std::string& flag,
            const std::string& help);
 
-  // Returns the key and the text of each flag that was given.
+  // Returns the key and the text of each flag that was given. The values of a list follow an empty
+  // one, so that they replace those of the configuration file.
   std::vector<std::pair<std::string, std::string>> Given() const;
 
  private:
   struct Value {
     std::string key;
     std::optional<std::string> text;
-    bool is_set = false;  // A boolean flag has no text.
+    std::vector<std::string> texts;  // The values of a list.
+    bool is_set = false;             // A boolean flag has no text.
   };
 
   void AddFlag(Verb& verb, const settings::Setting& setting, const std::string& key,

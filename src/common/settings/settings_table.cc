@@ -91,6 +91,21 @@ SettingsTable& SettingsTable::Text(const char* key, std::string& out, const char
   return *this;
 }
 
+SettingsTable& SettingsTable::Texts(const char* key, std::vector<std::string>& out,
+                                    const char* help) {
+  const auto parse = [&out](const std::string& text) {
+    if (text.empty()) {
+      out.clear();
+    } else if (std::find(out.begin(), out.end(), text) == out.end()) {
+      out.push_back(text);
+    }
+    return Status();
+  };
+  Custom(key, "", parse, help);
+  settings_.back().kind = Setting::Kind::kList;
+  return *this;
+}
+
 SettingsTable& SettingsTable::Boolean(const char* key, bool& out, const char* help) {
   const auto parse = [&out](const std::string& text) {
     if (text != "true" && text != "false") {

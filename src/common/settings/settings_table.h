@@ -17,7 +17,8 @@
 namespace holdfast::settings {
 
 struct Setting {
-  enum class Kind { kBoolean, kTime, kOther };
+  // A setting of the kind kList can be given several times, and keeps each value.
+  enum class Kind { kBoolean, kTime, kList, kOther };
 
   std::string key;        // "tls.client_ca" is `client_ca` below `[tls]` in a file.
   std::string older_key;  // A released spelling that still works, or empty.
@@ -26,7 +27,8 @@ struct Setting {
   Kind kind = Kind::kOther;
   // Stores the value. An error without a message means that the value is outside of `range`.
   std::function<Status(const std::string&)> parse;
-  // Returns the current value in TOML. It is null for a setting that was added with Custom().
+  // Returns the current value in TOML. It is null for a setting that was added with Custom() or
+  // Texts().
   std::function<std::string()> print;
 };
 
@@ -34,6 +36,8 @@ struct Setting {
 class SettingsTable {
  public:
   SettingsTable& Text(const char* key, std::string& out, const char* help);
+  // Adds each value to `out`, unless it is there already. An empty value removes all earlier ones.
+  SettingsTable& Texts(const char* key, std::vector<std::string>& out, const char* help);
   SettingsTable& Boolean(const char* key, bool& out, const char* help);
   // Takes a number with a unit, such as 200ms or 1m30s.
   SettingsTable& Time(const char* key, Duration& out, Duration min, Duration max, const char* help);
