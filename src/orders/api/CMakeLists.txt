@@ -1,6 +1,6 @@
 holdfast_module(orders_api
   SOURCES api.cc input.cc lists.cc metrics.cc open_lists.cc reads.cc request_input.cc status_page.cc store_routes.cc
-          writes.cc
+          writes.cc destination_routes.cc
   DEPS auth base http metrics net orders
   LIBS absl::strings absl::time fmt::fmt
   TESTS input_test.cc)

@@ -4,6 +4,7 @@
 #include "common/net/connection_limiter.h"
 #include "orders/api/routes.h"
 #include "orders/core/backlog.h"
+#include "orders/core/sink.h"
 
 namespace holdfast::orders {
 namespace {
@@ -59,6 +60,14 @@ void AddOperations(const Metrics& metrics, Families& out) {
   out.Open("holdfast_orders_events_total", Families::Type::Counter,
            "Event deliveries that this instance sent or, as a mirror, received, by result.");
   AddCounts(out, "result", metrics.events);
+  out.Open("holdfast_orders_destination_deliveries_total", Families::Type::Counter,
+           "Attempts of this instance to deliver an event, by destination and result.");
+  for (const auto& [destination, counts] : metrics.deliveries) {
+    for (std::size_t code = 0; code < counts.size(); ++code) {
+      out.Add({{"destination", destination}, {"result", NamesOf(Delivery::Code())[code]}},
+              ToDouble(counts[code]));
+    }
+  }
   out.Histogram("holdfast_orders_delivery_seconds",
                 "The time from an operation until its event was acknowledged.",
                 metrics.delivery.Read());
@@ -107,6 +116,29 @@ void AddStore(const Metrics& metrics, Families& out) {
   }
 }
 
+void AddDestinations(const std::vector<DestinationBacklog>& destinations, Families& out) {
+  const auto add = [&](const char* name, const char* help, auto value_of) {
+    out.Open(name, Families::Type::Gauge, help);
+    for (const DestinationBacklog& destination : destinations) {
+      out.Add({{"destination", destination.name}}, value_of(destination));
+    }
+  };
+  add("holdfast_orders_destination_active",
+      "1 if this instance sends to the destination. It is 0 after a 410 Gone, and if only the "
+      "store "
+      "or only this instance knows the destination.",
+      [](const auto& one) { return one.state == DestinationBacklog::State::kActive ? 1.0 : 0.0; });
+  add("holdfast_orders_destination_unsent_events",
+      "Events that are waiting to be sent to the destination. The count stops at about 1,000.",
+      [](const auto& one) { return ToDouble(one.unsent); });
+  add("holdfast_orders_destination_refused_events",
+      "Events that the destination rejected, or that are waiting behind a rejected event.",
+      [](const auto& one) { return ToDouble(one.refused); });
+  add("holdfast_orders_destination_lag_seconds",
+      "The age of the oldest event that is waiting to be sent to the destination.",
+      [](const auto& one) { return ToDouble(one.lag_ms) / 1000; });
+}
+
 void AddBacklog(const Backlog& backlog, Families& out) {
   out.Open("holdfast_orders_open_operations", Families::Type::Gauge,
            "Operations that have not ended, by state. The count stops at about 1,000.");
@@ -148,6 +180,7 @@ HandlerTask GetMetrics(const Metrics& metrics, const Seal& seal, BacklogReader& 
             seal.expiry_paused);
   if (backlog.ok()) {
     AddBacklog(*backlog, out);
+    AddDestinations(backlog->destinations, out);
   }
   AddOperations(metrics, out);
   AddStore(metrics, out);

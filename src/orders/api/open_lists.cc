@@ -3,6 +3,7 @@
 
 #include "common/base/errors.h"
 #include "orders/api/routes.h"
+#include "orders/core/destinations.h"
 #include "orders/core/open_index.h"
 
 namespace holdfast::orders {
@@ -23,6 +24,7 @@ struct ListSources {
   StoreClient& store;
   AuditLog& audit;
   const RecoveryPolicy& recovery;
+  const std::vector<std::string>& configured;  // The destinations of this service.
 };
 
 // Returns the list row of one record. It is empty if the record has been finished meanwhile.
@@ -37,7 +39,9 @@ Task<Result<Verbatim>> MakeListRow(const ListSources& sources, const OpenKind& k
   if (record->Find(kLane) == nullptr) {
     co_return Verbatim();
   }
-  const bool in_review = GetText(*record, kLane) == kReviewLane;
+  const std::string destination = DestinationOf(open.id);
+  const std::string prefix = DeliveryPrefix(destination);
+  const bool in_review = GetText(*record, kLane) == prefix + kReviewLane;
   const Result<Operation> operation = ParseOperation(*record);
   const char* state = operation.ok() ? NameOf(sources.recovery.GetVisibleState(*operation))
                       : kind.table != Table::kEvents ? GetText(*record, "state").c_str()
@@ -45,7 +49,8 @@ Task<Result<Verbatim>> MakeListRow(const ListSources& sources, const OpenKind& k
                                                      : "UNSENT";
   JsonOut out;
   const std::string& id = GetText(*record, "id");
-  out("is", kind.type)("id", IsId(id) ? id : open.id)("state", state);
+  out("is", kind.type)("id", IsId(id) ? id : open.id.substr(prefix.size()))("state", state);
+  out.Maybe("destination", destination);
   out("due", open.due).Maybe("why", GetText(*record, kAttention));
   out.Maybe("attempts", GetNumber(*record, kFailedAttempts))
       .Maybe("error", GetText(*record, kLastError));
@@ -100,25 +105,66 @@ Task<Status> AddListRows(const ListSources& sources, const OpenKind& kind,
   co_return Status();
 }
 
+// Adds the rows of the events in `lanes`, and of the delivery records in the same lanes of each
+// destination, or only of the destination `only`.
+Task<Status> AddEventRows(const ListSources& sources, const OpenKind& kind,
+                          const std::vector<std::string>& lanes, const std::string& only,
+                          std::size_t max, std::vector<Verbatim>& rows) {
+  RetryContext retry(sources.store);
+  const Result<Destinations> destinations = co_await ReadDestinations(retry);
+  if (!destinations.ok()) {
+    co_return destinations.error();
+  }
+  Status status = only.empty()
+                      ? Status()
+                      : CheckDestinationKnown(destinations->Names(sources.configured), only);
+  std::vector<std::string> record_lanes;
+  for (const std::string& name : destinations->registered) {
+    for (auto lane = lanes.begin(); lane != lanes.end() && (only.empty() || name == only); ++lane) {
+      record_lanes.push_back(DeliveryPrefix(name) + *lane);
+    }
+  }
+  // Delivery records come first, because they are older than the events that await distribution.
+  if (status.ok()) {
+    status = co_await AddListRows(sources, kind, record_lanes, max, rows);
+  }
+  if (status.ok()) {
+    status = co_await AddListRows(sources, kind, lanes, max, rows);
+  }
+  // An event that was distributed between the two searches must not make the list look empty.
+  if (status.ok() && rows.empty()) {
+    status = co_await AddListRows(sources, kind, record_lanes, max, rows);
+  }
+  co_return status;
+}
+
 }  // namespace
 
-HandlerTask GetList(ApiCall& call, StoreClient& store, AuditLog& audit,
+HandlerTask GetList(ApiCall& call, const Settings& settings, StoreClient& store, AuditLog& audit,
                     const RecoveryPolicy& recovery) {
   const Result<std::size_t> limit = ParseLimit(call);
   if (!limit.ok()) {
     co_return limit.error();
   }
+  const std::string only = call.query["destination"];
+  if (!only.empty() && call.subject != "events") {
+    co_return InvalidArgument("destination", "only with the list events",
+                              "only the list of events can be limited to a destination");
+  }
   const bool attention = call.subject == "attention";
   std::vector<std::string> lanes = attention ? std::vector<std::string>() : store.seal().Lanes();
   lanes.emplace_back(kReviewLane);
   std::vector<Verbatim> rows;
-  const ListSources sources{store, audit, recovery};
+  const ListSources sources{store, audit, recovery, settings.destinations};
   Status status = NotFoundError(
       "there is no such list; the lists are attention, operations, restored, events and "
       "reservations");
   for (const OpenKind& kind : kOpenKinds) {
     if (attention || call.subject == kind.list) {
-      status = co_await AddListRows(sources, kind, lanes, *limit + 1, rows);
+      const Task<Status> added = kind.table == Table::kEvents
+                                     ? AddEventRows(sources, kind, lanes, only, *limit + 1, rows)
+                                     : AddListRows(sources, kind, lanes, *limit + 1, rows);
+      status = co_await added;
       if (!status.ok()) {
         break;
       }

@@ -71,10 +71,17 @@ std::string BacklogRows(const Result<Backlog>& backlog) {
   const auto age = [](std::int64_t millis) {
     return fmt::format("{:.1f} s", static_cast<double>(millis) / 1000);
   };
+  std::string destinations;
+  for (const DestinationBacklog& one : backlog->destinations) {
+    destinations += Row(fmt::format("destination {}, {}", one.name, NameOf(one.state)),
+                        fmt::format("{} unsent, lag {}", one.unsent, age(one.lag_ms)),
+                        one.state != DestinationBacklog::State::kActive);
+  }
   return Row("PENDING", backlog->pending) + Row("RECONCILING", backlog->reconciling) +
          Row("oldest operation", age(backlog->oldest_ms)) +
          Alarm("need manual review", backlog->attention) + Row("unsent events", backlog->unsent) +
-         Row("outbox lag", age(backlog->lag_ms)) + Alarm("refused events", backlog->refused);
+         Row("outbox lag", age(backlog->lag_ms)) + Alarm("refused events", backlog->refused) +
+         destinations;
 }
 
 std::string StoreSections(const Metrics& metrics) {

@@ -1,9 +1,8 @@
-// The handlers of an operator's requests about the whole store: backup, replay, the end of the
+// The handlers of an operator's requests about the whole store: backup, the end of the
 // pause of expiry, and demotion.
 #include "common/base/errors.h"
 #include "orders/api/input.h"
 #include "orders/api/routes.h"
-#include "orders/core/replay.h"
 
 namespace holdfast::orders {
 
@@ -31,40 +30,6 @@ HandlerTask PostBackup(ApiCall& call, const OrderService::BackUp& back_up) {
     co_return copied.error();
   }
   co_return JsonAnswer(JsonOut()("folder", folder).Take());
-}
-
-HandlerTask PostReplay(ApiCall& call, StoreClient& store, AuditLog& audit) {
-  std::string since;
-  std::string until;
-  std::string page;
-  AuditRow row{.by = "operator " + call.caller.principal, .decision = "replay"};
-  const Status read =
-      ReadBody(call.request.body, {"since", "until", "page", "reason"}, [&](BodyReader& reader) {
-        since = reader.ReadText("since", BodyReader::kOptional);
-        until = reader.ReadText("until", BodyReader::kOptional);
-        page = reader.ReadText("page", BodyReader::kOptional);
-        row.why = reader.ReadText("reason", BodyReader::kRequired);
-      });
-  Result<ListQuery> query = read.ok() ? ParseTimeRange(since, until) : read.error();
-  const Result<std::string> after = query.ok() ? DecodePosition(page) : query.error();
-  if (!after.ok()) {
-    co_return after.error();
-  }
-  if (page.empty()) {
-    const Status audited = co_await audit.Append(kStoreAuditKey, row);
-    if (!audited.ok()) {
-      co_return audited.error();
-    }
-  }
-  query->after = *after;
-  query->limit = 500;
-  const Result<ReplayedPage> replayed = co_await ReplayEvents(store, *query);
-  if (!replayed.ok()) {
-    co_return replayed.error();
-  }
-  co_return JsonAnswer(JsonOut()("replayed", replayed->events)
-                           .Maybe("next_page", EncodePosition(replayed->next))
-                           .Take());
 }
 
 HandlerTask PostSealDecision(ApiCall& call, SealDecision::Action action, StoreClient& store,

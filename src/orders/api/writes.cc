@@ -129,22 +129,6 @@ HandlerTask PostResolve(ApiCall& call, Reconciler& reconciler, AuditLog& audit,
   co_return co_await ShowOperation(*operation, audit, recovery);
 }
 
-HandlerTask PostResend(ApiCall& call, StoreClient& store, AuditLog& audit) {
-  std::string reason;
-  const Status read = ReadBody(call.request.body, {"reason"}, [&](BodyReader& reader) {
-    reason = reader.ReadText("reason", BodyReader::kRequired);
-  });
-  if (!read.ok()) {
-    co_return read.error();
-  }
-  const Result<std::int64_t> count =
-      co_await ResendEvents(store, audit, call.subject, call.caller.principal, reason);
-  if (!count.ok()) {
-    co_return count.error();
-  }
-  co_return JsonAnswer(JsonOut()("resent", *count).Take());
-}
-
 HandlerTask PostReconcile(ApiCall& call, Reconciler& reconciler) {
   std::size_t limit = 0;
   bool dry_run = false;

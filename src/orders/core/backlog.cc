@@ -1,13 +1,44 @@
 // Computes the backlog from the oldest entries in the index of unfinished work.
 #include "orders/core/backlog.h"
 
+#include <algorithm>
+
+#include "orders/core/destinations.h"
 #include "orders/core/open_index.h"
 #include "orders/core/records.h"
 
 namespace holdfast::orders {
+namespace {
+
+constexpr std::size_t kCounted = 1000;
+
+Task<Result<std::vector<OpenRecord>>> ReadCounted(StoreClient& store, Table table,
+                                                  std::vector<std::string> lanes) {
+  co_return co_await ReadOldestOpen(store, table, lanes,
+                                    (kCounted + lanes.size() - 1) / lanes.size());
+}
+
+std::int64_t AgeOfOldest(const std::vector<OpenRecord>& open, WallTime now) {
+  return open.empty() ? 0 : std::max<std::int64_t>(0, ToMillis(now - open.front().due));
+}
+
+DestinationBacklog::State GetDestinationState(const Destinations& stored,
+                                              const std::vector<std::string>& configured,
+                                              const std::string& name) {
+  if (stored.stopped.contains(name)) {
+    return DestinationBacklog::State::kStopped;
+  }
+  if (std::find(configured.begin(), configured.end(), name) == configured.end()) {
+    return DestinationBacklog::State::kUnconfigured;
+  }
+  return stored.registered.empty() || stored.registered.contains(name)
+             ? DestinationBacklog::State::kActive
+             : DestinationBacklog::State::kUnregistered;
+}
+
+}  // namespace
 
 Task<Result<Backlog>> BacklogReader::Read() {
-  constexpr std::size_t kCounted = 1000;
   // These are the places of the reads. A local enum in a coroutine can crash g++ 12.
   constexpr std::size_t kOperations = 0;
   constexpr std::size_t kEvents = 1;
@@ -19,8 +50,7 @@ Task<Result<Backlog>> BacklogReader::Read() {
   const std::vector<std::string> review(1, kReviewLane);
   std::vector<Task<Result<std::vector<OpenRecord>>>> reads;
   for (const Table table : {Table::kOperations, Table::kEvents}) {
-    reads.push_back(
-        ReadOldestOpen(store_, table, lanes, (kCounted + lanes.size() - 1) / lanes.size()));
+    reads.push_back(ReadCounted(store_, table, lanes));
   }
   for (const Table table : {Table::kOperations, Table::kEvents, Table::kOrders}) {
     reads.push_back(ReadOldestOpen(store_, table, review, kCounted));
@@ -46,10 +76,47 @@ Task<Result<Backlog>> BacklogReader::Read() {
       backlog.oldest_ms = std::max(backlog.oldest_ms, ToMillis(now - operation.due));
     }
   }
-  if (backlog.unsent > 0) {
-    backlog.lag_ms = std::max<std::int64_t>(0, ToMillis(now - open[kEvents]->front().due));
+  backlog.lag_ms = AgeOfOldest(*open[kEvents], now);
+  // Delivery records are read after the events, so that one which is being distributed is not
+  // missed.
+  const Status added = co_await AddDestinations(backlog);
+  if (!added.ok()) {
+    co_return added.error();
   }
   co_return backlog;
+}
+
+// Adds the destinations to a backlog that has only the events themselves so far.
+Task<Status> BacklogReader::AddDestinations(Backlog& backlog) {
+  RetryContext retry(store_, Seconds(1));
+  const Result<Destinations> stored = co_await ReadDestinations(retry);
+  if (!stored.ok()) {
+    co_return stored.error();
+  }
+  for (const std::string& name : stored->Names(configured_)) {
+    backlog.destinations.push_back({name, GetDestinationState(*stored, configured_, name),
+                                    backlog.unsent, backlog.refused, backlog.lag_ms});
+  }
+  for (DestinationBacklog& destination : backlog.destinations) {
+    if (!stored->registered.contains(destination.name)) {
+      continue;
+    }
+    const std::vector<std::string> review(1, DeliveryPrefix(destination.name) + kReviewLane);
+    const auto read_refused = ReadCounted(store_, Table::kEvents, review);
+    const auto unsent = co_await ReadCounted(store_, Table::kEvents,
+                                             DeliveryLanes(store_.seal(), destination.name));
+    const auto refused = co_await read_refused;
+    if (!unsent.ok() || !refused.ok()) {
+      co_return unsent.ok() ? refused.error() : unsent.error();
+    }
+    destination.unsent += std::ssize(*unsent);
+    destination.refused += std::ssize(*refused);
+    destination.lag_ms = std::max(destination.lag_ms, AgeOfOldest(*unsent, env_.NowMillis()));
+    backlog.unsent += std::ssize(*unsent);
+    backlog.refused += std::ssize(*refused);
+    backlog.lag_ms = std::max(backlog.lag_ms, destination.lag_ms);
+  }
+  co_return Status();
 }
 
 }  // namespace holdfast::orders

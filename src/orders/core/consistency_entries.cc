@@ -7,6 +7,7 @@
 
 #include "common/base/id.h"
 #include "orders/core/consistency.h"
+#include "orders/core/destinations.h"
 #include "orders/core/seal_access.h"
 #include "orders/core/writes.h"
 
@@ -30,8 +31,13 @@ struct EntryTraces {
   std::map<std::string, std::int64_t> seq_of_order;
   std::map<std::string, std::string> operation_of_event;
   std::set<std::string> earlier_in_order;  // The operations on which an order's last entry builds.
-  std::optional<WallTime> newest;          // The time of the newest entry in the ledger.
+  std::map<std::string, std::int64_t> deliveries;  // The number of records, by destination.
+  std::optional<WallTime> newest;                  // The time of the newest entry in the ledger.
 };
+
+void CountLane(const std::string& lane, ConsistencyReport& report) {
+  report.lanes = std::max<std::int64_t>(report.lanes, std::strtol(lane.c_str(), nullptr, 10) + 1);
+}
 
 void CountRecord(Table table, const Record& record, ConsistencyReport& report) {
   if (table == Table::kOperations) {
@@ -45,8 +51,7 @@ void CountRecord(Table table, const Record& record, ConsistencyReport& report) {
   } else if (table == Table::kOrders) {
     ++report.orders;
   }
-  const std::string& lane = GetText(record, table == Table::kLedger ? kList : kLane);
-  report.lanes = std::max<std::int64_t>(report.lanes, std::strtol(lane.c_str(), nullptr, 10) + 1);
+  CountLane(GetText(record, table == Table::kLedger ? kList : kLane), report);
   report.highest_epoch = std::max(report.highest_epoch, GetNumber(record, kEpoch));
 }
 
@@ -68,8 +73,15 @@ void TraceEvent(const std::string& operation, const Key& event, EntryTraces& tra
 
 void TraceRecord(Table table, const Record& record, EntryTraces& traces,
                  ConsistencyReport& report) {
-  CountRecord(table, record, report);
   const Key key{table, GetText(record, kId)};
+  // A delivery record is no copy of the entry. The relay reports one whose entry is lost.
+  if (const std::string name = table == Table::kEvents ? DestinationOf(key.id) : "";
+      IsDestinationName(name)) {
+    ++traces.deliveries[name];
+    const std::string& lane = GetText(record, kLane);
+    return CountLane(lane.substr(std::min(lane.size(), DeliveryPrefix(name).size())), report);
+  }
+  CountRecord(table, record, report);
   if (table == Table::kOperations) {
     const Result<Operation> operation = ParseOperation(record);
     if (!operation.ok()) {
@@ -278,6 +290,25 @@ Task<Status> CheckEarlierEvent(StoreClient& store, const Key& event, Consistency
   co_return record.ok() ? Status() : record.error();
 }
 
+// Counts the delivery records of the registered destinations as unsent. A repair first registers
+// each destination that has some, because the audit table may be lost or older than the events.
+Task<Status> CountDeliveries(StoreClient& store, const EntryTraces& traces, bool repair,
+                             ConsistencyReport& report) {
+  const DestinationsChange add = [&](Destinations& destinations) {
+    for (auto next = traces.deliveries.begin(); repair && next != traces.deliveries.end(); ++next) {
+      destinations.registered.insert(next->first);
+    }
+  };
+  const Result<Destinations> destinations = co_await ChangeDestinations(store, add);
+  if (!destinations.ok()) {
+    co_return destinations.error();
+  }
+  for (const auto& [name, count] : traces.deliveries) {
+    report.unsent += destinations->registered.contains(name) ? count : 0;
+  }
+  co_return Status();
+}
+
 bool IsComplete(EntryTrace& trace, EntryTraces& traces, const Seal& seal) {
   const auto [aggregate, seq] = SplitKey(trace.event.id);
   return !trace.differs && trace.In(Table::kLedger) == 1 && trace.In(Table::kOperations) == 1 &&
@@ -302,6 +333,9 @@ Task<Status> CrossCheckEntries(StoreClient& store, CheckOptions options,
   }
   if (status.ok() && !options.repair && store.seal().events_removed_before > WallTime()) {
     status = co_await RefreshSeal(store);  // Retention may have gone on during the scans.
+  }
+  if (status.ok() && !traces.deliveries.empty()) {
+    status = co_await CountDeliveries(store, traces, options.repair, report);
   }
   // A repair handles one entry at a time, because two entries may write the same order.
   const std::size_t concurrency = options.repair ? 1 : 64;

@@ -1,6 +1,8 @@
 // Recognizes the response of a promoted mirror.
 #include "orders/core/demoting_sink.h"
 
+#include <optional>
+
 #include "common/base/value_text.h"
 #include "orders/core/json.h"
 #include "orders/core/recovery.h"
@@ -14,14 +16,14 @@ struct PromotionNotice {
   static void Fields(auto& self, auto& io) { io("reason", self.reason)("epoch", self.epoch); }
 };
 
-// After a failback both stores have been promoted, and the later promotion counts.
-bool IsReplaced(const Delivery& delivery, const Seal& seal) {
+// Returns the epoch of the promotion if the response is that of a promoted mirror.
+std::optional<std::uint64_t> GetPromotion(const Delivery& delivery) {
   if (delivery.status != 410) {
-    return false;
+    return std::nullopt;
   }
   const Result<PromotionNotice> notice = FromJson<PromotionNotice>(delivery.body);
-  return notice.ok() && notice->reason == kMirrorPromoted &&
-         ParseCount(notice->epoch).value_or(0) > static_cast<std::uint64_t>(seal.promoted);
+  return notice.ok() && notice->reason == kMirrorPromoted ? ParseCount(notice->epoch)
+                                                          : std::nullopt;
 }
 
 }  // namespace
@@ -29,7 +31,11 @@ bool IsReplaced(const Delivery& delivery, const Seal& seal) {
 Task<Delivery> DemotingSink::Deliver(const OutgoingEvent& event) {
   if (store_.seal().role == Role::kHome) {
     Delivery delivery = co_await sink_.Deliver(event);
-    if (!IsReplaced(delivery, store_.seal())) {
+    const std::optional<std::uint64_t> promotion = GetPromotion(delivery);
+    // After a failback both stores have been promoted, and the later promotion counts. The other
+    // store is not gone, because it takes events again once it is demoted.
+    if (promotion.value_or(0) <= static_cast<std::uint64_t>(store_.seal().promoted)) {
+      delivery.gone = delivery.gone && !promotion.has_value();
       co_return delivery;
     }
     if (store_.seal().role == Role::kHome && !std::exchange(demoting_, true)) {

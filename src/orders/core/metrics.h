@@ -90,6 +90,8 @@ struct Metrics {
 
   std::map<std::string, std::int64_t> decisions;  // Audited decisions, by action.
   std::map<std::string, std::int64_t> events;     // Deliveries, by result.
+  // The attempts to deliver an event, by destination and by Delivery::Code.
+  std::map<std::string, std::array<std::int64_t, 3>> deliveries;
   // The units by which stock and ledger differed at the last consistency check.
   std::optional<std::int64_t> drift;
   WallTime checked{};  // The time of that check.

@@ -10,9 +10,10 @@ namespace holdfast::orders {
 Task<Result<std::vector<std::string>>> OpenIndexCursor::Next(WallTime until, std::size_t limit) {
   // An operator may have added lanes.
   while (std::ssize(lanes_) < (review_ ? 1 : store_.seal().lanes)) {
-    lanes_.push_back({.table = table_,
-                      .index = Index::kOpen,
-                      .partition = review_ ? kReviewLane : std::to_string(lanes_.size())});
+    lanes_.push_back(
+        {.table = table_,
+         .index = Index::kOpen,
+         .partition = prefix_ + (review_ ? kReviewLane : std::to_string(lanes_.size()))});
   }
   std::vector<std::string> ids;
   for (std::size_t i = 0; i < lanes_.size() && ids.size() < limit; ++i) {

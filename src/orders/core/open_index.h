@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "orders/core/retry_context.h"
@@ -14,9 +15,10 @@ namespace holdfast::orders {
 // stopped, so records that cannot be finished do not hide the ones behind them.
 class OpenIndexCursor {
  public:
-  // With `review`, the cursor reads the lane for manual review, and otherwise all others.
-  OpenIndexCursor(StoreClient& store, Table table, bool review)
-      : store_(store), table_(table), review_(review) {}
+  // With `review`, the cursor reads the lane for manual review, and otherwise all others. `prefix`
+  // selects the lanes of a destination.
+  OpenIndexCursor(StoreClient& store, Table table, bool review, std::string prefix = {})
+      : store_(store), table_(table), review_(review), prefix_(std::move(prefix)) {}
 
   // Returns the ids of up to `limit` records that are due by `until`.
   Task<Result<std::vector<std::string>>> Next(WallTime until, std::size_t limit);
@@ -25,6 +27,7 @@ class OpenIndexCursor {
   StoreClient& store_;
   const Table table_;
   const bool review_;
+  const std::string prefix_;
   std::vector<PageQuery> lanes_;
   std::size_t next_ = 0;
 };

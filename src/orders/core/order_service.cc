@@ -17,10 +17,9 @@ OrderService::OrderService(Settings settings, Store& store, Environment& env, Pe
       recovery_(settings_.reconcile_after, settings_.give_up_after, env),
       operations_(store_, planner_, recovery_, audit_, settings_.single_commit, metrics_),
       reconciler_(store_, operations_, recovery_, audit_, env, metrics_),
-      outbox_(settings_.region, store_),
-      relay_(settings_.delivery, outbox_, schedule_, env, metrics_),
+      relay_(settings_.region, store_, schedule_, metrics_),
       mirror_(store_, stock_, metrics_),
       checker_(store_, env, metrics_),
-      backlog_(settings_.reconcile_after, store_, env) {}
+      backlog_(settings_.reconcile_after, settings_.destinations, store_, env) {}
 
 }  // namespace holdfast::orders

@@ -65,7 +65,6 @@ class OrderService {
   const RecoveryPolicy recovery_;
   OperationRunner operations_;
   Reconciler reconciler_;
-  Outbox outbox_;
   EventRelay relay_;
   Mirror mirror_;
   ConsistencyChecker checker_;

@@ -1,17 +1,20 @@
 // Delivers stored events. An event is marked as sent only after the sink has acknowledged it, and
 // the next event of its order waits for that mark. A refused event moves to the review list
-// together with the later events of its order.
+// together with the later events of its order. With several destinations, the workers of the events
+// only distribute them, and each destination has workers of its own for its delivery records.
 #include "orders/core/relay.h"
 
 #include <algorithm>
 #include <deque>
 #include <map>
 #include <optional>
+#include <set>
 
 #include "common/base/log.h"
 #include "common/base/planted.h"
 #include "common/json/writer.h"
 #include "orders/core/delivery_window.h"
+#include "orders/core/destination_registry.h"
 #include "orders/core/json.h"
 
 namespace holdfast::orders {
@@ -25,77 +28,64 @@ constexpr int kStrikesMax = 20;
 constexpr std::size_t kSuspectsMax = 100'000;
 constexpr std::size_t kErrorBytesMax = 1000;
 
-// A rate limit is never the fault of the event that runs into it.
-bool IsRateLimited(const Delivery& delivery) {
-  return delivery.status == 429;
-}
-
 // Returns the delay before the first retry.
 Duration FirstRetryDelay(const PollSchedule& schedule) {
   return std::min(schedule.interval(), Seconds(1));
 }
 
-// Lets tasks wait for a place in the delivery window, in the order of their arrival.
-class DeliveryQueue {
+}  // namespace
+
+// Decides where the events of an outbox go.
+class EventRelay::Routes {
  public:
-  using Ticket = DeliveryWindow::Ticket;
-
-  DeliveryQueue(const DeliveryWindow& window, Environment& env) : window_(window), env_(env) {}
-
-  Task<Ticket> Enter() {
-    const Promise<Ticket> admitted = waiting_.emplace_back();
-    Admit();
-    return admitted.Wait();
+  Routes(EventRelay& relay, const std::vector<Destination>& destinations,
+         DestinationRegistry& registry)
+      : registry_(registry) {
+    const Duration pause = FirstRetryDelay(relay.schedule_);
+    for (const Destination& destination : destinations) {
+      channels_.try_emplace(destination.name, std::vector(1, destination), pause, registry,
+                            relay.env_, relay.metrics_);
+    }
+    if (destinations.size() > 1) {
+      lockstep_.emplace(destinations, pause, registry, relay.env_, relay.metrics_);
+    }
   }
-  void Finish(Ticket ticket, const Delivery& delivery, Duration latency, bool suspect) {
-    window_.Finish(ticket, delivery, {env_.MonotonicNow(), latency, suspect, env_.Random()});
-    Admit();
-  }
-  void Cancel() {
-    window_.Cancel();
-    Admit();
+
+  DestinationRegistry& registry() { return registry_; }
+  // Returns the channel for the outbox of `destination`. For the events themselves it is null if
+  // they are to be distributed, and otherwise it is null if the destination is not registered.
+  Channel* FindChannel(const std::string& destination) {
+    const std::set<std::string>& registered = registry_.registered();
+    if (!destination.empty()) {
+      return registered.contains(destination) ? &channels_.at(destination) : nullptr;
+    }
+    if (registered.empty()) {
+      return lockstep_.has_value() ? &*lockstep_ : &channels_.begin()->second;
+    }
+    const auto only =
+        registered.size() == 1 ? channels_.find(*registered.begin()) : channels_.end();
+    return only == channels_.end() ? nullptr : &only->second;
   }
 
  private:
-  void Admit() {
-    // An admitted task runs within Keep(), and may call this function again.
-    if (std::exchange(admitting_, true)) {
-      return;
-    }
-    BootTime now = env_.MonotonicNow();
-    for (; !waiting_.empty() && window_.CanStart(now); now = env_.MonotonicNow()) {
-      const Promise<Ticket> next = waiting_.front();
-      waiting_.pop_front();
-      next.Keep(window_.Start(now));
-    }
-    admitting_ = false;
-    if (window_.paused_until() > now && !std::exchange(timer_set_, true)) {
-      timers_.Add(AdmitAfter(window_.paused_until() - now));
-    }
-  }
-  Task<> AdmitAfter(Duration pause) {
-    co_await env_.Pause(pause);
-    timer_set_ = false;
-    Admit();
-    co_return Done();
-  }
-
-  DeliveryWindow window_;
-  Environment& env_;
-  std::deque<Promise<Ticket>> waiting_;
-  bool admitting_ = false;
-  bool timer_set_ = false;
-  TaskGroup timers_;
+  DestinationRegistry& registry_;
+  std::map<std::string, Channel> channels_;
+  std::optional<Channel> lockstep_;
 };
 
-}  // namespace
-
-// Delivers the events that are in one state. Each order has its own task, so a slow one does
-// not delay the others.
+// Delivers the events of one outbox that are in one state. Each order has its own task, so a slow
+// one does not delay the others.
 class EventRelay::Worker {
  public:
-  Worker(EventRelay& relay, Sink& sink, DeliveryQueue& queue, EventState state)
-      : relay_(relay), sink_(sink), queue_(queue), state_(state) {}
+  // `destination` selects the outbox. Events that this worker distributes are offered to `next`.
+  Worker(EventRelay& relay, Routes& routes, const std::string& destination, EventState state,
+         std::vector<Worker*> next = {})
+      : relay_(relay),
+        routes_(routes),
+        destination_(destination),
+        outbox_(relay.region_, destination, relay.store_),
+        state_(state),
+        next_(std::move(next)) {}
 
   // Polls `every` so often. The task never finishes.
   Task<> Run(Duration every);
@@ -112,39 +102,43 @@ class EventRelay::Worker {
     WallTime struck = {};
   };
 
+  bool IsIdle();
+  Task<Result<std::vector<EventRef>>> FindDue(Duration overdue, std::size_t limit);
+  void Offer(const EventRef& event);
   void StartOrders(const std::vector<EventRef>& events);
   Task<> RunOrder(InFlight::iterator order);
   Task<> SendOrder(const std::string& order, std::int64_t up_to);
-  Task<Delivery> SendEvent(const EventRef& event, const StoredEvent& stored,
-                           DeliveryQueue::Ticket ticket);
+  Task<bool> Distribute(const EventRef& event, const StoredEvent& stored);
+  Task<Delivery> SendEvent(Channel& channel, Channel::Ticket ticket, const EventRef& event,
+                           const StoredEvent& stored);
   Task<bool> Settle(const EventRef& event, const StoredEvent& stored, const Delivery& delivery);
   Suspect& ScheduleRetry(const EventRef& event, std::int64_t failures, Duration retry_after);
   bool RecordStrike(Suspect& suspect);
 
   EventRelay& relay_;
-  Sink& sink_;
-  DeliveryQueue& queue_;
+  Routes& routes_;
+  const std::string destination_;
+  Outbox outbox_;
   const EventState state_;
+  const std::vector<Worker*> next_;
   InFlight in_flight_;
   // Run() waits for this until no more than `wake_at_` orders are in flight.
   Promise<> room_;
   std::size_t wake_at_ = 0;
-  std::int64_t marked_ = 0;                  // Events that were acknowledged and marked as sent.
+  std::int64_t marked_ = 0;                  // Events that were marked as sent or distributed.
   std::int64_t failed_ = 0;                  // Deliveries that failed temporarily.
   std::map<std::string, Suspect> suspects_;  // By order.
-  std::string last_failure_;                 // It is logged and cleared at the next poll.
+  std::string last_failure_;                 // Log fields, which the next poll writes and clears.
   TaskGroup tasks_;
 };
 
 Task<> EventRelay::Worker::Run(Duration every) {
   for (bool more_work = true;;) {
     const Duration overdue = co_await relay_.schedule_.WaitForNextPoll(every, more_work);
-    const std::size_t room = kOrdersAtOnce - in_flight_.size();
+    const std::size_t room = kOrdersAtOnce - std::min(kOrdersAtOnce, in_flight_.size());
     const std::int64_t marked = marked_;
     const std::int64_t failed = failed_;
-    // The extra second includes events from a service whose clock is slightly ahead.
-    const Result<std::vector<EventRef>> events = co_await relay_.outbox_.FindDue(
-        state_, relay_.env_.NowMillis() + Seconds(1) - overdue, room);
+    const Result<std::vector<EventRef>> events = co_await FindDue(overdue, room);
     const std::size_t before = in_flight_.size();
     if (events.ok()) {
       StartOrders(*events);
@@ -164,9 +158,43 @@ Task<> EventRelay::Worker::Run(Duration every) {
     // flooded.
     more_work = full && marked_ - marked > failed_ - failed;
     if (!last_failure_.empty()) {
-      log::Warning("cannot deliver events, will retry why={}",
-                   Quoted(std::exchange(last_failure_, "")));
+      log::Warning("cannot deliver events, will retry {}", std::exchange(last_failure_, ""));
     }
+  }
+}
+
+// Returns whether the events of this outbox must stay where they are.
+bool EventRelay::Worker::IsIdle() {
+  const Channel* channel = routes_.FindChannel(destination_);
+  return channel != nullptr ? channel->IsStopped()
+                            : !destination_.empty() || relay_.store_.seal().role != Role::kHome;
+}
+
+Task<Result<std::vector<EventRef>>> EventRelay::Worker::FindDue(Duration overdue,
+                                                                std::size_t limit) {
+  Result<std::vector<EventRef>> events = std::vector<EventRef>();
+  if (!IsIdle()) {
+    // The extra second includes events from a service whose clock is slightly ahead.
+    events =
+        co_await outbox_.FindDue(state_, relay_.env_.NowMillis() + Seconds(1) - overdue, limit);
+  }
+  // The names are read after the events were found, so they include every destination that was
+  // registered when those were committed.
+  if (destination_.empty()) {
+    const Status refreshed = co_await routes_.registry().Refresh();
+    if (!refreshed.ok()) {
+      last_failure_ = "why=" + Quoted(refreshed.error().message);
+      co_return refreshed.error();
+    }
+  }
+  co_return events;
+}
+
+// Saves an event that has just been distributed the wait for the next poll. Half of the places are
+// left to the polls, so that new events do not starve a backlog.
+void EventRelay::Worker::Offer(const EventRef& event) {
+  if (in_flight_.size() < kOrdersAtOnce / 2) {
+    StartOrders({event});
   }
 }
 
@@ -199,27 +227,52 @@ Task<> EventRelay::Worker::RunOrder(InFlight::iterator order) {
 Task<> EventRelay::Worker::SendOrder(const std::string& order, std::int64_t up_to) {
   // Why an earlier event blocks this order. The later events follow it to the review list.
   std::string blocker;
-  std::optional<DeliveryQueue::Ticket> ticket;
-  for (std::int64_t seq = 1; seq <= up_to; ++seq) {
+  Channel* channel =
+      routes_.FindChannel(destination_);  // While it is null, events are distributed.
+  std::optional<Channel::Ticket> ticket;
+  std::int64_t distributed = 0;
+  for (std::int64_t seq = 1; seq <= up_to && !IsIdle(); ++seq) {
     // The event is read after the wait, because another service may send it in the meantime.
-    if (!ticket.has_value()) {
-      ticket = co_await queue_.Enter();
+    if (channel != nullptr && !ticket.has_value()) {
+      ticket = co_await channel->Enter();
+      if (IsIdle() || channel != routes_.FindChannel(destination_)) {
+        break;
+      }
     }
     const EventRef event{order, seq};
-    const Result<StoredEvent> stored = co_await relay_.outbox_.Load(event);
-    if (!stored.ok()) {
+    const Result<StoredEvent> stored = co_await outbox_.Load(event, seq == up_to);
+    if (!stored.ok() || stored->state == EventState::kUndistributed) {
       break;
+    }
+    if (stored->state == EventState::kDistributed && channel != nullptr) {
+      // A later event must follow this one through the delivery records, or it could overtake it.
+      const Status refreshed = co_await routes_.registry().Refresh();
+      if (!refreshed.ok()) {
+        break;
+      }
+      if (!routes_.registry().registered().empty()) {
+        ticket.reset();
+        std::exchange(channel, nullptr)->Cancel();
+      }
     }
     if (stored->state == EventState::kMissing) {
       blocker = "waits for " + event.name() + ", which is missing";
     }
-    if (stored->state == EventState::kMissing || stored->state == EventState::kSent) {
+    if (stored->state != EventState::kUnsent && stored->state != EventState::kRefused) {
       continue;
     }
     Delivery delivery{Delivery::Code::kRefused, blocker.empty() ? stored->damage : blocker};
+    if (delivery.text.empty() && channel == nullptr) {
+      const bool done = co_await Distribute(event, *stored);
+      if (!done) {
+        break;
+      }
+      distributed = seq;
+      continue;
+    }
     if (delivery.text.empty()) {
-      const DeliveryQueue::Ticket used = *std::exchange(ticket, std::nullopt);
-      delivery = co_await SendEvent(event, *stored, used);
+      const Channel::Ticket used = *std::exchange(ticket, std::nullopt);
+      delivery = co_await SendEvent(*channel, used, event, *stored);
     }
     const bool proceed = co_await Settle(event, *stored, delivery);
     if (!proceed && !Planted(Bug::kEventsOvertake)) {
@@ -229,9 +282,23 @@ Task<> EventRelay::Worker::SendOrder(const std::string& order, std::int64_t up_t
     blocker = proceed && !acknowledged ? "waits for " + event.name() : "";
   }
   if (ticket.has_value()) {
-    queue_.Cancel();
+    channel->Cancel();
+  }
+  for (auto next = next_.begin(); next != next_.end() && distributed > 0; ++next) {
+    (*next)->Offer({order, distributed});
   }
   co_return Done();
+}
+
+Task<bool> EventRelay::Worker::Distribute(const EventRef& event, const StoredEvent& stored) {
+  const std::set<std::string>& destinations = routes_.registry().registered();
+  if (destinations.empty()) {
+    co_return false;  // The last one was dropped meanwhile.
+  }
+  suspects_.erase(event.order);
+  const bool done = co_await outbox_.Distribute(event, stored, destinations);
+  marked_ += done ? 1 : 0;
+  co_return done;
 }
 
 // Marks an event as sent or refused, or schedules its retry. Returns whether the next event of its
@@ -240,7 +307,11 @@ Task<bool> EventRelay::Worker::Settle(const EventRef& event, const StoredEvent& 
                                       const Delivery& delivery) {
   if (delivery.code == Delivery::Code::kAcknowledged) {
     suspects_.erase(event.order);
-    const bool marked = co_await relay_.outbox_.MarkSent(event, stored.outgoing.committed);
+    if (Planted(Bug::kDestinationsShareMark) && !destination_.empty()) {
+      Outbox first("", *routes_.registry().registered().begin(), relay_.store_);
+      co_await first.MarkSent(event, stored);
+    }
+    const bool marked = co_await outbox_.MarkSent(event, stored);
     marked_ += marked ? 1 : 0;
     co_return marked;
   }
@@ -256,7 +327,7 @@ Task<bool> EventRelay::Worker::Settle(const EventRef& event, const StoredEvent& 
     co_return true;
   }
   suspects_.erase(event.order);
-  co_return co_await relay_.outbox_.MarkRefused(event, delivery.text);
+  co_return co_await outbox_.MarkRefused(event, delivery.text);
 }
 
 EventRelay::Worker::Suspect& EventRelay::Worker::ScheduleRetry(const EventRef& event,
@@ -288,39 +359,48 @@ bool EventRelay::Worker::RecordStrike(Suspect& suspect) {
 }
 
 // Makes one attempt to deliver an event, releases `ticket`, and records a failure.
-Task<Delivery> EventRelay::Worker::SendEvent(const EventRef& event, const StoredEvent& stored,
-                                             DeliveryQueue::Ticket ticket) {
+Task<Delivery> EventRelay::Worker::SendEvent(Channel& channel, Channel::Ticket ticket,
+                                             const EventRef& event, const StoredEvent& stored) {
   if (Planted(Bug::kMarksBeforeDelivery)) {
-    co_await relay_.outbox_.MarkSent(event, stored.outgoing.committed);
+    co_await outbox_.MarkSent(event, stored);
   }
-  const BootTime started = relay_.env_.MonotonicNow();
-  Delivery delivery = co_await sink_.Deliver(stored.outgoing);
   const bool failed_before =
       suspects_.contains(event.order) || stored.state == EventState::kRefused;
-  queue_.Finish(ticket, delivery, relay_.env_.MonotonicNow() - started,
-                failed_before && !IsRateLimited(delivery));
-  ++relay_.metrics_.events[NameOf(delivery.code)];
+  Delivery delivery = co_await channel.Send(ticket, stored.outgoing, failed_before);
   if (delivery.code == Delivery::Code::kAcknowledged) {
-    relay_.metrics_.delivery.Record(
-        std::max(relay_.env_.NowMillis() - stored.outgoing.committed, Duration(0)));
     co_return delivery;
   }
+  const std::string fields = "why=" + Quoted(delivery.text) + " destination=" + channel.name();
   if (delivery.code == Delivery::Code::kRefused && stored.state != EventState::kRefused) {
-    log::Error("an event was refused event={} operation={} why={}", stored.outgoing.id,
-               stored.outgoing.operation, Quoted(delivery.text));
-  } else {
-    last_failure_ = delivery.text;
+    log::Error("an event was refused event={} operation={} {}", stored.outgoing.id,
+               stored.outgoing.operation, fields);
+  } else if (!delivery.gone) {
+    last_failure_ = fields;
   }
   const std::string error = json::ReplaceInvalidUtf8(delivery.text.substr(0, kErrorBytesMax),
                                                      json::Replacement::kPerByte);
-  co_await relay_.outbox_.RecordFailure(event, stored.attempts + 1, error);
+  co_await outbox_.RecordFailure(event, stored.attempts + 1, error);
   co_return delivery;
 }
 
-Task<> EventRelay::RunForever(Sink& sink) {
-  DeliveryQueue queue(DeliveryWindow(limits_, FirstRetryDelay(schedule_)), env_);
-  Worker refused(*this, sink, queue, EventState::kRefused);
-  Worker unsent(*this, sink, queue, EventState::kUnsent);
+Task<> EventRelay::RunForever(std::vector<Destination> destinations) {
+  HF_CHECK(!destinations.empty(), "a relay has a destination");
+  std::vector<std::string> names;
+  for (const Destination& destination : destinations) {
+    names.push_back(destination.name);
+  }
+  DestinationRegistry registry(names, store_);
+  Routes routes(*this, destinations, registry);
+  std::deque<Worker> workers;
+  std::vector<Worker*> of_records;
+  TaskGroup polls;
+  for (const std::string& name : names) {
+    polls.Add(workers.emplace_back(*this, routes, name, EventState::kRefused).Run(kReviewInterval));
+    of_records.push_back(&workers.emplace_back(*this, routes, name, EventState::kUnsent));
+    polls.Add(of_records.back()->Run(schedule_.interval()));
+  }
+  Worker refused(*this, routes, "", EventState::kRefused, of_records);
+  Worker unsent(*this, routes, "", EventState::kUnsent, of_records);
   const Task<> concurrent = refused.Run(kReviewInterval);
   co_return co_await unsent.Run(schedule_.interval());
 }

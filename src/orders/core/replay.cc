@@ -3,11 +3,12 @@
 
 #include <map>
 
-#include "orders/core/writes.h"
+#include "orders/core/outbox.h"
 
 namespace holdfast::orders {
 
-Task<Result<ReplayedPage>> ReplayEvents(StoreClient& store, const ListQuery& query) {
+Task<Result<ReplayedPage>> ReplayEvents(StoreClient& store, const ListQuery& query,
+                                        std::string destination) {
   HF_CHECK(!query.backward, "events are replayed in the order in which they happened");
   if (!store.seal().indexed) {
     co_return NeedsUpgrade("body", "a replay");
@@ -23,11 +24,9 @@ Task<Result<ReplayedPage>> ReplayEvents(StoreClient& store, const ListQuery& que
       co_return listed.entry.error();
     }
     const LedgerEntry& entry = *listed.entry;
-    Write write{.key = EventKey(entry.aggregate(), entry.seq()),
-                .set = {{kOperation, values::String(entry.operation)}},
-                .remove = {kAttention}};
-    SetOpen(write.set, store.seal(), entry.aggregate(), store.env().NowMillis());
-    by_seq[entry.seq()].push_back(std::move(write));
+    by_seq[entry.seq()].push_back(ReopenWrite(destination, {entry.aggregate(), entry.seq()},
+                                              entry.operation, store.env().NowMillis(),
+                                              store.seal()));
   }
   for (const auto& writes : by_seq) {
     const Status written = co_await SendWrites(store, Cause::kMark, writes.second);

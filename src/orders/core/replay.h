@@ -14,7 +14,9 @@ struct ReplayedPage {
 };
 
 // Makes the events of one page of the ledger unsent again, even if retention has removed them. They
-// keep their ids. `query` must list the oldest entry first.
-Task<Result<ReplayedPage>> ReplayEvents(StoreClient& store, const ListQuery& query);
+// keep their ids. `query` must list the oldest entry first. `destination` is a registered one, or
+// empty for all.
+Task<Result<ReplayedPage>> ReplayEvents(StoreClient& store, const ListQuery& query,
+                                        std::string destination = {});
 
 }  // namespace holdfast::orders

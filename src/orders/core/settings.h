@@ -8,7 +8,6 @@
 #include "common/base/time.h"
 #include "orders/core/model.h"
 #include "orders/core/seal.h"
-#include "orders/core/sink.h"
 
 namespace holdfast::orders {
 
@@ -45,7 +44,8 @@ struct Settings {
   Duration retain_audit{0};
   // The store's seal when the service starts.
   Seal seal = {};
-  DeliveryLimits delivery = {};
+  // The names of the destinations to which this service sends events.
+  std::vector<std::string> destinations = {};
 };
 
 }  // namespace holdfast::orders

@@ -14,7 +14,8 @@ namespace holdfast::orders {
 struct DeliveryLimits {
   static constexpr std::uint64_t kConcurrencyMax = 256;
 
-  Duration timeout = Seconds(10);  // How long a webhook may take to respond.
+  // How long a webhook may take to respond. Standard Webhooks recommends 15 to 30 seconds.
+  Duration timeout = Seconds(15);
   std::uint64_t concurrency = kConcurrencyMax;
 };
 
@@ -42,6 +43,7 @@ struct Delivery {
   Duration retry_after = {};  // How long the sink asked the sender to wait.
   int status = 0;             // The HTTP status, or 0 if there was no HTTP response.
   std::string body = {};      // The response's body, cut to `kBodyBytesKept`.
+  bool gone = false;          // The sink has failed, and asks for no further events.
 };
 constexpr auto NamesOf(Delivery::Code /*any*/) {
   return std::array{"acknowledged", "failed", "refused"};

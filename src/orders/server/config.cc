@@ -10,6 +10,7 @@
 #include "common/base/text_file.h"
 #include "common/base/value_text.h"
 #include "orders/api/input.h"
+#include "orders/server/destination_config.h"
 
 namespace holdfast::orders {
 namespace {
@@ -144,23 +145,11 @@ void AddHomeSettings(SettingsTable& table, Config& config) {
       .Custom("currencies", "codes of three letters, separated by commas",
               std::bind_front(ParseCurrencies, std::ref(config)),
               "Currency codes that new items may have besides those of ISO 4217, such as BTC")
-      .Text("events", config.events.address,
-            "Webhook URL or file that receives the events. Without it, events stay in the store")
-      .Text("events.token_file", config.events.token_file,
-            "File with the bearer token for the webhook")
-      .Text("events.secret_file", config.events_secret_file,
-            "File with the whsec_ secrets that sign each request to the webhook, one per line")
-      .Time("events.timeout", config.service.delivery.timeout, kShortest, Seconds(600),
-            "Timeout of one request to the webhook (10s)")
-      .Count("events.max_concurrency", config.service.delivery.concurrency, 1,
-             DeliveryLimits::kConcurrencyMax,
-             "Most events in flight at once. Fewer are sent while the receiver is slow (256)")
-      .Text("events.ca", config.events.trust.ca,
-            "PEM file with the CA certificates to trust for the webhook")
-      .Text("events.cert", config.events.trust.certificate,
-            "PEM file with the client certificate for the webhook")
-      .Text("events.key", config.events.trust.key,
-            "PEM file with the private key of the client certificate for the webhook")
+      .Texts("events", config.event_addresses,
+             "Webhook URL or file that receives the events. Repeat it for several destinations. "
+             "Without any, events stay in the store");
+  AddDestinationSettings(table, "events", config.events);
+  table
       .Text("holdfast", config.holdfast.address,
             "HOST:PORT,... of a Holdfast service, through which the instances elect one reconciler "
             "and share their item queues")
@@ -244,7 +233,12 @@ Result<Config> LoadConfig(const std::string& file,
   Config config;
   const SettingsTable table = SettingsOf(config, {SettingGroup::kStore, SettingGroup::kListener,
                                                   SettingGroup::kReconciler, SettingGroup::kHome});
+  std::vector<std::pair<std::string, std::string>> destination_tables;
   const auth::TakeSetting take = [&](const std::string& key, const std::string& text) {
+    if (key.starts_with(kDestinationTables)) {
+      destination_tables.emplace_back(key, Trim(text));
+      return Status();
+    }
     return table.Set(key, std::string(Trim(text)));
   };
   Status status = file.empty() ? Status() : auth::ReadSettingsFile(file, config.identities, take);
@@ -257,6 +251,15 @@ Result<Config> LoadConfig(const std::string& file,
     return error.code == ErrorCode::kIo
                ? InvalidArgument("config", "a file that can be read", error.message)
                : error;
+  }
+  Result<std::vector<DestinationConfig>> destinations =
+      ResolveDestinations(config, destination_tables);
+  if (!destinations.ok()) {
+    return destinations.error();
+  }
+  config.destinations = std::move(*destinations);
+  for (const DestinationConfig& destination : config.destinations) {
+    config.service.destinations.push_back(destination.name);
   }
   return config;
 }

@@ -12,6 +12,7 @@
 #include "common/settings/settings_table.h"
 #include "common/tls/tls_files.h"
 #include "orders/core/settings.h"
+#include "orders/core/sink.h"
 #include "orders/store/faulty_store.h"
 
 namespace holdfast::orders {
@@ -29,6 +30,15 @@ struct Remote {
   // Returns a request that carries the token.
   Result<fetch::Request> RequestTo(const std::string& method, const std::string& url,
                                    std::string json) const;
+};
+
+// A webhook, a mirror or a file that receives the events.
+struct DestinationConfig {
+  std::string name = {};
+  std::string key = "events";  // Where it is configured, for error messages.
+  Remote remote = {};          // The address is a URL or a path.
+  std::string secret_file = {};
+  DeliveryLimits limits = {};
 };
 
 struct Config {
@@ -51,8 +61,11 @@ struct Config {
   std::optional<Faults> faults;
 
   Settings service;
-  Remote events;
-  std::string events_secret_file;
+  // The values of `events`, and the settings that go with them.
+  std::vector<std::string> event_addresses;
+  DestinationConfig events;
+  // LoadConfig() derives these from the two above and from the tables [destination.NAME].
+  std::vector<DestinationConfig> destinations;
   Remote holdfast;
   std::string holdfast_namespace;
 };

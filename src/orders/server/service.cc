@@ -1,6 +1,10 @@
 // Authenticates HTTP requests, and runs the background tasks of the order service.
 #include "orders/server/service.h"
 
+#include <deque>
+#include <memory>
+#include <vector>
+
 #include "common/auth/client_certificate.h"
 #include "common/auth/settings_file.h"
 #include "common/base/errors.h"
@@ -10,6 +14,7 @@
 #include "common/tls/tls_context.h"
 #include "orders/api/api.h"
 #include "orders/core/demoting_sink.h"
+#include "orders/core/destinations.h"
 #include "orders/core/retention.h"
 #include "orders/core/seal_access.h"
 #include "orders/server/sinks.h"
@@ -133,6 +138,30 @@ class RequestAcceptor final : public http::RequestHandler {
   const bool loopback_only_;
 };
 
+// Owns the sinks of the configured destinations.
+class OpenDestinations {
+ public:
+  Status Open(ServiceHost& host, const std::vector<DestinationConfig>& configured) {
+    OrderService& service = host.service();
+    for (const DestinationConfig& destination : configured) {
+      Result<std::unique_ptr<Sink>> sink = OpenSink(host.loop(), destination);
+      if (!sink.ok()) {
+        return sink.error();
+      }
+      Sink& demoting = demoting_.emplace_back(*sinks_.emplace_back(std::move(*sink)),
+                                              service.store(), service.audit());
+      list_.push_back({destination.name, destination.limits, &demoting});
+    }
+    return {};
+  }
+  const std::vector<Destination>& list() const { return list_; }
+
+ private:
+  std::vector<std::unique_ptr<Sink>> sinks_;
+  std::deque<DemotingSink> demoting_;
+  std::vector<Destination> list_;
+};
+
 // Validates the listener's security settings, before the store is opened.
 Result<auth::Authenticator> CheckAccess(const Config& config) {
   const bool certificates = !config.tls.ca.empty();
@@ -161,10 +190,17 @@ Status Serve(const Config& config, const std::function<void(const std::string&)>
   }
   ServiceHost& host = **opened;
   const bool home = config.service.role == Role::kHome;
-  const auto sink = home && !config.events.address.empty() ? OpenSink(host.loop(), config)
-                                                           : std::unique_ptr<Sink>();
-  if (!sink.ok()) {
-    return sink.error();
+  OpenDestinations destinations;
+  if (const Status open = home ? destinations.Open(host, config.destinations) : Status();
+      !open.ok()) {
+    return open;
+  }
+  OrderService& service = host.service();
+  if (destinations.list().size() > 1) {
+    // Other instances must keep the events of this one's first orders for all its destinations. If
+    // this fails, the relay says why and tries again.
+    [[maybe_unused]] const Result<Destinations> registered =
+        host.loop().Run(RegisterDestinations(service.store(), config.service.destinations));
   }
   http::HttpServer& server = host.loop().server();
   RequestAcceptor acceptor(host, config, std::move(*authenticator));
@@ -175,8 +211,6 @@ Status Serve(const Config& config, const std::function<void(const std::string&)>
   }
   server.StopOnSignals();
   server.OnHangUp([&acceptor] { acceptor.Reload(); });
-  OrderService& service = host.service();
-  std::optional<DemotingSink> demoting;
   TaskGroup background;
   background.Add(acceptor.ReloadForever());
   background.Add(RefreshSealForever(service.store()));
@@ -184,9 +218,8 @@ Status Serve(const Config& config, const std::function<void(const std::string&)>
   if (home) {
     background.Add(service.reconciler().RunForever(service.schedule()));
   }
-  if (*sink != nullptr) {
-    background.Add(
-        service.relay().RunForever(demoting.emplace(**sink, service.store(), service.audit())));
+  if (!destinations.list().empty()) {
+    background.Add(service.relay().RunForever(destinations.list()));
   }
   if (config.check_every > Duration(0)) {
     background.Add(service.checker().CheckStockForever(service.schedule(), config.check_every));

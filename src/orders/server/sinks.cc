@@ -30,7 +30,7 @@ Result<std::vector<std::string>> ReadSigningKeys(const std::string& path) {
   // The error would quote a secret that was given in place of the file's name.
   if (path.starts_with("whsec_") && access(path.c_str(), F_OK) != 0) {
     return InvalidArgument("events-secret-file", "a file that can be read",
-                           "events.secret_file takes the name of a file, not the secret itself");
+                           "secret_file takes the name of a file, not the secret itself");
   }
   const Result<std::string> text = ReadTextFile(path, std::size_t{64} << 10U);
   if (!text.ok()) {
@@ -60,17 +60,18 @@ Delivery InterpretResponse(const fetch::Response& response, WallTime now) {
   delivery.code = permanent ? Delivery::Code::kRefused : Delivery::Code::kFailed;
   delivery.text = fmt::format("HTTP {} {}", status, Quoted(response.body.substr(0, 300)));
   delivery.load = busy ? Delivery::Load::kBusy : Delivery::Load::kNormal;
+  delivery.gone = status == 410;
   delivery.retry_after = ParseRetryAfter(response.fields, now);
   return delivery;
 }
 
 class Webhook final : public Sink {
  public:
-  Webhook(EventLoop& loop, const Config& config)
+  Webhook(EventLoop& loop, const DestinationConfig& destination)
       : loop_(loop),
-        remote_(config.events),
-        secret_file_(config.events_secret_file),
-        timeout_(config.service.delivery.timeout) {}
+        remote_(destination.remote),
+        secret_file_(destination.secret_file),
+        timeout_(destination.limits.timeout) {}
 
   Task<Delivery> Deliver(const OutgoingEvent& event) override {
     if (!IsPrintable(event.id)) {
@@ -191,29 +192,34 @@ class EventFile final : public Sink {
 
 }  // namespace
 
-Result<std::unique_ptr<Sink>> OpenSink(EventLoop& loop, const Config& config) {
-  const Remote& remote = config.events;
+Result<std::unique_ptr<Sink>> OpenSink(EventLoop& loop, const DestinationConfig& destination) {
+  const Remote& remote = destination.remote;
+  // The errors leave the address out, because it may contain a password.
+  const std::string subject = "the address of the destination " + destination.name;
   if (fetch::LooksLikeUrl(remote.address)) {
-    if (const Status usable = remote.Check("events"); !usable.ok()) {
+    if (const auto host = fetch::ParseHost(remote.address, destination.key); !host.ok()) {
+      return InvalidArgument(destination.key, host.error().limit,
+                             subject + " is not an http or https URL");
+    }
+    if (const Status usable = remote.Check(destination.key); !usable.ok()) {
       return usable.error();
     }
-    if (const auto keys = ReadSigningKeys(config.events_secret_file); !keys.ok()) {
+    if (const auto keys = ReadSigningKeys(destination.secret_file); !keys.ok()) {
       return keys.error();
     }
-    return std::unique_ptr<Sink>(std::make_unique<Webhook>(loop, config));
+    return std::unique_ptr<Sink>(std::make_unique<Webhook>(loop, destination));
   }
   // An address such as host:8080 is probably a webhook without its scheme. Events written to a file
   // of that name would count as delivered.
   if (remote.address.find(':') < remote.address.find('/')) {
     return InvalidArgument(
-        "events", "a URL or a file",
-        Quoted(remote.address) +
-            " must start with http:// if it is a webhook, or with ./ if it is a file");
+        destination.key, "a URL or a file",
+        subject + " must start with http:// if it is a webhook, or with ./ if it is a file");
   }
-  if (!config.events_secret_file.empty()) {
+  if (!destination.secret_file.empty()) {
     return InvalidArgument(
         "events-secret-file", "only with a webhook",
-        "events.secret_file needs a webhook, because events in a file are not signed");
+        destination.key + ".secret_file needs a webhook, because events in a file are not signed");
   }
   if (const Status writable = AppendDurably(remote.address, ""); !writable.ok()) {
     return writable.error();

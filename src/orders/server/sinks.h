@@ -10,7 +10,7 @@
 
 namespace holdfast::orders {
 
-// Opens a webhook if the address of the events is a URL, and otherwise a file.
-Result<std::unique_ptr<Sink>> OpenSink(EventLoop& loop, const Config& config);
+// Opens a webhook if the address is a URL, and otherwise a file.
+Result<std::unique_ptr<Sink>> OpenSink(EventLoop& loop, const DestinationConfig& destination);
 
 }  // namespace holdfast::orders

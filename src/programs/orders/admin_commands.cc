@@ -25,6 +25,7 @@ struct AdminOptions {
   std::string reason;
   std::string key;
   std::string principal;
+  std::string destination;
   std::string since;
   std::string until;
   bool items = false;
@@ -71,12 +72,24 @@ cli::Value ToValue(const Json& json) {
       json.data);
 }
 
+struct ListedDestinations {
+  Verbatim rows{"[]"};
+  static void Fields(auto& self, auto& io) { io.Maybe("destinations", self.rows); }
+};
+
 int RunList(const cli::Invocation& invocation, const AdminOptions& options,
             const AdminClient& client) {
+  if (options.subject == "destinations") {
+    const auto status = client.Read<ListedDestinations>("/v1/status");
+    return status.ok() ? Show(invocation, ToJson(*status)) : Fail(invocation, status.error());
+  }
   const std::string list =
       options.subject.empty() ? "attention" : fetch::PercentEncode(options.subject);
-  return Show(invocation,
-              client.Get(fmt::format("/v1/lists/{}?limit={}", list, options.limit.value_or(100))));
+  const std::string only = options.destination.empty()
+                               ? ""
+                               : "&destination=" + fetch::PercentEncode(options.destination);
+  return Show(invocation, client.Get(fmt::format("/v1/lists/{}?limit={}{}", list,
+                                                 options.limit.value_or(100), only)));
 }
 
 int RunShow(const cli::Invocation& invocation, const AdminOptions& options,
@@ -174,7 +187,7 @@ int RunResolve(const cli::Invocation& invocation, const AdminOptions& options,
   }
   const std::string id = fetch::PercentEncode(SplitKey(options.subject).first);
   JsonOut body;
-  body("reason", options.reason);
+  body("reason", options.reason).Maybe("destination", options.destination);
   if (options.resend) {
     return Show(invocation, client.Post("/v1/events/" + id + "/resend", body.Take()));
   }
@@ -230,6 +243,7 @@ int RunReplay(const cli::Invocation& invocation, const AdminOptions& options,
   do {
     JsonOut body;
     body("reason", options.reason).Maybe("since", options.since)("until", until);
+    body.Maybe("destination", options.destination);
     const Result<std::string> json =
         client.Post("/v1/events/replay", body.Maybe("page", all.next).Take());
     const Result<Replayed> page = json.ok() ? FromJson<Replayed>(*json) : json.error();
@@ -239,6 +253,23 @@ int RunReplay(const cli::Invocation& invocation, const AdminOptions& options,
     all = {all.events + page->events, page->next};
   } while (!all.next.empty());
   return Show(invocation, ToJson(all));
+}
+
+Result<std::string> PostToDestination(const AdminClient& client, const AdminOptions& options,
+                                      const char* action) {
+  return client.Post(
+      fmt::format("/v1/destinations/{}/{}", fetch::PercentEncode(options.subject), action),
+      JsonOut()("reason", options.reason).Take());
+}
+
+int RunResumeDestination(const cli::Invocation& invocation, const AdminOptions& options,
+                         const AdminClient& client) {
+  return Show(invocation, PostToDestination(client, options, "resume"));
+}
+
+int RunDropDestination(const cli::Invocation& invocation, const AdminOptions& options,
+                       const AdminClient& client) {
+  return Show(invocation, PostToDestination(client, options, "drop"));
 }
 
 int RunResumeExpiry(const cli::Invocation& invocation, const AdminOptions& options,
@@ -282,6 +313,7 @@ void AddStoreCommands(cli::CommandLine& line, const std::shared_ptr<AdminOptions
       .Text("--since", options->since,
             "First time to include: a date, or a time in RFC 3339 (the beginning)")
       .Text("--until", options->until, "First time to leave out (now)")
+      .Text("--destination", options->destination, "Send only to this destination (all)")
       .Text("--reason", options->reason, reason_help)
       .Required()
       .Example("holdfast-orders replay --since 2026-01-31 --reason 'the warehouse lost a day'")
@@ -302,6 +334,26 @@ void AddStoreCommands(cli::CommandLine& line, const std::shared_ptr<AdminOptions
       .Required()
       .Example("holdfast-orders demote --reason 'the mirror was promoted'")
       .Exits({cli::kOutcomeUnknown});
+}
+
+void AddDestinationCommands(cli::CommandLine& line, const std::shared_ptr<AdminOptions>& options) {
+  const auto add = [&](const char* name, const char* purpose, AdminAction action,
+                       const char* example) {
+    AddCommand(line, options, name, purpose, Purpose::kChange, action)
+        .Text("NAME", options->subject, "Name of the destination, as shown by `list destinations`")
+        .Required()
+        .Text("--reason", options->reason, "Reason for the audit log")
+        .Required()
+        .Example(example)
+        .Exits({cli::kOutcomeUnknown});
+  };
+  add("resume-destination", "Send events again to a destination that has responded with 410 Gone.",
+      RunResumeDestination, "holdfast-orders resume-destination webhook --reason 'it is back'");
+  add("drop-destination",
+      "Stop keeping events for a destination that is no longer configured, and discard those that "
+      "it has not received.",
+      RunDropDestination,
+      "holdfast-orders drop-destination mirror --reason 'the region is closed'");
 }
 
 int RunCompare(const cli::Invocation& invocation, const AdminOptions& options) {
@@ -350,7 +402,10 @@ void AddAdminCommands(cli::CommandLine& line) {
   add("list", "List what needs manual review or is unfinished, oldest first.", Purpose::kInspect,
       RunList)
       .Text("LIST", options->subject,
-            "What to list: attention (default), operations, restored, events or reservations")
+            "What to list: attention (default), operations, restored, events, reservations or "
+            "destinations")
+      .Text("--destination", options->destination,
+            "List only the events that this destination lacks")
       .Number("--limit", options->limit, "Maximum number of rows, up to 1000 (100)")
       .Example("holdfast-orders list operations")
       .Exits({});
@@ -378,6 +433,8 @@ void AddAdminCommands(cli::CommandLine& line) {
       .Flag("--go-on", options->resume, "Older name of --resume")
       .Flag("--fail", options->fail, "End the operation as FAILED, unless it commits first")
       .Flag("--resend", options->resend, "Send the refused events of this order again")
+      .Text("--destination", options->destination,
+            "With --resend, send only to this destination (all)")
       .Text("--reason", options->reason,
             "Reason for the audit log; with --fail, the operation's caller also sees it")
       .Required()
@@ -406,6 +463,7 @@ void AddAdminCommands(cli::CommandLine& line) {
         return RunCompare(invocation, *options);
       });
   AddStoreCommands(line, options);
+  AddDestinationCommands(line, options);
 }
 
 }  // namespace holdfast::orders

@@ -27,12 +27,12 @@ class Relay : public Scenario {
     return EventKey(id, 1);
   }
   void RunRelay(Duration time) {
-    service->Spawn(service->relay().RunForever(*this));
+    service->Spawn(service->relay().RunForever({{"webhook", limits, this}}));
     env.Advance(time);
   }
   // Returns `result` after `delay`, or times out like a webhook.
   Task<Delivery> After(Duration delay, Delivery result = {}) {
-    const Duration timeout = service->settings().delivery.timeout;
+    const Duration timeout = limits.timeout;
     co_await env.Pause(std::min(delay, timeout));
     co_return delay < timeout ? result : Failure(0, Delivery::Load::kUnresponsive);
   }
@@ -51,6 +51,7 @@ class Relay : public Scenario {
     BootTime at;
   };
   std::function<Task<Delivery>(const OutgoingEvent&)> respond;
+  DeliveryLimits limits;
   std::vector<Arrival> requests;
   int in_flight = 0;
   int peak = 0;
@@ -76,7 +77,7 @@ TEST_F(Relay, AReceiverThatSuddenlySlowsDownGetsOneWindowOfDuplicates) {
 }
 
 TEST_F(Relay, ADistantReceiverGetsTheConfiguredConcurrency) {
-  service.emplace(Settings{.delivery = {.concurrency = 20}}, *this, env);
+  limits.concurrency = 20;
   StoreEvents(100);
   respond = [&](const auto&) { return After(Seconds(4)); };
   RunRelay(Seconds(32));

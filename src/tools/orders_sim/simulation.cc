@@ -13,6 +13,7 @@
 #include "orders/core/replay.h"
 #include "orders/core/retention.h"
 #include "orders/core/seal_access.h"
+#include "tools/orders_sim/destination_actors.h"
 #include "tools/orders_sim/invariant_checker.h"
 #include "tools/orders_sim/region.h"
 #include "tools/orders_sim/workload.h"
@@ -77,6 +78,7 @@ class Simulation final : public Sink, public Peers {
  private:
   OrderService& AnyService() { return *nodes_[env_.Random() % nodes_.size()].service; }
   Faults RandomFaults();
+  void WatchHome();
   void StartMirror();
   void Stop(Node& node);
   void Restart(Node& node);
@@ -116,17 +118,25 @@ class Simulation final : public Sink, public Peers {
   bool injecting_faults_ = true;
   std::deque<KeyedRequest> requests_;
   SimulationResult result_;
+  DestinationActors destinations_{env_, *this, home_->store, checker_, result_.counts};
   std::unique_ptr<OrderService> mirror_service_;
   std::deque<Node> nodes_;
   TaskGroup callers_;
 };
 
 Simulation::Simulation(std::uint64_t seed) : env_(seed) {
-  home_->store.Watch([this](const std::vector<Key>& keys) { checker_.OnWrite(keys); });
+  WatchHome();
   StartMirror();
   for (std::int64_t count = env_.Between(1, 3); count > 0; --count) {
     Restart(nodes_.emplace_back(env_));
   }
+}
+
+void Simulation::WatchHome() {
+  home_->store.Watch([this](const std::vector<Key>& keys) {
+    checker_.OnWrite(keys);
+    destinations_.OnWrite(keys);
+  });
 }
 
 void Simulation::StartMirror() {
@@ -157,7 +167,7 @@ void Simulation::Restart(Node& node) {
   service.Spawn(RefreshSealForever(service.store()));
   service.Spawn(ApplyRetentionForever(service.store(), service.settings(), service.schedule()));
   service.Spawn(service.reconciler().RunForever(service.schedule()));
-  service.Spawn(service.relay().RunForever(*this));
+  service.Spawn(service.relay().RunForever(destinations_.Configure()));
 }
 
 Faults Simulation::RandomFaults() {
@@ -298,7 +308,7 @@ void Simulation::InjectFault() {
   Node& node = nodes_[env_.Random() % nodes_.size()];
   Region& region = env_.OneIn(4) ? *mirror_region_ : *home_;
   const std::vector<Key> open = checker_.FindUnfinished();
-  const std::int64_t what = env_.Between(0, 10);
+  const std::int64_t what = env_.Between(0, 11);
   if (what < 4) {
     region.faulty.Set(RandomFaults());
     region.network.SetLatency(Millis(env_.OneIn(2) ? 10 : 150));
@@ -315,6 +325,8 @@ void Simulation::InjectFault() {
     node.service->Spawn(Administer(*node.service));
   } else if (what == 9 && env_.OneIn(2) && settings_.seal.epoch == 0) {
     backup_ = home_->store.Dump();
+  } else if (what == 11) {
+    node.service->Spawn(destinations_.Administer(*node.service));
   } else if (!open.empty()) {
     node.service->Spawn(RunOperator(*node.service, open[env_.Random() % open.size()]));
   }
@@ -392,7 +404,8 @@ void Simulation::ReplaceHome(bool promote) {
   mirror_is_new_ = promote;
   mirror_is_ahead_ = !promote && !rolls_forward;
   checker_.MoveTo(home_->store);
-  home_->store.Watch([this](const std::vector<Key>& keys) { checker_.OnWrite(keys); });
+  destinations_.MoveTo(home_->store);
+  WatchHome();
   for (Node& node : nodes_) {
     Restart(node);
   }
@@ -437,8 +450,10 @@ void Simulation::AwaitEnd() {
     }
     env_.Advance(Seconds(5));
     open = checker_.FindUnfinished();
+    destinations_.AddUndelivered(open);
   } while ((!open.empty() || callers_.running() > 0) && env_.MonotonicNow() < end);
-  checker_.Expect(open.empty(), "nothing is left for ever", open.empty() ? "" : open.front().id);
+  checker_.Expect(open.empty(), destinations_.GetProgressRule(),
+                  open.empty() ? "" : open.front().id);
 }
 
 // Compares a list by time or by item with the entries that the checker has seen.
@@ -485,7 +500,11 @@ void Simulation::RunWithoutFaults() {
   if (mirror_is_new_) {
     env_.Run(Administer(service));
   }
+  env_.Run(destinations_.EndFaults(service));
   AwaitEnd();
+  if (destinations_.EndOutage()) {
+    AwaitEnd();
+  }
   checker_.ExpectNoUnrequestedEffect();
   const char* rule = "the other region gets all events and adds up";
   mirror_is_ahead_ ? checker_.ExpectEntries(mirror_region_->store, rule)

@@ -30,6 +30,9 @@ CASES = {
                          (True, {"attention": "0x10", "refused_events": "1x10"}),
                          (False, {"attention": "0x9 1", "refused_events": "0x10"})],
     "OrdersOutboxLags": [(True, {"outbox_lag_seconds": "0+60x10"}), (False, {"outbox_lag_seconds": "300x10"})],
+    "OrdersDestinationInactive": [
+        (True, {'destination_active{instance="a"}': "1x3 0x6", 'destination_active{instance="b"}': "0x10"}),
+        (False, {'destination_active{instance="a"}': "0x10", 'destination_active{instance="b"}': "1x10"})],
     "OrdersDrift": [(True, {"drift_units": "0x9 1"}), (False, {"drift_units": "1x9 0"})],
     "OrdersExpiryPaused": [(True, {"expiry_paused": "0x3 1x6"}), (False, {"expiry_paused": "1x9 0"})],
     "OrdersTokenMismatch": [
@@ -113,7 +116,9 @@ class Live(Case):
         text = self.api.get("/metrics").text
         self.assertIn(f"\n{PREFIX}store_up 0\n", text)
         self.assertEqual({"open_operations", "oldest_open_seconds", "attention", "unsent_events", "refused_events",
-                          "outbox_lag_seconds"}, {name.removeprefix(PREFIX) for name in before - scraped(text).keys()})
+                          "outbox_lag_seconds", "destination_active", "destination_unsent_events",
+                          "destination_refused_events", "destination_lag_seconds"},
+                         {name.removeprefix(PREFIX) for name in before - scraped(text).keys()})
         self.assert_promtool("check", "metrics", text=text)
 
     def test_the_page_escapes_the_text_of_users(self):
