@@ -53,6 +53,16 @@ groups:
             Run holdfast-orders list events.
             See docs/operating/alerts.md#ordersoutboxlags
 
+      - alert: OrdersDestinationInactive
+        expr: max without (instance) (holdfast_orders_destination_active) == 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "No instance sends events to one of the destinations."
+          description: >-
+            Run holdfast-orders list destinations.
+            See docs/operating/alerts.md#ordersdestinationinactive
+
       - alert: OrdersDrift
         expr: holdfast_orders_drift_units > 0
         labels: {severity: page}

@@ -66,6 +66,14 @@ paths:
       parameters: *keyed
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Return"}}}}
       responses: *changed
+  /v1/orders/{id}/refunds:
+    parameters: *id
+    post:
+      operationId: refund
+      summary: Refund an amount without taking goods back
+      parameters: *keyed
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Refund"}}}}
+      responses: *changed
   /v1/reservations:
     post:
       operationId: reserve
@@ -232,9 +240,16 @@ paths:
     post:
       operationId: resend
       summary: Send the refused events of an order again (administrators only)
-      requestBody: &reason
+      requestBody:
         required: true
-        content: {application/json: {schema: {type: object, required: [reason], properties: {reason: {$ref: "#/components/schemas/Note"}}}}}
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [reason]
+              properties:
+                destination: {type: string, description: Send only to this destination}
+                reason: {$ref: "#/components/schemas/Note"}
       responses:
         "200":
           description: The number of events that will be sent again
@@ -255,6 +270,7 @@ paths:
                 since: {$ref: "#/components/schemas/TimeBound"}
                 until: {$ref: "#/components/schemas/TimeBound"}
                 page: {type: string, description: The next_page of the previous response}
+                destination: {type: string, description: Send only to this destination}
                 reason: {$ref: "#/components/schemas/Note"}
       responses:
         "200":
@@ -262,6 +278,33 @@ paths:
           content:
             application/json:
               schema: {type: object, required: [replayed], properties: {replayed: {type: integer}, next_page: {type: string}}}
+        default: *problem
+  /v1/destinations/{destination}/resume:
+    parameters: &destination
+      - {name: destination, in: path, required: true, schema: {type: string}}
+    post:
+      operationId: resumeDestination
+      summary: Send events again to a destination that has responded with 410 (administrators only)
+      requestBody: &reason
+        required: true
+        content: {application/json: {schema: {type: object, required: [reason], properties: {reason: {$ref: "#/components/schemas/Note"}}}}}
+      responses:
+        "200":
+          description: The destination is not stopped
+          content: {application/json: {schema: {type: object, required: [destination], properties: {destination: {type: string}}}}}
+        default: *problem
+  /v1/destinations/{destination}/drop:
+    parameters: *destination
+    post:
+      operationId: dropDestination
+      summary: Discard a destination that is no longer configured, with its backlog (administrators only)
+      requestBody: *reason
+      responses:
+        "200":
+          description: The number of events that the destination will not get
+          content:
+            application/json:
+              schema: {type: object, required: [destination, dropped], properties: {destination: {type: string}, dropped: {type: integer}}}
         default: *problem
   /v1/backup:
     post:
@@ -300,7 +343,9 @@ paths:
     get:
       operationId: listOpen
       summary: List unfinished work, or work that needs manual review (readers and administrators only)
-      parameters: [$ref: "#/components/parameters/Limit"]
+      parameters:
+        - $ref: "#/components/parameters/Limit"
+        - {name: destination, in: query, schema: {type: string}, description: List only the events that this destination lacks}
       responses:
         "200": {description: The rows from oldest to newest, content: {application/json: {schema: {$ref: "#/components/schemas/OpenList"}}}}
         default: *problem
@@ -412,7 +457,11 @@ components:
     Currency: {type: string, pattern: "^[A-Za-z]{3}$"}
     Quantity: {type: integer, minimum: 1, maximum: 1000000000}
     Amount: {type: integer, format: int64, minimum: 0, maximum: 9007199254740991}
-    Kind: {type: string, enum: [buy, reserve, confirm, release, expire, cancel, receive, adjust, gather, count, extend, change, return, remove]}
+    Kind: {type: string, enum: [buy, reserve, confirm, release, expire, cancel, receive, adjust, gather, count, extend, change, return, refund, remove]}
+    ShareDiscount:
+      description: Whether a refund of lines also reverses their share of the discounts. It applies if the order or the refund says true
+      type: boolean
+    RestockingFee: {type: integer, format: int64, minimum: 0, maximum: 9007199254740991, description: The amount to keep from the refund}
     HoldSeconds: {type: integer, minimum: 1, maximum: 2592000}
     Shards: {type: integer, minimum: 1, maximum: 64}
     TimeBound: {type: string, description: "A time in RFC 3339, or a date, which stands for its midnight in UTC"}
@@ -479,6 +528,7 @@ components:
         currency: {$ref: "#/components/schemas/Currency"}
         lines: {$ref: "#/components/schemas/NewLines"}
         charges: {$ref: "#/components/schemas/NewCharges"}
+        share_discount: {$ref: "#/components/schemas/ShareDiscount"}
         note: {$ref: "#/components/schemas/Note"}
         reference: {$ref: "#/components/schemas/Reference"}
         metadata: {$ref: "#/components/schemas/Metadata"}
@@ -491,6 +541,7 @@ components:
         currency: {$ref: "#/components/schemas/Currency"}
         lines: {$ref: "#/components/schemas/NewLines"}
         charges: {$ref: "#/components/schemas/NewCharges"}
+        share_discount: {$ref: "#/components/schemas/ShareDiscount"}
         hold_seconds: {$ref: "#/components/schemas/HoldSeconds"}
         note: {$ref: "#/components/schemas/Note"}
         reference: {$ref: "#/components/schemas/Reference"}
@@ -502,6 +553,7 @@ components:
       properties:
         lines: {$ref: "#/components/schemas/LineParts"}
         charges: {$ref: "#/components/schemas/NewCharges"}
+        share_discount: {$ref: "#/components/schemas/ShareDiscount"}
         note: {$ref: "#/components/schemas/Note"}
         reference: {$ref: "#/components/schemas/Reference"}
         metadata: {$ref: "#/components/schemas/Metadata"}
@@ -540,6 +592,7 @@ components:
               unit_price: {$ref: "#/components/schemas/Amount"}
               currency: {type: string, description: Must be that of the order}
         charges: {$ref: "#/components/schemas/NewCharges"}
+        share_discount: {$ref: "#/components/schemas/ShareDiscount"}
         hold_seconds: {$ref: "#/components/schemas/HoldSeconds"}
         note: {$ref: "#/components/schemas/Note"}
         reference: {$ref: "#/components/schemas/Reference"}
@@ -551,6 +604,8 @@ components:
       properties:
         lines: {$ref: "#/components/schemas/LineParts"}
         charges: {$ref: "#/components/schemas/NewCharges"}
+        share_discount: {$ref: "#/components/schemas/ShareDiscount"}
+        restocking_fee: {$ref: "#/components/schemas/RestockingFee"}
         note: {$ref: "#/components/schemas/Note"}
         reference: {$ref: "#/components/schemas/Reference"}
         metadata: {$ref: "#/components/schemas/Metadata"}
@@ -562,7 +617,18 @@ components:
       properties:
         lines: {$ref: "#/components/schemas/LineParts"}
         charges: {$ref: "#/components/schemas/NewCharges"}
+        share_discount: {$ref: "#/components/schemas/ShareDiscount"}
+        restocking_fee: {$ref: "#/components/schemas/RestockingFee"}
         restock: {type: boolean, description: Whether the units can be sold again. Otherwise they are written off}
+        note: {$ref: "#/components/schemas/Note"}
+        reference: {$ref: "#/components/schemas/Reference"}
+        metadata: {$ref: "#/components/schemas/Metadata"}
+    Refund:
+      type: object
+      additionalProperties: false
+      required: [amount]
+      properties:
+        amount: {type: integer, format: int64, minimum: 1, maximum: 9007199254740991, description: At most the order's total less its refunds}
         note: {$ref: "#/components/schemas/Note"}
         reference: {$ref: "#/components/schemas/Reference"}
         metadata: {$ref: "#/components/schemas/Metadata"}
@@ -604,14 +670,21 @@ components:
       properties:
         id: {$ref: "#/components/schemas/Id"}
         state: {type: string, enum: [HELD, SOLD, BACK]}
+        closed_reason:
+          description: Why the order is BACK. Within a ledger entry it is absent, and follows from the entry's kind
+          type: string
+          enum: [released, expired, refunded]
         seq: {type: integer, description: The sequence number of the order's last event}
         customer: {type: string, description: Empty for a guest}
         currency: {type: string}
         total: {type: integer, format: int64, minimum: 0, description: The sum of lines and charges. Refunds do not reduce it}
         refunded:
-          description: The sum of the refunds. No `refunded` is present if the whole order was refunded in one step without naming its parts
+          description: The sum of the refunds. No `refunded` is present if the whole order was refunded in one step without naming its parts or a fee
           type: integer
           format: int64
+        allowance: {type: integer, format: int64, description: "The part of the refunds that was paid without goods, and that no return has used up"}
+        restocking_fee: {type: integer, format: int64, description: The sum of the fees that are kept from refunds}
+        share_discount: {$ref: "#/components/schemas/ShareDiscount"}
         reference: {$ref: "#/components/schemas/Reference"}
         metadata: {$ref: "#/components/schemas/Metadata"}
         created: {type: string, format: date-time}
@@ -707,7 +780,7 @@ components:
           items:
             type: object
             required: [account, amount]
-            properties: {account: {type: string, enum: [receivable, sales, shipping, tax, discount, fee]}, amount: {type: integer, format: int64}}
+            properties: {account: {type: string, enum: [receivable, sales, shipping, tax, discount, fee, allowance, restocking_fee]}, amount: {type: integer, format: int64}}
         changes: {type: array, items: {$ref: "#/components/schemas/Units"}}
     Entries:
       type: object
@@ -811,6 +884,7 @@ components:
               state: {type: string}
               due: {type: string, format: date-time, description: "When the work began or, for a reservation, when it expires"}
               why: {type: string}
+              destination: {type: string, description: The destination that lacks an event. It is absent if all do}
               attempts: {type: integer, description: The number of failed deliveries of an event}
               error: {type: string, description: Why the last delivery of an event failed}
               evidence: {type: array, items: {$ref: "#/components/schemas/AuditRow"}}
@@ -890,6 +964,17 @@ components:
         unsent: {type: integer}
         refused: {type: integer}
         lag_ms: {type: integer, format: int64}
+        destinations:
+          type: array
+          items:
+            type: object
+            required: [name, state, unsent, refused, lag_ms]
+            properties:
+              name: {type: string}
+              state: {type: string, enum: [ACTIVE, STOPPED, UNCONFIGURED, UNREGISTERED]}
+              unsent: {type: integer}
+              refused: {type: integer}
+              lag_ms: {type: integer, format: int64}
         restored: {type: integer, description: Operations that a restore has found pending. They count as attention too}
     Problem:
       type: object
