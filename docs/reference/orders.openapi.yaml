@@ -459,7 +459,7 @@ components:
     Amount: {type: integer, format: int64, minimum: 0, maximum: 9007199254740991}
     Kind: {type: string, enum: [buy, reserve, confirm, release, expire, cancel, receive, adjust, gather, count, extend, change, return, refund, remove]}
     ShareDiscount:
-      description: Whether a refund of lines also reverses their share of the discounts. It applies if the order or the refund says true
+      description: Whether a refund of lines also reverses their share of the discounts. It applies if the order or the refund says true, and false never turns it off
       type: boolean
     RestockingFee: {type: integer, format: int64, minimum: 0, maximum: 9007199254740991, description: The amount to keep from the refund}
     HoldSeconds: {type: integer, minimum: 1, maximum: 2592000}

@@ -28,7 +28,10 @@ class Documents(openapi.TestCase):
             self.assertRaises(AssertionError, openapi.validate, row | wrong, openapi.SCHEMAS["AuditRow"])
 
     def test_every_operation_of_the_file_succeeds(self):
-        api, mirror = self.serve(), self.follow()
+        api, mirror = self.serve("--events", self.path("events")), self.follow()
+        api.restart("--events", mirror.url + "/unused")  # This registers a destination that can be dropped.
+        api.restart()
+        self.receive("typo", 1)
         receipt = self.receive("rope", 9)
         self.commit("/v1/items/rope/adjustments", {"quantity": -1})
         self.commit("/v1/items/rope/counts", {"quantity": 7})
@@ -40,7 +43,10 @@ class Documents(openapi.TestCase):
             self.assert_read("/v1/" + path)
         for path in ("/", "/metrics", "/healthz", "/readyz"):
             self.assert_read(path)
-        for path, body in ((f"orders/{sold}/cancel", None), (f"reservations/{kept}/extend", {"hold_seconds": 60}),
+        for path, body in ((f"orders/{sold}/refunds", {"amount": 1}), ("items/typo/remove", None),
+                           ("destinations/file/resume", {"reason": "r"}),
+                           ("destinations/webhook/drop", {"reason": "r"}),
+                           (f"orders/{sold}/cancel", None), (f"reservations/{kept}/extend", {"hold_seconds": 60}),
                            (f"reservations/{kept}/change", {"reference": "r"}), (f"reservations/{kept}/confirm", {}),
                            (f"orders/{kept}/returns", {"restock": True}),
                            (f"reservations/{dropped}/release", {"note": "n"}), ("reconcile", {"limit": 5}),

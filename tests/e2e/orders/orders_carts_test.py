@@ -1,10 +1,14 @@
-"""Tests charges, partial operations, changes of reservations and stock counts, on the embedded store and on
+"""Tests charges, partial operations, refunds, changes of reservations and stock counts, on the embedded store and on
 holdfast-dynamodb."""
 
 import collections
+import csv
+import io
+import random
+import subprocess
 
 from lib import harness
-from lib.orders import KEYS
+from lib.orders import KEYS, program
 from orders import orders_openapi as openapi
 from orders.orders_openapi import at_once, line
 
@@ -71,6 +75,32 @@ class Case(openapi.TestCase):
 
     def assert_fails(self, path, body, reason):
         self.run_twice(path, body, 422, state="FAILED", reason=reason)
+
+    def pay_back(self, path, body):
+        """Posts a refund of any kind, and returns the amount to pay back."""
+        return -postings(self.run_twice(path, body)).get("receivable", 0)
+
+    def refund_in_every_way(self):
+        """Sells for 90.00, and pays back all but a fee of 3.00. Returns the path of the order."""
+        sale = "orders/" + self.create("orders", cart(line("tent", 1, 6000), line("rope", 2, 2000),
+                                                      charges=[charge("discount", 1000)], share_discount=True))
+        entry = self.run_twice(sale + "/refunds", {"amount": 1000}, kind="refund", changes=[])
+        self.assertEqual({"receivable": -1000, "allowance": 1000}, postings(entry))
+        entry = self.run_twice(sale + "/returns", {"lines": [part("tent")], "restock": True, "restocking_fee": 500})
+        self.assertEqual({"receivable": -4900, "sales": 6000, "discount": -600, "restocking_fee": -500},
+                         postings(entry))
+        self.assert_read("/v1/" + sale, state="SOLD", refunded=5900, allowance=1000, restocking_fee=500)
+        self.assertEqual(2600, self.pay_back(sale + "/cancel", {}))
+        self.assert_fails(sale + "/refunds", {"amount": 501}, "EXCEEDS_ORDER")
+        self.assertEqual(200, self.pay_back(sale + "/refunds", {"amount": 200}))
+        self.assert_read("/v1/" + sale, state="BACK", closed_reason="refunded", refunded=8700, allowance=None,
+                         restocking_fee=300)
+        return "/v1/" + sale
+
+    def export(self):
+        done = subprocess.run([program(), "export", "--server", self.api.url, "--no-bom"], env=self.environment(),
+                              capture_output=True, text=True, timeout=harness.DEADLINE, check=True)
+        return list(csv.DictReader(io.StringIO(done.stdout)))
 
 
 class Carts(Case):
@@ -167,7 +197,85 @@ class CartsOnDynamoDb(Carts):
     on_dynamodb = True
 
 
+class Refunds(Case):
+    def test_a_promoted_mirror_continues_the_refunds(self):
+        home, mirror = self.api, self.follow()
+        home.restart("--events", mirror.url + "/v1/events")
+        sale = self.refund_in_every_way()
+        harness.wait_until(lambda: self.assert_read("/v1/status", refused=0)["unsent"] == 0, home.logged)
+        self.assert_has(self.tool("compare", home.url, mirror.url), equal=True)
+        self.assertEqual(self.assert_read(sale), mirror.get(sale).json)
+        self.assert_has(self.tool("check", "--server", mirror.url), balanced=True,
+                        accounts=self.assert_read("/v1/books")["accounts"])
+        mirror.kill()
+        self.tool("promote", "--data-dir", self.path("mirror"))
+        self.api = self.service("serve", "--data-dir", self.path("mirror"), kind=openapi.Service)
+        self.assertEqual(300, self.pay_back(sale.removeprefix("/v1/") + "/refunds", {"amount": 300}))
+        self.assertEqual({"0"}, {one["balance"] for one in self.assert_read("/v1/books")["accounts"]})
+
+    def test_concurrent_refunds_and_returns_pay_the_order_once(self):
+        sale = "/v1/orders/" + self.create("orders", cart(line(quantity=4)))
+        requests = [("/refunds", {"amount": 300}), ("/returns", {"lines": [part()], "restock": True})] * 4
+
+        def post_next():
+            path, body = requests.pop()
+            return self.api.post(sale + path, body)
+
+        entries = [reply.json for reply in at_once(post_next, 8) if reply.status == 200]
+        self.assertEqual(-1000, sum(postings(entry).get("receivable", 0) for entry in entries))
+        self.assert_read(sale, state="BACK", refunded=1000)
+
+    def test_a_closed_order_says_why(self):
+        body = cart(line(), customer="c")
+        ids = {"expired": self.create("reservations", body | {"hold_seconds": 1}),
+               "released": self.create("reservations", body), "refunded": self.create("orders", body),
+               None: self.create("orders", body)}
+        self.run_twice(f"reservations/{ids['released']}/release")
+        self.run_twice(f"orders/{ids['refunded']}/cancel")
+        harness.wait_until(lambda: self.assert_read("/v1/orders/" + ids["expired"])["state"] == "BACK", "expiry")
+        for reason, order in ids.items():
+            for path in ("/v1/orders/", "/v1/reservations/"):
+                self.assert_read(path + order, state="BACK" if reason else "SOLD", closed_reason=reason)
+        for path in ("/v1/orders", "/v1/orders?customer=c", "/v1/orders?item=rope"):
+            self.assertEqual(ids, {one.get("closed_reason"): one["id"] for one in self.assert_read(path)["orders"]})
+        self.assertEqual({(reason, order) for reason, order in ids.items() if reason},
+                         {(row["closed_reason"], row["order"]) for row in self.export() if row["closed_reason"]})
+
+
+class RefundsOnDynamoDb(Refunds):
+    on_dynamodb = True
+
+
 class Rules(Case):
+    def test_refunds_are_rolled_forward_into_an_older_backup(self):
+        self.api.restart("--events", self.path("events"))
+        self.tool("backup", self.path("backup"), "--server", self.api.url)
+        sale = self.refund_in_every_way()
+        harness.wait_until(lambda: self.assert_read("/v1/status")["unsent"] == 0, self.api.logged)
+        before = self.assert_read(sale)
+        self.tool("recover", "--data-dir", self.path("backup"), "--from", self.path("events"))
+        self.api = self.service("serve", "--data-dir", self.path("backup"), kind=openapi.Service)
+        self.assertEqual(before, self.assert_read(sale))
+
+    def test_the_export_of_random_returns_adds_up_in_each_currency(self):
+        draw = random.Random(1)
+        self.receive("lamp", 100)
+        decimals = {"JPY": "0", "EUR": "2", "KWD": "3", "CLF": "4", "XAU": "", "PTS": ""}
+        totals = {}
+        for currency in decimals:
+            lines = [line("lamp", draw.randint(1, 4), price) for price in draw.sample(range(1000, 9999), 3)]
+            order = self.run_twice("orders", cart(*lines, currency=currency, share_discount=True, charges=[
+                charge("discount", draw.randint(1, 999), name=name) for name in "ab"]), 201)["order"]
+            totals[currency] = order["total"]
+            units = [part("lamp", unit_price=one["unit_price"]) for one in lines for _ in range(one["quantity"])]
+            draw.shuffle(units)
+            self.assertEqual(order["total"], sum(self.pay_back(f"orders/{order['id']}/cancel", {"lines": [unit]})
+                                                 for unit in units))
+        rows = [row for row in self.export() if row["account"] == "receivable" and row["kind"] == "cancel"]
+        self.assertEqual(set(decimals.items()), {(row["currency"], row["decimals"]) for row in rows})
+        self.assertEqual(totals, {currency: -sum(int(row["amount"]) for row in rows if row["currency"] == currency)
+                                  for currency in decimals})
+
     def test_a_late_retry_of_a_count_does_not_undo_a_sale(self):
         first = self.commit("/v1/items/rope/counts", {"quantity": 10}, key="count")
         self.create("orders", cart(line()))
@@ -180,7 +288,7 @@ class Rules(Case):
         first = self.assert_reply(self.api.post(path, body, "k"))
         self.assertEqual(first, self.api.post(path, body | {"metadata": {"b": "2", "a": "1"}}, "k").json)
         for other in ({"restock": False}, {"lines": [part(quantity=2)]}, {"charges": [charge("tax", 1)]},
-                      {"reference": "r"}, {"metadata": {"a": "1"}}):
+                      {"reference": "r"}, {"metadata": {"a": "1"}}, {"restocking_fee": 1}, {"share_discount": True}):
             self.assert_reply(self.api.post(path, body | other, "k"), 422, reason="KEY_REUSED")
 
     def test_a_refund_stays_within_what_was_charged(self):
