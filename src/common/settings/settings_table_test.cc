@@ -100,5 +100,15 @@ TEST(SettingsTable, WrapsALongHelpTextBetweenWords) {
             "# " + word + " " + word + "b\n# c\nkey = \"\"\n");
 }
 
+TEST(SettingsTable, AListKeepsEachValueOnceUntilAnEmptyOneClearsIt) {
+  std::vector<std::string> values;
+  SettingsTable table;
+  table.Texts("events", values, "Where events go");
+  for (const char* text : {"from the file", "", "a,b", "c", "a,b"}) {
+    ASSERT_TRUE(table.Set("events", text).ok());
+  }
+  EXPECT_EQ(values, (std::vector<std::string>{"a,b", "c"}));
+}
+
 }  // namespace
 }  // namespace holdfast::settings

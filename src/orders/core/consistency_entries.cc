@@ -78,6 +78,7 @@ void TraceRecord(Table table, const Record& record, EntryTraces& traces,
   if (const std::string name = table == Table::kEvents ? DestinationOf(key.id) : "";
       IsDestinationName(name)) {
     ++traces.deliveries[name];
+    report.needs_format_3 = true;
     const std::string& lane = GetText(record, kLane);
     return CountLane(lane.substr(std::min(lane.size(), DeliveryPrefix(name).size())), report);
   }

@@ -2,6 +2,7 @@
 #include "orders/core/outbox.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "orders/core/destinations.h"
@@ -12,7 +13,7 @@
 namespace holdfast::orders {
 namespace {
 
-// The attribute of an event that has been distributed.
+// The attribute of an event that holds the time of its distribution.
 constexpr const char* kDistributed = "distributed";
 constexpr const char* kTraceparent = "traceparent";
 
@@ -165,7 +166,7 @@ Task<bool> Outbox::Distribute(const EventRef& event, const StoredEvent& stored,
            "a readable event is distributed to at least one destination");
   Transaction writes(1, SentWrite(event, stored));
   if (!writes.front().erase) {
-    writes.front().set.Set(kDistributed, values::Number(1));
+    writes.front().set.Set(kDistributed, values::Number(ToEpochMillis(store_.env().NowMillis())));
   }
   for (const std::string& destination : destinations) {
     Write& write = writes.emplace_back(
@@ -207,6 +208,34 @@ Write ReopenWrite(const std::string& destination, const EventRef& event,
     write.remove = {kAttention};
   }
   return write;
+}
+
+Task<Status> ReopenLastDistributed(StoreClient& store) {
+  constexpr Duration kTornWithin = Seconds(60);
+  RetryContext retry(store);
+  const Result<Destinations> destinations = co_await ReadDestinations(retry);
+  if (!destinations.ok() || destinations->registered.empty()) {
+    co_return destinations.ok() ? Status() : destinations.error();
+  }
+  std::multimap<WallTime, std::string> last;
+  const RecordVisitor collect = [&](const Record& record, std::vector<Write>& /*writes*/) {
+    if (record.Find(kDistributed) != nullptr) {
+      last.emplace(GetTime(record, kDistributed), GetText(record, kId));
+      last.erase(last.begin(), last.lower_bound(last.rbegin()->first - kTornWithin));
+    }
+  };
+  const PageQuery events{.table = Table::kEvents};
+  const Status scanned = co_await ScanTable(store, Cause::kConsistency, events, collect);
+  if (!scanned.ok()) {
+    co_return scanned;
+  }
+  std::vector<Write> writes;
+  for (const auto& [at, id] : last) {
+    Write& write = writes.emplace_back(Write{.key = {Table::kEvents, id}});
+    write.conditions = {NumberIs(kDistributed, ToEpochMillis(at)), {kLane}};
+    SetOpen(write.set, store.seal(), SplitKey(id).first, at);
+  }
+  co_return co_await SendWrites(store, Cause::kConsistency, writes);
 }
 
 Task<Result<std::int64_t>> ResendEvents(StoreClient& store, AuditLog& audit,

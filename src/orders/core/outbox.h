@@ -87,6 +87,10 @@ class Outbox {
 Write ReopenWrite(const std::string& destination, const EventRef& event,
                   const std::string& operation, WallTime due, const Seal& seal);
 
+// Makes the events of the last minute of distributions unsent again. DynamoDB may have restored an
+// event's mark without the delivery records of the same transaction.
+Task<Status> ReopenLastDistributed(StoreClient& store);
+
 // Carries out an operator's decision to send the refused events of `order` again, to `destination`
 // or else to all that have refused them. Returns their number.
 Task<Result<std::int64_t>> ResendEvents(StoreClient& store, AuditLog& audit,

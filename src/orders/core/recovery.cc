@@ -8,6 +8,7 @@
 #include "common/base/log.h"
 #include "common/base/planted.h"
 #include "orders/core/ledger_list.h"
+#include "orders/core/outbox.h"
 #include "orders/core/seal_access.h"
 #include "orders/core/writes.h"
 
@@ -154,6 +155,10 @@ Task<Result<ConsistencyReport>> Recover(StoreClient& store, ConsistencyChecker& 
   Status status;
   if (seal.role == Role::kHome) {
     status = co_await ReopenReservations(store);
+  }
+  // A copy of a data directory holds whole transactions.
+  if (status.ok() && options.lost_history && seal.role == Role::kHome && seal.folder.empty()) {
+    status = co_await ReopenLastDistributed(store);
   }
   if (status.ok() && seal.epoch != 0) {
     status = co_await RestoreShardCounts(store);

@@ -227,8 +227,8 @@ Task<> EventRelay::Worker::RunOrder(InFlight::iterator order) {
 Task<> EventRelay::Worker::SendOrder(const std::string& order, std::int64_t up_to) {
   // Why an earlier event blocks this order. The later events follow it to the review list.
   std::string blocker;
-  Channel* channel =
-      routes_.FindChannel(destination_);  // While it is null, events are distributed.
+  // Without a channel, the events are distributed.
+  Channel* channel = routes_.FindChannel(destination_);
   std::optional<Channel::Ticket> ticket;
   std::int64_t distributed = 0;
   for (std::int64_t seq = 1; seq <= up_to && !IsIdle(); ++seq) {

@@ -367,6 +367,25 @@ int RunCompare(const cli::Invocation& invocation, const AdminOptions& options) {
              : Fail(invocation, compared.error());
 }
 
+void AddCompareCommand(cli::CommandLine& line, const std::shared_ptr<AdminOptions>& options) {
+  cli::Verb compare = line.Local("compare", kAdminChapter,
+                                 "Compare a store with its mirror in another region. It reports "
+                                 "missing, duplicated and different records.");
+  options->flags.AddAccessFlagsTo(compare)
+      .Path("--mirror-token-file", options->mirror_token_file,
+            "Bearer token for the mirror, if it differs")
+      .Path("HOME", options->subject,
+            "The home store: the URL of a service, a data directory, or a configuration file")
+      .Required()
+      .Path("MIRROR", options->mirror, "The mirror, in any of the same forms")
+      .Required()
+      .Example("holdfast-orders compare http://127.0.0.1:7450 http://127.0.0.1:7451")
+      .Exits({cli::kFailed})
+      .Run([options](const cli::Invocation& invocation) {
+        return RunCompare(invocation, *options);
+      });
+}
+
 }  // namespace
 
 JsonOut DescribeReport(const ConsistencyReport& report, bool with_items) {
@@ -446,22 +465,7 @@ void AddAdminCommands(cli::CommandLine& line) {
       Purpose::kInspect, RunCheck)
       .Flag("--items", options->items, "Also show the stock of each item, as JSON always does")
       .Exits({cli::kDamaged});
-  cli::Verb compare = line.Local("compare", kAdminChapter,
-                                 "Compare a store with its mirror in another region. It reports "
-                                 "missing, duplicated and different records.");
-  options->flags.AddAccessFlagsTo(compare)
-      .Path("--mirror-token-file", options->mirror_token_file,
-            "Bearer token for the mirror, if it differs")
-      .Path("HOME", options->subject,
-            "The home store: the URL of a service, a data directory, or a configuration file")
-      .Required()
-      .Path("MIRROR", options->mirror, "The mirror, in any of the same forms")
-      .Required()
-      .Example("holdfast-orders compare http://127.0.0.1:7450 http://127.0.0.1:7451")
-      .Exits({cli::kFailed})
-      .Run([options](const cli::Invocation& invocation) {
-        return RunCompare(invocation, *options);
-      });
+  AddCompareCommand(line, options);
   AddStoreCommands(line, options);
   AddDestinationCommands(line, options);
 }

@@ -104,7 +104,8 @@ Task<Delivery> DestinationActors::Receiver::Deliver(const OutgoingEvent& outgoin
 }
 
 Task<Delivery> DestinationActors::Respond(const Receiver& receiver) {
-  co_await env_.Pause(receiver.down ? Seconds(15) : env_.RandomDuration(Millis(200)));
+  const Duration latency = receiver.down ? Seconds(15) : env_.RandomDuration(Millis(200));
+  co_await env_.Pause(latency);
   if (receiver.down) {
     co_return Delivery{Delivery::Code::kFailed, "down", Delivery::Load::kUnresponsive};
   }

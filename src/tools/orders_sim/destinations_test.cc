@@ -9,6 +9,7 @@
 
 #include <gtest/gtest.h>
 
+#include "orders/core/recovery.h"
 #include "orders/core/replay.h"
 #include "orders/core/retention.h"
 #include "tools/orders_sim/scenario_fixture.h"
@@ -191,6 +192,22 @@ TEST_F(SeveralDestinations, ALostEntryIsReviewedAndAnUndoneOneIsForgotten) {
   EXPECT_EQ(GetText(store.Peek({Table::kEvents, "b:" + lost + "/1"}), kLane), "b:aside");
   EXPECT_EQ(ReadBacklog().unsent, 0);
   EXPECT_EQ(ReadBacklog().refused, 1);
+}
+
+TEST_F(SeveralDestinations, ARecoveryRepeatsADistributionOfWhichOnlyTheMarkWasRestored) {
+  Start("ab");
+  env.Advance(Seconds(100));
+  b.failure = failing;
+  const std::string order = Reserve();
+  env.Advance(Seconds(2));
+  Start("");
+  store.Poke({Table::kEvents, "b:" + order + "/1"}, {});
+  const RecoveryOptions options{.seal = service->store().seal(), .lost_history = true};
+  ASSERT_TRUE(env.Run(Recover(service->store(), service->checker(), options))->balanced);
+  b.failure.reset();
+  b.received.clear();
+  Start("ab");
+  EXPECT_EQ(b.received, Ids{order + "/1"});
 }
 
 TEST_F(SeveralDestinations, OneThatIsGoneGetsOneWindowOfRequestsUntilItIsResumed) {

@@ -95,6 +95,9 @@ void InvariantChecker::MoveTo(MemoryStore& home) {
     keys.push_back(key);
     if (key.table == Table::kEvents && record.Find(kLane) == nullptr) {
       acknowledged_.insert(key.id);
+    } else if (key.table == Table::kEvents && !DestinationOf(key.id).empty()) {
+      // Its event may be unsent again, while the delivery record is still there.
+      replayed_.insert(SplitKey(key.id.substr(DeliveryPrefix(DestinationOf(key.id)).size())).first);
     }
   }
   adopting_ = true;
