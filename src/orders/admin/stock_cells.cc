@@ -1,12 +1,35 @@
 // The names and numbers of a stock file.
 #include "orders/admin/stock_cells.h"
 
+#include <array>
+#include <utility>
+
+#include <absl/strings/ascii.h>
 #include <fmt/core.h>
 
 #include "common/csv/cell.h"
 #include "orders/api/input.h"
 
 namespace holdfast::orders {
+namespace {
+
+// Removes the sign of a negative number in any of the ways in which spreadsheets write it, and
+// returns whether there was one.
+bool RemoveMinus(std::string_view& text) {
+  constexpr auto kNotations = std::to_array<std::pair<std::string_view, std::string_view>>(
+      {{"-", ""}, {"\u2212", ""}, {"(", ")"}, {"", "-"}});
+  for (const auto& [before, after] : kNotations) {
+    if (text.size() > before.size() + after.size() && text.starts_with(before) &&
+        text.ends_with(after) &&
+        absl::ascii_isdigit(static_cast<unsigned char>(text[before.size()]))) {
+      text = text.substr(before.size(), text.size() - before.size() - after.size());
+      return true;
+    }
+  }
+  return false;
+}
+
+}  // namespace
 
 Error CellError(const char* column, std::string_view cell, std::string_view what) {
   return InvalidArgument(column, "", fmt::format("{} {} {}", column, csv::QuoteCell(cell), what));
@@ -45,7 +68,8 @@ std::string UnescapeSku(const std::string& sku, bool always) {
 Result<std::int64_t> ParseNumberCell(const char* column, std::string_view cell,
                                      NumberNotation notation, std::int64_t min, std::int64_t max) {
   // WooCommerce writes a negative number as '-3.
-  const std::string_view text = cell.substr(cell.starts_with('\'') ? 1 : 0);
+  std::string_view text = cell.substr(cell.starts_with('\'') ? 1 : 0);
+  const bool negative = RemoveMinus(text);
   // Where the comma is the decimal separator, Excel puts semicolons between cells.
   if (notation.decimal_mark == 0 && notation.separator == ',' && csv::HasGroups(text, ',')) {
     notation.decimal_mark = '.';
@@ -58,6 +82,7 @@ Result<std::int64_t> ParseNumberCell(const char* column, std::string_view cell,
         column, cell,
         cell.empty() ? "is empty: write 0, or delete the row" : number.error().message + hint);
   }
+  *number *= negative ? -1 : 1;
   if (*number < min || *number > max) {
     return CellError(column, cell, fmt::format("is not between {} and {}", min, max));
   }

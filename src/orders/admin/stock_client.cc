@@ -77,6 +77,11 @@ Booking StockOperation::ToBooking(std::string known_key) const {
   if (const auto given = metadata.find(kFileQuantityKey); given != metadata.end()) {
     booking.quantity = static_cast<std::int64_t>(ParseCount(given->second).value_or(0));
   }
+  for (const auto& [name, value] : metadata) {
+    if (name.starts_with(kContinuedFilePrefix)) {
+      booking.continued_files.push_back(name.substr(kContinuedFilePrefix.size()));
+    }
+  }
   return booking;
 }
 

@@ -6,6 +6,7 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -17,6 +18,8 @@ namespace holdfast::orders {
 
 // The metadata key under which a count keeps the file's quantity, if sales were subtracted from it.
 inline constexpr const char* kFileQuantityKey = "file_quantity";
+// This and a digest are the metadata key by which a row names an earlier file of its batch.
+inline constexpr std::string_view kContinuedFilePrefix = "import-";
 
 // The members of a ledger entry that an import uses. The kind is text, so that it may be unknown.
 struct StockEntry {

@@ -57,7 +57,35 @@ EarlierFileSearch::EarlierFileSearch(const StockFile& file,
       files_max_(file.options.batch.empty() ? 1 : kEarlierFilesMax) {
   for (const auto& [sku, item] : items) {
     currencies_.insert(item.stock.value_or(ItemStock()).currency);
+    for (const Booking& booking : item.bookings) {
+      continued_.insert(booking.continued_files.begin(), booking.continued_files.end());
+    }
   }
+}
+
+std::string EarlierFileSearch::GetWarning() const {
+  for (auto file = similar_.rbegin(); file != similar_.rend(); ++file) {
+    const auto again =
+        std::count_if(file->second.begin(), file->second.end(),
+                      [](const ItemHistory* item) { return item->bookings.empty(); });
+    if (again > 0) {
+      return fmt::format(
+          "{} of these rows were also in the delivery of {}, and are booked again: if this file "
+          "corrects that one, the stock needs an adjustment",
+          again, TimeText(file->first));
+    }
+  }
+  return "";
+}
+
+Metadata EarlierFileSearch::GetMetadata() const {
+  Metadata metadata;
+  for (const std::string& id : continued_) {
+    if (metadata.size() < 2 * kEarlierFilesMax) {
+      metadata.emplace(std::string(kContinuedFilePrefix) + id, "same batch");
+    }
+  }
+  return metadata;
 }
 
 Task<Status> EarlierFileSearch::Run() {
@@ -66,11 +94,15 @@ Task<Status> EarlierFileSearch::Run() {
   const StockClient::Step probe = [&](std::size_t i) { return ProbeItem(probes[i]); };
   Status status = co_await client_.ForEach(probes.size(), probe);
   std::multimap<WallTime, std::string, std::greater<>> newest_first;
+  for (const std::string& id : continued_) {
+    files_[id] = kEndOfTime;
+  }
+  const std::size_t count = std::min(continued_.size() + files_max_, files_.size());
   for (const auto& [id, at] : files_) {
     newest_first.emplace(at, id);
   }
   auto next = newest_first.begin();
-  for (std::size_t i = 0; i < std::min(files_max_, files_.size()) && status.ok(); ++i, ++next) {
+  for (std::size_t i = 0; i < count && status.ok(); ++i, ++next) {
     status = co_await ExamineFile(next->second, next->first);
   }
   co_return status;
@@ -134,6 +166,7 @@ Task<Status> EarlierFileSearch::ProbeItem(const std::string& sku) {
       const std::string id(CutAt(rest, '-'));
       if (id.size() == file_.id.size() && id.find_first_not_of("0123456789abcdef") == id.npos) {
         files_.emplace(id, receipt.at);
+        probed_[id].push_back((*operation)->ToBooking(key));
       }
     }
   }
@@ -164,7 +197,8 @@ Task<Status> EarlierFileSearch::ExamineFile(std::string id, WallTime at) {
     return ReadBooking(id, first + i, bookings);
   };
   // The numbers of rows that were not sent are missing, so one gap does not mark the end.
-  for (std::size_t count = rows + kRemovedRowsMax; first <= 2 * rows + 10 * kRemovedRowsMax;
+  for (std::size_t count = rows + kRemovedRowsMax;
+       first <= 2 * rows + 10 * kRemovedRowsMax || continued_.contains(id);
        first += std::exchange(count, kRemovedRowsMax)) {
     const std::size_t before = bookings.size();
     const Status status = co_await client_.ForEach(count, read);
@@ -175,19 +209,21 @@ Task<Status> EarlierFileSearch::ExamineFile(std::string id, WallTime at) {
       break;
     }
   }
-  if (!file_.options.batch.empty() && IsOfThisBatch(id, bookings)) {
+  if (continued_.contains(id) || (!file_.options.batch.empty() && IsOfThisBatch(id, bookings))) {
+    continued_.insert(id);
     for (Booking& booking : bookings) {
       ItemHistory* item = FindItem(booking.sku);
       if (item != nullptr && booking.state != State::kFailed) {
         item->bookings.push_back(std::move(booking));
       }
     }
-  } else if (const std::size_t shared = CountSharedRows(bookings);
-             warning_.empty() && shared > 0 && 2 * shared >= std::min(rows, bookings.size())) {
-    warning_ = fmt::format(
-        "{} of these rows were also in the delivery of {}, and are booked again: if this file "
-        "corrects that one, the stock needs an adjustment",
-        shared, TimeText(at));
+    co_return Status();
+  }
+  const std::size_t smaller = std::min(rows, bookings.size());
+  bookings.insert(bookings.end(), probed_[id].begin(), probed_[id].end());
+  if (std::vector<const ItemHistory*> shared = FindSharedItems(bookings);
+      2 * shared.size() >= smaller) {
+    similar_.emplace(at, std::move(shared));
   }
   co_return Status();
 }
@@ -229,17 +265,23 @@ bool EarlierFileSearch::IsOfThisBatch(const std::string& id,
          MakeImportId(true, batch, std::move(with_rest)) == id;
 }
 
-std::size_t EarlierFileSearch::CountSharedRows(const std::vector<Booking>& bookings) const {
-  std::set<std::pair<std::string, std::int64_t>> booked;
+std::vector<const ItemHistory*> EarlierFileSearch::FindSharedItems(
+    const std::vector<Booking>& bookings) {
+  std::set<std::pair<const ItemHistory*, std::int64_t>> booked;
   for (const Booking& booking : bookings) {
     if (booking.state != State::kFailed) {
-      booked.emplace(UnescapeSku(booking.sku, file_.is_from_shopify()), booking.quantity);
+      booked.emplace(FindItem(booking.sku), booking.quantity);
     }
   }
-  return static_cast<std::size_t>(
-      std::count_if(file_.rows.begin(), file_.rows.end(), [&](const StockRow& row) {
-        return booked.contains({row.sku, row.quantity});
-      }));
+  std::vector<const ItemHistory*> shared;
+  for (const auto& [sku, item] : items_) {
+    for (const std::size_t row : item.rows) {
+      if (booked.contains({&item, file_.rows[row].quantity})) {
+        shared.push_back(&item);
+      }
+    }
+  }
+  return shared;
 }
 
 }  // namespace holdfast::orders

@@ -2,7 +2,8 @@
 //
 // Release 0.2.0 made all keys from a digest of the batch's name and the whole file, as this release
 // does without a name. Such a file is found through the recent receipts of a few items. Its batch
-// is known if the rows that it booked, with this batch's name, give its digest again.
+// is known if the rows that it booked, with this batch's name, give its digest again. Later
+// rows of the batch note that digest, because further edits may make it impossible to compute.
 #pragma once
 
 #include <cstddef>
@@ -27,7 +28,9 @@ class EarlierFileSearch {
   Task<Status> Run();
   // This describes an earlier file that has most of the same rows and is not known to be of the
   // same batch. It is empty if there is none.
-  const std::string& warning() const { return warning_; }
+  std::string GetWarning() const;
+  // Returns the metadata with which further rows name the earlier files of their batch.
+  Metadata GetMetadata() const;
 
  private:
   std::vector<std::string> ChooseProbes() const;
@@ -36,7 +39,7 @@ class EarlierFileSearch {
   Task<Status> ExamineFile(std::string id, WallTime at);
   ItemHistory* FindItem(const std::string& sku);
   bool IsOfThisBatch(const std::string& id, const std::vector<Booking>& bookings) const;
-  std::size_t CountSharedRows(const std::vector<Booking>& bookings) const;
+  std::vector<const ItemHistory*> FindSharedItems(const std::vector<Booking>& bookings);
 
   const StockFile& file_;
   std::map<std::string, ItemHistory>& items_;
@@ -47,7 +50,12 @@ class EarlierFileSearch {
   std::set<std::string> currencies_{""};
   // The digest of each file that was found, and the time of one of its receipts.
   std::map<std::string, WallTime> files_;
-  std::string warning_;
+  // The receipts by which the files were found. Those of a long file may lie beyond what is read.
+  std::map<std::string, std::vector<Booking>> probed_;
+  // The digests of the files that belong to this batch.
+  std::set<std::string> continued_;
+  // For each other file that resembles this one, the item of each row that both have.
+  std::map<WallTime, std::vector<const ItemHistory*>> similar_;
 };
 
 }  // namespace holdfast::orders

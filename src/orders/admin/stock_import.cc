@@ -23,8 +23,8 @@ bool IsAboutRow(const AdminResponse& response) {
           (field == "sku" || field == "currency" || field == "shards" || field == "quantity"));
 }
 
-AdminRequest MakeRowRequest(bool add, StockRow row, const RowProgress& progress) {
-  Metadata metadata;
+AdminRequest MakeRowRequest(bool add, StockRow row, const RowProgress& progress,
+                            Metadata metadata) {
   if (!add && progress.quantity != row.quantity) {
     metadata[kFileQuantityKey] = std::to_string(row.quantity);
   }
@@ -79,9 +79,9 @@ Task<Status> StockImport::Check() {
     PlanItem(file_, item, keys_, rows_);
   }
   HF_CHECK(Count(RowProgress::kUnchecked) == 0, "a check that succeeds has decided every row");
-  // A batch that has booked rows before is no copy of another delivery.
-  if (!search.warning().empty() && Count(RowProgress::kImportedBefore) == 0 && MayApply()) {
-    warnings_.push_back(search.warning());
+  metadata_ = search.GetMetadata();
+  if (std::string warning = search.GetWarning(); !warning.empty() && MayApply()) {
+    warnings_.push_back(std::move(warning));
   }
   WarnOfRows();
   co_return Status();
@@ -271,7 +271,7 @@ Task<Status> StockImport::SendRow(const StockRow& row, RowProgress& progress) {
     }
     progress.quantity = std::max<std::int64_t>(0, row.quantity - *gone);
   }
-  AdminRequest request = MakeRowRequest(file_.options.add, row, progress);
+  AdminRequest request = MakeRowRequest(file_.options.add, row, progress, metadata_);
   const AdminResponse response = co_await client_.Send(std::move(request));
   if (response.body.ok()) {
     progress.state = RowProgress::kImported;

@@ -61,6 +61,8 @@ class StockImport {
   std::size_t reads_ = 0;
   // Whether an earlier run has sent a row under the keys of this file, and it has not failed.
   bool resumed_ = false;
+  // This goes with every request.
+  Metadata metadata_;
   std::vector<std::string> warnings_;
 };
 

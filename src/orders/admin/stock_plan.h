@@ -37,6 +37,8 @@ struct Booking {
   std::string body = {};
   // Why the operation failed, if it did.
   std::string failure = {};
+  // The digests of the files of release 0.2.0 that were known to belong to the same batch.
+  std::vector<std::string> continued_files = {};
 };
 
 // What the user must decide before refused rows can be imported.

@@ -47,6 +47,16 @@ bool HasNoUnits(const std::string& cell) {
   return cell.empty() || IsNotStocked(cell) || Lower(cell) == "parent";
 }
 
+// Returns how the variations of a WooCommerce product name it: by its SKU, or else by its ID.
+std::string GetParentName(const csv::Row& row) {
+  if (!row.cells[kSkuCell].empty()) {
+    return row.cells[kSkuCell];
+  }
+  const Result<std::int64_t> id =
+      ParseNumberCell("", row.cells[kProductCell], {',', 0}, 0, kAmountMax);
+  return id.ok() ? fmt::format("id:{}", *id) : "";
+}
+
 // What the rows of an export say about each other. A spreadsheet may have sorted them in any way.
 class ExportSurvey {
  public:
@@ -77,10 +87,8 @@ class ExportSurvey {
   void AddRow(const csv::Row& row, const std::vector<std::string>& location_columns) {
     const std::vector<std::string>& cells = row.cells;
     if (!IsPublishedRow(row)) {
-      // A variation names its parent by the SKU, or by the ID if the parent has no SKU.
-      unpublished_.insert(layout_ != StockLayout::kWooCommerce ? cells[kProductCell]
-                          : cells[kSkuCell].empty()            ? "id:" + cells[kProductCell]
-                                                               : cells[kSkuCell]);
+      unpublished_.insert(layout_ == StockLayout::kWooCommerce ? GetParentName(row)
+                                                               : cells[kProductCell]);
       unpublished_.erase("");
     }
     if (!cells[kParentCell].empty()) {

@@ -94,6 +94,15 @@ TEST(ShopExport, AParentsStockIsImportedOnlyIfAVariationSellsFromIt) {
             "a1=2 b=8 c=0 not_tracked:1 parent:1");
 }
 
+TEST(ShopExport, ReadsNumbersAsSpreadsheetsFormatThem) {
+  EXPECT_EQ(Summarize("Handle;SKU;COO;A;B\na;a;;9;\u22122\nb;b;;9;(2)\nc;c;;9;2-\nd;d;;9;-2E+00\n",
+                      {.locations = {"all"}}),
+            "a=7 b=7 c=7 d=7");
+  EXPECT_EQ(Summarize(std::string(kWoo) + "1.0,variable,,0.0,1,,\n2.0,variation,a,1.0,1,2.0,id:1\n"
+                                          "3.0,simple,b,1.0,1.0,2.0,\n"),
+            "b=2 unpublished:1 no_item:1");
+}
+
 TEST(ShopExport, ReadsTheTranslatedHeadersOfWooCommerce) {
   EXPECT_EQ(Summarize("ID;Typ;Artikelnummer;Veröffentlicht;Vorrätig?;Bestand\n"
                       "1;simple;'-a;1;1;3\n2;simple;b;'-1;1;4\n"),

@@ -193,6 +193,18 @@ class Batches(CsvCase):
         self.deliver_as_released([(sku, {"quantity": 1}) for sku in ("rope", "hook", "nail")], "PO-7", sent=2)
         self.deliver("rope,1\nhook,2\nnail,1\n", "--correct")
         self.assertEqual(self.stock(), {"rope": 1, "hook": 2, "nail": 1})
+        self.deliver("rope,1\nhook,2\nnail,3\npeg,4\n", "--correct")
+        self.assertEqual(self.stock(), {"rope": 1, "hook": 2, "nail": 3, "peg": 4})
+
+    def test_a_batch_of_the_release_that_cannot_be_recognized_causes_a_warning(self):
+        self.deliver_as_released([(sku, {"quantity": 1}) for sku in ("rope", "hook", "nail")], "PO-7", sent=2)
+        self.assertIn("2 of these rows", self.deliver("rope,1\nhook,1\nnail,3\n")["warnings"][0]["message"])
+
+    def test_a_batch_that_another_caller_has_begun_is_not_booked_again(self):
+        self.deliver("rope,30\n")
+        self.shop.kill()
+        self.where = ("--data-dir", self.path("orders"))
+        self.assertIn("another caller", self.deliver("rope,30\n", code=75)["error"]["message"])
 
     def test_an_edited_delivery_without_a_name_is_booked_with_a_warning(self):
         self.assertEqual(self.load("sku,quantity\nrope,30\nhook,1\n", "--add")["warnings"], [])
