@@ -76,8 +76,12 @@ Result<std::string> GetAdvertisedAddress(const GossiperOptions& options, const U
   const std::string given = net::HasPort(options.address)
                                 ? options.address
                                 : options.address + bound.substr(bound.rfind(':'));
+  bool is_outage = false;
   const std::vector<std::string> found =
-      options.address.empty() ? std::vector{bound} : Resolve(given);
+      options.address.empty() ? std::vector{bound} : Resolve(given, &is_outage);
+  if (is_outage) {
+    return UnavailableError(options.address + " cannot be resolved, because DNS is unavailable");
+  }
   if (found.empty() || found.front().starts_with("0.0.0.0:") ||
       found.front().starts_with("[::]:")) {
     return InvalidArgument("address", "HOST:PORT at which other members can reach this one",

@@ -18,7 +18,7 @@ namespace {
 using Addresses = std::unique_ptr<addrinfo, decltype(&freeaddrinfo)>;
 
 // Returns null if the address is malformed or does not resolve.
-Addresses LookUp(const std::string& address, int family, int flags) {
+Addresses LookUp(const std::string& address, int family, int flags, bool* is_outage = nullptr) {
   addrinfo* found = nullptr;
   if (net::HasPort(address)) {
     const std::size_t colon = address.rfind(':');
@@ -28,8 +28,10 @@ Addresses LookUp(const std::string& address, int family, int flags) {
     hints.ai_family = family;
     hints.ai_socktype = SOCK_DGRAM;
     hints.ai_flags = flags | AI_NUMERICSERV;
-    if (getaddrinfo(host.c_str(), address.substr(colon + 1).c_str(), &hints, &found) != 0) {
-      found = nullptr;
+    const int code = getaddrinfo(host.c_str(), address.substr(colon + 1).c_str(), &hints, &found);
+    found = code == 0 ? found : nullptr;
+    if (is_outage != nullptr) {
+      *is_outage = code == EAI_AGAIN || code == EAI_SYSTEM;
     }
   }
   return {found, freeaddrinfo};
@@ -46,9 +48,9 @@ std::string FormatAddress(const sockaddr* address, socklen_t size) {
 
 }  // namespace
 
-std::vector<std::string> Resolve(const std::string& address) {
+std::vector<std::string> Resolve(const std::string& address, bool* is_outage) {
   std::vector<std::string> all;
-  const Addresses found = LookUp(address, AF_UNSPEC, 0);
+  const Addresses found = LookUp(address, AF_UNSPEC, 0, is_outage);
   for (const addrinfo* entry = found.get(); entry != nullptr; entry = entry->ai_next) {
     all.push_back(FormatAddress(entry->ai_addr, entry->ai_addrlen));
   }

@@ -13,7 +13,8 @@
 namespace holdfast::gossip {
 
 // Resolves HOST:PORT to all of its IP:PORT addresses, or to none on failure. It may block on DNS.
-std::vector<std::string> Resolve(const std::string& address);
+// If `is_outage` is given, it is set to true when the resolver could not tell whether HOST exists.
+std::vector<std::string> Resolve(const std::string& address, bool* is_outage = nullptr);
 
 class UdpSocket {
  public:

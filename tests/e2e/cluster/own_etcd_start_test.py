@@ -88,16 +88,40 @@ class Mistakes(machines.TestCase):
         subprocess.run(["cc", "-shared", "-fPIC", "-o", self.path("shim.so"), source, "-ldl"], check=True)
         shift = pathlib.Path(self.path("shift"))
         shifted = ("env", f"LD_PRELOAD={self.path('shim.so')}", f"WALL_CLOCK_SHIFT_FILE={shift}")
-        for days, advice in ((-2, "correct this clock"), (400, "or get a new certificate")):
+        for days, code, advice in ((-2, UNAVAILABLE, "correct this clock"), (400, USAGE, "or get a new certificate")):
             shift.write_bytes(struct.pack("q", days * 86400))
             answer = host.run("server", prefix=shifted)
-            self.assertEqual(answer.code, USAGE, answer)
+            self.assertEqual(answer.code, code, answer)
             self.assertRegex(answer.err, f"but the clock of this machine says .*{advice}")
 
         shift.write_bytes(struct.pack("q", 300))
         host.launch([*host.enter, *shifted, harness.BINARY, "server", "--config", host.config], None)
         self.machines.wait_status(lambda status: any("the clock of a.example is about 300 s ahead" in row["problem"]
                                                      for row in status["problems"]), "a note about the clock")
+
+    def test_an_outage_of_dns_is_not_a_mistake(self):
+        host = self.machines["a"]
+        host.copy_folder()
+        shim, key = self.path("shim.so"), pathlib.Path(self.path("gossip.key"))
+        source = os.path.join(harness.REPOSITORY, "tests/e2e/cluster/failing_resolver_shim.c")
+        subprocess.run(["cc", "-shared", "-fPIC", "-o", shim, source, "-ldl"], check=True)
+        key.write_text("k" * 43 + "=\n")
+        for name, code in (("outage.invalid", UNAVAILABLE), ("mistyped.invalid", USAGE)):
+            for words in (("server", "--config", host.config, "--set", f"node.listen={name}:7431"),
+                          ("agent", "--data-dir", self.path("agent"), "--gossip", "127.0.0.1:7450",
+                           "--gossip-key-file", str(key), "--gossip-address", name)):
+                done = subprocess.run([*host.enter, "env", f"LD_PRELOAD={shim}", harness.BINARY, *words], text=True,
+                                      capture_output=True, env=harness.clean_environment(), timeout=harness.DEADLINE,
+                                      check=False)
+                self.assertEqual(done.returncode, code, done.stderr)
+                self.assertIn(f"{name} cannot be resolved", done.stderr)
+
+    def test_etcd_program_that_is_being_replaced(self):
+        host = self.machines["a"]
+        host.copy_folder()
+        program = shutil.copy("/bin/true", self.path("etcd"))
+        with open(program, "ab"):
+            self.refused(host, UNAVAILABLE, "Text file busy", "--set", f"cluster.etcd_program={program}")
 
     def test_permit_file_that_is_something_else(self):
         host = self.machines["a"]

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cerrno>
 #include <cstdlib>
 #include <memory>
 #include <system_error>
@@ -44,6 +45,10 @@ Result<AddressList> LookUp(const std::string& host) {
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* found = nullptr;
   if (const int code = getaddrinfo(host.c_str(), nullptr, &hints, &found); code != 0) {
+    if (code == EAI_AGAIN || code == EAI_SYSTEM) {
+      return UnavailableError(
+          fmt::format("the host name {} cannot be resolved ({})", host, gai_strerror(code)));
+    }
     return NotFoundError(fmt::format("the host name {} cannot be resolved ({}); check its spelling",
                                      host, gai_strerror(code)));
   }
@@ -127,9 +132,11 @@ Result<std::string> ReadVersionOutput(const std::string& program) {
   posix_spawn_file_actions_destroy(&actions);
   writer.Close();
   if (failure != 0) {
-    return InvalidArgument(
-        "cluster.etcd_program", "an etcd program",
-        "cannot run " + program + ": " + std::generic_category().message(failure));
+    const std::string why =
+        "cannot run " + program + ": " + std::generic_category().message(failure);
+    return failure == EAGAIN || failure == ENOMEM || failure == ETXTBSY
+               ? UnavailableError(why)
+               : InvalidArgument("cluster.etcd_program", "an etcd program", why);
   }
   std::string output(4096, '\0');
   std::size_t size = 0;
@@ -165,8 +172,13 @@ Status CheckCertificates(const MachineSetup& setup) {
   if (!certificate.ok()) {
     return certificate.error();
   }
-  return core::First({CheckValidity(setup.config.node_cert, *certificate),
-                      CheckNodeCertificate(setup, *certificate)});
+  const Status valid = CheckValidity(setup.config.node_cert, *certificate);
+  // After a boot the clock may not be set yet, and the certificate becomes valid in any case.
+  if (const Result<tls::Validity> validity = tls::ValidityOf(*certificate);
+      !valid.ok() && validity.ok() && WallNow() <= validity->until) {
+    return UnavailableError(valid.error().message);
+  }
+  return core::First({valid, CheckNodeCertificate(setup, *certificate)});
 }
 
 Status CheckPort(const std::string& address, const char* purpose) {
