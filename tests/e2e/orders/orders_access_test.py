@@ -70,10 +70,11 @@ class Identities(Case):
 
     def test_the_roles_on_every_route(self):
         api = self.serve(*self.identities())
-        for_admins = ("reconcile", "resolve", "resend", "checkBooks", "replay", "backUp", "resumeExpiry", "demote")
+        for_admins = ("reconcile", "resolve", "resend", "checkBooks", "replay", "backUp", "resumeExpiry", "demote",
+                      "resumeDestination", "dropDestination")
         special = {"listOpen": {"admin", "reader"}, "applyEvent": set(), **dict.fromkeys(for_admins, {"admin"})}
         for (method, template), operation in openapi.OPERATIONS.items():
-            path = template.format(id=openapi.NO_ID, sku="rope", list="events")
+            path = template.format(id=openapi.NO_ID, sku="rope", list="events", destination="file")
             body, usual = ({}, {"admin", "user"}) if method == "POST" else (None, set(ROLES.values()))
             with self.subTest(operation["operationId"]):
                 let_in = {role for name, role in ROLES.items()

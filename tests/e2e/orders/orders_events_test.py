@@ -292,7 +292,7 @@ class ToMirror(Case):
             self.assert_reply(mirror.post("/v1/events", event), result="applied", event=event["id"])
         for event in (held, receipt, cancelled):
             self.assert_reply(mirror.post("/v1/events", event), result="repeated")
-        for change, status, field in (({"schema_version": 3}, 400, "schema_version"),
+        for change, status, field in (({"schema_version": 4}, 400, "schema_version"),
                                       ({"payload": held["payload"] | {"changes": []}}, 400, "payload.changes"),
                                       ({"payload": held["payload"] | {"note": "other"}}, 422, "id")):
             self.assert_reply(mirror.post("/v1/events", held | change), status, field=field)
