@@ -6,6 +6,7 @@ import http.server
 import io
 import json
 import os
+import pathlib
 import signal
 import subprocess
 import threading
@@ -172,6 +173,25 @@ class Batches(CsvCase):
         self.shop = self.service("serve", *self.tables()[1])
         self.where = ("--server", self.shop.url)
         self.check_corrections()
+
+    def test_a_user_can_correct_a_batch_after_a_restore_has_replayed_it(self):
+        token, config = self.path("token"), self.path("orders.toml")
+        pathlib.Path(token).write_text("the-token-of-the-till-0123456789abcdef")
+        pathlib.Path(config).write_text(f"[[identity]]\nname = 'till'\nrole = 'user'\ntoken_file = '{token}'\n")
+        self.tool("backup", self.path("backup"), *self.where)
+        self.shop.kill()
+        self.shop.start("--config", config, "--events", self.path("events"))
+        self.where += ("--token-file", token)
+        self.deliver("rope,30\nhook,1\n")
+        self.deliver("rope,20\nhook,1\n", "--correct")
+        events = pathlib.Path(self.path("events"))
+        harness.wait_until(lambda: events.exists() and events.read_text().count("\n") == 3, "three events")
+        self.shop.kill()
+        self.tool("recover", "--data-dir", self.path("backup"), "--from", self.path("events"))
+        self.shop = self.service("serve", "--data-dir", self.path("backup"), "--config", config)
+        self.where = ("--server", self.shop.url, "--token-file", token)
+        self.assertEqual(self.deliver("rope,20\nhook,4\n", "--correct", "--dry-run")["changes"],
+                         [{"line": 3, "sku": "hook", "action": "add", "before": 1, "after": 4}])
 
     def test_a_corrected_count_leaves_the_other_items_alone(self):
         self.load("sku,quantity\nrope,10\nhook,1\n", "--batch", "June", "--currency", "EUR")
