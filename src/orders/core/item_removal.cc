@@ -39,8 +39,9 @@ Task<Result<bool>> WasOrdered(StoreClient& store, const Stock& stock) {
 
 Effect BookRemoval(LedgerEntry entry, Stock stock) {
   const Item& item = stock.item;
-  entry.item = {
-      .name = item.name, .shards = item.shards, .revision = item.revision + 1, .removed = true};
+  entry.item = item;
+  ++entry.item->revision;
+  entry.item->removed = true;
   std::int64_t number = 0;
   for (const Shard& shard : stock.shards) {
     ChangeOf(entry, item.name, number++)

@@ -106,19 +106,37 @@ Condition MakeUnique(Environment& env) {
           values::Number(static_cast<std::int64_t>(env.Random() >> 12U))};
 }
 
-// Returns the ledger record of the operation `holder`, which has the key of `operation`. The record
-// is empty if that is the same operation, or none.
-Task<Result<Record>> ReadRival(RetryContext& retry, const std::string& operation,
-                               std::string& holder) {
-  Result<Record> stored = co_await retry.Read(Cause::kMirror, OperationKey(operation));
-  if (!stored.ok()) {
-    co_return stored;
+// What the store has under the idempotency key of an operation.
+struct KeyHolder {
+  Record operation = {};
+  Record rival = {};  // The holder's ledger record. It is empty if that is the same operation.
+
+  const std::string& id() const { return GetText(operation, "id"); }
+};
+
+Task<Result<KeyHolder>> ReadKeyHolder(RetryContext& retry, const std::string& operation) {
+  Result<Record> record = co_await retry.Read(Cause::kMirror, OperationKey(operation));
+  if (!record.ok()) {
+    co_return record.error();
   }
-  holder = GetText(*stored, "id");
-  if (holder.empty() || holder == operation) {
-    co_return Record();
+  KeyHolder holder{std::move(*record)};
+  if (!holder.id().empty() && holder.id() != operation) {
+    record = co_await retry.Read(Cause::kMirror, LedgerKey(holder.id()));
+    if (!record.ok()) {
+      co_return record.error();
+    }
+    holder.rival = std::move(*record);
   }
-  co_return co_await retry.Read(Cause::kMirror, LedgerKey(holder));
+  co_return holder;
+}
+
+// Returns whether a caller has repeated the request after a restore had lost `entry`, and was
+// refused. That response is final. An operator who fails an operation only guesses, so the event
+// overrules that.
+bool WasRefusedSince(const KeyHolder& holder, const LedgerEntry& entry, const Seal& seal) {
+  const Result<Failure> failure = FromJson<Failure>(GetText(holder.operation, "failure"));
+  return seal.role == Role::kHome && entry.epoch < seal.epoch && failure.ok() &&
+         failure->reason != "GIVEN_UP" && GetTime(holder.operation, "ended") > entry.at;
 }
 
 bool IsConditionFailure(const StoreResult& result) {
@@ -207,12 +225,12 @@ Task<Mirror::Progress> Mirror::Advance(RetryContext& retry, const LedgerEntry& e
     co_return co_await Classify(retry, entry, *head);
   }
   // The order's first entry never comes if a repeated request has replaced it.
-  std::string holder;
-  const Result<Record> rival = co_await ReadRival(retry, entry.aggregate(), holder);
-  if (!rival.ok()) {
-    co_return rival.error();
+  const Result<KeyHolder> holder = co_await ReadKeyHolder(retry, entry.aggregate());
+  if (!holder.ok()) {
+    co_return holder.error();
   }
-  const bool replaced = head->empty() && GetNumber(*rival, kEpoch) > entry.epoch;
+  const bool replaced = head->empty() && (GetNumber(holder->rival, kEpoch) > entry.epoch ||
+                                          WasRefusedSince(*holder, entry, store_.seal()));
   co_return std::optional(replaced ? ApplyResult::kSuperseded : ApplyResult::kTooEarly);
 }
 
@@ -248,19 +266,25 @@ Task<Mirror::Progress> Mirror::Classify(RetryContext& retry, const LedgerEntry& 
 // an entry in two epochs, possibly of two orders, and only the later one may stay.
 Task<Mirror::Progress> Mirror::ClaimKey(RetryContext& retry, const LedgerEntry& entry,
                                         const std::vector<std::string>& operations) {
-  std::string holder;
-  Result<Record> record = co_await ReadRival(retry, entry.operation, holder);
-  if (!record.ok()) {
-    co_return record.error();
+  const Result<KeyHolder> found = co_await ReadKeyHolder(retry, entry.operation);
+  if (!found.ok()) {
+    co_return found.error();
   }
-  const Result<LedgerEntry> rival = ParseEntry(*record);
+  if (WasRefusedSince(*found, entry, store_.seal())) {
+    co_return std::optional(ApplyResult::kSuperseded);
+  }
+  const std::string& holder = found->id();
+  if (found->operation.Find("failure") != nullptr) {
+    log::Warning("an event shows that a failed operation had committed operation={}", holder);
+  }
+  const Result<LedgerEntry> rival = ParseEntry(found->rival);
   if (!rival.ok() || rival->epoch == entry.epoch) {
     co_return co_await Append(retry, entry, operations, holder);
   }
   if (rival->epoch > entry.epoch) {
     co_return std::optional(ApplyResult::kSuperseded);
   }
-  record = co_await retry.Read(Cause::kMirror, HeadKey(*rival));
+  const Result<Record> record = co_await retry.Read(Cause::kMirror, HeadKey(*rival));
   if (!record.ok()) {
     co_return record.error();
   }

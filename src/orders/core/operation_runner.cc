@@ -82,11 +82,17 @@ Task<Operation> OperationRunner::Resume(const Operation& operation, const std::s
   retry.SetLogContext(operation.id, operation.traceparent);
   OutcomeResolver resolver(operation, actor, retry, store_, metrics_);
   const Result<Request> request = FromJson<Request>(operation.request);
-  if (request.ok() && ToHex(Hash128(operation.request)) == operation.fingerprint) {
+  Status status;
+  if (!request.ok() || ToHex(Hash128(operation.request)) != operation.fingerprint) {
+    status = CorruptError("the stored request is not the one that was put");
+  } else if (request->needs_format_3()) {
+    // A restored seal can be older than the operation.
+    status = co_await RequireFormat3(store_, "body", "this request");
+  }
+  if (status.ok()) {
     co_await Execute(retry, resolver, *request);
   } else {
-    const Error damage = CorruptError("the stored request is not the one that was put");
-    co_await resolver.HandleStoreError(damage);
+    co_await resolver.HandleStoreError(status.error());
   }
   co_return Finish(retry, resolver, true);
 }

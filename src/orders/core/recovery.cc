@@ -32,15 +32,24 @@ Task<Status> ReopenReservations(StoreClient& store) {
   co_return co_await ScanTable(store, Cause::kConsistency, orders, reopen);
 }
 
-// The entry that gave an item its shards may be lost, although later entries use them. Their units
-// could then be neither sold nor counted.
-Task<Status> RestoreShardCounts(StoreClient& store) {
-  std::map<std::string, std::pair<std::int64_t, std::int64_t>> stored_and_used;
+// What the stock records of one item contain.
+struct ItemUsage {
+  Item item;
+  std::int64_t shards = 0;
+  bool has_units = false;
+};
+
+// The definition of an item may be older or newer than the entries that use it: the one that added
+// shards may be lost, and a removal may come from a history that did not have the item's units.
+// Those units could then be neither sold nor counted.
+Task<Status> ReconcileItemDefinitions(StoreClient& store) {
+  std::map<std::string, ItemUsage> by_item;
   const RecordVisitor count = [&](const Record& record, std::vector<Write>& /*writes*/) {
-    const auto [item, shard] = SplitKey(GetText(record, kId));
-    auto& [stored, used] = stored_and_used[item];
-    stored = std::max(stored, ParseItem(item, record).shards);
-    used = std::max(used, std::min(shard + 1, kShardsMax));
+    const auto [name, shard] = SplitKey(GetText(record, kId));
+    ItemUsage& usage = by_item[name];
+    usage.item = shard == 0 ? ParseItem(name, record) : usage.item;
+    usage.shards = std::max(usage.shards, std::min(shard + 1, kShardsMax));
+    usage.has_units = usage.has_units || ParseShard(record).counts != Counts();
   };
   const PageQuery stock{.table = Table::kStock};
   const Status scanned = co_await ScanTable(store, Cause::kConsistency, stock, count);
@@ -48,11 +57,15 @@ Task<Status> RestoreShardCounts(StoreClient& store) {
     co_return scanned;
   }
   std::vector<Write> writes;
-  for (const auto& [item, shards] : stored_and_used) {
-    if (shards.first < shards.second) {
-      Write& write = writes.emplace_back(Write{.key = ShardKey(item, 0)});
-      write.set.Set("shards", values::Number(shards.second));
-      write.conditions.push_back(NumberIs("shards", shards.first));
+  for (const auto& [name, usage] : by_item) {
+    if (usage.item.shards < usage.shards || (usage.item.removed && usage.has_units)) {
+      Write& write = writes.emplace_back(Write{.key = ShardKey(name, 0)});
+      write.set.Set("shards", values::Number(std::max(usage.item.shards, usage.shards)));
+      if (usage.has_units) {
+        write.remove.push_back("removed");
+      }
+      write.conditions.push_back(NumberIs("shards", usage.item.shards));
+      write.conditions.push_back(NumberIs("revision", usage.item.revision));
     }
   }
   co_return co_await SendWrites(store, Cause::kConsistency, writes);
@@ -161,7 +174,7 @@ Task<Result<ConsistencyReport>> Recover(StoreClient& store, ConsistencyChecker& 
     status = co_await ReopenLastDistributed(store);
   }
   if (status.ok() && seal.epoch != 0) {
-    status = co_await RestoreShardCounts(store);
+    status = co_await ReconcileItemDefinitions(store);
   }
   if (status.ok() && seal.format > 1) {
     status = co_await BuildLists(store);

@@ -1,6 +1,8 @@
 // The store requests for the seal.
 #include "orders/core/seal_access.h"
 
+#include <vector>
+
 #include "common/base/errors.h"
 #include "common/base/log.h"
 #include "common/base/planted.h"
@@ -62,16 +64,16 @@ Task<Result<bool>> IsExpiryPausedFor(RetryContext& retry, const LedgerEntry& las
   if (!seal.expiry_paused || last.epoch != seal.epoch || Planted(Bug::kPauseCoversNewCarts)) {
     co_return seal.expiry_paused;
   }
-  if (last.seq() == 1) {
-    co_return false;
-  }
-  // A reservation from the backup stays paused if it is changed, because it may still have been
-  // paid in the history that was lost.
-  const Result<Record> first = co_await retry.Read(Cause::kPlan, LedgerKey(last.aggregate()));
+  // A reservation that the backup had, even as a pending operation, may have been paid in the
+  // history that was lost. It stays paused if it is committed or changed afterwards.
+  std::vector<Key> keys(1, LedgerKey(last.aggregate()));
+  keys.push_back(OperationKey(last.aggregate()));
+  const Result<std::vector<Record>> first = co_await retry.ReadAll(Cause::kPlan, keys);
   if (!first.ok()) {
     co_return first.error();
   }
-  co_return GetNumber(*first, kEpoch) != last.epoch;
+  co_return GetNumber(first->front(), kEpoch) != last.epoch ||
+      GetNumber(first->back(), "restored") != 0;
 }
 
 Task<Status> RequireFormat3(StoreClient& store, std::string field, std::string what) {

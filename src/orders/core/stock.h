@@ -19,8 +19,8 @@ struct Stock {
   std::vector<Shard> shards = {};
 
   Counts Sum() const;
-  // Returns whether readers see the item. A removed one has units again if a roll forward has
-  // brought back entries that its removal did not know.
+  // Returns whether readers see the item. On a mirror, a removed one can have units, because
+  // events arrive in any order and a restore of the home may have lost the removal.
   bool IsVisible() const { return item.exists() || Sum() != Counts(); }
 };
 

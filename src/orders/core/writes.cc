@@ -130,6 +130,8 @@ Write RestoredWrite(const std::string& operation) {
   Write write = LaneWrite(OperationKey(operation), kRestoredLane,
                           "it was pending when the store was restored or promoted, and its caller "
                           "may have been told that it failed");
+  // Unlike the lane, this stays when the operation ends.
+  write.set.Set("restored", values::Number(1));
   write.conditions.push_back(TextIs("id", operation));
   return write;
 }

@@ -103,8 +103,9 @@ void InvariantChecker::MoveTo(MemoryStore& home) {
   adopting_ = true;
   OnWrite(keys);
   adopting_ = false;
-  for (const auto& [id, order] : orders_) {
-    restored_orders_.insert(id);
+  // The id of an order is that of its first operation, which may still be pending.
+  for (const auto& [hash, operation] : tables_[Table::kOperations]) {
+    restored_orders_.insert(GetText(operation, "id"));
   }
 }
 
@@ -115,7 +116,9 @@ void InvariantChecker::ExpectNoUnrequestedEffect() {
 
 bool InvariantChecker::HoldsNewReservation() const {
   return std::any_of(orders_.begin(), orders_.end(), [&](const auto& order) {
-    return order.second.state == OrderState::kHeld && !restored_orders_.contains(order.first);
+    // An operation that a slow clock has dated before the restore is listed as restored too.
+    return order.second.state == OrderState::kHeld && !restored_orders_.contains(order.first) &&
+           home_->Peek(OperationKey(order.first)).Find("restored") == nullptr;
   });
 }
 

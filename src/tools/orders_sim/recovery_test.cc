@@ -130,6 +130,58 @@ TEST_F(RefusedAfterBackup, ItIsListedEvenIfAnEarlierReleaseHasMadeTheRecovery) {
   EXPECT_TRUE(Stored(id).restored);
 }
 
+TEST_F(Recovery, AReservationThatWasPendingInTheBackupIsPausedToo) {
+  Receive(5);
+  RespondWith<Transaction>(1000, {StoreStatus::kUnknown});
+  const std::string order = Submit("a", RopeOrder(1, Kind::kReserve)).operation.id;
+  interceptor = nullptr;
+  Restore(store.Dump());
+  EXPECT_EQ(Submit("a", RopeOrder(1, Kind::kReserve)).operation.state, State::kCommitted);
+  env.Advance(Seconds(1000));
+  EXPECT_TRUE(Reconcile().empty());
+  EXPECT_EQ(Try({.kind = Kind::kConfirm, .order = order}), "");
+}
+
+TEST_F(Recovery, ARollForwardDoesNotSellWhatARetryWasRefused) {
+  Receive(1);
+  const MemoryStore::Contents backup = store.Dump();
+  const Event lost = Commit("a", RopeOrder(1, Kind::kReserve));
+  const Event follower = Commit("b", {.kind = Kind::kConfirm, .order = lost.aggregateid});
+  Restore(backup);
+  EXPECT_EQ(Try(RopeOrder()), "");
+  EXPECT_EQ(Submit("a", RopeOrder(1, Kind::kReserve)).operation.state, State::kFailed);
+  for (const Event& event : {lost, follower}) {
+    EXPECT_EQ(*env.Run(service->mirror().Apply(event)), ApplyResult::kSuperseded);
+  }
+}
+
+TEST_F(Recovery, ARollForwardOverrulesTheGuessOfAnOperator) {
+  const std::string id = MakePendingOperation().id;
+  const MemoryStore::Contents backup = store.Dump();
+  env.Advance(Seconds(20));
+  const Event lost = Commit("a", RopeOrder());
+  Restore(backup);
+  const Decision fail{Action::kFail, id, "lost in a restore"};
+  ASSERT_TRUE(env.Run(service->reconciler().Resolve(fail, "me")).ok());
+  store.Watch(nullptr);
+  EXPECT_EQ(*env.Run(service->mirror().Apply(lost)), ApplyResult::kApplied);
+  Restore(store.Dump());
+  EXPECT_EQ(Rope().sold, 1);
+}
+
+TEST_F(Recovery, ALostRemovalThatComesBackLeavesAnItemWithUnitsOnSale) {
+  Receive(5);
+  const MemoryStore::Contents backup = store.Dump();
+  const Event removal = Commit("a", {.kind = Kind::kRemove, .item = "rope"});
+  Restore(backup);
+  Receive(100);
+  store.Watch(nullptr);
+  EXPECT_EQ(*env.Run(service->mirror().Apply(removal)), ApplyResult::kApplied);
+  Restore(store.Dump());
+  EXPECT_EQ(Try(RopeOrder()), "");
+  EXPECT_EQ(Rope().available, 99);
+}
+
 TEST_F(Recovery, AnOperationFromAfterARestoreIsFinishedAsUsual) {
   Restore(store.Dump());
   MakePendingOperation();
