@@ -43,8 +43,11 @@ std::optional<Failure> MarkCharges(const std::vector<Charge>& parts, std::vector
                       NameOf(part.type))};
     }
     if (charge == charges.end()) {
-      return ExceedsOrder(fmt::format("the order has no {} with the name {}", NameOf(part.type),
-                                      Quoted(part.name)));
+      return ExceedsOrder(fmt::format(
+          "the order has no {}{} to reverse{}", NameOf(part.type),
+          part.name.empty() ? "" : " with the name " + Quoted(part.name),
+          part.type == ChargeType::kFee ? "; to keep a fee from a refund, use restocking_fee"
+                                        : ""));
     }
     const std::int64_t left = std::abs(charge->amount - charge->refunded);
     if (std::abs(part.amount) > left) {
