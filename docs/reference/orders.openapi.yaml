@@ -879,7 +879,7 @@ components:
             type: object
             required: [is, id, state, due]
             properties:
-              is: {type: string, enum: [operation, event, reservation]}
+              is: {type: string, enum: [operation, event, reservation, destination]}
               id: {type: string}
               state: {type: string}
               due: {type: string, format: date-time, description: "When the work began or, for a reservation, when it expires"}
@@ -890,6 +890,9 @@ components:
               evidence: {type: array, items: {$ref: "#/components/schemas/AuditRow"}}
               kind: {$ref: "#/components/schemas/Kind"}
               principal: {type: string, description: "Like kind and idempotency_key, only for a restored operation"}
+              total: {type: integer, format: int64, description: "Like currency and reference, only for a reservation"}
+              currency: {type: string}
+              reference: {type: string}
               idempotency_key: {type: string}
     Pass:
       type: object

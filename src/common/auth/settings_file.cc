@@ -169,6 +169,9 @@ Status ReadNode(const std::string& key, const toml::node& node, const TakeSettin
   if (std::vector<std::string> texts; key == "events" && ReadTexts(key, node, texts).ok()) {
     Status status;
     for (const std::string& text : texts) {
+      if (text.empty()) {
+        return InvalidArgument(key, "URLs or files", "the list of events has an empty address");
+      }
       status = status.ok() ? take(key, text) : status;
     }
     return status;
@@ -190,9 +193,10 @@ Status ReadSection(const std::string& name, const toml::table& section, const Ta
   for (const auto& [inner_key, node] : section) {
     const std::string key = name + "." + std::string(inner_key.str());
     // Only [destination.NAME] is a table within a table.
-    const Status status = name == "destination" && node.is_table()
-                              ? ReadSection(key, *node.as_table(), take)
-                              : ReadNode(key, node, take);
+    const toml::table* inner = name == "destination" ? node.as_table() : nullptr;
+    const Status status = inner == nullptr ? ReadNode(key, node, take)
+                          : inner->empty() ? take(key + ".address", "")
+                                           : ReadSection(key, *inner, take);
     if (!status.ok()) {
       return status;
     }

@@ -36,7 +36,7 @@ Task<Status> CheckKnown(StoreClient& store, const Settings& settings, const std:
 }
 
 // Returns the destination whose delivery records a request for `name` concerns. It is empty, which
-// stands for all, if the request names none or if the only one has no records of its own.
+// stands for all, if the request names none or if there is only one, whose events go directly.
 Task<Result<std::string>> SelectDestination(StoreClient& store, const Settings& settings,
                                             const std::string& name) {
   if (name.empty()) {
@@ -56,7 +56,7 @@ Task<Result<std::string>> SelectDestination(StoreClient& store, const Settings& 
   if (!has_records && settings.destinations.size() > 1) {
     co_return NeedsUpgrade("destination", "sending to one of several destinations", 3);
   }
-  co_return has_records ? name : std::string();
+  co_return stored->registered.size() > 1 ? name : std::string();
 }
 
 }  // namespace

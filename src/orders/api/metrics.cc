@@ -125,8 +125,7 @@ void AddDestinations(const std::vector<DestinationBacklog>& destinations, Famili
   };
   add("holdfast_orders_destination_active",
       "1 if this instance sends to the destination. It is 0 after a 410 Gone, and if only the "
-      "store "
-      "or only this instance knows the destination.",
+      "store or only this instance knows the destination.",
       [](const auto& one) { return one.state == DestinationBacklog::State::kActive ? 1.0 : 0.0; });
   add("holdfast_orders_destination_unsent_events",
       "Events that are waiting to be sent to the destination. The count stops at about 1,000.",
@@ -180,7 +179,9 @@ HandlerTask GetMetrics(const Metrics& metrics, const Seal& seal, BacklogReader& 
             seal.expiry_paused);
   if (backlog.ok()) {
     AddBacklog(*backlog, out);
-    AddDestinations(backlog->destinations, out);
+    // A home that was demoted keeps its destinations, but must not raise their alert.
+    AddDestinations(
+        seal.role == Role::kHome ? backlog->destinations : std::vector<DestinationBacklog>(), out);
   }
   AddOperations(metrics, out);
   AddStore(metrics, out);

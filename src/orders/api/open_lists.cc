@@ -59,6 +59,10 @@ Task<Result<Verbatim>> MakeListRow(const ListSources& sources, const OpenKind& k
     out("kind", operation->kind)("principal", operation->principal);
     out("idempotency_key", operation->key);
   }
+  if (const Result<Order> order = ParseOrder(*record); order.ok() && kind.table == Table::kOrders) {
+    // These let an operator find the payment of a reservation.
+    out("total", order->total)("currency", order->currency).Maybe("reference", order->reference);
+  }
   if (in_review && operation.ok()) {
     const Result<std::vector<AuditRow>> evidence = co_await sources.audit.Read(open.id);
     if (evidence.ok()) {
@@ -118,6 +122,14 @@ Task<Status> AddEventRows(const ListSources& sources, const OpenKind& kind,
   Status status = only.empty()
                       ? Status()
                       : CheckDestinationKnown(destinations->Names(sources.configured), only);
+  const bool only_review = lanes.size() == 1;
+  for (auto name = destinations->stopped.begin();
+       only_review && name != destinations->stopped.end(); ++name) {
+    JsonOut out;
+    out("is", "destination")("id", *name)("state", "STOPPED");
+    out("due", sources.store.env().NowMillis());
+    rows.push_back(out("why", "it responded with 410 Gone: run resume-destination").Nested());
+  }
   std::vector<std::string> record_lanes;
   for (const std::string& name : destinations->registered) {
     for (auto lane = lanes.begin(); lane != lanes.end() && (only.empty() || name == only); ++lane) {

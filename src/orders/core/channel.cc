@@ -69,6 +69,11 @@ void Channel::Cancel() {
   Admit();
 }
 
+void Channel::EndPause() {
+  window_.EndPause();
+  Admit();
+}
+
 Task<Delivery> Channel::SendTo(const Destination& destination, const OutgoingEvent& event) {
   Delivery delivery = co_await destination.sink->Deliver(event);
   ++metrics_.events[NameOf(delivery.code)];

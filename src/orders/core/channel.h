@@ -39,6 +39,8 @@ class Channel {
   // Makes one attempt to deliver an event. `failed_before` says that it is not the first.
   Task<Delivery> Send(Ticket ticket, const OutgoingEvent& event, bool failed_before);
   void Cancel();
+  // Admits the waiting tasks although the destination has asked for a pause.
+  void EndPause();
 
  private:
   Task<Delivery> SendTo(const Destination& destination, const OutgoingEvent& event);

@@ -168,8 +168,7 @@ Status CheckDestinationKnown(const std::set<std::string>& known, const std::stri
                fmt::format("there is no destination {}; {}{}", Quoted(name),
                            known.empty() ? "there are none" : "the destinations are ",
                            fmt::join(known, ", ")),
-               "destination",
-               {}};
+               "destination", "the name of a destination"};
 }
 
 Task<Status> ResumeDestination(StoreClient& store, AuditLog& audit,
@@ -187,7 +186,13 @@ Task<Result<std::int64_t>> DropDestination(StoreClient& store, AuditLog& audit,
     destinations.registered.erase(decision.name);
     destinations.stopped.erase(decision.name);
   };
-  Status status = co_await AuditAndChange(store, audit, "drop_destination", decision, drop);
+  RetryContext retry(store);
+  const Result<Destinations> stored = co_await ReadDestinations(retry);
+  Status status = stored.ok() ? Status() : stored.error();
+  // An unknown name is a typing error, or that of a drop which was interrupted after its decision.
+  if (stored.ok() && stored->Names(std::vector<std::string>()).contains(decision.name)) {
+    status = co_await AuditAndChange(store, audit, "drop_destination", decision, drop);
+  }
   if (status.ok()) {
     co_await store.env().Pause(kDistributionSettles);
   }

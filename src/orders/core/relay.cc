@@ -52,6 +52,12 @@ class EventRelay::Routes {
   }
 
   DestinationRegistry& registry() { return registry_; }
+  // Lets the orders that wait for the lockstep channel notice that it is no longer used.
+  void LeaveLockstepIfRegistered() {
+    if (lockstep_.has_value() && !registry_.registered().empty()) {
+      lockstep_->EndPause();
+    }
+  }
   // Returns the channel for the outbox of `destination`. For the events themselves it is null if
   // they are to be distributed, and otherwise it is null if the destination is not registered.
   Channel* FindChannel(const std::string& destination) {
@@ -186,6 +192,7 @@ Task<Result<std::vector<EventRef>>> EventRelay::Worker::FindDue(Duration overdue
       last_failure_ = "why=" + Quoted(refreshed.error().message);
       co_return refreshed.error();
     }
+    routes_.LeaveLockstepIfRegistered();
   }
   co_return events;
 }

@@ -161,4 +161,29 @@ Result<std::vector<DestinationConfig>> ResolveDestinations(
   return destinations;
 }
 
+Status CheckNotRenamed(const std::vector<DestinationConfig>& destinations,
+                       const std::set<std::string>& registered) {
+  std::set<std::string> missing = registered;
+  for (const DestinationConfig& destination : destinations) {
+    missing.erase(destination.name);
+  }
+  for (const DestinationConfig& destination : destinations) {
+    if (destination.key.starts_with(kDestinationTables) || registered.contains(destination.name)) {
+      continue;
+    }
+    const std::string kind = GetStableAddress(destination.remote.address).kind;
+    for (const std::string& old : missing) {
+      if (old == kind || old.starts_with(kind + '-')) {
+        return InvalidArgument(
+            "events", "the names that the store knows",
+            fmt::format("the store keeps events for {0}, but `events` now has the new destination "
+                        "{1} instead: keep the old name with a table [destination.{0}] in the "
+                        "configuration file, or run `holdfast-orders drop-destination {0}`",
+                        old, destination.name));
+      }
+    }
+  }
+  return {};
+}
+
 }  // namespace holdfast::orders

@@ -27,9 +27,9 @@ void EventLoop::After(Duration delay, std::function<void()> callback) {
   server_.After(delay, std::move(callback));
 }
 
-Task<fetch::Response> EventLoop::Fetch(fetch::Request request) {
+Task<fetch::Response> EventLoop::Fetch(fetch::Fetcher& fetcher, fetch::Request request) {
   const Promise<fetch::Response> promise;
-  fetcher_.Fetch(std::move(request), [this, promise](fetch::Response response) {
+  fetcher.Fetch(std::move(request), [this, promise](fetch::Response response) {
     PostResult(promise, std::move(response));
   });
   return promise.Wait();

@@ -21,7 +21,11 @@ class EventLoop final : public Environment {
   void After(Duration delay, std::function<void()> callback) override;
 
   // Sends an HTTP request without blocking the loop.
-  Task<fetch::Response> Fetch(fetch::Request request);
+  Task<fetch::Response> Fetch(fetch::Request request) {
+    return Fetch(fetcher_, std::move(request));
+  }
+  // Does the same with the connections of `fetcher`, which must not outlive the loop.
+  Task<fetch::Response> Fetch(fetch::Fetcher& fetcher, fetch::Request request);
   // Fulfills `promise` on the loop's thread. Any thread may call this.
   template <typename T>
   void PostResult(const Promise<T>& promise, T value) {

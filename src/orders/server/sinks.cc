@@ -91,7 +91,7 @@ class Webhook final : public Sink {
     request->timeout = timeout_;
     request->max_response_bytes = kBodyBytesMax;
     request->allow_truncation = true;
-    const fetch::Response response = co_await loop_.Fetch(std::move(*request));
+    const fetch::Response response = co_await loop_.Fetch(fetcher_, std::move(*request));
     co_return InterpretResponse(response, loop_.Now());
   }
 
@@ -100,6 +100,9 @@ class Webhook final : public Sink {
   const Remote remote_;
   const std::string secret_file_;
   const Duration timeout_;
+  // A fetcher limits its connections to a host. If they were shared, a webhook that hangs would
+  // hold up the others behind the same gateway.
+  fetch::Fetcher fetcher_;
 };
 
 FileDescriptor OpenFile(const std::string& path, int flags) {

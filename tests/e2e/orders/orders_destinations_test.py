@@ -85,6 +85,7 @@ class Embedded(Case):
         self.assertIn("drop-destination` destination=webhook", self.api.logged())
         self.assertIn("are file, webhook",
                       self.admin("drop-destination", "webhok", "--reason", "r", code=64)["error"]["message"])
+        self.assertNotIn("decided", self.api.logged())
         self.assert_reply(self.api.post("/v1/destinations/webhook/drop", {"reason": "closed"}), dropped=4)
         self.full_order()
         self.until_destinations(file=("ACTIVE", 0))
@@ -138,6 +139,7 @@ class Embedded(Case):
             harness.wait_until(lambda: self.api.metric("store_answers_total", cause="seal") > 20, "further polls")
             self.until_destinations(webhook=("STOPPED", 4), **others)
             self.assertEqual(410, self.hook.calls[-1].status)
+            self.assert_has(self.assert_read("/v1/lists/attention", count=1)["rows"][0], id="webhook", state="STOPPED")
             self.assertIn("resume-destination` destination=webhook", self.api.logged())
             self.assert_read("/v1/status", format=3 if others else 2)
             self.assert_reply(self.api.post("/v1/destinations/webhook/resume", {"reason": "it is back"}))
@@ -198,16 +200,20 @@ class SharedTables(Case):
         self.assertIn("setup --upgrade", self.api.logged())
         self.assertIn("setup --upgrade",
                       self.admin("replay", "--destination", "file", "--reason", "r", code=64)["error"]["message"])
-        self.hook.answer = lambda event: 500
+        self.hook.answer = lambda event: 503
+        self.hook.fields = lambda: {"Retry-After": "600"}
         order_id = self.full_order()
         self.until_destinations(file=("ACTIVE", 3), webhook=("ACTIVE", 3))
+        harness.wait_until(lambda: self.hook.calls[-1].status == 503, "the webhook asks for a pause")
+        self.commit("/v1/orders", order("rope"))  # Its event waits for the end of that pause.
         self.assert_read("/v1/status", format=2)
         self.tool("setup", "--upgrade", *self.tables_flags, "--config", self.write("c.toml", "retry_timeout = '1s'"))
-        self.until_destinations(file=("ACTIVE", 0), webhook=("ACTIVE", 3))
+        harness.wait_until(lambda: "buy" in [event["type"] for event in self.events_in("events")], "the file goes on")
         self.hook.answer = lambda event: 200
+        self.api.restart()
         self.until_sent()
         self.assert_whole(self.hook, [order_id])
-        self.assertEqual(4, len(self.events_in("events")))
+        self.assertEqual(5, len({event["id"] for event in self.events_in("events")}))
 
     def test_a_repair_finds_the_destinations_that_the_audit_table_has_lost(self):
         self.hook.answer = lambda event: 500
@@ -255,6 +261,7 @@ class Recovery(Case):
         self.commit("/v1/orders", order("rope"))
         harness.wait_until(lambda: self.assert_read("/v1/status")["role"] == "mirror", "the demotion")
         self.assert_has(self.admin("list", "destinations")["destinations"][1], name="mirror", state="ACTIVE", unsent=1)
+        self.assertNotIn("destination_active{", self.api.get("/metrics").text)
 
 
 class Configuration(Case):
@@ -295,6 +302,16 @@ class Configuration(Case):
         self.assertEqual(names, self.names(*self.file, "--events", second.replace("//", "//a:b@"),
                                            "--events", first + "?key=c", *self.file))
 
+    def test_a_list_that_would_rename_a_destination_is_refused(self):
+        self.serve(*self.file, *self.events)
+        self.api.kill()
+        serve = ("serve", "--data-dir", "home", "--listen", f"127.0.0.1:{harness.free_port()}", *self.file)
+        refusal = self.tool(*serve, *self.events, "--events", self.hook.url + "/2", code=64)
+        self.assertIn("[destination.webhook]", refusal["error"]["message"])
+        config = self.config(f"[destination.webhook]\naddress = '{self.hook.url}'\n"
+                             f"[destination.second]\naddress = '{self.hook.url}/2'")
+        self.assertEqual(["file", "second", "webhook"], self.names(*self.file, *config))
+
     def test_flags_replace_the_events_of_the_file_but_not_its_tables(self):
         config = self.config(f"events = '{self.hook.url}'\n[destination.audit]\naddress = '{self.path('audit')}'")
         self.assertEqual(["audit", "webhook"], self.names(*config))
@@ -309,6 +326,8 @@ class Configuration(Case):
                             (f"[destination]\naddress = '{url}'", "[destination.NAME]"),
                             (f"[destination.Shop]\naddress = '{url}'", "lower-case"),
                             (f"[destination.a]\nadress = '{url}'", "destination.a.address"),
+                            ("[destination.a]", "needs an address"),
+                            ("events = ['a', '', 'b']", "empty address"),
                             ("[destination.a]\ntimeout = '20s'", "needs an address"),
                             ("[destination.a]\naddress = 'htp://user:hunter2@127.0.0.1/'", "destination a is not"),
                             ("[destination.a]\naddress = 'user:hunter2@127.0.0.1/'", "must start with http://"),
