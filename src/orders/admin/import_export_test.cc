@@ -93,7 +93,7 @@ TEST_F(Import, ChecksWithoutWritingAndThenSendsConcurrently) {
 TEST_F(Import, ARowThatWouldBeRefusedPreventsANewImport) {
   documents["/v1/items/c"] = kFiveReserved;
   ASSERT_TRUE(Finish(import.Check()).ok());
-  EXPECT_EQ(import.rows()[2].problem, "3 of \"c\" counted, but 5 are reserved");
+  EXPECT_TRUE(import.rows()[2].problem.starts_with("3 of \"c\" counted, but 5 are reserved: "));
   EXPECT_FALSE(import.MayApply());
 }
 
@@ -184,7 +184,31 @@ TEST_F(Import, ASaleAfterTheCheckIsSubtractedToo) {
           "changes":[{"item":"a","shard":0,"reserved":-3,"available":1,"sold":2},
                      {"item":"b","shard":0,"reserved":-1,"sold":1}]}]})";
   ASSERT_TRUE(Finish(late.Apply()).ok());
-  EXPECT_EQ(posts[0].json, R"({"quantity":7,"metadata":{"file_quantity":"9"}})");
+  EXPECT_EQ(posts[0].json, R"({"quantity":7,"metadata":{"as_of":"1970-01-01T00:00:00.000Z",)"
+                           R"("file_quantity":"9"}})");
+}
+
+TEST_F(Import, ACountAfterTheCheckWinsToo) {
+  const StockFile count = *ParseStockFile("sku,qty\na,9\n", {.as_of = WallTime()});
+  documents["/v1/items/a"] = kFiveReserved;
+  StockImport late(count, sender, 1);
+  ASSERT_TRUE(Finish(late.Check()).ok());
+  documents["/v1/ledger?item=a&since=1970-01-01T00:00:00.000Z&sort=newest&limit=200&page="] =
+      R"({"entries":[{"operation":"o","kind":"count","at":"2026-03-01T12:00:00.000Z","changes":[]}]})";
+  ASSERT_TRUE(Finish(late.Apply()).ok());
+  EXPECT_TRUE(posts.empty());
+  EXPECT_EQ(late.rows()[0].skip_reason, SkipReason::kOvertaken);
+}
+
+TEST_F(Import, UnitsThatAreReleasedAfterTheCheckOfAnExportDoNotGoOnSale) {
+  const StockFile sold_out =
+      *ParseStockFile("Handle,Variant SKU,Variant Inventory Qty\na,a,0\n", {});
+  documents["/v1/items/a"] = kFiveReserved;
+  StockImport late(sold_out, sender, 1);
+  ASSERT_TRUE(Finish(late.Check()).ok());
+  documents["/v1/items/a"] = R"({"available":3,"reserved":2,"shards":[{}]})";
+  ASSERT_TRUE(Finish(late.Apply()).ok());
+  EXPECT_EQ(posts.at(0).json, R"({"quantity":2,"metadata":{"file_quantity":"0"}})");
 }
 
 TEST_F(Import, RetriesAnOpenOutcomeWithTheSameKey) {

@@ -1,14 +1,19 @@
 // The names and numbers of a stock file.
 #include "orders/admin/stock_cells.h"
 
+#include <algorithm>
 #include <array>
+#include <cstddef>
+#include <initializer_list>
 #include <utility>
 
 #include <absl/strings/ascii.h>
 #include <fmt/core.h>
 
+#include "common/base/text.h"
 #include "common/csv/cell.h"
 #include "orders/api/input.h"
+#include "orders/core/new_item.h"
 
 namespace holdfast::orders {
 namespace {
@@ -27,6 +32,32 @@ bool RemoveMinus(std::string_view& text) {
     }
   }
   return false;
+}
+
+bool IsOneOf(std::string_view text, std::initializer_list<std::string_view> choices) {
+  return std::find(choices.begin(), choices.end(), text) != choices.end();
+}
+
+// Writes d for one or two digits, y for four, M for a month, and ? for any other word or number.
+std::string GetDateShape(std::string_view text) {
+  constexpr std::string_view kMonths =
+      " jan feb mar apr may jun jul aug sep oct nov dec mrz mär mai okt dez janv févr mars avr juin"
+      " juil août sept déc ene abr dic mrt mei ";
+  std::string shape;
+  while (!text.empty()) {
+    const std::string word(text.substr(0, std::max<std::size_t>(1, text.find_first_of(" ./-"))));
+    text.remove_prefix(word.size());
+    if (word.find_first_not_of("0123456789") == std::string::npos) {
+      shape += word.size() <= 2 ? 'd' : word.size() == 4 ? 'y' : '?';
+    } else if (IsOneOf(word, {" ", ".", "/", "-"})) {
+      shape += word;
+    } else {
+      // A spreadsheet does not write a month in capitals, but a name such as 10-MAR may have them.
+      const bool is_month = kMonths.find(' ' + Lower(word) + ' ') != std::string_view::npos;
+      shape += is_month && word != absl::AsciiStrToUpper(word) ? 'M' : '?';
+    }
+  }
+  return shape;
 }
 
 }  // namespace
@@ -49,6 +80,25 @@ Status CheckSkuCell(const std::string& sku) {
     return CellError("sku", sku, "cannot be part of a URL");
   }
   return CheckName("sku", sku);
+}
+
+Status CheckNewSkuCell(const std::string& sku) {
+  if (IsOneOf(Lower(sku.substr(0, sku.find_last_not_of(':') + 1)),
+              {"summe", "gesamt", "gesamtsumme", "gesamtergebnis", "ergebnis", "zwischensumme",
+               "somme", "sous-total", "total général", "suma", "total general", "total geral",
+               "totale", "totale complessivo", "totaal", "eindtotaal"})) {
+    return CellError("sku", sku, "looks like the sum of other rows: delete the row");
+  }
+  if (IsOneOf(GetDateShape(sku),
+              {"d. M", "d.M", "d-M", "d-M.", "d/M", "d-M-d", "d-M-y", "d. M d", "d. M y"})) {
+    return CellError("sku", sku,
+                     "was turned into a date by a spreadsheet: format the column as text");
+  }
+  return CheckNewItemName(sku);
+}
+
+bool MayBeDate(std::string_view sku) {
+  return IsOneOf(GetDateShape(sku), {"M-d", "M d", "d.d.y", "d/d/y", "d/d/d", "y-d-d"});
 }
 
 std::string UnescapeSku(const std::string& sku, bool always) {

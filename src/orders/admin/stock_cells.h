@@ -15,6 +15,13 @@ Error CellError(const char* column, std::string_view cell, std::string_view what
 // Refuses the names that the API would refuse, and those that a spreadsheet made by accident.
 Status CheckSkuCell(const std::string& sku);
 
+// Refuses further names that a spreadsheet made by accident. Existing items are exempt, because
+// release 0.2.0 accepted these names.
+Status CheckNewSkuCell(const std::string& sku);
+
+// Returns whether a name such as Feb-01 or 01.02.2026 is a date, which may also be intended.
+bool MayBeDate(std::string_view sku);
+
 // Returns the name without the apostrophe that marks a number or a formula as text. An apostrophe
 // before other text, as in '90s-shirt, is part of the name, unless `always` is true.
 std::string UnescapeSku(const std::string& sku, bool always = false);

@@ -9,6 +9,7 @@
 #include "common/base/errors.h"
 #include "common/base/value_text.h"
 #include "common/fetch/fetch.h"
+#include "orders/api/input.h"
 
 namespace holdfast::orders {
 namespace {
@@ -55,6 +56,26 @@ Task<Result<std::optional<T>>> ReadIfFound(RetryingSender& sender, std::string t
   co_return found.error();
 }
 
+std::int64_t GetFileQuantity(const Metadata& metadata, std::int64_t sent) {
+  const auto given = metadata.find(kFileQuantityKey);
+  return given == metadata.end() ? sent
+                                 : static_cast<std::int64_t>(ParseCount(given->second).value_or(0));
+}
+
+std::optional<StockReset> ToReset(const StockEntry& entry) {
+  if (entry.kind != "count" && entry.kind != "remove") {
+    return std::nullopt;
+  }
+  Metadata metadata = entry.metadata;
+  const Result<WallTime> as_of = ParseTime(kAsOfKey, metadata[kAsOfKey]);
+  return StockReset{.operation = entry.operation,
+                    .removes = entry.kind == "remove",
+                    .quantity = GetFileQuantity(metadata, entry.counted.value_or(0)),
+                    .time = as_of.ok() ? *as_of : entry.at,
+                    .has_as_of = as_of.ok(),
+                    .recount_of = metadata[kRecountKey]};
+}
+
 }  // namespace
 
 Booking StockOperation::ToBooking(std::string known_key) const {
@@ -67,6 +88,8 @@ Booking StockOperation::ToBooking(std::string known_key) const {
       booking.quantity += change.by.received;
     }
     booking.quantity = entry.counted.value_or(booking.quantity);
+    booking.operation = entry.operation;
+    booking.at = entry.at;
   } else {
     booking.sku = request.item;
     booking.quantity = request.quantity;
@@ -74,9 +97,7 @@ Booking StockOperation::ToBooking(std::string known_key) const {
                                   request.shards, request.note, request.reference},
                                  metadata);
   }
-  if (const auto given = metadata.find(kFileQuantityKey); given != metadata.end()) {
-    booking.quantity = static_cast<std::int64_t>(ParseCount(given->second).value_or(0));
-  }
+  booking.quantity = GetFileQuantity(metadata, booking.quantity);
   for (const auto& [name, value] : metadata) {
     if (name.starts_with(kContinuedFilePrefix)) {
       booking.continued_files.push_back(name.substr(kContinuedFilePrefix.size()));
@@ -177,14 +198,21 @@ Task<Status> StockClient::ReadLedger(std::string sku, WallTime since, EntryVisit
   co_return Status();
 }
 
-Task<Result<std::int64_t>> StockClient::ReadUnitsGone(std::string sku, WallTime since) {
-  std::int64_t gone = 0;
+Task<Result<LaterEntries>> StockClient::ReadLaterEntries(std::string sku, WallTime since) {
+  LaterEntries later;
   const EntryVisitor add = [&](const StockEntry& entry) {
+    if (std::optional<StockReset> reset = ToReset(entry); reset.has_value()) {
+      later.last_reset = later.last_reset.value_or(std::move(*reset));
+      return true;
+    }
+    std::int64_t gained = 0;
     for (const StockChange& change : entry.changes) {
-      const std::int64_t gained = change.by.available + change.by.reserved;
-      if (change.item == sku && (!entry.order.empty() || (entry.kind == "adjust" && gained < 0))) {
-        gone -= gained;
-      }
+      gained += change.item == sku ? change.by.available + change.by.reserved : 0;
+    }
+    if (!entry.order.empty() || gained < 0) {
+      later.gone -= gained;
+    } else {
+      later.received += gained;
     }
     return true;
   };
@@ -192,7 +220,25 @@ Task<Result<std::int64_t>> StockClient::ReadUnitsGone(std::string sku, WallTime 
   if (!read.ok()) {
     co_return read.error();
   }
-  co_return std::max<std::int64_t>(0, gone);
+  // Returns that exceed the sales add units, as a receipt does.
+  later.received += std::max<std::int64_t>(0, -later.gone);
+  later.gone = std::max<std::int64_t>(0, later.gone);
+  co_return later;
+}
+
+Task<Result<std::optional<StockReset>>> StockClient::ReadLastReset(std::string sku,
+                                                                   WallTime since) {
+  std::optional<StockReset> last;
+  const EntryVisitor find = [&](const StockEntry& entry) {
+    last = ToReset(entry);
+    return !last.has_value();
+  };
+  const Status read = co_await ReadLedger(sku, since, find);
+  // Tables of format 1 have neither counts nor a list by item.
+  if (!read.ok() && read.error().code != ErrorCode::kInvalidArgument) {
+    co_return read.error();
+  }
+  co_return last;
 }
 
 Task<Status> StockClient::ReadBatch(const StockFileOptions& options, std::string sku,

@@ -16,8 +16,11 @@
 
 namespace holdfast::orders {
 
-// The metadata key under which a count keeps the file's quantity, if sales were subtracted from it.
+// The metadata key under which a count keeps the file's quantity, if it has sent another.
 inline constexpr const char* kFileQuantityKey = "file_quantity";
+// A count keeps the time `as_of` under the first key, and StockReset::recount_of under the second.
+inline constexpr const char* kAsOfKey = "as_of";
+inline constexpr const char* kRecountKey = "recount_of";
 // This and a digest are the metadata key by which a row names an earlier file of its batch.
 inline constexpr std::string_view kContinuedFilePrefix = "import-";
 
@@ -85,8 +88,10 @@ class StockClient {
   Task<Result<std::optional<StockOperation>>> ReadById(const std::string& id);
   // Reads the item's entries from the time `since` on, newest first.
   Task<Status> ReadLedger(std::string sku, WallTime since, EntryVisitor visit);
-  // Returns how many units of the item were sold or written off from the time `since` on.
-  Task<Result<std::int64_t>> ReadUnitsGone(std::string sku, WallTime since);
+  // Returns what has happened to the item from the time `since` on.
+  Task<Result<LaterEntries>> ReadLaterEntries(std::string sku, WallTime since);
+  // Returns the item's last count or removal from the time `since` on.
+  Task<Result<std::optional<StockReset>>> ReadLastReset(std::string sku, WallTime since);
   // Fills in `bookings` and `batch_keys` from the keys of the named batch.
   Task<Status> ReadBatch(const StockFileOptions& options, std::string sku, ItemHistory& item);
 

@@ -11,6 +11,7 @@
 #include "common/base/id.h"
 #include "common/csv/cell.h"
 #include "common/csv/encoding.h"
+#include "common/csv/reader.h"
 #include "orders/admin/stock_cells.h"
 #include "orders/admin/stock_shop_export.h"
 #include "orders/api/input.h"
@@ -111,6 +112,53 @@ Status ReadStockRows(StockTable& source, StockFile& file) {
   return {};
 }
 
+constexpr const char* kWrappedRow =
+    "the whole row is in one cell, as a spreadsheet saves it after opening the file with another "
+    "separator: import the original file, or open it with the right separator";
+
+bool IsWrapped(const csv::Row& row, char separator) {
+  return row.defect == nullptr && row.cells.size() == 1 &&
+         row.cells.front().find(separator) != std::string::npos;
+}
+
+// The table fills a short row with empty cells, which in a shop's export would have a meaning.
+void CheckRowWidths(std::string_view text, csv::Table table, StockFile& file) {
+  auto first = table.Next();
+  while (!first.ok()) {
+    first = table.Next();
+  }
+  const std::size_t first_line = first->value_or(csv::Row()).line;
+  // The header is the widest row above the first one.
+  std::size_t width = 0;
+  for (std::size_t line = 1; line < first_line; ++line, csv::TakeLine(text)) {
+    if (line <= csv::kHeaderLinesMax) {
+      width = std::max(width, csv::Reader(text, table.separator()).Next().cells.size());
+    }
+  }
+  for (csv::Reader reader(text, table.separator(), first_line); width > 0 && !reader.done();) {
+    const csv::Row row = reader.Next();
+    if (IsWrapped(row, table.separator())) {
+      file.problems.push_back(fmt::format("line {}: {}", row.line, kWrappedRow));
+    } else if (file.layout != StockLayout::kPlain && row.cells.size() != width && !row.IsBlank()) {
+      file.uneven_lines.push_back(row.line);
+    }
+  }
+}
+
+// These rows may put a draft on sale. A file that release 0.2.0 read alike is still imported.
+void ReportDoubtfulRows(StockFile& file) {
+  std::vector<std::string>& messages = file.needs_as_of ? file.problems : file.warnings;
+  if (!file.uneven_lines.empty()) {
+    messages.push_back(DescribeLines(file.uneven_lines) +
+                       ": the row has more or fewer cells than the header, so its values may be in "
+                       "the wrong columns: correct it, or export the file again");
+  } else if (!file.orphan_lines.empty()) {
+    messages.push_back(DescribeLines(file.orphan_lines) +
+                       ": no row has the status of this variant's product, which may be a draft: "
+                       "add the product's first row, or pass --include-unpublished");
+  }
+}
+
 // Reads the rows in one layout, with their names as they are written.
 Result<StockFile> ReadInLayout(std::string_view text, StockLayout layout,
                                const StockFileOptions& options) {
@@ -125,7 +173,9 @@ Result<StockFile> ReadInLayout(std::string_view text, StockLayout layout,
   if (layout == StockLayout::kPlain) {
     file.ignored_columns = source->table.GetIgnoredNames();
   }
-  if (const Status read = ReadStockRows(*source, file); !read.ok()) {
+  CheckRowWidths(text, source->table, file);
+  if (const Status read = file.problems.empty() ? ReadStockRows(*source, file) : Status();
+      !read.ok()) {
     return read.error();
   }
   AssignKeys(file);
@@ -247,13 +297,20 @@ Result<StockFile> ParseStockFile(std::string_view bytes, const StockFileOptions&
   }
   Result<StockFile> file = ReadInLayout(*text, layout, *valid);
   if (!file.ok()) {
+    const bool lacks_header = file.error().field == "header";
+    const csv::Row top = lacks_header ? csv::Reader(*text, ',').Next() : csv::Row();
+    if (IsWrapped(top, ',') && top.cells.front().find(",\"") != std::string::npos) {
+      return InvalidArgument("header", "a cell for each column",
+                             fmt::format("line 1: {}", kWrappedRow));
+    }
     return WithFlagHint(file.error(), options, layout);
+  }
+  if (layout != StockLayout::kPlain && file->problems.empty()) {
+    AddReleasedKeys(*text, *file);
+    ReportDoubtfulRows(*file);
   }
   if (file->rows.empty() && file->problems.empty()) {
     return NoRowsError(*file);
-  }
-  if (layout != StockLayout::kPlain) {
-    AddReleasedKeys(*text, *file);
   }
   UnescapeNames(*file);
   WarnOfColumns(*file);

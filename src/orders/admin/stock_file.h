@@ -25,6 +25,9 @@ inline constexpr std::size_t kStockFileBytesMax = std::size_t{256} << 20U;
 inline constexpr std::size_t kStockRowsMax = 1'000'000;
 
 struct StockFileOptions {
+  // Returns whether `as_of` is a time, so that later entries of the ledger apply to the counts.
+  bool has_time() const { return as_of.value_or(kEndOfTime) < kEndOfTime; }
+
   // If true, the quantities were delivered. Otherwise they were counted.
   bool add = false;
   // The name of the count or the delivery. One name books each row once.
@@ -80,12 +83,13 @@ enum class SkipReason {
   kOtherLocation,
   kSummed,
   kNoItem,
-  kAddsNothing
+  kAddsNothing,
+  kOvertaken
 };
 constexpr auto NamesOf(SkipReason /*any*/) {
   return std::array{"no_sku",          "unpublished", "repeated_sku", "not_tracked",
                     "stock_of_parent", "parent",      "not_stocked",  "other_location",
-                    "summed",          "no_item",     "adds_nothing"};
+                    "summed",          "no_item",     "adds_nothing", "overtaken"};
 }
 
 struct SkippedRows {
@@ -116,6 +120,12 @@ struct StockFile {
   // One sentence for each invalid row, which begins with its line. A file that has any must not be
   // imported.
   std::vector<std::string> problems;
+  // The lines of a shop's export that have more or fewer cells than the header, and those of
+  // variants whose product is not in the file.
+  std::vector<std::size_t> uneven_lines;
+  std::vector<std::size_t> orphan_lines;
+  // The rows that are skipped because the shop does not offer them, with only line and name.
+  std::vector<StockRow> unpublished;
   // These sentences do not prevent the import.
   std::vector<std::string> warnings;
   // This is empty for the export of a shop, most of whose columns are not about stock.

@@ -3,11 +3,14 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <string_view>
 
 #include <fmt/core.h>
 
 #include "common/base/check.h"
+#include "common/base/id.h"
 #include "common/fetch/fetch.h"
+#include "orders/admin/stock_cells.h"
 #include "orders/admin/stock_earlier_files.h"
 #include "orders/core/json.h"
 #include "orders/core/seal.h"
@@ -36,6 +39,14 @@ AdminRequest MakeRowRequest(bool add, StockRow row, const RowProgress& progress,
   return {"POST", fmt::format("/v1/items/{}/{}", fetch::PercentEncode(progress.sku), route),
           progress.pending_body.empty() ? MakeStockBody(row, metadata) : progress.pending_body,
           progress.key};
+}
+
+WallTime GetFirstBookingTime(const ItemHistory& item) {
+  WallTime first = kEndOfTime;
+  for (const Booking& booking : item.bookings) {
+    first = std::min(first, booking.at);
+  }
+  return first;
 }
 
 }  // namespace
@@ -72,11 +83,14 @@ Task<Status> StockImport::Check() {
   if (status.ok() && file_.options.add && !resumed_) {
     status = co_await search.Run();
   }
+  if (status.ok()) {
+    status = co_await WarnOfUnpublished();
+  }
+  if (status.ok()) {
+    status = co_await PlanItems();
+  }
   if (!status.ok()) {
     co_return status;
-  }
-  for (const auto& [sku, item] : items_) {
-    PlanItem(file_, item, keys_, rows_);
   }
   HF_CHECK(Count(RowProgress::kUnchecked) == 0, "a check that succeeds has decided every row");
   metadata_ = search.GetMetadata();
@@ -84,7 +98,122 @@ Task<Status> StockImport::Check() {
     warnings_.push_back(std::move(warning));
   }
   WarnOfRows();
+  CollectRowWarnings();
   co_return Status();
+}
+
+Task<Status> StockImport::PlanItems() {
+  const StockFileOptions& options = file_.options;
+  bool is_begun = resumed_;
+  for (const auto& [sku, item] : items_) {
+    is_begun = is_begun || !item.bookings.empty() || !item.other_caller.empty();
+    delivered_at_ = std::min(delivered_at_, GetFirstBookingTime(item));
+  }
+  if (options.correct && delivered_at_ < kEndOfTime) {
+    const Status read = co_await ForEachItem(&StockImport::ReadResetOfDelivery);
+    if (!read.ok()) {
+      co_return read;
+    }
+  }
+  for (const auto& [sku, item] : items_) {
+    PlanItem(file_, item, keys_, rows_);
+  }
+  if (options.correct && !is_begun) {
+    RowProgress& first = rows_.front();
+    first.state = RowProgress::kRefused;
+    first.problem = fmt::format("the batch {} has booked neither {} nor another item of this file",
+                                Quoted(options.batch), Quoted(first.sku));
+    first.question = Question::kUnknownBatch;
+  }
+  if (options.add) {
+    co_return Status();
+  }
+  is_repeat_ = options.batch.empty() && Count(RowProgress::kImportedBefore) == rows_.size();
+  co_return co_await ForEachItem(&StockImport::ReviewCount);
+}
+
+// An item that a correction adds to the delivery has arrived with the others.
+Task<Status> StockImport::ReadResetOfDelivery(const std::string& sku, ItemHistory& item) {
+  item.since = item.bookings.empty() ? delivered_at_ : GetFirstBookingTime(item);
+  const auto last = co_await client_.ReadLastReset(sku, item.since);
+  if (!last.ok()) {
+    co_return last.error();
+  }
+  item.later.last_reset = *last;
+  co_return Status();
+}
+
+// A file that was imported before may be a new count with the same numbers, or have another time.
+Task<Status> StockImport::ReviewCount(const std::string& sku, ItemHistory& item) {
+  RowProgress& progress = rows_[item.rows.front()];
+  if (progress.state != RowProgress::kImportedBefore) {
+    co_return Status();
+  }
+  const auto read = co_await client_.ReadLastReset(sku, progress.booked_at);
+  if (!read.ok()) {
+    // A damaged entry must not keep an import from being resumed.
+    co_return read.error().code == ErrorCode::kCorrupt ? Status() : Status(read.error());
+  }
+  const StockReset last = read->value_or(StockReset());
+  if (last.operation.empty() || !DecideRecount(file_, item, last, is_repeat_, progress)) {
+    co_return Status();
+  }
+  // The key names the count that it replaces, so a repeated run replaces that only once.
+  item.replaced_operation = last.operation;
+  item.recount_key =
+      "recount-" +
+      ToHex(Hash128(progress.booked_operation + last.operation + TimeText(item.since)));
+  const auto earlier = co_await client_.ReadByKey(item.recount_key);
+  if (!earlier.ok()) {
+    co_return earlier.error();
+  }
+  if (earlier->has_value()) {
+    AdoptBooking((*earlier)->ToBooking(item.recount_key), progress);
+  } else {
+    progress.state = RowProgress::kUnchecked;
+    item.bookings.clear();
+    PlanItem(file_, item, keys_, rows_);
+  }
+  co_return Status();
+}
+
+Task<Status> StockImport::WarnOfUnpublished() {
+  // Each row is looked up by its name as it is written, and by that without an apostrophe.
+  std::map<std::string, std::size_t> lines;
+  for (const StockRow& row : file_.unpublished) {
+    lines.emplace(row.sku, row.line);
+    lines.emplace(UnescapeSku(row.sku, file_.is_from_shopify()), row.line);
+  }
+  std::vector<std::string> names;
+  for (const auto& [sku, line] : lines) {
+    if (!items_.contains(sku)) {
+      names.push_back(sku);
+    }
+  }
+  std::vector<std::int64_t> available(names.size());
+  const StockClient::Step read = [&](std::size_t i) -> Task<Status> {
+    const auto item = co_await client_.ReadItem(names[i]);
+    if (!item.ok()) {
+      co_return item.error();
+    }
+    available[i] = item->value_or(ItemStock()).available;
+    co_return Status();
+  };
+  const Status status = co_await client_.ForEach(names.size(), read);
+  std::vector<std::size_t> on_sale;
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    if (available[i] > 0) {
+      on_sale.push_back(lines[names[i]]);
+    }
+  }
+  std::sort(on_sale.begin(), on_sale.end());
+  if (!on_sale.empty()) {
+    warnings_.push_back(fmt::format(
+        "a product that the shop does not offer is skipped, but its item stays on sale here ({}): "
+        "count it as 0 to stop that",
+        DescribeLines(on_sale)));
+  }
+  co_return status;
 }
 
 // Chooses the name of the row's item, and looks for an operation under the keys of this file.
@@ -118,22 +247,26 @@ Task<Status> StockImport::ReadRow(std::size_t row) {
   co_return Status();
 }
 
-Task<Status> StockImport::ReadItem(const std::string& sku, ItemHistory& item) {
+Task<Status> StockImport::ReadStock(const std::string& sku, ItemHistory& item) {
   const auto stock = co_await client_.ReadItem(sku);
   if (!stock.ok()) {
     co_return stock.error();
   }
   item.stock = *stock;
-  if (SubtractsSales() && item.stock.has_value()) {
-    const WallTime since = file_.options.as_of.value_or(kEndOfTime);
-    const Result<std::int64_t> gone = co_await client_.ReadUnitsGone(sku, since);
-    if (!gone.ok()) {
-      co_return gone.error();
+  if (file_.options.has_time()) {
+    item.since = file_.options.as_of.value_or(kEndOfTime);
+    const Result<LaterEntries> later = co_await client_.ReadLaterEntries(sku, item.since);
+    if (!later.ok()) {
+      co_return later.error();
     }
-    item.units_gone = *gone;
+    item.later = *later;
   }
-  Status status;
-  if (!file_.options.batch.empty()) {
+  co_return Status();
+}
+
+Task<Status> StockImport::ReadItem(const std::string& sku, ItemHistory& item) {
+  Status status = co_await ReadStock(sku, item);
+  if (status.ok() && !file_.options.batch.empty()) {
     status = co_await client_.ReadBatch(file_.options, sku, item);
   }
   reads_ += item.rows.size();
@@ -208,6 +341,26 @@ void StockImport::WarnOfRows() {
   }
 }
 
+void StockImport::CollectRowWarnings() {
+  const std::string& currency = file_.options.currency;
+  std::map<std::string_view, std::vector<std::size_t>> lines;
+  for (std::size_t i = 0; i < rows_.size(); ++i) {
+    RowProgress& row = rows_[i];
+    if (!row.booked_operation.empty() && !currency.empty() && file_.rows[i].currency.empty() &&
+        row.item.has_value() && row.item->currency != currency) {
+      row.warnings.emplace_back(
+          "--currency does not change an item that was imported before: to replace its currency, "
+          "count it in a file with the column currency");
+    }
+    for (const std::string_view warning : row.warnings) {
+      lines[warning].push_back(file_.rows[i].line);
+    }
+  }
+  for (const auto& [warning, where] : lines) {
+    warnings_.push_back(fmt::format("{} ({})", warning, DescribeLines(where)));
+  }
+}
+
 Question StockImport::GetQuestion() const {
   Question question = Question::kNone;
   for (const RowProgress& row : rows_) {
@@ -232,10 +385,6 @@ std::size_t StockImport::Count(RowProgress::State state) const {
       rows_.begin(), rows_.end(), [&](const RowProgress& row) { return row.state == state; }));
 }
 
-bool StockImport::SubtractsSales() const {
-  return file_.options.as_of.value_or(kEndOfTime) < kEndOfTime;
-}
-
 // The rows of an item are sent one by one, so that the numbers of its batch keys have no gaps.
 Task<Status> StockImport::SendItem(const std::string& /*sku*/, ItemHistory& item) {
   bool refused = false;
@@ -251,7 +400,7 @@ Task<Status> StockImport::SendItem(const std::string& /*sku*/, ItemHistory& item
     }
     Status status = client_.status();
     if (status.ok()) {
-      status = co_await SendRow(file_.rows[row], progress);
+      status = co_await SendRow(file_.rows[row], item, progress);
     }
     if (!status.ok()) {
       co_return status;
@@ -261,17 +410,25 @@ Task<Status> StockImport::SendItem(const std::string& /*sku*/, ItemHistory& item
   co_return Status();
 }
 
-Task<Status> StockImport::SendRow(const StockRow& row, RowProgress& progress) {
-  // The check of a large file takes a while, during which the service keeps selling.
-  if (SubtractsSales() && progress.item.has_value() && progress.pending_body.empty()) {
-    const WallTime since = file_.options.as_of.value_or(kEndOfTime);
-    const Result<std::int64_t> gone = co_await client_.ReadUnitsGone(progress.sku, since);
-    if (!gone.ok()) {
-      co_return gone.error();
+Task<Status> StockImport::SendRow(const StockRow& row, ItemHistory& item, RowProgress& progress) {
+  const StockFileOptions& options = file_.options;
+  // The check of a large file takes a while, during which units are sold and reservations end.
+  if (!options.add && progress.pending_body.empty() &&
+      (options.has_time() || progress.quantity != row.quantity)) {
+    const Status read = co_await ReadStock(progress.sku, item);
+    if (!read.ok() || SkipIfOvertaken(item, progress)) {
+      co_return read;
     }
-    progress.quantity = std::max<std::int64_t>(0, row.quantity - *gone);
+    SetCountedUnits(file_, item, progress);
   }
-  AdminRequest request = MakeRowRequest(file_.options.add, row, progress, metadata_);
+  Metadata metadata = metadata_;
+  if (options.has_time()) {
+    metadata[kAsOfKey] = TimeText(item.since);
+  }
+  if (!item.recount_key.empty()) {
+    metadata[kRecountKey] = progress.booked_operation;
+  }
+  AdminRequest request = MakeRowRequest(options.add, row, progress, std::move(metadata));
   const AdminResponse response = co_await client_.Send(std::move(request));
   if (response.body.ok()) {
     progress.state = RowProgress::kImported;

@@ -48,10 +48,15 @@ class StockImport {
   Task<Status> ReadRow(std::size_t row);
   Task<Status> ReadItem(const std::string& sku, ItemHistory& item);
   Task<Status> ForEachItem(Task<Status> (StockImport::*step)(const std::string&, ItemHistory&));
+  Task<Status> ReadStock(const std::string& sku, ItemHistory& item);
+  Task<Status> PlanItems();
+  Task<Status> ReadResetOfDelivery(const std::string& sku, ItemHistory& item);
+  Task<Status> ReviewCount(const std::string& sku, ItemHistory& item);
+  Task<Status> WarnOfUnpublished();
   void WarnOfRows();
+  void CollectRowWarnings();
   Task<Status> SendItem(const std::string& sku, ItemHistory& item);
-  Task<Status> SendRow(const StockRow& row, RowProgress& progress);
-  bool SubtractsSales() const;
+  Task<Status> SendRow(const StockRow& row, ItemHistory& item, RowProgress& progress);
 
   const StockFile& file_;
   StockClient client_;
@@ -61,6 +66,10 @@ class StockImport {
   std::size_t reads_ = 0;
   // Whether an earlier run has sent a row under the keys of this file, and it has not failed.
   bool resumed_ = false;
+  // Whether earlier runs have imported every row, without a batch's name.
+  bool is_repeat_ = false;
+  // The time of the first booking of the delivery that is corrected.
+  WallTime delivered_at_ = kEndOfTime;
   // This goes with every request.
   Metadata metadata_;
   std::vector<std::string> warnings_;

@@ -8,6 +8,7 @@
 #include <fmt/core.h>
 
 #include "common/base/check.h"
+#include "orders/admin/stock_cells.h"
 #include "orders/core/json.h"
 #include "orders/core/new_item.h"
 
@@ -39,7 +40,7 @@ std::string PredictRefusal(const StockFileOptions& options, const StockRow& row,
                        currency);
   }
   if (!item.has_value()) {
-    const Status named = CheckNewItemName(request.sku);
+    const Status named = CheckNewSkuCell(request.sku);
     return named.ok() ? "" : named.error().message;
   }
   if (options.add && !currency.empty() && currency != item->currency) {
@@ -50,8 +51,10 @@ std::string PredictRefusal(const StockFileOptions& options, const StockRow& row,
     return fmt::format("{} has {} shards, and their number only grows", sku, item->shards);
   }
   if (!options.add && request.quantity < item->reserved) {
-    return fmt::format("{} of {} counted, but {} are reserved", request.quantity, sku,
-                       item->reserved);
+    return fmt::format(
+        "{} of {} counted, but {} are reserved: include them in the count, or release the "
+        "reservations first",
+        request.quantity, sku, item->reserved);
   }
   return "";
 }
@@ -96,6 +99,9 @@ void ItemPlanner::PlanRequest(std::size_t row, std::int64_t quantity, KeyKind ke
   const StockRow& from = file_.rows[row];
   const StockFileOptions& options = file_.options;
   RowProgress& progress = progress_[row];
+  if (SkipIfOvertaken(item_, progress)) {
+    return;
+  }
   // A failed operation is deleted in time. A later key would then follow a gap, and be overlooked.
   if (const Booking* failed = FindBooking(State::kFailed); failed != nullptr) {
     AdoptBooking(*failed, progress);
@@ -112,8 +118,13 @@ void ItemPlanner::PlanRequest(std::size_t row, std::int64_t quantity, KeyKind ke
                           Quoted(progress.sku)),
               Question::kCurrency);
   } else {
+    if (!item_.stock.has_value() && MayBeDate(progress.sku)) {
+      progress.warnings.emplace_back(
+          "a new item is named like a date, which a spreadsheet may have made of its SKU");
+    }
     progress.state = RowProgress::kReady;
-    progress.key = keys == KeyKind::kOfBatch ? MakeBatchKey(options, progress.sku, ++batch_keys_)
+    progress.key = !item_.recount_key.empty()  ? item_.recount_key
+                   : keys == KeyKind::kOfBatch ? MakeBatchKey(options, progress.sku, ++batch_keys_)
                    : keys == KeyKind::kOfRelease && !from.released_key.empty() ? from.released_key
                                                                                : from.key;
   }
@@ -142,7 +153,8 @@ void ItemPlanner::PlanCount() {
                             stock.sold, Quoted(progress.sku)),
                 Question::kSales);
     } else {
-      PlanRequest(row, std::max<std::int64_t>(0, from.quantity - item_.units_gone), keys_);
+      SetCountedUnits(file_, item_, progress);
+      PlanRequest(row, progress.quantity, keys_);
     }
   }
 }
@@ -161,7 +173,8 @@ void ItemPlanner::PlanCorrection(std::int64_t difference) {
               Question::kCorrection);
   } else if (FindBooking(State::kPending) != nullptr) {
     RefuseRow(progress_[row], "an earlier row of this batch is still pending: try again later");
-  } else {
+  } else if (wanted > 0 || !item_.later.last_reset.value_or(StockReset()).removes) {
+    // A removal has taken back all units, which is what a quantity of zero asks for.
     PlanRequest(row, difference, KeyKind::kOfBatch);
   }
 }
@@ -206,6 +219,8 @@ void AdoptBooking(const Booking& booking, RowProgress& progress) {
               "an earlier run was refused, so this row needs another --batch: " + booking.failure);
   } else if (booking.state == State::kCommitted) {
     progress.state = RowProgress::kImportedBefore;
+    progress.booked_operation = booking.operation;
+    progress.booked_at = booking.at;
   } else {
     // A pending operation may still commit, so only the service can say what becomes of it.
     progress.state = RowProgress::kReady;
@@ -214,6 +229,67 @@ void AdoptBooking(const Booking& booking, RowProgress& progress) {
     progress.quantity = booking.quantity;
     progress.pending_body = booking.body;
   }
+}
+
+bool SkipIfOvertaken(const ItemHistory& item, RowProgress& progress) {
+  const std::optional<StockReset>& last = item.later.last_reset;
+  if (!last.has_value() || last->time <= item.since || last->operation == item.replaced_operation) {
+    return false;
+  }
+  progress.state = RowProgress::kSkipped;
+  progress.skip_reason = SkipReason::kOvertaken;
+  progress.warnings = {
+      "a row is skipped, because its item was counted or removed after the time of this count or "
+      "delivery: if its stock is wrong, count it again"};
+  return true;
+}
+
+void SetCountedUnits(const StockFile& file, const ItemHistory& item, RowProgress& progress) {
+  HF_CHECK(!file.options.add && item.later.received >= 0, "the row is a count");
+  const ItemStock stock = item.stock.value_or(ItemStock());
+  const std::int64_t left = file.rows[item.rows.front()].quantity - item.later.gone;
+  // Goods are often on the shelf before they are booked, so a count's surplus may be those goods.
+  const std::int64_t kept =
+      std::clamp<std::int64_t>(stock.on_hand() - left, 0, item.later.received);
+  progress.quantity = std::max<std::int64_t>(0, left + kept);
+  if (kept < item.later.received) {
+    progress.warnings.emplace_back(
+        "the count may already include units that were received after --as-of, so they are not "
+        "all added to it");
+  }
+  if (file.layout != StockLayout::kPlain && progress.quantity < stock.reserved) {
+    progress.quantity = stock.reserved;
+    progress.warnings.emplace_back(
+        "more units are reserved here than the export has, so none are left available; those "
+        "that are released go on sale again, until you import with a later --as-of");
+  }
+}
+
+bool DecideRecount(const StockFile& file, const ItemHistory& item, const StockReset& last,
+                   bool is_repeat, RowProgress& progress) {
+  HF_CHECK(!file.options.add && progress.state == RowProgress::kImportedBefore,
+           "the row was counted");
+  const StockFileOptions& options = file.options;
+  const WallTime as_of = options.as_of.value_or(kEndOfTime);
+  if (last.operation == progress.booked_operation || last.recount_of == progress.booked_operation) {
+    return options.as_of.has_value() && as_of != (last.has_as_of ? last.time : kEndOfTime);
+  }
+  if (options.has_time() && last.time < as_of) {
+    return true;
+  }
+  const std::int64_t quantity = file.rows[item.rows.front()].quantity;
+  if (!item.stock.has_value() || (!last.removes && last.quantity == quantity)) {
+    return false;
+  }
+  // Without a time, a new export cannot be told from an old one, so it may only lower the stock.
+  const bool lowers = is_repeat && !options.has_time() &&
+                      (file.needs_as_of || options.as_of.has_value()) &&
+                      item.stock->available > 0 && quantity < item.stock->on_hand();
+  progress.warnings.emplace_back(
+      lowers ? "a row was imported before, and is counted again because a later count was higher"
+             : "a row was imported before and is left alone, but a later count has replaced it: if "
+               "this file is newer than that count, pass its time as --as-of");
+  return lowers;
 }
 
 void PlanItem(const StockFile& file, const ItemHistory& item, KeyKind keys,

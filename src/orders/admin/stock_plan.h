@@ -6,8 +6,10 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
+#include "common/base/time.h"
 #include "orders/admin/stock_file.h"
 #include "orders/core/model.h"
 
@@ -39,10 +41,34 @@ struct Booking {
   std::string failure = {};
   // The digests of the files of release 0.2.0 that were known to belong to the same batch.
   std::vector<std::string> continued_files = {};
+  // The ID and the time of the operation, once it is committed.
+  std::string operation = {};
+  WallTime at = kEndOfTime;
+};
+
+// A count or a removal, either of which replaces the stock that the item had.
+struct StockReset {
+  std::string operation;
+  bool removes = false;
+  // The quantity of a count, as its file had it.
+  std::int64_t quantity = 0;
+  // The time at which the quantity was true, and whether an import got it from `as_of`.
+  WallTime time{};
+  bool has_as_of = false;
+  // The operation that first imported the row, if this one has counted it again.
+  std::string recount_of = {};
+};
+
+// What has happened to an item from some time on.
+struct LaterEntries {
+  std::optional<StockReset> last_reset = {};
+  // The units that were sold or written off, and those that were added other than by a count.
+  std::int64_t gone = 0;
+  std::int64_t received = 0;
 };
 
 // What the user must decide before refused rows can be imported.
-enum class Question { kNone, kCurrency, kSales, kCorrection, kOtherCaller };
+enum class Question { kNone, kCurrency, kSales, kCorrection, kUnknownBatch, kOtherCaller };
 
 struct RowProgress {
   enum State {
@@ -52,7 +78,7 @@ struct RowProgress {
     kImported,
     // An earlier run has imported the row.
     kImportedBefore,
-    // The row adds zero units.
+    // The row is not sent, for `skip_reason`.
     kSkipped,
     kRefused
   };
@@ -70,6 +96,12 @@ struct RowProgress {
   // Why the row was refused.
   std::string problem;
   Question question = Question::kNone;
+  SkipReason skip_reason = SkipReason::kAddsNothing;
+  // The ID and the time of the operation by which an earlier run has imported the row.
+  std::string booked_operation;
+  WallTime booked_at = kEndOfTime;
+  // These refer to constant sentences.
+  std::vector<std::string_view> warnings;
 };
 
 // The rows of one item, and what the service knows about them.
@@ -82,8 +114,12 @@ struct ItemHistory {
   std::vector<Booking> bookings = {};
   // The number of the item's batch keys that are in use.
   std::size_t batch_keys = 0;
-  // The units that were sold or written off after the time `as_of` of the options.
-  std::int64_t units_gone = 0;
+  // What has happened since the time `as_of` of a count, or since the delivery that is corrected.
+  WallTime since = kEndOfTime;
+  LaterEntries later = {};
+  // If the row is counted again, these are its new key and the last count, which it replaces.
+  std::string recount_key = {};
+  std::string replaced_operation = {};
   // The caller who has booked the item in a batch of the same name, if that is somebody else.
   std::string other_caller = {};
 };
@@ -93,6 +129,18 @@ enum class KeyKind { kOfFile, kOfRelease, kOfBatch };
 
 // Gives the row the state that follows from an operation that was sent for it.
 void AdoptBooking(const Booking& booking, RowProgress& progress);
+
+// Skips the row if its item was counted or removed after the file's numbers were true, and returns
+// whether it did.
+bool SkipIfOvertaken(const ItemHistory& item, RowProgress& progress);
+
+// Sets the quantity to which the row counts its item.
+void SetCountedUnits(const StockFile& file, const ItemHistory& item, RowProgress& progress);
+
+// Returns whether a count that was imported before must be sent again, given the item's last reset.
+// `is_repeat` says that the whole file was imported before, and has no batch's name.
+bool DecideRecount(const StockFile& file, const ItemHistory& item, const StockReset& last,
+                   bool is_repeat, RowProgress& progress);
 
 // Decides the item's rows that are still unchecked. `progress` has an element for each row of the
 // file.

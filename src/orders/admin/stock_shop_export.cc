@@ -39,6 +39,10 @@ bool IsPublishedRow(const csv::Row& row) {
          IsYesOrEmpty(row.cells[kPublishedCell]);
 }
 
+bool HasStatus(const csv::Row& row) {
+  return !row.cells[kStatusCell].empty() || !row.cells[kPublishedCell].empty();
+}
+
 bool IsNotStocked(const std::string& cell) {
   return Lower(cell) == "not stocked";
 }
@@ -75,6 +79,13 @@ class ExportSurvey {
            !unpublished_.contains(
                row.cells[layout_ == StockLayout::kWooCommerce ? kParentCell : kProductCell]);
   }
+  // Returns whether the status of the row depends on a product that no row describes.
+  bool LacksProduct(const csv::Row& row) const {
+    if (layout_ == StockLayout::kWooCommerce) {
+      return !row.cells[kParentCell].empty() && !described_.contains(row.cells[kParentCell]);
+    }
+    return !HasStatus(row) && !described_.contains(row.cells[kProductCell]);
+  }
   // Returns whether the row has variations, none of which sells from the row's stock.
   bool IsUnusedParent(const csv::Row& row) const {
     const auto parent = shares_stock_.find(row.cells[kSkuCell]);
@@ -86,10 +97,13 @@ class ExportSurvey {
  private:
   void AddRow(const csv::Row& row, const std::vector<std::string>& location_columns) {
     const std::vector<std::string>& cells = row.cells;
-    if (!IsPublishedRow(row)) {
-      unpublished_.insert(layout_ == StockLayout::kWooCommerce ? GetParentName(row)
-                                                               : cells[kProductCell]);
-      unpublished_.erase("");
+    const bool is_woo = layout_ == StockLayout::kWooCommerce;
+    const std::string product = is_woo ? GetParentName(row) : cells[kProductCell];
+    if (!product.empty() && (is_woo || HasStatus(row))) {
+      described_.insert(product);
+      if (!IsPublishedRow(row)) {
+        unpublished_.insert(product);
+      }
     }
     if (!cells[kParentCell].empty()) {
       shares_stock_[cells[kParentCell]] |= HasNoUnits(cells[kQuantityCell]);
@@ -104,6 +118,7 @@ class ExportSurvey {
   }
 
   const StockLayout layout_;
+  std::set<std::string> described_;
   std::set<std::string> unpublished_;
   std::map<std::string, bool> shares_stock_;
   std::map<std::string, bool> locations_;
@@ -265,6 +280,10 @@ Result<std::int64_t> ExportReader::ReadSellableUnits(const csv::Row& row) const 
 Status ExportReader::AddRow(csv::Row row) {
   if (const std::optional<SkipReason> reason = FindSkipReason(row); reason.has_value()) {
     file_.Skip(*reason, row.line);
+    if (!options_.include_unpublished && !survey_.IsPublished(row) &&
+        CheckSkuCell(row.cells[kSkuCell]).ok()) {
+      file_.unpublished.push_back({row.line, row.cells[kSkuCell]});
+    }
     return {};
   }
   std::int64_t units = 0;
@@ -277,6 +296,10 @@ Status ExportReader::AddRow(csv::Row row) {
     units += *more;
   }
   const std::size_t line = row.line;
+  if (units > 0 && !options_.include_unpublished && survey_.LacksProduct(row) &&
+      (source_.table.HasColumn(kStatusCell) || source_.table.HasColumn(kPublishedCell))) {
+    file_.orphan_lines.push_back(line);
+  }
   const std::string location = row.cells[kLocationCell];
   const auto [position, is_new] =
       positions_.emplace(UnescapeSku(row.cells[kSkuCell], file_.is_from_shopify()), items_.size());

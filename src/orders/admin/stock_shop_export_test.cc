@@ -39,8 +39,35 @@ TEST(ShopExport, TheStatusOfAProductAppliesToItsVariantsInAnyOrder) {
 }
 
 TEST(ShopExport, ASkuOfSeveralVariantsGetsTheLowestQuantity) {
-  EXPECT_EQ(Summarize(std::string(kProducts) + "a,'7,9,,\nb,7,4,,\nc,7,6,,\n"),
+  EXPECT_EQ(Summarize(std::string(kProducts) + "a,'7,9,true,\nb,7,4,true,\nc,7,6,true,\n"),
             "7=4 repeated_sku:2");
+}
+
+TEST(ShopExport, RefusesRowsThatASpreadsheetHasWrappedIntoOneCell) {
+  const std::string wrapped = R"("""t,x"",t1,1,false,draft")";
+  EXPECT_TRUE(Summarize(kProducts + wrapped + "\nu,u,2,true,\n")
+                  .starts_with("line 2: the whole row is in one cell"));
+  EXPECT_TRUE(Summarize("sku,qty\na,1\n" + wrapped).starts_with("line 3: the whole row"));
+  EXPECT_TRUE(Summarize(R"("ID,SKU,""In stock?"",Stock")").starts_with("line 1: the whole row"));
+}
+
+TEST(ShopExport, RefusesShortAndShiftedRowsUnlessTheReleaseReadThemAlike) {
+  for (const char* row : {"t,t1,1,true\n", "t\n", "t,t1,1,1,true,,\n"}) {
+    EXPECT_TRUE(Summarize(std::string("Title\n") + kProducts + "\nu,u,2,true,\n" + row)
+                    .starts_with("line 5: the row has more or fewer cells"))
+        << row;
+  }
+  const std::string released = "item,on hand,committed\na,10\n";
+  EXPECT_EQ(Summarize(released), "a=10");
+  EXPECT_EQ(ParseStockFile(released, {})->warnings.size(), 1U);
+}
+
+TEST(ShopExport, RefusesAVariantWhoseProductIsMissing) {
+  const std::string text = std::string(kProducts) + "u,u,2,true,\nt,t2,2,,\n";
+  EXPECT_TRUE(Summarize(text).starts_with("line 3: no row has the status"));
+  EXPECT_EQ(Summarize(text, {.include_unpublished = true}), "u=2 t2=2");
+  EXPECT_TRUE(Summarize(std::string(kWoo) + "2,variation,a1,1,1,2,a\n3,simple,b,1,1,,\n")
+                  .starts_with("line 2: no row has the status"));
 }
 
 TEST(ShopExport, SaysWhyAFileHasNoStock) {
@@ -111,8 +138,9 @@ TEST(ShopExport, ReadsTheTranslatedHeadersOfWooCommerce) {
   for (int column = 1; column < 39; ++column) {
     header += fmt::format(",столбец {}", column);
   }
-  EXPECT_EQ(Summarize(header + "\n1,simple,a,A,1,0,visible,,,,,taxable,,1,7\n"
-                               "2,simple,b,B,0,0,hidden,,,,,none,,1,8\n"),
+  const std::string rest(24, ',');
+  EXPECT_EQ(Summarize(header + "\n1,simple,a,A,1,0,visible,,,,,taxable,,1,7" + rest +
+                      "\n2,simple,b,B,0,0,hidden,,,,,none,,1,8" + rest),
             "a=7 unpublished:1");
 }
 

@@ -137,6 +137,8 @@ const char* ExplainSkipping(SkipReason reason) {
       return "is added to the item's row at another location";
     case SkipReason::kNoItem:
       return "has neither SKU nor stock, as the row of an image";
+    case SkipReason::kOvertaken:
+      return "its item was counted or removed later";
     case SkipReason::kAddsNothing:
       break;
   }
@@ -150,7 +152,7 @@ std::size_t ListSkipped(const StockFile& file, const StockImport& import,
   all.skipped = file.skipped;
   for (std::size_t i = 0; i < file.rows.size(); ++i) {
     if (import.rows()[i].state == RowProgress::kSkipped) {
-      all.Skip(SkipReason::kAddsNothing, file.rows[i].line);
+      all.Skip(import.rows()[i].skip_reason, file.rows[i].line);
     }
   }
   std::size_t total = 0;
@@ -180,7 +182,8 @@ cli::Object MakeImportReport(const StockFile& file, const StockImport& import, b
   for (std::size_t i = 0; i < file.rows.size(); ++i) {
     const RowProgress& row = import.rows()[i];
     if (row.state == (dry_run ? RowProgress::kReady : RowProgress::kImported)) {
-      subtracted += file.options.add ? 0 : file.rows[i].quantity - row.quantity;
+      subtracted +=
+          file.options.add ? 0 : std::max<std::int64_t>(0, file.rows[i].quantity - row.quantity);
       if (!row.item.has_value()) {
         new_items.insert(row.sku);
       }
@@ -234,6 +237,11 @@ std::string AdviseOnRefusals(const StockFile& file, const StockImport& import) {
     case Question::kOtherCaller:
       return "another caller has begun this batch, and nothing was imported: import the file as "
              "that caller, or pass a new --batch if this is another delivery";
+    case Question::kUnknownBatch:
+      return "there is nothing to correct, and nothing was imported: check the name of the "
+             "--batch; "
+             "a delivery that had no --batch is corrected by counting its items, and new rows need "
+             "no --correct";
     case Question::kCorrection:
       return "this batch has booked other quantities, and nothing was imported: pass --correct to "
              "book the differences, or a new --batch if this is another delivery";
@@ -289,9 +297,16 @@ int ReportImport(cli::Format format, const StockFile& file, const StockImport& i
     return cli::kNotAcquired;
   }
   cli::Print(format, report);
-  if (format == cli::Format::kText && import.Count(RowProgress::kImportedBefore) > 0) {
+  // Only a run that has nothing to do may surprise its user.
+  if (format == cli::Format::kText && !file.options.correct && import.warnings().empty() &&
+      import.Count(RowProgress::kImportedBefore) > 0 &&
+      import.Count(RowProgress::kImported) + import.Count(RowProgress::kReady) == 0) {
     cli::PrintNotice(
-        "rows that were imported before are left alone; to import them again, pass a new --batch");
+        file.options.add
+            ? "this delivery is already booked; a new --batch would add all of its units a second "
+              "time"
+            : "this count is already booked; if you have counted again, pass the time as --as-of, "
+              "which sets the stock to these numbers as of then");
   }
   return cli::kDone;
 }

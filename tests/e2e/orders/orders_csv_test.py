@@ -1,6 +1,7 @@
 """`holdfast-orders import` and `export`, against a running service and on a store that they open themselves."""
 
 import csv
+import datetime
 import hashlib
 import http.server
 import io
@@ -83,6 +84,18 @@ class CsvCase(orders.TestCase):
             if body["quantity"]:
                 self.shop.post(f"/v1/items/{urllib.parse.quote(sku)}/receipts", body,
                                key=f"import-{digest}-{ordered.index((sku, body)) + 1}")
+
+    def assert_warns(self, report, text):
+        self.assertIn(text, " ".join(warning["message"] for warning in report["warnings"]))
+
+    def now(self):
+        """Returns a time that lies between all earlier and all later entries of the ledger."""
+        def read_clock():
+            return datetime.datetime.now(datetime.timezone.utc).isoformat(timespec="milliseconds")
+        for _ in range(2):
+            moment = read_clock()
+            harness.wait_until(lambda before=moment: read_clock() > before, "the next millisecond")
+        return moment
 
     def stock(self):
         return {item["item"]: item["available"] for item in self.shop.get("/v1/items?limit=1000").json["items"]}
@@ -236,6 +249,48 @@ class Batches(CsvCase):
         self.tool("remove", "rope", *self.where)
         self.assertIn("was removed", self.deliver("rope,30\n")["warnings"][0]["message"])
 
+    def test_only_a_batch_that_has_booked_something_can_be_corrected(self):
+        self.load("sku,quantity\nrope,30\n", "--add")
+        self.load("sku,quantity\nhook,1\n", "--add", "--batch", "PO-77")
+        for rows in ("rope,31\n", "hook,2\n"):
+            self.assertIn("nothing to correct", self.deliver(rows, "--correct", code=75)["error"]["message"])
+        self.assertEqual(self.stock(), {"rope": 30, "hook": 1})
+
+    def test_a_correction_is_not_booked_on_top_of_a_later_count(self):
+        self.load("sku,quantity\npeg,2\n", "--currency", "EUR")
+        self.deliver("rope,1\nhook,9\npeg,1\n")
+        self.load("sku,quantity\nrope,10\nhook,5\nnail,4\n", "--currency", "EUR")
+        report = self.deliver("rope,10\nhook,5\nnail,4\npeg,3\n", "--correct")
+        self.assert_warns(report, "count it again (line 2 and 2 more)")
+        self.assertEqual(self.stock(), {"rope": 10, "hook": 5, "nail": 4, "peg": 5})
+
+    def test_a_removal_has_taken_back_a_misspelled_item(self):
+        self.deliver("hok,5\n")
+        self.tool("remove", "hok", *self.where)
+        self.assertEqual(self.deliver("hok,0\nhook,5\n", "--correct")["warnings"], [])
+        self.shop.post("/v1/items/hok/receipts", {"quantity": 7})
+        self.deliver("hok,0\nhook,5\n", "--correct")
+        self.assertEqual(self.stock(), {"hook": 5, "hok": 7})
+
+    def test_only_a_run_with_nothing_to_do_mentions_a_new_batch(self):
+        def mentions(rows, *flags):
+            return "new --batch" in self.load_text("sku,quantity\n" + rows, "--add", "--batch", "PO-7", *flags)[-1]
+        self.deliver("rope,1\n")
+        self.assertFalse(mentions("rope,1\nhook,1\n"))
+        self.assertFalse(mentions("rope,1\nhook,2\n", "--correct"))
+        self.assertTrue(mentions("rope,1\nhook,2\n"))
+
+
+class AccidentalNames(CsvCase):
+    def test_sums_and_dates_are_refused_unless_such_an_item_exists(self):
+        names = ("Summe", "Gesamtergebnis:", "01. Feb", "3-Mar", "12. Mär")
+        text = "sku;quantity\n" + "".join(f"{name};1\n" for name in (*names, "10-MAR", "2-set", "Feb-01"))
+        self.assertEqual(len(self.load(text, "--add", code=75)["problems"]), len(names))
+        for name in names:
+            self.shop.post(f"/v1/items/{urllib.parse.quote(name)}/receipts", {"quantity": 1})
+        self.assert_warns(self.load(text, "--add"), "made of its SKU (line 9)")
+        self.assertEqual(self.stock()["Summe"], 2)
+
 
 class Apostrophes(CsvCase):
     def test_a_number_loses_its_apostrophe_unless_an_item_has_it(self):
@@ -307,6 +362,81 @@ class ShopExports(CsvCase):
         self.load(text, "--batch", "later", "--as-of", "now")
         self.assertEqual(self.stock()["rope-60"], 10)
 
+    def sync(self, mugs, *flags, status="active"):
+        return self.load("Handle,Variant SKU,Variant Inventory Qty,Status\n"
+                         f"mug,mug,{mugs},{status}\ncap,cap,4,active\n", "--currency", "EUR", *flags)
+
+    def test_an_export_that_equals_an_older_one_lowers_the_stock_and_raises_it_only_with_a_time(self):
+        for mugs in (0, 10, 0):
+            self.sync(mugs)
+            self.assertEqual(self.stock(), {"mug": mugs, "cap": 4})
+        self.assertEqual(self.sync(0)["imported"], 0)
+        self.assert_warns(self.sync(10), "pass its time as --as-of (line 2)")
+        self.assertEqual(self.stock()["mug"], 0)
+        exported = self.now()
+        self.sync(10, "--as-of", exported)
+        self.shop.post("/v1/orders", orders.order("mug", 1))
+        self.assertEqual(self.sync(10, "--as-of", exported)["imported"], 0)
+        self.assertEqual(self.stock()["mug"], 9)
+
+    def test_an_export_with_fewer_units_than_are_reserved_leaves_none_available(self):
+        self.sync(10)
+        self.shop.post("/v1/reservations", orders.order("mug", 4))
+        self.assert_warns(self.sync(0), "none are left available")
+        self.assertEqual(self.stock()["mug"], 0)
+
+    def test_a_draft_that_is_on_sale_here_causes_a_warning(self):
+        self.assertEqual(self.sync(3, status="draft")["warnings"], [])
+        self.sync(3)
+        self.assert_warns(self.sync(3, status="archived"), "stays on sale here (line 2)")
+
+
+class CountsWithATime(CsvCase):
+    def count(self, rows, *flags):
+        return self.load("sku,quantity\n" + rows, "--currency", "EUR", *flags)
+
+    def check_later_entries(self):
+        self.count("rope,10\nhook,10\nnail,10\npeg,0\nsame,10\n")
+        counted = self.now()
+        self.shop.post("/v1/items/rope/counts", {"quantity": 2})
+        self.shop.post("/v1/items/same/counts", {"quantity": 10})
+        self.tool("remove", "hook", *self.where)
+        for sku in ("nail", "peg"):
+            self.shop.post(f"/v1/items/{sku}/receipts", {"quantity": 5})
+        for imported in (2, 0):
+            report = self.count("rope,10\nhook,10\nnail,8\npeg,5\nsame,12\n", "--as-of", counted)
+            self.assertEqual([(row["reason"], row["rows"]) for row in report["skipped_rows"]], [("overtaken", 3)])
+            self.assertEqual(report["imported"], imported)
+            self.assertEqual(self.stock(), {"rope": 2, "nail": 13, "peg": 5, "same": 10})
+        self.count("nail,7\n", "--as-of", counted)
+        self.assertEqual(self.stock()["nail"], 12)
+
+    def test_a_later_count_or_removal_wins_and_a_later_receipt_stays(self):
+        self.check_later_entries()
+
+    def test_the_same_on_dynamodb(self):
+        self.shop = self.service("serve", *self.tables()[1])
+        self.where = ("--server", self.shop.url)
+        self.check_later_entries()
+
+    def test_a_wrong_time_is_corrected_by_running_again(self):
+        for sku, flags in (("rope", ()), ("hook", ("--batch", "June"))):
+            self.count(f"{sku},20\n")
+            counted = self.now()
+            self.shop.post("/v1/orders", orders.order(sku, 3))
+            for time, imported, left in (("now", 1, 10), (counted, 1, 7), (counted, 0, 7), ("now", 1, 10),
+                                         ("now", 0, 10)):
+                self.assertEqual(self.count(f"{sku},10\n", "--as-of", time, *flags)["imported"], imported)
+                self.assertEqual(self.stock()[sku], left)
+
+    def test_a_plain_count_without_a_time_is_never_repeated_but_names_the_remedies(self):
+        self.count("rope,0\n")
+        self.count("rope,10\n")
+        report = self.load("sku,quantity\nrope,0\n", "--currency", "CHF")
+        self.assert_warns(report, "pass its time as --as-of")
+        self.assert_warns(report, "the column currency")
+        self.assertEqual(self.stock(), {"rope": 10})
+
 
 class Counts(CsvCase):
     def setUp(self):
@@ -337,7 +467,8 @@ class Counts(CsvCase):
         held = self.shop.post("/v1/reservations", orders.order("rope", 4)).json["operation"]
         text = "sku,quantity,currency\nhook,1,EUR\nrope,5,\n"
         self.assertEqual(self.load(text, code=75)["problems"],
-                         [{"message": 'line 3: 5 of "rope" counted, but 7 are reserved'}])
+                         [{"message": 'line 3: 5 of "rope" counted, but 7 are reserved: include them in the count, '
+                                      'or release the reservations first'}])
         self.assertEqual(self.stock(), {"rope": 3})
         self.shop.post(f"/v1/reservations/{held}/release")
         self.load(text)
