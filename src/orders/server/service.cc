@@ -17,7 +17,6 @@
 #include "orders/core/destinations.h"
 #include "orders/core/retention.h"
 #include "orders/core/seal_access.h"
-#include "orders/server/destination_config.h"
 #include "orders/server/sinks.h"
 
 namespace holdfast::orders {
@@ -144,13 +143,6 @@ class OpenDestinations {
  public:
   Status Open(ServiceHost& host, const std::vector<DestinationConfig>& configured) {
     OrderService& service = host.service();
-    RetryContext retry(service.store());
-    const Result<Destinations> stored = host.loop().Run(ReadDestinations(retry));
-    if (Status kept =
-            stored.ok() ? CheckNotRenamed(configured, stored->registered) : stored.error();
-        !kept.ok()) {
-      return kept;
-    }
     for (const DestinationConfig& destination : configured) {
       Result<std::unique_ptr<Sink>> sink = OpenSink(host.loop(), destination);
       if (!sink.ok()) {

@@ -9,8 +9,10 @@
 #include <unistd.h>
 
 #include "common/base/log.h"
+#include "orders/core/destinations.h"
 #include "orders/core/recovery.h"
 #include "orders/core/seal_access.h"
+#include "orders/server/destination_config.h"
 #include "orders/server/folder_marker.h"
 #include "orders/server/holdfast_peers.h"
 
@@ -51,6 +53,15 @@ Result<std::unique_ptr<ServiceHost>> ServiceHost::Open(Config config, Purpose pu
   if (purpose != Purpose::kInspect && !host->folder_.empty()) {
     if (const Status marked = host->MarkFolder(); !marked.ok()) {
       return marked.error();
+    }
+  }
+  if (purpose == Purpose::kServe && config.service.role == Role::kHome) {
+    RetryContext retry(host->service_->store());
+    const Result<Destinations> stored = host->loop_.Run(ReadDestinations(retry));
+    const Status kept =
+        stored.ok() ? CheckNotRenamed(config.destinations, stored->registered) : stored.error();
+    if (!kept.ok()) {
+      return kept.error();
     }
   }
   if (host->faulty_.has_value()) {

@@ -408,7 +408,7 @@ void AddImportCommand(cli::CommandLine& line) {
             "Add the quantities as a delivery, instead of setting the stock")
       .Flag("--dry-run", flags->dry_run, "Change nothing, and show what would change")
       .Text("--batch", flags->file.batch,
-            "Name of this count or delivery, which books each row once, also from an edited file")
+            "Name of this count or delivery, which books each row once, even after an edit")
       .Flag("--correct", flags->file.correct,
             "Book the difference where this --batch has delivered another quantity of an item")
       .Text("--as-of", flags->as_of,
@@ -419,7 +419,7 @@ void AddImportCommand(cli::CommandLine& line) {
       .Flag("--include-unpublished", flags->file.include_unpublished,
             "Also import the shop's drafts, and its archived and unpublished products")
       .Choice("--layout", flags->layout, {layouts.begin(), layouts.end()},
-              "The kind of file, if its header is not recognized")
+              "The kind of export, if its header is not recognized")
       .Pairs("--column", flags->file.headers,
              "The header that stands for a column, as in sku=Barcode")
       .Text("--encoding", flags->file.encoding,
