@@ -134,9 +134,12 @@ Task<Result<KeyHolder>> ReadKeyHolder(RetryContext& retry, const std::string& op
 // refused. That response is final. An operator who fails an operation only guesses, so the event
 // overrules that.
 bool WasRefusedSince(const KeyHolder& holder, const LedgerEntry& entry, const Seal& seal) {
+  if (seal.role != Role::kHome || entry.epoch >= seal.epoch ||
+      GetTime(holder.operation, "ended") <= entry.at) {
+    return false;
+  }
   const Result<Failure> failure = FromJson<Failure>(GetText(holder.operation, "failure"));
-  return seal.role == Role::kHome && entry.epoch < seal.epoch && failure.ok() &&
-         failure->reason != "GIVEN_UP" && GetTime(holder.operation, "ended") > entry.at;
+  return failure.ok() && failure->reason != "GIVEN_UP";
 }
 
 bool IsConditionFailure(const StoreResult& result) {

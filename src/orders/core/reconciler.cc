@@ -231,11 +231,11 @@ Task<Reconciler::Finding> Reconciler::ListAsRestored(const Operation& operation,
     co_return Finding(std::nullopt);
   }
   const Decision decision{Action::kMarkForReview, operation.id, "pending since before a restore"};
-  Status status;
-  if (!dry_run) {
-    status = co_await AuditDecision(operation.id, decision, kByReconciler);
+  if (dry_run) {
+    co_return Finding(decision);
   }
-  if (!dry_run && status.ok()) {
+  Status status = co_await AuditDecision(operation.id, decision, kByReconciler);
+  if (status.ok()) {
     status = co_await SendWrite(store_, Cause::kAudit, RestoredWrite(operation.id));
   }
   co_return status.ok() ? Finding(decision) : status.error();
