@@ -391,6 +391,14 @@ class Rights(Case):
             tables.append(f"[[identity]]\nname = '{role}'\nrole = '{role}'\ntoken_file = '{self.path(role)}'\n")
         pathlib.Path(self.path("orders.toml")).write_text("".join(tables), "utf-8")
         home = self.serve("home", "--config", self.path("orders.toml"))
+        user, reader = ({"Authorization": f"Bearer the-token-of-the-{role}-0123456789abcdef"}
+                        for role in ("user", "reader"))
+        for item in ("rope", "rpoe"):
+            self.commit(home, f"/v1/items/{item}/receipts", {"quantity": 1}, headers=user)
+        sold = self.commit(home, headers=user)
+        for path, body in ((f"/v1/orders/{sold}/refunds", {"amount": 1}), ("/v1/items/rpoe/remove", {})):
+            self.assertEqual([403, 200], [home.post(path, body, headers=who).status for who in (reader, user)])
+        self.assertEqual([403, 200], [home.get("/v1/lists/restored", headers=who).status for who in (user, reader)])
         commands = (("backup", self.path("backup")), ("replay", *REASON), ("resume-expiry", *REASON),
                     ("demote", *REASON))
         for command, role in itertools.product(commands, ("user", "reader")):
@@ -452,6 +460,17 @@ class OnDynamoDb(Case):
         harness.wait_until(lambda: status(instances[1])["role"] == "mirror", "the other instance knows")
         self.assertEqual(403, instances[1].post("/v1/orders", order("rope")).status)
         self.assertEqual(0, instances[1].get("/v1/items/rope").json["sold"])
+
+    def test_a_refund_or_a_removal_that_is_retried_at_another_instance_takes_effect_once(self):
+        first, second = self.instance(), self.instance()
+        self.stock(first)
+        self.commit(second, "/v1/items/rpoe/receipts", {"quantity": 1})
+        sold = self.commit(second)
+        for path, body in ((f"/v1/orders/{sold}/refunds", {"amount": 100}), ("/v1/items/rpoe/remove", {})):
+            self.assertEqual(self.commit(first, path, body, key=path), self.commit(second, path, body, key=path))
+        self.assertEqual(100, second.get(f"/v1/orders/{sold}").json["refunded"])
+        self.assertEqual(404, second.get("/v1/items/rpoe").status)
+        self.assert_balanced(second)
 
     def test_restored_tables_are_completed_and_rolled_forward(self):
         home = self.instance("--events", self.path("events"))
