@@ -159,8 +159,8 @@ class Contents(harness.TestCase):
             everything = re.sub(r"^# (?=\w+ = |\[)", "", file.read(), flags=re.M)
         with open(self.path("orders.toml"), "w", encoding="utf-8") as file:
             file.write(re.sub(r"/(etc|var/lib)/holdfast-orders", self.folder, everything))
-        with open(self.path("checkout.token"), "w", encoding="ascii") as file:
-            file.write("the-token-of-the-checkout")
+        for name in re.findall(r"\w+\.token\b", everything):
+            pathlib.Path(self.path(name)).write_text(f"the-secret-in-{name}", "ascii")
         kubernetes.make_certificate(self.folder, "server")
         service = harness.Daemon(self.path("orders.log"))
         service.launch([harness.BINARY + "-orders", "serve", "--config", self.path("orders.toml"), "--events",
