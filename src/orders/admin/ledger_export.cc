@@ -69,19 +69,6 @@ struct RowDetail {
   const Posting* posting = nullptr;
 };
 
-// Returns the number of decimal places of a currency's minor unit, if ISO 4217 gives it one.
-std::optional<std::int64_t> GetDecimals(const std::string& currency) {
-  const auto is_in = [&](std::string_view codes) { return codes.find(currency) != codes.npos; };
-  if (currency.size() != 3 || !CheckNewCurrency(currency, {}).ok() ||
-      is_in("XAG XAU XBA XBB XBC XBD XDR XPD XPT XSU XTS XUA XXX")) {
-    return std::nullopt;
-  }
-  if (is_in("BIF CLP DJF GNF ISK JPY KMF KRW PYG RWF UGX UYI VND VUV XAF XOF XPF")) {
-    return 0;
-  }
-  return is_in("BHD IQD JOD KWD LYD OMR TND") ? 3 : is_in("CLF UYW") ? 4 : 2;
-}
-
 void WriteHeader(csv::Writer& out) {
   for (const char* name : {"date", "time", "kind", "type", "item"}) {
     out.Text(name);
@@ -123,7 +110,7 @@ void WriteExportRow(const ExportedEntry& entry, const RowDetail& row, csv::Write
   const std::optional<OrderState> state = Named<OrderState>(order.state);
   const std::optional<Kind> kind = Named<Kind>(entry.kind);
   out.Text(state.has_value() && kind.has_value() ? GetClosedReason(*state, *kind) : "");
-  const std::optional<std::int64_t> decimals = GetDecimals(order.currency);
+  const std::optional<std::int64_t> decimals = GetCurrencyDecimals(order.currency);
   (decimals.has_value() ? out.Number(*decimals) : out.Text("")).EndRow();
 }
 

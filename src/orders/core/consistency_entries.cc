@@ -8,6 +8,7 @@
 #include "common/base/id.h"
 #include "orders/core/consistency.h"
 #include "orders/core/destinations.h"
+#include "orders/core/outbox.h"
 #include "orders/core/seal_access.h"
 #include "orders/core/writes.h"
 
@@ -185,7 +186,7 @@ class EntryComparison {
     // A backup may hold a part of the transactions that ran while it was taken. They belong to the
     // history that the restore has lost. Any other loss is for an operator to accept.
     const bool torn = traces_.newest.has_value() &&
-                      std::chrono::abs(committed - *traces_.newest) <= Seconds(60) &&
+                      std::chrono::abs(committed - *traces_.newest) <= kPartialBackupWindow &&
                       !traces_.earlier_in_order.contains(operation_);
     // A ledger record that is merely damaged may still be restored by hand.
     return (drop_lost || torn) && records.front().empty() ? writes : std::vector<Write>();

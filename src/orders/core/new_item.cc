@@ -89,4 +89,16 @@ Status CheckNewCurrency(const std::string& code, const std::vector<std::string>&
                   Quoted(code)));
 }
 
+std::optional<std::int64_t> GetCurrencyDecimals(const std::string& code) {
+  const auto is_in = [&](std::string_view codes) { return codes.find(code) != codes.npos; };
+  if (code.size() != 3 || !CheckNewCurrency(code, {}).ok() ||
+      is_in("XAG XAU XBA XBB XBC XBD XDR XPD XPT XSU XTS XUA XXX")) {
+    return std::nullopt;
+  }
+  if (is_in("BIF CLP DJF GNF ISK JPY KMF KRW PYG RWF UGX UYI VND VUV XAF XOF XPF")) {
+    return 0;
+  }
+  return is_in("BHD IQD JOD KWD LYD OMR TND") ? 3 : is_in("CLF UYW") ? 4 : 2;
+}
+
 }  // namespace holdfast::orders

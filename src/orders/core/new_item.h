@@ -2,6 +2,8 @@
 // that they stay usable.
 #pragma once
 
+#include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -14,5 +16,7 @@ namespace holdfast::orders {
 Status CheckNewItemName(const std::string& name);
 // Refuses a code that is neither in ISO 4217 nor in `extra`.
 Status CheckNewCurrency(const std::string& code, const std::vector<std::string>& extra);
+// Returns the number of decimal places of a currency's minor unit, if ISO 4217 gives it one.
+std::optional<std::int64_t> GetCurrencyDecimals(const std::string& code);
 
 }  // namespace holdfast::orders

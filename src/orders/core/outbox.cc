@@ -211,7 +211,6 @@ Write ReopenWrite(const std::string& destination, const EventRef& event,
 }
 
 Task<Status> ReopenLastDistributed(StoreClient& store) {
-  constexpr Duration kTornWithin = Seconds(60);
   RetryContext retry(store);
   const Result<Destinations> destinations = co_await ReadDestinations(retry);
   if (!destinations.ok() || destinations->registered.empty()) {
@@ -221,7 +220,7 @@ Task<Status> ReopenLastDistributed(StoreClient& store) {
   const RecordVisitor collect = [&](const Record& record, std::vector<Write>& /*writes*/) {
     if (record.Find(kDistributed) != nullptr) {
       last.emplace(GetTime(record, kDistributed), GetText(record, kId));
-      last.erase(last.begin(), last.lower_bound(last.rbegin()->first - kTornWithin));
+      last.erase(last.begin(), last.lower_bound(last.rbegin()->first - kPartialBackupWindow));
     }
   };
   const PageQuery events{.table = Table::kEvents};

@@ -21,6 +21,9 @@ namespace holdfast::orders {
 inline constexpr const char* kLastError = "error";
 inline constexpr const char* kFailedAttempts = "attempts";
 
+// A backup of DynamoDB may hold only a part of a transaction that ran within this time of it.
+inline constexpr Duration kPartialBackupWindow = Seconds(60);
+
 // Identifies a stored event. The events of an order are numbered from 1 without gaps.
 struct EventRef {
   std::string order = {};
