@@ -1,12 +1,9 @@
 #include "service/cluster/supervisor/control_client.h"
 
-#include <algorithm>
-#include <future>
-#include <vector>
-
 #include "common/base/clock.h"
 #include "holdfast/cluster/supervisor.pb.h"
 #include "service/cluster/supervisor/messages.h"
+#include "service/cluster/supervisor/survey.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -33,44 +30,9 @@ Contact ControlClient::RequestReport(const Machine& machine, Duration timeout) {
   return {machine, *report, {}, report->time - WallNow()};
 }
 
-void ControlClient::RequestReports(const Machines& machines, Duration timeout, Observation& seen) {
-  Machines asked;
-  for (const Contact& contact : seen.contacts) {
-    asked.push_back(contact.machine);
-  }
-  std::vector<std::future<Contact>> pending;
-  for (const Machine& machine : machines) {
-    if (std::find(asked.begin(), asked.end(), machine) == asked.end()) {
-      asked.push_back(machine);
-      pending.push_back(
-          std::async(std::launch::async, &ControlClient::RequestReport, this, machine, timeout));
-    }
-  }
-  for (std::future<Contact>& contact : pending) {
-    seen.contacts.push_back(contact.get());
-  }
-}
-
 Observation ControlClient::Survey(const Machines& machines, Duration timeout) {
-  Observation seen;
-  RequestReports(machines, timeout, seen);
-  const Report* newest = seen.NewestCluster();
-  if (newest == nullptr) {
-    return seen;
-  }
-  const ClusterId cluster = newest->membership.cluster;
-  RequestReports(Machines(newest->membership.machines), timeout, seen);
-  for (const Contact& contact : seen.contacts) {
-    if (contact.report.has_value() && contact.report->view.has_value() &&
-        contact.report->membership.cluster == cluster &&
-        (!seen.view.has_value() || contact.report->view->revision > seen.view->revision)) {
-      seen.view = contact.report->view;
-    }
-  }
-  if (seen.view.has_value()) {
-    RequestReports(seen.view->machines, timeout, seen);
-  }
-  return seen;
+  return SurveyMachines(machines,
+                        [&](const Machine& machine) { return RequestReport(machine, timeout); });
 }
 
 Status ControlClient::Send(const Machine& machine, const char* method,

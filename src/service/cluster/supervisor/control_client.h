@@ -22,8 +22,7 @@ class ControlClient {
   // `channels` must outlive the object.
   explicit ControlClient(Channels& channels) : channels_(channels) {}
 
-  // Asks these machines at once, and then those that are named only in their reports. The view is
-  // the newest one in the reports of the newest cluster, so it may be a few seconds old.
+  // Runs SurveyMachines, and waits up to `timeout` for each report.
   Observation Survey(const Machines& machines, Duration timeout = Seconds(1));
 
   Status GrantPermit(const Machine& machine);
@@ -34,7 +33,6 @@ class ControlClient {
 
  private:
   Contact RequestReport(const Machine& machine, Duration timeout);
-  void RequestReports(const Machines& machines, Duration timeout, Observation& seen);
   Status Send(const Machine& machine, const char* method,
               const google::protobuf::MessageLite& request);
 

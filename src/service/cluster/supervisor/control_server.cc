@@ -18,6 +18,7 @@
 #include "service/cluster/supervisor/files.h"
 #include "service/cluster/supervisor/messages.h"
 #include "service/cluster/supervisor/preflight.h"
+#include "service/cluster/supervisor/send_buffers.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -101,6 +102,9 @@ class GrpcControlServer final : public ControlServer, public wire::Supervisor::S
                          wire::Report* response) override {
     Report report = shared_.report(BootNow());
     report.time = WallNow();
+    // The rest is from the last round, but a buffer can fill in less time than that.
+    report.has_blocked_stream =
+        HasFullSendBuffer(setup_.self().port + static_cast<int>(Port::kEtcdPeers));
     WriteReport(report, *response);
     return grpc::Status::OK;
   }

@@ -14,7 +14,6 @@
 #include "common/storage/posix_file_system.h"
 #include "common/tls/certificates.h"
 #include "service/cluster/supervisor/permit.h"
-#include "service/cluster/supervisor/send_buffers.h"
 #include "service/server/heartbeat.h"
 
 namespace holdfast::cluster {
@@ -405,8 +404,6 @@ Report Reconciler::CreateReport(const LocalFacts& local, const Observation& seen
   report.has_quorum = seen.view.has_value() && view_source_ == local.self &&
                       seen.view->etcd_id == local.membership.cluster.etcd_id;
   report.view = report.has_quorum ? seen.view : std::nullopt;
-  report.has_blocked_stream =
-      HasFullSendBuffer(local.self.port + static_cast<int>(Port::kEtcdPeers));
   report.node_runs = local.node_runs;
   report.node_is_ready = node_.state().is_ready;
   report.node_is_outdated = local.node_runs && node_machines_ != local.membership.machines;
