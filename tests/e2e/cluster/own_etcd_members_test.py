@@ -46,7 +46,8 @@ class Members(machines.TestCase):
         self.assertIn("copy ", first.process.stderr.readline())
         first.send(signal.SIGINT)
         again = self.in_background(cluster, "cluster", "replace", "b.example")
-        harness.wait_until(lambda: cluster.etcdctl("a", "member", "list").stdout.count(b"\n") == 2, "the removal")
+        harness.wait_until(lambda: cluster.etcdctl("a", "member", "list").stdout.count(b"\n") == 2, "the removal",
+                           machines.DEADLINE)
         cluster.deploy("b")
         self.assertEqual(again.wait(machines.DEADLINE).code, 0, cluster.logged())
 

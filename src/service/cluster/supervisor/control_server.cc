@@ -14,6 +14,7 @@
 #include "common/tls/certificates.h"
 #include "common/tls/tls_context.h"
 #include "holdfast/cluster/supervisor.grpc.pb.h"
+#include "service/cluster/supervisor/blocked_streams.h"
 #include "service/cluster/supervisor/etcd_admin.h"
 #include "service/cluster/supervisor/files.h"
 #include "service/cluster/supervisor/messages.h"
@@ -103,8 +104,7 @@ class GrpcControlServer final : public ControlServer, public wire::Supervisor::S
     Report report = shared_.report(BootNow());
     report.time = WallNow();
     // The rest is from the last round, but a buffer can fill in less time than that.
-    report.has_blocked_stream =
-        HasFullSendBuffer(setup_.self().port + static_cast<int>(Port::kEtcdPeers));
+    report.has_blocked_stream = HasBlockedStream();
     WriteReport(report, *response);
     return grpc::Status::OK;
   }
@@ -169,11 +169,19 @@ class GrpcControlServer final : public ControlServer, public wire::Supervisor::S
  private:
   EtcdAdmin OwnMember() { return {channels_, setup_.self().Address(Port::kEtcdClients)}; }
 
+  bool HasBlockedStream() {
+    const std::lock_guard lock(streams_mutex_);
+    const int port = setup_.self().port + static_cast<int>(Port::kEtcdPeers);
+    return streams_.Update(FindFullSendBuffers(port), BootNow());
+  }
+
   const MachineSetup& setup_;
   SharedState& shared_;
   Channels channels_;
   tls::ReloadableCertificate keys_;
   std::mutex install_mutex_;
+  std::mutex streams_mutex_;
+  BlockedStreamDetector streams_;
   std::unique_ptr<grpc::Server> server_;
   net::GrpcListener listener_{{.name = "supervisor", .max_connections = 512}};
 };

@@ -47,7 +47,7 @@ bool DescribesFullBuffer(std::string_view message) {
   return false;
 }
 
-bool FamilyHasFullBuffer(std::uint8_t family, int port) {
+void AddFullBuffers(std::uint8_t family, int port, SendQueues& found) {
   struct {
     nlmsghdr header;
     inet_diag_req_v2 filter;
@@ -60,7 +60,7 @@ bool FamilyHasFullBuffer(std::uint8_t family, int port) {
   request.filter.id.idiag_sport = htons(static_cast<std::uint16_t>(port));
   const FileDescriptor kernel(socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC, NETLINK_SOCK_DIAG));
   if (send(kernel.get(), &request, sizeof(request), 0) < 0) {
-    return false;
+    return;
   }
   // The kernel queues each part of its response before the previous call returns.
   std::string buffer(std::size_t{32} << 10U, '\0');
@@ -70,21 +70,26 @@ bool FamilyHasFullBuffer(std::uint8_t family, int port) {
     for (std::size_t at = 0; at < part.size();) {
       const auto header = ReadStruct<nlmsghdr>(part, at);
       if (header.nlmsg_type != SOCK_DIAG_BY_FAMILY || header.nlmsg_len < sizeof(nlmsghdr)) {
-        return false;
+        return;
       }
-      if (DescribesFullBuffer(part.substr(at, header.nlmsg_len))) {
-        return true;
+      if (const std::string_view message = part.substr(at, header.nlmsg_len);
+          DescribesFullBuffer(message)) {
+        const auto socket = ReadStruct<inet_diag_msg>(message, sizeof(nlmsghdr));
+        found[std::uint64_t{socket.id.idiag_cookie[1]} << 32U | socket.id.idiag_cookie[0]] =
+            socket.idiag_wqueue;
       }
       at += Padded(header.nlmsg_len);
     }
   }
-  return false;
 }
 
 }  // namespace
 
-bool HasFullSendBuffer(int port) {
-  return FamilyHasFullBuffer(AF_INET, port) || FamilyHasFullBuffer(AF_INET6, port);
+SendQueues FindFullSendBuffers(int port) {
+  SendQueues found;
+  AddFullBuffers(AF_INET, port, found);
+  AddFullBuffers(AF_INET6, port, found);
+  return found;
 }
 
 }  // namespace holdfast::cluster

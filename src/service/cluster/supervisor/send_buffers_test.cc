@@ -24,17 +24,18 @@ TEST(SendBuffers, AreFullOnlyOnThePortWhoseReaderHasStopped) {
   pollfd arrival{listener.get(), POLLIN, 0};
   ASSERT_EQ(poll(&arrival, 1, 10'000), 1);
   const FileDescriptor writer(accept4(listener.get(), nullptr, nullptr, SOCK_CLOEXEC));
-  EXPECT_FALSE(HasFullSendBuffer(listening->port));
+  EXPECT_TRUE(FindFullSendBuffers(listening->port).empty());
 
   // A late acknowledgement can make room again, so the buffer is filled until it is seen full.
   const std::string bytes(std::size_t{1} << 20U, 'x');
-  bool is_full = false;
-  for (int i = 0; i < 1000 && !is_full; ++i) {
+  SendQueues full;
+  for (int i = 0; i < 1000 && full.empty(); ++i) {
     send(writer.get(), bytes.data(), bytes.size(), MSG_DONTWAIT);
-    is_full = HasFullSendBuffer(listening->port);
+    full = FindFullSendBuffers(listening->port);
   }
-  EXPECT_TRUE(is_full);
-  EXPECT_FALSE(HasFullSendBuffer(1));
+  ASSERT_EQ(full.size(), 1U);
+  EXPECT_GT(full.begin()->second, 0);
+  EXPECT_TRUE(FindFullSendBuffers(1).empty());
 }
 
 }  // namespace
