@@ -112,6 +112,10 @@ TEST_F(MaintenanceTest, PostponesARemovalThatWouldStallEtcd) {
   reports_[0].configured = view_.machines;
   reports_[1].has_blocked_stream = true;
   EXPECT_EQ(PlanAfter({}).kind, Kind::kNone);
+  // One failed read does not show that the quorum can do without this member.
+  reports_[1].has_quorum = false;
+  EXPECT_EQ(PlanAfter({}).kind, Kind::kNone);
+  reports_[1].has_quorum = true;
   reports_[1].has_blocked_stream = false;
   EXPECT_EQ(PlanAfter({}).kind, Kind::kRemoveMember);
 }

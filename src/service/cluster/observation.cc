@@ -72,7 +72,7 @@ bool Observation::IsComplete() const {
 
 bool Observation::WouldRemovalStall() const {
   return std::any_of(contacts.begin(), contacts.end(), [](const Contact& contact) {
-    return contact.report.has_value() && contact.report->has_quorum &&
+    return contact.report.has_value() && contact.report->member.has_value() &&
            contact.report->has_blocked_stream;
   });
 }

@@ -1,5 +1,7 @@
 #include "service/cluster/supervisor/blocked_streams.h"
 
+#include <utility>
+
 namespace holdfast::cluster {
 
 bool BlockedStreamDetector::Update(const SendQueues& full, BootTime now) {
@@ -9,11 +11,15 @@ bool BlockedStreamDetector::Update(const SendQueues& full, BootTime now) {
     Stream& stream = streams_.try_emplace(socket, Stream{now, bytes}).first->second;
     const std::int64_t written = bytes - stream.bytes_at_start;
     if (written > kIdleBytesMax || now - stream.window_start >= kWindow) {
-      stream = {now, bytes, written > 0 && written <= kIdleBytesMax};
+      const bool is_idle = written > 0 && written <= kIdleBytesMax;
+      stream = {now, bytes, is_idle ? stream.idle_windows + 1 : 0};
     }
-    is_any_blocked = is_any_blocked || !stream.is_idle;
+    is_any_blocked = is_any_blocked || stream.idle_windows < kIdleWindowsMin;
   }
-  return is_any_blocked;
+  if (std::exchange(was_blocked_, is_any_blocked) || is_any_blocked) {
+    settled_at_ = now + kSettleTime;
+  }
+  return now < settled_at_;
 }
 
 }  // namespace holdfast::cluster

@@ -14,28 +14,43 @@ class BlockedStreams : public testing::Test {
   BlockedStreamDetector detector_;
 };
 
-TEST_F(BlockedStreams, ABusyStreamIsBlockedUntilItIsClosed) {
+TEST_F(BlockedStreams, ABusyStreamIsBlockedUntilAMomentAfterItIsClosed) {
   EXPECT_FALSE(IsBlockedAt(0, {}));
   EXPECT_TRUE(IsBlockedAt(1, {{7, 60'000}}));
   EXPECT_TRUE(IsBlockedAt(3, {{7, 63'000}}));
   EXPECT_TRUE(IsBlockedAt(5, {{7, 63'000}}));
-  EXPECT_FALSE(IsBlockedAt(6, {}));
+  EXPECT_TRUE(IsBlockedAt(13, {}));
+  EXPECT_TRUE(IsBlockedAt(14, {}));
+  EXPECT_FALSE(IsBlockedAt(15, {}));
 }
 
-TEST_F(BlockedStreams, AStreamThatTakesOnlyKeepalivesIsNotBlocked) {
+TEST_F(BlockedStreams, AFewLastBytesAreNotTakenForKeepalives) {
   EXPECT_TRUE(IsBlockedAt(0, {{7, 60'000}}));
-  EXPECT_TRUE(IsBlockedAt(1, {{7, 60'028}}));
-  EXPECT_FALSE(IsBlockedAt(2, {{7, 60'028}}));
-  EXPECT_FALSE(IsBlockedAt(3, {{7, 60'056}}));
-  EXPECT_TRUE(IsBlockedAt(3, {{7, 60'056}, {8, 60'000}}));
+  for (int second = 1; second <= 10; ++second) {
+    EXPECT_TRUE(IsBlockedAt(second, {{7, 60'100}})) << second;
+  }
 }
 
-TEST_F(BlockedStreams, AnIdleStreamIsBlockedAgainIfItGetsBusyOrTakesNothing) {
-  EXPECT_TRUE(IsBlockedAt(0, {{7, 60'000}}));
-  EXPECT_FALSE(IsBlockedAt(2, {{7, 60'028}}));
-  EXPECT_TRUE(IsBlockedAt(2, {{7, 62'000}}));
-  EXPECT_FALSE(IsBlockedAt(4, {{7, 62'028}}));
-  EXPECT_TRUE(IsBlockedAt(6, {{7, 62'028}}));
+class IdleStream : public BlockedStreams {
+ protected:
+  void SetUp() override {
+    for (int second = 0; second <= 6; second += 2) {
+      ASSERT_EQ(IsBlockedAt(second, {{7, 60'000 + 14 * second}}), second < 6) << second;
+    }
+  }
+};
+
+TEST_F(IdleStream, DoesNotHideAnotherStream) {
+  EXPECT_FALSE(IsBlockedAt(7, {{7, 60'084}}));
+  EXPECT_TRUE(IsBlockedAt(7, {{7, 60'084}, {8, 60'000}}));
+}
+
+TEST_F(IdleStream, IsBlockedOnceItGetsBusy) {
+  EXPECT_TRUE(IsBlockedAt(7, {{7, 62'000}}));
+}
+
+TEST_F(IdleStream, IsBlockedOnceItTakesNoMoreKeepalives) {
+  EXPECT_TRUE(IsBlockedAt(8, {{7, 60'084}}));
 }
 
 }  // namespace

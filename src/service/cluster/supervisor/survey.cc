@@ -27,20 +27,20 @@ void RequestReports(const Machines& machines, const ReportRequester& request, Ob
 
 // The send buffers to a silent machine can fill while the survey waits for that same machine.
 void RefreshBlockedStreams(const ReportRequester& request, Observation& seen) {
-  Machines with_quorum;
+  Machines with_member;
   bool is_any_silent = false;
   for (const Contact& contact : seen.contacts) {
     if (!contact.report.has_value()) {
       is_any_silent = true;
-    } else if (contact.report->has_quorum) {
-      with_quorum.push_back(contact.machine);
+    } else if (contact.report->member.has_value()) {
+      with_member.push_back(contact.machine);
     }
   }
   if (!is_any_silent) {
     return;
   }
   Observation again;
-  RequestReports(with_quorum, request, again);
+  RequestReports(with_member, request, again);
   for (Contact& contact : seen.contacts) {
     if (const Report* newer = again.ReportOf(contact.machine.name);
         newer != nullptr && contact.report.has_value()) {

@@ -12,7 +12,7 @@ Contact VoterAt(const Machine& machine, const Machines& machines) {
   report.membership.name = machine.name;
   report.membership.phase = Phase::kVoter;
   report.membership.machines = machines;
-  report.has_quorum = true;
+  report.member = MemberStatus{};
   return {machine, report, {}};
 }
 
