@@ -144,12 +144,13 @@ Result<int> Found(const Invocation& invocation, const ChangeOptions& options,
   return static_cast<int>(kDone);
 }
 
-// A change needs a quorum. It waits a moment for one, because an election may be under way.
+// A change needs a quorum. It waits a moment for one, because an election may be under way, and
+// because the machines report its end one by one.
 Result<Observation> SurveyQuorum(const Invocation& invocation, ClusterAccess& access) {
   Observation last;
-  const Status found = access.WaitFor(invocation, Seconds(4), [&](const Observation& seen) {
+  const Status found = access.WaitFor(invocation, Seconds(8), [&](const Observation& seen) {
     last = seen;
-    return seen.view.has_value() && !seen.view->machines.empty()
+    return seen.view.has_value() && !seen.view->machines.empty() && seen.AreMostVotersHealthy()
                ? ""
                : WhyNotSettled(seen, access.machines());
   });

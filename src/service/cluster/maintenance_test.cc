@@ -120,6 +120,13 @@ TEST_F(MaintenanceTest, PostponesARemovalThatWouldStallEtcd) {
   EXPECT_EQ(PlanAfter({}).kind, Kind::kRemoveMember);
 }
 
+TEST_F(MaintenanceTest, AViewAloneDoesNotShowThatMostVotersAreHealthy) {
+  reports_.pop_back();
+  EXPECT_TRUE(Seen().AreMostVotersHealthy());
+  reports_[1].has_quorum = false;
+  EXPECT_FALSE(Seen().AreMostVotersHealthy());
+}
+
 TEST_F(MaintenanceTest, NodesRestartInTurn) {
   reports_[1].node_is_outdated = reports_[2].node_is_outdated = true;
   EXPECT_TRUE(MayRestartNode("b", Seen()));

@@ -46,8 +46,10 @@ class Members(machines.TestCase):
         self.assertIn("copy ", first.process.stderr.readline())
         first.send(signal.SIGINT)
         again = self.in_background(cluster, "cluster", "replace", "b.example")
-        harness.wait_until(lambda: cluster.etcdctl("a", "member", "list").stdout.count(b"\n") == 2, "the removal",
-                           machines.DEADLINE)
+        harness.wait_until(lambda: cluster.etcdctl("a", "member", "list").stdout.count(b"\n") == 2
+                           or again.process.poll() is not None, "the removal", machines.DEADLINE)
+        if again.process.poll() is not None:
+            self.fail(f"the command did not wait for the machine: {again.wait()}\n{cluster.logged()}")
         cluster.deploy("b")
         self.assertEqual(again.wait(machines.DEADLINE).code, 0, cluster.logged())
 
