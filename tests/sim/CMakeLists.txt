@@ -9,6 +9,8 @@ simulation_test(seeds holdfast-sim --seeds 200)
 simulation_test(replay holdfast-sim --seed 12)
 # The response to an earlier attempt of an acquire arrives after the lock was released.
 simulation_test(late_grant holdfast-sim --seed 231)
+# An outage of etcd delays a larger limit, under which the pot has refilled meanwhile.
+simulation_test(late_limit holdfast-sim --seed 3731)
 simulation_test(seeds_201 holdfast-sim --first 201 --seeds 800)
 foreach(first IN ITEMS 1001 2001 3001 4001)
   simulation_test(seeds_${first} holdfast-sim --first ${first} --seeds 1000)

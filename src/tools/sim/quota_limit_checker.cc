@@ -19,12 +19,16 @@ void QuotaLimitChecker::Refill(BootTime now) {
   refilled_at_ = now;
 }
 
-void QuotaLimitChecker::SetInForce(BootTime now, QuotaSize size) {
+void QuotaLimitChecker::SetInForce(BootTime now, QuotaSize size, Duration delay) {
   if (refilled_at_ == BootTime{}) {
     allowance_ = size.burst * kMillion;
   } else {
     Refill(now);
-    // A larger burst adds no allowance, since intervals that have begun keep the old one.
+    // A larger burst adds no allowance by itself. It only keeps the refill that would overflow.
+    const auto micros = static_cast<std::uint64_t>(delay.count()) / 1000;
+    const MilliTokens added_rate = size.rate - std::min(size.rate, size_.rate);
+    const MilliTokens added_burst = size.burst - std::min(size.burst, size_.burst);
+    allowance_ += micros * added_rate + std::min(micros * size_.rate, added_burst * kMillion);
   }
   size_ = size;
   refilled_at_ = now;

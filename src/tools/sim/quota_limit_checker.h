@@ -11,7 +11,9 @@ namespace holdfast::sim {
 
 class QuotaLimitChecker {
  public:
-  void SetInForce(BootTime now, QuotaSize size);
+  // A change takes effect at some time after it was requested. `delay` is how long ago that was,
+  // and a larger limit is allowed for all of that time.
+  void SetInForce(BootTime now, QuotaSize size, Duration delay = {});
   // Records an admitted request. Returns false if it exceeds the limit of some interval.
   bool Admit(BootTime now, MilliTokens cost);
   std::uint64_t admitted() const { return admitted_; }

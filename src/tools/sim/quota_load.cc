@@ -98,7 +98,7 @@ void QuotaLoad::OnApplied(const core::Batch& batch, const core::Applied& applied
     const auto* set = std::get_if<core::SetPool>(&batch.commands[i].body);
     const auto* outcome = std::get_if<core::PoolSet>(&applied.outcomes[i]);
     if (set != nullptr && outcome != nullptr && outcome->accepted) {
-      OnPoolSet(pools_[set->pool], outcome->in_force);
+      OnPoolSet(pools_[set->pool], set->spec, outcome->in_force);
       prepared_ = true;
     }
     if (const auto* offered = std::get_if<core::QuotaOffered>(&applied.outcomes[i]);
@@ -108,10 +108,14 @@ void QuotaLoad::OnApplied(const core::Batch& batch, const core::Applied& applied
   }
 }
 
-void QuotaLoad::OnPoolSet(Pool& pool, const QuotaSize& in_force) {
+void QuotaLoad::OnPoolSet(Pool& pool, const core::PoolSpec& applied, const QuotaSize& in_force) {
   pool.largest = {std::max(pool.largest.rate, in_force.rate),
                   std::max(pool.largest.burst, in_force.burst)};
-  pool.checker.SetInForce(site_.now(), pool.awaits_offer ? pool.largest : in_force);
+  pool.checker.SetInForce(site_.now(), pool.awaits_offer ? pool.largest : in_force,
+                          site_.now() - pool.changed_at.value_or(site_.now()));
+  if (applied == pool.spec) {
+    pool.changed_at.reset();
+  }
 }
 
 void QuotaLoad::OnStateLost() {
@@ -127,6 +131,7 @@ void QuotaLoad::UpdatePools() {
   for (auto& [name, pool] : pools_) {
     if (!ending_ && dice_.OneIn(10)) {
       pool.spec = AnySpec();
+      pool.changed_at = pool.changed_at.value_or(site_.now());
       pool.spec.funded = dice_.OneIn(2);
       pool.spec.reserve =
           name == "reserved" && reserve_ != Reserve::kNever ? pool.spec.limit.burst / 10 : 0;

@@ -5,6 +5,7 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -41,6 +42,7 @@ class QuotaLoad final : public Load {
     // After a restore, agents may spend lost leases while the pool has a size from the backup. The
     // largest size applies until the pool has been leased and set again.
     bool awaits_offer = false;
+    std::optional<BootTime> changed_at;  // Since when the applied pool has differed from `spec`.
   };
 
   // The coordinator of one node. It learns only from the batches that this node commits.
@@ -57,7 +59,7 @@ class QuotaLoad final : public Load {
   void Coordinate();
   void Decide(int node, const core::PoolView& pool);
   core::PoolSpec AnySpec();
-  void OnPoolSet(Pool& pool, const QuotaSize& in_force);
+  void OnPoolSet(Pool& pool, const core::PoolSpec& applied, const QuotaSize& in_force);
   void Admit(const std::string& agent, const std::string& pool, MilliTokens cost);
 
   Site& site_;
