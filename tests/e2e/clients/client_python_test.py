@@ -211,11 +211,12 @@ class Features(Case):
             self.service.json("quota", "create", name, "--per-key", "--allow-refund", "--timeout", "2s", *limit)
         agent = self.start_agent("--pools", "plan,burst", "--http", f"127.0.0.1:{harness.free_port()}")
         output = self.run_program("""
-            import holdfast
+            import calendar, time, holdfast
             with holdfast.Client() as client:
                 paid = client.allow_all([holdfast.Price("plan", "ann", 30), holdfast.Price("burst", "ann")])
                 print(paid.limit, *[each.remaining for each in paid.results])
-                for window in paid.results[0].window - 1, paid.results[0].window:
+                last_year = calendar.timegm((time.gmtime(paid.results[0].window).tm_year - 1, 1, 1, 0, 0, 0))
+                for window in last_year, paid.results[0].window:
                     print(client.allow("plan", "ann", cost=0.1 + 0.2, action="refund", window=window).used)
             """, HOLDFAST_ENDPOINTS=agent.address)
         self.assertEqual(output.split(), ["100", "70", "4", "30", "29.7"])
