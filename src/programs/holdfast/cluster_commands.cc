@@ -150,7 +150,7 @@ Result<Observation> SurveyQuorum(const Invocation& invocation, ClusterAccess& ac
   Observation last;
   const Status found = access.WaitFor(invocation, Seconds(8), [&](const Observation& seen) {
     last = seen;
-    return seen.view.has_value() && !seen.view->machines.empty() && seen.AreMostVotersHealthy()
+    return seen.view.has_value() && !seen.view->machines.empty() && AreMostVotersHealthy(seen)
                ? ""
                : WhyNotSettled(seen, access.machines());
   });

@@ -206,6 +206,11 @@ MaintenanceStep Maintenance::PlanDefragment(const Report& own, const Observation
   return step;
 }
 
+bool AreMostVotersHealthy(const Observation& seen) {
+  return seen.view.has_value() &&
+         CountVoters(seen, [](const Member& /*member*/) { return true; }).HaveQuorum();
+}
+
 Status CheckResize(const Observation& seen, const Machines& machines) {
   if (!seen.view.has_value()) {
     return UnavailableError("the cluster has no quorum, so its machines cannot be changed");

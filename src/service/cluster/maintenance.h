@@ -66,6 +66,9 @@ class Maintenance {
   std::map<std::uint64_t, BootTime> silent_since_;
 };
 
+// Whether the reports show a quorum. That can lag a round behind the first report with a view.
+bool AreMostVotersHealthy(const Observation& seen);
+
 // Fails unless the cluster keeps its quorum without the members that `machines` does not list.
 Status CheckResize(const Observation& seen, const Machines& machines);
 

@@ -122,9 +122,9 @@ TEST_F(MaintenanceTest, PostponesARemovalThatWouldStallEtcd) {
 
 TEST_F(MaintenanceTest, AViewAloneDoesNotShowThatMostVotersAreHealthy) {
   reports_.pop_back();
-  EXPECT_TRUE(Seen().AreMostVotersHealthy());
+  EXPECT_TRUE(AreMostVotersHealthy(Seen()));
   reports_[1].has_quorum = false;
-  EXPECT_FALSE(Seen().AreMostVotersHealthy());
+  EXPECT_FALSE(AreMostVotersHealthy(Seen()));
 }
 
 TEST_F(MaintenanceTest, NodesRestartInTurn) {

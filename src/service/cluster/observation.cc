@@ -51,17 +51,6 @@ bool Observation::IsHealthy(const Member& member) const {
          report->member.has_value();
 }
 
-bool Observation::AreMostVotersHealthy() const {
-  if (!view.has_value()) {
-    return false;
-  }
-  const auto voters = std::count_if(view->members.begin(), view->members.end(),
-                                    [](const Member& member) { return !member.is_learner; });
-  const auto healthy = std::count_if(view->members.begin(), view->members.end(),
-                                     [this](const Member& member) { return IsHealthy(member); });
-  return 2 * healthy > voters;
-}
-
 const Report* Observation::NewestCluster() const {
   const Report* newest = nullptr;
   for (const Contact& contact : contacts) {

@@ -114,8 +114,6 @@ struct Observation {
   // Returns the report of the machine that runs this member, or null.
   const Report* ReportOf(const Member& member) const;
   bool IsHealthy(const Member& member) const;
-  // Whether the reports show a quorum. That can lag a round behind the first report with a view.
-  bool AreMostVotersHealthy() const;
   // Returns the report of a voter in the cluster with the highest generation, or null.
   const Report* NewestCluster() const;
   // Whether exactly the listed machines have members, and all of those vote.
