@@ -3,6 +3,7 @@
 #include <array>
 #include <chrono>
 #include <future>
+#include <list>
 #include <memory>
 #include <string>
 #include <vector>
@@ -175,6 +176,28 @@ TEST_F(GrpcFrontTest, AStopFailsAWaitingCall) {
               call.status() == grpc::StatusCode::UNAVAILABLE)
       << call.status();
   waiting.done(OneDecision(true));
+}
+
+// A call that has arrived may not have read its request yet when the listener stops. The test
+// cannot choose that moment, so it stops many listeners during a burst of calls.
+TEST(GrpcFrontStopTest, EndsTheCallsThatAreStillArriving) {
+  for (int round = 0; round < 100; ++round) {
+    FakeLimiter limiter;
+    limiter.RespondWith(OneDecision(true));
+    auto front = GrpcFront::Start("127.0.0.1:0", {{kAllow, Allow(limiter)}}).value();
+    const auto channel = grpc::CreateChannel(front->address(), grpc::InsecureChannelCredentials());
+    std::list<AllowCall> calls;
+    while (calls.size() < 50) {
+      calls.emplace_back(channel);
+    }
+    limiter.AwaitFirstRequest();
+    front.reset();
+    for (const AllowCall& call : calls) {
+      ASSERT_TRUE(call.allowed() || call.status() == grpc::StatusCode::UNAVAILABLE ||
+                  call.status() == grpc::StatusCode::CANCELLED)
+          << call.status();
+    }
+  }
 }
 
 }  // namespace

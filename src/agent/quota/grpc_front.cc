@@ -15,6 +15,7 @@
 
 #include "common/base/errors.h"
 #include "common/grpc/grpc_listener.h"
+#include "common/grpc/open_calls.h"
 #include "common/net/listen.h"
 #include "grpc/health/v1/health.pb.h"
 #include "service/api/convert.h"
@@ -94,12 +95,14 @@ struct Shared {
   grpc::AsyncGenericService service;
   std::unique_ptr<grpc::ServerCompletionQueue> queue;
   WaitingCalls waiting;
+  rpc::OpenCalls calls;  // Includes the one that waits for its arrival.
 };
 
 // One call, from waiting for its arrival to its end. It deletes itself.
 class Call {
  public:
   explicit Call(Shared& shared) : shared_(shared), stream_(&context_) {
+    shared_.calls.Add();
     shared_.service.RequestCall(&context_, &stream_, shared_.queue.get(), shared_.queue.get(),
                                 this);
   }
@@ -117,6 +120,7 @@ class Call {
       if (has_waited_) {
         shared_.waiting.Remove(handler_);
       }
+      shared_.calls.Remove();
       delete this;
     }
   }
@@ -171,7 +175,10 @@ class GrpcFront::Impl {
     if (thread_.joinable()) {
       listener_.Stop();
       const Duration grace = shared_.waiting.Stop() ? kLastResponsesGrace : Duration::zero();
-      server_->Shutdown(std::chrono::system_clock::now() + grace);  // Returns once no call is left.
+      server_->Shutdown(std::chrono::system_clock::now() + grace);
+      // The connections are closed now, but a call may still start an operation, and gRPC aborts
+      // if the queue has been shut down by then.
+      shared_.calls.WaitForNone();
       shared_.queue->Shutdown();
       thread_.join();
     }
