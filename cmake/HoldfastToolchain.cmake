@@ -48,6 +48,9 @@ if(HOLDFAST_SANITIZE)
     add_compile_options(-Wno-tsan)
     # Debian's protobuf is built without it, and its classes have another layout with it.
     add_compile_options(-U__SANITIZE_THREAD__)
+    # libstdc++ would derive this from that macro. Without it, shared_ptr reads its two counters in one
+    # load, which ThreadSanitizer does not pair with the release of a weak_ptr, and reports a race.
+    add_compile_options(-D_GLIBCXX_TSAN=1)
   endif()
 endif()
 
