@@ -74,7 +74,8 @@ class AtStandby(cluster_access_test.Certificates):
                                                "app/api"], self.with_token(security_test.token("app")))
         self.addCleanup(self.end, agent)
         self.wait_status(agent, "app/api", 200)
-        self.assertEqual(agent.call("GET", "/readyz").status, 200)
+        # The agent admits requests as soon as it has a lease, and may report that it is ready a moment later.
+        harness.wait_until(lambda: agent.call("GET", "/readyz").status == 200, agent.logged)
 
         links.cut(link)
         harness.wait_until(lambda: not json.loads(self.https(self.leader(), "root", "/v1/quota/describe?pool=app/api"))
