@@ -14,13 +14,17 @@ class Site(fixture.Fixture):
 class DeployedSnapshots(agents.TestCase):
     def as_application(self, *words):
         answer = harness.run(*words, "-o", "json", env=self.site.env)
-        self.assertEqual(0, answer.code, answer)
+        if answer.code != 0:
+            failures = [line for line in self.site.balancer.logged().splitlines() if " 200 " not in line]
+            self.fail("\n".join([str(answer), *failures[-20:]]))
         return answer.json
 
     def load_until(self, condition, what):
+        # Each round opens new TLS connections. On a busy machine, many handshakes would use up a short round, and
+        # exceed the proxy's timeouts.
         def loaded():
-            self.as_application("bench", "locks", "--mode", "http", "--concurrency", "128", "--warm-up", "10ms",
-                                "--duration", "2s", "--request-ids", "remembered", "--quiet")
+            self.as_application("bench", "locks", "--mode", "http", "--concurrency", "24", "--warm-up", "10ms",
+                                "--duration", "8s", "--request-ids", "remembered", "--quiet")
             return condition()
         harness.wait_until(loaded, what, 240)
 
