@@ -72,6 +72,24 @@ TEST(MemberInspection, EveryNodeKnowsWhyTheLeaderChangedEvenIfItWasDown) {
   EXPECT_EQ(cluster.violation(), "");
 }
 
+// With some seeds, the standby learns of the hand-over from etcd before the leader has responded.
+TEST(MemberInspection, AStepDownThroughAStandbyIsConfirmedInAnyOrderOfMessages) {
+  for (std::uint64_t seed = 1; seed <= 100; ++seed) {
+    SCOPED_TRACE(seed);
+    sim::Cluster cluster(seed, 3);
+    StartAll(cluster, 3);
+    cluster.RunFor(Seconds(1));  // The standbys must know the leader.
+    const int leader = cluster.Leader();
+    const core::StepDown request{cluster.member(leader).epoch(), "ops", ""};
+    const Reply reply = AskNode(cluster, (leader + 1) % 3, request);
+    GapAfter(cluster, leader);
+    ASSERT_EQ(CausesAt(cluster, cluster.Leader()).front(), "STEP_DOWN");
+    const auto* view = std::get_if<core::View>(&reply.answer);
+    ASSERT_NE(view, nullptr) << std::get<Error>(reply.answer).message;
+    EXPECT_TRUE(std::get<core::StepDownView>(*view).stepping_down);
+  }
+}
+
 TEST(MemberInspection, TheHistoryOfLeadersIsBounded) {
   etcd::EpochRecord record;
   record.node = "a";

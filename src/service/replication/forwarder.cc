@@ -97,8 +97,15 @@ void Forwarder::Accept(EngineInput&& input, EngineOutput& output) {
       return;
     }
     const std::uint64_t id = next_id_++;
-    open_.emplace(id, Open{{input.front, input.proposal.tag},
-                           std::holds_alternative<core::Query>(input.proposal.request)});
+    Open& open = open_[id];
+    open.to = {input.front, input.proposal.tag};
+    if (const auto* query = std::get_if<core::Query>(&input.proposal.request)) {
+      if (const auto* step_down = std::get_if<core::StepDown>(query)) {
+        open.step_down_epoch = step_down->epoch;
+      } else {
+        open.read_only = true;
+      }
+    }
     by_request_.emplace(request, id);
     ArchiveWriter writer(frame_);
     ByteWriter body;
@@ -169,7 +176,7 @@ Status Forwarder::OnFrame(std::string_view frame, EngineOutput& output) {
   return {};
 }
 
-void Forwarder::OnBroken(EngineOutput& output) {
+void Forwarder::OnBroken(EngineOutput& output, std::optional<std::uint64_t> stepped_down_epoch) {
   const Error nothing{
       ErrorCode::kUnavailable, "the leader is unreachable; nothing was done", {}, {}};
   const Error unknown{ErrorCode::kUnknownOutcome,
@@ -178,8 +185,11 @@ void Forwarder::OnBroken(EngineOutput& output) {
                       {},
                       {}};
   for (const auto& [id, open] : open_) {
-    output.replies.emplace_back(
-        open.to.front, Reply{open.to.tag, open.sent && !open.query ? unknown : nothing, 0});
+    Reply reply{open.to.tag, open.sent && !open.read_only ? unknown : nothing, 0};
+    if (open.sent && stepped_down_epoch && open.step_down_epoch == stepped_down_epoch) {
+      reply.answer = core::View(core::StepDownView{true});
+    }
+    output.replies.emplace_back(open.to.front, std::move(reply));
   }
   open_.clear();
   by_request_.clear();

@@ -2,11 +2,13 @@
 // bookkeeping of both ends without the link between them, which carries frames in order or breaks.
 //
 // A request whose link broke after it was sent is answered as unknown, and never sent again: only
-// its client may ask again, with the same request id. A query has no effect and may simply fail.
+// its client may ask again, with the same request id. A query has no effect and may simply fail,
+// unless it is a step-down.
 #pragma once
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -47,15 +49,17 @@ class Forwarder {
   std::string TakeFrame(bool with_reports = false);
   // kCorrupt: the link has to be broken off.
   Status OnFrame(std::string_view frame, EngineOutput& output);
-  // The link is gone: answers everything that was sent or not.
-  void OnBroken(EngineOutput& output);
+  // The link is gone: answers everything that was sent or not. If the leader is known to have
+  // stepped down, `stepped_down_epoch` is its epoch, and the requests that asked for that succeed.
+  void OnBroken(EngineOutput& output, std::optional<std::uint64_t> stepped_down_epoch = {});
 
   std::size_t open() const { return open_.size(); }
 
  private:
   struct Open {
     ReplyTo to;
-    bool query = false;
+    bool read_only = false;
+    std::optional<std::uint64_t> step_down_epoch;
     bool sent = false;
   };
   void Abandon(std::uint64_t id);

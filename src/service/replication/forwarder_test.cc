@@ -71,6 +71,32 @@ TEST(Forwarder, ABrokenLinkLeavesWhatWasSentUnknownAndTheRestUndone) {
   EXPECT_EQ(forwarder.open(), 0U);
 }
 
+TEST(Forwarder, AStepDownThatWasSentIsUnknownUnlessItsLeaderHasSteppedDown) {
+  Forwarder forwarder;
+  EngineOutput output;
+  const auto step_down = [&](std::uint64_t tag, std::uint64_t epoch) {
+    const core::Query query = core::StepDown{epoch, "ops", ""};
+    forwarder.Accept({EngineInput::Kind::kPropose, 1, Proposal{tag, query}}, output);
+  };
+  step_down(1, 7);
+  forwarder.TakeFrame();
+  forwarder.OnBroken(output);
+  step_down(2, 7);
+  step_down(3, 6);
+  forwarder.Accept(Ask(1, 4), output);
+  forwarder.TakeFrame();
+  step_down(5, 7);
+  forwarder.OnBroken(output, 7);
+
+  ASSERT_EQ(output.replies.size(), 5U);
+  EXPECT_EQ(CodeOf(output.replies[0].second), ErrorCode::kUnknownOutcome);
+  const auto& view = std::get<core::View>(output.replies[1].second.answer);
+  EXPECT_TRUE(std::get<core::StepDownView>(view).stepping_down);
+  EXPECT_EQ(CodeOf(output.replies[2].second), ErrorCode::kUnknownOutcome) << "another epoch";
+  EXPECT_EQ(CodeOf(output.replies[3].second), ErrorCode::kUnknownOutcome) << "a command";
+  EXPECT_EQ(CodeOf(output.replies[4].second), ErrorCode::kUnavailable) << "never sent";
+}
+
 TEST(Forwarder, WhoeverIsGoneGetsNoAnswerAndIsToldToTheLeader) {
   Forwarder forwarder;
   EngineOutput output;

@@ -171,6 +171,8 @@ class Member {
   Role role() const { return role_; }
   // The newest that it knows: its own while it leads.
   std::uint64_t epoch() const { return known_.epoch.epoch; }
+  // Whether this node has seen in etcd that an administrator's step-down ended this epoch.
+  bool EndedByStepDown(std::uint64_t epoch) const;
   std::uint32_t feature_level_max() const { return options_.feature_level_max; }
   const Error& error() const { return error_; }
   const Id128& log_id() const { return log_id_; }

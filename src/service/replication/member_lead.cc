@@ -288,4 +288,14 @@ void Member::StepDown(StepDownFor how, const std::string& principal, const std::
   WakeAt(now_);
 }
 
+bool Member::EndedByStepDown(std::uint64_t epoch) const {
+  const etcd::EpochRecord& record = known_.epoch;
+  if (record.epoch == epoch) {
+    return record.vacant && record.hand_over.name == "STEP_DOWN";
+  }
+  return std::any_of(record.changes.begin(), record.changes.end(), [epoch](const auto& change) {
+    return change.epoch == epoch + 1 && change.cause.name == "STEP_DOWN";
+  });
+}
+
 }  // namespace holdfast::engine

@@ -152,6 +152,7 @@ void Router::Flush(EngineOutput& output) {
                      handshake_.TimedOut(now))) {
     Break(output);
   }
+  link_epoch_ = member_.epoch();
   if (link_ == 0 && forwarder_.open() > 0) {
     link_ = next_link_++;
     address_ = member_.leader_address();
@@ -171,9 +172,15 @@ void Router::Flush(EngineOutput& output) {
 }
 
 void Router::Break(EngineOutput& output) {
-  link_ = 0;
   peers_.Close();
-  forwarder_.OnBroken(output);
+  EndLink(output);
+}
+
+// The news of a step-down can arrive through etcd before the leader's response to the request.
+void Router::EndLink(EngineOutput& output) {
+  link_ = 0;
+  forwarder_.OnBroken(
+      output, member_.EndedByStepDown(link_epoch_) ? std::optional(link_epoch_) : std::nullopt);
 }
 
 void Router::OnFrame(std::uint64_t link, const std::string& frame, EngineOutput& output) {
@@ -190,8 +197,7 @@ void Router::OnFrame(std::uint64_t link, const std::string& frame, EngineOutput&
 
 void Router::OnBroken(std::uint64_t link, EngineOutput& output) {
   if (link == link_) {
-    link_ = 0;
-    forwarder_.OnBroken(output);
+    EndLink(output);
   }
 }
 

@@ -33,6 +33,7 @@ class Router {
   std::optional<core::View> AnswerLocally(const core::Query& query, Source source);
   void Forward(EngineInput&& input, Source source, EngineOutput& output);
   void Break(EngineOutput& output);
+  void EndLink(EngineOutput& output);
 
   Member& member_;
   LeaderPort& peers_;
@@ -40,6 +41,8 @@ class Router {
   LinkHandshake handshake_;
   std::uint64_t link_ = 0;  // 0: none
   std::uint64_t next_link_ = 1;
+  // The epoch at the last Flush. When the link ends, the member may already know a later one.
+  std::uint64_t link_epoch_ = 0;
   // The highest feature level that the node at the other end supports, from the handshake.
   std::uint32_t peer_level_ = 0;
   std::string address_;
