@@ -22,7 +22,7 @@ class Check(NamedTuple):
 # These take part in CI's rotation beside the slow tier. Their times include their builds.
 OTHER_SLOW_CHECKS = (
     Check("fuzz", ("./dev", "fuzz", "10"), 430, turn=0),
-    Check("asan.heavy", ("./dev", "asan", "sanitized", "--label-regex", "heavy"), 250, turn=1),
+    Check("asan.heavy", ("./dev", "asan", "sanitized", "--label-regex", "heavy"), 330, turn=1),
     Check("asan.model", ("./dev", "asan", "sanitized", "--label-regex", "model"), 190, turn=1),
     Check("asan.slow", ("./dev", "asan", "sanitized", "--label-regex", "slow"), 210, turn=2),
     Check("tsan.short", ("./dev", "tsan", "tsan_in_ci"), 200, turn=2),
