@@ -127,6 +127,28 @@ class Processes(TestCase):
             """)
         self.assertEqual(output, ["True", "0"])
 
+    def test_a_thread_that_wakes_up_during_the_exit_needs_no_descriptor(self):
+        output = self.run_program("""
+            import contextlib, os, resource, threading, time, holdfast
+
+            class LastObject:
+                # The wait has an end, because newer interpreters suspend the thread instead of ending it.
+                def __del__(self, access=os.access, clock=time.monotonic, write=os.write):
+                    end = clock() + 3
+                    while access(self.thread, 0) and clock() < end:
+                        pass
+                    write(1, b"finished")
+
+            lock, last = holdfast.Client().lock("a"), LastObject()
+            scheduler, = (thread for thread in threading.enumerate() if thread.name == "holdfast-scheduler")
+            last.thread = f"/proc/self/task/{scheduler.native_id}"
+            resource.setrlimit(resource.RLIMIT_NOFILE, (64, 64))
+            with contextlib.suppress(OSError):
+                while True:
+                    os.dup(0)
+            """)
+        self.assertEqual(output, ["finished"])
+
     def test_a_renewal_needs_no_new_thread(self):
         lock = self.client().lock("a", ttl=300)
         with mock.patch("holdfast._threads._start_thread", return_value=False):

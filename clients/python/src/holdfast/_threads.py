@@ -8,9 +8,11 @@ from __future__ import annotations
 
 import _thread
 import collections
+import contextlib
 import heapq
 import itertools
 import math
+import sys
 import threading
 from typing import Callable
 
@@ -19,6 +21,14 @@ from ._hooks import logger
 from ._time import MAX_SLEEP, now
 
 IDLE_TIME = 5.0
+
+# CPython calls `pthread_exit` in a daemon thread that wakes up while the interpreter is ending. glibc then loads
+# libgcc_s, and aborts the process if no file descriptor is free (bpo-44434). Loading it now prevents that.
+if sys.platform == "linux":
+    with contextlib.suppress(ImportError, OSError):
+        import ctypes
+
+        ctypes.CDLL("libgcc_s.so.1")
 
 
 def _run(job: Job) -> None:
