@@ -22,6 +22,8 @@ constexpr std::size_t kLargeBatch = 1024;  // requests that are worth no wait fo
 constexpr std::uint64_t kUniteEvery = 32;  // batches
 // An outage says nothing about the usual time of a commit, so it counts only as this much.
 constexpr Duration kCommitTimeMax = Millis(500);
+// The cause in the epoch record, from which other nodes learn that a step-down has succeeded.
+constexpr const char* kStepDown = "STEP_DOWN";
 
 }  // namespace
 
@@ -281,7 +283,7 @@ void Member::Resign(const char* why) {
 void Member::StepDown(StepDownFor how, const std::string& principal, const std::string& reason) {
   leaving_ = leaving_ || how == StepDownFor::kGood;
   if (leading_ && !std::exchange(leading_->stepping_down, true)) {
-    leading_->hand_over = {how == StepDownFor::kGood ? "SHUTDOWN" : "STEP_DOWN", principal, reason};
+    leading_->hand_over = {how == StepDownFor::kGood ? "SHUTDOWN" : kStepDown, principal, reason};
   }
   now_ = clock_.Now();
   takeover_pace_.not_before = std::max(takeover_pace_.not_before, now_ + options_.stand_back);
@@ -291,10 +293,10 @@ void Member::StepDown(StepDownFor how, const std::string& principal, const std::
 bool Member::EndedByStepDown(std::uint64_t epoch) const {
   const etcd::EpochRecord& record = known_.epoch;
   if (record.epoch == epoch) {
-    return record.vacant && record.hand_over.name == "STEP_DOWN";
+    return record.vacant && record.hand_over.name == kStepDown;
   }
   return std::any_of(record.changes.begin(), record.changes.end(), [epoch](const auto& change) {
-    return change.epoch == epoch + 1 && change.cause.name == "STEP_DOWN";
+    return change.epoch == epoch + 1 && change.cause.name == kStepDown;
   });
 }
 
