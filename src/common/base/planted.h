@@ -160,6 +160,14 @@ enum class Bug {
   kLateRefundCreditsNow,       // a refund that names an earlier window credits the current one
   kTurnNotReserved,            // a request is given a turn, but its bucket does not pay
   kTurnPaidEarly,              // each bucket of a group pays as of its own turn, not the group's
+  kLeaderKeepsNoCopy,          // the leader stores no snapshots, and trims behind the standbys'
+  kTrimsBehindTwoCopies,       // two snapshots are enough for a trim, whatever the cluster's size
+  kTrimIgnoresNewNode,         // a delayed trim still applies after another node has registered
+  kBelievesDamagedMember,      // a value with a wrong checksum is not read from another member
+  kPromotesWithoutCopy,        // a learner becomes a voter before its machine has the state
+  kRemovalIgnoresCopies,       // a member is removed although too few others have the state
+  kCloneRunsMember,            // a voter runs although another machine is at its address
+  kMoveRemovesFirst,           // a healthy member leaves before its successor votes
 };
 
 #ifdef HOLDFAST_PLANTED_BUGS

@@ -24,6 +24,9 @@ struct EndpointHealth {
   bool skipped = false;
   std::string access_problem;  // Why it rejects our login or our reads, or empty.
   std::uint64_t cluster_id = 0;
+  std::uint64_t member_id = 0;
+  // A value that this member has returned with a wrong checksum, or empty.
+  std::string damaged_key;
   std::uint64_t raft_term = 0;
   std::uint64_t db_bytes = 0;  // The size of its database file, which the space quota limits.
   std::uint64_t db_bytes_in_use = 0;
@@ -46,6 +49,13 @@ struct EndpointHealth {
   std::string advice;                // Advice about its version.
 };
 
+// An etcd member that has returned a value with a wrong checksum. A replaced member has a new ID.
+struct DamagedMember {
+  std::uint64_t id = 0;
+  std::string endpoint;
+  std::string key;
+};
+
 // What each node writes about itself into etcd.
 struct NodeRecord {
   std::string address;
@@ -60,6 +70,11 @@ struct NodeRecord {
   // The hash of its state after an entry. It must be the same on every node (I10).
   std::uint64_t state_index = 0;
   std::uint64_t state_trace = 0;
+  std::vector<DamagedMember> damaged_members;  // This node or another one has found them.
+  std::uint64_t damaged_snapshots = 0;         // How many this process has found on its own disk.
+
+  // Whether its snapshot and a log that begins with this entry give the whole state (I15).
+  bool IsWholeCopy(std::uint64_t first_index) const { return snapshot_index + 1 >= first_index; }
 };
 
 // Why the leader changed. The causes are stored as text, so that a release can read those of a
