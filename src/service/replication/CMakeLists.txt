@@ -1,7 +1,7 @@
 holdfast_module(replication
   SOURCES cluster_recovery.cc compaction_monitor.cc detector.cc etcd_append.cc etcd_endpoints.cc etcd_layout.cc
-          forwarder.cc log_memory.cc log_replay.cc member.cc member_follow.cc member_lead.cc member_memory.cc
-          member_status.cc member_upkeep.cc node_directory.cc
+          etcd_monitor.cc forwarder.cc log_memory.cc log_replay.cc log_trimmer.cc member.cc member_follow.cc
+          member_lead.cc member_status.cc member_upkeep.cc node_directory.cc rollback_detector.cc snapshot_schedule.cc
           replicated_runner.cc router.cc saved_state.cc snapshot_transfer.cc trim_plan.cc
   DEPS base codec core engine journal storage
   LIBS absl::flat_hash_map fmt::fmt

@@ -40,15 +40,12 @@ Member::Member(MemberHost& host, Clock& clock, const MemberOptions& options,
       machine_(std::move(start.machine)),
       follower_(layout_, {{start.header.index, start.header.epoch, start.header.entry_hash},
                           start.header.time}),
-      snapshots_{.last = start.header},
-      memory_(memory),
+      snapshots_(options.name, options.snapshot_bytes, start.header),
+      trimmer_(layout_, {options.log_bytes_max, options.call_timeout}),
+      rollback_(memory, start.header, options.confirmed_entry),
       entry_bytes_max_(options.engine.entry_bytes_max),
-      compaction_(now_),
+      etcd_monitor_(options.store_quota_bytes, options.store_checks, now_),
       detector_(options.detector) {
-  if (!IsZero(memory.log_id) && start.header.index == memory.last.index) {
-    comparison_.remembered_time = start.header.time;
-  }
-  store_.quota_bytes = options.store_quota_bytes;
   replayer_.emplace(*machine_);
 }
 
@@ -119,12 +116,12 @@ std::optional<Error> Member::WhyNot(const EngineInput& input) const {
   if (command == nullptr || input.kind != EngineInput::Kind::kPropose) {
     return std::nullopt;
   }
-  if (store_.full && core::TakesSpace(*command)) {
+  if (etcd_monitor_.is_full() && core::TakesSpace(*command)) {
     return Error{
         ErrorCode::kOverloaded,
         fmt::format(
             "etcd is nearly full: new grants are refused above 90 % of its quota of {} bytes",
-            store_.quota_bytes),
+            etcd_monitor_.quota_bytes()),
         "etcd.quota_bytes",
         {}};
   }
@@ -232,7 +229,10 @@ void Member::Advance() {
       break;
     case Role::kStandby:
       WakeAt(now_ + kStandbyLooks);
-      UpdateTrust();
+      rollback_.OnEndOfLog(follower_.last().index, follower_.time(), known_.epoch);
+      if (NeedsConfirmation() && !std::exchange(confirmation_logged_, true)) {
+        log::Error("{}", ExplainConfirmation());
+      }
       if (main_.step == Step::kNone && !leaving_) {
         ConsiderTakeover();
       }
@@ -255,6 +255,13 @@ void Member::Advance() {
   RememberLog();
 }
 
+void Member::RememberLog() {
+  if (role_ != Role::kJoining && role_ != Role::kFailed &&
+      rollback_.Record({log_id_, NewestRevision(), follower_.last(), machine().last_token()})) {
+    host_.Remember(rollback_.memory());
+  }
+}
+
 void Member::ConsiderTakeover() {
   if (LacksRegionSettings()) {
     if (!std::exchange(region_settings_logged_, true)) {
@@ -263,8 +270,7 @@ void Member::ConsiderTakeover() {
     return;
   }
   const bool silent = known_.epoch.vacant || detector_.Suspects(now_);
-  const bool too_early =
-      now_ < takeover_pace_.not_before || !comparison_.done || !comparison_.trusts_log;
+  const bool too_early = now_ < takeover_pace_.not_before || !rollback_.MayTakeOver();
   counters_.takeovers_held_back += silent && too_early && !takeover_pace_.held_back ? 1 : 0;
   takeover_pace_.held_back = silent && too_early;
   if ((!silent && silence_.repetitions_left == 0) || too_early) {
@@ -543,6 +549,48 @@ void Member::Fail(Error error) {
 
 void Member::FailCorrupt(std::string what) {
   Fail(Error{ErrorCode::kCorrupt, std::move(what), {}, {}});
+}
+
+bool Member::StopLogUnless(const Status& checked) {
+  if (!checked.ok()) {
+    StopLog(checked.error().message);
+  }
+  return checked.ok();
+}
+
+// Other nodes may not have noticed, and would grant tokens a second time, so no node may continue
+// this log. This marks the cluster record as stopped, and a new epoch deposes the leader.
+void Member::StopLog(std::string why) {
+  stop_ = {.why = options_.name + ": " + why};
+  FailCorrupt(std::move(why));
+  SendStopLog();
+}
+
+void Member::SendStopLog() {
+  stop_.call = next_call_++;
+  stop_.again_at = now_ + options_.call_timeout;
+  etcd::Txn txn;
+  // The guard protects a log that somebody has started meanwhile. If the whole log was deleted, a
+  // new node must not start one.
+  txn.guards = {{layout_.Cluster(), etcd::Guard::Of::kModified, known_.cluster_revision}};
+  txn.otherwise = {etcd::Get{layout_.Cluster(), {}}};
+  txn.then = {
+      etcd::Put{layout_.Cluster(),
+                etcd::EncodeRecord(etcd::ClusterRecord{etcd::kStoppedLog, log_id_, etcd_cluster_id_,
+                                                       stop_.why, rollback_.memory().token})},
+      etcd::Put{layout_.Epoch(), etcd::EncodeRecord(etcd::EpochRecord{
+                                     known_.epoch.epoch + 1, options_.name, options_.address,
+                                     clock_.NewId(), false, etcd::kNoSpareEntries})}};
+  host_.Send(stop_.call, txn, options_.call_timeout);
+}
+
+void Member::OnStopLog(const etcd::TxnResult& result) {
+  const bool gone = !result.succeeded && etcd::FirstOf(result, 0) == nullptr;
+  if (gone && std::exchange(known_.cluster_revision, 0) != 0) {
+    SendStopLog();
+    return;
+  }
+  stop_ = {};
 }
 
 }  // namespace holdfast::engine

@@ -27,17 +27,19 @@
 #include "service/engine/recovery.h"
 #include "service/engine/status.h"
 #include "service/journal/snapshot_store.h"
-#include "service/replication/compaction_monitor.h"
 #include "service/replication/detector.h"
 #include "service/replication/etcd_append.h"
 #include "service/replication/etcd_layout.h"
+#include "service/replication/etcd_monitor.h"
 #include "service/replication/etcd_wire.h"
 #include "service/replication/log_memory.h"
+#include "service/replication/log_trimmer.h"
 #include "service/replication/member_state.h"
 #include "service/replication/name_conflict.h"
 #include "service/replication/node_directory.h"
+#include "service/replication/rollback_detector.h"
+#include "service/replication/snapshot_schedule.h"
 #include "service/replication/state_traces.h"
-#include "service/replication/trim_plan.h"
 
 namespace holdfast::engine {
 
@@ -177,8 +179,9 @@ class Member {
   const Error& error() const { return error_; }
   const Id128& log_id() const { return log_id_; }
   etcd::KnownLog known_log() const {
-    const Id128& id = IsZero(log_id_) ? memory_.log_id : log_id_;
-    return {id, id == memory_.log_id ? memory_.revision : 0};
+    const LogMemory& memory = rollback_.memory();
+    const Id128& id = IsZero(log_id_) ? memory.log_id : log_id_;
+    return {id, id == memory.log_id ? memory.revision : 0};
   }
   // As leader: when the last batch was sealed, and how large it was.
   BootTime last_batch_at() const { return leading_->last_batch_at; }
@@ -188,8 +191,13 @@ class Member {
   EngineStats Stats() const { return leading_ ? leading_->engine.Stats() : idle_stats_; }
 
  private:
-  // Following: member_follow.cc
+  // A method that checks, adopts or applies something returns false if the current step cannot go
+  // on. It has then already failed this node or changed its role.
+
+  // Joining and following (member_follow.cc). A node reads the records, lists the log, and then
+  // watches it. Whenever the watch is in doubt, it lists again.
   void OnRecords(const etcd::TxnResult& result);
+  void NeedSnapshot();
   void OnList(const etcd::TxnResult& result);
   bool IsStillTheLog(const etcd::TxnResult& result);
   bool CheckLast(const std::vector<etcd::KeyValue>& found);
@@ -197,38 +205,30 @@ class Member {
   bool Apply(const journal::Entry& entry);
   bool CheckFeatureLevel();
   void OnChanges(const etcd::WatchChanges& changes);
+  void ListAgain();
+  // These ignore a record that is older than the known one.
   bool AdoptEpoch(const etcd::KeyValue& pair);
-  void NoteTakeover();
   bool AdoptTrim(const etcd::KeyValue& pair);
   bool AdoptFloor(const etcd::KeyValue& pair);
+
+  // Taking over. A standby that suspects the leader probes etcd, replaces the epoch record, and
+  // reads the tail of the log.
   void Heard();
-  void ListAgain();
   void ExcuseLeader(bool answered);
-  void OnProbe(const etcd::Answer& answer);
   void ConsiderTakeover();
+  void OnProbe(const etcd::Answer& answer);
+  void TakeOver();
+  void OnTakeover(const etcd::Answer& answer);
+  void NoteTakeover();
+  void OnTail(const etcd::TxnResult& result);
   // Whether the log is that of a region, and this node was started without a global tier.
   bool LacksRegionSettings() const;
   std::string ExplainRegionSettings() const;
-  void TakeOver();
-  void OnTakeover(const etcd::Answer& answer);
-  void OnTail(const etcd::TxnResult& result);
-  void NeedSnapshot();
-
-  // A log that went back: member_memory.cc
-  void RememberLog();
-  bool CheckRevisionOfMemory(etcd::Revision revision);
-  bool CheckEntryOfMemory();
-  bool CheckEndOfMemory();
-  void CompareWithEpoch();
-  void UpdateTrust();
+  // Whether there is no leader, and only an operator can say that etcd was not restored.
   bool NeedsConfirmation() const;
   std::string ExplainConfirmation() const;
-  std::int64_t SpareEntriesForEpoch() const;
-  void StopLog(std::string why);
-  void SendStopLog();
-  void OnStopLog(const etcd::TxnResult& result);
 
-  // Leading: member_lead.cc
+  // Leading (member_lead.cc). Lead gives the state to an engine, and Resign takes it back.
   void Lead();
   void DriveLeader();
   bool ShouldSeal();
@@ -241,54 +241,59 @@ class Member {
   void RefuseIfSilent();
   void Resign(const char* why);
 
-  // Upkeep: member_upkeep.cc
+  // The background lane (member_upkeep.cc). A call that fails is not repeated. Each beat writes
+  // this node's record and reads those of all nodes.
   void Upkeep();
+  void SendChore(Chore chore, const std::optional<etcd::Txn>& txn);
+  void OnChore(const etcd::Answer& answer);
+  etcd::NodeRecord MyRecord() const;
   void Beat();
+  void OnBeat(const etcd::TxnResult& result);
   void NotePeer(const etcd::KeyValue& pair);
   void CompareStates();
   void CheckOwnRecord(const etcd::KeyValue* replaced);
   void CountEntry(const journal::Entry& entry);
-  void OnBeat(const etcd::TxnResult& result);
-  void ConsiderTrim();
-  void OnVerifyTrim(const etcd::TxnResult& result);
-  void FindTrimmed();
-  void OnFindTrimmed(const etcd::TxnResult& found);
-  void DeleteTrimmed();
-  void OnDeleteTrimmed();
   void ConsiderSnapshot();
-  std::uint64_t SnapshotInterval() const;
-  void ConsiderStore();
-  void JudgeSpace();
-  void CheckCompaction();
-  void OnCompactionChecked(const etcd::Answer& answer);
-  etcd::NodeRecord MyRecord() const;
+  void ConsiderHealthCheck();
 
+  // The main lane (member.cc). Begin replaces the current step, which is then sent until etcd
+  // responds.
   void Begin(Step step);
   void SendStep();
   etcd::Txn TxnOf(Step step) const;
   etcd::Txn ThroughLog(std::vector<etcd::Operation> reads) const;
-  void SendChore(Chore chore, const etcd::Txn& txn);
+  static bool TxnWrites(Step step);
   void OnStep(const etcd::Answer& answer);
   void OnResult(Step step, const etcd::TxnResult& result);
-  void OnChore(const etcd::Answer& answer);
+  bool CheckCluster(const etcd::Answer& answer);
+  bool CheckRevision(etcd::Revision got, etcd::Revision seen, bool writes);
   void PlanNextList(const std::vector<etcd::KeyValue>& slots);
   void Again();
   void PingIfSlow();
   Duration TimeToFirstPing() const;
   void OnPing(const etcd::Answer& answer);
   void NoteFailure(const Error& error);
+
+  // Fail ends the work of this node until it restarts. StopLog ends that of all nodes, until an
+  // operator starts a new log.
+  void Fail(Error error);
+  void FailCorrupt(std::string what);
+  void StopLog(std::string why);
+  bool StopLogUnless(const Status& checked);
+  void SendStopLog();
+  void OnStopLog(const etcd::TxnResult& result);
+  static constexpr const char* kRecordGone = "a record of the log is gone from etcd";
+
   void BecomeRole(Role role);
   void EndWatch();
   void RefusePending();
-  void Fail(Error error);
-  static constexpr const char* kRecordGone = "a record of the log is gone from etcd";
-  void FailCorrupt(std::string what);
-  void MoveFirstIndex(std::uint64_t first_index);
-  bool CheckCluster(const etcd::Answer& answer);
-  bool CheckRevision(etcd::Revision got, etcd::Revision seen, bool writes);
-  static bool TxnWrites(Step step);
+  // It is called once in each turn, before the replies of that turn leave this node.
+  void RememberLog();
   std::string NodeBelow(const EngineInput& input) const;
   std::optional<Error> WhyNot(const EngineInput& input) const;
+  etcd::Revision NewestRevision() const {
+    return std::max(seen_revision_, follower_.last_revision());
+  }
   void WakeAt(BootTime at) { next_wake_ = std::min(next_wake_, at); }
 
   MemberHost& host_;
@@ -321,10 +326,10 @@ class Member {
   std::optional<Replayer> replayer_;
   StateTraces traces_;
   etcd::Follower follower_;
-  bool last_checked_ = false;    // the entry that this node ends with is the one of the log
-  std::uint64_t log_bytes_ = 0;  // since the log's first entry, about
-  Snapshots snapshots_;
-  LogMemory memory_;  // what this node has seen committed, in an earlier life too
+  bool last_checked_ = false;  // the entry that this node ends with is the one of the log
+  SnapshotSchedule snapshots_;
+  LogTrimmer trimmer_;
+  RollbackDetector rollback_;
 
   // What is known of etcd and of the other nodes is true in every role.
   KnownRecords known_;
@@ -333,10 +338,7 @@ class Member {
   std::size_t entry_bytes_max_;  // less than configured once etcd has refused one
   std::string last_failure_;     // of a call, in etcd's words; empty: the last one was answered
   std::map<std::string, BootTime> failures_logged_;
-  StoreState store_;
-  StoreCheck store_check_;
-  Comparison comparison_;
-  CompactionMonitor compaction_;
+  EtcdMonitor etcd_monitor_;
   NameConflict name_conflict_;
   std::map<std::string, PeerState> peers_;
   Detector detector_;
@@ -349,6 +351,7 @@ class Member {
   EtcdWatchId next_watch_ = 1;
   bool leaving_ = false;  // it does not take over any more
   bool region_settings_logged_ = false;
+  bool confirmation_logged_ = false;
   Beats beats_;
   EngineStats idle_stats_;  // while it does not lead
   MemberCounters counters_;

@@ -57,7 +57,8 @@ etcd::Txn Member::TxnOf(Step step) const {
                   etcd::Get{layout_.Slot(follower_.last().index), {}},
                   etcd::Get{next, end, list_limit_.next},
                   etcd::Get{layout_.Cluster(), {}}};
-      if (step == Step::kList && (!last_checked_ || follower_.last().index < memory_.last.index)) {
+      if (step == Step::kList &&
+          (!last_checked_ || follower_.last().index < rollback_.memory().last.index)) {
         return ThroughLog(std::move(txn.then));
       }
       break;
@@ -103,7 +104,7 @@ etcd::Txn Member::ThroughLog(std::vector<etcd::Operation> reads) const {
 void Member::OnRecords(const etcd::TxnResult& result) {
   const etcd::KeyValue* cluster = etcd::FirstOf(result, 0);
   if (cluster == nullptr) {
-    if (follower_.last().index > 0 || !IsZero(log_id_) || !IsZero(memory_.log_id)) {
+    if (follower_.last().index > 0 || !IsZero(log_id_) || !IsZero(rollback_.memory().log_id)) {
       known_.cluster_revision = 0;
       StopLog("the log that this node has followed is gone from etcd");
       return;
@@ -136,7 +137,7 @@ void Member::OnRecords(const etcd::TxnResult& result) {
   known_.cluster_revision = cluster->mod_revision;
   log_id_ = record->log_id;
   etcd_cluster_id_ = record->etcd_cluster_id;
-  if (!CheckCluster(result) || !CheckRevisionOfMemory(result.revision)) {
+  if (!CheckCluster(result) || !StopLogUnless(rollback_.CheckRevision(log_id_, result.revision))) {
     return;
   }
   for (const etcd::KeyValue& pair : result.gets[3]) {
@@ -149,7 +150,7 @@ void Member::OnRecords(const etcd::TxnResult& result) {
     return;
   }
   if (AdoptEpoch(*epoch) && AdoptTrim(*trim)) {
-    if (known_.trim.first_index > follower_.last().index + 1) {
+    if (trimmer_.first_index() > follower_.last().index + 1) {
       NeedSnapshot();
     } else {
       Begin(Step::kList);
@@ -162,14 +163,14 @@ void Member::NeedSnapshot() {
   joining_ = {.fetches_snapshot = true};
   std::vector<std::string> addresses;
   for (const auto& [name, peer] : peers_) {
-    if (name != options_.name && peer.record.snapshot_index + 1 >= known_.trim.first_index) {
+    if (name != options_.name && peer.record.snapshot_index + 1 >= trimmer_.first_index()) {
       addresses.push_back(peer.record.address);
     }
   }
   log::Info(
       "the log was trimmed past this node's position; fetching a snapshot index={} first_index={}",
-      follower_.last().index, known_.trim.first_index);
-  host_.FetchSnapshot(known_.trim.first_index - 1, addresses);
+      follower_.last().index, trimmer_.first_index());
+  host_.FetchSnapshot(trimmer_.first_index() - 1, addresses);
 }
 
 void Member::OnSnapshotInstalled(const journal::SnapshotHeader& header,
@@ -183,8 +184,7 @@ void Member::OnSnapshotInstalled(const journal::SnapshotHeader& header,
   follower_ =
       etcd::Follower(layout_, {{header.index, header.epoch, header.entry_hash}, header.time});
   last_checked_ = false;
-  snapshots_.last = header;
-  snapshots_.bytes_since = 0;
+  snapshots_.OnInstalled(header);
   CheckFeatureLevel();
 }
 
@@ -227,16 +227,11 @@ void Member::NoteTakeover() {
 }
 
 bool Member::AdoptTrim(const etcd::KeyValue& pair) {
-  const Result<etcd::TrimRecord> record = etcd::DecodeRecord<etcd::TrimRecord>(pair);
-  if (!record.ok()) {
-    Fail(record.error());
-    return false;
+  const Status adopted = trimmer_.Adopt(pair, follower_.last().index);
+  if (!adopted.ok()) {
+    Fail(adopted.error());
   }
-  if (pair.mod_revision > known_.trim_revision) {
-    MoveFirstIndex(record->first_index);
-    known_.trim_revision = pair.mod_revision;
-  }
-  return true;
+  return adopted.ok();
 }
 
 bool Member::AdoptFloor(const etcd::KeyValue& pair) {
@@ -258,7 +253,7 @@ bool Member::CheckLast(const std::vector<etcd::KeyValue>& found) {
     return true;
   }
   if (found.empty()) {
-    if (follower_.last().index >= known_.trim.first_index) {
+    if (follower_.last().index >= trimmer_.first_index()) {
       StopLog(fmt::format("this node has entry {}, etcd does not: its log went back",
                           follower_.last().index));
       return false;
@@ -284,7 +279,7 @@ bool Member::TakeSlots(const std::vector<etcd::KeyValue>& slots) {
       case etcd::Follower::Verdict::kKnown:
         break;
       case etcd::Follower::Verdict::kGap:
-        if (follower_.last().index + 1 >= known_.trim.first_index) {
+        if (follower_.last().index + 1 >= trimmer_.first_index()) {
           FailCorrupt(fmt::format("entry {} is missing from etcd", follower_.last().index + 1));
         } else {
           NeedSnapshot();
@@ -303,7 +298,7 @@ bool Member::Apply(const journal::Entry& entry) {
     Fail(fed.error().WithContext(fmt::format("entry {}", entry.index)));
     return false;
   }
-  if (!CheckEntryOfMemory()) {
+  if (!StopLogUnless(rollback_.CheckEntry(follower_.last(), follower_.time()))) {
     return false;
   }
   CountEntry(entry);
@@ -362,7 +357,7 @@ void Member::OnList(const etcd::TxnResult& result) {
     Begin(Step::kList);
     return;
   }
-  if (!CheckEndOfMemory()) {
+  if (!StopLogUnless(rollback_.CheckEnd(follower_.last().index, machine_->last_token()))) {
     return;
   }
   watch_ = next_watch_++;
@@ -416,7 +411,7 @@ void Member::OnChanges(const etcd::WatchChanges& changes) {
 }
 
 void Member::Heard() {
-  comparison_.trusts_log = true;  // Its leader has been through the same checks.
+  rollback_.OnLeaderHeard();
   silence_ = {.heard_at = now_};
   detector_.Heard(now_);
 }
@@ -469,12 +464,13 @@ void Member::OnProbe(const etcd::Answer& answer) {
 }
 
 void Member::TakeOver() {
+  HF_CHECK(role_ == Role::kStandby, "only a node that has read the log takes it over");
   const etcd::EpochRecord mine{
       .epoch = known_.epoch.epoch + 1,
       .node = options_.name,
       .address = options_.address,
       .attempt = clock_.NewId(),
-      .spare_entries = SpareEntriesForEpoch(),
+      .spare_entries = rollback_.SpareEntriesAfter(known_.epoch),
       .changes = etcd::ChangesAfterTakeover(known_.epoch, options_.name, clock_.Wall())};
   bid_.emplace(Bid{mine, etcd::Takeover(layout_, mine, known_.epoch_revision)});
   Begin(Step::kTakeover);
@@ -529,7 +525,7 @@ void Member::OnTail(const etcd::TxnResult& result) {
     Begin(Step::kTail);
     return;
   }
-  if (CheckEndOfMemory()) {
+  if (StopLogUnless(rollback_.CheckEnd(follower_.last().index, machine_->last_token()))) {
     Lead();
   }
 }

@@ -28,6 +28,7 @@ constexpr const char* kStepDown = "STEP_DOWN";
 }  // namespace
 
 void Member::Lead() {
+  HF_CHECK(role_ == Role::kTakingOver && !leading_, "this node has just won the epoch");
   EngineOptions options = options_.engine;
   options.epoch = known_.epoch.epoch;
   options.entry_bytes_max = entry_bytes_max_;
@@ -46,6 +47,7 @@ void Member::Lead() {
   // The tail of the log may be what has told this node that the cluster is a region.
   leading_->stepping_down = leaving_ || LacksRegionSettings();
   BeginAppends(follower_.last_revision());
+  trimmer_.BeginLeading(leading_->appender->guard());
   BecomeRole(Role::kLeading);
   for (EngineInput& input : std::exchange(pending_, {})) {
     Accept(std::move(input));
@@ -186,7 +188,7 @@ void Member::OnAppend(const etcd::Answer& answer) {
     case etcd::Appender::Verdict::kCommitted:
       break;
   }
-  compaction_.OnCommit(now_ - main_.began_at, now_);
+  etcd_monitor_.OnCommit(now_ - main_.began_at, now_);
   main_ = {};
   const journal::Entry& entry = leading_->batch->entry();
   follower_.Appended(entry);
@@ -259,6 +261,7 @@ void Member::RefuseIfSilent() {
 
 // The state goes back to what the log is known to have; the rest is read from there.
 void Member::Resign(const char* why) {
+  HF_CHECK(role_ == Role::kLeading && leading_, "only a leader resigns");
   log::Warning("this node is no longer the leader epoch={} reason=\"{}\"", known_.epoch.epoch, why);
   if (leading_->batch && !Planted(Bug::kForgetsFragments)) {
     follower_ = leading_->batch->before;
@@ -269,9 +272,10 @@ void Member::Resign(const char* why) {
   idle_stats_ = leading_->engine.Stats();
   machine_ = leading_->engine.Resign(output_);
   leading_.reset();
+  trimmer_.EndLeading();
   refusing_ = false;
   main_ = {};
-  if (side_.chore != Chore::kBeat && side_.chore != Chore::kCheckCompaction) {
+  if (side_.chore == Chore::kTrim) {
     side_ = {};  // its answer is of no more use
   }
   replayer_.emplace(*machine_);

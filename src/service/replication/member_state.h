@@ -14,11 +14,9 @@
 #include <vector>
 
 #include "service/engine/engine.h"
-#include "service/journal/snapshot_store.h"
 #include "service/replication/etcd_append.h"
 #include "service/replication/etcd_layout.h"
 #include "service/replication/etcd_wire.h"
-#include "service/replication/trim_plan.h"
 
 namespace holdfast::engine {
 
@@ -55,21 +53,14 @@ struct MainLane {
   BootTime ping_at{};
 };
 
-// The steps of the background lane. Every node runs the first two, and only a leader the others.
-enum class Chore : std::uint8_t {
-  kNone,
-  kBeat,
-  kCheckCompaction,
-  kVerifyTrim,
-  kTrimRecord,
-  kFindTrimmed,
-  kDeleteTrimmed
-};
+// The calls of the background lane. Only a leader trims.
+enum class Chore : std::uint8_t { kNone, kBeat, kCheckCompaction, kTrim };
 
 struct SideLane {
   Chore chore = Chore::kNone;
   CallId call = 0;
   etcd::Revision seen_before = 0;
+  bool writes = false;
 };
 
 struct Joining {
@@ -92,14 +83,6 @@ struct BatchInFlight {
   const journal::Entry& entry() const { return (*entries)[next]; }
 };
 
-// The progress of deleting the entries below the trim record from etcd.
-struct Deletion {
-  std::uint64_t from = 0;  // No entry below this is left.
-  std::uint64_t to = 0;    // The next request deletes the entries below this.
-  BootTime sent_at{};
-  BootTime next_at{};
-};
-
 struct Leading {
   Leading(std::unique_ptr<core::Machine> machine, const journal::Position& last,
           const EngineOptions& options, BootTime now)
@@ -112,8 +95,6 @@ struct Leading {
   BootTime last_batch_at;
   std::size_t last_batch_bytes = 0;
   std::uint64_t reserving = 0;  // The token floor that is being reserved.
-  std::optional<TrimPlan> trim_plan;
-  std::optional<Deletion> deletion;
   bool stepping_down = false;
   etcd::ChangeCause hand_over;  // Why it steps down.
 };
@@ -153,8 +134,6 @@ struct TakeoverPace {
 struct KnownRecords {
   etcd::EpochRecord epoch;
   etcd::Revision epoch_revision = 0;
-  etcd::TrimRecord trim;
-  etcd::Revision trim_revision = 0;
   etcd::FloorRecord floor;
   etcd::Revision floor_revision = 0;
   // The revision of the cluster record, or 0 if there is none.
@@ -177,52 +156,9 @@ struct LogStop {
   BootTime again_at{};
 };
 
-// The comparison of etcd's Raft log with the epoch record. It must be tried once after each start
-// before this node may take over.
-struct Comparison {
-  bool done = false;
-  int tries = 0;
-  std::optional<std::int64_t> spare_entries;  // The lowest value that etcd has reported.
-  // The comparison has passed, or something else has shown that etcd was not restored.
-  bool trusts_log = false;
-  // The time of the last entry that this node had seen before it started.
-  std::optional<Timestamp> remembered_time;
-  bool confirmation_logged = false;
-};
-
 struct Beats {
   BootTime next_at{};
   std::uint64_t count = 0;
-};
-
-// Both standbys and leaders make snapshots, and these stay on the disk across roles.
-struct Snapshots {
-  journal::SnapshotHeader last;
-  std::uint64_t bytes_since = 0;  // The bytes of log since then.
-  // Enough other nodes have snapshots of the log below this index.
-  std::uint64_t covered_by_others = 0;
-  bool saving = false;
-  bool made_one = false;  // Whether this process has made one.
-};
-
-// The health of the members of etcd.
-struct StoreState {
-  std::vector<etcd::EndpointHealth> endpoints;
-  std::uint64_t quota_bytes = 0;  // As etcd reports it, or else as configured.
-  bool full = false;
-  bool file_large = false;
-  bool compaction_check_due = false;
-  bool compaction_logged = false;
-};
-
-// The health check that is in flight, or the last one.
-struct StoreCheck {
-  bool running = false;
-  BootTime at{};  // When the next check is due.
-  // Whether it is compared with the epoch record below, which was known when it began.
-  bool compares = false;
-  etcd::Revision revision_wanted = 0;
-  std::int64_t spare_wanted = etcd::kNoSpareEntries;
 };
 
 // These count from the start of the process.

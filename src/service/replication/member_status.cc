@@ -1,10 +1,25 @@
 // What a Member tells clients and operators about itself.
 #include <string>
 
+#include <fmt/core.h>
+
 #include "common/base/id.h"
 #include "service/replication/member.h"
 
 namespace holdfast::engine {
+
+bool Member::NeedsConfirmation() const {
+  return role_ == Role::kStandby && rollback_.NeedsConfirmation() &&
+         now_ - silence_.heard_at >= options_.refuse_after;
+}
+
+std::string Member::ExplainConfirmation() const {
+  return fmt::format(
+      "this node cannot become leader, because it has not seen the end of the log and cannot check "
+      "whether etcd was restored from a backup: start the node that ran last, or if etcd was not "
+      "restored, restart this one with etcd.confirm_entry={}; if it was, run `holdfast recover`",
+      follower_.last().index);
+}
 
 std::string Member::WhyNowhere() const {
   if (role_ == Role::kFailed) {
@@ -70,8 +85,8 @@ MemberStatus Member::Look() const {
   status.epoch = known_.epoch.epoch;
   status.index = follower_.last().index;
   status.phi = role_ == Role::kStandby ? detector_.Phi(now_) : 0;
-  status.first_index = known_.trim.first_index;
-  status.snapshot_index = snapshots_.last.index;
+  status.first_index = trimmer_.first_index();
+  status.snapshot_index = snapshots_.last().index;
   status.takeovers = counters_.takeovers;
   status.takeovers_held_back = counters_.takeovers_held_back;
   status.appends = counters_.appends;
@@ -79,11 +94,11 @@ MemberStatus Member::Look() const {
   status.unknown_appends = counters_.unknown_appends;
   status.relists = counters_.relists;
   status.etcd_answers = !refusing_ && !IsZero(log_id_);
-  status.store = store_.endpoints;
+  status.store = etcd_monitor_.endpoints();
   status.problem = WhyNotServing();
-  status.store_quota_bytes = store_.quota_bytes;
-  status.store_full = store_.full;
-  status.compaction = compaction_.Status();
+  status.store_quota_bytes = etcd_monitor_.quota_bytes();
+  status.store_full = etcd_monitor_.is_full();
+  status.compaction = etcd_monitor_.compaction();
   if (NeedsConfirmation()) {
     status.unconfirmed_entry = follower_.last().index;
   }
