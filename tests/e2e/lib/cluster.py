@@ -11,7 +11,7 @@ import time
 import urllib.error
 import urllib.request
 
-from lib import harness
+from lib import ageing, harness
 
 # Options of etcd. On a machine that is busy with other tests, members with quick elections elect nobody.
 PATIENT_ELECTIONS = ("--heartbeat-interval", "100", "--election-timeout", "1000")
@@ -71,6 +71,9 @@ class Etcd:
                  "--initial-advertise-peer-urls", f"http://{self.peers[number]}",
                  "--initial-cluster", self.initial_cluster(), "--initial-cluster-token", self.token,
                  "--snapshot-count", "10000", *PATIENT_ELECTIONS, *self.words], stdout=log, stderr=log)
+
+    def etcdctl_flags(self):
+        return ("--endpoints=" + ",".join(self.clients),)
 
     def call(self, number, path, body=None, timeout=5):
         """The answer of a member's JSON gateway. OSError also if etcd refuses; its text is etcd's."""
@@ -150,6 +153,13 @@ class Etcd:
             process.wait()
 
 
+def access_to(nodes, etcd, logged):
+    """Returns what lib/ageing.py needs to reach those of the nodes that are running."""
+    running = [node for node in nodes if node.process.poll() is None]
+    return ageing.Access([node.address for node in running], logged, resp=ageing.access_of(running[0]).resp,
+                         etcdctl_flags=etcd.etcdctl_flags())
+
+
 class Cluster:
     """Holdfast nodes over an etcd cluster. Somebody leads when the constructor returns."""
 
@@ -201,6 +211,9 @@ class Cluster:
     @property
     def endpoints(self):
         return ",".join(node.address for node in self.nodes)
+
+    def access(self):
+        return access_to(self.nodes, self.etcd, self.logged)
 
     def run(self, *words, **options):
         return harness.run(*harness.with_options(words, "--endpoints", self.endpoints), **options)

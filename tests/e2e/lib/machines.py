@@ -16,7 +16,7 @@ import tempfile
 from collections.abc import Callable
 from typing import Any
 
-from lib import harness
+from lib import ageing, harness
 from lib.prober import Prober
 
 HOSTS = tuple(f"{letter}.example" for letter in "abcdef")
@@ -25,6 +25,7 @@ WORKSTATION = "192.0.2.1"
 INSIDE = "IN_PRIVATE_NETWORK"
 DEADLINE = 90.0
 RESP = ("--set", "resp_listen=0.0.0.0:7421", "--set", "resp_tls=true")
+AGEING = (*ageing.SHORT_LOG, *RESP)
 
 
 def ip(*commands: str, enter: tuple[str, ...] = ()) -> None:
@@ -58,6 +59,7 @@ class Host(harness.Daemon):
         super().__init__(str(cluster.folder / f"{name}.log"))
         pathlib.Path(self.log).touch()
         self._link = f"to-{name[0]}"
+        self.is_plugged_in = True
         self._create_network()
 
     def _create_network(self) -> None:
@@ -89,6 +91,11 @@ class Host(harness.Daemon):
                               capture_output=True, env=harness.clean_environment(), timeout=DEADLINE, check=False)
         return harness.Answer(done.returncode, done.stdout, done.stderr)
 
+    def etcdctl_flags(self) -> tuple[str, ...]:
+        files = self.folder / "credentials"
+        return (f"--endpoints=https://{self.name}:7432", f"--cacert={files}/node-ca.pem", f"--cert={files}/node.pem",
+                f"--key={files}/node.key")
+
     def is_running(self) -> bool:
         return self.process is not None and self.process.poll() is None
 
@@ -106,9 +113,11 @@ class Host(harness.Daemon):
     def unplug(self) -> None:
         """From now on, all packets to and from the machine are lost."""
         ip(f"link set {self._link} nomaster")
+        self.is_plugged_in = False
 
     def plug_in(self) -> None:
         ip(f"link set {self._link} master lan")
+        self.is_plugged_in = True
 
     def power_off(self) -> None:
         """Nobody hears that the machine's connections have ended, and its kernel forgets what it had to send."""
@@ -181,6 +190,11 @@ class Cluster:
     def leader(self) -> str:
         return str(harness.wait_until(lambda: self.json("status")["node"]["leader"], "a leader"))
 
+    def by_role(self) -> list[Host]:
+        """Returns the machines of a healthy cluster: first the leader, and then the standbys."""
+        names, leader = self.wait_healthy(), self.leader()
+        return [self[name] for name in sorted(names, key=lambda name: name != leader)]
+
     def etcd_leader(self) -> str:
         def leaders(status: Any) -> list[str]:
             names = [row["name"] for row in status["machines"] if row["member"] == "leader"]
@@ -200,10 +214,19 @@ class Cluster:
 
     def etcdctl(self, host: str, *words: str, stdin: bytes = b"") -> subprocess.CompletedProcess[bytes]:
         """Runs etcd's own client with a node's certificate, to set up situations and to check them."""
-        files = self[host].folder / "credentials"
-        flags = (f"--endpoints=https://{self[host].name}:7432", f"--cacert={files}/node-ca.pem",
-                 f"--cert={files}/node.pem", f"--key={files}/node.key")
-        return subprocess.run(["etcdctl", *flags, *words], input=stdin, capture_output=True, check=False)
+        return subprocess.run(["etcdctl", *self[host].etcdctl_flags(), *words], input=stdin, capture_output=True,
+                              check=False)
+
+    def access(self) -> ageing.Access:
+        """Returns what lib/ageing.py needs to reach the machines that are plugged in and run a node."""
+        hosts = harness.wait_until(
+            lambda: [host for host in self.hosts.values()
+                     if host.is_plugged_in and host.is_running() and "node" in host.children()],
+            lambda: f"a running node\n{self.logged()}", DEADLINE)
+        return ageing.Access([f"{host.name}:7420" for host in hosts], self.logged,
+                             resp=f"{hosts[0].name}:7421" if RESP[1] in self.words else "",
+                             ca=str(self.admin / "ca.pem"), token=(self.admin / "token").read_text().strip(),
+                             etcdctl_flags=hosts[0].etcdctl_flags())
 
     def logged(self) -> str:
         return "\n".join(f"--- {host.name}\n" + "".join(
@@ -216,13 +239,18 @@ class Cluster:
 
 
 class TestCase(harness.TestCase):
-    def cluster(self, *words: str, options: tuple[str, ...] = (), start: bool = True) -> Cluster:
-        cluster = Cluster(self.folder, *words, options=options)
+    def cluster(self, *words: str, options: tuple[str, ...] = (), start: bool = True, names: str = "abc") -> Cluster:
+        cluster = Cluster(self.folder, *words, options=options, names=names)
         self.addCleanup(cluster.close)
         if start:
-            cluster.deploy("abc")
+            cluster.deploy(names)
             cluster.wait_healthy()
         return cluster
+
+    def aged_cluster(self, *words: str, options: tuple[str, ...] = (),
+                     names: str = "abc") -> tuple[Cluster, ageing.Facts]:
+        cluster = self.cluster(*AGEING, *words, options=options, names=names)
+        return cluster, ageing.age(cluster)
 
     def in_background(self, cluster: Cluster, *words: str) -> harness.Background:
         call = cluster.background(*words)

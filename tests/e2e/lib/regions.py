@@ -8,7 +8,7 @@ import signal
 import tempfile
 
 from lib import harness
-from lib.cluster import ELECTION_PATIENCE, Etcd
+from lib.cluster import ELECTION_PATIENCE, Etcd, access_to
 from lib.links import Links
 
 REGIONS = ("a", "b")
@@ -29,6 +29,9 @@ class Region:
     @property
     def endpoints(self):
         return ",".join(node.address for node in self.nodes)
+
+    def access(self):
+        return access_to(self.nodes, self.etcd, self.logged)
 
     def run(self, *words, **options):
         return harness.run(*harness.with_options(words, "--endpoints", self.endpoints), **options)

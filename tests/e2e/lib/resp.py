@@ -2,6 +2,7 @@
 
 import io
 import socket
+import ssl
 from typing import Any, BinaryIO
 
 from lib import harness
@@ -50,7 +51,7 @@ def parse(data: bytes, at: int = 0) -> tuple[Any, int]:
 class Resp:
     """One connection to HOST:PORT or unix:PATH. Strings are returned as str, and errors as Exception."""
 
-    def __init__(self, address: str, version: int = 2, source: str = "") -> None:
+    def __init__(self, address: str, version: int = 2, source: str = "", tls: ssl.SSLContext | None = None) -> None:
         if address.startswith("unix:"):
             self.socket = socket.socket(socket.AF_UNIX)
             self.socket.settimeout(harness.DEADLINE)
@@ -58,6 +59,8 @@ class Resp:
         else:
             host, port = address.rsplit(":", 1)
             self.socket = socket.create_connection((host, int(port)), harness.DEADLINE, (source, 0) if source else None)
+            if tls is not None:
+                self.socket = tls.wrap_socket(self.socket, server_hostname=host)
         self.file = self.socket.makefile("rb")
         self.pushes: list[Any] = []
         if version == 3:

@@ -4,6 +4,7 @@ The script gives each machine an address and fixed ports. Here, all of them move
 """
 
 import contextlib
+import dataclasses
 import functools
 import http.client
 import json
@@ -73,6 +74,11 @@ class SecureEtcd(Etcd):
             self.processes[number] = subprocess.Popen(
                 [self.programs[number]], env=dict(each.split("=", 1) for each in settings), stdout=log, stderr=log)
 
+    def etcdctl_flags(self):
+        root = self.files / "etcd-root"
+        return (*super().etcdctl_flags(), f"--cacert={root}/etcd-ca.pem", f"--cert={root}/etcd.pem",
+                f"--key={root}/etcd.key")
+
     def _wait_ready(self):
         (self.files / "cluster.json").write_text(self.read_with_real_ports("cluster.json"))
         harness.wait_until(lambda: self._run_script("etcd-users").returncode == 0,
@@ -111,10 +117,16 @@ class SecureCluster(Cluster):
     def token(self, identity):
         return pathlib.Path(self.token_file(identity)).read_text().strip()
 
+    def access(self):
+        return dataclasses.replace(super().access(), ca=self.ca, token=self.token("admin"), etcd_prefix=self._prefix())
+
+    def _prefix(self):
+        return f"/holdfast/{os.path.basename(self.folder)}-{self.generation}"
+
     def _write_configuration(self, name):
         text, prefix = self.etcd.read_with_real_ports(f"nodes/{name}/holdfast.toml"), 'prefix = "/holdfast'
         assert text.count(prefix) == 1, text
-        text = text.replace(prefix, f"{prefix}/{os.path.basename(self.folder)}-{self.generation}")
+        text = text.replace(prefix, f'prefix = "{self._prefix()}')
         pathlib.Path(self.folder, name + ".toml").write_text(self.settings + text + self.identities)
 
     def _start_node(self, number, *words):
