@@ -194,7 +194,7 @@ groups:
             Look for leaked sessions or locks, or raise the limit.
             See docs/operating/alerts.md#holdfastlimitsreached
 
-      # In a cluster, the leader writes the log and the standbys write the snapshots.
+      # Before release 0.4, only the standbys of a cluster write snapshots.
       - alert: HoldfastNoSnapshots
         expr: |
           increase(holdfast_journal_bytes_total[6h]) > 2147483648 and increase(holdfast_snapshots_total[6h]) == 0
@@ -355,6 +355,16 @@ groups:
           description: >-
             Start the node that ran last, or confirm the log.
             See docs/operating/alerts.md#holdfastrestoreunchecked
+
+      - alert: HoldfastCopyAtRisk
+        expr: holdfast_alarms{code=~"NODE_BEHIND|SNAPSHOT_DAMAGED|ETCD_MEMBER_DAMAGED"} > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} reports a problem with the data on one machine ({{ $labels.code }})."
+          description: >-
+            Run holdfast doctor, which names the machine and the remedy.
+            See docs/operating/alerts.md#holdfastcopyatrisk
 
       - alert: HoldfastNodeNameInUse
         expr: max_over_time(holdfast_alarms{code="NODE_NAME_IN_USE"}[10m]) > 0

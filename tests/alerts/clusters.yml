@@ -176,7 +176,13 @@ tests:
       - {series: 'holdfast_alarms{job="holdfast",instance="a0",code="ETCD_ADVISORY"}', values: '0x5 1x70 0x30'}
       - {series: 'holdfast_alarms{job="holdfast",instance="a0",code="RESTORE_UNCHECKED"}', values: '0x5 1x70 0x30'}
       - {series: 'holdfast_alarms{job="holdfast",instance="a0",code="NODE_NAME_IN_USE"}', values: '0x5 1x70 0x30'}
+      - {series: 'holdfast_alarms{job="holdfast",instance="a0",code="NODE_BEHIND"}', values: '0x5 1x70 0x30'}
     alert_rule_test:
+      - {eval_time: 12m, alertname: HoldfastCopyAtRisk, exp_alerts: []}
+      - eval_time: 70m
+        alertname: HoldfastCopyAtRisk
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0, code: NODE_BEHIND}, exp_annotations: {summary: "a0 reports a problem with the data on one machine (NODE_BEHIND).", description: "Run holdfast doctor, which names the machine and the remedy. See docs/operating/alerts.md#holdfastcopyatrisk"}}]
+      - {eval_time: 100m, alertname: HoldfastCopyAtRisk, exp_alerts: []}
       - {eval_time: 4m, alertname: HoldfastEtcdMemberUnusable, exp_alerts: []}
       - eval_time: 70m
         alertname: HoldfastEtcdMemberUnusable

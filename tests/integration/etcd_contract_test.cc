@@ -143,6 +143,21 @@ TEST_P(EtcdContract, OnlyWritesRaiseTheRevision) {
   EXPECT_EQ(pair.value, "2");
 }
 
+TEST_P(EtcdContract, GuardsNoticeThatAKeyBelowAPrefixWasCreatedOrDeleted) {
+  const auto holds = [this](const Guard& guard) {
+    return store_->Run({{guard}, {}, {}}).succeeded;
+  };
+  const Guard none_new{"/t/n/", Guard::Of::kAllCreatedBefore, PutOf("/t/n/a", "1").revision + 1};
+  const Guard exists{"/t/n/b", Guard::Of::kCreatedAfter, 0};
+  PutOf("/t/n/a", "2");
+  PutOf("/t/other", "1");
+  EXPECT_TRUE(holds(none_new));
+  EXPECT_FALSE(holds(exists));
+  PutOf("/t/n/b", "1");
+  EXPECT_FALSE(holds(none_new));
+  EXPECT_TRUE(holds(exists));
+}
+
 TEST_P(EtcdContract, AGuardOnCreationHoldsOnlyWhileTheKeyIsAbsent) {
   const Txn once{{{"/t/s", Guard::Of::kCreated, 0}}, {Put{"/t/s", "mine"}}, {Get{"/t/s", {}}}};
   const TxnResult first = store_->Run(once);

@@ -67,6 +67,8 @@ class FileSystem {
   virtual Result<FileIdentity> Identity(const std::string& path) = 0;
   // Bytes that may still be written below `path`.
   virtual Result<std::uint64_t> FreeSpace(const std::string& path) = 0;
+  // Asks that the next read of this file come from the disk. It is only a hint, and cannot fail.
+  virtual void DropFromCache(const std::string& /*path*/) {}
 };
 
 }  // namespace holdfast::storage

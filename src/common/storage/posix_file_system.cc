@@ -288,6 +288,12 @@ Result<std::unique_ptr<File>> PosixFileSystem::Open(const std::string& path, boo
   return std::unique_ptr<File>(std::make_unique<PosixFile>(std::move(descriptor), path));
 }
 
+void PosixFileSystem::DropFromCache(const std::string& path) {
+  if (const FileDescriptor descriptor = OpenDescriptor(path, O_RDONLY); descriptor.ok()) {
+    posix_fadvise(descriptor.get(), 0, 0, POSIX_FADV_DONTNEED);
+  }
+}
+
 Status PosixFileSystem::Rename(const std::string& from, const std::string& to) {
   if (std::rename(from.c_str(), to.c_str()) != 0) {
     return ErrnoError(errno, "renaming", from + " to " + to);

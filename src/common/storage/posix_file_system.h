@@ -30,6 +30,7 @@ class PosixFileSystem final : public FileSystem {
   Status SyncDirectory(const std::string& path) override;
   Result<FileIdentity> Identity(const std::string& path) override;
   Result<std::uint64_t> FreeSpace(const std::string& path) override;
+  void DropFromCache(const std::string& path) override;
 
  private:
   class OpenDirectory;

@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include <absl/strings/escaping.h>
 #include <fmt/format.h>
 
 #include "holdfast/v1/admin.pb.h"
@@ -47,6 +48,39 @@ void AddAlarm(v1::GetStatusResponse& status, const char* code, const std::string
   alarm.set_next_step(std::move(next_step));
 }
 
+void AddDiskAlarms(const engine::PeerState& peer, v1::GetStatusResponse& status) {
+  if (peer.is_behind) {
+    AddAlarm(status, "NODE_BEHIND", peer.name,
+             "node " + peer.name + " is behind the trimmed log, so its disk is not a whole copy",
+             "it gets a new snapshot by itself; if this lasts, check its log and its free space, "
+             "or upgrade it");
+  }
+  if (peer.record.damaged_snapshots > 0) {
+    AddAlarm(status, "SNAPSHOT_DAMAGED", peer.name,
+             "node " + peer.name + " has found a damaged snapshot on its disk within the last day",
+             "it replaces the snapshot by itself; check that disk, and replace it if this recurs");
+  }
+}
+
+// Names the node on the member's host, unless there are several or none.
+void AddDamagedMemberAlarm(const journal::etcd::DamagedMember& damaged,
+                           const std::vector<engine::PeerState>& peers,
+                           v1::GetStatusResponse& status) {
+  const auto is_on_its_host = [&](const engine::PeerState& peer) {
+    return peer.record.address.starts_with(
+        damaged.endpoint.substr(0, damaged.endpoint.rfind(':') + 1));
+  };
+  const std::string machine =
+      std::ranges::count_if(peers, is_on_its_host) == 1
+          ? " on machine " + std::ranges::find_if(peers, is_on_its_host)->name
+          : "";
+  AddAlarm(status, "ETCD_MEMBER_DAMAGED", damaged.endpoint,
+           fmt::format("etcd member {}{} has a damaged copy of {}, which is read from the others",
+                       damaged.endpoint, machine, absl::CHexEscape(damaged.key)),
+           "check its disk, and run `holdfast cluster replace` for that machine; in an external "
+           "etcd, replace that member");
+}
+
 void AddNodeAlarms(const engine::MemberStatus& member, WallTime now,
                    v1::GetStatusResponse& status) {
   constexpr Duration kFailoverWindow = Seconds(900);
@@ -56,6 +90,8 @@ void AddNodeAlarms(const engine::MemberStatus& member, WallTime now,
       AddAlarm(status, "NODE_DOWN", peer.name,
                "node " + peer.name + " has stopped reporting, so it cannot take over",
                "start it; if it is gone for good, run `holdfast node remove " + peer.name + "`");
+    } else {
+      AddDiskAlarms(peer, status);
     }
   }
   if (member.name_used_at.has_value()) {
@@ -123,6 +159,9 @@ void AddEtcdAlarms(const engine::MemberStatus& member, v1::GetStatusResponse& st
       AddAlarm(status, "ETCD_ADVISORY", etcd.endpoint, etcd.advice,
                "upgrade etcd to a version that docs/operating/external-etcd.md recommends");
     }
+  }
+  for (const journal::etcd::DamagedMember& damaged : member.damaged_members) {
+    AddDamagedMemberAlarm(damaged, member.peers, status);
   }
   if (member.store_full) {
     AddAlarm(status, "ETCD_FULL", {},

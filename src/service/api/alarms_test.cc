@@ -32,6 +32,22 @@ journal::etcd::EndpointHealth& AddHealthyEndpoint(engine::MemberStatus& member) 
   return etcd;
 }
 
+TEST(Alarms, DamageNamesItsMachine) {
+  engine::MemberStatus member;
+  engine::PeerState& peer = member.peers.emplace_back();
+  peer.name = "b";
+  peer.record.address = "192.0.2.2:7430";
+  peer.record.damaged_snapshots = 1;
+  peer.alive = peer.is_behind = true;
+  member.damaged_members = {{7, "192.0.2.2:7432", "/log/\xb1"}};
+  EXPECT_EQ(AlarmsOf(member), (std::vector<std::string>{"NODE_BEHIND b", "SNAPSHOT_DAMAGED b",
+                                                        "ETCD_MEMBER_DAMAGED 192.0.2.2:7432"}));
+  v1::GetStatusResponse status;
+  AddAlarms(&member, kAlarmTime, status);
+  EXPECT_NE(status.alarms(2).message().find("on machine b has a damaged copy of /log/\\xb1"),
+            std::string::npos);
+}
+
 TEST(Alarms, EachProblemOfAStatusRaisesOne) {
   v1::GetStatusResponse status;
   engine::MemberStatus member;

@@ -74,6 +74,7 @@ void Shadow::Run() {
       HF_CHECK(stopping_, "the shadow cannot read what the engine wrote");
       return;
     }
+    Scrub();
     if (IsSnapshotDue()) {
       if (Status done = Snapshot(); !done.ok() && !stopping_) {
         log::Error("snapshot failed error=\"{}\"", done.error().message);
@@ -138,6 +139,15 @@ void Shadow::Compare() {
   if (!traces_.empty() && traces_.front().first == machine_->index()) {
     HF_CHECK(traces_.front().second == machine_->trace(),
              "the shadow copy has another state than the engine (I10)");
+  }
+}
+
+void Shadow::Scrub() {
+  if (const Status read = scrubber_.Step(last_snapshot_.index, clock_.Now()); !read.ok()) {
+    log::Error("a snapshot is damaged and will be replaced; check the disk error=\"{}\"",
+               read.error().message);
+    store_.ForgetChecks();
+    bytes_since_snapshot_ = options_.snapshot_bytes;  // This makes the next one due.
   }
 }
 

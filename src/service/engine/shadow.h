@@ -22,6 +22,7 @@
 #include "service/core/machine.h"
 #include "service/engine/recovery.h"
 #include "service/journal/file_journal.h"
+#include "service/journal/snapshot_scrubber.h"
 #include "service/journal/snapshot_store.h"
 
 namespace holdfast::engine {
@@ -60,6 +61,7 @@ class Shadow {
   bool WaitForWork();
   Status Follow();
   void Compare();
+  void Scrub();
   bool IsSnapshotDue() const;
   Status Snapshot();
   Status Chores();
@@ -79,6 +81,7 @@ class Shadow {
   std::uint64_t bytes_since_snapshot_ = 0;
   journal::SnapshotHeader last_snapshot_ = start_;
   journal::SnapshotStore store_{files_, options_.directory};
+  journal::SnapshotScrubber scrubber_{files_, options_.directory};
 
   // Under mutex_.
   mutable std::mutex mutex_;

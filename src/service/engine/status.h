@@ -25,7 +25,7 @@ struct EndpointHealth {
   std::string access_problem;  // Why it rejects our login or our reads, or empty.
   std::uint64_t cluster_id = 0;
   std::uint64_t member_id = 0;
-  // A value that this member has returned with a wrong checksum, or empty.
+  // The key of a value that this member has lost, or returned with a wrong checksum, or empty.
   std::string damaged_key;
   std::uint64_t raft_term = 0;
   std::uint64_t db_bytes = 0;  // The size of its database file, which the space quota limits.
@@ -71,7 +71,7 @@ struct NodeRecord {
   std::uint64_t state_index = 0;
   std::uint64_t state_trace = 0;
   std::vector<DamagedMember> damaged_members;  // This node or another one has found them.
-  std::uint64_t damaged_snapshots = 0;         // How many this process has found on its own disk.
+  std::uint64_t damaged_snapshots = 0;         // How many it has recently found on its own disk.
 
   // Whether its snapshot and a log that begins with this entry give the whole state (I15).
   bool IsWholeCopy(std::uint64_t first_index) const { return snapshot_index + 1 >= first_index; }
@@ -106,6 +106,7 @@ struct PeerState {
   journal::etcd::NodeRecord record;
   BootTime seen_at{};  // When its record last changed.
   bool alive = false;
+  bool is_behind = false;  // The log was trimmed beyond its snapshot.
 };
 
 struct CompactionStatus {
@@ -141,6 +142,7 @@ struct MemberStatus {
   std::string problem;  // Why the node does not serve, or empty if it does.
   std::vector<journal::etcd::EndpointHealth> store;  // The latest health check of each endpoint.
   std::uint64_t store_quota_bytes = 0;
+  std::vector<journal::etcd::DamagedMember> damaged_members;
   bool store_full = false;  // etcd is close to its quota, so nothing new is granted.
   CompactionStatus compaction;
   // The last entry of a log that this node does not continue, because etcd may have been restored.

@@ -8,6 +8,7 @@
 
 #include "common/base/check.h"
 #include "common/base/crc32c.h"
+#include "common/base/errors.h"
 #include "common/base/log.h"
 #include "common/base/planted.h"
 #include "common/base/status_macros.h"
@@ -66,10 +67,13 @@ Result<ExtentStore::Stored> ExtentStore::EnsureStored(const Id128& name, int cop
   HF_CHECK(copies >= 1 && copies <= kCopiesMax, "the number of copies is supported");
   Stored stored;
   std::optional<std::string> bytes;
-  for (int copy = 1; copy <= copies; ++copy) {
+  for (int copy = 1; copy <= kCopiesMax; ++copy) {
     const std::string file_name = FileName(name, copy);
     if (!files_.Exists(PathIn(directory_, file_name))) {
       intact_.erase(file_name);
+      if (copy > copies) {
+        break;  // A further copy is not created, but one that exists is kept intact.
+      }
     } else if (Planted(Bug::kDamagedExtentReused)) {
       intact_[file_name] = encode().size();
     } else if (!intact_.contains(file_name)) {
@@ -83,6 +87,9 @@ Result<ExtentStore::Stored> ExtentStore::EnsureStored(const Id128& name, int cop
     if (!intact_.contains(file_name)) {
       if (!bytes.has_value()) {
         bytes = encode();
+      }
+      if (bytes->empty()) {
+        return CorruptError(PathIn(directory_, file_name) + " is damaged or missing");
       }
       if (Status written = WriteCopy(name, copy, *bytes); !written.ok()) {
         return written.error();
@@ -141,14 +148,29 @@ Result<std::string> ExtentStore::ReadCopy(const Id128& name, int copy) const {
   return bytes;
 }
 
-Status ExtentStore::CheckCopies(const Id128& name) const {
+Result<std::uint64_t> ExtentStore::CheckCopies(const Id128& name) const {
+  std::uint64_t size = 0;
   for (int copy = 1; copy <= kCopiesMax; ++copy) {
+    files_.DropFromCache(PathIn(directory_, FileName(name, copy)));
     const Result<std::string> bytes = ReadCopy(name, copy);
-    if (!bytes.ok() && (copy == 1 || bytes.error().code != ErrorCode::kNotFound)) {
+    if (bytes.ok()) {
+      size += bytes->size();
+    } else if (copy == 1 || bytes.error().code != ErrorCode::kNotFound) {
       return bytes.error();
     }
   }
-  return {};
+  return size;
+}
+
+Result<std::set<Id128>> ExtentStore::List() const {
+  HF_ASSIGN_OR_RETURN(const std::vector<std::string> file_names, files_.List(directory_));
+  std::set<Id128> names;
+  for (const std::string& file_name : file_names) {
+    if (const std::optional<Id128> name = ParseExtentName(file_name); name.has_value()) {
+      names.insert(*name);
+    }
+  }
+  return names;
 }
 
 Status ExtentStore::RemoveAllExcept(const std::set<Id128>& names) {

@@ -30,13 +30,17 @@ class ExtentStore {
 
   // Makes sure that this many intact copies of the extent exist, and calls `encode` only if it must
   // write one. The files are synced, but their names are durable only once the directory is synced.
+  // A caller that lacks the bytes returns none from `encode`, and the error is then kCorrupt.
   Result<Stored> EnsureStored(const Id128& name, int copies,
                               const std::function<std::string()>& encode);
   // Returns the bytes of any intact copy. The error is kNotFound if no copy exists, and kCorrupt if
   // all are damaged.
   Result<std::string> Read(const Id128& name) const;
-  // Fails if the first copy is missing, or if any copy is damaged.
-  Status CheckCopies(const Id128& name) const;
+  // Reads every copy from the disk, and returns their total size. Fails if the first copy is
+  // missing, or if any copy is damaged.
+  Result<std::uint64_t> CheckCopies(const Id128& name) const;
+  // Returns the extents that have a file, without checking them.
+  Result<std::set<Id128>> List() const;
   Status RemoveAllExcept(const std::set<Id128>& names);
   void ForgetChecks() { intact_.clear(); }
 

@@ -9,6 +9,7 @@
 #include "common/base/archive.h"
 #include "common/base/log.h"
 #include "common/base/planted.h"
+#include "common/base/status_macros.h"
 #include "common/compression/compression.h"
 #include "service/journal/chunk_file.h"
 #include "service/journal/layout.h"
@@ -79,6 +80,22 @@ Result<std::string> SnapshotReader::TakeNext() {
     return piece.error();
   }
   return piece->data() == piece_.data() ? std::exchange(piece_, {}) : std::string(*piece);
+}
+
+Result<SnapshotReader::Part> SnapshotReader::NextPart() {
+  Part part;
+  while (part.IsEnd()) {
+    HF_ASSIGN_OR_RETURN(const Chunk chunk, chunks_.Next());
+    if (chunk.kind == ChunkKind::kFooter) {
+      break;
+    }
+    if (chunk.kind == ChunkKind::kExtent) {
+      HF_ASSIGN_OR_RETURN(part.extent, ExtentNameOf(chunk));
+    } else {
+      HF_ASSIGN_OR_RETURN(part.bytes, PieceOf(chunk));
+    }
+  }
+  return part;
 }
 
 Result<std::string_view> SnapshotReader::PieceOf(const Chunk& chunk) {
@@ -213,7 +230,8 @@ Status SnapshotStore::CheckExtentCopies(std::uint64_t index) {
   Result<SnapshotReader> reader = Open(index);
   Status done = reader.ok() ? reader->ReadExtentNames(names) : reader.error();
   for (auto name = names.begin(); done.ok() && name != names.end(); ++name) {
-    done = extents_.CheckCopies(*name);
+    const Result<std::uint64_t> checked = extents_.CheckCopies(*name);
+    done = checked.ok() ? Status() : checked.error();
   }
   // A running server may have removed the snapshot and its extents meanwhile.
   return done.ok() || !files_.Exists(PathIn(directory_, SnapshotName(index)))

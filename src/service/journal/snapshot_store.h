@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -78,6 +79,13 @@ class SnapshotReader {
   Result<std::string_view> Next();
   // The same, but the caller owns the piece.
   Result<std::string> TakeNext();
+  // The same as Next, but an extent is only named, and not read.
+  struct Part {
+    std::string_view bytes;
+    std::optional<Id128> extent;
+    bool IsEnd() const { return bytes.empty() && !extent.has_value(); }
+  };
+  Result<Part> NextPart();
   // Instead of the payload, reads the names of its extents into `names`.
   Status ReadExtentNames(std::set<Id128>& names);
 
@@ -129,6 +137,7 @@ class SnapshotStore {
   Status CheckExtentCopies(std::uint64_t index);
   // Call this after finding damage, so that the next snapshot checks every extent again.
   void ForgetChecks() { extents_.ForgetChecks(); }
+  const ExtentStore& extents() const { return extents_; }
 
  private:
   Status RemoveDamagedAbove(std::uint64_t index);

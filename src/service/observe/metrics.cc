@@ -156,7 +156,8 @@ void AddAlarmCounts(Families& families, const v1::GetStatusResponse& status) {
   std::map<std::string, int> counts{
       {"ETCD_ACCESS_DENIED", 0},    {"ETCD_ADVISORY", 0},    {"ETCD_COMPACTION_STALLS", 0},
       {"ETCD_ENDPOINT_SKIPPED", 0}, {"ETCD_MEMBER_DOWN", 0}, {"ETCD_MEMBER_UNHEALTHY", 0},
-      {"ETCD_NOT_COMPACTED", 0},    {"NODE_NAME_IN_USE", 0}, {"RESTORE_UNCHECKED", 0}};
+      {"ETCD_NOT_COMPACTED", 0},    {"NODE_NAME_IN_USE", 0}, {"RESTORE_UNCHECKED", 0},
+      {"ETCD_MEMBER_DAMAGED", 0},   {"NODE_BEHIND", 0},      {"SNAPSHOT_DAMAGED", 0}};
   for (const v1::Alarm& alarm : status.alarms()) {
     ++counts[alarm.code()];
   }

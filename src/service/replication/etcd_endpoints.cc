@@ -7,13 +7,21 @@
 #include <fmt/core.h>
 
 #include "common/base/check.h"
+#include "common/base/errors.h"
 #include "common/base/planted.h"
-#include "service/replication/etcd_layout.h"
+#include "service/replication/etcd_damage.h"
 
 namespace holdfast::journal::etcd {
+namespace {
+
+// An idle cluster appends 25 entries between two health checks.
+constexpr std::int64_t kEntriesPerScan = 64;
+
+}  // namespace
 
 EndpointSet::EndpointSet(Options options, BootTime now)
     : options_(std::move(options)),
+      layout_(options_.prefix.substr(0, options_.prefix.size() - 1)),
       states_(options_.addresses.size()),
       current_(options_.first),
       cluster_seen_at_(now) {
@@ -40,9 +48,11 @@ Failure EndpointSet::WhyUndecided() const {
                 {}}};
 }
 
-EndpointSet::Ticket EndpointSet::BeginCall() {
+EndpointSet::Ticket EndpointSet::BeginCall(const Txn& txn) {
   HF_CHECK(decided(), "the endpoints were compared");
-  return BeginProbe(current_);
+  Ticket ticket = BeginProbe(current_);
+  ticket.first_listed = FirstListedIndex(layout_, txn);
+  return ticket;
 }
 
 EndpointSet::Ticket EndpointSet::BeginProbe(std::size_t endpoint) {
@@ -59,6 +69,56 @@ void EndpointSet::EndCall(const Ticket& ticket, Answer& answer, BootTime now) {
     MoveAwayFrom(ticket.endpoint);
     const std::string why = options_.addresses[ticket.endpoint] + " " + WhySkipped(state);
     answer = Failure{Certainty::kUnknown, Error{ErrorCode::kUnavailable, "etcd: " + why, {}, {}}};
+  } else if (!CheckValues(ticket.endpoint, std::get<TxnResult>(answer), ticket.first_listed)) {
+    answer = Failure{Certainty::kUnknown,
+                     UnavailableError("etcd: the data of member " +
+                                      options_.addresses[ticket.endpoint] + " is damaged")};
+  }
+}
+
+// A damaged member is avoided, but still gets its turn when the others fail, because they may be
+// down or damaged elsewhere.
+bool EndpointSet::CheckValues(std::size_t endpoint, const TxnResult& result,
+                              std::optional<std::uint64_t> first_listed) {
+  const std::string key = options_.wide_area ? "" : FindDamagedKey(layout_, result, first_listed);
+  if (key.empty() || damaged_everywhere_.contains(key) || Planted(Bug::kBelievesDamagedMember)) {
+    return true;
+  }
+  states_[endpoint].damaged_key = key;
+  if (std::ranges::count(states_, key, &State::damaged_key) < std::ssize(states_)) {
+    MoveAwayFrom(endpoint);
+    return false;
+  }
+  damaged_everywhere_.insert(key);
+  for (State& state : states_) {
+    state.damaged_key.clear();
+  }
+  return true;
+}
+
+std::optional<Txn> EndpointSet::ScanRequest(std::size_t endpoint) const {
+  const State& state = states_.at(endpoint);
+  if (options_.wide_area || !state.responds || state.cluster_id != cluster_id_) {
+    return std::nullopt;
+  }
+  // The range has an end, because etcd counts all keys in it whatever the limit.
+  Txn txn;
+  txn.then = {Get{layout_.Trim(), {}},
+              Get{layout_.Slot(scan_from_), layout_.Slot(scan_from_ + 2 * kEntriesPerScan),
+                  kEntriesPerScan},
+              Get{layout_.Epoch(), {}}, Get{layout_.Floor(), {}}};
+  return txn;
+}
+
+void EndpointSet::EndScan(std::size_t endpoint, const Txn& request, const Answer& answer) {
+  const auto* result = std::get_if<TxnResult>(&answer);
+  if (result == nullptr || result->cluster_id != cluster_id_ || FirstOf(*result, 0) == nullptr ||
+      !CheckValues(endpoint, *result, FirstListedIndex(layout_, request))) {
+    return;
+  }
+  if (const Result<TrimRecord> trim = DecodeRecord<TrimRecord>(*FirstOf(*result, 0)); trim.ok()) {
+    const bool has_more = std::ssize(result->gets[1]) == kEntriesPerScan;
+    next_scan_from_ = has_more ? scan_from_ + kEntriesPerScan : trim->first_index;
   }
 }
 
@@ -66,7 +126,7 @@ Txn EndpointSet::ProbeRequest() const {
   const std::string& prefix = options_.prefix;
   Txn txn;
   txn.then = {options_.wide_area ? Get{prefix, PrefixEnd(prefix), 1, true}
-                                 : Get{Layout(prefix.substr(0, prefix.size() - 1)).Cluster(), {}}};
+                                 : Get{layout_.Cluster(), {}}};
   return txn;
 }
 
@@ -274,6 +334,14 @@ void EndpointSet::EndHealthCheck(std::vector<EndpointHealth>& health,
     if (!state.responds && health[i].cluster_id != 0) {
       state.cluster_id = health[i].cluster_id;  // A member without a quorum still has a status.
     }
+    if (const std::uint64_t id = health[i].member_id; id != 0) {
+      if (state.member_id != 0 && state.member_id != id) {
+        state.damaged_key.clear();
+      }
+      state.member_id = id;
+    }
+    health[i].member_id = state.member_id;
+    health[i].damaged_key = state.damaged_key;
     state.has_unsafe_version = health[i].answers && !health[i].problem.empty();
     if (std::string why = WhySkipped(state); health[i].answers && !why.empty()) {
       health[i] = {};
@@ -283,6 +351,7 @@ void EndpointSet::EndHealthCheck(std::vector<EndpointHealth>& health,
       health[i].problem = "it " + std::move(why);
     }
   }
+  scan_from_ = next_scan_from_;
   if (!IsUsable(current_)) {
     MoveAwayFrom(current_);
   }
@@ -308,6 +377,7 @@ void EndpointSet::PreferLeader(const std::vector<EndpointHealth>& health,
     }
   }
   if (leader.has_value() && !states_[*leader].failed_since_check &&
+      states_[*leader].damaged_key.empty() &&
       latencies[*leader] <= 2 * latencies[current_] + Millis(1)) {
     current_ = *leader;
   }

@@ -5,16 +5,21 @@
 // have been compared, and such an endpoint is then skipped. Only if most endpoints have changed do
 // their responses reach the caller, who then knows that etcd itself was replaced or restored.
 //
+// A damaged value is likewise read from the next endpoint, and reaches the caller only if all
+// members have it.
+//
 // It does no I/O and is not thread-safe. The gRPC client and the simulator both use it.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "common/base/time.h"
+#include "service/replication/etcd_layout.h"
 #include "service/replication/etcd_wire.h"
 
 namespace holdfast::journal::etcd {
@@ -36,6 +41,7 @@ class EndpointSet {
     std::size_t endpoint = 0;
     std::uint64_t number = 0;
     Revision revision_min = 0;  // Any member of our etcd responds with at least this revision.
+    std::optional<std::uint64_t> first_listed = {};  // See FirstListedIndex.
   };
 
   // Silent endpoints get this much time before a decision is made without them.
@@ -48,7 +54,7 @@ class EndpointSet {
   Failure WhyUndecided() const;
   std::size_t current() const { return current_; }
 
-  Ticket BeginCall();
+  Ticket BeginCall(const Txn& txn = {});
   // Replaces a response that must not be believed by a failure.
   void EndCall(const Ticket& ticket, Answer& answer, BootTime now);
 
@@ -56,6 +62,10 @@ class EndpointSet {
   Txn ProbeRequest() const;
   Ticket BeginProbe(std::size_t endpoint);
   void EndProbe(const Ticket& ticket, Answer answer, BootTime now);
+  // It then reads the next part of the log from each endpoint for which this returns a request, so
+  // that damage is found before a node needs the entry. A failure of that read is ignored.
+  std::optional<Txn> ScanRequest(std::size_t endpoint) const;
+  void EndScan(std::size_t endpoint, const Txn& request, const Answer& answer);
   // Marks the endpoints that are skipped, and clears what they said about themselves. It also moves
   // to a better endpoint, for which `latencies` has the duration of each status request.
   void EndHealthCheck(std::vector<EndpointHealth>& health, const std::vector<Duration>& latencies);
@@ -79,12 +89,17 @@ class EndpointSet {
     bool failed_since_check = false;
     std::uint64_t last_answered = 0;  // The number of the newest call with a result.
     std::string last_error;
+    std::uint64_t member_id = 0;
+    std::string damaged_key;  // The last one that this member has returned.
   };
 
   Contents ContentsOf(const TxnResult& probe) const;
   void OnFailure(const Ticket& ticket, Failure& failure);
   // Returns false if the result must not be believed.
   bool OnResult(const Ticket& ticket, const TxnResult& result, BootTime now);
+  // Returns false if the result is damaged, and another member may have an intact one.
+  bool CheckValues(std::size_t endpoint, const TxnResult& result,
+                   std::optional<std::uint64_t> first_listed);
   bool MostHave(Fault fault) const;
   std::uint64_t ChooseCluster(BootTime now) const;
   void Reconsider(BootTime now);
@@ -99,12 +114,17 @@ class EndpointSet {
                      const std::vector<Duration>& latencies);
 
   Options options_;
+  Layout layout_;
   std::vector<State> states_;
   std::size_t current_;
   std::size_t nearest_ = 0;
   std::size_t detours_ = 0;
   std::uint64_t leader_term_ = 0;
   std::uint64_t calls_ = 0;
+  // The first entries that this health check and the next one read.
+  std::uint64_t scan_from_ = 1;
+  std::uint64_t next_scan_from_ = 1;
+  std::set<std::string> damaged_everywhere_;  // These keys were committed as they are.
 
   std::uint64_t cluster_id_ = 0;  // That of our etcd, or 0 before the first decision.
   BootTime cluster_seen_at_;      // Its last response, or else the start.

@@ -58,6 +58,23 @@ bool IsPassedOn(EndpointSet& set, const Answer& response) {
   return failure == nullptr || failure->certainty != Certainty::kUnknown;
 }
 
+TEST(EndpointSet, ADamagedValueIsPassedOnOnlyIfEveryMemberHasIt) {
+  EndpointSet set = Compared("AAA");
+  const auto damaged_members = [&set] {
+    std::vector<EndpointHealth> health(3);
+    set.EndHealthCheck(health, std::vector<Duration>(3));
+    return std::ranges::count(health, std::string("/t/cluster"), &EndpointHealth::damaged_key);
+  };
+  Answer damaged = ResponseOf('A');
+  std::get<TxnResult>(damaged).gets[0][0].value[3] ^= 1;
+  EXPECT_FALSE(IsPassedOn(set, damaged));
+  EXPECT_TRUE(IsPassedOn(set, ResponseOf('A')));
+  EXPECT_EQ(damaged_members(), 1);
+  EXPECT_FALSE(IsPassedOn(set, damaged));
+  EXPECT_TRUE(IsPassedOn(set, damaged));
+  EXPECT_EQ(damaged_members(), 0) << "no disk is at fault";
+}
+
 TEST(EndpointSet, ANewNodeCreatesALogOnlyWhereMostEndpointsAgree) {
   EXPECT_EQ(ChoicesAmong("aaa"), "aa");
   EXPECT_EQ(ChoicesAmong("baa"), "aa");

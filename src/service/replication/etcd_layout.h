@@ -6,7 +6,7 @@
 //   PREFIX/trim        where the log begins
 //   PREFIX/floor       no token above it was ever granted
 //   PREFIX/log/INDEX   one entry, INDEX in 16 hexadecimal digits
-//   PREFIX/node/NAME   what a node says of itself; unguarded, never trusted for safety
+//   PREFIX/node/NAME   what a node says of itself; unguarded; trims rely on its snapshot
 //
 // No key has an etcd lease: ticks in the log show that the leader lives, the epoch fences it.
 #pragma once

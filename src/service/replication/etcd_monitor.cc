@@ -41,6 +41,43 @@ void EtcdMonitor::EndCheck(std::vector<etcd::EndpointHealth>&& endpoints, bool c
   endpoints_ = std::move(endpoints);
   is_compaction_read_due_ = can_read;
   JudgeSpace(now);
+  std::erase_if(damaged_, [this](const etcd::DamagedMember& member) { return IsReplaced(member); });
+  for (const etcd::EndpointHealth& endpoint : endpoints_) {
+    if (!endpoint.damaged_key.empty()) {
+      NoteDamage({endpoint.member_id, endpoint.endpoint, endpoint.damaged_key});
+    }
+  }
+}
+
+// Without a member's ID, which etcd may deny, nobody could tell when it has been replaced.
+void EtcdMonitor::AdoptDamage(const std::vector<etcd::DamagedMember>& reported) {
+  for (const etcd::DamagedMember& member : reported) {
+    if (member.id != 0 && !IsReplaced(member)) {
+      NoteDamage(member);
+    }
+  }
+}
+
+void EtcdMonitor::NoteDamage(const etcd::DamagedMember& member) {
+  if (std::ranges::count(damaged_, member.endpoint, &etcd::DamagedMember::endpoint) == 0) {
+    log::Error("an etcd member has damaged data, and must be replaced endpoint={}",
+               member.endpoint);
+    damaged_.push_back(member);
+  }
+}
+
+// A member that is silent may still be the same one.
+bool EtcdMonitor::IsReplaced(const etcd::DamagedMember& member) const {
+  return !endpoints_.empty() &&
+         std::ranges::none_of(endpoints_, [&](const etcd::EndpointHealth& endpoint) {
+           return endpoint.member_id == 0 ? endpoint.endpoint == member.endpoint
+                                          : endpoint.member_id == member.id;
+         });
+}
+
+std::size_t EtcdMonitor::CountRespondingMembers() const {
+  return static_cast<std::size_t>(std::ranges::count_if(
+      endpoints_, [](const etcd::EndpointHealth& each) { return each.answers && !each.skipped; }));
 }
 
 // The fullest member is the first that stops all writes. Free pages within its file are used again,

@@ -1,5 +1,5 @@
-// What a node knows about the health of etcd's members: whether they respond, have space and are
-// compacted. It says when to ask them and takes the responses, but does no I/O.
+// What a node knows about the health of etcd's members: whether they respond, have space, are
+// compacted and are damaged. It says when to ask them and takes the responses, but does no I/O.
 #pragma once
 
 #include <cstdint>
@@ -36,6 +36,12 @@ class EtcdMonitor {
   // Takes the time that etcd needed for an append.
   void OnCommit(Duration took, BootTime now) { compaction_.OnCommit(took, now); }
 
+  // Takes the damaged members that a node record names. The nodes keep telling each other, so the
+  // knowledge survives their restarts, until the member is replaced.
+  void AdoptDamage(const std::vector<journal::etcd::DamagedMember>& reported);
+  const std::vector<journal::etcd::DamagedMember>& damaged_members() const { return damaged_; }
+
+  std::size_t CountRespondingMembers() const;
   const std::vector<journal::etcd::EndpointHealth>& endpoints() const { return endpoints_; }
   // Whether a member is so close to its quota that nothing new may be granted.
   bool is_full() const { return is_full_; }
@@ -44,12 +50,15 @@ class EtcdMonitor {
 
  private:
   void JudgeSpace(BootTime now);
+  void NoteDamage(const journal::etcd::DamagedMember& member);
+  bool IsReplaced(const journal::etcd::DamagedMember& member) const;
 
   const std::uint64_t configured_quota_bytes_;
   const Duration interval_;
   std::uint64_t quota_bytes_;
   CompactionMonitor compaction_;
   std::vector<journal::etcd::EndpointHealth> endpoints_;
+  std::vector<journal::etcd::DamagedMember> damaged_;
   BootTime check_at_{};
   bool is_checking_ = false;
   bool is_full_ = false;

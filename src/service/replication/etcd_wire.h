@@ -2,8 +2,8 @@
 // speaks in these, the gRPC shell (src/service/replication/etcd) and the fake of the tests carry
 // them out.
 //
-// Everything but the watch is one transaction: guards, and what to do if they hold or not. Only
-// equality is compared. Facts of etcd's API: rpc.proto of etcd 3.4.
+// Everything but the watch is one transaction: guards, and what to do if they hold or not.
+// Facts of etcd's API: rpc.proto of etcd 3.4.
 #pragma once
 
 #include <algorithm>
@@ -34,9 +34,13 @@ struct KeyValue {
   Revision mod_revision = 0;
 };
 
-// True if the key has exactly this revision; 0: the key does not exist.
 struct Guard {
-  enum class Of : std::uint8_t { kCreated, kModified };
+  enum class Of : std::uint8_t {
+    kCreated,           // The key was created at exactly this revision. With 0, it does not exist.
+    kModified,          // The same for its last change.
+    kCreatedAfter,      // With 0, the key exists.
+    kAllCreatedBefore,  // This is about all keys that have `key` as their prefix.
+  };
   std::string key;
   Of of = Of::kModified;
   Revision revision = 0;

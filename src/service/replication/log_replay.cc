@@ -14,12 +14,14 @@ namespace etcd = journal::etcd;
 Result<std::vector<etcd::KeyValue>> ListSlots(const EtcdCall& call, const etcd::Layout& layout,
                                               std::uint64_t from) {
   etcd::Txn txn;
-  txn.then = {etcd::Get{layout.Slot(from), etcd::PrefixEnd(layout.Slots()), kSlotsPerList}};
+  // With the trim record, the client can tell that a member has lost an entry.
+  txn.then = {etcd::Get{layout.Trim(), {}},
+              etcd::Get{layout.Slot(from), etcd::PrefixEnd(layout.Slots()), kSlotsPerList}};
   etcd::Answer answer = call(txn);
   if (const auto* failure = std::get_if<etcd::Failure>(&answer); failure != nullptr) {
     return failure->error;
   }
-  return std::move(std::get<etcd::TxnResult>(answer).gets[0]);
+  return std::move(std::get<etcd::TxnResult>(answer).gets[1]);
 }
 
 Result<LogReplay> ReplayLog(const EtcdCall& call, const etcd::Layout& layout,

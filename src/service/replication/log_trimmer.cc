@@ -4,6 +4,7 @@
 
 #include "common/base/check.h"
 #include "common/base/log.h"
+#include "common/base/planted.h"
 #include "common/base/status_macros.h"
 
 namespace holdfast::engine {
@@ -46,11 +47,14 @@ void LogTrimmer::BeginLeading(const etcd::Guard& epoch) {
   leading_ = Leadership{epoch};
 }
 
-LogTrimmer::Request LogTrimmer::Plan(const std::vector<PeerState>& nodes,
-                                     std::uint64_t last_index) {
+LogTrimmer::Request LogTrimmer::Plan(const Survey& survey, std::uint64_t last_index, BootTime now) {
   HF_CHECK(leading_.has_value(), "only a leader trims");
-  std::optional<TrimPlan> plan =
-      PlanTrim(nodes, first_index_, last_index, log_bytes_ > options_.log_bytes_max);
+  const bool is_too_large = log_bytes_ > options_.log_bytes_max;
+  std::optional<BootTime>& since = leading_->too_large_since;
+  since = is_too_large ? std::optional(since.value_or(now)) : std::nullopt;
+  std::optional<TrimPlan> plan = PlanTrim(
+      survey.nodes, {first_index_, last_index, survey.machines, is_too_large || survey.is_etcd_full,
+                     is_too_large && now - *since >= kOverdueAfter});
   if (!plan.has_value()) {
     return std::nullopt;
   }
@@ -62,6 +66,7 @@ LogTrimmer::Request LogTrimmer::Plan(const std::vector<PeerState>& nodes,
     txn.then.emplace_back(etcd::Get{layout_.Slot(holder.index + 1), {}});
   }
   leading_->plan = std::move(*plan);
+  leading_->planned_at = survey.revision;
   leading_->step = Step::kVerify;
   return txn;
 }
@@ -82,6 +87,7 @@ Result<LogTrimmer::Request> LogTrimmer::OnResult(const etcd::TxnResult& result,
     case Step::kWriteRecord:
       MoveFirstIndex(leading_->plan.first_index, last_index);
       record_revision_ = result.revision;
+      leading_->too_large_since.reset();
       return FindOldest();
     case Step::kFindOldest:
       return OnOldestFound(etcd::FirstOf(result, 0), now);
@@ -114,6 +120,14 @@ LogTrimmer::Request LogTrimmer::OnVerified(const etcd::TxnResult& result) {
   // A send whose outcome was unknown must not lower the record later.
   etcd::Txn txn;
   txn.guards = {leading_->epoch, {layout_.Trim(), etcd::Guard::Of::kModified, record_revision_}};
+  // The holders may no longer be a majority once a node has joined, or one of them has left.
+  if (!Planted(Bug::kTrimIgnoresNewNode)) {
+    txn.guards.push_back(
+        {layout_.Nodes(), etcd::Guard::Of::kAllCreatedBefore, leading_->planned_at + 1});
+  }
+  for (const TrimPlan::Holder& holder : plan.holders) {
+    txn.guards.push_back({layout_.Node(holder.node), etcd::Guard::Of::kCreatedAfter, 0});
+  }
   txn.then = {etcd::Put{layout_.Trim(), etcd::EncodeRecord(etcd::TrimRecord{plan.first_index})}};
   txn.otherwise = {etcd::Get{layout_.Trim(), {}}};
   leading_->step = Step::kWriteRecord;

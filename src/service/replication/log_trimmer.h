@@ -23,6 +23,15 @@ class LogTrimmer {
     std::uint64_t log_bytes_max = 0;  // A larger log is too large, in the terms of trim_plan.h.
     Duration call_timeout{};
   };
+  // What the leader knows about the cluster after it has read the node records.
+  struct Survey {
+    std::vector<PeerState> nodes;
+    journal::etcd::Revision revision = 0;  // That of the read.
+    std::size_t machines = 0;              // See TrimLimits.
+    bool is_etcd_full = false;             // The log then counts as too large, but not as overdue.
+  };
+  // A node gets this long to store a snapshot once the log is too large.
+  static constexpr Duration kOverdueAfter = Seconds(30);
   using Request = std::optional<journal::etcd::Txn>;
 
   LogTrimmer(journal::etcd::Layout layout, const Options& options)
@@ -40,7 +49,7 @@ class LogTrimmer {
   void EndLeading() { leading_.reset(); }
 
   // Begins a trim if the snapshots of the nodes allow one. Only a leader may call this.
-  Request Plan(const std::vector<PeerState>& nodes, std::uint64_t last_index);
+  Request Plan(const Survey& survey, std::uint64_t last_index, BootTime now);
   // Returns the transaction that must follow at once, if any.
   Result<Request> OnResult(const journal::etcd::TxnResult& result, std::uint64_t last_index,
                            BootTime now);
@@ -62,6 +71,8 @@ class LogTrimmer {
     journal::etcd::Guard epoch;
     Step step = Step::kNone;  // That of the last transaction that was handed out.
     TrimPlan plan = {};
+    journal::etcd::Revision planned_at = 0;
+    std::optional<BootTime> too_large_since = {};  // Each trim resets it.
     std::optional<Deletion> deletion = {};
   };
 

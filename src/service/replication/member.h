@@ -49,6 +49,7 @@ struct MemberOptions {
   std::string client_address;  // HOST:PORT where clients reach it
   std::string zone;            // nodes of one zone fail together; may be empty
   std::string prefix = "/holdfast";
+  bool has_own_etcd = false;      // Each machine runs a node and a member of etcd.
   std::uint64_t incarnation = 0;  // of this process: tells its beats from those of an earlier one
   EngineOptions engine;
   DetectorOptions detector;
@@ -78,8 +79,7 @@ struct MemberOptions {
   // What etcd stores for an entry besides its payload. It counts towards the next two limits.
   std::uint64_t entry_overhead_bytes = 0;
   std::uint64_t snapshot_bytes = std::uint64_t{64} << 20U;  // of log between two snapshots
-  std::uint64_t log_bytes_max = std::uint64_t{512}
-                                << 20U;  // then trimming does not wait for slow standbys
+  std::uint64_t log_bytes_max = std::uint64_t{512} << 20U;  // See TrimLimits.
 };
 
 class MemberHost {
@@ -101,6 +101,8 @@ class MemberHost {
   // OnSnapshotSaved.
   virtual void SaveSnapshot(const journal::SnapshotHeader& header,
                             const core::Machine& machine) = 0;
+  // Stores a peer's snapshot without loading it, and then calls OnSnapshotSaved.
+  virtual void CopySnapshot(const SnapshotSource& source) = 0;
   // Asks every endpoint how it is, and calls OnStoreHealth.
   virtual void CheckStore() = 0;
   // Gets a snapshot of at least `index` from one of the addresses, and calls OnSnapshotInstalled or
@@ -146,7 +148,8 @@ class Member {
 
   void OnAnswer(CallId id, const etcd::Answer& answer);
   void OnNews(EtcdWatchId id, const etcd::WatchNews& news);
-  void OnSnapshotSaved(const journal::SnapshotHeader& header, bool saved);
+  void OnSnapshotSaved(const Result<journal::SnapshotHeader>& saved);
+  void OnSnapshotDamaged(std::uint64_t index);
   void OnSnapshotInstalled(const journal::SnapshotHeader& header,
                            std::unique_ptr<core::Machine> machine);
   void OnSnapshotFailed();

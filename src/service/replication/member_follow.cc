@@ -163,7 +163,7 @@ void Member::NeedSnapshot() {
   joining_ = {.fetches_snapshot = true};
   std::vector<std::string> addresses;
   for (const auto& [name, peer] : peers_) {
-    if (name != options_.name && peer.record.snapshot_index + 1 >= trimmer_.first_index()) {
+    if (name != options_.name && peer.record.IsWholeCopy(trimmer_.first_index())) {
       addresses.push_back(peer.record.address);
     }
   }
@@ -185,6 +185,7 @@ void Member::OnSnapshotInstalled(const journal::SnapshotHeader& header,
       etcd::Follower(layout_, {{header.index, header.epoch, header.entry_hash}, header.time});
   last_checked_ = false;
   snapshots_.OnInstalled(header);
+  beats_.next_at = BootTime{};  // Until the next beat, this node counts as behind.
   CheckFeatureLevel();
 }
 
@@ -379,8 +380,10 @@ void Member::OnChanges(const etcd::WatchChanges& changes) {
     if (change.deleted || role_ != Role::kStandby) {
       continue;
     }
-    if (key == layout_.Cluster()) {
-      ListAgain();  // somebody may have stopped the log
+    // Somebody may have stopped the log, or the member of this watch may be damaged.
+    const bool is_record = key == layout_.Epoch() || key == layout_.Trim();
+    if (key == layout_.Cluster() || (is_record && !etcd::Unseal(change.pair).ok())) {
+      ListAgain();
       return;
     }
     if (key == layout_.Epoch()) {

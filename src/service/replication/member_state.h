@@ -159,6 +159,8 @@ struct LogStop {
 struct Beats {
   BootTime next_at{};
   std::uint64_t count = 0;
+  // Where the log began when the last one was sent. A later trim may rely on newer node records.
+  std::uint64_t first_index = 1;
 };
 
 // These count from the start of the process.

@@ -97,6 +97,7 @@ MemberStatus Member::Look() const {
   status.store = etcd_monitor_.endpoints();
   status.problem = WhyNotServing();
   status.store_quota_bytes = etcd_monitor_.quota_bytes();
+  status.damaged_members = etcd_monitor_.damaged_members();
   status.store_full = etcd_monitor_.is_full();
   status.compaction = etcd_monitor_.compaction();
   if (NeedsConfirmation()) {
@@ -108,6 +109,9 @@ MemberStatus Member::Look() const {
   status.leader_changes = known_.epoch.changes;
   for (const auto& [name, peer] : peers_) {
     status.peers.push_back(peer);
+    if (name == options_.name) {
+      status.peers.back().is_behind = !snapshots_.IsWholeCopy(trimmer_.first_index());
+    }
   }
   return status;
 }

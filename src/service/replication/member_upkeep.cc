@@ -9,6 +9,7 @@
 
 #include "common/base/check.h"
 #include "common/base/log.h"
+#include "common/base/planted.h"
 #include "service/replication/member.h"
 
 namespace holdfast::engine {
@@ -34,6 +35,8 @@ etcd::NodeRecord Member::MyRecord() const {
   record.client_address = options_.client_address;
   record.state_index = machine().index();
   record.state_trace = machine().trace();
+  record.damaged_members = etcd_monitor_.damaged_members();
+  record.damaged_snapshots = snapshots_.DamagedSnapshots(now_);
   return record;
 }
 
@@ -63,6 +66,7 @@ void Member::Upkeep() {
 void Member::Beat() {
   beats_.next_at = now_ + options_.beat;
   ++beats_.count;
+  beats_.first_index = trimmer_.first_index();
   etcd::Txn txn;
   txn.then = {etcd::Get{layout_.Node(options_.name), {}},
               etcd::Put{layout_.Node(options_.name), etcd::EncodeRecord(MyRecord())},
@@ -107,8 +111,8 @@ void Member::OnChore(const etcd::Answer& answer) {
   }
 }
 
-// A node that is met for the first time lives until this node has seen it silent. Its record is
-// never needed for safety: one that does not decode is left out.
+// A node that is met for the first time lives until this node has seen it silent. A record that
+// does not decode is left out.
 void Member::NotePeer(const etcd::KeyValue& pair) {
   Result<etcd::NodeRecord> record = etcd::DecodeRecord<etcd::NodeRecord>(pair);
   if (!record.ok()) {
@@ -124,6 +128,8 @@ void Member::NotePeer(const etcd::KeyValue& pair) {
     peer.alive = true;
   }
   peer.record = std::move(*record);
+  peer.is_behind = !peer.record.IsWholeCopy(beats_.first_index);
+  etcd_monitor_.AdoptDamage(peer.record.damaged_members);
 }
 
 void Member::RemoveNode(const std::string& name) {
@@ -197,15 +203,21 @@ void Member::OnBeat(const etcd::TxnResult& result) {
   if (role_ == Role::kFailed) {
     return;
   }
-  std::vector<PeerState> nodes;
+  LogTrimmer::Survey survey{{}, result.revision, 0, etcd_monitor_.is_full()};
+  if (options_.has_own_etcd) {
+    survey.machines = std::max(known.size(), etcd_monitor_.CountRespondingMembers());
+  }
   for (auto& [name, peer] : peers_) {
     peer.alive = now_ - peer.seen_at < options_.alive_for;
-    nodes.push_back(peer);
+    // A snapshot of another state must neither be copied nor count as a copy.
+    const bool is_ignored = traces_.Differs({peer.record.state_index, peer.record.state_trace}) ||
+                            (name == options_.name && Planted(Bug::kLeaderKeepsNoCopy));
+    survey.nodes.emplace_back(peer).alive = peer.alive && !is_ignored;
   }
-  snapshots_.OnRecords(nodes, role_ == Role::kLeading, follower_.last().index);
   if (role_ == Role::kLeading) {
-    SendChore(Chore::kTrim, trimmer_.Plan(nodes, follower_.last().index));
+    SendChore(Chore::kTrim, trimmer_.Plan(survey, follower_.last().index, now_));
   }
+  snapshots_.OnRecords(std::move(survey.nodes));
 }
 
 // The entries of an idle cluster have hardly any payload, but fill etcd all the same.
@@ -221,16 +233,26 @@ void Member::ConsiderSnapshot() {
   if ((role_ != Role::kLeading && role_ != Role::kStandby) || !is_between_batches) {
     return;
   }
-  if (snapshots_.BeginIfDue(role_ == Role::kLeading, machine().feature_level(), peers_)) {
+  const std::optional<SnapshotSchedule::Job> job = snapshots_.BeginIfDue(
+      {role_ == Role::kLeading, machine().feature_level(), trimmer_.first_index(), last.index},
+      now_);
+  if (job.has_value() && job->source.has_value()) {
+    host_.CopySnapshot(*job->source);
+  } else if (job.has_value()) {
     host_.SaveSnapshot({last.index, last.epoch, last.hash, machine().now()}, machine());
   }
 }
 
-void Member::OnSnapshotSaved(const journal::SnapshotHeader& header, bool saved) {
-  snapshots_.OnSaved(header, saved);
-  if (saved) {
+void Member::OnSnapshotSaved(const Result<journal::SnapshotHeader>& saved) {
+  snapshots_.End(saved.ok() ? &*saved : nullptr, clock_.Now());
+  if (saved.ok()) {
     beats_.next_at = BootTime{};  // The next trim waits for this news.
   }
+}
+
+void Member::OnSnapshotDamaged(std::uint64_t index) {
+  snapshots_.OnDamaged(index, clock_.Now());
+  beats_.next_at = BootTime{};  // The next trim must not count on it.
 }
 
 void Member::ConsiderHealthCheck() {

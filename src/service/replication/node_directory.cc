@@ -1,8 +1,10 @@
 #include "service/replication/node_directory.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/base/status_macros.h"
 #include "service/journal/layout.h"
 
 namespace holdfast::engine {
@@ -39,6 +41,8 @@ Result<std::unique_ptr<NodeDirectory>> NodeDirectory::Open(storage::FileSystem& 
       return removed.error();
     }
   }
+  // The last process may have died before it synced the name of a snapshot that this one announces.
+  HF_RETURN_IF_ERROR(files.SyncDirectory(directory));
   const std::string path = journal::PathIn(directory, journal::kLogIdName);
   if (files.Exists(path)) {
     const Result<std::unique_ptr<storage::File>> file = files.Open(path, true);
@@ -91,9 +95,10 @@ Result<NodeDirectory::State> NodeDirectory::Load() {
     // means a bug, which an older state would only hide.
     if (state.ok() || (state.error().code != ErrorCode::kNotFound &&
                        (state.error().code != ErrorCode::kCorrupt || store_.Load(*index).ok()))) {
+      newest_ = *index;
       return state;
     }
-    store_.ForgetChecks();
+    NoteDamage(*index);
     log::Warning("a snapshot cannot be loaded error=\"{}\"", state.error().message);
   }
   return LoadState(store_, 0);
@@ -102,9 +107,54 @@ Result<NodeDirectory::State> NodeDirectory::Load() {
 Result<journal::SnapshotHeader> NodeDirectory::Save(const journal::SnapshotHeader& header,
                                                     const core::StateImage& state,
                                                     const SnapshotOptions& options) {
-  Result<journal::SnapshotHeader> written = WriteSnapshot(store_, header, state, options);
-  const Status retained = written.ok() ? store_.Retain(kSnapshotsKept) : Status();
-  return retained.ok() ? written : retained.error();
+  HF_ASSIGN_OR_RETURN(const journal::SnapshotHeader written,
+                      WriteSnapshot(store_, header, state, options));
+  return Adopt(written);
+}
+
+// An interrupted copy keeps its extents, so that the next one has less to fetch.
+Result<journal::SnapshotHeader> NodeDirectory::Copy(const SnapshotSource& source,
+                                                    const SnapshotCall& call,
+                                                    const std::function<void()>& pace) {
+  HF_ASSIGN_OR_RETURN(std::set<Id128> known,
+                      trusts_extents_ ? store_.extents().List() : std::set<Id128>());
+  Result<journal::SnapshotHeader> copied =
+      CopySnapshot(store_, source, std::move(known), call, pace);
+  if (copied.ok()) {
+    return Adopt(*copied);
+  }
+  if (copied.error().code == ErrorCode::kCorrupt) {
+    NoteDamage(newest_ != 0 ? newest_ : source.index);
+  } else if (copied.error().code == ErrorCode::kDiskFull) {
+    HF_RETURN_IF_ERROR(store_.RemoveUnusedExtents());
+  }
+  return copied;
+}
+
+// A peer's snapshot can be older than damaged ones here, which must not displace it.
+Result<journal::SnapshotHeader> NodeDirectory::Adopt(const journal::SnapshotHeader& written) {
+  HF_ASSIGN_OR_RETURN(const std::vector<std::uint64_t> indexes, store_.List());
+  const auto not_older = indexes.end() - std::ranges::lower_bound(indexes, written.index);
+  HF_RETURN_IF_ERROR(store_.Retain(std::max(kSnapshotsKept, static_cast<std::size_t>(not_older))));
+  newest_ = written.index;
+  trusts_extents_ = true;
+  return written;
+}
+
+std::optional<std::uint64_t> NodeDirectory::Scrub(BootTime now) {
+  if (const Status read = scrubber_.Step(newest_, now); !read.ok()) {
+    log::Error("a snapshot is damaged and will be replaced; check the disk error=\"{}\"",
+               read.error().message);
+    NoteDamage(newest_);
+  }
+  return std::exchange(unreported_damage_, std::nullopt);
+}
+
+void NodeDirectory::NoteDamage(std::uint64_t index) {
+  store_.ForgetChecks();
+  trusts_extents_ = false;
+  unreported_damage_ =
+      index == newest_ ? std::exchange(newest_, 0) : unreported_damage_.value_or(index);
 }
 
 }  // namespace holdfast::engine

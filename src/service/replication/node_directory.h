@@ -2,7 +2,9 @@
 // the log that they are of. The log itself is in etcd.
 #pragma once
 
+#include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "common/base/id.h"
@@ -11,10 +13,13 @@
 #include "service/core/machine.h"
 #include "service/engine/recovery.h"
 #include "service/engine/snapshots.h"
+#include "service/journal/snapshot_scrubber.h"
 #include "service/journal/snapshot_store.h"
+#include "service/replication/snapshot_transfer.h"
 
 namespace holdfast::engine {
 
+// One thread may use the log's ID while another one uses the snapshots.
 class NodeDirectory {
  public:
   // Creates and locks it. kBusy if another server has it, kInvalidArgument if it holds the journal
@@ -33,14 +38,26 @@ class NodeDirectory {
   Result<journal::SnapshotHeader> Save(const journal::SnapshotHeader& header,
                                        const core::StateImage& state,
                                        const SnapshotOptions& options = {});
+  // The same for a peer's snapshot. The arguments are those of CopySnapshot.
+  Result<journal::SnapshotHeader> Copy(const SnapshotSource& source, const SnapshotCall& call,
+                                       const std::function<void()>& pace);
+  // Call this about once a second. It checks a part of the snapshot that was last loaded or
+  // written, and returns the index of one that this or another method has found damaged.
+  std::optional<std::uint64_t> Scrub(BootTime now);
   void ForgetChecks() { store_.ForgetChecks(); }
 
  private:
   NodeDirectory(storage::FileSystem& files, std::string directory);
+  Result<journal::SnapshotHeader> Adopt(const journal::SnapshotHeader& written);
+  void NoteDamage(std::uint64_t index);
 
   storage::FileSystem& files_;
   const std::string directory_;
   journal::SnapshotStore store_{files_, directory_};
+  journal::SnapshotScrubber scrubber_{files_, directory_};
+  std::uint64_t newest_ = 0;  // It is 0 once that snapshot has been found damaged.
+  std::optional<std::uint64_t> unreported_damage_;
+  bool trusts_extents_ = true;  // Otherwise, the next copy fetches all of them.
   std::unique_ptr<storage::DirectoryLock> lock_;
   Id128 log_id_{};
 };

@@ -10,8 +10,8 @@
 
 #include "common/base/time.h"
 #include "holdfast/result.h"
-#include "service/journal/snapshot_store.h"
 #include "service/replication/etcd_wire.h"
+#include "service/replication/snapshot_transfer.h"
 
 namespace holdfast::engine {
 
@@ -43,10 +43,9 @@ class LeaderPort {
 // Close also ends a FetchSnapshot that is running.
 class PeerPort : public LeaderPort {
  public:
-  // Blocks. A snapshot of that node; kNotFound if it has none of at least `index`. What has come of
-  // one that broke off is kept for the next call.
-  virtual Result<journal::Snapshot> FetchSnapshot(const std::string& address,
-                                                  std::uint64_t index) = 0;
+  // Blocks, as a SnapshotCall to that node. An error is the sink's, or else kUnavailable.
+  virtual Status FetchSnapshot(const std::string& address, const SnapshotRequest& request,
+                               const ChunkSink& sink) = 0;
 };
 
 // Where ports report. Thread-safe.

@@ -6,20 +6,13 @@
 
 #include <pthread.h>
 
-#include "common/base/check.h"
 #include "common/base/log.h"
-#include "service/replication/log_replay.h"
 
 namespace holdfast::engine {
 namespace {
 
 constexpr Duration kPublishInterval = Millis(100);
-constexpr Duration kTellFetchAgain = Seconds(60);
-constexpr Duration kListTimeout = Seconds(2);  // of a part of the log
 constexpr Duration kHealthTimeout = Millis(500);
-// After each megabyte of a snapshot: at most 50 MB a second.
-constexpr Duration kSavePauseMin = Millis(20);
-constexpr Duration kSavePauseMax = Millis(500);
 // Of the watch, not taken yet. Beyond it the node is slower than the log: it lists, at its own
 // pace.
 constexpr std::size_t kNewsBytesMax = std::size_t{64} << 20U;
@@ -28,7 +21,6 @@ constexpr std::size_t kNewsBytesMax = std::size_t{64} << 20U;
 constexpr int kTurnsMax = 8;
 constexpr Duration kMemorySyncedEvery = Seconds(1);
 constexpr Duration kLogIdRetryInterval = Seconds(5);
-constexpr Duration kStopLooks = Millis(50);
 
 }  // namespace
 
@@ -77,10 +69,8 @@ Result<std::unique_ptr<ReplicatedRunner>> ReplicatedRunner::Start(storage::FileS
     }
     runner->interceptor_ = std::move(*interceptor);
   }
-  runner->chores_thread_ = std::thread([&self = *runner] {
-    pthread_setname_np(pthread_self(), "chores");
-    self.Chores();
-  });
+  runner->snapshot_worker_.emplace(runner->snapshots_, clock, *runner->directory_, runner->ports_,
+                                   options.member.prefix);
   runner->ticker_ = std::thread([&self = *runner] {
     pthread_setname_np(pthread_self(), "ticker");
     self.Tick();
@@ -204,6 +194,7 @@ void ReplicatedRunner::Turn() {
   if (save_log_id_at_.has_value() && clock_.Now() >= *save_log_id_at_) {
     SaveLogId();
   }
+  Scrub();
   Publish();
 }
 
@@ -319,7 +310,7 @@ void ReplicatedRunner::OnRole(Role role) {
 // example on a full disk, is retried.
 void ReplicatedRunner::SaveLogId() {
   save_log_id_at_.reset();
-  Chore([this, id = member_->log_id()] {
+  chores_.Post([this, id = member_->log_id()] {
     if (const Status set = directory_->SetLogId(id); !set.ok()) {
       log::Error("cannot save the id of the log, will retry error=\"{}\"", set.error().message);
       Post([this] { save_log_id_at_ = clock_.Now() + kLogIdRetryInterval; });
@@ -343,7 +334,7 @@ void ReplicatedRunner::Remember(const LogMemory& memory) {
   memory_fails_ = !written.ok();
   if (clock_.Now() - memory_synced_at_ >= kMemorySyncedEvery && memory_->BeginSync()) {
     memory_synced_at_ = clock_.Now();
-    Chore([this] {
+    chores_.Post([this] {
       (void)memory_->Sync();  // it is written anew all the time
       Post([this] {
         if (unwritten_memory_.has_value()) {
@@ -360,13 +351,13 @@ void ReplicatedRunner::Remember(const LogMemory& memory) {
 void ReplicatedRunner::SaveSnapshot(const journal::SnapshotHeader& header,
                                     const core::Machine& machine) {
   const bool leads = member_->role() == Role::kLeading;
-  // A leader takes snapshots only if too few others do, so it may have no peer to get one from.
+  // A leader takes snapshots only if it cannot copy one, so no peer may be able to repair it.
   const int copies = leads ? journal::ExtentStore::kCopiesMax : 1;
   if (leads && rebuilds_) {
-    Chore([this, header, copies, trace = machine.trace()] {
-      const Saved saved = SaveFromLog(header, trace, copies);
+    snapshots_.Post([this, header, copies, trace = machine.trace()] {
+      const SnapshotWorker::Saved saved = snapshot_worker_->SaveFromLog(header, trace, copies);
       Post([this, ok = saved.ok()] { rebuilds_ = ok; });
-      OnSaved(header, saved);
+      OnSaved("written", saved);
     });
     return;
   }
@@ -375,61 +366,47 @@ void ReplicatedRunner::SaveSnapshot(const journal::SnapshotHeader& header,
   log::Info("state serialised index={} held_up_ms={}", header.index,
             ToMillis(clock_.Now() - begun));
   rebuilds_ = true;
-  Chore([this, header, copies, state = std::move(state)] {
-    OnSaved(header, SaveSlowly(header, state, copies));
+  snapshots_.Post([this, header, copies, state = std::move(state)] {
+    OnSaved("written", snapshot_worker_->Save(header, state, copies));
   });
 }
 
-ReplicatedRunner::Saved ReplicatedRunner::SaveFromLog(const journal::SnapshotHeader& header,
-                                                      std::uint64_t trace, int extent_copies) {
-  Result<NodeDirectory::State> state = directory_->Load();
-  if (!state.ok()) {
-    return state.error();
-  }
-  const journal::SnapshotHeader& start = state->header;
-  const Result<LogReplay> replay =
-      ReplayLog([this](const etcd::Txn& txn) { return ListForChore(txn); },
-                etcd::Layout(options_.member.prefix), *state->machine,
-                {{start.index, start.epoch, start.entry_hash}, start.time}, header.index);
-  if (!replay.ok()) {
-    return replay.error();
-  }
-  if (replay->end.last.index != header.index) {
-    return Error{
-        ErrorCode::kNotFound, "the log no longer reaches back to the previous snapshot", {}, {}};
-  }
-  HF_CHECK(state->machine->trace() == trace,
-           "the log gives another state than the leader has (I10)");
-  const core::StateImage image = state->machine->Capture();
-  state->machine.reset();
-  return SaveSlowly(header, image, extent_copies);
+void ReplicatedRunner::CopySnapshot(const SnapshotSource& source) {
+  snapshots_.Post([this, source] { OnSaved("copied", snapshot_worker_->Copy(source)); });
 }
 
-etcd::Answer ReplicatedRunner::ListForChore(const etcd::Txn& txn) {
-  if (ChoresStop()) {
-    return etcd::Failure{etcd::Certainty::kUnknown,
-                         Error{ErrorCode::kUnavailable, "this node is stopping", {}, {}}};
-  }
-  return ports_.etcd->Call(txn, kListTimeout);
-}
-
-void ReplicatedRunner::OnSaved(const journal::SnapshotHeader& header, const Saved& saved) {
+void ReplicatedRunner::OnSaved(const char* how, const SnapshotWorker::Saved& saved) {
   if (saved.ok()) {
-    log::Info("snapshot written index={}", header.index);
+    log::Info("snapshot {} index={}", how, saved->index);
     const std::lock_guard lock(stats_mutex_);
-    stats_.shadow.snapshot_index = header.index;
+    stats_.shadow.snapshot_index = saved->index;
     stats_.shadow.snapshot_at = clock_.Wall();
     ++stats_.shadow.snapshots;
+  } else if (saved.error().code == ErrorCode::kUnavailable) {
+    log::Warning("a snapshot was interrupted error=\"{}\"", saved.error().message);
   } else {
     log::Error("snapshot failed error=\"{}\"", saved.error().message);
   }
-  Post([this, header = saved.ok() ? *saved : header, ok = saved.ok()] {
-    member_->OnSnapshotSaved(header, ok);
+  Post([this, saved] { member_->OnSnapshotSaved(saved); });
+}
+
+void ReplicatedRunner::Scrub() {
+  if (clock_.Now() < scrub_at_) {
+    return;
+  }
+  scrub_at_ = BootTime::max();
+  snapshots_.Post([this] {
+    Post([this, damaged = directory_->Scrub(clock_.Now())] {
+      scrub_at_ = clock_.Now() + journal::SnapshotScrubber::kStepInterval;
+      if (damaged.has_value()) {
+        member_->OnSnapshotDamaged(*damaged);
+      }
+    });
   });
 }
 
 void ReplicatedRunner::CheckStore() {
-  Chore([this] {
+  chores_.Post([this] {
     auto store =
         std::make_shared<std::vector<etcd::EndpointHealth>>(ports_.etcd->Health(kHealthTimeout));
     Post([this, store] { member_->OnStoreHealth(std::move(*store)); });
@@ -438,105 +415,27 @@ void ReplicatedRunner::CheckStore() {
 
 void ReplicatedRunner::FetchSnapshot(std::uint64_t index,
                                      const std::vector<std::string>& addresses) {
-  Chore([this, index, addresses] { Fetch(index, addresses); });
-}
-
-// It is tried twice a second, of all peers, until a disk has room or a peer is there.
-void ReplicatedRunner::TellNowAndThen(const std::string& what, const std::string& address,
-                                      const Error& error) {
-  const BootTime now = clock_.Now();
-  BootTime& again_at = fetch_told_until_[what + address];
-  if (now >= again_at) {
-    again_at = now + kTellFetchAgain;
-    log::Warning("{} peer={} error=\"{}\"", what, address, error.message);
-  }
-}
-
-void ReplicatedRunner::Fetch(std::uint64_t index, const std::vector<std::string>& addresses) {
-  for (const std::string& address : addresses) {
-    if (ChoresStop()) {
+  snapshots_.Post([this, index, addresses] {
+    std::optional<NodeDirectory::State> fetched = snapshot_worker_->Fetch(index, addresses);
+    if (!fetched.has_value()) {
+      Post([this] { member_->OnSnapshotFailed(); });
       return;
     }
-    const Result<journal::Snapshot> snapshot = ports_.peers->FetchSnapshot(address, index);
-    if (!snapshot.ok()) {
-      TellNowAndThen("cannot fetch a snapshot", address, snapshot.error());
-      continue;
-    }
-    Result<std::unique_ptr<core::Machine>> machine = core::Machine::Load(snapshot->payload);
-    if (!machine.ok()) {
-      TellNowAndThen("cannot load a peer's snapshot", address, machine.error());
-      continue;
-    }
-    const Saved saved = SaveSlowly(snapshot->header, (*machine)->Image());
-    if (!saved.ok()) {
-      TellNowAndThen("cannot save a peer's snapshot", address, saved.error());
-      continue;
-    }
-    fetch_told_until_.clear();
-    log::Info("snapshot received peer={} index={} bytes={}", address, snapshot->header.index,
-              snapshot->payload.size());
-    auto state = std::make_shared<std::unique_ptr<core::Machine>>(std::move(*machine));
-    Post([this, header = *saved, state] {
-      watches_.Skip(header.index);
-      member_->OnSnapshotInstalled(header, std::move(*state));
+    Post([this, state = std::make_shared<NodeDirectory::State>(std::move(*fetched))] {
+      watches_.Skip(state->header.index);
+      member_->OnSnapshotInstalled(state->header, std::move(state->machine));
     });
-    return;
+  });
+}
+
+// This runs beside the snapshots thread. If that removes the snapshot meanwhile, the peer retries.
+Status ReplicatedRunner::SendSnapshot(const SnapshotRequest& request, const ChunkSink& sink) {
+  Status sent = engine::SendSnapshot({files_, options_.data_directory}, request, sink);
+  if (!sent.ok()) {
+    // The peer keeps retrying if an extent is damaged, so the next snapshot must repair it.
+    snapshots_.Post([this] { directory_->ForgetChecks(); });
   }
-  Post([this] { member_->OnSnapshotFailed(); });
-}
-
-// This runs beside the chores thread. If that removes the snapshot meanwhile, the peer retries.
-Result<SnapshotSender> ReplicatedRunner::SendSnapshot(const SnapshotRequest& request) {
-  // The peer keeps retrying if an extent is damaged, so the next snapshot must repair it.
-  Chore([this] { directory_->ForgetChecks(); });
-  return SnapshotSender::Open(journal::SnapshotStore(files_, options_.data_directory), request);
-}
-
-// A snapshot of hundreds of megabytes, written as fast as the disk takes it, would hold up every
-// append of an etcd member on the same disk for seconds. It gets a quarter of the disk's time.
-ReplicatedRunner::Saved ReplicatedRunner::SaveSlowly(const journal::SnapshotHeader& header,
-                                                     const core::StateImage& state,
-                                                     int extent_copies) {
-  BootTime begun = clock_.Now();
-  const auto pause = [this, &begun] {
-    const Duration time =
-        std::clamp<Duration>(3 * (clock_.Now() - begun), kSavePauseMin, kSavePauseMax);
-    std::unique_lock lock(chores_mutex_);
-    chores_changed_.wait_for(lock, time, [this] { return chores_stop_; });
-    begun = clock_.Now();
-    return true;
-  };
-  return directory_->Save(header, state,
-                          {.extent_copies = extent_copies, .should_continue = pause});
-}
-
-void ReplicatedRunner::Chore(std::function<void()> work) {
-  const std::lock_guard lock(chores_mutex_);
-  chores_.push_back(std::move(work));
-  chores_changed_.notify_one();
-}
-
-bool ReplicatedRunner::ChoresStop() {
-  const std::lock_guard lock(chores_mutex_);
-  return chores_stop_;
-}
-
-void ReplicatedRunner::Chores() {
-  while (true) {
-    std::function<void()> work;
-    {
-      std::unique_lock lock(chores_mutex_);
-      chores_changed_.wait(lock, [this] { return chores_stop_ || !chores_.empty(); });
-      if (chores_stop_) {
-        chores_done_ = true;
-        chores_changed_.notify_all();
-        return;
-      }
-      work = std::move(chores_.front());
-      chores_.pop_front();
-    }
-    work();
-  }
+  return sent;
 }
 
 // The engine's numbers after each turn, those of the member, which cost more, now and then.
@@ -615,18 +514,8 @@ void ReplicatedRunner::Stop() {
     inbox_changed_.wait(lock, [this] { return !driving_; });
   }
   ticker_.join();
-  {
-    std::unique_lock lock(chores_mutex_);
-    chores_stop_ = true;
-    chores_changed_.notify_all();
-    while (!chores_done_) {  // a snapshot that is on its way, or about to be, is given up
-      lock.unlock();
-      ports_.peers->Close();
-      lock.lock();
-      chores_changed_.wait_for(lock, kStopLooks, [this] { return chores_done_; });
-    }
-  }
-  chores_thread_.join();
+  snapshots_.Stop([this] { ports_.peers->Close(); });  // This gives up a transfer.
+  chores_.Stop();
   interceptor_.reset();
   ports_ = {};
 }

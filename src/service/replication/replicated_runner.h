@@ -4,13 +4,12 @@
 // The member is driven by one thread at a time: by whichever brings something when nobody drives, a
 // front its requests or the etcd client an answer, so that neither wakes another thread for it.
 // Nobody waits for etcd: an append is sent, and its answer drives on. A ticker thread drives when
-// time is up, and a chores thread does what takes long: writing, fetching and loading snapshots.
+// time is up. One thread works on snapshots, and another one does the short chores that block.
 #pragma once
 
 #include <atomic>
 #include <condition_variable>
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -31,6 +30,8 @@
 #include "service/replication/ports.h"
 #include "service/replication/router.h"
 #include "service/replication/snapshot_transfer.h"
+#include "service/replication/snapshot_worker.h"
+#include "service/replication/task_thread.h"
 
 namespace holdfast::engine {
 
@@ -81,7 +82,7 @@ class ReplicatedRunner : public Runner, private MemberHost, private PortSink {
   std::string LeaderForClients() const override;
 
   // For a peer; any thread.
-  Result<SnapshotSender> SendSnapshot(const SnapshotRequest& request);
+  Status SendSnapshot(const SnapshotRequest& request, const ChunkSink& sink);
 
  private:
   ReplicatedRunner(storage::FileSystem& files, Clock& clock, const ReplicatedOptions& options);
@@ -95,6 +96,7 @@ class ReplicatedRunner : public Runner, private MemberHost, private PortSink {
   void OnRole(Role role) override;
   void Remember(const LogMemory& memory) override;
   void SaveSnapshot(const journal::SnapshotHeader& header, const core::Machine& machine) override;
+  void CopySnapshot(const SnapshotSource& source) override;
   void CheckStore() override;
   void FetchSnapshot(std::uint64_t index, const std::vector<std::string>& addresses) override;
 
@@ -113,17 +115,8 @@ class ReplicatedRunner : public Runner, private MemberHost, private PortSink {
   std::optional<Source> SourceOf(FrontId front);
   void Publish();
   void SaveLogId();
-  void Chores();
-  bool ChoresStop();
-  void Chore(std::function<void()> work);
-  using Saved = Result<journal::SnapshotHeader>;
-  Saved SaveSlowly(const journal::SnapshotHeader& header, const core::StateImage& state,
-                   int extent_copies = 1);
-  void Fetch(std::uint64_t index, const std::vector<std::string>& addresses);
-  void TellNowAndThen(const std::string& what, const std::string& address, const Error& error);
-  Saved SaveFromLog(const journal::SnapshotHeader& header, std::uint64_t trace, int extent_copies);
-  etcd::Answer ListForChore(const etcd::Txn& txn);
-  void OnSaved(const journal::SnapshotHeader& header, const Saved& saved);
+  void Scrub();
+  void OnSaved(const char* how, const SnapshotWorker::Saved& saved);
 
   Clock& clock_;
   const ReplicatedOptions options_;
@@ -147,6 +140,8 @@ class ReplicatedRunner : public Runner, private MemberHost, private PortSink {
   bool joined_ = false;                     // it has been at the end of the log once
   BootTime memory_synced_at_{};
   bool memory_fails_ = false;
+  std::optional<LogMemory> unwritten_memory_;
+  BootTime scrub_at_{};
 
   // Under inbox_mutex_.
   std::mutex inbox_mutex_;
@@ -174,19 +169,13 @@ class ReplicatedRunner : public Runner, private MemberHost, private PortSink {
   std::atomic<bool> follows_{false};  // somebody else leads
   bool stopped_ = false;
 
-  std::map<std::string, BootTime> fetch_told_until_;  // only the chores thread
-  std::optional<LogMemory> unwritten_memory_;         // only who drives
-  // Under chores_mutex_, except the directory: only the chores thread.
-  std::mutex chores_mutex_;
-  std::condition_variable chores_changed_;
-  std::deque<std::function<void()>> chores_;
-  bool chores_stop_ = false;
-  bool chores_done_ = false;
   std::unique_ptr<NodeDirectory> directory_;
   std::unique_ptr<LogMemoryFile> memory_;  // whoever drives writes it, the chores thread syncs it
 
   Ports ports_;
-  std::thread chores_thread_;
+  std::optional<SnapshotWorker> snapshot_worker_;
+  TaskThread snapshots_{"snapshots"};
+  TaskThread chores_{"chores"};
   std::thread ticker_;
 };
 

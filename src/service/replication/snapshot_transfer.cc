@@ -5,8 +5,80 @@
 #include <vector>
 
 #include "common/base/crc32c.h"
+#include "common/base/errors.h"
+#include "common/base/status_macros.h"
 
 namespace holdfast::engine {
+namespace {
+
+Status SendCopy(journal::SnapshotStore& store, const SnapshotRequest& request,
+                const ChunkSink& sink) {
+  HF_ASSIGN_OR_RETURN(journal::SnapshotReader reader, store.Open(request.index));
+  while (true) {
+    HF_ASSIGN_OR_RETURN(const journal::SnapshotReader::Part part, reader.NextPart());
+    if (part.IsEnd()) {
+      return {};
+    }
+    SnapshotChunk chunk{reader.header(), 0, std::string(part.bytes), 0, part.extent};
+    if (part.extent.has_value() && !request.known_extents.contains(*part.extent)) {
+      HF_ASSIGN_OR_RETURN(chunk.data, store.extents().Read(*part.extent));
+    }
+    chunk.crc32c = Crc32c(chunk.data);
+    HF_RETURN_IF_ERROR(sink(chunk));
+  }
+}
+
+Status CheckCopiedChunk(const SnapshotSource& source, const SnapshotChunk& chunk) {
+  if (chunk.header.index != source.index || chunk.header.entry_hash != source.hash ||
+      (chunk.extent.has_value() && !source.incremental)) {
+    return NotFoundError(source.address + " has another snapshot than it has announced");
+  }
+  return Crc32c(chunk.data) == chunk.crc32c
+             ? Status()
+             : UnavailableError("a chunk of a snapshot was damaged on its way");
+}
+
+}  // namespace
+
+Status SendSnapshot(journal::SnapshotStore store, const SnapshotRequest& request,
+                    const ChunkSink& sink) {
+  if (request.is_copy) {
+    return SendCopy(store, request, sink);
+  }
+  HF_ASSIGN_OR_RETURN(SnapshotSender sender, SnapshotSender::Open(std::move(store), request));
+  while (const std::optional<SnapshotChunk> chunk = sender.Next()) {
+    HF_RETURN_IF_ERROR(sink(*chunk));
+  }
+  return {};
+}
+
+Result<journal::SnapshotHeader> CopySnapshot(journal::SnapshotStore& store,
+                                             const SnapshotSource& source,
+                                             std::set<Id128> known_extents,
+                                             const SnapshotCall& call,
+                                             const std::function<void()>& pace) {
+  constexpr std::uint64_t kPaceBytes = std::uint64_t{1} << 20U;
+  std::unique_ptr<journal::SnapshotWriter> writer;
+  std::uint64_t paced_at = 0;
+  const auto write = [&](const SnapshotChunk& chunk) -> Status {
+    HF_RETURN_IF_ERROR(CheckCopiedChunk(source, chunk));
+    if (writer == nullptr) {
+      HF_ASSIGN_OR_RETURN(writer, store.Begin(chunk.header, {.incremental = source.incremental}));
+    }
+    if (writer->disk_bytes() - paced_at >= kPaceBytes) {
+      paced_at = writer->disk_bytes();
+      pace();
+    }
+    return chunk.extent.has_value() ? writer->WriteExtent(*chunk.extent, [&] { return chunk.data; })
+                                    : writer->Write(chunk.data);
+  };
+  HF_RETURN_IF_ERROR(call({source.index, source.index, 0, true, std::move(known_extents)}, write));
+  if (writer == nullptr) {
+    return UnavailableError(source.address + " has sent an empty snapshot");
+  }
+  HF_RETURN_IF_ERROR(writer->Finish());
+  return writer->header();
+}
 
 Result<SnapshotSender> SnapshotSender::Open(journal::SnapshotStore store,
                                             const SnapshotRequest& request,

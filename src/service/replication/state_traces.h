@@ -37,6 +37,8 @@ class StateTraces {
     return against > 0;
   }
 
+  bool Differs(const StateTrace& other) const { return Against(other) > 0; }
+
  private:
   // 1: this node had another state there, -1: the same, 0: it does not know.
   int Against(const StateTrace& other) const {

@@ -1,51 +1,35 @@
 #include "service/replication/trim_plan.h"
 
 #include <algorithm>
-#include <map>
 #include <set>
 
+#include "common/base/check.h"
 #include "common/base/planted.h"
 
 namespace holdfast::engine {
-namespace {
 
-constexpr std::size_t kZones = 2;
-
-}  // namespace
-
-std::optional<TrimPlan> PlanTrim(const std::vector<PeerState>& nodes, std::uint64_t first_index,
-                                 std::uint64_t last_index, bool too_large,
-                                 const std::string& without) {
+std::optional<TrimPlan> PlanTrim(const std::vector<PeerState>& nodes, const TrimLimits& limits) {
+  HF_CHECK(limits.is_too_large || !limits.is_overdue, "only a large log is overdue");
+  TrimPlan plan{limits.last_index, {}};
   std::set<std::string> zones;
-  std::map<std::string, TrimPlan::Holder> newest;  // of each zone
-  std::uint64_t needed = last_index;
+  std::set<std::string> zones_with_copy;
   for (const PeerState& node : nodes) {
-    zones.insert(node.record.zone);
-    if (node.record.snapshot_index > 0 && (without.empty() || node.name != without)) {
-      TrimPlan::Holder& holder = newest[node.record.zone];
-      if (node.record.snapshot_index > holder.index) {
-        holder = {node.name, node.record.snapshot_index, node.record.snapshot_hash};
-      }
+    const journal::etcd::NodeRecord& record = node.record;
+    zones.insert(record.zone);
+    if (node.alive && record.snapshot_index >= limits.first_index) {
+      plan.holders.push_back({node.name, record.snapshot_index, record.snapshot_hash});
+      plan.first_index = std::min(plan.first_index, record.snapshot_index + 1);
+      zones_with_copy.insert(record.zone);
+    } else if (node.alive && !limits.is_overdue && !Planted(Bug::kTrimsBeyondStandby)) {
+      return std::nullopt;
     }
-    if (node.alive && !too_large && !Planted(Bug::kTrimsBeyondStandby)) {
-      needed = std::min(needed, node.record.applied);
-    }
   }
-  const std::size_t wanted = std::min(kZones, zones.size());
-  if (newest.size() < wanted || wanted == 0) {
-    return std::nullopt;
-  }
-  TrimPlan plan;
-  for (auto& [zone, holder] : newest) {
-    plan.holders.push_back(std::move(holder));
-  }
-  std::sort(plan.holders.begin(), plan.holders.end(),
-            [](const auto& a, const auto& b) { return a.index > b.index; });
-  plan.holders.resize(wanted);
-  // The oldest of them, so that each could bring a node back; the entry behind it stays to confirm
-  // the hash.
-  plan.first_index = std::min({plan.holders.back().index + 1, needed + 1, last_index});
-  if (plan.first_index <= first_index) {
+  const std::size_t majority =
+      Planted(Bug::kTrimsBehindTwoCopies) ? 2 : std::max(nodes.size(), limits.machines) / 2 + 1;
+  const std::size_t copies_min = limits.is_too_large && limits.machines == 0 ? 1 : majority;
+  const std::size_t zones_min = limits.is_too_large || zones.size() == 1 ? 1 : 2;
+  if (plan.holders.size() < copies_min || zones_with_copy.size() < zones_min ||
+      plan.first_index <= limits.first_index) {
     return std::nullopt;
   }
   return plan;

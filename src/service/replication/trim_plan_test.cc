@@ -5,66 +5,61 @@
 namespace holdfast::engine {
 namespace {
 
-PeerState Node(std::string name, std::string zone, std::uint64_t applied, std::uint64_t snapshot,
-               bool alive = true) {
+PeerState Live(std::uint64_t snapshot, std::string zone = "") {
   PeerState node;
-  node.name = std::move(name);
   node.record.zone = std::move(zone);
-  node.record.applied = applied;
   node.record.snapshot_index = snapshot;
-  node.alive = alive;
+  node.alive = true;
   return node;
 }
 
-std::uint64_t FirstOf(const std::vector<PeerState>& nodes, bool too_large = false) {
-  const auto plan = PlanTrim(nodes, 1, 1000, too_large);
-  return plan.has_value() ? plan->first_index : 0;
+PeerState Silent(std::uint64_t snapshot, std::string zone = "") {
+  PeerState node = Live(snapshot, std::move(zone));
+  node.alive = false;
+  return node;
 }
 
-TEST(TrimPlan, NeedsSnapshotsInTwoZones) {
-  EXPECT_EQ(
-      FirstOf({Node("a", "1", 1000, 900), Node("b", "1", 1000, 900), Node("c", "2", 1000, 0)}), 0U);
-  EXPECT_EQ(
-      FirstOf({Node("a", "1", 1000, 900), Node("b", "2", 1000, 800), Node("c", "3", 1000, 0)}),
-      801U);
-  EXPECT_EQ(
-      FirstOf({Node("a", "1", 1000, 900), Node("b", "2", 1000, 800), Node("c", "3", 1000, 850)}),
-      851U)
-      << "the two newest";
+// Returns 0 if the log, which ends with entry 1000, is not trimmed.
+std::uint64_t TrimmedTo(const std::vector<PeerState>& nodes, TrimLimits limits = {}) {
+  limits.last_index = 1000;
+  return PlanTrim(nodes, limits).value_or(TrimPlan{}).first_index;
 }
 
-TEST(TrimPlan, OneZoneIsEnoughWhereOnlyOneIsConfigured) {
-  EXPECT_EQ(FirstOf({Node("a", "", 1000, 900), Node("b", "", 1000, 0)}), 901U);
-  EXPECT_EQ(FirstOf({}), 0U);
+TEST(TrimPlan, WaitsForEveryLiveNodeButNotForSilentOnes) {
+  EXPECT_EQ(TrimmedTo({Live(900), Live(800), Live(850)}), 801U);
+  EXPECT_EQ(TrimmedTo({Live(900), Live(800), Live(0)}), 0U);
+  EXPECT_EQ(TrimmedTo({Live(900), Live(800), Silent(0)}), 801U);
+  EXPECT_EQ(TrimmedTo({}), 0U);
 }
 
-TEST(TrimPlan, WaitsForLiveStandbysButNotForDeadOnes) {
-  EXPECT_EQ(FirstOf({Node("a", "1", 1000, 900), Node("b", "2", 1000, 900), Node("c", "3", 500, 0)}),
-            501U);
-  EXPECT_EQ(FirstOf({Node("a", "1", 1000, 900), Node("b", "2", 1000, 900),
-                     Node("c", "3", 500, 0, false)}),
-            901U);
+TEST(TrimPlan, NeedsAMajorityOfLiveSnapshots) {
+  EXPECT_EQ(TrimmedTo({Live(900), Live(800), Silent(950), Silent(0), Silent(0)}), 0U);
+  EXPECT_EQ(TrimmedTo({Live(900), Live(800), Live(950), Silent(0), Silent(0)}), 801U);
+  EXPECT_EQ(TrimmedTo({Live(900), Live(800)}, {.machines = 5}), 0U) << "three have no record yet";
 }
 
-TEST(TrimPlan, ALogThatIsTooLargeDoesNotWaitForSlowStandbysButForSnapshots) {
-  EXPECT_EQ(
-      FirstOf({Node("a", "1", 1000, 900), Node("b", "2", 1000, 900), Node("c", "3", 500, 0)}, true),
-      901U);
-  EXPECT_EQ(FirstOf({Node("a", "1", 1000, 900), Node("c", "3", 500, 0)}, true), 0U);
+TEST(TrimPlan, OnlyWithAnExternalEtcdDoesALargeLogGoWithoutAMajority) {
+  const std::vector<PeerState> nodes{Live(900), Silent(0), Silent(0)};
+  EXPECT_EQ(TrimmedTo(nodes), 0U);
+  EXPECT_EQ(TrimmedTo(nodes, {.is_too_large = true}), 901U);
+  EXPECT_EQ(TrimmedTo(nodes, {.machines = 3, .is_too_large = true, .is_overdue = true}), 0U);
 }
 
-TEST(TrimPlan, ANodeCanBeLeftOutButNotItsZone) {
-  const std::vector<PeerState> nodes{Node("a", "1", 1000, 900), Node("b", "2", 1000, 900)};
-  EXPECT_TRUE(PlanTrim(nodes, 1, 1000, false).has_value());
-  EXPECT_FALSE(PlanTrim(nodes, 1, 1000, false, "a").has_value());
+TEST(TrimPlan, WaitsForASecondZoneUntilTheLogIsTooLarge) {
+  const std::vector<PeerState> nodes{Live(900, "1"), Live(900, "1"), Silent(0, "2")};
+  EXPECT_EQ(TrimmedTo(nodes, {.machines = 3}), 0U);
+  EXPECT_EQ(TrimmedTo(nodes, {.machines = 3, .is_too_large = true}), 901U);
+}
+
+TEST(TrimPlan, AnOverdueLogLeavesBehindOnlyTheNodesThatBlockIt) {
+  const std::vector<PeerState> nodes{Live(900), Live(900), Live(900), Live(500), Live(100)};
+  EXPECT_EQ(TrimmedTo(nodes, {.first_index = 101, .is_too_large = true}), 0U);
+  EXPECT_EQ(TrimmedTo(nodes, {.first_index = 101, .is_too_large = true, .is_overdue = true}), 501U);
 }
 
 TEST(TrimPlan, TheLastEntryStays) {
-  EXPECT_EQ(FirstOf({Node("a", "", 1000, 1000)}), 1000U);
-}
-
-TEST(TrimPlan, NothingToDoIsNoPlan) {
-  EXPECT_FALSE(PlanTrim({Node("a", "", 1000, 100)}, 101, 1000, false).has_value());
+  EXPECT_EQ(TrimmedTo({Live(1000)}), 1000U);
+  EXPECT_EQ(TrimmedTo({Live(1000)}, {.first_index = 1000}), 0U);
 }
 
 }  // namespace

@@ -132,7 +132,7 @@ void AddClusterSettings(SettingsTable& table, Config& config) {
              "etcd.endpoints.");
   table.Text("node.zone", config.node_zone,
              "The failure zone of this node. If the cluster spans several zones, the log is "
-             "trimmed only after two of them have a snapshot.");
+             "trimmed only after two of them have a snapshot, unless it grows too large.");
   table.Text("node.listen", config.node_listen,
              "The HOST:PORT of the listener for other nodes. It is required with etcd.endpoints.");
   table.Text(

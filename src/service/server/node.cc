@@ -227,7 +227,8 @@ engine::ReplicatedOptions OptionsOf(const Config& config, const engine::EngineOp
   options.member.confirmed_entry = config.etcd_confirm_entry;
   options.member.entry_overhead_bytes = kEtcdEntryOverheadBytes + config.etcd_prefix.size();
   options.member.snapshot_bytes = config.snapshot_bytes;
-  // The log stays in etcd until two nodes have a snapshot: room for several.
+  options.member.has_own_etcd = !config.cluster_nodes.empty();
+  // The log stays in etcd until every node has a snapshot, so it needs room for several.
   options.member.log_bytes_max = 4 * config.snapshot_bytes;
   std::uint64_t incarnation = 0;
   for (const std::uint8_t byte : RandomId()) {

@@ -1,5 +1,5 @@
 holdfast_module(sim
-  SOURCES agent_site.cc agents_run.cc balancer.cc client.cc client_log.cc cluster.cc cluster_etcd.cc gossip_simulation.cc disaster.cc
+  SOURCES agent_site.cc agents_run.cc balancer.cc client.cc client_log.cc cluster.cc cluster_etcd.cc copy_checker.cc gossip_simulation.cc disaster.cc
           faults.cc multi_region.cc regions_run.cc region_node.cc gossip_run.cc key_load.cc load.cc lock_load.cc
           lock_probe.cc deployment.cc exemptions.cc mixed_admin.cc mixed_locks.cc mixed_plan.cc mixed_run.cc
           state_loss.cc node.cc quota_agent.cc quota_load.cc quota_limit_checker.cc run.cc server.cc region_client.cc

@@ -97,10 +97,12 @@ storage::SimulatedFileSystem& Cluster::disk(int node) {
 }
 
 void Cluster::LoseDisk(int node) {
+  At(node).has_bad_disk = true;
   At(node).files = std::make_unique<storage::SimulatedFileSystem>();
 }
 
 void Cluster::PutDiskBack(int node, const storage::SimulatedFileSystem& then) {
+  At(node).has_bad_disk = true;
   At(node).files = std::make_unique<storage::SimulatedFileSystem>(then);
 }
 
@@ -147,6 +149,7 @@ bool Cluster::DamageSnapshot(int node) {
   if (!kept.ok() || kept->empty()) {
     return false;
   }
+  At(node).has_bad_disk = true;
   std::string path =
       journal::PathIn(kDataDirectory, journal::SnapshotName(kept->at(dice_.Below(kept->size()))));
   if (const std::vector<std::string> extents = ExtentPaths(files, kDataDirectory);
@@ -272,6 +275,9 @@ std::uint64_t Cluster::Serve(int number, EngineRequest request, OnReply reply,
                              engine::Source source) {
   Node& node = At(number);
   const std::uint64_t tag = ++served_;
+  if (!node.up()) {
+    return tag;  // The request is lost.
+  }
   node.open.emplace(tag, std::move(reply));
   node.Take({EngineInput::Kind::kPropose, kClientFront, engine::Proposal{tag, std::move(request)}},
             source);

@@ -103,6 +103,10 @@ class Cluster : public Site {
   void StallEtcd(int etcd_member, Duration duration);
   // A bit of a snapshot of this node is wrong from now on. False: it has none.
   bool DamageSnapshot(int node);
+  // One member returns the value that this key has now with a flipped bit, or not at all.
+  void DamageEtcdValue(int etcd_member, const std::string& key, bool is_lost = false);
+  // The member starts again with a new ID and an intact copy.
+  void ReplaceEtcdMember(int etcd_member);
   // Its members have found that they differ: it refuses everything from now on.
   void DamageEtcd() { etcd_damaged_ = true; }
   void SetClock(int node, const ClockFault& fault) override;
@@ -129,6 +133,9 @@ class Cluster : public Site {
   bool LogIsStopped() const;
   // Number of the last batch that any node applied.
   std::uint64_t applied() const { return traces_.empty() ? 0 : traces_.rbegin()->first; }
+  bool IsNewestState(const core::Machine& state) const {
+    return state.index() == applied() && (applied() == 0 || state.trace() == traces_.at(applied()));
+  }
   // Changes that watches leave out, for a test of one of them.
   std::function<bool(const etcd::Change&)> loses;
   std::function<std::unique_ptr<engine::RequestInterceptor>(Node&)>
@@ -149,7 +156,12 @@ class Cluster : public Site {
     BootTime steady_since{};  // without a long gap
     std::uint64_t incarnation = 0;
     std::uint64_t beat = 0;
-    std::uint64_t applied = 0;
+  };
+
+  struct EtcdDisk {
+    std::uint64_t member_id = 0;
+    // The damaged values by key and revision, and whether each is lost.
+    std::map<std::pair<std::string, etcd::Revision>, bool> damage = {};
   };
 
   Node& At(int node) const { return *nodes_[static_cast<std::size_t>(node)]; }
@@ -166,6 +178,7 @@ class Cluster : public Site {
   etcd::TxnResult RunAtForeignEtcd(journal::etcd::FakeEtcd& foreign, const etcd::Txn& txn);
   void Arrive(int etcd_member, BootTime at, const std::function<void()>& run);
   etcd::TxnResult Execute(const etcd::Txn& txn);
+  etcd::TxnResult ReadAt(int etcd_member, etcd::TxnResult result);
   void NoteWrites(const etcd::Txn& txn);
   void KeepEntry(const etcd::KeyValue& slot);
   void NoteBeat(const etcd::NodeRecord& record, Beats& beats);
@@ -186,6 +199,7 @@ class Cluster : public Site {
   journal::etcd::FakeEtcd empty_store_{3};  // It is behind the replaced endpoint.
   int replaced_endpoint_ = -1;
   std::array<BootTime, kEtcdMembers> stalled_until_{};
+  std::array<EtcdDisk, kEtcdMembers> etcd_disks_{{{1}, {2}, {3}}};
   BootTime etcd_down_until_{};
   int dead_etcd_member_ = -1;
   bool etcd_damaged_ = false;

@@ -11,6 +11,7 @@
 #include "service/engine/recovery.h"
 #include "service/replication/etcd_layout.h"
 #include "tools/sim/cluster.h"
+#include "tools/sim/copy_checker.h"
 #include "tools/sim/node.h"
 
 namespace holdfast::sim {
@@ -71,7 +72,7 @@ void Cluster::Send(Node& node, engine::CallId id, const etcd::Txn& txn, Duration
             [id, why = node.endpoints->WhyUndecided()](Node& to) { to.member->OnAnswer(id, why); });
     return;
   }
-  const etcd::EndpointSet::Ticket ticket = node.endpoints->BeginCall();
+  const etcd::EndpointSet::Ticket ticket = node.endpoints->BeginCall(txn);
   const int at = static_cast<int>(ticket.endpoint);
   const auto answer = [this, &node, id, ticket, answered = std::make_shared<bool>(false),
                        life = node.life](etcd::Answer&& given) {
@@ -113,11 +114,11 @@ void Cluster::Send(Node& node, engine::CallId id, const etcd::Txn& txn, Duration
   const bool full = !lost && dice_.PerThousand(nastiness_.no_space);
   const bool stale = etcd::IsReadOnly(txn) && dice_.PerThousand(nastiness_.stale_reads);
   Arrive(at, now() + Delay(),
-         [this, &node, txn, answer, unknown, lost, full, stale, life = node.life] {
+         [this, &node, at, txn, answer, unknown, lost, full, stale, life = node.life] {
            if (stale) {
              Count("etcd reads stale");
            }
-           etcd::TxnResult result = stale ? old_store_.Run(txn) : Execute(txn);
+           etcd::TxnResult result = ReadAt(at, stale ? old_store_.Run(txn) : Execute(txn));
            if (full) {
              Count("etcd says no space");
              unknown();
@@ -129,6 +130,36 @@ void Cluster::Send(Node& node, engine::CallId id, const etcd::Txn& txn, Duration
                            [answer, result = std::move(result)] { answer(etcd::Answer(result)); });
            }
          });
+}
+
+void Cluster::DamageEtcdValue(int etcd_member, const std::string& key, bool is_lost) {
+  EtcdDisk& disk = etcd_disks_[static_cast<std::size_t>(etcd_member)];
+  disk.damage[{key, store_.pairs().at(key).mod_revision}] = is_lost;
+}
+
+void Cluster::ReplaceEtcdMember(int etcd_member) {
+  EtcdDisk& disk = etcd_disks_[static_cast<std::size_t>(etcd_member)];
+  disk = {disk.member_id + kEtcdMembers};
+}
+
+// In place of a lost value, a real member would go on to the next one. This cannot, so it only
+// damages a lost value that is the last of a range.
+etcd::TxnResult Cluster::ReadAt(int etcd_member, etcd::TxnResult result) {
+  const auto& damage = etcd_disks_[static_cast<std::size_t>(etcd_member)].damage;
+  for (std::vector<etcd::KeyValue>& pairs : result.gets) {
+    for (std::size_t i = pairs.size(); i-- > 0 && !damage.empty();) {
+      const auto found = damage.find({pairs[i].key, pairs[i].mod_revision});
+      if (found == damage.end() || pairs[i].value.empty()) {
+        continue;
+      }
+      Count("damaged etcd value read");
+      pairs[i].value.back() ^= 1;
+      if (found->second && i + 1 < pairs.size()) {
+        pairs.erase(pairs.begin() + static_cast<std::ptrdiff_t>(i));
+      }
+    }
+  }
+  return result;
 }
 
 // Returns null if the endpoint leads to the cluster's own etcd.
@@ -181,7 +212,7 @@ etcd::Answer Cluster::ProbeEtcd(const Node& node, int etcd_member) {
   if (etcd_member == dead_etcd_member_ || now() < free) {
     return NoAnswer();
   }
-  return store_.Run(probe);
+  return ReadAt(etcd_member, store_.Run(probe));
 }
 
 // A member reports its status even while it cannot serve the probe.
@@ -197,6 +228,9 @@ void Cluster::CheckEtcd(Node& node) {
         const auto index = static_cast<std::size_t>(member);
         const etcd::EndpointSet::Ticket ticket = to.endpoints->BeginProbe(index);
         to.endpoints->EndProbe(ticket, ProbeEtcd(to, member), to.Now());
+        if (const std::optional<etcd::Txn> scan = to.endpoints->ScanRequest(index)) {
+          to.endpoints->EndScan(index, *scan, ReadAt(member, store_.Run(*scan)));
+        }
         etcd::EndpointHealth& health = all[index];
         health.endpoint = fmt::format("etcd{}", member);
         health.answers = true;
@@ -208,6 +242,7 @@ void Cluster::CheckEtcd(Node& node) {
           health.spare_entries_known = health.spare_entries;
           health.revision = store_.revision();
           health.has_position = true;
+          health.member_id = etcd_disks_[index].member_id;
         }
       }
       to.endpoints->EndHealthCheck(all, std::vector<Duration>(kEtcdMembers));
@@ -324,30 +359,40 @@ void Cluster::NoteBeat(const etcd::NodeRecord& record, Beats& beats) {
     beats.last = now();
     beats.incarnation = record.incarnation;
     beats.beat = record.beat;
-    beats.applied = restarted ? 0 : beats.applied;
-  }
-  if (number >= known) {  // a probe writes the record too
-    beats.applied = std::max(beats.applied, record.applied);
   }
 }
 
-// The log is not trimmed beyond a standby that lives and is behind (no log is so long here that it
-// must be).
+// A trim leaves a whole copy on most nodes, and on each one that the leader must have seen alive
+// (I15). Only tests lower the size at which a log no longer waits for that.
 void Cluster::CheckTrim(const etcd::Put& put) {
   const auto record = etcd::DecodeRecord<etcd::TrimRecord>({put.key, put.value, 0, 0});
   const auto epoch = etcd::DecodeRecord<etcd::EpochRecord>(store_.pairs().at(Names().Epoch()));
+  if (!record.ok() || !epoch.ok() || record->first_index == 1 ||
+      options.log_bytes_max < engine::MemberOptions().log_bytes_max) {
+    return;
+  }
   const auto steady = [this](const Beats& beats) {
     return now() - beats.last <= kSteadyGap && now() - beats.steady_since >= kSteadyFor;
   };
-  if (!record.ok() || !epoch.ok() || !steady(beats_[epoch->node]) ||
-      now() - beats_[epoch->node].last > kPlanAge) {
-    return;
-  }
-  for (const auto& [name, beats] : beats_) {
-    if (steady(beats) && beats.applied + 1 < record->first_index) {
-      Violated(fmt::format("trimming: the log begins at {} now, live {} has applied {}",
-                           record->first_index, name, beats.applied));
+  const bool is_fresh = steady(beats_[epoch->node]) && now() - beats_[epoch->node].last <= kPlanAge;
+  int registered = 0;
+  int copies = 0;
+  for (const auto& node : nodes_) {
+    const std::string name = node->Address();
+    if (!store_.pairs().contains(Names().Node(name))) {
+      continue;
     }
+    ++registered;
+    if (node->has_bad_disk || DurableSnapshotIndex(*node->files) + 1 >= record->first_index) {
+      ++copies;
+    } else if (name == epoch->node || (is_fresh && steady(beats_[name]))) {
+      Violated(fmt::format("I15: the log begins at {} now, beyond the disk of the live {}",
+                           record->first_index, name));
+    }
+  }
+  if (2 * copies <= registered) {
+    Violated(fmt::format("I15: the log begins at {} now, and only {} of {} disks reach it",
+                         record->first_index, copies, registered));
   }
 }
 

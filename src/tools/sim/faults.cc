@@ -67,6 +67,8 @@ constexpr Class kClasses[] = {
     {"damaged at a power cut", Where::kServer},
     {"bit flipped", Where::kServer},
     {"leader cut from etcd", Where::kCluster},
+    {"etcd value damaged", Where::kCluster},
+    {"most nodes paused", Where::kCluster},
 };
 
 }  // namespace
@@ -270,6 +272,23 @@ void Faults::AddBlowsOnCluster() {
             }
             return leader >= 0;
           }));
+  const int bad_member = AnyNode(dice_) % kEtcdMembers;
+  AddBlow("etcd value damaged", Seconds(3), Strike([this, bad_member](Dice& dice) {
+            const auto& pairs = cluster_->store().pairs();
+            if (!pairs.empty()) {
+              const auto pair =
+                  std::next(pairs.begin(), static_cast<int>(dice.Below(pairs.size())));
+              cluster_->DamageEtcdValue(bad_member, pair->first, dice.OneIn(3));
+            }
+            return !pairs.empty();
+          }));
+  // Their etcd members keep running, so the other nodes serve, but must not trim.
+  AddBlow("most nodes paused", Seconds(25), [this](Dice& dice) {
+    const int first = AnyNode(dice);
+    for (int i = 0; i <= cluster_->size() / 2; ++i) {
+      cluster_->Pause((first + i) % cluster_->size(), kDownAtMost);
+    }
+  });
 }
 
 // Swizzle-clogging, after FoundationDB: cut off one after the other, and back in another order.

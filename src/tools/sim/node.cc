@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/base/check.h"
+#include "common/base/errors.h"
 #include "common/base/planted.h"
 #include "service/journal/snapshot_store.h"
 #include "tools/sim/snapshot_checker.h"
@@ -94,6 +95,10 @@ void Node::Turn() {
 #endif
   if (interceptor) {
     interceptor->Advance();
+  }
+  if (const std::optional<std::uint64_t> damaged = directory->Scrub(Now())) {
+    cluster.Count("damaged snapshot found");
+    member->OnSnapshotDamaged(*damaged);
   }
   member->Advance();
   router->Flush(output);
@@ -209,11 +214,43 @@ void Node::SaveSnapshot(const journal::SnapshotHeader& header, const core::Machi
       files->FailNextSync();
       cluster.Count("snapshot sync failed");
     }
-    const bool saved =
-        directory->Save(header, state, {.records_per_extent = kRecordsPerExtent}).ok();
-    cluster.Deliver(*this,
-                    [header, saved](Node& node) { node.member->OnSnapshotSaved(header, saved); });
+    const auto saved = directory->Save(header, state, {.records_per_extent = kRecordsPerExtent});
+    cluster.Deliver(*this, [saved](Node& node) { node.member->OnSnapshotSaved(saved); });
   });
+}
+
+void Node::CopySnapshot(const engine::SnapshotSource& source) {
+  cluster.scheduler_.In(kDisk, [this, source, life_then = life] {
+    if (life != life_then) {
+      return;
+    }
+    if (cluster.dice_.PerThousand(cluster.nastiness_.failed_syncs)) {
+      files->FailNextSync();
+    }
+    const auto saved =
+        directory->Copy(source, std::bind_front(&Node::CallPeer, this, source.address), [] {});
+    cluster.Count(saved.ok() ? "snapshot copied" : "snapshot copy failed");
+    cluster.Deliver(*this, [saved](Node& node) { node.member->OnSnapshotSaved(saved); });
+  });
+}
+
+Status Node::CallPeer(const std::string& address, const engine::SnapshotRequest& request,
+                      const engine::ChunkSink& sink) {
+  const Error interrupted = UnavailableError("the transfer was interrupted");
+  Status taken;
+  const auto carry = [&](const engine::SnapshotChunk& chunk) {
+    if (chunk.extent.has_value() && chunk.data.empty()) {
+      cluster.Count("known extent not copied");
+    }
+    const bool breaks =
+        !chunk.data.empty() && cluster.dice_.PerThousand(cluster.nastiness_.broken_links);
+    taken = breaks ? interrupted : sink(chunk);
+    return taken;
+  };
+  const Node* peer = Reach(address);
+  const bool is_sent =
+      peer != nullptr && engine::SendSnapshot({*peer->files, kDataDirectory}, request, carry).ok();
+  return is_sent || !taken.ok() ? taken : interrupted;
 }
 
 void Node::FetchSnapshot(std::uint64_t index, const std::vector<std::string>& addresses) {
@@ -226,13 +263,17 @@ bool Node::Reaches(const Node& other) const {
   return other.up() && cluster.now() >= other.paused_until && !cluster.Apart(*this, other);
 }
 
-bool Node::OpenSource(const std::string& address) {
+Node* Node::Reach(const std::string& address) const {
   const auto found = std::find_if(cluster.nodes_.begin(), cluster.nodes_.end(),
                                   [&](const auto& other) { return other->Address() == address; });
-  if (found == cluster.nodes_.end() || !Reaches(**found)) {
+  return found != cluster.nodes_.end() && Reaches(**found) ? found->get() : nullptr;
+}
+
+bool Node::OpenSource(const std::string& address) {
+  if (Reach(address) == nullptr) {
     return false;
   }
-  Node& source = **found;
+  Node& source = *Reach(address);
   Result<engine::SnapshotSender> opened =
       engine::SnapshotSender::Open(journal::SnapshotStore(*source.files, kDataDirectory),
                                    receiver_.Wanted(fetch_.index_min), kChunkBytes);

@@ -65,6 +65,7 @@ class Node : public engine::MemberHost, public Clock, public engine::LeaderPort 
   void OnRole(engine::Role role) override;
   void Remember(const engine::LogMemory& seen) override;
   void SaveSnapshot(const journal::SnapshotHeader& header, const core::Machine& machine) override;
+  void CopySnapshot(const engine::SnapshotSource& source) override;
   void CheckStore() override { cluster.CheckEtcd(*this); }
   void FetchSnapshot(std::uint64_t index, const std::vector<std::string>& addresses) override;
 
@@ -83,6 +84,7 @@ class Node : public engine::MemberHost, public Clock, public engine::LeaderPort 
   BootTime other_etcd_until{};
   BootTime peers_cut_until{};
   BootTime turn_at{};
+  bool has_bad_disk = false;  // It was damaged or replaced, perhaps after a trim had counted on it.
 
   std::unique_ptr<storage::SimulatedFileSystem> files =
       std::make_unique<storage::SimulatedFileSystem>();
@@ -129,6 +131,10 @@ class Node : public engine::MemberHost, public Clock, public engine::LeaderPort 
     int source_life = 0;
     std::optional<engine::SnapshotSender> sender;
   };
+  // Returns null unless the node at that address responds.
+  Node* Reach(const std::string& address) const;
+  Status CallPeer(const std::string& address, const engine::SnapshotRequest& request,
+                  const engine::ChunkSink& sink);
   bool OpenSource(const std::string& address);
   void AskNextSource();
   void TakeChunk();

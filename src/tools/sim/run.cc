@@ -11,6 +11,7 @@
 #include "common/base/check_handler.h"
 #include "tools/sim/agents_run.h"
 #include "tools/sim/cluster.h"
+#include "tools/sim/copy_checker.h"
 #include "tools/sim/disaster.h"
 #include "tools/sim/faults.h"
 #include "tools/sim/load.h"
@@ -21,7 +22,7 @@
 namespace holdfast::sim {
 namespace {
 
-constexpr int kNodes = 3;
+constexpr int kFirstNodes = 3;
 constexpr Duration kStep = Millis(250);
 constexpr Duration kSettle = Seconds(6);  // what is down, cut off or paused comes back
 constexpr Duration kLiveWithin = Seconds(30);
@@ -61,7 +62,11 @@ class Life {
 
   RunResult Run() {
     for (int node = 0; node < site_->size(); ++node) {
-      site_->Start(node);
+      if (node < kFirstNodes) {
+        site_->Start(node);
+      } else {
+        site_->scheduler().In(dice_.UpTo(options_.faults_for / 2), [this, node] { Join(node); });
+      }
     }
     const BootTime begun = site_->now();
     for (const auto& load : loads_) {
@@ -92,6 +97,13 @@ class Life {
   bool Sound() const { return site_->violation().empty(); }
   Duration Passed(BootTime since) const { return site_->now() - since; }
 
+  void Join(int node) {
+    if (site_->LifeOf(node) == 0) {
+      site_->Count("cluster grown");
+      site_->Start(node);
+    }
+  }
+
   // The other runs begin at level 1, and some of their loads raise it.
   std::uint32_t DrawInitialLevel() {
     initial_level_ = dice_.Split(4).OneIn(3) ? core::kFeatureLevelMax : 0;
@@ -99,11 +111,13 @@ class Life {
   }
 
   void MakeCluster() {
-    auto cluster = std::make_unique<Cluster>(options_.seed, kNodes);
+    auto cluster =
+        std::make_unique<Cluster>(options_.seed, options_.seed % 8 == 5 ? 5 : kFirstNodes);
     cluster_ = cluster.get();
     cluster->options.snapshot_bytes = dice_.OneIn(3)   ? 3'000
                                       : dice_.OneIn(2) ? kManySnapshots
                                                        : 1 << 20;
+    cluster->options.has_own_etcd = true;
     cluster->options.alive_for = Seconds(4);
     cluster->options.engine.initial_level = DrawInitialLevel();
     // Batches of several fragments, of which a deposed leader may have written some.
@@ -164,6 +178,10 @@ class Life {
     recovered_at_ = site_->now();
     for (const auto& load : loads_) {
       load->CheckAtEnd();
+    }
+    if (cluster_ != nullptr && Sound()) {
+      CheckCopies(*cluster_);
+      CheckNodes();
     }
     if (disaster_ != nullptr && Sound()) {
       disaster_->Strike(dice_.OneIn(4), highest_token_);
@@ -270,6 +288,12 @@ const std::vector<std::string>& RareEvents() {
                                                   "watch behind a compaction",
                                                   "standby behind the trim",
                                                   "snapshot installed",
+                                                  "snapshot copied",
+                                                  "snapshot copy failed",
+                                                  "known extent not copied",
+                                                  "damaged snapshot found",
+                                                  "damaged etcd value read",
+                                                  "cluster grown",
                                                   "snapshot with extents installed",
                                                   "crash at each step of a snapshot with extents",
                                                   "extent missing",

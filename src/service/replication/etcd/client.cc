@@ -158,7 +158,7 @@ class GrpcClient : public Client {
     if (closing_) {
       return;
     }
-    if (const std::optional<wire::Failure> failure = BeginCall(call->ticket, call->token)) {
+    if (const std::optional<wire::Failure> failure = BeginCall(txn, call->ticket, call->token)) {
       Defer([this, id, failure] { handlers_.on_answer(id, *failure); });
       return;
     }
@@ -189,7 +189,7 @@ class GrpcClient : public Client {
     }
     wire::EndpointSet::Ticket ticket;
     std::string token;
-    if (const std::optional<wire::Failure> failure = BeginCall(ticket, token)) {
+    if (const std::optional<wire::Failure> failure = BeginCall({}, ticket, token)) {
       Defer([this, id, failure] { handlers_.on_news(id, wire::WatchEnd{failure->error}); });
       return;
     }
@@ -235,6 +235,9 @@ class GrpcClient : public Client {
       all.push_back(HealthOf(options_, i, status, response));
       Probe(i, timeout, status, all.back());
       AddLogin(*logins_[i], all.back());
+    }
+    for (std::size_t i = 0; i < channels_.size(); ++i) {
+      Scan(i, timeout);
     }
     const std::lock_guard lock(mutex_);
     endpoints_.EndHealthCheck(all, latencies);
@@ -317,11 +320,12 @@ class GrpcClient : public Client {
   }
 
   // Under mutex_. Chooses the endpoint and the token of a call, or returns why it cannot be sent.
-  std::optional<wire::Failure> BeginCall(wire::EndpointSet::Ticket& ticket, std::string& token) {
+  std::optional<wire::Failure> BeginCall(const wire::Txn& txn, wire::EndpointSet::Ticket& ticket,
+                                         std::string& token) {
     if (!endpoints_.decided()) {
       return endpoints_.WhyUndecided();
     }
-    ticket = endpoints_.BeginCall();
+    ticket = endpoints_.BeginCall(txn);
     const grpc::Status login = logins_[ticket.endpoint]->GetToken(token);
     if (login.ok()) {
       return std::nullopt;
@@ -392,19 +396,31 @@ class GrpcClient : public Client {
     if (!endpoints_.decided()) {
       return endpoints_.WhyUndecided();
     }
-    const wire::EndpointSet::Ticket ticket = endpoints_.BeginCall();
+    const wire::EndpointSet::Ticket ticket = endpoints_.BeginCall(txn);
     lock.unlock();
-    pb::TxnResponse response;
-    const grpc::Status status =
-        RunWithToken(ticket.endpoint, timeout, [&](grpc::ClientContext& context) {
-          context.set_wait_for_ready(true);
-          return pb::KV::NewStub(watch_channels_[ticket.endpoint])
-              ->Txn(&context, RequestOf(txn), &response);
-        });
-    wire::Answer answer = AnswerOf(status, std::move(response));
+    wire::Answer answer = CallEndpoint(ticket.endpoint, txn, timeout);
     lock.lock();
     endpoints_.EndCall(ticket, answer, clock_.Now());
     return answer;
+  }
+
+  wire::Answer CallEndpoint(std::size_t endpoint, const wire::Txn& txn, Duration timeout) {
+    pb::TxnResponse response;
+    const grpc::Status status = RunWithToken(endpoint, timeout, [&](grpc::ClientContext& context) {
+      context.set_wait_for_ready(true);
+      return pb::KV::NewStub(watch_channels_[endpoint])->Txn(&context, RequestOf(txn), &response);
+    });
+    return AnswerOf(status, std::move(response));
+  }
+
+  void Scan(std::size_t endpoint, Duration timeout) {
+    std::unique_lock lock(mutex_);
+    if (const std::optional<wire::Txn> request = endpoints_.ScanRequest(endpoint)) {
+      lock.unlock();
+      const wire::Answer answer = CallEndpoint(endpoint, *request, timeout);
+      lock.lock();
+      endpoints_.EndScan(endpoint, *request, answer);
+    }
   }
 
   // A thread that blocks in gRPC polls for the whole process, and makes each event of the others

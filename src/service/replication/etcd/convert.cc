@@ -65,7 +65,13 @@ etcdserverpb::TxnRequest RequestOf(const wire::Txn& txn) {
     etcdserverpb::Compare& compare = *request.add_compare();
     compare.set_result(etcdserverpb::Compare::EQUAL);
     compare.set_key(guard.key);
-    if (guard.of == wire::Guard::Of::kCreated) {
+    if (guard.of == wire::Guard::Of::kCreatedAfter) {
+      compare.set_result(etcdserverpb::Compare::GREATER);
+    } else if (guard.of == wire::Guard::Of::kAllCreatedBefore) {
+      compare.set_result(etcdserverpb::Compare::LESS);
+      compare.set_range_end(wire::PrefixEnd(guard.key));
+    }
+    if (guard.of != wire::Guard::Of::kModified) {
       compare.set_target(etcdserverpb::Compare::CREATE);
       compare.set_create_revision(guard.revision);
     } else {

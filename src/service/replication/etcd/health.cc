@@ -43,6 +43,7 @@ wire::EndpointHealth HealthOf(const ClientOptions& options, std::size_t endpoint
   health.spare_entries_known = known - health.revision;
   health.has_position = true;
   health.cluster_id = response.header().cluster_id();
+  health.member_id = response.header().member_id();
   health.raft_term = response.header().raft_term();
   health.leads = response.leader() == response.header().member_id();
   health.reports.assign(response.errors().begin(), response.errors().end());

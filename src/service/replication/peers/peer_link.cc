@@ -26,13 +26,14 @@ namespace pb = internal::v1;
 
 constexpr int kKeepaliveMs = 2'000;
 constexpr int kKeepaliveTimeoutMs = 1'000;
-// A snapshot that does not move for this long is asked for elsewhere.
 // A node can come back at another IP address, as a pod does. By default, gRPC resolves a name again
 // only after 30 s, and after up to 2 minutes if the name did not exist for a while. The second wait
 // cannot be configured, so a channel that fails is replaced.
 constexpr int kResolveIntervalMs = 1'000;
 constexpr std::chrono::seconds kReplaceChannelInterval{3};
-constexpr std::chrono::seconds kFetchPatience{60};
+// A fetch resumes where it ended. A copy does not, and is slowed down by its receiver.
+constexpr std::chrono::seconds kFetchTimeout{60};
+constexpr std::chrono::seconds kCopyTimeout{600};
 
 // To a leader. What waits in it is bounded by the requests that the forwarder has open.
 using Link = rpc::FrameLink<pb::Frame>;
@@ -41,7 +42,7 @@ Result<engine::SnapshotChunk> ChunkOf(pb::SnapshotChunk& chunk) {
   engine::SnapshotChunk got;
   const std::string& hash = chunk.entry_hash();
   if (hash.size() != got.header.entry_hash.size()) {
-    return CorruptError("a chunk of a snapshot has no hash");
+    return UnavailableError("a chunk of a snapshot has no hash");
   }
   std::copy(hash.begin(), hash.end(), got.header.entry_hash.begin());
   got.header.index = chunk.index();
@@ -51,6 +52,7 @@ Result<engine::SnapshotChunk> ChunkOf(pb::SnapshotChunk& chunk) {
   got.offset = chunk.offset();
   got.data = std::move(*chunk.mutable_data());
   got.crc32c = chunk.crc32c();
+  got.extent = ParseId(chunk.extent());
   return got;
 }
 
@@ -125,35 +127,36 @@ class GrpcPeerPort : public engine::PeerPort {
     }
   }
 
-  Result<journal::Snapshot> FetchSnapshot(const std::string& address,
-                                          std::uint64_t index) override {
-    if (receiver_.Complete(index)) {
-      return receiver_.Finish();  // all of it came, only the end of the stream did not
-    }
+  Status FetchSnapshot(const std::string& address, const engine::SnapshotRequest& wanted,
+                       const engine::ChunkSink& sink) override {
     grpc::ClientContext context;
-    context.set_deadline(std::chrono::system_clock::now() + kFetchPatience);
+    context.set_deadline(std::chrono::system_clock::now() +
+                         (wanted.is_copy ? kCopyTimeout : kFetchTimeout));
     const Fetching fetching(*this, context);
-    const engine::SnapshotRequest wanted = receiver_.Wanted(index);
     pb::FetchSnapshotRequest request;
     request.set_index_min(wanted.index_min);
     request.set_index(wanted.index);
     request.set_offset(wanted.offset);
+    request.set_is_copy(wanted.is_copy);
+    for (const Id128& name : wanted.known_extents) {
+      request.add_known_extents(ToHex(name));
+    }
     const auto stub = pb::Peer::NewStub(ChannelTo(address));
     const auto reader = stub->FetchSnapshot(&context, request);
     pb::SnapshotChunk chunk;
     while (reader->Read(&chunk)) {
       const Result<engine::SnapshotChunk> got = ChunkOf(chunk);
-      if (const Status taken = got.ok() ? receiver_.Take(*got) : got.error(); !taken.ok()) {
+      if (const Status taken = got.ok() ? sink(*got) : got.error(); !taken.ok()) {
         context.TryCancel();
         return taken.error();
       }
     }
     const grpc::Status status = reader->Finish();
-    if (!receiver_.Complete(index)) {
+    if (!status.ok()) {
       return UnavailableError(fmt::format("the snapshot transfer from {} was interrupted: {}",
                                           address, status.error_message()));
     }
-    return receiver_.Finish();
+    return {};
   }
 
  private:
@@ -225,7 +228,6 @@ class GrpcPeerPort : public engine::PeerPort {
   grpc::ClientContext* fetching_ = nullptr;
   std::atomic<bool> refusal_told_{false};  // once is enough: links are made again and again
   rpc::OpenCalls open_links_;              // they call the sink, so it must outlive them
-  engine::SnapshotReceiver receiver_;      // only FetchSnapshot
 };
 
 }  // namespace

@@ -52,31 +52,31 @@ class Service : public pb::Peer::WithAsyncMethod_Forward<pb::Peer::Service> {
  public:
   explicit Service(engine::ReplicatedRunner& runner) : runner_(runner) {}
 
-  // Flow control paces it: the receiver writes to its disk only at the end, but reads as it likes.
+  // The receiver sets the pace, through flow control.
   grpc::Status FetchSnapshot(grpc::ServerContext* /*context*/,
                              const pb::FetchSnapshotRequest* request,
                              grpc::ServerWriter<pb::SnapshotChunk>* writer) override {
-    Result<engine::SnapshotSender> sender =
-        runner_.SendSnapshot({request->index_min(), request->index(), request->offset()});
-    if (!sender.ok()) {
-      return {grpc::StatusCode::NOT_FOUND, sender.error().message};
+    engine::SnapshotRequest wanted{request->index_min(), request->index(), request->offset(),
+                                   request->is_copy()};
+    for (const std::string& name : request->known_extents()) {
+      wanted.known_extents.insert(ParseId(name).value_or(Id128{}));
     }
-    while (std::optional<engine::SnapshotChunk> next = sender->Next()) {
-      const journal::SnapshotHeader& header = next->header;
+    const Status sent = runner_.SendSnapshot(wanted, [writer](const engine::SnapshotChunk& next) {
+      const journal::SnapshotHeader& header = next.header;
       pb::SnapshotChunk chunk;
       chunk.set_index(header.index);
       chunk.set_epoch(header.epoch);
       chunk.set_entry_hash(header.entry_hash.data(), header.entry_hash.size());
       chunk.set_state_time_ns(header.time.time_since_epoch().count());
       chunk.set_payload_bytes(header.payload_bytes);
-      chunk.set_offset(next->offset);
-      chunk.set_data(std::move(next->data));
-      chunk.set_crc32c(next->crc32c);
-      if (!writer->Write(chunk)) {
-        return grpc::Status::CANCELLED;
-      }
-    }
-    return grpc::Status::OK;
+      chunk.set_offset(next.offset);
+      chunk.set_data(next.data);
+      chunk.set_crc32c(next.crc32c);
+      chunk.set_extent(next.extent.has_value() ? ToHex(*next.extent) : "");
+      return writer->Write(chunk) ? Status() : UnavailableError("the receiver has gone");
+    });
+    return sent.ok() ? grpc::Status::OK
+                     : grpc::Status(grpc::StatusCode::NOT_FOUND, sent.error().message);
   }
 
  private:

@@ -5,11 +5,16 @@
 namespace holdfast::journal::etcd {
 
 bool FakeEtcd::Holds(const Guard& guard) const {
+  if (guard.of == Guard::Of::kAllCreatedBefore) {
+    return std::all_of(
+        pairs_.lower_bound(guard.key), pairs_.lower_bound(PrefixEnd(guard.key)),
+        [&](const auto& pair) { return pair.second.create_revision < guard.revision; });
+  }
   const auto found = pairs_.find(guard.key);
-  const Revision actual = found == pairs_.end()             ? 0
-                          : guard.of == Guard::Of::kCreated ? found->second.create_revision
-                                                            : found->second.mod_revision;
-  return actual == guard.revision;
+  const Revision actual = found == pairs_.end()              ? 0
+                          : guard.of == Guard::Of::kModified ? found->second.mod_revision
+                                                             : found->second.create_revision;
+  return guard.of == Guard::Of::kCreatedAfter ? actual > guard.revision : actual == guard.revision;
 }
 
 void FakeEtcd::Do(const Operation& operation, bool& wrote, std::vector<KeyValue>& found) {
