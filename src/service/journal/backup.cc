@@ -7,6 +7,8 @@
 #include <fmt/core.h>
 
 #include "common/base/archive.h"
+#include "common/base/log.h"
+#include "common/base/status_macros.h"
 #include "service/journal/chain.h"
 #include "service/journal/chunk_file.h"
 #include "service/journal/identity.h"
@@ -48,77 +50,79 @@ std::string DirectoryOf(const std::string& path) {
   return slash == 0 ? "/" : path.substr(0, slash);
 }
 
-// `entries` hands over those behind the snapshot.
-Result<BackupSummary> WriteParts(storage::File& file, BackupHeader header, std::string_view payload,
-                                 const std::function<Status(const EntrySink&)>& entries) {
+Status ReadPayload(SnapshotReader& reader, const std::function<Status(std::string_view)>& take) {
+  while (true) {
+    HF_ASSIGN_OR_RETURN(const std::string_view piece, reader.Next());
+    if (piece.empty()) {
+      return {};
+    }
+    for (std::size_t at = 0; at < piece.size(); at += kPieceBytes) {
+      HF_RETURN_IF_ERROR(take(piece.substr(at, kPieceBytes)));
+    }
+  }
+}
+
+struct CheckedSnapshot {
+  SnapshotHeader header;
+  std::optional<SnapshotReader> reader;  // It is at the start of the payload, if there is one.
+};
+
+// A backup begins with the size of the payload. Reading the snapshot twice finds that size without
+// keeping a second copy of the state in a server's memory.
+Result<CheckedSnapshot> CheckSnapshot(SnapshotStore& store, std::uint64_t index,
+                                      const BackupPacer& pace) {
+  HF_ASSIGN_OR_RETURN(SnapshotReader first, store.Open(index));
+  HF_ASSIGN_OR_RETURN(SnapshotReader second, store.Open(index));
+  HF_RETURN_IF_ERROR(ReadPayload(first, [&](std::string_view) { return pace(); }));
+  return CheckedSnapshot{first.header(), std::move(second)};
+}
+
+Result<CheckedSnapshot> FindIntactSnapshot(SnapshotStore& store, const BackupPacer& pace) {
+  HF_ASSIGN_OR_RETURN(const std::vector<std::uint64_t> indexes, store.List());
+  for (auto index = indexes.rbegin(); index != indexes.rend(); ++index) {
+    Result<CheckedSnapshot> snapshot = CheckSnapshot(store, *index, pace);
+    if (snapshot.ok() || snapshot.error().code != ErrorCode::kCorrupt) {
+      return snapshot;
+    }
+    log::Warning("a snapshot cannot be loaded error=\"{}\"", snapshot.error().message);
+  }
+  return CheckedSnapshot{};
+}
+
+Result<BackupSummary> WriteParts(SnapshotStore& store, BackupHeader header,
+                                 const EntryWalker& entries, storage::File& file,
+                                 const BackupPacer& pace) {
+  HF_ASSIGN_OR_RETURN(CheckedSnapshot snapshot, FindIntactSnapshot(store, pace));
+  header.snapshot = snapshot.header;
   ChunkWriter chunks(file, kBackupMagic);
+  const auto put = [&](ChunkKind kind, std::string_view chunk) -> Status {
+    HF_RETURN_IF_ERROR(pace());
+    return chunks.Put(kind, chunk);
+  };
   ByteWriter bytes;
   ArchiveWriter archive(bytes);
   ArchiveHeader(archive, header);
-  Status done = chunks.Put(ChunkKind::kHeader, bytes.bytes());
-  for (std::string_view rest = payload; done.ok() && !rest.empty();) {
-    const std::string_view piece = rest.substr(0, kPieceBytes);
-    rest.remove_prefix(piece.size());
-    done = chunks.Put(ChunkKind::kPayload, piece);
+  HF_RETURN_IF_ERROR(put(ChunkKind::kHeader, bytes.bytes()));
+  if (snapshot.reader.has_value()) {
+    HF_RETURN_IF_ERROR(ReadPayload(*snapshot.reader, std::bind_front(put, ChunkKind::kPayload)));
   }
   BackupSummary summary{header.log_id, header.snapshot, 0, header.snapshot.index,
                         header.token_floor};
-  if (done.ok()) {
-    done = entries([&](const Entry& entry) {
-      Entry copy = entry;
-      bytes.Clear();
-      archive(copy);
-      ++summary.entries;
-      summary.last_index = entry.index;
-      return chunks.Put(ChunkKind::kEntry, bytes.bytes());
-    });
-  }
-  if (done.ok()) {
-    done = chunks.Finish();
-  }
-  return done.ok() ? Result<BackupSummary>(summary) : done.error();
-}
-
-// Writes snapshot and entries to `file`. kCorrupt also when a running server has just finished
-// a snapshot beyond the end of the log that was found.
-Result<BackupSummary> WriteBackup(storage::FileSystem& files, const std::string& directory,
-                                  const DirectoryIdentity& identity, storage::File& file) {
-  // The segments come first, because the server may trim them while the snapshot is copied.
-  const auto segments = OpenSegments(files, directory);
-  if (!segments.ok()) {
-    return segments.error();
-  }
-  auto snapshot = SnapshotStore(files, directory).LoadNewest();
-  if (!snapshot.ok()) {
-    return snapshot.error();
-  }
-  const auto entries = [&](const EntrySink& sink) -> Status {
-    Status done;
-    SnapshotFit fit(snapshot->header);
-    const auto log = WalkSegments(*segments, identity.log_id, [&](const WalkedEntry& walked) {
-      fit.Visit(walked.entry);
-      if (done.ok() && walked.entry.index > snapshot->header.index) {
-        done = sink(walked.entry);
-      }
-    });
-    if (!log.ok()) {
-      return log.error();
-    }
-    if (!log->damage.empty()) {
-      return DamageError(directory, log->damage.front());
-    }
-    const Status fits = fit.Check(directory, *log);
-    return fits.ok() ? done : fits;
-  };
-  return WriteParts(file,
-                    {identity.log_id, identity.token_floor, identity.created, snapshot->header},
-                    snapshot->payload, entries);
+  HF_RETURN_IF_ERROR(entries(header.snapshot, [&](const Entry& entry) {
+    Entry copy = entry;
+    bytes.Clear();
+    archive(copy);
+    ++summary.entries;
+    summary.last_index = entry.index;
+    return put(ChunkKind::kEntry, bytes.bytes());
+  }));
+  HF_RETURN_IF_ERROR(chunks.Finish());
+  return summary;
 }
 
 // The file appears under its name when it is complete and synced.
-Result<BackupSummary> WriteWhole(
-    storage::FileSystem& files, const std::string& output,
-    const std::function<Result<BackupSummary>(storage::File&)>& write) {
+Result<BackupSummary> WriteWhole(storage::FileSystem& files, const std::string& output,
+                                 const BackupWriter& write) {
   if (files.Exists(output)) {
     return Error{ErrorCode::kAlreadyExists, output + " already exists", {}, {}};
   }
@@ -127,7 +131,7 @@ Result<BackupSummary> WriteWhole(
   if (!file.ok()) {
     return file.error();
   }
-  auto written = write(**file);
+  auto written = write(**file, [] { return Status(); });
   if (!written.ok()) {
     const Status removed = files.Remove(temporary);
     return removed.ok() ? written : removed.error();
@@ -288,30 +292,59 @@ Status WriteLog(storage::FileSystem& files, const std::string& backup, const std
 
 Result<BackupSummary> Backup(storage::FileSystem& files, const std::string& directory,
                              const std::string& output) {
-  const auto identity = LoadIdentity(files, directory);
-  if (!identity.ok()) {
-    return identity.error();
-  }
-  if (identity->state == DirectoryState::kRestoring) {
-    return CheckUsable(files, directory, *identity).error();
-  }
-  constexpr int kTries = 5;
-  for (int tried = 1;; ++tried) {
-    auto written = WriteWhole(files, output, [&](storage::File& file) {
-      return WriteBackup(files, directory, *identity, file);
-    });
-    if (written.ok() || written.error().code != ErrorCode::kCorrupt || tried == kTries) {
+  return CreateBackupFile(files, output, std::bind_front(WriteBackup, std::ref(files), directory));
+}
+
+bool ShouldRetryBackup(const Error& error, int attempts) {
+  constexpr int kAttemptsMax = 5;
+  return attempts < kAttemptsMax &&
+         (error.code == ErrorCode::kCorrupt || error.code == ErrorCode::kNotFound);
+}
+
+Result<BackupSummary> CreateBackupFile(storage::FileSystem& files, const std::string& output,
+                                       const BackupWriter& write) {
+  for (int attempts = 1;; ++attempts) {
+    auto written = WriteWhole(files, output, write);
+    if (written.ok() || !ShouldRetryBackup(written.error(), attempts)) {
       return written;
     }
   }
 }
 
-Result<BackupSummary> BackupLog(storage::FileSystem& files, const std::string& output,
-                                const Id128& log_id, const Snapshot& snapshot,
-                                const std::function<Status(const EntrySink&)>& entries) {
-  return WriteWhole(files, output, [&](storage::File& file) {
-    return WriteParts(file, {log_id, 0, WallTime{}, snapshot.header}, snapshot.payload, entries);
-  });
+Result<BackupSummary> WriteBackup(storage::FileSystem& files, const std::string& directory,
+                                  storage::File& file, const BackupPacer& pace) {
+  HF_ASSIGN_OR_RETURN(const DirectoryIdentity identity, LoadIdentity(files, directory));
+  if (identity.state == DirectoryState::kRestoring) {
+    return CheckUsable(files, directory, identity).error();
+  }
+  // The segments come first, because the server may trim them while the snapshot is copied.
+  HF_ASSIGN_OR_RETURN(const std::vector<OpenSegment> segments, OpenSegments(files, directory));
+  const auto entries = [&](const SnapshotHeader& snapshot, const EntrySink& sink) -> Status {
+    Status done;
+    SnapshotFit fit(snapshot);
+    const auto log = WalkSegments(segments, identity.log_id, [&](const WalkedEntry& walked) {
+      fit.Visit(walked.entry);
+      if (done.ok()) {
+        done = walked.entry.index > snapshot.index ? sink(walked.entry) : pace();
+      }
+    });
+    HF_RETURN_IF_ERROR(log);
+    if (!log->damage.empty()) {
+      return DamageError(directory, log->damage.front());
+    }
+    // This also fails if the server has just finished a snapshot beyond the segments' end.
+    HF_RETURN_IF_ERROR(fit.Check(directory, *log));
+    return done;
+  };
+  SnapshotStore store(files, directory);
+  return WriteParts(store, {identity.log_id, identity.token_floor, identity.created, {}}, entries,
+                    file, pace);
+}
+
+Result<BackupSummary> WriteBackupOfLog(SnapshotStore store, const Id128& log_id,
+                                       const EntryWalker& entries, storage::File& file,
+                                       const BackupPacer& pace) {
+  return WriteParts(store, {log_id, 0, WallTime{}, {}}, entries, file, pace);
 }
 
 Result<BackupSummary> VisitBackup(storage::FileSystem& files, const std::string& backup,

@@ -33,11 +33,30 @@ Result<BackupSummary> Backup(storage::FileSystem& files, const std::string& dire
 // Calls with each entry; an error ends it.
 using EntrySink = std::function<Status(const Entry&)>;
 
-// The same of a log that is elsewhere: its newest snapshot, and `entries`, which hands over those
-// behind it in order. May be called again after kCorrupt or kNotFound.
-Result<BackupSummary> BackupLog(storage::FileSystem& files, const std::string& output,
-                                const Id128& log_id, const Snapshot& snapshot,
-                                const std::function<Status(const EntrySink&)>& entries);
+// It is called after each small step of a backup, and may sleep. An error ends the backup.
+using BackupPacer = std::function<Status()>;
+// Writes a backup into an empty file. A running server may remove what it is about to read, so
+// kCorrupt and kNotFound are worth another attempt with another file.
+using BackupWriter = std::function<Result<BackupSummary>(storage::File&, const BackupPacer&)>;
+
+// Returns whether a BackupWriter that has failed `attempts` times should be called again.
+bool ShouldRetryBackup(const Error& error, int attempts);
+
+// Creates the file `output` as Backup does, but with any writer.
+Result<BackupSummary> CreateBackupFile(storage::FileSystem& files, const std::string& output,
+                                       const BackupWriter& write);
+
+// The BackupWriter of a single server's directory.
+Result<BackupSummary> WriteBackup(storage::FileSystem& files, const std::string& directory,
+                                  storage::File& file, const BackupPacer& pace);
+
+// Passes the entries that follow a snapshot to the sink, in order.
+using EntryWalker = std::function<Status(const SnapshotHeader&, const EntrySink&)>;
+
+// Writes the newest intact snapshot of `store`, followed by the entries of a log that is elsewhere.
+Result<BackupSummary> WriteBackupOfLog(SnapshotStore store, const Id128& log_id,
+                                       const EntryWalker& entries, storage::File& file,
+                                       const BackupPacer& pace);
 
 // Reads all of a backup and hands over the pieces of its snapshot, then the entries behind it.
 // kCorrupt names file and offset.

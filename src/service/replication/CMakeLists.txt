@@ -7,6 +7,6 @@ holdfast_module(replication
   DEPS base codec core engine journal storage
   LIBS absl::flat_hash_map fmt::fmt
   TESTS compaction_monitor_test.cc detector_test.cc etcd_endpoints_test.cc etcd_monitor_test.cc forwarder_test.cc
-        node_directory_test.cc rollback_detector_test.cc snapshot_schedule_test.cc snapshot_transfer_test.cc
-        state_traces_test.cc trim_plan_test.cc
-  TEST_DEPS storage_testing)
+        log_trimmer_test.cc node_directory_test.cc rollback_detector_test.cc saved_state_test.cc
+        snapshot_schedule_test.cc snapshot_transfer_test.cc state_traces_test.cc trim_plan_test.cc
+  TEST_DEPS replication_testing storage_testing)

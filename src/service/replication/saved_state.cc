@@ -6,9 +6,11 @@
 #include <fmt/core.h>
 
 #include "common/base/errors.h"
+#include "common/base/status_macros.h"
 #include "service/engine/recovery.h"
 #include "service/journal/identity.h"
 #include "service/journal/layout.h"
+#include "service/journal/log_walk.h"
 #include "service/replication/etcd_append.h"
 
 namespace holdfast::engine {
@@ -17,66 +19,113 @@ namespace etcd = journal::etcd;
 
 namespace {
 
-constexpr int kReadAttempts =
-    5;  // a node may make a snapshot, and the leader trim the log, meanwhile
+// Reads the log as it was at one revision of etcd, so that trimming it meanwhile does no harm.
+class PinnedLog {
+ public:
+  PinnedLog(const EtcdCall& call, const std::string& prefix, const journal::BackupPacer& pace)
+      : call_(call), layout_(prefix), pace_(pace) {}
 
-// Passes on the entries that etcd has after `start`, as long as they continue its chain. It stops
-// at `revision`, because a busy leader can append faster than this reads.
-Status WalkSlots(const EtcdCall& call, const etcd::Layout& layout, const journal::ChainEnd& start,
-                 etcd::Revision revision, const journal::EntrySink& sink) {
-  etcd::Follower follower(layout, start);
-  journal::Entry entry;
-  for (bool more = true; more;) {
-    const Result<std::vector<etcd::KeyValue>> slots =
-        ListSlots(call, layout, follower.last().index + 1);
-    if (!slots.ok()) {
-      return slots.error();
+  // Chooses a revision that has everything acknowledged so far, and returns the ID of the log.
+  Result<Id128> Pin() {
+    HF_ASSIGN_OR_RETURN(const etcd::TxnResult result, Read({layout_.Cluster(), {}}));
+    const etcd::KeyValue* pair = etcd::FirstOf(result, 0);
+    if (pair == nullptr) {
+      return NotFoundError("there is no log in etcd under that prefix");
     }
-    for (const etcd::KeyValue& slot : *slots) {
-      const etcd::Follower::Verdict verdict = follower.Take(slot, entry);
-      if (verdict == etcd::Follower::Verdict::kBroken) {
-        return follower.error();
-      }
-      if (verdict == etcd::Follower::Verdict::kGap) {
-        return NotFoundError(
-            fmt::format("the log in etcd begins with {}, and this node's newest snapshot ends with "
-                        "entry {}: take the backup on a node with a newer snapshot",
-                        slot.key, start.last.index));
-      }
-      if (slot.mod_revision > revision) {
-        return {};
-      }
-      if (const Status taken = sink(entry); !taken.ok()) {
-        return taken;
-      }
-    }
-    more = std::ssize(*slots) == kSlotsPerList;
+    HF_ASSIGN_OR_RETURN(const auto record, etcd::DecodeRecord<etcd::ClusterRecord>(*pair));
+    read_revision_ = end_revision_ = result.revision;
+    return record.log_id;
   }
-  return {};
-}
 
-struct LogInEtcd {
-  Id128 id{};
-  etcd::Revision revision = 0;  // Everything that was acknowledged so far is at or below it.
+  // Passes on the entries that continue the snapshot. Call it after Pin.
+  Status Walk(const journal::SnapshotHeader& snapshot, const journal::EntrySink& sink) {
+    etcd::Follower follower(layout_, journal::ChainEndOf(snapshot));
+    journal::Entry entry;
+    // etcd visits every key of a range despite a limit, so only the last range is open-ended.
+    for (bool near_end = false;;) {
+      const std::uint64_t next = follower.last().index + 1;
+      const std::string end =
+          near_end ? etcd::PrefixEnd(layout_.Slots()) : layout_.Slot(next + kSlotsPerList);
+      HF_ASSIGN_OR_RETURN(const auto listed, Read({layout_.Slot(next), end, kSlotsPerList}));
+      if (near_end && listed.gets[0].empty()) {
+        return CheckNotTrimmed(next);
+      }
+      for (const etcd::KeyValue& slot : listed.gets[0]) {
+        const etcd::Follower::Verdict verdict = follower.Take(slot, entry);
+        if (verdict == etcd::Follower::Verdict::kBroken) {
+          return follower.error();
+        }
+        if (verdict == etcd::Follower::Verdict::kGap) {
+          return MissingEntryError(follower.last().index + 1);
+        }
+        if (slot.mod_revision > end_revision_) {
+          return {};
+        }
+        HF_RETURN_IF_ERROR(sink(entry));
+      }
+      near_end = std::ssize(listed.gets[0]) < kSlotsPerList;
+    }
+  }
+
+ private:
+  static Error MissingEntryError(std::uint64_t index) {
+    return NotFoundError(
+        fmt::format("entry {} is neither in etcd nor in this node's newest snapshot: take the "
+                    "backup on a node with a newer snapshot",
+                    index));
+  }
+
+  // An empty list means either that the log ends, or that all of it was trimmed.
+  Status CheckNotTrimmed(std::uint64_t index) {
+    HF_ASSIGN_OR_RETURN(const etcd::TxnResult result, Read({layout_.Trim(), {}}));
+    etcd::TrimRecord trim;
+    if (const etcd::KeyValue* pair = etcd::FirstOf(result, 0); pair != nullptr) {
+      HF_ASSIGN_OR_RETURN(trim, etcd::DecodeRecord<etcd::TrimRecord>(*pair));
+    }
+    return trim.first_index > index ? MissingEntryError(index) : Status();
+  }
+
+  // A failed read is repeated, because the client then uses another member of etcd.
+  Result<etcd::TxnResult> Read(etcd::Get get) {
+    constexpr int kAttemptsMax = 4;
+    for (int attempts = 1;; ++attempts) {
+      HF_RETURN_IF_ERROR(pace_());
+      get.revision = read_revision_;
+      etcd::Answer answer = call_({.guards = {}, .then = {get}, .otherwise = {}});
+      const auto* failure = std::get_if<etcd::Failure>(&answer);
+      if (failure == nullptr) {
+        return std::move(std::get<etcd::TxnResult>(answer));
+      }
+      if (attempts == kAttemptsMax) {
+        return failure->error;
+      }
+      if (failure->certainty == etcd::Certainty::kCompacted) {
+        read_revision_ = 0;  // The newest revision has the same entries, unless they are trimmed.
+      }
+    }
+  }
+
+  const EtcdCall& call_;
+  const etcd::Layout layout_;
+  const journal::BackupPacer& pace_;
+  etcd::Revision read_revision_ = 0;
+  etcd::Revision end_revision_ = 0;  // A busy leader can append faster than this reads.
 };
 
-Result<LogInEtcd> FindLog(const EtcdCall& call, const etcd::Layout& layout) {
-  etcd::Txn txn;
-  txn.then = {etcd::Get{layout.Cluster(), {}}};
-  const etcd::Answer answer = call(txn);
-  if (const auto* failure = std::get_if<etcd::Failure>(&answer); failure != nullptr) {
-    return failure->error;
+Status CheckSameLog(storage::FileSystem& files, const std::string& directory, const Id128& log_id) {
+  const std::string path = journal::PathIn(directory, journal::kLogIdName);
+  if (!files.Exists(path)) {
+    return {};  // The node has only just joined.
   }
-  const auto& result = std::get<etcd::TxnResult>(answer);
-  const etcd::KeyValue* pair = etcd::FirstOf(result, 0);
-  if (pair == nullptr) {
-    return NotFoundError("there is no log in etcd under that prefix");
+  HF_ASSIGN_OR_RETURN(const auto file, files.Open(path, true));
+  HF_ASSIGN_OR_RETURN(const std::string text, file->ReadAt(0, 64));
+  // A damaged file must not prevent a backup, whose entries still have to continue the hash chain.
+  if (ParseId(text).value_or(log_id) == log_id) {
+    return {};
   }
-  const Result<etcd::ClusterRecord> record = etcd::DecodeRecord<etcd::ClusterRecord>(*pair);
-  if (!record.ok()) {
-    return record.error();
-  }
-  return LogInEtcd{record->log_id, result.revision};
+  return InvalidArgument("DIR", "the directory of a node of this cluster",
+                         fmt::format("{} belongs to the log {}, but etcd has the log {}", directory,
+                                     text, ToHex(log_id)));
 }
 
 }  // namespace
@@ -182,26 +231,21 @@ Status LeaveServerDirectory(storage::FileSystem& files, const std::string& direc
 Result<journal::BackupSummary> BackupCluster(storage::FileSystem& files, const std::string& prefix,
                                              const std::string& directory, const EtcdCall& call,
                                              const std::string& output) {
-  const etcd::Layout layout(prefix);
-  const Result<LogInEtcd> found = FindLog(call, layout);
-  if (!found.ok()) {
-    return found.error();
-  }
-  for (int tried = 1;; ++tried) {
-    const auto snapshot = journal::SnapshotStore(files, directory).LoadNewest();
-    if (!snapshot.ok()) {
-      return snapshot.error();
-    }
-    const journal::SnapshotHeader& header = snapshot->header;
-    const journal::ChainEnd start{{header.index, header.epoch, header.entry_hash}, header.time};
-    auto written = journal::BackupLog(
-        files, output, found->id, *snapshot, [&](const journal::EntrySink& sink) {
-          return WalkSlots(call, layout, start, found->revision, sink);
-        });
-    if (written.ok() || written.error().code != ErrorCode::kNotFound || tried == kReadAttempts) {
-      return written;
-    }
-  }
+  return journal::CreateBackupFile(
+      files, output, std::bind_front(WriteClusterBackup, std::ref(files), prefix, directory, call));
+}
+
+Result<journal::BackupSummary> WriteClusterBackup(storage::FileSystem& files,
+                                                  const std::string& prefix,
+                                                  const std::string& directory,
+                                                  const EtcdCall& call, storage::File& file,
+                                                  const journal::BackupPacer& pace) {
+  // The log is pinned before the snapshot is chosen, so no trim can get between the two.
+  PinnedLog log(call, prefix, pace);
+  HF_ASSIGN_OR_RETURN(const Id128 log_id, log.Pin());
+  HF_RETURN_IF_ERROR(CheckSameLog(files, directory, log_id));
+  return journal::WriteBackupOfLog(journal::SnapshotStore(files, directory), log_id,
+                                   std::bind_front(&PinnedLog::Walk, &log), file, pace);
 }
 
 }  // namespace holdfast::engine

@@ -38,9 +38,16 @@ Status CloseServerDirectory(storage::FileSystem& files, const std::string& direc
 Status LeaveServerDirectory(storage::FileSystem& files, const std::string& directory);
 
 // Writes the newest snapshot in a node's directory, and the log after it from etcd, to the new file
-// `output`. It takes no lock. Fails with kNotFound if the log is trimmed beyond that snapshot.
+// `output`. It takes no lock. Fails with kNotFound if the log is trimmed beyond that snapshot,
+// and with kInvalidArgument if the directory belongs to another log.
 Result<journal::BackupSummary> BackupCluster(storage::FileSystem& files, const std::string& prefix,
                                              const std::string& directory, const EtcdCall& call,
                                              const std::string& output);
+// The journal::BackupWriter with which BackupCluster does that.
+Result<journal::BackupSummary> WriteClusterBackup(storage::FileSystem& files,
+                                                  const std::string& prefix,
+                                                  const std::string& directory,
+                                                  const EtcdCall& call, storage::File& file,
+                                                  const journal::BackupPacer& pace);
 
 }  // namespace holdfast::engine
