@@ -95,6 +95,8 @@ class Schema:
         methods = [method for method in methods if one_of(method, "client_streaming") != "true"]
         self.requests = sorted({one_of(method, "input_type").removeprefix(".") for method in methods})
         self.responses = sorted({one_of(method, "output_type").removeprefix(".") for method in methods})
+        # HTTP sends a backup as a plain file.
+        self.responses.remove(f"{PACKAGE}.BackupChunk")
 
     def reachable_from(self, names: Iterable[str]) -> list[str]:
         """Returns the named types and all types of the package that they use. Each follows those that it uses."""

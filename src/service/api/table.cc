@@ -32,9 +32,10 @@ const std::vector<Row>& Table() {
 }
 
 bool IsAboutNode(std::string_view verb) {
-  static constexpr std::array<std::string_view, 10> kVerbs{
+  static constexpr std::array<std::string_view, 11> kVerbs{
       "StepDown",    "RemoveNode", "ListHotResources", "Listen",      "WhoAmI",
-      "SearchLocks", "ListWaits",  "ListSessions",     "GetActivity", "ListLeaderChanges"};
+      "SearchLocks", "ListWaits",  "ListSessions",     "GetActivity", "ListLeaderChanges",
+      "Backup"};
   return std::find(kVerbs.begin(), kVerbs.end(), verb) != kVerbs.end();
 }
 

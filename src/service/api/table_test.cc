@@ -124,7 +124,7 @@ TEST(ApiTable, EveryMethodOfTheProtoFilesIsServed) {
   std::set<std::string> served = {"holdfast.v1.Locks.Watch", "holdfast.v1.Elections.Observe",
                                   "holdfast.v1.Operations.Stream",
                                   // The fronts implement these themselves.
-                                  "holdfast.v1.Quota.Listen"};
+                                  "holdfast.v1.Quota.Listen", "holdfast.v1.Admin.Backup"};
   const DescriptorPool& pool = *DescriptorPool::generated_pool();
   for (const Row& row : Table()) {
     const auto* method = pool.FindMethodByName(row.rpc);

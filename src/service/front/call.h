@@ -54,6 +54,7 @@ class Call {
   const std::shared_ptr<const engine::Sender>& sender() const { return sender_; }
   // Where it subscribes to events of the namespace.
   engine::WatchHub& WatchesOf(const std::string& name_space) const;
+  Loop& loop() const { return loop_; }
 
  protected:
   // One event of the completion queue, handled by a member function.
@@ -78,7 +79,6 @@ class Call {
     ++owed_;
     return step.tag();
   }
-  Loop& loop() const { return loop_; }
 
  private:
   friend class Loop;

@@ -6,6 +6,7 @@
 #include "common/base/errors.h"
 #include "common/base/log.h"
 #include "service/api/table.h"
+#include "service/front/backup_sender.h"
 #include "service/observe/audit.h"
 #include "service/observe/telemetry.h"
 
@@ -398,6 +399,16 @@ Status Loop::Permit(const api::Caller& caller, api::Access access, const char* v
                 api::NamespaceOf(request).value_or(""), status.error());
   }
   return status;
+}
+
+Result<std::unique_ptr<BackupDownload>> Loop::BeginBackup(const std::string& principal,
+                                                          std::function<void()> wake) {
+  HF_CHECK(options_.backups != nullptr, "only a server permits a backup");
+  log::Info("an administrator requests a backup principal={}", principal);
+  if (audit_ != nullptr) {
+    audit_->AddReason({principal, "BACKUP", {}, {}, {}});
+  }
+  return options_.backups->Begin(std::move(wake));
 }
 
 void Loop::AuditDenial(std::string_view principal, const char* verb, std::string_view name_space,

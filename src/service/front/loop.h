@@ -45,6 +45,9 @@ class CoordinatorThread;
 
 namespace holdfast::front {
 
+class BackupDownload;
+class BackupSender;
+
 struct LoopOptions {
   std::size_t max_calls = 100'000;
   // Of the whole server; both outlive the loop.
@@ -52,6 +55,7 @@ struct LoopOptions {
   quota::CoordinatorThread* quota = nullptr;
   api::MemberList members = {};
   AgentHooks* agent_hooks = nullptr;  // of an agent; outlives the loop
+  BackupSender* backups = nullptr;    // An agent has none.
 };
 
 class Loop : public engine::Front {
@@ -140,6 +144,9 @@ class Loop : public engine::Front {
   // Counts a denial and writes its audit line. Fronts call it for credentials that they refuse.
   void AuditDenial(std::string_view principal, const char* verb, std::string_view name_space,
                    const Error& error);
+  // Audits and begins a backup that Permit has allowed. See BackupSender::Begin.
+  Result<std::unique_ptr<BackupDownload>> BeginBackup(const std::string& principal,
+                                                      std::function<void()> wake);
 
  private:
   friend class Call;

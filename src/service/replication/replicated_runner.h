@@ -80,6 +80,10 @@ class ReplicatedRunner : public Runner, private MemberHost, private PortSink {
   bool Replicated() const override { return true; }
   std::string RemoveNode(const std::string& name) override;
   std::string LeaderForClients() const override;
+  // Reads from etcd for a backup. It blocks, and any thread may call it before Stop.
+  etcd::Answer ReadEtcd(const etcd::Txn& txn, Duration timeout) {
+    return ports_.etcd->Call(txn, timeout);
+  }
 
   // For a peer; any thread.
   Status SendSnapshot(const SnapshotRequest& request, const ChunkSink& sink);

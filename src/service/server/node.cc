@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "common/base/endpoints.h"
+#include "common/base/errors.h"
 #include "common/base/id.h"
 #include "common/base/log.h"
 #include "common/base/text_file.h"
@@ -382,6 +383,19 @@ Result<journal::BackupSummary> BackupLog(storage::FileSystem& files, const Confi
     return opened.error();
   }
   return engine::BackupCluster(files, config.etcd_prefix, directory, std::cref(etcd), output);
+}
+
+journal::BackupWriter CreateBackupWriter(storage::FileSystem& files, const Config& config,
+                                         engine::ReplicatedRunner& runner) {
+  return [&](storage::File& file,
+             const journal::BackupPacer& pace) -> Result<journal::BackupSummary> {
+    // Such a node may know that etcd has lost acknowledged entries.
+    if (const auto member = runner.Stats().member; member.has_value() && !member->problem.empty()) {
+      return UnavailableError("this node cannot serve requests: " + member->problem);
+    }
+    const auto read = [&](const auto& txn) { return runner.ReadEtcd(txn, kEtcdPatience); };
+    return engine::WriteClusterBackup(files, config.etcd_prefix, config.data_dir, read, file, pace);
+  };
 }
 
 Result<engine::ClusterRecoveryReport> RecoverLog(storage::FileSystem& files, Clock& clock,

@@ -48,6 +48,10 @@ Status CheckNodeName(const engine::Runner& runner);
 Result<journal::BackupSummary> BackupLog(storage::FileSystem& files, const Config& config,
                                          const std::string& directory, const std::string& output);
 
+// Returns the writer with which a running node serves backups. The arguments must outlive it.
+journal::BackupWriter CreateBackupWriter(storage::FileSystem& files, const Config& config,
+                                         engine::ReplicatedRunner& runner);
+
 // Begins a new log in the etcd of `config`: see service/replication/cluster_recovery.h, whose
 // errors these are. Blocks.
 Result<engine::ClusterRecoveryReport> RecoverLog(storage::FileSystem& files, Clock& clock,

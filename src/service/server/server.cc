@@ -174,6 +174,7 @@ Status Server::StartRunner() {
   if (audit_ != nullptr) {
     observers.push_back(audit_.get());
   }
+  const front::BackupSender::Options backup_options{.directory = config_.data_dir};
   if (config_.etcd_endpoints.empty()) {
     engine::RunnerOptions options = RunnerOptionsOf(config_);
     options.journal.created = clock_.Wall();
@@ -183,6 +184,9 @@ Status Server::StartRunner() {
       return runner.error();
     }
     runner_ = std::move(*runner);
+    backups_ = std::make_unique<front::BackupSender>(
+        *files_, backup_options,
+        std::bind_front(journal::WriteBackup, std::ref(*files_), config_.data_dir));
     return {};
   }
   Result<Node> node =
@@ -191,6 +195,8 @@ Status Server::StartRunner() {
   if (!node.ok()) {
     return node.error();
   }
+  backups_ = std::make_unique<front::BackupSender>(
+      *files_, backup_options, CreateBackupWriter(*files_, config_, *node->runner));
   runner_ = std::move(node->runner);
   for (engine::Observer* observer : observers) {
     runner_->AddObserver(*observer);
@@ -225,6 +231,7 @@ Status Server::OpenFronts() {
   options.loop.max_calls = config_.max_calls;
   options.loop.telemetry = telemetry_.get();
   options.loop.quota = &quota_;
+  options.loop.backups = backups_.get();
   if (gossiper_ != nullptr) {
     options.loop.members = std::bind_front(&gossip::Gossiper::List, gossiper_.get());
   }
@@ -352,6 +359,7 @@ void Server::Stop() {
   for (std::thread& stop : stops) {
     stop.join();
   }
+  backups_.reset();  // It uses the runner's connection to etcd.
   gossiper_.reset();
   quota_.Stop();
   runner_->Stop();  // before the peers' links: a leader hands over first

@@ -16,6 +16,7 @@
 #include "service/api/auth.h"
 #include "service/engine/embedded_runner.h"
 #include "service/engine/runner.h"
+#include "service/front/backup_sender.h"
 #include "service/front/front_handle.h"
 #include "service/front/grpc/grpc_front.h"
 #include "service/front/http/http_front.h"
@@ -86,6 +87,7 @@ class Server {
   std::unique_ptr<engine::Runner> runner_;
   std::unique_ptr<peers::PeerServer> peers_;    // null when embedded
   std::unique_ptr<gossip::Gossiper> gossiper_;  // null without gossip
+  std::unique_ptr<front::BackupSender> backups_;
   std::unique_ptr<grpc_front::GrpcFront> front_;
   std::unique_ptr<tls::ServerSessionFactory> resp_tls_;  // It is null without resp_tls.
   std::unique_ptr<front::FrontHandle> resp_;             // null without one

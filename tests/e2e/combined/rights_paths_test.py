@@ -29,7 +29,7 @@ NOT_CARRIED = {
         "CentralQuota.SetCentralPool", "CentralQuota.DropCentralPool", "CentralQuota.DescribeCentralPool",
         "CentralQuota.ListCentralPools", "CentralQuota.SetKeyPlans", "CentralQuota.ListKeyUsage", "CentralQuota.Take",
         "Regions.DescribeRegions", "Regions.SteerRegions", "Regions.PlanMove", "Regions.AliasNamespace",
-        "Inspection.WhoAmI", "Inspection.ListLeaderChanges", "Inspection.GetActivity", *SEARCHES}),
+        "Inspection.WhoAmI", "Inspection.ListLeaderChanges", "Inspection.GetActivity", "Admin.Backup", *SEARCHES}),
     "region": ("UNAVAILABLE", {"Locks.Watch", "Elections.Observe"}),
 }
 # An agent keeps the sessions of its processes itself, so one that it opens leaves no line at the service.

@@ -67,6 +67,7 @@ class Api:
         for service in dict.fromkeys(method.descriptor.containing_service for method in self.methods):
             for method in map(Method, service.methods):
                 if method.streams:
+                    method.admin = service.name == "Admin"
                     method.path = tables["feeds"].get(method.descriptor.name, "")
                     method.resp, method.usage = RESP_FEEDS.get(method.descriptor.name, ("", ""))
                     self.methods.append(method)

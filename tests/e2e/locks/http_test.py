@@ -198,7 +198,7 @@ class Verbs(HttpCase):
 
     def test_every_path_of_the_page(self):
         self.start()
-        called = {"/v1/locks/watch", "/v1/elections/observe",  # have tests of their own
+        called = {"/v1/locks/watch", "/v1/elections/observe", "/v1/backup",  # have tests of their own
                   "/v1/check",  # in quota_http_test.py
                   "/v1/check/headers",  # in reverse_proxies_test.py
                   "/v1/regions/plan-move", "/ui", "/ui/login", "/ui/logout",  # in inspection/

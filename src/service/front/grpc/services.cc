@@ -20,6 +20,7 @@
 
 #include "common/base/check.h"
 #include "common/base/errors.h"
+#include "holdfast/v1/admin.pb.h"
 #include "holdfast/v1/elections.pb.h"
 #include "holdfast/v1/locks.pb.h"
 #include "holdfast/v1/quota.pb.h"
@@ -286,18 +287,15 @@ void Services::Listen(front::Loop& loop, grpc::ServerCompletionQueue& queue) {
           to.AcceptStream(0, context, stream, &queue, tag);
         });
   }
-  ListenForWatches(loop, [to = target("holdfast.v1.Locks.Watch"), &queue](
-                             auto* context, auto* request, auto* writer, void* tag) {
-    to.first->AcceptFeed(to.second, context, request, writer, &queue, tag);
-  });
-  ListenForObservers(loop, [to = target("holdfast.v1.Elections.Observe"), &queue](
-                               auto* context, auto* request, auto* writer, void* tag) {
-    to.first->AcceptFeed(to.second, context, request, writer, &queue, tag);
-  });
-  ListenForOfferListeners(loop, [to = target("holdfast.v1.Quota.Listen"), &queue](
-                                    auto* context, auto* request, auto* writer, void* tag) {
-    to.first->AcceptFeed(to.second, context, request, writer, &queue, tag);
-  });
+  const auto feed = [&](const char* name) {
+    return [to = target(name), &queue](auto* context, auto* request, auto* writer, void* tag) {
+      to.first->AcceptFeed(to.second, context, request, writer, &queue, tag);
+    };
+  };
+  ListenForWatches(loop, feed("holdfast.v1.Locks.Watch"));
+  ListenForObservers(loop, feed("holdfast.v1.Elections.Observe"));
+  ListenForOfferListeners(loop, feed("holdfast.v1.Quota.Listen"));
+  ListenForBackups(loop, feed("holdfast.v1.Admin.Backup"));
 }
 
 }  // namespace holdfast::grpc_front

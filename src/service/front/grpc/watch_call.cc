@@ -9,11 +9,13 @@
 #include <grpcpp/impl/codegen/proto_utils.h>
 #include <grpcpp/support/async_stream.h>
 
+#include "holdfast/v1/admin.pb.h"
 #include "holdfast/v1/elections.pb.h"
 #include "holdfast/v1/locks.pb.h"
 #include "holdfast/v1/quota.pb.h"
 #include "service/api/fields.h"
 #include "service/api/quota.h"
+#include "service/front/backup_sender.h"
 #include "service/front/grpc/long_lived_call.h"
 #include "service/front/grpc/rpc.h"
 #include "service/front/leader_feed.h"
@@ -48,6 +50,7 @@ class FeedCall : public LongLivedCall {
   // A message was sent, or the engine or the hub has something: writes the next message if there is
   // one.
   virtual void Pump() = 0;
+  virtual api::Access RequiredAccess() const { return api::Access::kUser; }
   // What feeds it.
   virtual engine::WatchHub& Hub(const std::string& name_space) const {
     return WatchesOf(name_space);
@@ -57,6 +60,7 @@ class FeedCall : public LongLivedCall {
   Request& request() { return request_; }
   bool Over() const { return over_ || loop().closed(); }
   bool CanWrite() const { return !writing_ && !Over(); }
+  bool writing() const { return writing_; }
   void Write(const Response& response) {
     writing_ = true;
     writer_.Write(response, Expect(written_step_));
@@ -77,10 +81,11 @@ class FeedCall : public LongLivedCall {
   }
 
   // Ends the call with this error as soon as no write is in flight.
-  void End(const Error& error) final {
+  void End(const Error& error) override { EndWith(RpcStatusOf(error)); }
+  void EndWith(const grpc::Status& status) {
     if (!over_) {
       over_ = true;
-      end_ = error;
+      end_ = status;
       FinishIfIdle();
     }
   }
@@ -91,7 +96,7 @@ class FeedCall : public LongLivedCall {
     if (!query.ok()) {
       return End(query.error());
     }
-    const Status permitted = loop().Permit(caller(), api::Access::kUser, Name(), *query);
+    const Status permitted = loop().Permit(caller(), RequiredAccess(), Name(), *query);
     if (!permitted.ok()) {
       return End(permitted.error());
     }
@@ -117,7 +122,7 @@ class FeedCall : public LongLivedCall {
 
   void FinishIfIdle() {
     if (end_.has_value() && !writing_ && !loop().closed()) {
-      writer_.Finish(RpcStatusOf(*end_), FinishTag());
+      writer_.Finish(*end_, FinishTag());
       end_.reset();
       Unsubscribe();
     }
@@ -134,7 +139,7 @@ class FeedCall : public LongLivedCall {
   grpc::ServerAsyncWriter<Response> writer_;
   engine::WatchHub* hub_ = nullptr;  // since there is a subscription
   engine::WatchHub::Subscription subscription_;
-  std::optional<Error> end_;  // to be sent
+  std::optional<grpc::Status> end_;  // to be sent
   bool writing_ = false;
   bool over_ = false;  // no more messages
   Step<FeedCall> written_step_{*this, &FeedCall::OnWritten};
@@ -310,6 +315,60 @@ class OffersCall final : public FeedCall<v1::ListenRequest, v1::OfferWaits> {
   }
 };
 
+class BackupCall final : public FeedCall<v1::BackupRequest, v1::BackupChunk> {
+ public:
+  using FeedCall::FeedCall;
+
+  // The query only served to check the caller's rights.
+  void OnReply(std::uint32_t /*cookie*/, engine::Reply& /*reply*/) override {
+    if (Over()) {
+      return;
+    }
+    auto download = loop().BeginBackup(caller().principal, loop().AddWakeable(*this));
+    if (!download.ok()) {
+      return End(download.error());
+    }
+    download_ = std::move(*download);
+  }
+
+  void OnWake() override { Pump(); }
+
+ private:
+  void AcceptNext() override { new BackupCall(loop(), accept()); }
+  const char* Name() const override { return "Backup"; }
+  api::Access RequiredAccess() const override { return api::Access::kAdmin; }
+
+  Result<api::EngineRequest> ReadRequest(v1::BackupRequest& /*request*/,
+                                         const std::string& /*principal*/) override {
+    return api::EngineRequest(core::Query(core::GetCounts{}));
+  }
+
+  void Pump() override {
+    if (const Status status = download_->status(); !status.ok()) {
+      return End(status.error());
+    }
+    if (auto piece = CanWrite() ? download_->Take() : std::nullopt) {
+      v1::BackupChunk chunk;
+      chunk.set_file_bytes(piece->file_bytes);
+      chunk.set_offset(piece->offset);
+      chunk.set_data(piece->data);
+      Write(chunk);
+      if (piece->is_last()) {
+        EndWith(grpc::Status::OK);
+      }
+    }
+  }
+
+  void End(const Error& error) override {
+    FeedCall::End(error);
+    if (writing()) {
+      context().TryCancel();  // The write never ends if the client has stopped reading.
+    }
+  }
+
+  std::unique_ptr<front::BackupDownload> download_;
+};
+
 }  // namespace
 
 void ListenForWatches(front::Loop& loop, AcceptWatch accept) {
@@ -322,6 +381,10 @@ void ListenForObservers(front::Loop& loop, AcceptObserver accept) {
 
 void ListenForOfferListeners(front::Loop& loop, AcceptOfferListener accept) {
   new OffersCall(loop, std::make_shared<const AcceptOfferListener>(std::move(accept)));
+}
+
+void ListenForBackups(front::Loop& loop, AcceptBackup accept) {
+  new BackupCall(loop, std::make_shared<const AcceptBackup>(std::move(accept)));
 }
 
 }  // namespace holdfast::grpc_front

@@ -1,5 +1,5 @@
 holdfast_module(http_front
-  SOURCES client_address.cc http_call.cc http_feed.cc http_front.cc http_routes.cc kubernetes_feed.cc
+  SOURCES backup_feed.cc client_address.cc http_call.cc http_feed.cc http_front.cc http_routes.cc kubernetes_feed.cc
           limit_body.cc limit_command.cc limit_request.cc limit_response.cc
   DEPS api api_json auth base console engine front http json_reader kubernetes limits net observe proto quota tls
   LIBS fmt::fmt PkgConfig::simdjson

@@ -406,7 +406,9 @@ void HttpCall::OnRevocation() {
 }
 
 void HttpCall::Interrupt(const Error& error) {
-  if (feed_ != nullptr) {
+  if (feed_ != nullptr && feed_->ContentLength().has_value()) {
+    exchange_->Drop();  // A download has no way to say why, and its client may not be reading.
+  } else if (feed_ != nullptr) {
     EndFeed(error);
   } else if (may_wait_) {
     loop().Abandon(std::exchange(tag_, 0));
@@ -436,9 +438,13 @@ void HttpCall::Pump() {
     if (std::exchange(stream_begun_, true)) {
       exchange_->SendPiece(std::move(text), false);
     } else {
-      exchange_->BeginStream({.fields = "X-Accel-Buffering: no\r\n",
-                              .body = std::move(text),
-                              .content_type = feed_->ContentType()});
+      HttpResponse head{.fields = "X-Accel-Buffering: no\r\n",
+                        .body = std::move(text),
+                        .content_type = feed_->ContentType()};
+      if (const auto length = feed_->ContentLength()) {
+        head.AddField("Content-Length", std::to_string(*length));
+      }
+      exchange_->BeginStream(std::move(head));
     }
   }
   if (const Status goes_on = feed_ != nullptr ? feed_->GoesOn() : Status(); !goes_on.ok()) {

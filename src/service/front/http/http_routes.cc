@@ -105,6 +105,8 @@ std::vector<HttpRoute> MakeRoutes() {
   }
   routes.push_back(FeedRoute("/v1/locks/watch", "Watch", MakeWatchFeed));
   routes.push_back(FeedRoute("/v1/elections/observe", "Observe", MakeObserveFeed));
+  routes.push_back(FeedRoute("/v1/backup", "Backup", MakeBackupFeed));
+  routes.back().access = api::Access::kAdmin;
   for (const std::string_view path : kLimitPaths) {
     routes.push_back(LimitRoute(path));
   }

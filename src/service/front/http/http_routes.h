@@ -61,6 +61,8 @@ class HttpFeed {
   virtual std::string Heartbeat() const { return ":\n\n"; }
   // What the stream ends with. It may be empty.
   virtual std::string LastEvent(const Error& error) const;
+  // A download knows its size by its first piece, so that its client notices if it breaks off.
+  virtual std::optional<std::uint64_t> ContentLength() const { return std::nullopt; }
 };
 
 struct HttpRoute {
@@ -82,5 +84,6 @@ const HttpRoute* FindHttpRoute(std::string_view path);
 
 std::unique_ptr<HttpFeed> MakeWatchFeed(front::Call& call, std::function<void()> wake);
 std::unique_ptr<HttpFeed> MakeObserveFeed(front::Call& call, std::function<void()> wake);
+std::unique_ptr<HttpFeed> MakeBackupFeed(front::Call& call, std::function<void()> wake);
 
 }  // namespace holdfast::http
