@@ -46,6 +46,7 @@ AREAS = (
     Area("the sample stock files", r"examples/stock/", "e2e.orders_csv"),
     Area("the client libraries", r"clients/|examples/|scripts/(wire|generate_wire)",
          "e2e.conformance e2e.client_ e2e.deployed_faults e2e.examples e2e.openapi e2e.guards_shared", "clients"),
+    Area("backups over the API", r"src/.*(/backup_|_backup)", "e2e.(cluster_backup_api|rights_paths)$", "locks"),
     Area("the C++ client", r"src/client/", "integration_library e2e.conformance_cpp e2e.(lock|terminal|library)$ "
          "e2e.lock_shared e2e.deployed_faults",
          "clients locks agent quota"),

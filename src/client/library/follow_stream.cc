@@ -12,9 +12,12 @@
 namespace holdfast::client {
 namespace {
 
-std::optional<Transport::Event> TakeEvent(StreamInbox& inbox, const std::stop_token& stop) {
+std::optional<Transport::Event> TakeEvent(StreamInbox& inbox, const std::stop_token& stop,
+                                          const std::optional<StreamLimits>& limits) {
   std::unique_lock lock(inbox.mutex);
-  if (!inbox.changed.wait(lock, stop, [&] { return !inbox.events.empty(); })) {
+  const auto has_event = [&] { return !inbox.events.empty(); };
+  if (limits.has_value() ? !inbox.changed.wait_for(lock, stop, limits->silence, has_event)
+                         : !inbox.changed.wait(lock, stop, has_event)) {
     return std::nullopt;
   }
   Transport::Event event = std::move(inbox.events.front());
@@ -35,12 +38,13 @@ auto OnThread(Runner& runner, const Task& task) {
 
 Status FollowStream(Runner& runner, const std::function<RawRequest()>& make,
                     const std::function<Result<bool>(const std::string&)>& on_message,
-                    Duration timeout, const std::stop_token& stop) {
-  const auto inbox = std::make_shared<StreamInbox>();
+                    Duration timeout, const std::stop_token& stop,
+                    std::optional<StreamLimits> limits) {
   StreamRetry retry(runner.shared());  // Only the background thread uses it.
-  const BootTime started = runner.Now();
+  BootTime started = runner.Now();
   bool worked = false;
   while (true) {
+    const auto inbox = std::make_shared<StreamInbox>();
     const RawRequest request = make();
     std::size_t endpoint = 0;
     const AttemptId stream = OnThread(runner, [&] {
@@ -48,7 +52,7 @@ Status FollowStream(Runner& runner, const std::function<RawRequest()>& make,
       return runner.OpenStream(retry.home().empty() ? endpoint : runner.Learn(retry.home()),
                                request, inbox);
     });
-    auto event = TakeEvent(*inbox, stop);
+    auto event = TakeEvent(*inbox, stop, limits);
     while (event.has_value() && event->kind == Transport::Event::Kind::kMessage) {
       worked = true;
       const Result<bool> more = on_message(event->body);
@@ -60,13 +64,20 @@ Status FollowStream(Runner& runner, const std::function<RawRequest()>& make,
         retry.OnMessage();
         runner.ReadStream(stream);
       });
-      event = TakeEvent(*inbox, stop);
+      event = TakeEvent(*inbox, stop, limits);
     }
     if (!event.has_value()) {
       OnThread(runner, [&] { runner.CloseStream(stream); });
-      return {};
+      if (stop.stop_requested()) {
+        return {};
+      }
+      event.emplace().failure.message = "the server has stopped sending";
     }
     const Failure failure = Classify(event->failure);
+    if (limits.has_value() && std::exchange(worked, false)) {
+      started = runner.Now();
+      timeout = limits->restarts-- > 0 ? timeout : Duration::zero();
+    }
     const auto next =
         OnThread(runner, [&] { return retry.OnEnd(endpoint, failure, runner.Now()); });
     if (!next.has_value() || (!worked && *next - started >= timeout)) {

@@ -458,11 +458,17 @@ Verb& Verb::Note(const std::string& text) {
   return *this;
 }
 
+Verb& Verb::LocalIf(std::function<bool()> condition) {
+  is_local_ = std::move(condition);
+  return *this;
+}
+
 void Verb::Run(Action action) {
   CommandLine& line = *line_;
-  app_->callback([&line, app = app_, connection = connection_, action = std::move(action)] {
+  app_->callback([&line, app = app_, connection = connection_, is_local = is_local_,
+                  action = std::move(action)] {
     line.chosen_ = action;
-    if (connection != nullptr) {
+    if (connection != nullptr && !is_local()) {
       ApplyProfile(*app, *connection);
       CleanEndpoints(*connection);
       line.invocation_.connection = *connection;

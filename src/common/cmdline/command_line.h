@@ -113,6 +113,8 @@ class Verb {
   Verb& Command(std::vector<std::string>& out, const char* usage = " -- COMMAND [ARGUMENT]...");
   // The option that was added last must be given.
   Verb& Required();
+  // If this holds after parsing, the verb needs no service, so a profile need not be readable.
+  Verb& LocalIf(std::function<bool()> condition);
 
   Verb& Example(const std::string& text);
   // Beside 0, 64, 69, 70 and 77, which any verb may give.
@@ -134,6 +136,7 @@ class Verb {
   CLI::Option* last_ = nullptr;
   // One of each verb's own: CLI11 fills the options of *all* verbs from the environment.
   std::shared_ptr<Connection> connection_;
+  std::function<bool()> is_local_ = [] { return false; };
 };
 
 class CommandLine {

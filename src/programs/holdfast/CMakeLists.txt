@@ -8,7 +8,7 @@ holdfast_module(cli
           ttl_warning.cc verify_verb.cc central_output.cc limit_replay.cc pool_lookup.cc pool_plan.cc
           quota_take_commands.cc inspection_commands.cc inspection_output.cc kubeconfig_command.cc cluster_access.cc
           cluster_commands.cc cluster_setup_commands.cc sharing_output.cc key_plan.cc key_plan_file.cc
-          quota_plan_commands.cc quota_usage_command.cc usage_output.cc
+          quota_plan_commands.cc quota_usage_command.cc usage_output.cc backup_download.cc
   DEPS agent_daemon base client cluster_setup cmdline codec connect console core csv demo demo_console demo_locks
        demo_quota demo_regions engine exec guard journal limits membership process quota_sim replication server
        storage supervisor verify

@@ -1,4 +1,5 @@
 // Verbs on a data directory. They need no service; inspect, verify and backup work beside one.
+// Without a directory, backup asks the service.
 #include <algorithm>
 #include <memory>
 #include <optional>
@@ -8,10 +9,12 @@
 
 #include <fmt/format.h>
 
+#include "client/connect/service.h"
 #include "common/base/id.h"
 #include "common/base/log.h"
 #include "common/base/time_text.h"
 #include "common/storage/posix_file_system.h"
+#include "programs/holdfast/backup_download.h"
 #include "programs/holdfast/cluster_tools.h"
 #include "programs/holdfast/journal_rows.h"
 #include "programs/holdfast/verbs.h"
@@ -198,21 +201,45 @@ struct CopyOptions {
   BlockOptions block;
 };
 
-int Backup(const Invocation& invocation, const CopyOptions& options) {
+bool HasFlag(const Invocation& invocation, std::string_view flag) {
+  return std::ranges::any_of(invocation.words, [&](std::string_view word) {
+    return word.substr(0, word.find('=')) == flag;
+  });
+}
+
+Result<journal::BackupSummary> TakeBackup(const Invocation& invocation,
+                                          const CopyOptions& options) {
+  const bool has_directory = !options.from.empty();
+  if (options.to.empty() ||
+      (has_directory ? HasFlag(invocation, "--endpoints") || HasFlag(invocation, "--profile")
+                     : options.cluster.given())) {
+    return InvalidArgument(
+        "FILE", "FILE [--endpoints|--profile], or DIR FILE [--config|--etcd]",
+        "give either a FILE to download a backup, or a DIR and a FILE to back up a data directory");
+  }
+  if (!has_directory) {
+    return DownloadBackup(invocation.connection, options.to);
+  }
   storage::PosixFileSystem files;
   const bool of_node = files.Exists(journal::PathIn(options.from, journal::kLogIdName));
   if (of_node && !options.cluster.given()) {
-    return Refuse(
-        invocation,
-        InvalidArgument(
-            "--etcd", "HOST:PORT,... or --config with the node's file",
-            options.from +
-                " belongs to a replicated node, whose log is in etcd: pass --etcd or --config"));
+    return InvalidArgument(
+        "--etcd", "HOST:PORT,... or --config with the node's file",
+        options.from +
+            " belongs to a replicated node, whose log is in etcd: pass --etcd or --config");
   }
-  const auto summary = of_node ? BackupOfCluster(files, options.cluster, options.from, options.to)
-                               : journal::Backup(files, options.from, options.to);
+  return of_node ? BackupOfCluster(files, options.cluster, options.from, options.to)
+                 : journal::Backup(files, options.from, options.to);
+}
+
+int Backup(const Invocation& invocation, CopyOptions options) {
+  // The parser takes a single path for the first of the two.
+  if (options.to.empty() && !HasFlag(invocation, "--data-dir")) {
+    std::swap(options.from, options.to);
+  }
+  const auto summary = TakeBackup(invocation, options);
   if (!summary.ok()) {
-    return Refuse(invocation, summary.error());
+    return Fail(invocation, summary.error());
   }
   Object answer = {{"backup", options.to}};
   const Object rest = SummaryOf(*summary);
@@ -287,16 +314,17 @@ constexpr const char* kBlockForPolicyHelp =
 
 void AddBackupAndRestore(CommandLine& line) {
   auto backup = std::make_shared<CopyOptions>();
-  line.Local("backup", kChapter,
-             "Write a backup of a data directory to one file. The backup holds the newest snapshot "
-             "and the log after it. It works while the server is running, and includes everything "
-             "that the server had acknowledged before it started.")
-      .Path(kDirectoryNames, backup->from, "Data directory to back up")
-      .Required()
-      .Path("FILE,--to", backup->to, "Backup file to create")
-      .Required()
+  line.OnService("backup", kChapter,
+                 "Write a backup of a server or a cluster to one file. It includes everything that "
+                 "was acknowledged before the command started. With only FILE, an administrator "
+                 "downloads it from any node. With DIR, the command reads that data directory, "
+                 "whether or not its server is running.")
+      .Path(kDirectoryNames, backup->from, "Data directory to back up, instead of downloading")
+      .Path("FILE,--to", backup->to, "Backup file to create; always required")
+      .LocalIf([backup] { return !backup->from.empty() && !backup->to.empty(); })
       .Text("--etcd", backup->cluster.etcd, kEtcdHelp)
       .Path("--config", backup->cluster.config, kConfigHelp)
+      .Example("holdfast backup holdfast.backup")
       .Example("holdfast backup data holdfast.backup")
       .Exits({kDamaged})
       .Run([backup](const Invocation& invocation) { return Backup(invocation, *backup); });

@@ -161,6 +161,10 @@ class HOLDFAST_API Client {
   // ends all blocks. NOT_FOUND if no block is left at all.
   Result<Block> LiftBlock(const std::optional<std::string>& name_space, const std::string& reason);
   Result<FeatureLevelResult> SetFeatureLevel(std::uint32_t level);
+  // Passes a backup file to `write` in order, without verifying it. If the download breaks off,
+  // another file begins at offset 0. It needs an administrator of all namespaces.
+  Status DownloadBackup(
+      const std::function<Status(std::uint64_t offset, const std::string& data)>& write);
   Result<ServiceStatus> GetStatus();
   // The node that answers lets another one lead; false if it does not lead.
   Result<bool> StepDown();
