@@ -67,7 +67,7 @@ def read_methods() -> list[Method]:
              sources.find_all(r'FeedRoute\("([^"]+)", "(\w+)"', "src/service/front/http/http_routes.cc")}
     for method in methods.values():
         if method.response.startswith("stream") and not method.request.startswith("stream"):
-            method.role = "reader"
+            method.role = "admin" if method.service == "Admin" else "reader"
             if method.name in feeds:
                 method.path, method.http_methods = feeds[method.name], "GET"
     return list(methods.values())
