@@ -28,7 +28,7 @@ class PinnedLog {
   // Chooses a revision that has everything acknowledged so far, and returns the ID of the log.
   Result<Id128> Pin() {
     HF_ASSIGN_OR_RETURN(const etcd::TxnResult result, Read({layout_.Cluster(), {}}));
-    const etcd::KeyValue* pair = etcd::FirstOf(result, 0);
+    const etcd::KeyValue* pair = etcd::FirstOf(result, 1);
     if (pair == nullptr) {
       return NotFoundError("there is no log in etcd under that prefix");
     }
@@ -47,10 +47,10 @@ class PinnedLog {
       const std::string end =
           near_end ? etcd::PrefixEnd(layout_.Slots()) : layout_.Slot(next + kSlotsPerList);
       HF_ASSIGN_OR_RETURN(const auto listed, Read({layout_.Slot(next), end, kSlotsPerList}));
-      if (near_end && listed.gets[0].empty()) {
-        return CheckNotTrimmed(next);
+      if (near_end && listed.gets[1].empty()) {
+        return CheckNotTrimmed(listed, next);
       }
-      for (const etcd::KeyValue& slot : listed.gets[0]) {
+      for (const etcd::KeyValue& slot : listed.gets[1]) {
         const etcd::Follower::Verdict verdict = follower.Take(slot, entry);
         if (verdict == etcd::Follower::Verdict::kBroken) {
           return follower.error();
@@ -63,7 +63,7 @@ class PinnedLog {
         }
         HF_RETURN_IF_ERROR(sink(entry));
       }
-      near_end = std::ssize(listed.gets[0]) < kSlotsPerList;
+      near_end = std::ssize(listed.gets[1]) < kSlotsPerList;
     }
   }
 
@@ -76,8 +76,7 @@ class PinnedLog {
   }
 
   // An empty list means either that the log ends, or that all of it was trimmed.
-  Status CheckNotTrimmed(std::uint64_t index) {
-    HF_ASSIGN_OR_RETURN(const etcd::TxnResult result, Read({layout_.Trim(), {}}));
+  static Status CheckNotTrimmed(const etcd::TxnResult& result, std::uint64_t index) {
     etcd::TrimRecord trim;
     if (const etcd::KeyValue* pair = etcd::FirstOf(result, 0); pair != nullptr) {
       HF_ASSIGN_OR_RETURN(trim, etcd::DecodeRecord<etcd::TrimRecord>(*pair));
@@ -85,13 +84,15 @@ class PinnedLog {
     return trim.first_index > index ? MissingEntryError(index) : Status();
   }
 
+  // Reads the trim record and then `get`, so that the client can tell if a member lacks an entry.
   // A failed read is repeated, because the client then uses another member of etcd.
   Result<etcd::TxnResult> Read(etcd::Get get) {
     constexpr int kAttemptsMax = 4;
     for (int attempts = 1;; ++attempts) {
       HF_RETURN_IF_ERROR(pace_());
       get.revision = read_revision_;
-      etcd::Answer answer = call_({.guards = {}, .then = {get}, .otherwise = {}});
+      const etcd::Get trim{layout_.Trim(), {}, 0, false, read_revision_};
+      etcd::Answer answer = call_({.guards = {}, .then = {trim, get}, .otherwise = {}});
       const auto* failure = std::get_if<etcd::Failure>(&answer);
       if (failure == nullptr) {
         return std::move(std::get<etcd::TxnResult>(answer));
