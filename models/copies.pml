@@ -57,6 +57,12 @@ end:
   od
 }
 
+#ifdef REMOVAL_IGNORES_COPIES
+#define MAY_LEAVE(m) true
+#else
+#define MAY_LEAVE(m) COVERED(voters & ~(m))
+#endif
+
 proctype Supervisor(byte me) {
 end:
   do
@@ -69,15 +75,12 @@ end:
 #endif
      }
 #ifndef PROMOTES_WITHOUT_COPY
-     (reached[trimmed] & me) && COVERED(voters | me);
+     (reached[trimmed] & me);
 #endif
      atomic { voters = voters | me; changing = 0; printf("%d is promoted\n", me) }
   :: atomic {
-       !changing && changes < 2 && (voters & me) && SIZE(voters) > 3
-#ifndef REMOVAL_IGNORES_COPIES
-       && COVERED(voters & ~me)
-#endif
-       -> changing = me; changes++
+       !changing && changes < 2 && (voters & me) && SIZE(voters) > 3 && MAY_LEAVE(me) ->
+       changing = me; changes++
      }
      atomic { voters = voters & ~me; printf("%d is removed\n", me) }
      atomic {
@@ -95,10 +98,15 @@ end:
 #define ENOUGH(s) (2 * SIZE(s) > SIZE(records))
 #endif
 
+proctype Checker() {
+  Must("every majority has a whole copy", COVERED(voters))
+}
+
 init {
   atomic {
     byte m;
     reached[0] = (1 << N) - 1;
+    run Checker();
     for (m : 0 .. N - 1) { run Machine(1 << m); run Supervisor(1 << m) }
   }
 end:
@@ -110,8 +118,4 @@ end:
      }
   :: atomic { planned -> trimmed = planned; planned = 0; holders = 0; printf("it is trimmed\n") }
   od
-}
-
-active proctype Checker() {
-  Must("every majority has a whole copy", COVERED(voters))
 }

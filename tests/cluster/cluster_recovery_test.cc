@@ -175,6 +175,7 @@ TEST_F(ClusterRecoveryTest, TheStateOfANodeThatIsLeftGoesOn) {
   ASSERT_TRUE(report.ok()) << report.error().message;
   EXPECT_GT(report->state_index, left) << "the log behind the snapshot is read too";
   EXPECT_EQ(report->entries_dropped, 0U);
+  EXPECT_FALSE(report->is_cut_short);
   EXPECT_EQ((*NodeDirectory::Open(cluster_.disk(kept_), sim::kDataDirectory))->log_id(),
             report->log_id);
   StartAnew();
@@ -265,6 +266,7 @@ TEST_F(ClusterRecoveryTest, ADamagedEntryEndsTheLogThere) {
   ASSERT_TRUE(report.ok()) << report.error().message;
   EXPECT_EQ(report->state_index, 2U);
   EXPECT_GT(report->entries_dropped, 5U);
+  EXPECT_TRUE(report->is_cut_short);
   StartAnew();
   EXPECT_EQ(cluster_.violation(), "");
 }

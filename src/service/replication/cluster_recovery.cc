@@ -299,6 +299,7 @@ class Recovery {
       return replay.error();
     }
     end_ = replay->end;
+    report_.is_cut_short = replay->is_cut_short;
     mine_.epoch = std::max(mine_.epoch, replay->epoch_seen + 1);
     return {};
   }

@@ -54,6 +54,7 @@ struct ClusterRecoveryReport {
   std::uint64_t epoch = 0;
   std::uint64_t state_index = 0;      // what is kept: the state after this entry; 0: nothing
   std::uint64_t entries_dropped = 0;  // that do not continue it
+  bool is_cut_short = false;          // See LogReplay.
   std::uint64_t token_floor = 0;
   Duration block{};  // the longest of any namespace
   std::vector<core::ShortBlock> short_blocks;

@@ -6,6 +6,11 @@
 namespace holdfast::journal::etcd {
 namespace {
 
+bool IsRecord(const Layout& layout, const std::string& key) {
+  return key == layout.Epoch() || key == layout.Trim() || key == layout.Floor() ||
+         key == layout.Cluster();
+}
+
 // A read of keys returns no values.
 bool FailsChecksum(const Layout& layout, const KeyValue& pair) {
   if (pair.value.empty()) {
@@ -14,12 +19,11 @@ bool FailsChecksum(const Layout& layout, const KeyValue& pair) {
   if (pair.key.starts_with(layout.Slots())) {
     return !DecodeEntry(layout, pair).ok();
   }
-  return !Unseal(pair).ok() && (pair.key == layout.Cluster() || pair.key == layout.Epoch() ||
-                                pair.key == layout.Trim() || pair.key == layout.Floor());
+  return !Unseal(pair).ok() && IsRecord(layout, pair.key);
 }
 
 // A flipped bit in a key makes the entry disappear, at the latest when that member restarts.
-std::string FindMissingKey(const Layout& layout, const TxnResult& result, std::uint64_t next) {
+std::string FindMissingEntry(const Layout& layout, const TxnResult& result, std::uint64_t next) {
   for (const std::vector<KeyValue>& pairs : result.gets) {
     for (const KeyValue& pair : pairs) {
       if (pair.key == layout.Trim()) {
@@ -38,28 +42,35 @@ std::string FindMissingKey(const Layout& layout, const TxnResult& result, std::u
 
 }  // namespace
 
-std::optional<std::uint64_t> FirstListedIndex(const Layout& layout, const Txn& txn) {
-  bool has_trim = false;
+ExpectedKeys ExpectedKeysOf(const Layout& layout, const Txn& txn) {
+  ExpectedKeys expected;
   for (const Operation& operation : txn.otherwise.empty() ? txn.then : txn.otherwise) {
     const auto* get = std::get_if<Get>(&operation);
-    if (get != nullptr && has_trim && get->key.starts_with(layout.Slots())) {
-      return layout.IndexOfSlot(get->key);
+    if (get != nullptr && IsRecord(layout, get->key)) {
+      expected.records.push_back(get->key);
+    } else if (get != nullptr && !expected.first_entry.has_value() &&
+               std::ranges::count(expected.records, layout.Trim()) > 0) {
+      expected.first_entry = layout.IndexOfSlot(get->key);
     }
-    has_trim = has_trim || (get != nullptr && get->key == layout.Trim());
   }
-  return std::nullopt;
+  return expected;
 }
 
-std::string FindDamagedKey(const Layout& layout, const TxnResult& result,
-                           std::optional<std::uint64_t> first_listed) {
+std::string FindDamagedKey(const Layout& layout, const TxnResult& result, ExpectedKeys expected) {
+  std::size_t records_found = 0;
   for (const std::vector<KeyValue>& pairs : result.gets) {
     for (const KeyValue& pair : pairs) {
       if (FailsChecksum(layout, pair)) {
         return pair.key;
       }
+      records_found += std::erase(expected.records, pair.key);
     }
   }
-  return first_listed.has_value() ? FindMissingKey(layout, result, *first_listed) : "";
+  // Before a log begins, and after it was deleted, every member lacks several records.
+  if (expected.records.size() == 1 && records_found >= 2) {
+    return expected.records.front();
+  }
+  return expected.first_entry ? FindMissingEntry(layout, result, *expected.first_entry) : "";
 }
 
 }  // namespace holdfast::journal::etcd

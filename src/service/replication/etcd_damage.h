@@ -5,19 +5,24 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "service/replication/etcd_layout.h"
 #include "service/replication/etcd_wire.h"
 
 namespace holdfast::journal::etcd {
 
-// If the transaction reads the trim record and then consecutive entries, this returns the index of
-// the first one. Only the response to such a read shows that an entry is missing.
-std::optional<std::uint64_t> FirstListedIndex(const Layout& layout, const Txn& txn);
+// What a transaction reads, as far as its response can show that something is missing.
+struct ExpectedKeys {
+  // The records that are created together with the log.
+  std::vector<std::string> records;
+  // The first of the consecutive entries that it reads after the trim record.
+  std::optional<std::uint64_t> first_entry;
+};
+ExpectedKeys ExpectedKeysOf(const Layout& layout, const Txn& txn);
 
-// Returns the key of an entry or a record that fails its checksum, or of an entry that is missing.
-// It is empty if there is none. Node records are ignored, because they are rewritten all the time.
-std::string FindDamagedKey(const Layout& layout, const TxnResult& result,
-                           std::optional<std::uint64_t> first_listed);
+// Returns the key of an entry or a record that fails its checksum or is missing, or an empty
+// string. Node records are ignored, because they are rewritten all the time.
+std::string FindDamagedKey(const Layout& layout, const TxnResult& result, ExpectedKeys expected);
 
 }  // namespace holdfast::journal::etcd

@@ -9,7 +9,6 @@
 #include "common/base/check.h"
 #include "common/base/errors.h"
 #include "common/base/planted.h"
-#include "service/replication/etcd_damage.h"
 
 namespace holdfast::journal::etcd {
 namespace {
@@ -51,7 +50,7 @@ Failure EndpointSet::WhyUndecided() const {
 EndpointSet::Ticket EndpointSet::BeginCall(const Txn& txn) {
   HF_CHECK(decided(), "the endpoints were compared");
   Ticket ticket = BeginProbe(current_);
-  ticket.first_listed = FirstListedIndex(layout_, txn);
+  ticket.expected = ExpectedKeysOf(layout_, txn);
   return ticket;
 }
 
@@ -69,7 +68,7 @@ void EndpointSet::EndCall(const Ticket& ticket, Answer& answer, BootTime now) {
     MoveAwayFrom(ticket.endpoint);
     const std::string why = options_.addresses[ticket.endpoint] + " " + WhySkipped(state);
     answer = Failure{Certainty::kUnknown, Error{ErrorCode::kUnavailable, "etcd: " + why, {}, {}}};
-  } else if (!CheckValues(ticket.endpoint, std::get<TxnResult>(answer), ticket.first_listed)) {
+  } else if (!CheckValues(ticket.endpoint, std::get<TxnResult>(answer), ticket.expected)) {
     answer = Failure{Certainty::kUnknown,
                      UnavailableError("etcd: the data of member " +
                                       options_.addresses[ticket.endpoint] + " is damaged")};
@@ -79,8 +78,8 @@ void EndpointSet::EndCall(const Ticket& ticket, Answer& answer, BootTime now) {
 // A damaged member is avoided, but still gets its turn when the others fail, because they may be
 // down or damaged elsewhere.
 bool EndpointSet::CheckValues(std::size_t endpoint, const TxnResult& result,
-                              std::optional<std::uint64_t> first_listed) {
-  const std::string key = options_.wide_area ? "" : FindDamagedKey(layout_, result, first_listed);
+                              const ExpectedKeys& expected) {
+  const std::string key = options_.wide_area ? "" : FindDamagedKey(layout_, result, expected);
   if (key.empty() || damaged_everywhere_.contains(key) || Planted(Bug::kBelievesDamagedMember)) {
     return true;
   }
@@ -113,7 +112,7 @@ std::optional<Txn> EndpointSet::ScanRequest(std::size_t endpoint) const {
 void EndpointSet::EndScan(std::size_t endpoint, const Txn& request, const Answer& answer) {
   const auto* result = std::get_if<TxnResult>(&answer);
   if (result == nullptr || result->cluster_id != cluster_id_ || FirstOf(*result, 0) == nullptr ||
-      !CheckValues(endpoint, *result, FirstListedIndex(layout_, request))) {
+      !CheckValues(endpoint, *result, ExpectedKeysOf(layout_, request))) {
     return;
   }
   if (const Result<TrimRecord> trim = DecodeRecord<TrimRecord>(*FirstOf(*result, 0)); trim.ok()) {

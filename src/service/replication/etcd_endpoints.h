@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "common/base/time.h"
+#include "service/replication/etcd_damage.h"
 #include "service/replication/etcd_layout.h"
 #include "service/replication/etcd_wire.h"
 
@@ -41,7 +42,7 @@ class EndpointSet {
     std::size_t endpoint = 0;
     std::uint64_t number = 0;
     Revision revision_min = 0;  // Any member of our etcd responds with at least this revision.
-    std::optional<std::uint64_t> first_listed = {};  // See FirstListedIndex.
+    ExpectedKeys expected = {};
   };
 
   // Silent endpoints get this much time before a decision is made without them.
@@ -98,8 +99,7 @@ class EndpointSet {
   // Returns false if the result must not be believed.
   bool OnResult(const Ticket& ticket, const TxnResult& result, BootTime now);
   // Returns false if the result is damaged, and another member may have an intact one.
-  bool CheckValues(std::size_t endpoint, const TxnResult& result,
-                   std::optional<std::uint64_t> first_listed);
+  bool CheckValues(std::size_t endpoint, const TxnResult& result, const ExpectedKeys& expected);
   bool MostHave(Fault fault) const;
   std::uint64_t ChooseCluster(BootTime now) const;
   void Reconsider(BootTime now);

@@ -75,6 +75,30 @@ TEST(EndpointSet, ADamagedValueIsPassedOnOnlyIfEveryMemberHasIt) {
   EXPECT_EQ(damaged_members(), 0) << "no disk is at fault";
 }
 
+TEST(EtcdDamage, AKeyIsMissingOnlyIfTheResponseShowsThatItMustExist) {
+  const Layout layout("/t");
+  const Txn list{{},
+                 {Get{layout.Epoch(), {}}, Get{layout.Trim(), {}}, Get{layout.Floor(), {}},
+                  Get{layout.Slot(3), layout.Slot(99)}},
+                 {}};
+  const auto find = [&](std::vector<KeyValue> pairs, const std::vector<std::uint64_t>& indexes) {
+    for (const std::uint64_t index : indexes) {
+      Entry entry;
+      entry.index = index;
+      pairs.push_back({layout.Slot(index), EncodeEntry(entry)});
+    }
+    return FindDamagedKey(layout, {1, 1, true, {pairs}}, ExpectedKeysOf(layout, list));
+  };
+  const KeyValue epoch{layout.Epoch(), EncodeRecord(EpochRecord{})};
+  const KeyValue trim{layout.Trim(), EncodeRecord(TrimRecord{7})};
+  const KeyValue floor{layout.Floor(), EncodeRecord(FloorRecord{})};
+  EXPECT_EQ(find({epoch, trim, floor}, {5, 7, 8}), "");
+  EXPECT_EQ(find({epoch, trim, floor}, {8}), layout.Slot(7));
+  EXPECT_EQ(find({epoch, trim, floor}, {7, 9}), layout.Slot(8));
+  EXPECT_EQ(find({epoch, trim}, {7}), layout.Floor());
+  EXPECT_EQ(find({epoch}, {}), "");
+}
+
 TEST(EndpointSet, ANewNodeCreatesALogOnlyWhereMostEndpointsAgree) {
   EXPECT_EQ(ChoicesAmong("aaa"), "aa");
   EXPECT_EQ(ChoicesAmong("baa"), "aa");

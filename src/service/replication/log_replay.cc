@@ -38,9 +38,12 @@ Result<LogReplay> ReplayLog(const EtcdCall& call, const etcd::Layout& layout,
       return slots.error();
     }
     for (const etcd::KeyValue& slot : *slots) {
-      if (follower.last().index == until ||
-          follower.Take(slot, entry) != etcd::Follower::Verdict::kNext ||
+      if (follower.last().index == until) {
+        return replay;
+      }
+      if (follower.Take(slot, entry) != etcd::Follower::Verdict::kNext ||
           !replayer.Feed(entry).ok()) {
+        replay.is_cut_short = true;
         return replay;
       }
       replay.epoch_seen = std::max(replay.epoch_seen, entry.epoch);

@@ -26,6 +26,8 @@ Result<std::vector<journal::etcd::KeyValue>> ListSlots(const EtcdCall& call,
 struct LogReplay {
   journal::ChainEnd end;         // of the last whole batch that was applied
   std::uint64_t epoch_seen = 0;  // the highest of any entry, also of a batch that is not whole
+  bool is_cut_short =
+      false;  // The next entry is damaged or missing, or does not continue the state.
 };
 
 // From `end`, where `machine` is, to the entry `until` at most, in whole batches; less far where

@@ -39,7 +39,8 @@ etcd::Txn Member::TxnOf(Step step) const {
     case Step::kReadRecords:
       return ThroughLog({etcd::Get{layout_.Cluster(), {}}, etcd::Get{layout_.Epoch(), {}},
                          etcd::Get{layout_.Trim(), {}},
-                         etcd::Get{layout_.Nodes(), etcd::PrefixEnd(layout_.Nodes())}});
+                         etcd::Get{layout_.Nodes(), etcd::PrefixEnd(layout_.Nodes())},
+                         etcd::Get{layout_.Floor(), {}}});
     case Step::kBootstrap:
       txn.guards = {{layout_.Cluster(), etcd::Guard::Of::kCreated, 0}};
       txn.then = {etcd::Put{layout_.Cluster(), etcd::EncodeRecord(etcd::ClusterRecord{

@@ -214,7 +214,14 @@ Result<ClusterRecoveryReport> SalvageLog(const MachineSetup& setup, const DataDi
                         "; use another machine, or pass --accept-damage to keep only the node's "
                         "snapshot");
   }
-  return etcd.BeginLog(options);
+  HF_ASSIGN_OR_RETURN(ClusterRecoveryReport report, etcd.BeginLog(options));
+  if (report.is_cut_short && !options.accept_damage) {
+    return CorruptError(fmt::format(
+        "this machine's copy of the log is damaged after entry {}; use another machine, or pass "
+        "--accept-damage to drop the {} later entries",
+        report.state_index, report.entries_dropped));
+  }
+  return report;
 }
 
 // Fills `options.directory` with the new log's first node and first member.
