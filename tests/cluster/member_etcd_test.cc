@@ -132,6 +132,7 @@ class Silence : public MemberHost, public Clock {
   void Remember(const LogMemory& /*memory*/) override {}
   void SaveSnapshot(const journal::SnapshotHeader& /*header*/,
                     const core::Machine& /*machine*/) override {}
+  void CopySnapshot(const SnapshotSource& /*source*/) override {}
   void CheckStore() override {}
   void FetchSnapshot(std::uint64_t /*index*/,
                      const std::vector<std::string>& /*addresses*/) override {}
