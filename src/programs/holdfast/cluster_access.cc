@@ -64,8 +64,9 @@ const cluster::AdminFolder& ClusterAccess::folder() const {
   return *folder_;  // NOLINT(bugprone-unchecked-optional-access): it has just been checked
 }
 
-Observation ClusterAccess::Survey() {
-  Observation seen = client_.Survey(manifest_.machines, Seconds(2));
+const Observation& ClusterAccess::Survey() {
+  last_survey_ = client_.Survey(manifest_.machines, Seconds(2));
+  const Observation& seen = last_survey_;
   if (folder_.has_value() && seen.NewestCluster() != nullptr) {
     // A folder that cannot be changed keeps its permit, which expires by itself.
     static_cast<void>(folder_->DeletePermits(manifest_.machines));

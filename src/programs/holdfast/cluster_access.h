@@ -30,7 +30,10 @@ class ClusterAccess {
   // The cluster's own list once it has been seen, and until then the configured one.
   const cluster::Machines& machines() const { return manifest_.machines; }
 
-  cluster::Observation Survey();
+  // The result is valid until the next survey.
+  const cluster::Observation& Survey();
+  // After WaitFor, this is the survey that ended the wait. A further one could meet an election.
+  const cluster::Observation& last_survey() const { return last_survey_; }
   // Surveys until `is_done` returns an empty string, which otherwise says what it waits for. That
   // text is shown when it changes. Fails with kDeadlineExceeded.
   Status WaitFor(const Invocation& invocation, Duration timeout,
@@ -44,6 +47,7 @@ class ClusterAccess {
   cluster::Manifest manifest_;
   cluster::Channels channels_;
   cluster::ControlClient client_{channels_};
+  cluster::Observation last_survey_;
 };
 
 // Returns why this machine is not a voter with a ready node, or an empty string.

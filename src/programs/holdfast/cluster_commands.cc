@@ -106,16 +106,13 @@ bool PrintStatus(const Invocation& invocation, const Observation& seen, const Ma
 
 Result<int> ShowStatus(const Invocation& invocation, const ChangeOptions& options,
                        ClusterAccess& access) {
-  // The survey that ends the wait is the one to report. A further one could meet an election, and
-  // the command would fail long before its timeout.
-  Observation last;
   const Duration wait = options.access.timeout.value_or(Duration::zero());
   // What is still wrong afterwards is part of the output.
   static_cast<void>(access.WaitFor(invocation, wait, [&](const Observation& seen) {
-    last = seen;
     return WhyNotSettled(seen, access.machines());
   }));
-  return static_cast<int>(PrintStatus(invocation, last, access.machines()) ? kDone : kFailed);
+  return static_cast<int>(
+      PrintStatus(invocation, access.last_survey(), access.machines()) ? kDone : kFailed);
 }
 
 Result<int> Found(const Invocation& invocation, const ChangeOptions& options,
@@ -150,18 +147,16 @@ Result<int> Found(const Invocation& invocation, const ChangeOptions& options,
 // A change needs a quorum. It waits a moment for one, because an election may be under way, and
 // because the machines report its end one by one.
 Result<Observation> SurveyQuorum(const Invocation& invocation, ClusterAccess& access) {
-  Observation last;
   const Status found = access.WaitFor(invocation, Seconds(8), [&](const Observation& seen) {
-    last = seen;
     return seen.view.has_value() && !seen.view->machines.empty() && AreMostVotersHealthy(seen)
                ? ""
                : WhyNotSettled(seen, access.machines());
   });
   if (!found.ok()) {
     return UnavailableError("the cluster has no quorum, so its machines cannot be changed: " +
-                            WhyNotSettled(last, access.machines()));
+                            WhyNotSettled(access.last_survey(), access.machines()));
   }
-  return last;
+  return access.last_survey();
 }
 
 // Sends a request through each machine with a quorum, until one succeeds.
@@ -208,9 +203,7 @@ Status ChangeMachines(const Invocation& invocation, const ChangeOptions& options
 // Machines that are down and have no part in the change do not keep it from finishing.
 Result<int> AwaitChange(const Invocation& invocation, const ChangeOptions& options,
                         ClusterAccess& access, const Machines& wanted, const Machines& fresh) {
-  Observation last;
   const auto is_done = [&](const Observation& seen) -> std::string {
-    last = seen;
     if (!seen.view.has_value() || seen.view->machines != wanted) {
       return "the cluster has not confirmed the new list";
     }
@@ -238,7 +231,7 @@ Result<int> AwaitChange(const Invocation& invocation, const ChangeOptions& optio
     return UnknownOutcomeError(done.error().message +
                                "; the change goes on, and you can repeat the command");
   }
-  PrintStatus(invocation, last, wanted);
+  PrintStatus(invocation, access.last_survey(), wanted);
   return static_cast<int>(kDone);
 }
 
