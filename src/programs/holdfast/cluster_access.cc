@@ -101,6 +101,11 @@ Status ClusterAccess::WaitFor(const Invocation& invocation, Duration timeout,
   }
 }
 
+bool IsBehindLog(const Observation& seen, const Machine& machine) {
+  return seen.view.has_value() && seen.view->node_records.contains(machine.name) &&
+         !seen.view->ClaimsCopy(machine.name);
+}
+
 std::string WhyNotHealthy(const Observation& seen, const Machine& machine) {
   const auto contact =
       std::find_if(seen.contacts.begin(), seen.contacts.end(),
@@ -114,7 +119,17 @@ std::string WhyNotHealthy(const Observation& seen, const Machine& machine) {
   }
   const cluster::Member* member = seen.view.has_value() ? seen.view->MemberOf(machine) : nullptr;
   const bool votes = member != nullptr && seen.IsHealthy(*member);
-  if (votes && report->node_is_ready) {
+  if (member != nullptr && seen.IsDamaged(*member)) {
+    return fmt::format("the etcd member of {} has returned damaged data; {}", machine.name,
+                       cluster::ReplaceAdvice(machine.name));
+  }
+  if (votes && report->checks_copies && report->damage.empty() && IsBehindLog(seen, machine)) {
+    return fmt::format(
+        "{} has no whole copy of the state, because its snapshot is damaged or behind the trimmed "
+        "log; if that lasts, {}",
+        machine.name, cluster::ReplaceAdvice(machine.name));
+  }
+  if (votes && report->node_is_ready && (!report->checks_copies || seen.HasCopy(*member))) {
     return {};
   }
   if (!report->problem.empty()) {

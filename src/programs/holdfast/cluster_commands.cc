@@ -34,6 +34,7 @@ struct ChangeOptions {
   std::vector<std::string> machines;
   std::string name;
   std::string with;
+  bool force = false;
   bool no_wait = false;
   bool no_resolve = false;
 };
@@ -55,7 +56,19 @@ const char* StateOf(const Report& report) {
   return "waiting";
 }
 
-Object RowOf(const Machine& machine, const Report* report) {
+const char* CopyOf(const Observation& seen, const Machine& machine, const Report& report) {
+  const cluster::Member* member = seen.view.has_value() ? seen.view->MemberOf(machine) : nullptr;
+  if (!report.damage.empty() || (member != nullptr && seen.IsDamaged(*member))) {
+    return "damaged";
+  }
+  if (IsBehindLog(seen, machine)) {
+    return "behind";
+  }
+  return member != nullptr && seen.HasCopy(*member) ? "whole" : "unknown";
+}
+
+Object RowOf(const Observation& seen, const Machine& machine) {
+  const Report* report = seen.ReportOf(machine.name);
   const cluster::MemberStatus member = report == nullptr
                                            ? cluster::MemberStatus()
                                            : report->member.value_or(cluster::MemberStatus());
@@ -73,17 +86,22 @@ Object RowOf(const Machine& machine, const Report* report) {
           {"etcd_file_bytes", member.file_bytes, true},
           {"etcd_used_bytes", member.used_bytes, true},
           {"certificates_expire",
-           report == nullptr ? "" : FormatRfc3339Seconds(known.certificates_expire)}};
+           report == nullptr ? "" : FormatRfc3339Seconds(known.certificates_expire)},
+          {"copy", CopyOf(seen, machine, known)}};
 }
 
 // Returns whether the cluster is healthy.
 bool PrintStatus(const Invocation& invocation, const Observation& seen, const Machines& machines) {
   std::vector<Object> rows;
   std::vector<Object> problems;
+  std::vector<Object> warnings;
   for (const Machine& machine : machines) {
-    rows.push_back(RowOf(machine, seen.ReportOf(machine.name)));
+    rows.push_back(RowOf(seen, machine));
     if (std::string why = WhyNotHealthy(seen, machine); !why.empty()) {
       problems.push_back({{"problem", std::move(why)}});
+    } else if (IsBehindLog(seen, machine)) {
+      warnings.push_back(
+          {{"warning", machine.name + " has no whole copy of the state until it is upgraded"}});
     }
   }
   const std::string unsettled = WhyNotSettled(seen, machines);
@@ -100,7 +118,8 @@ bool PrintStatus(const Invocation& invocation, const Observation& seen, const Ma
   Print(invocation.format, {{"healthy", is_healthy},
                             {"quorum", seen.view.has_value()},
                             {"machines", std::move(rows)},
-                            {"problems", std::move(problems)}});
+                            {"problems", std::move(problems)},
+                            {"warnings", std::move(warnings)}});
   return is_healthy;
 }
 
@@ -193,9 +212,10 @@ Status ChangeMachines(const Invocation& invocation, const ChangeOptions& options
   HF_RETURN_IF_ERROR(access.folder().Update(manifest));
   for (const Machine& machine : fresh) {
     const std::string folder = access.folder().FolderOf(machine);
-    PrintNotice(invocation.format,
-                fmt::format("copy {} to {}, and start it there", folder, machine.host),
-                {{"folder", folder}, {"host", machine.host}});
+    PrintNotice(
+        invocation.format,
+        fmt::format("copy {} to {}, and start it there unless it runs", folder, machine.host),
+        {{"folder", folder}, {"host", machine.host}});
   }
   return {};
 }
@@ -281,30 +301,46 @@ Result<int> Remove(const Invocation& invocation, const ChangeOptions& options,
   return changed.ok() ? AwaitChange(invocation, options, access, wanted, {}) : changed.error();
 }
 
-// A member that is down may have damaged data, which its machine discards once it is removed. One
-// that has only just joined or restarted gets a moment to show that it is healthy.
-Status RemoveMemberIfDown(const Invocation& invocation, ClusterAccess& access,
-                          const Machine& machine) {
+// A machine discards its data once its member is removed. One that has only just joined or
+// restarted gets a moment to show that it is healthy, and so do the others before the command
+// refuses.
+Status RemoveMemberToRepair(const Invocation& invocation, ClusterAccess& access,
+                            const Machine& machine, bool force) {
   constexpr Duration kGrace = Seconds(3);
   const BootTime began = BootNow();
-  std::uint64_t down = 0;
-  return access.WaitFor(invocation, Seconds(120), [&](const Observation& seen) -> std::string {
+  BootTime allowed_at = began;
+  std::uint64_t old_id = 0;
+  Status allowed;
+  const auto remove = [&](const Observation& seen) -> std::string {
+    allowed = {};
     if (!seen.view.has_value()) {
       return "the cluster has no quorum";
     }
     const cluster::Member* member = seen.view->MemberOf(machine);
-    if (member == nullptr || member->is_learner || seen.IsHealthy(*member) ||
-        (down != 0 && down != member->id)) {
+    if (member == nullptr || (old_id != 0 && old_id != member->id)) {
       return {};
     }
-    down = member->id;
+    const Report* report = seen.ReportOf(machine.name);
+    const bool is_joining = member->is_learner && (report == nullptr || report->damage.empty());
+    if (!force && (is_joining || WhyNotHealthy(seen, machine).empty())) {
+      return {};
+    }
+    old_id = member->id;
+    allowed = CheckRemoval(seen, *member);
+    if (!allowed.ok()) {
+      return BootNow() - allowed_at < 3 * kGrace ? allowed.error().message : "";
+    }
+    allowed_at = BootNow();
     if (BootNow() - began < kGrace || seen.WouldRemovalStall()) {
       return "etcd has yet to close its connections to the lost member";
     }
-    const Status removed = SendToAny(
-        seen, [&](const Machine& through) { return access.client().RemoveMember(through, down); });
-    return removed.ok() ? "" : removed.error().message;
-  });
+    const Status removed = SendToAny(seen, [&](const Machine& through) {
+      return access.client().RemoveMember(through, old_id);
+    });
+    return removed.ok() ? "the cluster has not confirmed the removal" : removed.error().message;
+  };
+  HF_RETURN_IF_ERROR(access.WaitFor(invocation, Seconds(120), remove));
+  return allowed;
 }
 
 Result<int> Replace(const Invocation& invocation, const ChangeOptions& options,
@@ -333,7 +369,8 @@ Result<int> Replace(const Invocation& invocation, const ChangeOptions& options,
     *old = machine;
   }
   HF_RETURN_IF_ERROR(ChangeMachines(invocation, options, access, seen, wanted, fresh));
-  HF_RETURN_IF_ERROR(RemoveMemberIfDown(invocation, access, machine));
+  HF_RETURN_IF_ERROR(
+      RemoveMemberToRepair(invocation, access, machine, options.force && options.with.empty()));
   return AwaitChange(invocation, options, access, wanted, fresh);
 }
 
@@ -403,7 +440,7 @@ class CommandBuilder {
 void AddClusterMaintenanceCommands(CommandLine& line) {
   CommandBuilder status(line, "cluster status",
                         "Show each machine's node and etcd member, and what is wrong. It exits "
-                        "with 0 if every machine votes and serves.");
+                        "with 0 if every machine votes, serves and has a whole copy of the state.");
   status.AllowConfig();
   status.verb.Time("--wait", status.options->access.timeout,
                    "Wait up to this long for the cluster to become healthy");
@@ -418,13 +455,15 @@ void AddClusterMaintenanceCommands(CommandLine& line) {
   found.Finish("holdfast cluster found", {}, Found);
 
   CommandBuilder replace(line, "cluster replace",
-                         "Replace a machine that has lost its disk or is gone. It removes the "
-                         "machine's member if that is down, writes a new folder for you to copy "
-                         "and start, and waits until the machine votes again.");
+                         "Replace a machine that is damaged or gone. Unless it is healthy, it gets "
+                         "a new member and an empty node. The command writes a folder for you to "
+                         "copy and start, and waits until the machine votes again.");
   replace.verb.Text("NAME", replace.options->name, "The machine to replace")
       .Required()
       .Text("--with", replace.options->with,
-            "[NAME=]HOST[:PORT] of a new machine with another address");
+            "[NAME=]HOST[:PORT] of a new machine with another address")
+      .Flag("--force", replace.options->force,
+            "Discard the machine's data even if it seems healthy");
   replace.AddJoinFlags();
   replace.Finish("holdfast cluster replace b.example", {kOutcomeUnknown}, Replace);
 

@@ -127,6 +127,10 @@ std::string JoinAddresses(const Machines& machines, Port which) {
   return text;
 }
 
+bool IsListed(const Machines& machines, const Machine& machine) {
+  return std::find(machines.begin(), machines.end(), machine) != machines.end();
+}
+
 const Machine* FindMachine(const Machines& machines, std::string_view name) {
   const auto found = std::find_if(machines.begin(), machines.end(),
                                   [name](const Machine& machine) { return machine.name == name; });

@@ -51,6 +51,8 @@ std::string FormatMachines(const Machines& machines);
 // Returns the address of each machine, separated by commas.
 std::string JoinAddresses(const Machines& machines, Port which);
 
+// Whether the list has this machine, with the same name and the same address.
+bool IsListed(const Machines& machines, const Machine& machine);
 // Returns null if no machine has this name.
 const Machine* FindMachine(const Machines& machines, std::string_view name);
 

@@ -8,6 +8,7 @@
 #include "common/base/check.h"
 #include "common/base/errors.h"
 #include "common/base/planted.h"
+#include "common/base/status_macros.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -19,6 +20,7 @@ constexpr Duration kCompactAgain = Seconds(30);
 struct Voters {
   int all = 0;
   int healthy = 0;
+  int copies = 0;
   bool HaveQuorum() const { return 2 * healthy > all; }
 };
 
@@ -28,6 +30,7 @@ Voters CountVoters(const Observation& seen, const std::function<bool(const Membe
     if (!member.is_learner && counts(member)) {
       ++voters.all;
       voters.healthy += seen.IsHealthy(member) ? 1 : 0;
+      voters.copies += seen.HasCopy(member) ? 1 : 0;
     }
   }
   return voters;
@@ -40,7 +43,7 @@ std::uint64_t UnusedBytes(const MemberStatus& status) {
 MaintenanceStep MoveLeaderAway(const Report& own, const Observation& seen) {
   for (const Member& member : seen.view->members) {
     if (member.id != own.membership.member_id && seen.IsHealthy(member) &&
-        seen.view->MachineOf(member) != nullptr) {
+        !seen.IsDamaged(member) && seen.view->MachineOf(member) != nullptr) {
       return {.kind = Kind::kMoveLeader, .member = member};
     }
   }
@@ -55,32 +58,30 @@ bool AllAreConfiguredWith(const Machines& machines, const Observation& seen) {
                      });
 }
 
-// Members that are down go first, because removing one of those never costs the quorum.
-MaintenanceStep PlanRemoval(const Report& own, const Observation& seen) {
-  const View& view = *seen.view;
-  if (seen.WouldRemovalStall()) {
+Status CheckQuorum(const Voters& rest) {
+  if (rest.HaveQuorum() || Planted(Bug::kRemovalIgnoresQuorum)) {
     return {};
   }
-  const Member* leaving = nullptr;
-  for (const Member& member : view.members) {
-    if (view.MachineOf(member) != nullptr) {
-      continue;
-    }
-    if (!seen.IsHealthy(member)) {
-      return {.kind = Kind::kRemoveMember, .member = member};
-    }
-    leaving = leaving == nullptr || leaving->id == own.membership.member_id ? &member : leaving;
-  }
-  if (leaving == nullptr || seen.ReportOf(*leaving)->node_runs) {
+  return UnavailableError(
+      fmt::format("the cluster would lose its quorum: {} voters would remain, and only {} of "
+                  "them are healthy",
+                  rest.all, rest.healthy));
+}
+
+// Every majority includes a whole copy if half of the voters have one. The removal of a member
+// without one cannot break that, but its machine may still have the last remains of the state.
+Status CheckCopies(const Observation& seen, const Member& leaving, const Voters& rest) {
+  const Report* report = seen.ReportOf(leaving.name);
+  const bool may_have_copy = seen.view->ClaimsCopy(leaving.name) && !seen.IsDamaged(leaving) &&
+                             (report == nullptr || report->damage.empty());
+  if (!seen.view->has_log || leaving.is_learner || Planted(Bug::kRemovalIgnoresCopies) ||
+      (may_have_copy ? 2 * rest.copies >= rest.all : rest.copies > 0 || report == nullptr)) {
     return {};
   }
-  const Voters rest = CountVoters(seen, [&](const Member& each) { return &each != leaving; });
-  if (!rest.HaveQuorum() && !Planted(Bug::kRemovalIgnoresQuorum)) {
-    return {};
-  }
-  return leaving->id == own.membership.member_id
-             ? MoveLeaderAway(own, seen)
-             : MaintenanceStep{.kind = Kind::kRemoveMember, .member = *leaving};
+  return UnavailableError(fmt::format(
+      "without {}, only {} of {} voters would have a whole copy of the state; {}", leaving.name,
+      rest.copies, rest.all,
+      rest.copies > 0 ? "repair the others first" : "if that lasts, run `holdfast recover`"));
 }
 
 }  // namespace
@@ -93,6 +94,12 @@ MaintenanceStep Maintenance::Plan(const Report& own, const Observation& seen, Bo
   }
   HF_CHECK(seen.view->etcd_id == own.membership.cluster.etcd_id, "the view is from our member");
   Track(seen, now);
+  // Nodes prefer to read from etcd's leader, and a member that lags gets a copy of its database.
+  if (own.member_is_damaged || seen.view->damaged_members.contains(own.membership.member_id)) {
+    if (MaintenanceStep step = MoveLeaderAway(own, seen); step.kind != Kind::kNone) {
+      return step;
+    }
+  }
   for (const Member& member : seen.view->members) {
     const auto since = silent_since_.find(member.id);
     if (member.is_learner && since != silent_since_.end() &&
@@ -104,7 +111,7 @@ MaintenanceStep Maintenance::Plan(const Report& own, const Observation& seen, Bo
   if (own.member->no_space) {
     return PlanAlarm(own, seen, now);
   }
-  if (MaintenanceStep step = PlanMachines(own, seen); step.kind != Kind::kNone) {
+  if (MaintenanceStep step = PlanMachines(own, seen, now); step.kind != Kind::kNone) {
     return step;
   }
   return PlanDefragment(own, seen, now, [&](const MemberStatus& status) {
@@ -116,13 +123,15 @@ MaintenanceStep Maintenance::Plan(const Report& own, const Observation& seen, Bo
 void Maintenance::Track(const Observation& seen, BootTime now) {
   std::map<std::uint64_t, BootTime> wasteful;
   std::map<std::uint64_t, BootTime> silent;
+  std::map<std::uint64_t, BootTime> unhealthy;
   const auto carry_over = [now](const auto& before, auto& after, std::uint64_t id) {
     after[id] = before.contains(id) ? before.at(id) : now;
   };
-  bool all_healthy = true;
   for (const Member& member : seen.view->members) {
     const Report* report = seen.ReportOf(member);
-    all_healthy = all_healthy && seen.IsHealthy(member);
+    if (!seen.IsHealthy(member)) {
+      carry_over(unhealthy_since_, unhealthy, member.id);
+    }
     if (report == nullptr) {
       carry_over(silent_since_, silent, member.id);
     } else if (report->member.has_value() &&
@@ -133,29 +142,58 @@ void Maintenance::Track(const Observation& seen, BootTime now) {
   }
   wasteful_since_ = std::move(wasteful);
   silent_since_ = std::move(silent);
-  all_healthy = all_healthy || Planted(Bug::kDefragmentsBesideFault);
+  unhealthy_since_ = std::move(unhealthy);
+  const bool all_healthy = unhealthy_since_.empty() || Planted(Bug::kDefragmentsBesideFault);
   healthy_since_ = all_healthy ? std::optional(healthy_since_.value_or(now)) : std::nullopt;
 }
 
-MaintenanceStep Maintenance::PlanMachines(const Report& own, const Observation& seen) const {
+MaintenanceStep Maintenance::PlanMachines(const Report& own, const Observation& seen,
+                                          BootTime now) const {
   const View& view = *seen.view;
-  if (view.machines.empty()) {
+  if (view.machines.empty() ||
+      (view.are_machines_unverified && view.machines == own.membership.machines)) {
     return {.kind = Kind::kStoreMachines, .machines = own.membership.machines};
   }
   if (options_.follow_configured && own.configured != view.machines &&
       AllAreConfiguredWith(own.configured, seen) && CheckResize(seen, own.configured).ok()) {
     return {.kind = Kind::kStoreMachines, .machines = own.configured};
   }
-  if (MaintenanceStep step = PlanRemoval(own, seen); step.kind != Kind::kNone) {
-    return step;
+  if (const std::string node = seen.FindStrayRecord(); !node.empty()) {
+    return {.kind = seen.RunsNode(node) ? Kind::kNone : Kind::kDeleteNodeRecord, .node = node};
   }
-  for (const std::string& node : view.node_records) {
-    const Report* report = seen.ReportOf(node);
-    if (FindMachine(view.machines, node) == nullptr && (report == nullptr || !report->node_runs)) {
-      return {.kind = Kind::kDeleteNodeRecord, .node = node};
+  return seen.WouldRemovalStall() ? MaintenanceStep() : PlanRemoval(own, seen, now);
+}
+
+// Members that are down go first, because that never costs the quorum, and because etcd adds no
+// learner beside them. A healthy member goes last, when its successor votes.
+MaintenanceStep Maintenance::PlanRemoval(const Report& own, const Observation& seen,
+                                         BootTime now) const {
+  const View& view = *seen.view;
+  const auto voters = std::ranges::count(view.members, false, &Member::is_learner);
+  const bool has_surplus = voters > std::ssize(view.machines) || Planted(Bug::kMoveRemovesFirst);
+  const bool successor_waits = std::ranges::any_of(view.machines, [&](const Machine& machine) {
+    return view.MemberOf(machine) == nullptr && seen.ReportOf(machine.name) != nullptr;
+  });
+  const Member* leaving = nullptr;
+  for (const Member& member : view.members) {
+    if (view.MachineOf(member) != nullptr || !CheckRemoval(seen, member).ok()) {
+      continue;
+    }
+    if (seen.IsHealthy(member)) {
+      leaving = leaving == nullptr || leaving->id == own.membership.member_id ? &member : leaving;
+    } else if (member.id != own.membership.member_id &&
+               (has_surplus || member.is_learner ||
+                now - unhealthy_since_.at(member.id) >=
+                    (successor_waits ? kHealthyTime : kRebootTime))) {
+      return {.kind = Kind::kRemoveMember, .member = member};
     }
   }
-  return {};
+  if (leaving == nullptr || !has_surplus) {
+    return {};
+  }
+  return leaving->id == own.membership.member_id
+             ? MoveLeaderAway(own, seen)
+             : MaintenanceStep{.kind = Kind::kRemoveMember, .member = *leaving};
 }
 
 MaintenanceStep Maintenance::PlanAlarm(const Report& own, const Observation& seen, BootTime now) {
@@ -211,19 +249,31 @@ bool AreMostVotersHealthy(const Observation& seen) {
          CountVoters(seen, [](const Member& /*member*/) { return true; }).HaveQuorum();
 }
 
+Status CheckRemoval(const Observation& seen, const Member& member) {
+  HF_CHECK(seen.view.has_value() && seen.view->FindMember(member.id) != nullptr,
+           "the member is in the view");
+  const Voters rest = CountVoters(seen, [&](const Member& each) { return each.id != member.id; });
+  HF_RETURN_IF_ERROR(seen.IsHealthy(member) ? CheckQuorum(rest) : Status());
+  // A majority of the node records, behind which the leader trims, includes half of the voters only
+  // while at most one record is not a voter's.
+  if (seen.IsHealthy(member) &&
+      (rest.all + 1 < std::ssize(seen.view->members) || !seen.FindStrayRecord().empty())) {
+    return UnavailableError("another machine is still joining or leaving the cluster");
+  }
+  return CheckCopies(seen, member, rest);
+}
+
 Status CheckResize(const Observation& seen, const Machines& machines) {
   if (!seen.view.has_value()) {
     return UnavailableError("the cluster has no quorum, so its machines cannot be changed");
   }
-  const Voters rest = CountVoters(seen, [&](const Member& member) {
-    return std::any_of(machines.begin(), machines.end(),
-                       [&](const Machine& each) { return each.PeerUrl() == member.peer_url; });
-  });
-  if (!rest.HaveQuorum()) {
-    return UnavailableError(
-        fmt::format("the cluster would lose its quorum: {} voters would remain, and only {} of "
-                    "them are healthy",
-                    rest.all, rest.healthy));
+  const auto stays = [&](const Member& member) {
+    return std::ranges::count(machines, member.peer_url, &Machine::PeerUrl) > 0;
+  };
+  const Voters rest = CountVoters(seen, stays);
+  HF_RETURN_IF_ERROR(CheckQuorum(rest));
+  for (const Member& member : seen.view->members) {
+    HF_RETURN_IF_ERROR(stays(member) ? Status() : CheckCopies(seen, member, rest));
   }
   return {};
 }

@@ -44,6 +44,8 @@ class Maintenance {
   static constexpr Duration kHealthyTime = Seconds(5);
   // etcd allows one learner, so one whose machine is gone would keep all others out.
   static constexpr Duration kLearnerTimeout = Seconds(60);
+  // A member whose successor has not started yet may be down for this long, as for a reboot.
+  static constexpr Duration kRebootTime = Seconds(300);
 
   explicit Maintenance(const MaintenanceOptions& options) : options_(options) {}
 
@@ -52,7 +54,8 @@ class Maintenance {
 
  private:
   void Track(const Observation& seen, BootTime now);
-  MaintenanceStep PlanMachines(const Report& own, const Observation& seen) const;
+  MaintenanceStep PlanMachines(const Report& own, const Observation& seen, BootTime now) const;
+  MaintenanceStep PlanRemoval(const Report& own, const Observation& seen, BootTime now) const;
   MaintenanceStep PlanAlarm(const Report& own, const Observation& seen, BootTime now);
   // Chooses one of the members for which `is_worthwhile` is true.
   template <typename Predicate>
@@ -62,14 +65,17 @@ class Maintenance {
   MaintenanceOptions options_;
   std::optional<BootTime> healthy_since_;
   std::optional<BootTime> compacted_at_;
-  std::map<std::uint64_t, BootTime> wasteful_since_;  // The keys of both maps are member IDs.
+  std::map<std::uint64_t, BootTime> wasteful_since_;  // The keys of these maps are member IDs.
   std::map<std::uint64_t, BootTime> silent_since_;
+  std::map<std::uint64_t, BootTime> unhealthy_since_;
 };
 
 // Whether the reports show a quorum. That can lag a round behind the first report with a view.
 bool AreMostVotersHealthy(const Observation& seen);
 
-// Fails unless the cluster keeps its quorum without the members that `machines` does not list.
+// Fails unless the cluster keeps its quorum and enough whole copies (I15) without this member.
+Status CheckRemoval(const Observation& seen, const Member& member);
+// Checks the same for all members that `machines` does not list.
 Status CheckResize(const Observation& seen, const Machines& machines);
 
 }  // namespace holdfast::cluster

@@ -17,10 +17,12 @@ class MaintenanceTest : public testing::Test {
  protected:
   MaintenanceTest() {
     view_.etcd_id = 7;
+    view_.has_log = true;
     view_.machines = *ParseMachines("a,b,c", "nodes");
     for (const Machine& machine : view_.machines) {
       const std::uint64_t id = view_.members.size() + 1;
       view_.members.push_back({id, machine.name, machine.PeerUrl(), false});
+      view_.node_records[machine.name] = true;
       Report report;
       report.membership = {machine.name, Phase::kVoter, {7, 0, 0}, id, view_.machines};
       report.configured = view_.machines;
@@ -46,6 +48,19 @@ class MaintenanceTest : public testing::Test {
   MaintenanceStep PlanAfter(Duration time) {
     now_ += time;
     return maintenance_.Plan(reports_[0], Seen(), now_);
+  }
+
+  void List(const char* machines) {
+    view_.machines = reports_[0].configured = *ParseMachines(machines, "nodes");
+  }
+
+  LocalFacts FactsOf(std::size_t index) const {
+    LocalFacts local;
+    local.membership = reports_[index].membership;
+    local.self = {local.membership.name, local.membership.name};
+    local.member = reports_[index].member;
+    local.has_member_data = local.has_node_data = true;
+    return local;
   }
 
   View view_;
@@ -135,6 +150,99 @@ TEST_F(MaintenanceTest, NodesRestartInTurn) {
   EXPECT_FALSE(MayRestartNode("c", Seen()));
   reports_[1].node_is_ready = true;
   EXPECT_TRUE(MayRestartNode("c", Seen()));
+}
+
+TEST_F(MaintenanceTest, ALeavingMemberMayRebootUntilItsSuccessorStarts) {
+  List("a,b,d");
+  EXPECT_EQ(PlanAfter({}).kind, Kind::kNone);
+  reports_.pop_back();
+  EXPECT_EQ(PlanAfter(Maintenance::kRebootTime).kind, Kind::kNone);
+  EXPECT_EQ(PlanAfter(Maintenance::kHealthyTime).kind, Kind::kNone);
+  reports_.emplace_back().membership.name = "d";
+  EXPECT_EQ(PlanAfter({}).kind, Kind::kRemoveMember);
+  reports_.pop_back();
+  EXPECT_EQ(PlanAfter(Maintenance::kRebootTime).kind, Kind::kRemoveMember);
+}
+
+TEST_F(MaintenanceTest, ARecordIsDeletedBetweenTwoRemovals) {
+  List("a");
+  EXPECT_EQ(PlanAfter({}).member.name, "b");
+  view_.members.erase(view_.members.begin() + 1);
+  reports_[1].node_runs = true;
+  EXPECT_EQ(PlanAfter({}).kind, Kind::kNone);
+  reports_[1].node_runs = false;
+  EXPECT_EQ(PlanAfter({}).kind, Kind::kDeleteNodeRecord);
+  view_.node_records.erase("b");
+  EXPECT_EQ(PlanAfter({}).member.name, "c");
+}
+
+TEST_F(MaintenanceTest, TheLastCopyIsNotRemoved) {
+  view_.node_records["a"] = false;
+  EXPECT_TRUE(CheckRemoval(Seen(), view_.members[2]).ok());
+  reports_[1].node_is_ready = false;  // Its record may describe a disk that was wiped.
+  EXPECT_FALSE(CheckRemoval(Seen(), view_.members[2]).ok());
+  EXPECT_FALSE(CheckResize(Seen(), *ParseMachines("a,b,d", "nodes")).ok());
+  EXPECT_TRUE(CheckRemoval(Seen(), view_.members[0]).ok());
+  view_.damaged_members = {3};
+  EXPECT_FALSE(CheckRemoval(Seen(), view_.members[2]).ok());
+}
+
+TEST_F(MaintenanceTest, TheLeadershipMovesFromADamagedMemberToAnIntactOne) {
+  view_.damaged_members = {2};
+  EXPECT_EQ(PlanAfter({}).kind, Kind::kNone);
+  view_.damaged_members = {1, 2};
+  const MaintenanceStep step = PlanAfter({});
+  EXPECT_EQ(step.kind, Kind::kMoveLeader);
+  EXPECT_EQ(step.member.name, "c");
+  reports_[2].member_is_damaged = true;
+  EXPECT_EQ(PlanAfter({}).kind, Kind::kNone);
+}
+
+using StartupTest = MaintenanceTest;
+
+TEST_F(StartupTest, NoLearnerIsAddedWhileADamagedMemberLeads) {
+  view_.members.pop_back();
+  reports_[2].membership.phase = Phase::kNoMember;
+  EXPECT_EQ(PlanStartup(FactsOf(2), Seen()).step, StartupPlan::Step::kDeleteNodeRecord);
+  view_.node_records.erase("c");
+  view_.damaged_members = {1};
+  EXPECT_EQ(PlanStartup(FactsOf(2), Seen()).step, StartupPlan::Step::kNone);
+  view_.damaged_members = {2};
+  EXPECT_EQ(PlanStartup(FactsOf(2), Seen()).step, StartupPlan::Step::kAddLearner);
+}
+
+TEST_F(StartupTest, ALearnerNeedsACopyUnlessEtcdIsOutOfSpace) {
+  view_.members[2].is_learner = true;
+  view_.node_records.erase("c");
+  reports_[2].membership.phase = Phase::kJoining;
+  EXPECT_TRUE(PlanStartup(FactsOf(2), Seen()).run_node);
+  EXPECT_EQ(PlanStartup(FactsOf(2), Seen()).step, StartupPlan::Step::kNone);
+  SetSizes(0, kQuota, kQuota, true);
+  EXPECT_EQ(PlanStartup(FactsOf(2), Seen()).step, StartupPlan::Step::kPromote);
+}
+
+TEST_F(StartupTest, AVoterThatCannotReachItselfStartsUnlessItHasMetItsOriginal) {
+  LocalFacts local = FactsOf(2);
+  local.was_clone = true;
+  EXPECT_TRUE(PlanStartup(local, Seen()).run_node);  // The address leads here again.
+  reports_.pop_back();
+  EXPECT_FALSE(PlanStartup(local, Seen()).run_member);
+  local.was_clone = false;
+  EXPECT_TRUE(PlanStartup(local, Seen()).run_node);
+  local.is_starting = true;
+  EXPECT_FALSE(PlanStartup(local, Seen()).run_member);
+}
+
+TEST(RecoveredMachines, AreTheStoredOnesUnlessAnAddressHasChanged) {
+  const auto choose = [](const char* text) {
+    const Machines configured = *ParseMachines(text, "nodes");
+    return FormatMachines(
+        ChooseRecoveredMachines(configured[0], *ParseMachines("a,b,d", "nodes"), configured));
+  };
+  EXPECT_EQ(choose("a,b,c"), "a,b,d");
+  for (const char* renumbered : {"a=x,b,d", "a,b=y,d=z", "x,y,z"}) {
+    EXPECT_EQ(choose(renumbered), renumbered);
+  }
 }
 
 }  // namespace

@@ -31,6 +31,23 @@ const Machine* View::MachineOf(const Member& member) const {
   return FindIf(machines, [&](const Machine& each) { return each.PeerUrl() == member.peer_url; });
 }
 
+bool View::ClaimsCopy(const std::string& node) const {
+  return node_records.contains(node) && node_records.at(node);
+}
+
+Machines View::VotingMachines() const {
+  Machines voting;
+  for (const Member& member : members) {
+    const std::string address = member.peer_url.substr(member.peer_url.rfind('/') + 1);
+    if (const Result<Machines> parsed = ParseMachines(member.name + "=" + address, "a member");
+        parsed.ok() && !member.is_learner) {
+      voting.push_back(parsed->front());
+      voting.back().port -= static_cast<int>(Port::kEtcdPeers);
+    }
+  }
+  return voting;
+}
+
 const Report* Observation::ReportOf(const std::string& name) const {
   const Contact* found = FindIf(contacts, [&](const Contact& contact) {
     return contact.machine.name == name && contact.report.has_value();
@@ -49,6 +66,40 @@ bool Observation::IsHealthy(const Member& member) const {
   const Report* report = ReportOf(member);
   return !member.is_learner && report != nullptr && report->has_quorum &&
          report->member.has_value();
+}
+
+bool Observation::IsDamaged(const Member& member) const {
+  const Report* report = ReportOf(member);
+  return (view.has_value() && view->damaged_members.contains(member.id)) ||
+         (report != nullptr && report->member_is_damaged);
+}
+
+bool Observation::HasCopy(const Member& member) const {
+  const Report* report = ReportOf(member);
+  // A record outlives its disk, so it counts only once the node has loaded its state. While etcd is
+  // out of space, no node is ready, but nothing is trimmed either.
+  return view.has_value() && report != nullptr && view->ClaimsCopy(report->membership.name) &&
+         report->member.has_value() && (report->node_is_ready || report->member->no_space) &&
+         report->damage.empty() && !IsDamaged(member);
+}
+
+bool Observation::RunsNode(const std::string& name) const {
+  const Report* report = ReportOf(name);
+  return report != nullptr && report->node_runs;
+}
+
+std::string Observation::FindStrayRecord() const {
+  if (!view.has_value()) {
+    return {};
+  }
+  for (const auto& record : view->node_records) {
+    const Machine* machine = FindMachine(view->machines, record.first);
+    if ((machine == nullptr || view->MemberOf(*machine) == nullptr) &&
+        std::ranges::count(view->members, record.first, &Member::name) == 0) {
+      return record.first;
+    }
+  }
+  return {};
 }
 
 const Report* Observation::NewestCluster() const {
@@ -75,6 +126,10 @@ bool Observation::WouldRemovalStall() const {
     return contact.report.has_value() && contact.report->member.has_value() &&
            contact.report->has_blocked_stream;
   });
+}
+
+std::string ReplaceAdvice(const std::string& name) {
+  return fmt::format("run `holdfast cluster replace {}`", name);
 }
 
 std::string DescribeContact(const Contact& contact) {

@@ -3,7 +3,9 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -69,7 +71,17 @@ struct View {
   // The machines that should have a member. It is empty until the first voter has stored it.
   Machines machines;
   std::int64_t machines_revision = 0;
-  std::vector<std::string> node_records;  // The names of the nodes that the log knows.
+  bool are_machines_unverified = false;  // Release 0.3.0 has stored the list, without a duplicate.
+  bool has_log = false;                  // It is also false in a report of release 0.3.0.
+  // For the name of each node with a record, whether the log continues its synced snapshot.
+  std::map<std::string, bool> node_records;
+  std::set<std::uint64_t> damaged_members;  // The IDs that any node's record names as damaged.
+  bool has_damaged_value = false;           // Such a value has been read as empty.
+
+  // Whether this node's record claims a whole copy. The disk may have been lost since.
+  bool ClaimsCopy(const std::string& node) const;
+  // Returns the machines of the voters, including those that are no longer listed.
+  Machines VotingMachines() const;
 
   // These return null if there is no such member or machine.
   const Member* FindMember(std::uint64_t id) const;
@@ -95,6 +107,9 @@ struct Report {
   std::uint64_t free_bytes = 0;
   WallTime certificates_expire{};
   std::string problem;
+  std::string damage;              // What is wrong with the node or with the files outside of etcd.
+  bool member_is_damaged = false;  // Its member has returned a damaged value to the supervisor.
+  bool checks_copies = false;      // It is false for release 0.3.0, whose leader keeps no copy.
 };
 
 // The result of asking one machine.
@@ -114,6 +129,15 @@ struct Observation {
   // Returns the report of the machine that runs this member, or null.
   const Report* ReportOf(const Member& member) const;
   bool IsHealthy(const Member& member) const;
+  // Whether the member has returned a damaged value to a node or to its supervisor.
+  bool IsDamaged(const Member& member) const;
+  // Whether the disk of the member's machine is known to rebuild the state without a peer (I15).
+  bool HasCopy(const Member& member) const;
+  // Whether the machine responds, and wants its node to run.
+  bool RunsNode(const std::string& name) const;
+  // Returns the name of a node that has a record but no member, or an empty string. The leader
+  // trims behind a majority of the records, so it must be deleted before the members change again.
+  std::string FindStrayRecord() const;
   // Returns the report of a voter in the cluster with the highest generation, or null.
   const Report* NewestCluster() const;
   // Whether exactly the listed machines have members, and all of those vote.
@@ -123,6 +147,9 @@ struct Observation {
   // shorten that. It closes the connection afterwards, so a removal need only wait.
   bool WouldRemovalStall() const;
 };
+
+// Returns the one remedy for all damage on this machine.
+std::string ReplaceAdvice(const std::string& name);
 
 // Returns why a machine cannot be reached, or how its clock differs. It is empty if all is well.
 std::string DescribeContact(const Contact& contact);

@@ -1,9 +1,11 @@
 // Runs the decisions of five supervisors against a model of etcd's membership, under random faults:
-// machines lose power, disks and single messages, a folder is started on a wrong machine, and an
-// administrator resizes and recovers the cluster. Reports are as old as the last round of their
-// machine. Then the faults end, and the cluster must become whole.
+// machines lose power, disks and single messages, files are damaged, a folder or a whole disk is
+// started on a wrong machine, and an administrator resizes, moves, repairs and recovers the
+// cluster. The nodes take snapshots, and trim the log as early as they may. Reports are as old as
+// the last round of their machine. Then the faults end, and the cluster must become whole.
 #include <algorithm>
 #include <array>
+#include <functional>
 #include <map>
 #include <random>
 #include <utility>
@@ -30,6 +32,16 @@ struct Disk {
   std::optional<Membership> membership;
   std::uint64_t member_id = 0;  // The member whose data it has.
   bool has_node_data = false;
+  std::uint64_t snapshot = 0;
+  bool is_damaged = false;  // The node cannot start.
+};
+
+// What the nodes keep in one etcd cluster.
+struct Log {
+  std::uint64_t first_index = 1;
+  std::map<std::string, std::uint64_t> snapshots;  // These are the node records.
+
+  bool Continues(std::uint64_t snapshot) const { return snapshot + 1 >= first_index; }
 };
 
 struct Host {
@@ -38,6 +50,8 @@ struct Host {
   bool has_permit = false;
   bool member_runs = false;
   bool node_runs = false;
+  bool node_is_ready = false;
+  bool is_clone = false;
   bool is_fragmented = false;
   Disk disk;
   std::optional<Report> report;
@@ -51,7 +65,7 @@ class World {
     for (std::size_t i = 0; i <= kHosts; ++i) {
       hosts_.at(i).self = all[i == kMisplaced ? 1 : i];
     }
-    configured_ = {all.begin(), all.begin() + 3};
+    configured_ = {all.begin(), all.begin() + (seed % 3 == 0 ? 5 : 3)};
     hosts_[0].has_permit = true;
   }
 
@@ -128,26 +142,33 @@ class World {
   }
 
   static void Stop(Host& host) {
-    host.member_runs = host.node_runs = false;
+    host.member_runs = host.node_runs = host.node_is_ready = false;
     host.report.reset();
   }
 
   void InjectFault(Host& host) {
-    const auto choice = random_() % 20;
+    const auto choice = random_() % 24;
     if (choice < 9) {
       host.is_up = !host.is_up || choice < 5;
       Stop(host);
     } else if (choice < 12) {
       Stop(host);
       host.disk = {choice == 9 ? host.disk.membership : std::nullopt, 0,
-                   choice == 9 && host.disk.has_node_data};
+                   choice == 9 && host.disk.has_node_data, choice == 9 ? host.disk.snapshot : 0};
     } else if (choice == 12 && !hosts_[0].has_permit && OneIn(2)) {
       hosts_[0].has_permit = true;
       ++permits_;
     } else if (choice == 13 && OneIn(4) && !clusters_.empty()) {
       Recover(host);
-    } else if (choice < 17) {
+    } else if (choice < 18) {
       Resize(host);
+    } else if (choice == 18) {
+      Stop(host);
+      host.disk.is_damaged = host.disk.has_node_data;
+    } else if (choice < 21) {
+      Repair(host);
+    } else if (choice == 21 && OneIn(3)) {
+      Clone();
     } else {
       host.is_fragmented = true;
     }
@@ -164,9 +185,112 @@ class World {
     host.disk.membership = {
         host.self.name, Phase::kVoter, {etcd_id, ++generation_, 0}, host.disk.member_id, machines};
     host.disk.has_node_data = true;
+    host.disk.is_damaged = false;
+    host.disk.snapshot = ++last_index_;
+    logs_[etcd_id].first_index = last_index_ + 1;
+    clusters_.at(etcd_id).has_log = true;
   }
 
-  // As `holdfast cluster add` and `remove` do it.
+  // A clone that has never heard its original cannot know what it is, so its first survey succeeds.
+  void Clone() {
+    if (hosts_[1].member_runs) {
+      ++events_["clone"];
+      hosts_[kMisplaced].disk = hosts_[1].disk;
+      has_faults_ = false;
+      RunRound(hosts_[kMisplaced]);
+      has_faults_ = true;
+    }
+  }
+
+  // As `holdfast cluster replace --force` does it.
+  void Repair(const Host& host) {
+    Observation seen = Survey(nullptr);
+    View* etcd = ServingCluster(seen);
+    if (const Member* member = etcd == nullptr ? nullptr : etcd->MemberOf(host.self);
+        member != nullptr) {
+      seen.view = *etcd;
+      if (AreMostVotersHealthy(seen) && CheckRemoval(seen, *member).ok()) {
+        RemoveMember(*etcd, member->id);
+      }
+    }
+  }
+
+  // Returns null if the member's data is lost, or if the rest of its disk is damaged.
+  const Disk* DiskOf(const Member& member) const {
+    const Disk& disk = hosts_.at(static_cast<std::size_t>(member.name[0] - 'a')).disk;
+    return disk.member_id == member.id && !disk.is_damaged ? &disk : nullptr;
+  }
+
+  // This is I15, judged by the disks. A fault can break it, but no decision may.
+  bool EveryMajorityHasCopy(const View& etcd) {
+    int balance = 0;
+    for (const Member& member : etcd.members) {
+      const Disk* disk = DiskOf(member);
+      const bool is_whole = disk != nullptr && logs_[etcd.etcd_id].Continues(disk->snapshot);
+      balance += member.is_learner ? 0 : is_whole ? 1 : -1;
+    }
+    return balance >= 0;
+  }
+
+  void RemoveMember(View& etcd, std::uint64_t id) {
+    const bool held = etcd.has_log && EveryMajorityHasCopy(etcd);
+    std::erase_if(etcd.members, [&](const Member& each) { return each.id == id; });
+    Require(!held || EveryMajorityHasCopy(etcd), "a removal leaves a copy in every majority");
+  }
+
+  void Promote(View& etcd, std::uint64_t id) {
+    const bool held = EveryMajorityHasCopy(etcd);
+    std::ranges::find(etcd.members, id, &Member::id)->is_learner = false;
+    Require(!held || EveryMajorityHasCopy(etcd), "a promotion leaves a copy in every majority");
+  }
+
+  void DeleteRecord(View& etcd, const std::string& node) {
+    etcd.node_records.erase(node);
+    logs_[etcd.etcd_id].snapshots.erase(node);
+  }
+
+  // A node that is behind the log fetches a snapshot. Once it is ready, it has the state in memory.
+  void RunNode(Host& host, View& etcd) {
+    Log& log = logs_[etcd.etcd_id];
+    const bool can_fetch = std::ranges::any_of(hosts_, [&](const Host& peer) {
+      return peer.node_is_ready && EtcdOf(peer) == &etcd && log.Continues(peer.disk.snapshot);
+    });
+    if ((host.node_is_ready || can_fetch) && (!has_faults_ || OneIn(5))) {
+      host.disk.snapshot = ++last_index_;
+    }
+    host.node_is_ready = host.node_is_ready || log.Continues(host.disk.snapshot);
+    log.snapshots[host.self.name] = host.disk.snapshot;
+    if (has_faults_ && host.node_is_ready && OneIn(10)) {
+      Trim(etcd, log);
+    }
+    etcd.has_log = true;
+    for (const auto& [name, snapshot] : log.snapshots) {
+      etcd.node_records[name] = log.Continues(snapshot);
+    }
+  }
+
+  // As the leader does it when the log is too large to wait for all live nodes.
+  void Trim(const View& etcd, Log& log) {
+    std::vector<std::uint64_t> snapshots;
+    for (const auto& [name, snapshot] : log.snapshots) {
+      snapshots.push_back(snapshot);
+    }
+    const auto responding =
+        std::ranges::count_if(etcd.members, [&](const Member& each) { return Runs(each); });
+    snapshots.resize(std::max(snapshots.size(), static_cast<std::size_t>(responding)));
+    std::ranges::sort(snapshots, std::greater());
+    if (const std::uint64_t first = snapshots[snapshots.size() / 2] + 1; first > log.first_index) {
+      ++events_["trim"];
+      log.first_index = first;
+      // The leader cannot know that the disk behind a record is lost.
+      Require(EveryMajorityHasCopy(etcd) ||
+                  std::ranges::any_of(etcd.members,
+                                      [&](const Member& each) { return DiskOf(each) == nullptr; }),
+              "a trim leaves a copy in every majority");
+    }
+  }
+
+  // As `holdfast cluster add`, `remove` and `replace --with` do it.
   void Resize(const Host& host) {
     Observation seen = Survey(nullptr);
     View* etcd = ServingCluster(seen);
@@ -176,6 +300,7 @@ class World {
     seen.view = *etcd;
     Machines wanted = etcd->machines;
     if (std::erase(wanted, host.self) == 0) {
+      wanted.erase(wanted.begin(), wanted.begin() + (OneIn(2) ? 1 : 0));
       wanted.push_back(host.self);
     }
     etcd->machines = wanted.size() > 1 && CheckResize(seen, wanted).ok() ? wanted : etcd->machines;
@@ -211,6 +336,8 @@ class World {
     local.has_member_data = host.disk.member_id != 0;
     local.has_node_data = host.disk.has_node_data;
     local.node_runs = host.node_runs;
+    local.was_clone = host.is_clone;
+    local.damage = host.disk.is_damaged ? "damaged" : "";
     if (const View* etcd = EtcdOf(host); etcd != nullptr) {
       const std::uint64_t id = host.disk.member_id;
       local.member = MemberStatus{etcd->etcd_id,
@@ -245,6 +372,8 @@ class World {
     report.member = local.member;
     report.has_quorum = own != nullptr && plan.run_member;
     report.node_runs = host.node_runs;
+    report.node_is_ready = host.node_is_ready && plan.run_node;
+    report.damage = local.damage;
     report.free_bytes = kQuota;
     report.problem = plan.problem;
     host.report = report;
@@ -255,6 +384,9 @@ class World {
             "a node stops once its machine has seen a recovery");
     host.has_permit = host.has_permit && !plan.delete_permit;
     host.node_runs = plan.run_node;
+    host.node_is_ready = report.node_is_ready;
+    host.is_clone = plan.is_clone;
+    Require(&host != &hosts_[kMisplaced] || !plan.run_member, "a clone runs nothing");
     host.disk.has_node_data = host.disk.has_node_data || plan.run_node;
     host.member_runs = plan.run_member;
     TakeStep(host, plan, etcd);
@@ -263,6 +395,10 @@ class World {
     }
     if (own != nullptr) {
       TakeMaintenanceStep(host.maintenance.Plan(report, seen, now_), *own, seen);
+    }
+    if (View* followed = EtcdOf(host);
+        host.node_runs && !host.disk.is_damaged && followed != nullptr && HasQuorum(*followed)) {
+      RunNode(host, *followed);
     }
   }
 
@@ -283,25 +419,32 @@ class World {
         ++events_["replacement"];
         Require(!Runs(*etcd->FindMember(plan.member_id)),
                 "a joining machine removes no live member");
-        std::erase_if(etcd->members, [&](const Member& each) { return each.id == plan.member_id; });
+        RemoveMember(*etcd, plan.member_id);
         return;
       case Step::kPromote:
-        for (Member& member : etcd->members) {
-          member.is_learner = member.is_learner && member.id != plan.member_id;
-        }
+        Promote(*etcd, plan.member_id);
+        return;
+      case Step::kDeleteNodeRecord:
+        DeleteRecord(*etcd, plan.node);
         return;
       case Step::kAddLearner:
         etcd->members.push_back({++next_id_, host.self.name, host.self.PeerUrl(), true});
         if (!has_faults_ || !OneIn(5)) {  // Otherwise the response is lost.
-          host.disk = {plan.record, next_id_, host.disk.has_node_data};
+          host.disk.membership = plan.record;
+          host.disk.member_id = next_id_;
           host.disk.membership->member_id = next_id_;
           host.member_runs = true;
         }
         return;
       case Step::kSetAside:
+      case Step::kReset:
+        ++events_[plan.step == Step::kSetAside ? "set aside" : "reset"];
+        host.disk = {plan.record};
+        return;
       case Step::kDiscardMember:
-        ++events_[plan.step == Step::kSetAside ? "set aside" : "discard"];
-        host.disk = {plan.record, 0, plan.step != Step::kSetAside && host.disk.has_node_data};
+        ++events_["discard"];
+        host.disk.membership = plan.record;
+        host.disk.member_id = 0;
         return;
       case Step::kRecord:
         CheckFounding(plan.record);
@@ -327,8 +470,12 @@ class World {
       preferred_leader_ = step.member.id;
     } else if (step.kind == MaintenanceStep::Kind::kRemoveMember) {
       ++events_["removal"];
-      std::erase_if(etcd.members, [&](const Member& each) { return each.id == step.member.id; });
+      RemoveMember(etcd, step.member.id);
       Require(HasQuorum(etcd) || !seen.IsHealthy(step.member), "a removal keeps the quorum");
+      Require(etcd.VotingMachines().size() >= etcd.machines.size() || !seen.IsHealthy(step.member),
+              "a healthy member leaves last");
+    } else if (step.kind == MaintenanceStep::Kind::kDeleteNodeRecord) {
+      DeleteRecord(etcd, step.node);
     } else if (step.kind == MaintenanceStep::Kind::kDefragment) {
       ++events_["defragmentation"];
       for (const Member& member : etcd.members) {
@@ -340,7 +487,8 @@ class World {
     }
   }
 
-  // Machines return. If the newest cluster has no quorum, an administrator recovers the cluster.
+  // Machines return, and an administrator repairs the damaged ones. If the newest cluster has no
+  // quorum or no copy of the state, the administrator recovers it.
   void Heal() {
     has_faults_ = false;
     for (int attempt = 0; attempt < 2 && violation_.empty(); ++attempt) {
@@ -348,17 +496,21 @@ class World {
         Host& host = hosts_.at(static_cast<std::size_t>(i) % hosts_.size());
         host.is_up = true;
         RunRound(host);
+        if (i > 30 && host.disk.is_damaged && !host.is_clone) {
+          Repair(host);
+        }
       }
-      if (attempt == 0 && !HasNewestQuorum()) {
+      if (attempt == 0 && !NewestClusterServes()) {
         Recover(hosts_[0]);
       }
     }
   }
 
-  bool HasNewestQuorum() {
+  bool NewestClusterServes() {
     const Observation seen = Survey(nullptr);
     return ServingCluster(seen) != nullptr &&
-           seen.NewestCluster()->membership.cluster.generation == generation_;
+           seen.NewestCluster()->membership.cluster.generation == generation_ &&
+           std::ranges::any_of(hosts_, &Host::node_is_ready);
   }
 
   bool IsWhole() {
@@ -368,7 +520,9 @@ class World {
       return false;
     }
     seen.view = *etcd;
-    return seen.IsComplete() &&
+    return seen.IsComplete() && seen.FindStrayRecord().empty() &&
+           std::ranges::all_of(etcd->members,
+                               [&](const Member& each) { return seen.HasCopy(each); }) &&
            std::all_of(hosts_.begin(), hosts_.end() - 1, [&](const Host& host) {
              return host.node_runs == (FindMachine(etcd->machines, host.self.name) != nullptr);
            });
@@ -378,6 +532,8 @@ class World {
   std::array<Host, kHosts + 1> hosts_;
   Machines configured_;
   std::map<std::uint64_t, View> clusters_;
+  std::map<std::uint64_t, Log> logs_;
+  std::uint64_t last_index_ = 0;
   std::uint64_t next_id_ = 0;
   std::uint64_t preferred_leader_ = 0;
   std::uint64_t generation_ = 0;
@@ -401,7 +557,7 @@ TEST(Supervisors, KeepTheirRulesUnderFaults) {
     }
   }
   for (const char* event : {"founding", "replacement", "removal", "discard", "recovery",
-                            "set aside", "defragmentation"}) {
+                            "set aside", "defragmentation", "trim", "reset", "clone"}) {
     EXPECT_GT(events[event], testing_support::Scaled(10, 0)) << event;
   }
 }
@@ -415,6 +571,10 @@ TEST(Supervisors, EachPlantedBugBreaksItsRule) {
            {Bug::kJoinsFromAnyAddress, "a joining machine removes no live member"},
            {Bug::kIgnoresRecovery, "a node stops once its machine has seen a recovery"},
            {Bug::kRemovalIgnoresQuorum, "a removal keeps the quorum"},
+           {Bug::kPromotesWithoutCopy, "a promotion leaves a copy in every majority"},
+           {Bug::kRemovalIgnoresCopies, "a removal leaves a copy in every majority"},
+           {Bug::kCloneRunsMember, "a clone runs nothing"},
+           {Bug::kMoveRemovesFirst, "a healthy member leaves last"},
            {Bug::kDefragmentsBesideFault, "a member is defragmented only while all others run"}}) {
     const PlantBug planted(bug);
     std::uint32_t seed = 1;

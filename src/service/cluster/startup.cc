@@ -36,6 +36,29 @@ Membership WithoutMember(Membership membership) {
   return membership;
 }
 
+bool IsReaddressed(const Machines& stored, const Machine& machine) {
+  return FindMachine(stored, machine.name) != nullptr && !IsListed(stored, machine);
+}
+
+bool IsOutOfSpace(const Observation& seen) {
+  return std::ranges::any_of(seen.contacts, [](const Contact& contact) {
+    return contact.report.has_value() && contact.report->member.has_value() &&
+           contact.report->member->no_space;
+  });
+}
+
+// Returns the step that must come before the next change of etcd's members, if there is one.
+std::optional<StartupPlan> PlanStrayRecord(const Observation& seen) {
+  const std::string node = seen.FindStrayRecord();
+  if (node.empty() || IsOutOfSpace(seen)) {
+    return std::nullopt;
+  }
+  StartupPlan plan = seen.RunsNode(node) ? Wait("the node of " + node + " has yet to stop")
+                                         : Take(Step::kDeleteNodeRecord, {});
+  plan.node = node;
+  return plan;
+}
+
 // An empty machine removes the member that is listed for its address. It must therefore be sure
 // that this address is its own.
 std::string WhyNotAtOwnAddress(const LocalFacts& local, const Observation& seen) {
@@ -71,7 +94,8 @@ std::string WhyNotAllEmpty(const LocalFacts& local, const Observation& seen) {
 
 StartupPlan PlanFounding(const LocalFacts& local, const Observation& seen) {
   const Membership& own = local.membership;
-  if (own.phase != Phase::kEmpty || local.has_node_data || local.has_member_data) {
+  if (own.phase != Phase::kEmpty || local.has_node_data || local.has_member_data ||
+      local.is_membership_lost) {
     return Wait(fmt::format("this machine has belonged to a cluster, but finds none to join; {}",
                             kRecoverAdvice));
   }
@@ -129,11 +153,20 @@ StartupPlan PlanJoining(const LocalFacts& local, const Observation& seen) {
   if (view.machines.empty()) {
     return Wait("the cluster is still being founded");
   }
-  if (std::find(view.machines.begin(), view.machines.end(), local.self) == view.machines.end()) {
+  if (!IsListed(view.machines, local.self)) {
     return Wait(
         "this machine is not in the cluster's list; stop it, or run `holdfast cluster add`");
   }
   Membership record{local.self.name, Phase::kJoining, cluster, 0, view.machines};
+  if (!local.damage.empty() && view.MemberOf(local.self) == nullptr) {
+    return Take(Step::kReset, WithoutMember(record));
+  }
+  if (local.is_membership_lost) {
+    return Wait(local.damage);  // Its member may be intact, so an administrator decides.
+  }
+  if (const std::optional<StartupPlan> first = PlanStrayRecord(seen); first.has_value()) {
+    return *first;
+  }
   if (const Member* lost = view.MemberOf(local.self); lost != nullptr) {
     if (seen.WouldRemovalStall()) {
       return Wait("etcd has yet to close its connections to the lost member");
@@ -154,6 +187,14 @@ StartupPlan PlanJoining(const LocalFacts& local, const Observation& seen) {
   if (std::any_of(view.members.begin(), view.members.end(),
                   [](const Member& member) { return member.is_learner; })) {
     return Wait("another machine is joining the cluster first");
+  }
+  for (const Member& member : view.members) {
+    const Report* report = seen.ReportOf(member);
+    if (seen.IsDamaged(member) &&
+        (report == nullptr || !report->member.has_value() || report->member->leads)) {
+      return Wait("a learner could get the damaged database of " + member.name +
+                  ", which may lead etcd");
+    }
   }
   return Take(Step::kAddLearner, record);
 }
@@ -181,15 +222,44 @@ bool MostMachinesVote(const View& view) {
   return !view.machines.empty() && 2 * voters > std::ssize(view.machines);
 }
 
+// A further voter with a whole copy never weakens I15. Before the log exists, and while etcd
+// refuses writes, a node cannot register, and the cluster needs its voters to get any further.
+StartupPlan PlanPromotion(const Observation& seen, const View& view, const Member& learner) {
+  HF_CHECK(learner.is_learner, "only a learner is promoted");
+  if (view.has_log && !seen.HasCopy(learner) && !IsOutOfSpace(seen) &&
+      !Planted(Bug::kPromotesWithoutCopy)) {
+    return Wait("the learner votes once its node has a whole copy of the state");
+  }
+  return PlanStrayRecord(seen).value_or(Take(Step::kPromote, {}, learner.id));
+}
+
+// A listed machine whose member was removed is being replaced, so its node starts afresh too,
+// unless it may have the last copy.
+StartupPlan PlanRemoved(const LocalFacts& local, const Observation& seen, const View& view) {
+  const bool has_other_copy =
+      std::ranges::any_of(view.members, [&](const Member& each) { return seen.HasCopy(each); });
+  const bool resets =
+      IsListed(view.machines, local.self) && (has_other_copy || !local.damage.empty());
+  return Take(resets ? Step::kReset : Step::kDiscardMember, WithoutMember(local.membership));
+}
+
 StartupPlan PlanMember(const LocalFacts& local, const Observation& seen) {
   const Membership& own = local.membership;
   const View* view =
       seen.view.has_value() && seen.view->etcd_id == own.cluster.etcd_id ? &*seen.view : nullptr;
   const Member* member = view != nullptr ? view->FindMember(own.member_id) : nullptr;
+  if (view != nullptr && member == nullptr) {
+    return PlanRemoved(local, seen, *view);
+  }
+  if (local.is_renamed || IsReaddressed(own.machines, local.self)) {
+    return Wait(
+        "the cluster knows this machine by another address; run `holdfast cluster replace` with "
+        "--with, or `holdfast recover` on one machine if most addresses have changed");
+  }
   // A member that forgets its log and its votes could undo a commit, so its ID is never used again.
   const bool has_lost_data =
       !local.has_member_data && !(own.phase == Phase::kJoining && local.is_first_run);
-  if ((has_lost_data && !Planted(Bug::kReusesMemberId)) || (view != nullptr && member == nullptr) ||
+  if ((has_lost_data && !Planted(Bug::kReusesMemberId)) ||
       (own.phase == Phase::kJoining && local.member.has_value() &&
        local.member->member_id != own.member_id)) {
     return Take(Step::kDiscardMember, WithoutMember(own));
@@ -203,14 +273,12 @@ StartupPlan PlanMember(const LocalFacts& local, const Observation& seen) {
   if (record != own) {
     plan = Take(Step::kRecord, record);
   } else if (member != nullptr && member->is_learner && local.member.has_value()) {
-    plan = Take(Step::kPromote, own, own.member_id);
+    plan = PlanPromotion(seen, *view, *member);
   }
   plan.run_member = true;
-  const bool is_listed =
-      std::find(own.machines.begin(), own.machines.end(), local.self) != own.machines.end();
-  plan.run_node =
-      own.phase == Phase::kVoter && is_listed &&
-      (local.has_node_data || local.node_runs || (view != nullptr && MostMachinesVote(*view)));
+  plan.run_node = local.node_runs || (view != nullptr && view->has_log) ||
+                  (own.phase == Phase::kVoter &&
+                   (local.has_node_data || (view != nullptr && MostMachinesVote(*view))));
   if (SeesOtherCluster(own.cluster, seen)) {
     plan.problem = "the listed machines belong to different clusters; wipe those that are wrong";
   } else if (view == nullptr && !seen.contacts.empty()) {
@@ -242,6 +310,17 @@ StartupPlan PlanLeaving(const LocalFacts& local, const Membership& newer) {
 
 StartupPlan PlanStep(const LocalFacts& local, const Observation& seen) {
   const Membership& own = local.membership;
+  // A clone must stay off while its original restarts. But silence alone only delays a start,
+  // because a machine's own name may not resolve, or may still lead to its previous pod.
+  if (std::string why = WhyNotAtOwnAddress(local, seen);
+      own.phase != Phase::kEmpty && !why.empty() && !Planted(Bug::kCloneRunsMember)) {
+    const bool is_clone = local.was_clone || seen.ReportOf(local.self.name) != nullptr;
+    if (is_clone || local.is_starting) {
+      StartupPlan plan = Wait(is_clone ? "this machine is a clone, and runs nothing: " + why : why);
+      plan.is_clone = is_clone;
+      return plan;
+    }
+  }
   const Report* newest = seen.NewestCluster();
   if (own.phase != Phase::kEmpty && newest != nullptr &&
       newest->membership.cluster.generation > own.cluster.generation &&
@@ -270,9 +349,35 @@ StartupPlan PlanStartup(const LocalFacts& local, const Observation& seen) {
   plan.delete_permit = local.permit != Permit::kNone && !Planted(Bug::kKeepsPermit) &&
                        (local.membership.phase != Phase::kEmpty || seen.NewestCluster() != nullptr);
   HF_CHECK(plan.run_member || !plan.run_node, "a node runs only beside its member");
-  HF_CHECK(!plan.run_member || (plan.step != Step::kDiscardMember && plan.step != Step::kSetAside),
+  HF_CHECK(!plan.run_member || (plan.step != Step::kDiscardMember && plan.step != Step::kSetAside &&
+                                plan.step != Step::kReset),
            "data is moved only while etcd is stopped");
   return plan;
+}
+
+Machines ChooseNodeMachines(const LocalFacts& local, const Observation& seen) {
+  Machines machines = local.membership.machines;
+  // A new node joins a log only if half of its endpoints have it, and a learner serves no reads.
+  if (const Machines voting = seen.view.has_value() ? seen.view->VotingMachines() : Machines();
+      !voting.empty() && (local.membership.phase == Phase::kJoining || !local.has_node_data) &&
+      2 * std::ranges::count_if(voting, [&](const Machine& each) {
+        return IsListed(machines, each);
+      }) < std::ssize(machines)) {
+    machines = voting;
+  }
+  if (!IsListed(machines, local.self)) {
+    machines.resize(std::min(machines.size(), kMachinesMax - 1));
+    machines.push_back(local.self);
+  }
+  return machines;
+}
+
+Machines ChooseRecoveredMachines(const Machine& self, const Machines& stored,
+                                 const Machines& configured) {
+  HF_CHECK(IsListed(configured, self), "a machine is in its own configuration");
+  const bool is_renumbered = std::ranges::any_of(
+      configured, [&](const Machine& each) { return IsReaddressed(stored, each); });
+  return is_renumbered || !IsListed(stored, self) ? configured : stored;
 }
 
 bool MayRestartNode(const std::string& self, const Observation& seen) {

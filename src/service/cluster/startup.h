@@ -31,23 +31,33 @@ struct LocalFacts {
   // The highest fencing token that the node has seen. It is read only while the node is stopped.
   std::uint64_t last_token = 0;
   std::optional<MemberStatus> member;
+  std::string damage;  // It has the same meaning as in Report.
+  bool is_membership_lost =
+      false;                 // Its file is damaged, so `membership` is that of an empty disk.
+  bool is_renamed = false;   // The membership was stored under a name that is no longer configured.
+  bool is_starting = false;  // The supervisor has only just started, and has not run etcd yet.
+  bool was_clone = false;    // This is `is_clone` of the previous plan.
 };
 
 // The caller must first stop the processes that may not run, and then take the step.
 struct StartupPlan {
   enum class Step : std::uint8_t {
     kNone,
-    kRecord,         // Store `record`.
-    kDiscardMember,  // Delete etcd's data, and store `record`.
-    kSetAside,       // Move etcd's and the node's data away, and store `record`.
-    kRemoveMember,   // Remove `member_id` from etcd.
-    kAddLearner,     // Add a learner, store `record` with its ID, and start it.
-    kPromote,        // Make `member_id` a voter.
+    kRecord,            // Store `record`.
+    kDiscardMember,     // Delete etcd's data, and store `record`.
+    kSetAside,          // Move etcd's and the node's data away, and store `record`.
+    kReset,             // Move the node's data away, delete etcd's, and store `record`.
+    kDeleteNodeRecord,  // Delete the record of `node` from etcd.
+    kRemoveMember,      // Remove `member_id` from etcd.
+    kAddLearner,        // Add a learner, store `record` with its ID, and start it.
+    kPromote,           // Make `member_id` a voter.
   };
 
   Step step = Step::kNone;
   Membership record;
   std::uint64_t member_id = 0;
+  std::string node;
+  bool is_clone = false;  // Another machine was the last to respond at this one's address.
   bool delete_permit = false;
   bool run_member = false;
   bool run_node = false;
@@ -56,6 +66,15 @@ struct StartupPlan {
 
 // The view of `seen` must have been read after `local.membership` was stored.
 StartupPlan PlanStartup(const LocalFacts& local, const Observation& seen);
+
+// Returns the list of machines with which to start the node, which takes its etcd endpoints from
+// it.
+Machines ChooseNodeMachines(const LocalFacts& local, const Observation& seen);
+
+// Returns the list of a recovered cluster. The configured list may be older than the stored one, so
+// it counts only if it gives a machine another address, or if the stored one lacks `self`.
+Machines ChooseRecoveredMachines(const Machine& self, const Machines& stored,
+                                 const Machines& configured);
 
 // Whether this machine may now restart its node to give it the current list of machines. The nodes
 // take turns in the order of their names, each when all others are ready.

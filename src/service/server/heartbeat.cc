@@ -16,16 +16,16 @@ bool IsSupervised() {
   return std::getenv(kSupervisedVariable) != nullptr;
 }
 
-std::jthread StartHeartbeat(std::function<bool()> is_ready) {
+std::jthread StartHeartbeat(std::function<char()> next_beat) {
   if (!IsSupervised()) {
     return {};
   }
-  return std::jthread([is_ready = std::move(is_ready)](const std::stop_token& stop) {
+  return std::jthread([next_beat = std::move(next_beat)](const std::stop_token& stop) {
     std::mutex mutex;
     std::condition_variable_any stopped;
     std::unique_lock lock(mutex);
     while (!stop.stop_requested()) {
-      const char beat = is_ready() ? kHeartbeatReady : kHeartbeatNotReady;
+      const char beat = next_beat();
       send(kHeartbeatDescriptor, &beat, 1, MSG_DONTWAIT | MSG_NOSIGNAL);
       stopped.wait_for(lock, stop, Millis(250), [] { return false; });
     }

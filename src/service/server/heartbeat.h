@@ -12,10 +12,11 @@ inline constexpr int kHeartbeatDescriptor = 3;
 // Each heartbeat is one of these bytes.
 inline constexpr char kHeartbeatReady = '1';
 inline constexpr char kHeartbeatNotReady = '0';
+inline constexpr char kHeartbeatFailed = '2';  // The node is in the role `failed`.
 
 bool IsSupervised();
 
-// The thread calls `is_ready` for each heartbeat. Without a supervisor, no thread is started.
-std::jthread StartHeartbeat(std::function<bool()> is_ready);
+// The thread calls `next_beat` for each heartbeat. Without a supervisor, no thread is started.
+std::jthread StartHeartbeat(std::function<char()> next_beat);
 
 }  // namespace holdfast::server

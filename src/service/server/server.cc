@@ -252,7 +252,13 @@ Status Server::OpenFronts() {
   front_->StartAccepting(std::bind_front(&http::HttpFront::ServeShared, http_.get()));
   // The clients of a single server have nowhere else to go, and it still serves their reads.
   if (runner_->Replicated()) {
-    heartbeat_ = StartHeartbeat([this] { return runner_->Stats().accepting_writes; });
+    heartbeat_ = StartHeartbeat([this] {
+      const engine::RunnerStats stats = runner_->Stats();
+      if (stats.member.has_value() && stats.member->role == engine::Role::kFailed) {
+        return kHeartbeatFailed;
+      }
+      return stats.accepting_writes ? kHeartbeatReady : kHeartbeatNotReady;
+    });
     drain_monitor_ = std::make_unique<DrainMonitor>(
         clock_, [this] { return runner_->Stats().accepting_writes; }, [this] { DrainFronts(); });
   }

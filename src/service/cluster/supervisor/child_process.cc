@@ -179,7 +179,9 @@ void ChildProcess::ReadHeartbeats() {
   const ssize_t size =
       heartbeats_.ok() ? recv(heartbeats_.get(), beats.data(), beats.size(), MSG_DONTWAIT) : 0;
   if (size > 0) {
-    state_.is_ready = beats.at(static_cast<std::size_t>(size - 1)) == server::kHeartbeatReady;
+    const char beat = beats.at(static_cast<std::size_t>(size - 1));
+    state_.is_ready = beat == server::kHeartbeatReady;
+    state_.has_failed = beat == server::kHeartbeatFailed;
     silent_polls_ = 0;
   } else if (silent_polls_ >= 0) {
     ++silent_polls_;

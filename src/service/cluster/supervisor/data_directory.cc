@@ -10,6 +10,7 @@
 #include <sys/file.h>
 
 #include "common/base/errors.h"
+#include "common/base/id.h"
 #include "common/base/status_macros.h"
 #include "common/storage/posix_file_system.h"
 #include "service/cluster/supervisor/messages.h"
@@ -23,6 +24,7 @@ constexpr std::array kLockNames = {"supervisor.lock", "pause.lock", "data.lock"}
 constexpr const char* kMembershipName = "cluster.json";
 constexpr const char* kRecoveredName = "recovered";
 constexpr const char* kAsidePrefix = "before-recovery-";
+constexpr const char* kReplacedName = "before-replace";
 // A recovery that went wrong is usually followed by a few more attempts.
 constexpr std::size_t kAsideFoldersKept = 3;
 
@@ -36,6 +38,13 @@ Result<std::vector<std::string>> NamesIn(const Path& folder) {
 bool IsNodeFile(const std::string& name) {
   return name == journal::kLogIdName || name == engine::kLogMemoryName ||
          name.starts_with("snapshot-") || name.starts_with("extent-");
+}
+
+// Unlike ReadSmallFile, it leaves it to the caller to judge bytes that are not text.
+Result<std::string> ReadRecordFile(const Path& path) {
+  storage::PosixFileSystem files;
+  HF_ASSIGN_OR_RETURN(const auto file, files.Open(path, true));
+  return file->ReadAt(0, std::size_t{1} << 16U);
 }
 
 Status MoveData(const Path& from, const Path& to) {
@@ -73,7 +82,7 @@ Result<std::optional<Membership>> DataDirectory::ReadMembership() const {
   if (const Result<bool> exists = IsPresent(path); exists.ok() && !*exists) {
     return std::optional<Membership>();
   }
-  HF_ASSIGN_OR_RETURN(const std::string text, ReadSmallFile(path));
+  HF_ASSIGN_OR_RETURN(const std::string text, ReadRecordFile(path));
   const Result<Membership> membership = MembershipFromJson(text);
   if (!membership.ok()) {
     return membership.error().WithContext("cannot use " + path.string());
@@ -88,9 +97,10 @@ Status DataDirectory::WriteMembership(const Membership& membership) const {
 Result<DataDirectory::Contents> DataDirectory::ReadContents() const {
   HF_ASSIGN_OR_RETURN(const std::vector<std::string> logs, NamesIn(member_path() / "member/wal"));
   HF_ASSIGN_OR_RETURN(const bool has_log_id, IsPresent(path_ / journal::kLogIdName));
+  const Result<std::string> log_id = ReadRecordFile(path_ / journal::kLogIdName);
   return Contents{std::any_of(logs.begin(), logs.end(),
                               [](const std::string& name) { return name.ends_with(".wal"); }),
-                  has_log_id};
+                  has_log_id, log_id.ok() && !ParseId(*log_id).has_value()};
 }
 
 std::uint64_t DataDirectory::ReadLastToken() const {
@@ -130,6 +140,12 @@ Status DataDirectory::SetAside(std::uint64_t generation) const {
     HF_RETURN_IF_ERROR(RemoveAll(path_ / names[i]));
   }
   return {};
+}
+
+Status DataDirectory::Reset() const {
+  HF_RETURN_IF_ERROR(RemoveAll(path_ / kReplacedName));
+  HF_RETURN_IF_ERROR(MoveData(path_, path_ / kReplacedName));
+  return RemoveAll(DataDirectory(path_ / kReplacedName).member_path());
 }
 
 Status DataDirectory::CommitRecovery(const DataDirectory& prepared) const {

@@ -34,13 +34,15 @@ class DataDirectory {
 
   bool WasUsedBySupervisor() const;
 
-  // Returns nothing for a machine that has never belonged to a cluster.
+  // Returns nothing for a machine that has never belonged to a cluster. Fails with kCorrupt if the
+  // file is damaged.
   Result<std::optional<Membership>> ReadMembership() const;
   Status WriteMembership(const Membership& membership) const;
 
   struct Contents {
     bool has_member_data = false;
     bool has_node_data = false;
+    bool is_log_id_damaged = false;
   };
   Result<Contents> ReadContents() const;
   // The node must not be running.
@@ -51,6 +53,8 @@ class DataDirectory {
   // Moves the data of etcd and the node into a folder that is named after the generation that
   // replaces them. The newest three such folders are kept.
   Status SetAside(std::uint64_t generation) const;
+  // Deletes etcd's data, and moves the node's into a folder, in place of those of the last reset.
+  Status Reset() const;
   // Makes a complete data directory below staging_path() the contents of this one.
   Status CommitRecovery(const DataDirectory& prepared) const;
   // Completes a CommitRecovery that was interrupted. Call it after taking Lock::kData.

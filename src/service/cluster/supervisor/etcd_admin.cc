@@ -17,6 +17,8 @@ namespace store = journal::etcd;
 
 // Every etcd.prefix begins with a slash, so no log contains this key.
 constexpr const char* kMachinesKey = "holdfast-cluster/machines";
+// Release 0.3.0 reads the list as plain text, so a duplicate takes the place of a checksum.
+constexpr const char* kDuplicateKey = "holdfast-cluster/machines-duplicate";
 
 constexpr Duration kReadTimeout = Seconds(1);
 constexpr Duration kChangeTimeout = Seconds(5);
@@ -29,6 +31,36 @@ std::vector<Member> MembersOf(const google::protobuf::RepeatedPtrField<pb::Membe
                        member.peerurls().empty() ? "" : member.peerurls(0), member.islearner()});
   }
   return members;
+}
+
+void ReadMachines(const store::KeyValue& stored, const store::KeyValue* duplicate, View& view) {
+  const Result<Machines> machines = ParseMachines(stored.value, "the list of machines in etcd");
+  view.machines_revision = stored.mod_revision;
+  view.are_machines_unverified =
+      duplicate == nullptr || duplicate->mod_revision != stored.mod_revision;
+  if (machines.ok() && (view.are_machines_unverified || duplicate->value == stored.value)) {
+    view.machines = *machines;
+  } else {
+    view.has_damaged_value = true;
+  }
+}
+
+void ReadCopies(const store::KeyValue& stored_trim, const std::vector<store::KeyValue>& nodes,
+                View& view) {
+  const auto trim = store::DecodeRecord<store::TrimRecord>(stored_trim);
+  view.has_log = true;
+  for (const store::KeyValue& pair : nodes) {
+    const auto record = store::DecodeRecord<store::NodeRecord>(pair);
+    bool& is_whole = view.node_records[pair.key.substr(pair.key.rfind('/') + 1)];
+    if (!record.ok() || !trim.ok()) {
+      view.has_damaged_value = true;
+      continue;
+    }
+    is_whole = record->IsWholeCopy(trim->first_index);
+    for (const store::DamagedMember& member : record->damaged_members) {
+      view.damaged_members.insert(member.id);
+    }
+  }
 }
 
 }  // namespace
@@ -57,7 +89,9 @@ Result<View> EtcdAdmin::ReadView(const std::string& prefix) {
       channels_.Call(address_, "/etcdserverpb.Cluster/MemberList", request, list, kReadTimeout));
   const std::string nodes = store::Layout(prefix).Nodes();
   store::Txn txn;
-  txn.then = {store::Get{kMachinesKey, {}}, store::Get{nodes, store::PrefixEnd(nodes), 0, true}};
+  txn.then = {store::Get{kMachinesKey, {}}, store::Get{kDuplicateKey, {}},
+              store::Get{store::Layout(prefix).Trim(), {}},
+              store::Get{nodes, store::PrefixEnd(nodes)}};
   HF_ASSIGN_OR_RETURN(const store::TxnResult keys, Transact(txn, kReadTimeout));
   if (keys.cluster_id != list.header().cluster_id() || keys.gets.size() != txn.then.size()) {
     return UnavailableError(address_ + " was replaced between two reads");
@@ -67,12 +101,10 @@ Result<View> EtcdAdmin::ReadView(const std::string& prefix) {
   view.revision = keys.revision;
   view.members = MembersOf(list.members());
   if (const store::KeyValue* stored = store::FirstOf(keys, 0); stored != nullptr) {
-    HF_ASSIGN_OR_RETURN(view.machines,
-                        ParseMachines(stored->value, "the list of machines in etcd"));
-    view.machines_revision = stored->mod_revision;
+    ReadMachines(*stored, store::FirstOf(keys, 1), view);
   }
-  for (const store::KeyValue& record : keys.gets[1]) {
-    view.node_records.push_back(record.key.substr(nodes.size()));
+  if (const store::KeyValue* trim = store::FirstOf(keys, 2); trim != nullptr) {
+    ReadCopies(*trim, keys.gets[3], view);
   }
   return view;
 }
@@ -108,7 +140,8 @@ Status EtcdAdmin::MoveLeader(std::uint64_t member_id) {
 Status EtcdAdmin::StoreMachines(const Machines& machines, std::int64_t revision) {
   store::Txn txn;
   txn.guards = {{kMachinesKey, store::Guard::Of::kModified, revision}};
-  txn.then = {store::Put{kMachinesKey, FormatMachines(machines)}};
+  txn.then = {store::Put{kMachinesKey, FormatMachines(machines)},
+              store::Put{kDuplicateKey, FormatMachines(machines)}};
   HF_ASSIGN_OR_RETURN(const store::TxnResult result, Transact(txn, kChangeTimeout));
   return result.succeeded ? Status() : BusyError("the list of machines has just changed; retry");
 }

@@ -2,9 +2,11 @@
 
 #include <algorithm>
 
+#include <fmt/core.h>
 #include <google/protobuf/util/json_util.h>
 
 #include "common/base/check.h"
+#include "common/base/crc32c.h"
 #include "common/base/errors.h"
 #include "holdfast/cluster/supervisor.pb.h"
 
@@ -24,6 +26,13 @@ Machines MachinesOf(const std::string& text) {
   return machines.ok() ? *machines : Machines();
 }
 
+// Without it, one wrong digit in the generation would make all other machines set their data aside.
+std::uint32_t ChecksumOf(const wire::Membership& message) {
+  return Crc32c(fmt::format("{} {} {} {} {} {} {} {}", message.format(), message.name(),
+                            message.phase(), message.etcd_id(), message.generation(),
+                            message.token_floor(), message.member_id(), message.machines()));
+}
+
 void WriteMembership(const Membership& membership, wire::Membership& message) {
   message.set_format(kFormat);
   message.set_name(membership.name);
@@ -33,9 +42,13 @@ void WriteMembership(const Membership& membership, wire::Membership& message) {
   message.set_token_floor(membership.cluster.token_floor);
   message.set_member_id(membership.member_id);
   message.set_machines(FormatMachines(membership.machines));
+  message.set_checksum(ChecksumOf(message));
 }
 
 Result<Membership> ReadMembership(const wire::Membership& message) {
+  if (message.checksum() != 0 && message.checksum() != ChecksumOf(message)) {
+    return CorruptError("its checksum is wrong");
+  }
   if (message.format() > kFormat ||
       message.phase() > static_cast<std::uint32_t>(Phase::kNoMember)) {
     return UnsupportedError("it was written by a later release of Holdfast");
@@ -56,6 +69,9 @@ void WriteView(const View& view, wire::View& message) {
   message.set_machines(FormatMachines(view.machines));
   message.set_machines_revision(view.machines_revision);
   message.set_revision(view.revision);
+  message.set_has_log(view.has_log);
+  message.mutable_node_records()->insert(view.node_records.begin(), view.node_records.end());
+  message.mutable_damaged_members()->Add(view.damaged_members.begin(), view.damaged_members.end());
   for (const Member& member : view.members) {
     wire::Member& added = *message.add_members();
     added.set_id(member.id);
@@ -71,6 +87,9 @@ View ReadView(const wire::View& message) {
   view.machines = MachinesOf(message.machines());
   view.machines_revision = message.machines_revision();
   view.revision = message.revision();
+  view.has_log = message.has_log();
+  view.node_records.insert(message.node_records().begin(), message.node_records().end());
+  view.damaged_members.insert(message.damaged_members().begin(), message.damaged_members().end());
   for (const wire::Member& member : message.members()) {
     view.members.push_back({member.id(), member.name(), member.peer_url(), member.is_learner()});
   }
@@ -107,6 +126,9 @@ void WriteReport(const Report& report, wire::Report& message) {
   message.set_certificates_expire_ms(ToMillis(report.certificates_expire.time_since_epoch()));
   message.set_problem(report.problem);
   message.set_has_blocked_stream(report.has_blocked_stream);
+  message.set_damage(report.damage);
+  message.set_member_is_damaged(report.member_is_damaged);
+  message.set_checks_copies(report.checks_copies);
 }
 
 Result<Report> ReadReport(const wire::Report& message) {
@@ -138,6 +160,9 @@ Result<Report> ReadReport(const wire::Report& message) {
   report.certificates_expire = TimeOf(message.certificates_expire_ms());
   report.problem = message.problem();
   report.has_blocked_stream = message.has_blocked_stream();
+  report.damage = message.damage();
+  report.member_is_damaged = message.member_is_damaged();
+  report.checks_copies = message.checks_copies();
   return report;
 }
 

@@ -91,8 +91,15 @@ Status CheckDirectory(const MachineSetup& setup) {
                                " contains the journal of a single server; `holdfast migrate` moves "
                                "it into a new directory");
   }
-  HF_ASSIGN_OR_RETURN(const std::optional<Membership> record, directory.ReadMembership());
-  if (record.has_value() && record->name != setup.self().name) {
+  const Result<std::optional<Membership>> stored = directory.ReadMembership();
+  if (!stored.ok()) {
+    // The supervisor must run to report the damage, and to repair it.
+    return stored.error().code == ErrorCode::kCorrupt ? Status() : stored.error();
+  }
+  // A machine that is named after its address gets a new name when the cluster is renumbered.
+  if (const std::optional<Membership>& record = *stored;
+      record.has_value() && record->name != setup.self().name &&
+      FindMachine(setup.configured, record->name) != nullptr) {
     return InvalidArgument("data_dir", "this machine's own directory",
                            fmt::format("{} belongs to the machine {}, but this folder is for {}",
                                        setup.config.data_dir, record->name, setup.self().name));

@@ -30,6 +30,8 @@ constexpr Duration kProblemDelay = Seconds(3);
 // A problem that lasts longer is checked at the idle pace.
 constexpr Duration kBusyTime = Seconds(15);
 constexpr Duration kJoinRetryInterval = Seconds(5);
+// How long a machine tries to learn whether it is a clone, before it starts without knowing.
+constexpr Duration kAddressCheckTime = Seconds(3);
 
 ChildProcess::Options NodeOptions(const server::Config& config) {
   std::vector<std::string> environment = CurrentEnvironment();
@@ -81,6 +83,17 @@ std::string DescribeFailure(const char* name, const ChildProcess::State& state) 
                            state.last_exit);
 }
 
+std::string DescribeNodeDamage(const DataDirectory::Contents& contents,
+                               const ChildProcess::State& node) {
+  if (contents.is_log_id_damaged) {
+    return "the file log-id is damaged";
+  }
+  if (node.has_failed) {
+    return "the node has failed, and this machine's log says why";
+  }
+  return node.is_ready ? "" : DescribeFailure("the node", node);
+}
+
 }  // namespace
 
 Report InitialReport(const MachineSetup& setup) {
@@ -91,6 +104,7 @@ Report InitialReport(const MachineSetup& setup) {
   report.instance = instance;
   report.version = fmt::format("{} ({})", HOLDFAST_VERSION, BuildCommit());
   report.configured = setup.configured;
+  report.checks_copies = true;
   return report;
 }
 
@@ -106,6 +120,7 @@ Reconciler::Reconciler(const MachineSetup& setup, const Launch& launch, SharedSt
       member_({.name = "etcd", .environment = EtcdEnvironment(), .directory = directory_.path()}),
       node_(NodeOptions(setup.config)),
       configured_(setup.configured),
+      started_at_(BootNow()),
       healthy_at_(BootNow()),
       thread_([this] {
         std::mutex mutex;
@@ -144,6 +159,7 @@ bool Reconciler::RunRound() {
     return true;  // The calls were cancelled, so the observation says nothing about the others.
   }
   const StartupPlan plan = PlanStartup(*local, seen);
+  is_clone_ = plan.is_clone;
   Report report = CreateReport(*local, seen);
   // The others must not count this machine as empty while it begins to join.
   report.is_empty = report.is_empty && plan.step == Step::kNone;
@@ -160,11 +176,19 @@ bool Reconciler::RunRound() {
     done = TakeMaintenanceStep(step, *seen.view);
   }
 
+  const auto with_remedy = [&](const std::string& damage) {
+    return damage.empty()
+               ? ""
+               : damage + "; to repair damaged data, " +
+                     (seen.view.has_value()
+                          ? ReplaceAdvice(local->self.name)
+                          : "start the other machines, or run `holdfast recover` if they are lost");
+  };
   std::string problem = plan.problem;
-  for (const std::string& failure :
-       {join_failure_, DescribeFailure("the node", node_.state()),
-        DescribeFailure("etcd", member_.state()), done.ok() ? "" : done.error().message,
-        permit_deleted.ok() ? "" : permit_deleted.error().message}) {
+  for (const std::string& failure : {join_failure_, with_remedy(local->damage),
+                                     with_remedy(DescribeFailure("etcd", member_.state())),
+                                     done.ok() ? "" : done.error().message,
+                                     permit_deleted.ok() ? "" : permit_deleted.error().message}) {
     problem = failure.empty() ? problem : failure;
   }
   SetProblem(std::move(problem), seen);
@@ -182,20 +206,26 @@ Result<LocalFacts> Reconciler::ReadLocalFacts() {
       configured_ = *ParseMachines(config->cluster_nodes, "cluster.nodes");
     }
   }
-  HF_ASSIGN_OR_RETURN(const std::optional<Membership> stored, directory_.ReadMembership());
+  const Result<std::optional<Membership>> read = directory_.ReadMembership();
+  if (!read.ok() && read.error().code != ErrorCode::kCorrupt) {
+    return read.error();
+  }
+  stored_ = read.ok() ? *read : stored_;
   LocalFacts local;
   local.self = setup_.self();
   local.instance = initial_.instance;
-  local.membership = stored.value_or(Membership{local.self.name, {}, {}, 0, configured_});
-  if (local.membership.name != local.self.name) {
-    return InvalidArgument("", "", "the data directory belongs to " + local.membership.name);
-  }
+  local.membership = stored_.value_or(Membership{local.self.name, {}, {}, 0, configured_});
+  local.is_membership_lost = !read.ok() && !stored_.has_value();
+  local.is_renamed = std::exchange(local.membership.name, local.self.name) != local.self.name;
+  local.is_starting = !member_.is_wanted() && BootNow() - started_at_ < kAddressCheckTime;
+  local.was_clone = is_clone_;
   local.permit = ReadPermit();
   // Reading these two in this order cannot miss data that the first run has written.
   local.is_first_run = member_.is_wanted() && member_.state().exits == 0;
   HF_ASSIGN_OR_RETURN(const DataDirectory::Contents contents, directory_.ReadContents());
   local.has_member_data = contents.has_member_data;
   local.has_node_data = contents.has_node_data;
+  local.damage = read.ok() ? DescribeNodeDamage(contents, node_.state()) : read.error().message;
   local.node_runs = node_.is_wanted();
   local.last_token = local.node_runs ? 0 : directory_.ReadLastToken();
   return local;
@@ -217,15 +247,28 @@ Status Reconciler::DeletePermit() {
   return removed.ok() ? removed : removed.error().WithContext("the permit must be used up");
 }
 
+Machines Reconciler::ChooseMachinesToAsk(const LocalFacts& local) {
+  Machines known = local.membership.machines;
+  known.push_back(local.self);
+  Machines others = configured_;
+  std::erase_if(others, [&](const Machine& machine) { return IsListed(known, machine); });
+  if (local.membership.phase != Phase::kVoter) {
+    known.insert(known.end(), others.begin(), others.end());
+  } else if (!own_member_serves_) {
+    // The cluster may have been recovered at new addresses. But the configuration may also be old,
+    // and name a machine that has left for another cluster.
+    for (const Contact& contact : ControlClient(channels_).Survey(others).contacts) {
+      if (contact.report.has_value() && IsListed(contact.report->membership.machines, local.self)) {
+        known.push_back(contact.machine);
+      }
+    }
+  }
+  return known;
+}
+
 Observation Reconciler::Observe(LocalFacts& local) {
   const Membership& own = local.membership;
-  Machines known = own.machines;
-  known.push_back(local.self);
-  if (own.phase != Phase::kVoter) {
-    known.insert(known.end(), configured_.begin(), configured_.end());
-  }
-  Observation seen = ControlClient(channels_).Survey(known);
-  seen.view.reset();  // Only a view that is read now is recent enough for a decision.
+  Observation seen = ControlClient(channels_).Survey(ChooseMachinesToAsk(local));
   if (member_.state().is_running) {
     if (const Result<MemberStatus> status = MemberAt(local.self).ReadStatus(); status.ok()) {
       local.member = *status;
@@ -243,14 +286,30 @@ Observation Reconciler::Observe(LocalFacts& local) {
       sources.push_back(contact.machine);
     }
   }
+  seen.view = ReadView(local, sources);  // The views in the reports are too old for a decision.
+  return seen;
+}
+
+std::optional<View> Reconciler::ReadView(const LocalFacts& local, const Machines& sources) {
+  std::optional<View> chosen;
+  own_member_serves_ = false;
   for (const Machine& source : sources) {
-    if (Result<View> view = MemberAt(source).ReadView(setup_.config.etcd_prefix); view.ok()) {
-      seen.view = std::move(*view);
-      view_source_ = source;
+    Result<View> view = MemberAt(source).ReadView(setup_.config.etcd_prefix);
+    if (!view.ok()) {
+      continue;
+    }
+    chosen = std::move(*view);
+    view_source_ = source;
+    // A value that is wrong on every member was written that way, and is not the fault of a disk.
+    if (own_member_serves_ && !chosen->has_damaged_value) {
+      damaged_member_ = local.membership.member_id;
+    }
+    own_member_serves_ = own_member_serves_ || source == local.self;
+    if (!chosen->has_damaged_value) {
       break;
     }
   }
-  return seen;
+  return chosen;
 }
 
 void Reconciler::NoteFailedJoin(const StartupPlan& plan, const LocalFacts& local) {
@@ -291,6 +350,12 @@ Status Reconciler::TakeStep(const StartupPlan& plan, const Observation& seen) {
       log::Warning("the cluster was recovered on another machine, so the data here is set aside");
       HF_RETURN_IF_ERROR(directory_.SetAside(plan.record.cluster.generation));
       return Record(directory_, plan.record);
+    case Step::kReset:
+      log::Warning("this machine is being replaced, so it starts again without its data");
+      HF_RETURN_IF_ERROR(directory_.Reset());
+      return Record(directory_, plan.record);
+    case Step::kDeleteNodeRecord:
+      return MemberAt(view_source_).DeleteNodeRecord(setup_.config.etcd_prefix, plan.node);
     case Step::kRemoveMember:
       done = MemberAt(view_source_).RemoveMember(plan.member_id);
       if (done.ok()) {
@@ -343,9 +408,9 @@ void Reconciler::KeepProcesses(const StartupPlan& plan, const LocalFacts& local,
     node_.Stop();
   }
   if (!node_.is_wanted()) {
-    node_machines_ = machines;
+    node_machines_ = ChooseNodeMachines(local, seen);
     Command command = launch_.node_command;
-    command.push_back("--set=cluster.nodes=" + FormatMachines(machines));
+    command.push_back("--set=cluster.nodes=" + FormatMachines(node_machines_));
     node_.KeepRunning(std::move(command));
   }
 }
@@ -386,11 +451,11 @@ Status Reconciler::TakeMaintenanceStep(const MaintenanceStep& step, const View& 
 Report Reconciler::CreateReport(const LocalFacts& local, const Observation& seen) const {
   Report report = initial_;
   report.membership = local.membership;
-  report.is_empty =
-      local.membership.phase == Phase::kEmpty && !local.has_node_data && !local.has_member_data;
+  report.is_empty = local.membership.phase == Phase::kEmpty && !local.has_node_data &&
+                    !local.has_member_data && !local.is_membership_lost;
   report.configured = configured_;
   report.member = local.member;
-  report.has_quorum = seen.view.has_value() && view_source_ == local.self &&
+  report.has_quorum = seen.view.has_value() && own_member_serves_ &&
                       seen.view->etcd_id == local.membership.cluster.etcd_id;
   report.view = report.has_quorum ? seen.view : std::nullopt;
   report.node_runs = local.node_runs;
@@ -400,6 +465,8 @@ Report Reconciler::CreateReport(const LocalFacts& local, const Observation& seen
   report.free_bytes = free.ok() ? *free : 0;
   report.certificates_expire = EarliestExpiry(setup_.config);
   report.problem = problem_;
+  report.damage = local.damage;
+  report.member_is_damaged = damaged_member_ == local.membership.member_id;
   return report;
 }
 

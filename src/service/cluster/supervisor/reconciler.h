@@ -43,8 +43,11 @@ class Reconciler {
   bool RunRound();
   Result<LocalFacts> ReadLocalFacts();
   Permit ReadPermit() const;
+  Machines ChooseMachinesToAsk(const LocalFacts& local);
   // Also fills in the status of this machine's member.
   Observation Observe(LocalFacts& local);
+  // Returns the first view without a damaged value, or else the last one that could be read.
+  std::optional<View> ReadView(const LocalFacts& local, const Machines& sources);
   Status DeletePermit();
   void NoteFailedJoin(const StartupPlan& plan, const LocalFacts& local);
   void StopUnwanted(const StartupPlan& plan);
@@ -70,8 +73,13 @@ class Reconciler {
   ChildProcess node_;
 
   Machines configured_;
-  Machines node_machines_;  // The list with which the node was started.
-  Machine view_source_;     // The machine whose member has served the view of this round.
+  Machines node_machines_;          // The list with which the node was started.
+  Machine view_source_;             // The machine whose member has served the view of this round.
+  bool own_member_serves_ = false;  // It has served a view in this round, even a damaged one.
+  std::optional<std::uint64_t> damaged_member_;  // Ours, if it has ever returned a damaged value.
+  std::optional<Membership> stored_;  // What cluster.json contained when it was last intact.
+  bool is_clone_ = false;
+  const BootTime started_at_;
   std::string join_failure_;
   BootTime next_join_at_{};
   std::string problem_;

@@ -15,6 +15,7 @@
 #include "common/base/status_macros.h"
 #include "common/base/text_file.h"
 #include "common/storage/posix_file_system.h"
+#include "service/cluster/startup.h"
 #include "service/cluster/supervisor/child_process.h"
 #include "service/cluster/supervisor/control_client.h"
 #include "service/cluster/supervisor/data_directory.h"
@@ -145,7 +146,7 @@ Result<ClusterId> CheckOthers(const MachineSetup& setup, const Membership& own,
   known.insert(known.end(), setup.configured.begin(), setup.configured.end());
   ClusterId highest = own.cluster;
   for (const Contact& contact : ControlClient(channels).Survey(known, Seconds(3)).contacts) {
-    if (contact.machine.name == own.name) {
+    if (contact.machine == setup.self()) {
       continue;
     }
     if (std::string objection = FindObjection(request, contact); !objection.empty()) {
@@ -195,6 +196,10 @@ Result<ClusterRecoveryReport> RepeatMigration(const DataDirectory& directory,
 Result<ClusterRecoveryReport> SalvageLog(const MachineSetup& setup, const DataDirectory& directory,
                                          const ClusterRecoveryOptions& options) {
   HF_ASSIGN_OR_RETURN(const DataDirectory::Contents contents, directory.ReadContents());
+  if (contents.is_log_id_damaged) {
+    // The hashes of the entries still show whether the log continues the snapshot.
+    HF_RETURN_IF_ERROR(RemoveFile(Path(options.directory) / journal::kLogIdName));
+  }
   if (!contents.has_member_data) {
     return ClusterRecoveryReport();
   }
@@ -291,17 +296,18 @@ Result<ClusterRecoveryReport> RecoverMachine(server::Config config,
   config.data_dir = path.string();
   HF_ASSIGN_OR_RETURN(const MachineSetup setup, PrepareMachine(config));
   const DataDirectory directory(config.data_dir);
-  HF_ASSIGN_OR_RETURN(const std::optional<Membership> stored, directory.ReadMembership());
+  // PrepareMachine has refused every error but damage, and a recovery writes a new membership.
+  const Result<std::optional<Membership>> read = directory.ReadMembership();
+  const std::optional<Membership> stored = read.ok() ? *read : std::nullopt;
   HF_ASSIGN_OR_RETURN(const DataDirectory::Contents contents, directory.ReadContents());
-  if (migrates && (stored.has_value() || contents.has_node_data)) {
+  if (migrates && (!read.ok() || stored.has_value() || contents.has_node_data)) {
     return RepeatMigration(directory, *options.source);
   }
   Membership record = stored.value_or(Membership{config.node_name, {}, {}, 0, setup.configured});
-  if (FindMachine(record.machines, record.name) == nullptr) {
-    record.machines = setup.configured;
-  }
+  record.name = config.node_name;
   HF_ASSIGN_OR_RETURN(const ClusterId earlier,
                       CheckOthers(setup, record, {migrates, options.source == nullptr, contents}));
+  record.machines = ChooseRecoveredMachines(setup.self(), record.machines, setup.configured);
   options.token_floor = std::max(options.token_floor, earlier.token_floor);
   // The time also orders recoveries that know nothing of each other.
   record.cluster.generation = std::max(

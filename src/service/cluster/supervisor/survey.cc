@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <future>
+#include <utility>
 #include <vector>
 
 namespace holdfast::cluster {
@@ -60,15 +61,18 @@ Observation SurveyMachines(const Machines& machines, const ReportRequester& requ
   }
   const ClusterId cluster = newest->membership.cluster;
   RequestReports(Machines(newest->membership.machines), request, seen);
+  // The views of release 0.3.0 say nothing about the log and its copies, so they come last.
+  const auto rank = [](const View& view) { return std::pair(view.has_log, view.revision); };
   for (const Contact& contact : seen.contacts) {
     if (contact.report.has_value() && contact.report->view.has_value() &&
         contact.report->membership.cluster == cluster &&
-        (!seen.view.has_value() || contact.report->view->revision > seen.view->revision)) {
+        (!seen.view.has_value() || rank(*contact.report->view) > rank(*seen.view))) {
       seen.view = contact.report->view;
     }
   }
   if (seen.view.has_value()) {
     RequestReports(seen.view->machines, request, seen);
+    RequestReports(seen.view->VotingMachines(), request, seen);
   }
   RefreshBlockedStreams(request, seen);
   return seen;
