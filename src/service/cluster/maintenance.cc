@@ -164,8 +164,8 @@ MaintenanceStep Maintenance::PlanMachines(const Report& own, const Observation& 
   return seen.WouldRemovalStall() ? MaintenanceStep() : PlanRemoval(own, seen, now);
 }
 
-// Members that are down go first, because that never costs the quorum, and because etcd adds no
-// learner beside them. A healthy member goes last, when its successor votes.
+// Members that are down go first, because that never costs the quorum. A healthy member goes last,
+// when its successor votes.
 MaintenanceStep Maintenance::PlanRemoval(const Report& own, const Observation& seen,
                                          BootTime now) const {
   const View& view = *seen.view;

@@ -6,6 +6,7 @@
 
 #include "common/base/check.h"
 #include "common/base/planted.h"
+#include "service/cluster/maintenance.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -126,6 +127,38 @@ bool SeesOtherCluster(const ClusterId& cluster, const Observation& seen) {
   });
 }
 
+StartupPlan PlanLearner(const LocalFacts& local, const Observation& seen, const View& view,
+                        const Membership& record) {
+  HF_CHECK(IsListed(view.machines, local.self), "only a listed machine joins");
+  // etcd allows one learner at a time, and logs an error on every member if two are proposed. New
+  // machines often start together, so they take turns.
+  for (auto earlier = view.machines.begin(); *earlier != local.self; ++earlier) {
+    const Report* report = seen.ReportOf(earlier->name);
+    if (report != nullptr && report->membership.phase == Phase::kEmpty &&
+        view.MemberOf(*earlier) == nullptr) {
+      return Wait(earlier->name + " is joining the cluster first");
+    }
+  }
+  if (std::any_of(view.members.begin(), view.members.end(),
+                  [](const Member& member) { return member.is_learner; })) {
+    return Wait("another machine is joining the cluster first");
+  }
+  for (const Member& member : view.members) {
+    // A further voter beside a lost one could raise the quorum without making anything safer.
+    if (view.MachineOf(member) == nullptr && !seen.IsHealthy(member) &&
+        CheckRemoval(seen, member).ok()) {
+      return Wait(member.name + " does not respond, and leaves the cluster first");
+    }
+    const Report* report = seen.ReportOf(member);
+    if (seen.IsDamaged(member) &&
+        (report == nullptr || !report->member.has_value() || report->member->leads)) {
+      return Wait("a learner could get the damaged database of " + member.name +
+                  ", which may lead etcd");
+    }
+  }
+  return Take(Step::kAddLearner, record);
+}
+
 StartupPlan PlanJoining(const LocalFacts& local, const Observation& seen) {
   const Membership& own = local.membership;
   const Report* newest = seen.NewestCluster();
@@ -175,28 +208,7 @@ StartupPlan PlanJoining(const LocalFacts& local, const Observation& seen) {
     return Take(Planted(Bug::kReusesMemberId) ? Step::kRecord : Step::kRemoveMember, record,
                 lost->id);
   }
-  // etcd allows one learner at a time, and logs an error on every member if two are proposed. New
-  // machines often start together, so they take turns.
-  for (auto earlier = view.machines.begin(); *earlier != local.self; ++earlier) {
-    const Report* report = seen.ReportOf(earlier->name);
-    if (report != nullptr && report->membership.phase == Phase::kEmpty &&
-        view.MemberOf(*earlier) == nullptr) {
-      return Wait(earlier->name + " is joining the cluster first");
-    }
-  }
-  if (std::any_of(view.members.begin(), view.members.end(),
-                  [](const Member& member) { return member.is_learner; })) {
-    return Wait("another machine is joining the cluster first");
-  }
-  for (const Member& member : view.members) {
-    const Report* report = seen.ReportOf(member);
-    if (seen.IsDamaged(member) &&
-        (report == nullptr || !report->member.has_value() || report->member->leads)) {
-      return Wait("a learner could get the damaged database of " + member.name +
-                  ", which may lead etcd");
-    }
-  }
-  return Take(Step::kAddLearner, record);
+  return PlanLearner(local, seen, view, record);
 }
 
 StartupPlan PlanFounder(const LocalFacts& local) {
