@@ -82,8 +82,9 @@ std::optional<NodeDirectory::State> SnapshotWorker::Fetch(
                 state->header.payload_bytes);
       return std::move(*state);
     }
-    if (clock_.Now() >= warn_again_at_[address]) {
-      warn_again_at_[address] = clock_.Now() + kFetchWarningInterval;
+    BootTime& warn_at = warn_again_at_[{address, state.error().code}];
+    if (clock_.Now() >= warn_at) {
+      warn_at = clock_.Now() + kFetchWarningInterval;
       log::Warning("cannot fetch a snapshot peer={} error=\"{}\"", address, state.error().message);
     }
   }

@@ -54,7 +54,7 @@ class SnapshotWorker {
   const Ports& ports_;
   const journal::etcd::Layout layout_;
   SnapshotReceiver receiver_;
-  std::map<std::string, BootTime> warn_again_at_;  // By the address of the peer.
+  std::map<std::pair<std::string, ErrorCode>, BootTime> warn_again_at_;  // By peer and error.
 };
 
 }  // namespace holdfast::engine
