@@ -9,14 +9,16 @@ import concurrent.futures
 import contextlib
 import dataclasses
 import functools
+import glob
 import http.client
 import json
 import os
 import ssl
 import subprocess
+import tempfile
 import threading
 import uuid
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from lib import harness
@@ -57,6 +59,16 @@ def access_of(service: Any) -> Access:
         flags = dict(zip(service.words, service.words[1:]))
         return Access([service.address], service.logged, resp=flags.get("--resp", ""))
     return service.access()
+
+
+@contextlib.contextmanager
+def single_server(data_dir: str) -> Iterator[harness.Server]:
+    """Runs a server that can have all facts."""
+    server = harness.Server(data_dir, *SETTINGS, "--resp", f"127.0.0.1:{harness.free_port()}", log=data_dir + ".log")
+    try:
+        yield server
+    finally:
+        server.stop()
 
 
 class _Client:
@@ -153,11 +165,12 @@ class _Client:
 
 
 class Facts:
-    """What the users of an aged service were told. All of it lasts for a day, unless a comment says otherwise."""
+    """What the users of an aged service were told. All of it lasts for half a day, unless a comment says otherwise."""
 
     def __init__(self, client: _Client, redis: bool) -> None:
+        # A restore keeps the response of a grant only if its lease outlasts the request memory.
         client.request("/v1/namespaces/create", {
-            "name": NAMESPACE, "policy": {"ttl_default": DAY, "ttl_max": DAY, "request_memory": DAY}})
+            "name": NAMESPACE, "policy": {"ttl_default": DAY, "ttl_max": DAY, "request_memory": "43200s"}})
         self.level = max(status["feature_level"] for status in client.statuses().values())
         self._session = client.call("sessions/open", request_id="session", ttl=DAY)["opened"]["session_id"]
         self.grants = {"held": client.grant("held"), "in-session": client.grant("in-session", session_id=self._session)}
@@ -232,6 +245,14 @@ class Facts:
                 assert client.access.resp, "the facts include a Redis lock, so the service needs a RESP listener"
                 expect("the Redis lock", client.redis("GET", "aged"), "value")
 
+    def check_backup(self, path: str) -> None:
+        """Fails unless a single server that is restored from this file knows all facts."""
+        with tempfile.TemporaryDirectory(prefix="holdfast-restored-") as folder:
+            done = harness.run("restore", path, folder + "/data", "--token-floor", str(10**15))
+            assert done.code == 0, done
+            with single_server(folder + "/data") as server:
+                self.check(server, recovered=True)
+
 
 def _send_refused_acquires(client: _Client, pool: concurrent.futures.Executor, count: int) -> None:
     """Each one leaves a remembered request, and uses no fencing token. The padding is random, because the log is
@@ -287,6 +308,16 @@ def trim(service: Any) -> None:
     """Trims and compacts all that an aged service has written so far, for example while one of its nodes is down."""
     with contextlib.closing(_Client(service)) as client:
         _compact_etcd(client, _trim_log(client))
+
+
+def add_extents(server: harness.Server) -> None:
+    """Gives an aged server without TLS the roughly 20,000 remembered requests that the first extent needs. That takes
+    longer than ageing, and uses as many fencing tokens."""
+    def has_extents() -> list[str]:
+        server.load("--mode", "shared", "--concurrency", "256", "--request-ids", "remembered", "-n", NAMESPACE)
+        return glob.glob("extent-*.hfx", root_dir=server.data_dir)
+
+    harness.wait_until(has_extents, "an extent", 2 * DEADLINE)
 
 
 def age(service: Any, redis: bool = True) -> Facts:

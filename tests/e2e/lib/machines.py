@@ -39,6 +39,8 @@ def enter_private_network() -> None:
         path = os.environ["PATH"] + ":/usr/sbin"
         os.execvpe("unshare", ["unshare", *user, "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
                                sys.executable, *sys.argv], {**os.environ, INSIDE: "1", "PATH": path})
+    # The first process of a namespace gets only the signals that it handles.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
     ip("link set lo up", "link add lan type bridge", f"address add {WORKSTATION}/24 dev lan", "link set lan up")
     hosts = "".join(f"{address} {host}\n" for host, address in ADDRESSES.items())
     for target, text in (("/etc/hosts", f"127.0.0.1 localhost\n{WORKSTATION} locks.example\n{hosts}"),
@@ -56,6 +58,8 @@ class Host(harness.Daemon):
         self.name, self.cluster = name, cluster
         self.folder = cluster.folder / "hosts" / name
         self.config = str(self.folder / "holdfast.toml")
+        self.data = self.folder / "data"
+        self.program = harness.BINARY
         super().__init__(str(cluster.folder / f"{name}.log"))
         pathlib.Path(self.log).touch()
         self._link = f"to-{name[0]}"
@@ -80,16 +84,26 @@ class Host(harness.Daemon):
     def copy_folder(self, name: str = "") -> None:
         shutil.copytree(self.cluster.admin.parent / (name or self.name), self.folder, dirs_exist_ok=True)
 
-    def start(self, *words: str) -> None:
+    def start(self, *words: str, ready: bool = True) -> None:
         self.plug_in()
-        self.launch([*self.enter, harness.BINARY, "server", "--config", self.config, *self.cluster.words, *words],
-                    "the supervisor has started")
+        self.launch([*self.enter, self.program, "server", "--config", self.config, *self.cluster.words, *words],
+                    "the supervisor has started" if ready else None)
 
     def run(self, *words: str, prefix: tuple[str, ...] = ()) -> harness.Answer:
         """Runs the program on this machine, with its configuration."""
-        done = subprocess.run([*self.enter, *prefix, harness.BINARY, *words, "--config", self.config], text=True,
+        done = subprocess.run([*self.enter, *prefix, self.program, *words, "--config", self.config], text=True,
                               capture_output=True, env=harness.clean_environment(), timeout=DEADLINE, check=False)
         return harness.Answer(done.returncode, done.stdout, done.stderr)
+
+    def json(self, *words: str) -> Any:
+        """Returns the output of a command on this machine, which must succeed."""
+        answer = self.run(*words, "-o", "json")
+        assert answer.code == 0, f"{words} on {self.name}: {answer}\n{self.cluster.logged()}"
+        return answer.json
+
+    def newest_snapshot(self) -> int:
+        """Returns the index of the newest snapshot on the disk, or 0."""
+        return max((int(path.stem.partition("-")[2]) for path in self.data.glob("snapshot-*.hfs")), default=0)
 
     def etcdctl_flags(self) -> tuple[str, ...]:
         files = self.folder / "credentials"
@@ -168,6 +182,13 @@ class Cluster:
             self[name].copy_folder()
             self[name].start()
 
+    def cut_power(self) -> None:
+        """Turns all machines off, so that none of them sees the others end."""
+        for host in self.hosts.values():
+            host.unplug()
+        for host in self.hosts.values():
+            host.power_off()
+
     def run(self, *words: str) -> harness.Answer:
         return harness.run(*harness.with_options(words, "--profile", str(self.admin)), timeout=DEADLINE + 10)
 
@@ -217,11 +238,11 @@ class Cluster:
         return subprocess.run(["etcdctl", *self[host].etcdctl_flags(), *words], input=stdin, capture_output=True,
                               check=False)
 
-    def access(self) -> ageing.Access:
+    def access(self, without: Host | None = None) -> ageing.Access:
         """Returns what lib/ageing.py needs to reach the machines that are plugged in and run a node."""
         hosts = harness.wait_until(
             lambda: [host for host in self.hosts.values()
-                     if host.is_plugged_in and host.is_running() and "node" in host.children()],
+                     if host is not without and host.is_plugged_in and host.is_running() and "node" in host.children()],
             lambda: f"a running node\n{self.logged()}", DEADLINE)
         return ageing.Access([f"{host.name}:7420" for host in hosts], self.logged,
                              resp=f"{hosts[0].name}:7421" if RESP[1] in self.words else "",
@@ -260,6 +281,4 @@ class TestCase(harness.TestCase):
 
 def main() -> None:
     enter_private_network()
-    # The first process of a namespace gets only the signals that it handles.
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
     harness.main()
