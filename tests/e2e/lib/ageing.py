@@ -49,7 +49,12 @@ class Access:
 
     @functools.cached_property
     def tls(self) -> ssl.SSLContext | None:
-        return ssl.create_default_context(cafile=self.ca) if self.ca else None
+        """Host names are not checked, because a test reaches containers by their IP addresses."""
+        if not self.ca:
+            return None
+        context = ssl.create_default_context(cafile=self.ca)
+        context.check_hostname = False
+        return context
 
 
 def access_of(service: Any) -> Access:
@@ -76,6 +81,7 @@ class _Client:
 
     def __init__(self, service: Any) -> None:
         self.access = access_of(service)
+        self.refusals = 0
         self._addresses = list(self.access.addresses)
         self._connections: dict[tuple[int, str], http.client.HTTPConnection] = {}
         self._headers = {"Content-Type": "application/json"}
@@ -174,6 +180,8 @@ class Facts:
         self.level = max(status["feature_level"] for status in client.statuses().values())
         self._session = client.call("sessions/open", request_id="session", ttl=DAY)["opened"]["session_id"]
         self.grants = {"held": client.grant("held"), "in-session": client.grant("in-session", session_id=self._session)}
+        self.refusals = 0  # The number of refused requests that the service remembers.
+        self._has_login = bool(client.access.token)
         self._has_redis_lock = redis and bool(client.access.resp) and self.level >= 3
         if self.level >= 2:
             client.call("quota/set", pool="leased", spec={"limit": {"rate": 7000, "burst": 9000},
@@ -235,7 +243,11 @@ class Facts:
                 holders = lock.get("holders") or [lock.get("holder", {})]
                 expect(f"the lock {name}", [(each.get("lease_fp"), each.get("fencing_token")) for each in holders],
                        [(grant["lease_fp"], grant["fencing_token"])])
-            expect("the response to a retry", client.grant("held")["lease_id"], self.grants["held"]["lease_id"])
+            client.wait(lambda: int(client.request("/v1/status")["request_ids"]) >= self.refusals,
+                        lambda: f"{self.refusals} requests are remembered")
+            # A request ID belongs to an identity, which changes between a service with logins and one without.
+            if bool(client.access.token) == self._has_login:
+                expect("the response to a retry", client.grant("held")["lease_id"], self.grants["held"]["lease_id"])
             expect("the renewal of a lock", renew("held"), "RENEWED")
             expect("the session is alive", client.call("sessions/keep-alive", session_id=self._session)["alive"],
                    not recovered)
@@ -263,6 +275,7 @@ def _send_refused_acquires(client: _Client, pool: concurrent.futures.Executor, c
         assert "refused" in response, response
 
     list(pool.map(send, range(count)))
+    client.refusals += count
 
 
 def _last_index(client: _Client) -> int:
@@ -328,6 +341,7 @@ def age(service: Any, redis: bool = True) -> Facts:
     with contextlib.closing(_Client(service)) as client:
         facts = Facts(client, redis)
         trimmed = _trim_log(client)
+        facts.refusals = client.refusals
         facts.grants["recent"] = client.grant("recent")  # This one is in the log, and in no snapshot yet.
         index = _last_index(client)
         _compact_etcd(client, trimmed)

@@ -1,5 +1,7 @@
 """Runs real containers with runc, in a private network that has a DNS server. No daemon or registry is involved."""
 
+import contextlib
+import ctypes
 import json
 import os
 import pathlib
@@ -31,6 +33,11 @@ def make_certificates(folder, names):
     return folder
 
 
+def etcdctl_flags(address, certificate, key):
+    """The test cannot resolve the names that the certificate of a container's etcd has."""
+    return (f"--endpoints=https://{address}", f"--cert={certificate}", f"--key={key}", "--insecure-skip-tls-verify")
+
+
 class Image:
     """The image of a release, unpacked by umoci, which verifies every digest. Create it in setUpModule()."""
 
@@ -60,6 +67,20 @@ class Namespace:
     def enter(self, *words):
         """Returns the words that run a command of this machine in the namespace."""
         return ["nsenter", f"--net={self.path}", *words]
+
+    @contextlib.contextmanager
+    def entered(self):
+        """Moves this thread into the namespace, with the threads and processes that it starts meanwhile."""
+        def switch_to(file):
+            if ctypes.CDLL(None, use_errno=True).setns(file.fileno(), 0) != 0:
+                raise OSError(ctypes.get_errno(), f"cannot enter {file.name}")
+
+        with open("/proc/thread-self/ns/net", "rb") as outside, open(self.path, "rb") as inside:
+            switch_to(inside)
+            try:
+                yield
+            finally:
+                switch_to(outside)
 
     def configure(self, *commands):
         output_of(*self.enter("ip", "-batch", "-"), input="\n".join(commands))

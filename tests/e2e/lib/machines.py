@@ -216,6 +216,19 @@ class Cluster:
         names, leader = self.wait_healthy(), self.leader()
         return [self[name] for name in sorted(names, key=lambda name: name != leader)]
 
+    def make_standby(self, name: str) -> None:
+        if self.leader() == name:
+            self.json("step-down", "--endpoints", name)
+            harness.wait_until(lambda: self.leader() != name, f"another leader than {name}")
+
+    def make_leader(self, name: str) -> None:
+        """Nobody can choose a successor, but a node that has just stepped down lets the others go first."""
+        def leads() -> bool:
+            if (leader := self.leader()) != name:
+                self.make_standby(leader)
+            return leader == name
+        harness.wait_until(leads, f"{name} leads", DEADLINE)
+
     def etcd_leader(self) -> str:
         def leaders(status: Any) -> list[str]:
             names = [row["name"] for row in status["machines"] if row["member"] == "leader"]
