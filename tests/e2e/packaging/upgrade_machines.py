@@ -1,0 +1,50 @@
+"""Upgrades an aged cluster that runs its own etcd from the previous release, one machine at a time.
+
+`./dev release --test` runs this. It needs that release's program in HOLDFAST_PREVIOUS.
+"""
+
+import os
+from unittest import mock
+
+from lib import ageing, harness, machines
+
+
+class Upgrade(machines.TestCase):
+    def assert_upgrade_makes_whole_copies(self, order):
+        """The leader of 0.3.0 has no snapshot. No load follows the upgrade, so none becomes due either."""
+        with mock.patch.object(harness, "BINARY", os.environ["HOLDFAST_PREVIOUS"]):
+            cluster, facts = self.aged_cluster()
+        hosts = cluster.by_role()
+        for host in order(hosts):
+            self.assertEqual(host.stop(), 0)
+            host.program = harness.BINARY
+            host.start()
+            cluster.wait_healthy()
+            facts.check(cluster)
+        self.assertEqual(cluster.json("status")["feature_level"], facts.level)
+        self.assert_whole_copies(hosts, facts, "upgraded")
+
+        # They stay whole when the log is trimmed again.
+        ageing.trim(cluster)
+        self.assert_whole_copies(hosts, facts, "trimmed")
+        leader = cluster[cluster.leader()]
+        cluster.cut_power()
+        leader.json("recover", "--token-floor", "1000000")
+        leader.start()
+        facts.check(cluster, recovered=True)
+
+    def assert_whole_copies(self, hosts, facts, stage):
+        for host in hosts:
+            backup = self.path(f"{stage}-{host.name}.hfb")
+            host.json("backup", str(host.data), backup)
+            facts.check_backup(backup)
+
+    def test_the_leader_first(self):
+        self.assert_upgrade_makes_whole_copies(list)
+
+    def test_the_leader_last(self):
+        self.assert_upgrade_makes_whole_copies(reversed)
+
+
+if __name__ == "__main__":
+    machines.main()
