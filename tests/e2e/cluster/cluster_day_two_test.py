@@ -11,6 +11,7 @@ import urllib.error
 import urllib.request
 from collections.abc import Callable, Iterable, Iterator
 
+from lib import ageing
 from lib import harness
 from lib.cluster import Cluster, Etcd
 from cluster.cluster_case import PATIENCE
@@ -118,7 +119,7 @@ class NodeRemove(DayTwo):
                 lambda n=number: f"n{n} expects {names}\n{cluster.status(n)}\n{cluster.logged()}", PATIENCE)
 
     def test_a_node_that_is_gone_for_good(self) -> None:
-        cluster = self.cluster("--set", "snapshot_bytes=1MiB", *HTTP)
+        cluster = self.cluster(*ageing.SETTINGS, *HTTP)
         gone = (cluster.wait_leader() + 1) % 3
         left = [number for number in range(3) if number != gone]
         everybody = ["n0", "n1", "n2"]
@@ -139,29 +140,26 @@ class NodeRemove(DayTwo):
         self.assertEqual({"removed": True, "node": f"n{gone}"}, answers[-1].json)
         self.wait_nodes(cluster, left, [name for name in everybody if name != f"n{gone}"])
 
-        leader = cluster.nodes[cluster.wait_leader()]
-
-        def trimmed() -> bool:
-            leader.load("--mode", "shared", "--concurrency", "256", duration="1s")
-            return int(cluster.leader_status()["journal_first_index"]) > 1
-        harness.wait_until(trimmed, lambda: f"the log is trimmed\n{cluster.logged()}", PATIENCE)
-
+        facts = ageing.age(cluster)
         cluster.nodes[gone].start()
         self.wait_nodes(cluster, range(3), everybody)
         harness.wait_until(lambda: (cluster.status(gone) or {}).get("role") == "standby",
                            lambda: f"n{gone} follows again\n{cluster.logged()}", PATIENCE)
+        facts.check(cluster)
 
 
 class BackupAndRestore(DayTwo):
     FLOOR = 5_000_000
 
     def test_a_cluster_goes_on_over_a_new_etcd(self) -> None:
-        old = self.cluster()
+        old = self.cluster(*ageing.SETTINGS)
+        facts = ageing.age(old, redis=False)
+        leader = old.wait_leader()
         old.json("namespace", "set", "default", *POLICY)
         old.json("namespace", "create", "kept", *POLICY, "--protection", "fenced")
         held = [old.json("acquire", f"held/{number}", "--owner", f"o{number}") for number in range(3)]
         elsewhere = old.json("acquire", "held", "--namespace", "kept", "--owner", "me")
-        load = old.nodes[old.wait_leader()].background(
+        load = old.nodes[leader].background(
             "bench", "locks", "--rate", "100", "--ttl", "5s", "--warm-up", "10ms", "--duration", "3s", "--quiet")
         self.addCleanup(load.close)
         etcd = ",".join(old.etcd.clients)
@@ -174,7 +172,7 @@ class BackupAndRestore(DayTwo):
         for node in old.nodes:
             node.kill()
 
-        backup = self.path("1.backup")
+        backup = self.path(f"{leader}.backup")
         seen = int(elsewhere["fencing_token"])
 
         def begin(new_etcd: str, directory: str) -> None:
@@ -204,9 +202,12 @@ class BackupAndRestore(DayTwo):
             return answer.json if answer.code == 0 else None
         answer = harness.wait_until(granted, lambda: f"a grant\n{new.logged()}", PATIENCE)
         self.assertGreater(int(answer["fencing_token"]), self.FLOOR)
+        facts.check(new, recovered=True)
+        facts.check_backup(self.path(f"{(leader + 1) % 3}.backup"))
 
     def test_a_floor_below_the_backup_of_a_server_is_refused(self) -> None:
-        holdfast = self.server()
+        holdfast = self.server(*ageing.SETTINGS)
+        ageing.age(holdfast)
         tokens = [int(holdfast.json("acquire", f"held/{i}")["fencing_token"]) for i in range(3)]
         backup, restored = self.path("backup"), self.path("restored")
         self.assertEqual(0, harness.run("backup", holdfast.data_dir, backup).code)
@@ -244,7 +245,8 @@ class Migrate(DayTwo):
         return server.process.poll()
 
     def test_a_server_becomes_a_cluster(self) -> None:
-        old = self.server()
+        old = self.server(*ageing.SETTINGS)
+        facts = ageing.age(old)
         old.json("namespace", "create", "kept", "--ttl-max", "20m", "--protection", "fenced")
         request = ("--ttl", "300s", "--owner", "me", "--request-id", "a-wish")
         held = old.json("acquire", "held", *request)
@@ -262,6 +264,7 @@ class Migrate(DayTwo):
             self.assertEqual(0, done.json["blocked_ms"], done)
 
         cluster = self.continued(begin)
+        facts.check(cluster)
         again = cluster.json("acquire", "held", *request)
         self.assertEqual((held["lease_id"], held["fencing_token"], True),
                          (again["lease_id"], again["fencing_token"], again["repeated"]))
@@ -283,7 +286,8 @@ class Migrate(DayTwo):
         self.assertNotIn("holdfast recover", why)
 
     def test_an_etcd_that_is_not_there_changes_nothing(self) -> None:
-        old = self.server()
+        old = self.server(*ageing.SETTINGS)
+        facts = ageing.age(old)
         held = old.json("acquire", "held", "--ttl", "300s")
         self.assertEqual(0, old.stop())
         nobody = f"127.0.0.1:{harness.free_port()}"
@@ -291,13 +295,14 @@ class Migrate(DayTwo):
         self.assertIn("refused", error["message"])
         old.start()
         old.json("renew", "held", "--lease-id", held["lease_id"])
+        facts.check(old)
 
     def test_the_old_server_cannot_be_started_meanwhile(self) -> None:
         """A supervisor might restart it, and it would then grant the same tokens as the cluster."""
         etcd = Etcd(self.folder, size=1)
         self.addCleanup(etcd.close)
-        old = self.server()
-        old.json("acquire", "held", "--ttl", "300s")
+        old = self.server(*ageing.SETTINGS)
+        ageing.age(old)
         self.assertEqual(0, old.stop())
         etcd.processes[0].send_signal(signal.SIGSTOP)  # This slows the migration down.
         self.start_migration(old, etcd)
@@ -307,8 +312,8 @@ class Migrate(DayTwo):
     def test_a_move_that_was_killed_leaves_one_that_serves(self) -> None:
         etcd = Etcd(self.folder, size=1)
         self.addCleanup(etcd.close)
-        old = self.server()
-        old.json("acquire", "held", "--ttl", "300s")
+        old = self.server(*ageing.SETTINGS)
+        ageing.age(old)
         self.assertEqual(0, old.stop())
         migration = self.start_migration(old, etcd)
         while migration.poll() is None and not etcd.entries():
@@ -321,7 +326,8 @@ class Migrate(DayTwo):
     def test_two_servers_do_not_become_one_cluster(self) -> None:
         etcd = Etcd(self.folder, size=1)
         self.addCleanup(etcd.close)
-        servers = [self.server(name=name) for name in ("first", "second")]
+        servers = [self.server(*ageing.SETTINGS, name=name) for name in ("first", "second")]
+        facts = ageing.age(servers[1])
         for server in servers:
             server.json("acquire", "held", "--ttl", "300s")
             self.assertEqual(0, server.stop())
@@ -331,6 +337,7 @@ class Migrate(DayTwo):
         self.assertIn("etcd.prefix", self.assert_error(refused, refused.code)["message"])
         self.assertNotEqual(0, refused.code)
         servers[1].start()
+        facts.check(servers[1])
 
 
 class NamespaceTransfer(DayTwo):

@@ -9,8 +9,9 @@ import urllib.request
 
 from cluster import cluster_access_test
 from cluster.cluster_case import PATIENCE, REFUSED_OR_UNKNOWN
+from lib import ageing
 from lib import harness
-from lib.cluster import Etcd
+from lib.cluster import Etcd, access_to
 
 ROOT = ("--user", "root:secret")
 REVISIONS_TO_DETECT_RESTORE = 1300
@@ -54,8 +55,9 @@ class Endpoints(Case):
     def test_a_reinstalled_member_is_skipped_and_can_be_added_again(self):
         store = self.another_etcd("real", size=3)
         endpoints = ",".join(store.clients)
-        old = self.node(0, endpoints)
+        old = self.node(0, endpoints, *ageing.SETTINGS)
         self.grant(old, "job")
+        facts = ageing.age(access_to([old], store, old.logged))
         member = re.search(r"(\w+), started, e0,", self.etcdctl(store, "member", "list")).group(1)
         store.kill(0)
         shutil.rmtree(store.data_dir(0))
@@ -69,6 +71,7 @@ class Endpoints(Case):
         self.assert_held(old, "job")
         backup = harness.run("backup", old.data_dir, self.path("backup"), "--etcd", endpoints)
         self.assertEqual(0, backup.code, backup)
+        facts.check_backup(self.path("backup"))
 
         # These are the steps of "Replace an etcd member" in docs/operating/external-etcd.md.
         store.kill(0)
@@ -83,6 +86,7 @@ class Endpoints(Case):
             harness.wait_until(lambda: not {"ETCD_ENDPOINT_SKIPPED", "ETCD_MEMBER_DOWN"} & set(self.alarms(node)),
                                node.logged, PATIENCE)
             self.assert_held(node, "job")
+        facts.check(new)
 
     def test_a_copy_with_the_same_cluster_id_is_skipped(self):
         store = self.another_etcd("real", size=3)
@@ -142,8 +146,9 @@ class LimitedUser(Case):
 
     def test_a_restore_is_detected_without_the_status(self):
         self.start_etcd(revisions=REVISIONS_TO_DETECT_RESTORE)
-        node = self.node(0, self.store.clients[0], *self.login)
+        node = self.node(0, self.store.clients[0], *self.login, *ageing.SETTINGS)
         self.grant(node, "earlier")
+        ageing.age(ageing.Access([node.address], node.logged, etcdctl_flags=(*self.store.etcdctl_flags(), *ROOT)))
         self.etcdctl(self.store, *ROOT, "snapshot", "save", self.path("snapshot"))
         self.grant(node, "job")
         node.kill()

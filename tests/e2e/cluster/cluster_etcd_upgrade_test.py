@@ -7,6 +7,7 @@ import urllib.request
 from unittest import mock
 
 from cluster.cluster_case import PATIENCE, ClusterCase
+from lib import ageing
 from lib import harness
 from lib.cluster import etcd_program
 
@@ -14,6 +15,8 @@ GRANTS_PER_STEP = 100
 
 
 class RollingUpgrade(ClusterCase):
+    WORDS = ageing.SETTINGS
+
     def setUp(self):
         with mock.patch.object(harness, "ETCD_FOLDER", harness.etcd_folder("3.4")):
             super().setUp()
@@ -45,6 +48,7 @@ class RollingUpgrade(ClusterCase):
             return json.load(response)["etcdcluster"]
 
     def test_no_lock_is_lost_and_the_history_is_sound(self):
+        facts = ageing.age(self.cluster)
         history = os.path.join(self.cluster.folder, "history")
         verify = self.start_client("verify", "--duration", "10m", "--quiet", "--clients", "4", "--history", history)
         holder = self.start_client("lock", "held", "--ttl", "20s", "--",
@@ -76,6 +80,7 @@ class RollingUpgrade(ClusterCase):
         report = self.cluster.json("verify", "--check", history)
         self.assertEqual(report["verdict"], "SOUND", report)
         self.assert_log_is_sound()
+        facts.check(self.cluster)
         print(f"\n{report['operations']} operations verified")
 
 

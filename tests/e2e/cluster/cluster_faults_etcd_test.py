@@ -7,6 +7,7 @@ import signal
 import subprocess
 import threading
 
+from lib import ageing
 from lib import harness
 from cluster.chaos_faults import QUOTA, alarms, fill_space, free_space
 from cluster.cluster_case import REFUSED_OR_UNKNOWN, ClusterCase
@@ -126,9 +127,11 @@ class NoSpace(ClusterCase):
 
 
 class Restored(ClusterCase):
+    WORDS = ageing.SETTINGS
+
     def setUp(self):
         super().setUp()
-        self.cluster.json("acquire", "before", "--ttl", "300s")
+        ageing.age(self.cluster)
 
     def stop_etcd(self):
         for number in range(3):

@@ -1,32 +1,23 @@
 """`holdfast recover --etcd`: a replicated cluster that has lost its disks, or its etcd."""
 
 import os
-import re
 import shutil
 
+from lib import ageing
 from lib import harness
 from lib.cluster import Cluster
 from lib.overlap import Overlapping
-
-SNAPSHOT = re.compile(r"snapshot-\d+\.hfs")
 
 
 class RecoverTest(Overlapping, harness.TestCase):
     def setUp(self):
         super().setUp()
-        self.cluster = Cluster("--set", "snapshot_bytes=1MiB", "--set", "failover_grace=100ms")
+        self.cluster = Cluster(*ageing.SETTINGS, "--set", "failover_grace=100ms")
         self.addCleanup(self.cluster.close)
         # Short promises, so that the pause after a recovery is short too.
         self.cluster.json("namespace", "set", "default", "--ttl-default", "2s", "--ttl-min", "100ms",
                           "--ttl-max", "3s", "--lock-delay", "0s")
-
-    def trimmed(self):
-        leader = self.cluster.nodes[self.cluster.wait_leader()]
-
-        def trimmed():
-            leader.load("--mode", "shared", "--concurrency", "256", "--ttl", "2s", duration="1s")
-            return int(self.cluster.leader_status()["journal_first_index"]) > 1
-        harness.wait_until(trimmed, "the log is trimmed", 60)
+        self.facts = ageing.age(self.cluster, redis=False)
 
     def stop_all(self):
         for node in self.cluster.nodes:
@@ -58,7 +49,6 @@ class RecoverTest(Overlapping, harness.TestCase):
         self.assertGreater(int(answer["fencing_token"]), token)
 
     def test_with_every_disk_lost_tokens_go_on_above_the_floor_in_etcd(self):
-        self.trimmed()
         token = int(self.cluster.json("acquire", "before")["fencing_token"])
         self.assert_error(self.recover(code=69), 69, contains="stop all nodes")
         self.stop_all()
@@ -72,22 +62,24 @@ class RecoverTest(Overlapping, harness.TestCase):
         self.start_all()
         self.granted_above(token)
 
-    def test_the_directory_of_one_node_is_the_state_to_go_on_with(self):
-        self.trimmed()
+    def test_the_directory_of_the_leader_is_the_state_to_go_on_with(self):
+        self.assert_recovers_from(self.cluster.nodes[self.cluster.wait_leader()])
+
+    def test_the_directory_of_a_standby_is_the_state_to_go_on_with(self):
+        self.assert_recovers_from(self.cluster.nodes[self.cluster.wait_leader() - 1])
+
+    def assert_recovers_from(self, kept):
         self.cluster.json("namespace", "create", "kept", "--ttl-default", "2s", "--ttl-max", "3s",
                           "--lock-delay", "0s")
         held = self.cluster.json("acquire", "held", "--ttl", "3s")
         self.stop_all()
-        # The log may have been trimmed beyond the snapshots of the others. What a node was writing
-        # when it was killed is none.
-        kept = max(self.cluster.nodes, key=lambda node: max(
-            filter(SNAPSHOT.fullmatch, os.listdir(node.data_dir)), default=""))
         done = self.recover(kept.data_dir).json
         self.assertGreater(done["state_index"], 0)
         self.start_all(kept)
         self.assertIn("kept", [row["namespace"] for row in
                                self.cluster.json("namespace", "list")["namespaces"]])
         self.granted_above(int(held["fencing_token"]))
+        self.facts.check(self.cluster, recovered=True)
 
     def test_nodes_refuse_an_etcd_that_was_replaced_until_it_is_recovered(self):
         held = self.cluster.json("acquire", "held", "--ttl", "3s")

@@ -6,6 +6,7 @@ import shutil
 import subprocess
 import unittest
 
+from lib import ageing
 from lib import harness
 from lib.cluster import Cluster
 from cluster.cluster_case import PATIENCE, REFUSED_OR_UNKNOWN
@@ -19,7 +20,7 @@ class WentBack(unittest.TestCase):
 
     def setUp(self) -> None:
         # The option is given twice, and the last value wins. This value is etcd's default.
-        self.cluster = Cluster(etcd_words=("--initial-cluster-token", "etcd-cluster"))
+        self.cluster = Cluster(*ageing.SETTINGS, etcd_words=("--initial-cluster-token", "etcd-cluster"))
         self.addCleanup(self.cluster.close)
         self.nodes, self.etcd = self.cluster.nodes, self.cluster.etcd
         self.backup = os.path.join(self.etcd.folder, "backup")
@@ -77,6 +78,7 @@ class WentBack(unittest.TestCase):
         self.cluster.wait_leader()
 
     def test_a_restored_etcd_with_the_same_token_is_refused(self) -> None:
+        ageing.age(self.cluster)
         self.grant("before")
         self.save()
         self.grant("lost")
@@ -88,6 +90,7 @@ class WentBack(unittest.TestCase):
         self.assertGreater(int(self.cluster.leader_status()["fencing_token"]), self.token - 1)
 
     def test_a_restored_etcd_is_refused_by_nodes_with_empty_directories(self) -> None:
+        ageing.age(self.cluster)
         self.grant("before")
         while self.etcd.revision() < REVISIONS_TO_DETECT_RESTORE:
             self.assertTrue(self.etcd.commits())
@@ -111,6 +114,7 @@ class WentBack(unittest.TestCase):
         self.assert_refused("gone from etcd")
 
     def test_one_member_that_went_back_changes_nothing(self) -> None:
+        facts = ageing.age(self.cluster)
         self.grant("before")
         number = next(n for n in range(3) if n != self.etcd.leader())
         self.etcd.kill(number)
@@ -126,6 +130,7 @@ class WentBack(unittest.TestCase):
         last = self.token
         self.grant("after")
         self.assertGreater(self.token, last)
+        facts.check(self.cluster)
 
 
 if __name__ == "__main__":

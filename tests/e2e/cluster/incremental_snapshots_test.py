@@ -3,6 +3,7 @@
 import collections
 import pathlib
 
+from lib import ageing
 from lib import harness
 from lib.cluster import Cluster
 from lib.regions import World
@@ -31,7 +32,7 @@ def load_until_a_snapshot_has_many_request_ids(server):
 
 
 class IncrementalSnapshots(harness.TestCase):
-    def assert_backup_restores(self, *source):
+    def assert_backup_restores(self, facts, *source):
         """A backup is one file, from which a directory without any extents can be restored."""
         backup, restored = self.path("backup"), self.path("restored")
         made = harness.run("backup", *source, backup)
@@ -41,7 +42,9 @@ class IncrementalSnapshots(harness.TestCase):
         self.assertEqual([], list(pathlib.Path(restored).glob("extent-*")))
         verified = harness.run("journal", "verify", restored)
         self.assertEqual(0, verified.code, verified)
-        self.assertEqual(6, self.server(name="restored").json("status")["feature_level"])
+        server = self.server(name="restored")
+        self.assertEqual(6, server.json("status")["feature_level"])
+        facts.check(server, recovered=True)
 
     def test_a_single_server_has_extents_only_from_level_6_and_survives_the_loss_of_one(self):
         server = self.server(*OFTEN, "--set", "segment_bytes=64KiB")
@@ -50,9 +53,10 @@ class IncrementalSnapshots(harness.TestCase):
         self.assertEqual([], extents_of(server))
 
         server.json("feature-level", "6")
+        facts = ageing.age(server)
         load_until(server, lambda: len(extents_of(server)) >= 8, "several extents")
         remembered = server.json("status")["request_ids"]
-        self.assert_backup_restores(server.data_dir)
+        self.assert_backup_restores(facts, server.data_dir)
         server.kill()
         first_copies = [path for path in extents_of(server) if path.name.endswith("-1.hfx")]
         first_copies[0].unlink()
@@ -65,11 +69,12 @@ class IncrementalSnapshots(harness.TestCase):
         cluster = Cluster(*OFTEN, *LATEST)
         self.addCleanup(cluster.close)
         grant = cluster.json(*KEPT)
+        facts = ageing.age(cluster, redis=False)
         leader = cluster.nodes[cluster.wait_leader()]
         late, other = (node for node in cluster.nodes if node is not leader)
         load_until(leader, lambda: min(len(extents_of(late)), len(extents_of(other))) >= 4
                    and int(cluster.leader_status()["journal_first_index"]) > 1, "extents and a trimmed log")
-        self.assert_backup_restores("--etcd", ",".join(cluster.etcd.clients), other.data_dir)
+        self.assert_backup_restores(facts, "--etcd", ",".join(cluster.etcd.clients), other.data_dir)
         remembered = cluster.leader_status()["request_ids"]
         late.kill()
         for path in extents_of(late):
@@ -86,6 +91,7 @@ class IncrementalSnapshots(harness.TestCase):
         cluster.wait_leader()
         self.assertEqual(remembered, late.json("status")["request_ids"])
         self.assertEqual(grant["lease_id"], late.json(*KEPT)["lease_id"])
+        facts.check(cluster)
 
     def test_a_leader_without_peers_writes_two_copies_of_the_extents_that_it_lost(self):
         cluster = Cluster(*OFTEN, *LATEST, size=1)

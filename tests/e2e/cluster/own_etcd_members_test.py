@@ -31,7 +31,8 @@ class Members(machines.TestCase):
         return check
 
     def test_every_machine_is_wiped_and_replaced_in_turn(self):
-        cluster = self.cluster()
+        """In the end, the aged data can only have come from snapshots of the old machines."""
+        cluster, facts = self.aged_cluster()
         check = self.begin_load(cluster)
         members = {row["member_id"] for row in cluster.wait_healthy().values()}
 
@@ -41,6 +42,7 @@ class Members(machines.TestCase):
         cluster.wait_status(lambda status: status["healthy"] and status["machines"][0]["member_id"] not in members, "a")
 
         # The command is interrupted once it has written the folder, and is repeated.
+        cluster.make_leader("b.example")
         cluster["b"].wipe()
         first = self.in_background(cluster, "cluster", "replace", "b.example")
         self.assertIn("copy ", first.process.stderr.readline())
@@ -53,6 +55,7 @@ class Members(machines.TestCase):
         cluster.deploy("b")
         self.assertEqual(again.wait(machines.DEADLINE).code, 0, cluster.logged())
 
+        cluster.make_standby("c.example")
         cluster["c"].wipe()
         cluster.json("cluster", "replace", "c.example", "--with", "f.example", "--no-wait")
         cluster.deploy("f")
@@ -64,9 +67,10 @@ class Members(machines.TestCase):
         for name in "abf":
             self.assertIn("joining the cluster as a learner", cluster[name].logged())
         check()
+        facts.check(cluster)
 
     def test_grows_to_five_and_shrinks_again(self):
-        cluster = self.cluster()
+        cluster, facts = self.aged_cluster()
         check = self.begin_load(cluster)
         members = {name: cluster[name].children()["etcd"] for name in "abc"}
         self.assert_error(cluster.run("cluster", "add", "d.exmaple", "-o", "json"), USAGE, contains="be resolved")
@@ -79,6 +83,7 @@ class Members(machines.TestCase):
         cluster["a"].power_off()
         cluster["b"].power_off()
         cluster.token("with-three-of-five")
+        facts.check(cluster)
         cluster.wait_status(lambda status: status["quorum"], "a quorum")
         self.assert_error(cluster.run("cluster", "remove", "d.example", "-o", "json"), UNAVAILABLE,
                           contains="4 voters would remain, and only 2 of them are healthy")
@@ -98,9 +103,10 @@ class Members(machines.TestCase):
         harness.wait_until(lambda: cluster.run("doctor").code == 0, lambda: f"no alarm: {cluster.run('doctor')}")
         self.assertEqual({peer["name"] for peer in cluster.json("status")["node"]["nodes"]}, set(staying))
         check()
+        facts.check(cluster)
 
     def test_rolling_restart_with_another_etcd_behind_one_address(self):
-        cluster = self.cluster(options=("--alias", "127.0.0.1"))
+        cluster, facts = self.aged_cluster(options=("--alias", "127.0.0.1"))
         nodes = [types.SimpleNamespace(name=f"node{number}", host=name, address=f"{name}:7420", http=f"{name}:7422")
                  for number, name in enumerate(machines.HOSTS[:3], 1)]
         front = balancer.Balancer("tcp", types.SimpleNamespace(folder=self.folder, nodes=nodes,
@@ -116,6 +122,7 @@ class Members(machines.TestCase):
             self.assertEqual(os.readlink(f"/proc/{cluster[name].children()['etcd']}/exe"), program)
         self.assertEqual({name: row["member_id"] for name, row in rows.items()}, members)
         check()
+        facts.check(cluster)
 
     def test_renews_certificates_without_a_restart(self):
         cluster = self.cluster()

@@ -4,7 +4,7 @@ import shutil
 import subprocess
 
 from lib import cluster as external
-from lib import harness, machines
+from lib import ageing, harness, machines
 
 USAGE, UNAVAILABLE, NOT_ACQUIRED = 64, 69, 75
 FLOOR = 1_000_000
@@ -18,7 +18,8 @@ class Recovery(machines.TestCase):
         self.assertGreater(cluster.token("new"), floor)
 
     def test_a_survivor_that_was_cut_off_first(self):
-        cluster = self.cluster()
+        cluster, facts = self.aged_cluster()
+        cluster.make_standby("c.example")  # In own_etcd_whole_copies_test.py, the leader survives.
         cluster.json("namespace", "create", "before")
         survivor = cluster["c"]
         old_log = (survivor.folder / "data/log-id").read_text()
@@ -60,24 +61,26 @@ class Recovery(machines.TestCase):
         names = [row["namespace"] for row in cluster.json("namespace", "list")["namespaces"]]
         self.assertEqual(("before" in names, "after" in names), (True, False))
         self.assertEqual(cluster.json("acquire", "unseen", code=NOT_ACQUIRED)["outcome"], "GRANTS_BLOCKED")
+        facts.check(cluster, recovered=True)
         self.assert_blocked_then_above(cluster, max(FLOOR, unseen))
 
     def test_machines_of_the_old_cluster_give_way_when_they_return(self):
-        cluster = self.cluster()
-        cluster.token("before")
-        cluster["c"].power_off()
+        cluster, facts = self.aged_cluster()
+        leader, *standbys = cluster.by_role()
+        leader.power_off()
         cluster.json("namespace", "create", "lost", "--timeout", "30s")
-        self.assertEqual(cluster["c"].run("recover", "--token-floor", str(FLOOR)).code, 0)
+        self.assertEqual(leader.run("recover", "--token-floor", str(FLOOR)).code, 0)
         # The two others still serve the old log when they meet the recovered machine.
-        cluster["c"].start()
+        leader.start()
         cluster.wait_healthy()
-        for name in "ab":
-            self.assertEqual(len(list(cluster[name].folder.glob("data/before-recovery-*/etcd"))), 1)
+        for host in standbys:
+            self.assertEqual(len(list(host.folder.glob("data/before-recovery-*/etcd"))), 1)
         self.assertNotIn("lost", cluster.run("namespace", "list").out)
+        facts.check(cluster, recovered=True)
         self.assert_blocked_then_above(cluster, FLOOR)
 
     def test_a_machine_that_has_seen_tokens_above_the_floor_refuses_to_join(self):
-        cluster = self.cluster()
+        cluster, _ = self.aged_cluster()
         cluster["c"].power_off()
         leader = cluster[harness.wait_until(lambda: cluster.leader() != "c.example" and cluster.leader(), "a leader")]
         last = [cluster.token("before") for _ in range(3)][-1]
@@ -88,11 +91,11 @@ class Recovery(machines.TestCase):
         self.assertEqual(leader.children(), {})
 
     def test_restores_a_backup_after_all_machines_are_lost(self):
-        cluster = self.cluster()
+        cluster, facts = self.aged_cluster()
         cluster.json("namespace", "create", "payments")
         backup = self.path("cluster.hfb")
-        done = cluster["b"].run("backup", str(cluster["b"].folder / "data"), backup)
-        self.assertEqual(done.code, 0, done)
+        leader = cluster[cluster.leader()]
+        leader.json("backup", str(leader.data), backup)
         for name in "abc":
             cluster[name].wipe()
         cluster.deploy("ac")
@@ -103,6 +106,7 @@ class Recovery(machines.TestCase):
         cluster["b"].start()
         cluster.wait_healthy()
         self.assertIn("payments", cluster.run("namespace", "list").out)
+        facts.check(cluster, recovered=True)
         self.assert_blocked_then_above(cluster, FLOOR)
 
         # Without a backup, only the floor is left, and the operator must say how long leases may last.
@@ -117,10 +121,10 @@ class Recovery(machines.TestCase):
         self.assert_blocked_then_above(cluster, 2 * FLOOR)
 
     def test_moves_a_single_server_with_its_locks(self):
-        single = self.server()
-        held = single.json("acquire", "held", "--ttl", "10m")
-        single.stop()
-        cluster = self.cluster(options=("--no-permit",), start=False)
+        with ageing.single_server(self.path("single")) as single:
+            facts = ageing.age(single)
+            held = single.json("acquire", "held", "--ttl", "10m")
+        cluster = self.cluster(*machines.AGEING, options=("--no-permit",), start=False)
         cluster.deploy("abc")
         self.assert_error(cluster["a"].run("migrate", single.data_dir, self.path("elsewhere"), "-o", "json"), USAGE,
                           contains="this machine uses")
@@ -131,16 +135,20 @@ class Recovery(machines.TestCase):
         cluster.wait_healthy()
         self.assertEqual(cluster.json("describe", "held")["holder"]["fencing_token"], held["fencing_token"])
         self.assertGreater(cluster.token("new"), int(held["fencing_token"]))
+        facts.check(cluster)
 
     def test_moves_a_cluster_from_an_external_etcd(self):
-        old = external.Cluster(size=1)
+        old = external.Cluster(*ageing.SETTINGS, size=2)
         self.addCleanup(old.close)
-        old.json("acquire", "first")
+        facts = ageing.age(old)
         last = int(old.json("acquire", "held", "--ttl", "10m")["fencing_token"])
-        old.nodes[0].stop()
+        leader = old.nodes[old.wait_leader()]
+        for node in sorted(old.nodes, key=lambda node: node is leader):
+            node.stop()
         backup = self.path("old.hfb")
-        self.assertEqual(harness.run("backup", old.nodes[0].data_dir, backup, "--etcd", old.etcd.clients[0]).code, 0)
-        cluster = self.cluster(options=("--no-permit",), start=False)
+        done = harness.run("backup", leader.data_dir, backup, "--etcd", old.etcd.clients[0])
+        self.assertEqual(done.code, 0, done)
+        cluster = self.cluster(*machines.AGEING, options=("--no-permit",), start=False)
         cluster.deploy("abc")
         restore = ("restore", backup, str(cluster["a"].folder / "data"), "-o", "json", "--token-floor")
         self.assert_error(cluster["a"].run(*restore, str(last - 1)), USAGE, contains=f"contains token {last}")
@@ -148,6 +156,7 @@ class Recovery(machines.TestCase):
         self.assertEqual(done.code, 0, done)
         cluster.wait_healthy()
         self.assertEqual(cluster.json("describe", "held")["holder"]["fencing_token"], str(last))
+        facts.check(cluster, recovered=True)
         self.assert_blocked_then_above(cluster, last)
 
 

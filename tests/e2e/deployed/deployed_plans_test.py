@@ -17,9 +17,8 @@ ROUND = 20  # Each way in must admit this many requests between two steps of the
 
 
 class Plans(agents.TestCase):
-    def setUp(self) -> None:
-        super().setUp()
-        self.site = fixture.Fixture(self, "tcp")
+    def deploy(self, deployment: type[fixture.Fixture] = fixture.Fixture) -> None:
+        self.site = deployment(self, "tcp")
         self.cluster = self.site.cluster
         self.leader = self.cluster.wait_leader()
         self.admin = self.at(self.site.balancer.http_address, identity="admin")
@@ -53,6 +52,7 @@ class Plans(agents.TestCase):
                            lambda: f"each way in has responded with {status}: {self.statuses}", 3 * harness.DEADLINE)
 
     def test_a_key_has_one_count_through_changes_of_its_plan_and_a_failover(self) -> None:
+        self.deploy()
         ways_in = self.ways_in("monthly")
         ways_in[0].set_plan(CUSTOMER, 1_000_000, status=403)
         with concurrent.futures.ThreadPoolExecutor(len(ways_in)) as threads:
@@ -80,6 +80,7 @@ class Plans(agents.TestCase):
         self.assertEqual(self.admin.usage(), {CUSTOMER: (used, 10)})
 
     def test_turns_stay_in_order_over_a_failover(self) -> None:
+        self.deploy()
         self.at(self.site.balancer.http_address, "hourly", "admin").manage(
             "set", spec={"tokens": TOKEN, "period_seconds": 3600, "burst": TOKEN})
         ways_in = self.ways_in("hourly")
@@ -100,6 +101,7 @@ class Plans(agents.TestCase):
         self.assertEqual(next_turns(), [3, 4, 5])
 
     def test_a_restore_returns_to_the_plans_and_the_usage_of_the_backup(self) -> None:
+        self.deploy(fixture.AgedFixture)
         app = self.at(self.site.balancer.http_address)
         self.admin.set_plan(CUSTOMER, 100)
         self.assertEqual(app.allow(CUSTOMER, cost=60)[0], 200)

@@ -7,10 +7,6 @@ from lib import agents
 from lib import harness
 
 
-class Site(fixture.Fixture):
-    settings = 'snapshot_bytes = "1MiB"\n'
-
-
 class DeployedSnapshots(agents.TestCase):
     def as_application(self, *words):
         answer = harness.run(*words, "-o", "json", env=self.site.env)
@@ -29,7 +25,7 @@ class DeployedSnapshots(agents.TestCase):
         harness.wait_until(loaded, what, 240)
 
     def test_holders_and_request_ids_survive_snapshots_a_restart_of_all_nodes_and_a_restore(self):
-        site = self.site = Site(self, "proxy")
+        site = self.site = fixture.AgedFixture(self, "proxy")
         cluster = site.cluster
         leader = cluster.nodes[cluster.wait_leader()]
         standbys = [node for node in cluster.nodes if node is not leader]

@@ -11,6 +11,7 @@ import threading
 
 from clients import deployments
 from clients import drivers
+from lib import ageing
 from lib import harness
 from lib import secure
 from lib.balancer import Balancer
@@ -101,3 +102,17 @@ class Fixture(BehindBalancer):
         super().__init__(case)
         self.mode = mode
         self.start_service(links=links)
+
+
+class AgedFixture(Fixture):
+    """The same after lib/ageing.py. A restore must bring the aged data back."""
+
+    settings = 'snapshot_bytes = "1MiB"\n'
+
+    def __init__(self, case, mode, links=None):
+        super().__init__(case, mode, links)
+        self.facts = ageing.age(self.cluster)
+
+    def fault_restore(self, token_floor=1000):
+        super().fault_restore(token_floor)
+        self.facts.check(self.cluster, recovered=True)

@@ -116,7 +116,7 @@ class Round:
         return {name for name, lock in self.locks("wanted/").items() if lock["queue_length"] > 0}
 
     def start_cluster(self):
-        self.site = fixture.Fixture(self.case, self.mode, Links())
+        self.site = fixture.AgedFixture(self.case, self.mode, Links())
         self.cluster, self.balancer = self.site.cluster, self.site.balancer
         self.site.cli("quota", "create", callers.POOL, "--rate", "100/s", "--burst", "1200", "--regions", "eu,us")
         self.victim = self.cluster.wait_leader()

@@ -3,13 +3,14 @@ in virtual time, and chaos_regions_test.py cuts regions off under load."""
 
 import shutil
 
+from lib import ageing
 from lib import harness
 from lib.regions import WITNESS, World
 
 
 class RegionFaults(harness.TestCase):
     def setUp(self):
-        self.world = World()
+        self.world = World(*ageing.SETTINGS)
         self.addCleanup(self.world.close)
         self.a, self.b = self.world["a"], self.world["b"]
         self.world.create("a", "eu.fenced", "--protection", "fenced")
@@ -27,6 +28,7 @@ class RegionFaults(harness.TestCase):
         self.a.json("acquire", "local")
 
     def test_witness_lost_then_the_tier_then_the_other_region_and_an_operator_rebuilds(self):
+        facts = ageing.age(self.a)
         tier = self.world.tier
         tier.kill(*self.world.voters_at(WITNESS))
         self.a.wait_alarm("may not survive the loss of a region")
@@ -42,6 +44,7 @@ class RegionFaults(harness.TestCase):
         self.a.json("region", "recover", "--without", "b")
         self.a.wait_state("eu", "SERVED")
         self.assertGreater(int(self.a.json("acquire", "x", "-n", "eu.fenced")["fencing_token"]), 1 << 40)
+        facts.check(self.a)
 
     def test_a_voter_that_was_reinstalled_as_an_empty_etcd_is_skipped(self):
         tier = self.world.tier
@@ -59,6 +62,7 @@ class RegionFaults(harness.TestCase):
         self.assertEqual(tier.call(voter, "kv/range", {"key": "AA==", "range_end": "AA=="}).get("kvs"), None)
 
     def test_regions_that_do_not_reach_each_other_keep_their_domains_and_a_lost_tier_is_recovered(self):
+        facts = ageing.age(self.a)
         self.world.lose(("a", "b"), ("b", "a"))
         self.a.wait_alarm("region b does not respond")
         self.a.wait_state("eu", "SERVED")
@@ -71,6 +75,7 @@ class RegionFaults(harness.TestCase):
         self.a.wait_healthy()
         self.assertEqual(self.a.domain("eu")["epoch"], 1)
         self.assert_still_held()
+        facts.check(self.a)
 
     def test_region_cut_off_and_alive_stops_though_nobody_is_promoted_and_ends_its_locks_when_it_is_back(self):
         self.world.cut_off("a")
