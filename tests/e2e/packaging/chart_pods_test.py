@@ -8,7 +8,7 @@ import re
 import shlex
 import shutil
 
-from lib import containers, harness, helm, pods, release
+from lib import ageing, containers, harness, helm, pods, release
 from lib.helm import PLATFORM, SIDECAR, VARIANTS, of_kind
 from lib.release import CHECKOUT, VERSION, output_of
 
@@ -16,6 +16,7 @@ CHART = IMAGE = None
 SERVICE = "holdfast.locks.svc"
 CONFIG = ("--config", "/etc/holdfast/config/holdfast.toml")
 TOKENS = {name: f"the-token-of-{name}\n" for name in ("admin", "prometheus", "billing")}
+SHORT_LOG = {"server": {"settings": {"snapshot_bytes": "1MiB"}}}  # Ageing needs it.
 RULES = {"limits.yaml": "limits: [{name: logins, rate: 1/min, burst: 1}]"}
 
 
@@ -31,6 +32,7 @@ class Case(harness.TestCase):
         self.network = containers.Network(self, {}, search="locks.svc.cluster.local svc.cluster.local cluster.local")
         self.addresses = (f"10.77.0.{number}" for number in itertools.count(100))
         self.files = {"holdfast-tokens": TOKENS, "etcd-password": {"password": "secret"}, "rules": RULES}
+        self.pod_addresses = {}
         self.machine = pods.Machine(self, IMAGE, self.network, self.files)
 
     def render(self, values):
@@ -43,11 +45,19 @@ class Case(harness.TestCase):
 
     def start_server(self, number=0, **options):
         """Each pod gets a new address. The service has no load balancer here, so it leads to the newest pod."""
-        self.address = next(self.addresses)
+        self.address = self.pod_addresses[number] = next(self.addresses)
         names = (SERVICE, f"holdfast-{number}.holdfast-pods.locks.svc")
         self.network.publish({name + ".cluster.local": self.address for name in names})
         spec = pods.pod_spec(of_kind(self.objects, "StatefulSet")[0])
         return self.machine.start(f"holdfast-{number}", spec, self.address, **options)["holdfast"]
+
+    def access_to(self, running, etcd, secret, *login, **fields):
+        """Returns what lib/ageing.py needs for these pods by their numbers, from the secrets of the first one."""
+        files = self.machine.claimed_volume("holdfast-0").parent
+        flags = containers.etcdctl_flags(etcd, files / secret / "tls.crt", files / secret / "tls.key")
+        return ageing.Access([f"{self.pod_addresses[number]}:7420" for number in running], running[0].logged,
+                             ca=str(files / "tls/ca.crt"), token=(files / "tokens/admin").read_text().strip(),
+                             etcdctl_flags=(*flags, *login), **fields)
 
 
 class Pods(Case):
@@ -83,7 +93,7 @@ class Pods(Case):
                         "user grant-role holdfast holdfast", "auth enable"):
             output_of(*self.etcd_host.enter("etcdctl", "--endpoints=https://localhost:2379", f"--cacert={tls}/ca.crt",
                                             f"--cert={tls}/tls.crt", f"--key={tls}/tls.key", *command.split()), env={})
-        self.render(VARIANTS["cluster"])
+        self.render({**VARIANTS["cluster"], **SHORT_LOG})
         return [self.start_server(number) for number in range(size)]
 
     def holdfast(self, pod, *words, identity="admin", endpoints=SERVICE + ":7420"):
@@ -121,8 +131,14 @@ class Pods(Case):
         self.assertEqual(self.holdfast(self.start_server(), "describe", 'Orders/"é"/1').json["state"], "TAKEN")
 
     def test_a_cluster_keeps_a_lock_while_its_pods_are_replaced(self):
+        def access():
+            return self.access_to(dict(enumerate(nodes)), self.network.names["etcd.locks.svc.cluster.local"] + ":2379",
+                                  "etcd-tls", "--user=root:root", etcd_prefix="/holdfast.locks.holdfast")
+
         nodes = self.start_cluster(3)
         lease = self.holdfast(nodes[0], "acquire", "a", "--ttl", "10m").json["lease_id"]
+        with self.network.entered():
+            facts = ageing.age(access())
         self.assertEqual(self.holdfast(nodes[0], "acquire", "A" * 100).code, 0, "a long name needs feature level 5")
         for number in (2, 1, 0):
             self.assertEqual(nodes[number].stop(), 0)
@@ -135,6 +151,8 @@ class Pods(Case):
             self.assertEqual(renewed.code, 0, renewed)
             roles.append(self.holdfast(nodes[0], "status", endpoints=own).json["role"])
         self.assertEqual(sorted(roles), ["leader", "standby", "standby"])
+        with self.network.entered():
+            facts.check(access())
 
     def test_a_node_follows_its_leader_and_etcd_to_new_addresses(self):
         """The timeout of the requests is shorter than the 30 s for which gRPC would keep an address by default."""
@@ -189,7 +207,7 @@ class Pods(Case):
 
 class BuiltInEtcd(Case):
     def install(self, values):
-        self.render({**VARIANTS["built-in"], **values})
+        self.render({**VARIANTS["built-in"], **SHORT_LOG, **values})
         self.pods = {}
         # The Job may run before the names of the pods exist.
         job = self.start_job()
@@ -205,6 +223,9 @@ class BuiltInEtcd(Case):
     def start_waiting(self, *numbers):
         for number in numbers:
             self.pods[number] = self.start_server(number, probes=("startupProbe", "livenessProbe"))
+
+    def access(self):
+        return self.access_to(self.pods, self.pod_addresses[0] + ":7432", "node-tls")
 
     def logs(self):
         return "".join(f"\n== holdfast-{number}\n{pod.logged()[-4000:]}" for number, pod in self.pods.items())
@@ -226,6 +247,8 @@ class BuiltInEtcd(Case):
         self.holdfast("namespace", "create", "only-for-administrators")
         self.assertEqual(self.pods[0].execute("env", "-u", "HOLDFAST_TOKEN_FILE", "holdfast", "acquire", "a").code, 77)
         renew = ("renew", "a", "--lease-id", self.holdfast("acquire", "a", "--ttl", "10m")["lease_id"])
+        with self.network.entered():
+            facts = ageing.age(self)
 
         self.assertEqual(self.pods[1].stop(), 0)
         self.pods[1] = self.start_server(1)
@@ -239,16 +262,18 @@ class BuiltInEtcd(Case):
         self.wait_until_healthy()
         self.holdfast(*renew)
 
-        self.render({**VARIANTS["built-in"], "cluster": {"replicas": 5}})
+        self.render({**VARIANTS["built-in"], **SHORT_LOG, "cluster": {"replicas": 5}})
         self.start_waiting(3, 4)
         self.machine.update_files()
         self.wait_until_healthy()
         self.holdfast(*renew)
 
-        self.render(VARIANTS["built-in"])
+        self.render({**VARIANTS["built-in"], **SHORT_LOG})
         self.assertEqual([self.pods.pop(number).stop() for number in (4, 3)], [0, 0])
         self.machine.update_files()
         self.wait_until_healthy()
+        with self.network.entered():
+            facts.check(self)
         # Two pods are a quorum only if the members of the last two were removed.
         self.pods[2].kill()
         self.holdfast(*renew, "--endpoints", "holdfast-0.holdfast-pods.locks.svc:7420")
@@ -260,6 +285,8 @@ class BuiltInEtcd(Case):
         self.install(PLATFORM)
         self.holdfast("namespace", "create", "payments")
         self.holdfast("acquire", "a")
+        with self.network.entered():
+            facts = ageing.age(self)
         self.pods[0].output(*commands["backup"])
         backup = shutil.copy(self.machine.claimed_volume("holdfast-0") / "backup.hfb", self.folder)
 
@@ -279,6 +306,8 @@ class BuiltInEtcd(Case):
         self.assertIn("GRANTS_BLOCKED", str(self.pods[0].execute("holdfast", "acquire", "a", "-n", "payments")))
         self.holdfast("namespace", "unblock", "--all", "--reason", "no client is left")
         self.assertGreater(int(self.holdfast("acquire", "a", "-n", "payments")["fencing_token"]), 1000000)
+        with self.network.entered():
+            facts.check(self, recovered=True)
 
 
 if __name__ == "__main__":

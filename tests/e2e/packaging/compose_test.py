@@ -7,7 +7,7 @@ import re
 import shlex
 import shutil
 
-from lib import containers, harness, release
+from lib import ageing, containers, harness, release
 from lib.release import CHECKOUT, output_of
 
 IMAGE = SERVICES = None
@@ -46,7 +46,8 @@ class Compose(harness.TestCase):
         service = SERVICES[name]
         return containers.Container(
             self, IMAGE.root, service.get("entrypoint", IMAGE.config["Entrypoint"]) + service["command"],
-            env=[*IMAGE.config["Env"], *map("=".join, service.get("environment", {}).items())],
+            env=[*IMAGE.config["Env"], "HOLDFAST_SNAPSHOT_BYTES=1MiB",  # Ageing needs a short log.
+                 *map("=".join, service.get("environment", {}).items())],
             mounts=dict(map(self.mount, service["volumes"])), host=self.hosts.get(name))
 
     def up(self):
@@ -63,6 +64,13 @@ class Compose(harness.TestCase):
             harness.wait_until(lambda: self.nodes["node0"].execute(*words).code == 0,
                                lambda: f"{self.nodes['node0'].execute(*words)}{self.logs()}", 2 * harness.DEADLINE)
 
+    def access(self):
+        admin, node = (self.volume("setup") / "cluster" / name for name in ("admin", "node0/credentials"))
+        return ageing.Access(
+            [f"{address}:7420" for address in NODES.values()], self.logs, ca=str(admin / "ca.pem"),
+            token=(admin / "token").read_text().strip(),
+            etcdctl_flags=containers.etcdctl_flags(NODES["node0"] + ":7432", node / "node.pem", node / "node.key"))
+
     def assert_nodes_wait(self):
         harness.wait_until(lambda: "needs a permit" in self.nodes["node0"].logged(), self.logs)
         self.assertEqual(self.nodes["node0"].execute("holdfast", "acquire", "a", "--timeout", "1s").code, 69)
@@ -74,6 +82,8 @@ class Compose(harness.TestCase):
         self.up()
         self.wait_until_healthy()
         lease = self.holdfast("acquire", "a", "--ttl", "10m")["lease_id"]
+        with self.network.entered():
+            facts = ageing.age(self)
         self.assertEqual(self.nodes["node0"].execute("env", "-u", "HOLDFAST_TOKEN_FILE", "holdfast", "acquire",
                                                      "b").code, 77)
         # A client of the machine reaches a published port as 127.0.0.1, with a copy of the administrator's folder.
@@ -86,6 +96,8 @@ class Compose(harness.TestCase):
         self.up()
         self.wait_until_healthy()
         self.holdfast("renew", "a", "--lease-id", lease)
+        with self.network.entered():
+            facts.check(self)
 
         for name, node in self.nodes.items():
             node.kill()
@@ -99,8 +111,9 @@ class Compose(harness.TestCase):
         self.assertGreater(int(self.holdfast("acquire", "c")["fencing_token"]), 1000)
 
     def test_the_volumes_of_an_earlier_cluster_wait_for_the_restore_of_the_manual(self):
-        old = self.server()
+        old = self.server(*ageing.SETTINGS)
         old.json("namespace", "create", "payments")
+        facts = ageing.age(old)
         _, (volume, _) = self.mount(SERVICES["node0"]["volumes"][1])
         output_of(harness.BINARY, "backup", old.data_dir, volume / "old.hfb")
         (volume / "old.hfb").chmod(0o644)
@@ -113,6 +126,8 @@ class Compose(harness.TestCase):
         self.wait_until_healthy()
         self.holdfast("namespace", "unblock", "--all", "--reason", "no client is left")
         self.assertGreater(int(self.holdfast("acquire", "a", "-n", "payments")["fencing_token"]), 1000000)
+        with self.network.entered():
+            facts.check(self, recovered=True)
 
 
 if __name__ == "__main__":

@@ -12,7 +12,7 @@ import threading
 import time
 from unittest import mock
 
-from lib import agents, cluster, harness, release
+from lib import ageing, agents, cluster, harness, release
 from lib.kubernetes import Leases, holder_of, lease
 from lib.release import identity_of, output_of
 
@@ -83,6 +83,7 @@ class UnderLoad(agents.TestCase):
         self.service = service
         self.previous_level = highest_level(service)
         service.json("feature-level", str(self.previous_level))
+        self.facts = ageing.age(service)
         service.json("quota", "create", "before", "--mode", "central", "--per-key", "--rate", "1/h")
         service.json("namespace", "set", "default", "--lock-delay", "0s")
         service.json("quota", "create", "api", "--rate", f"{RATE}/s", "--burst", str(BURST), "--regions", "eu,us")
@@ -141,6 +142,7 @@ class UnderLoad(agents.TestCase):
             self.assertEqual(described["holder"]["fencing_token"], holder.lines[0])
             holder.send(signal.SIGTERM)
             holder.wait()
+        self.facts.check(self.service)
         self.verify.send(signal.SIGINT)
         self.verify.wait()
         report = self.service.json("verify", "--check", self.path("history"))
@@ -173,11 +175,17 @@ class UnderLoad(agents.TestCase):
 
 
 class RollingUpgrade(UnderLoad):
-    def test_nodes_then_agents_then_the_feature_level(self):
-        nodes = self.enterContext(contextlib.closing(cluster.Cluster()))
+    def test_the_leader_first(self):
+        self.upgrade_nodes_then_agents_then_the_feature_level(leader_first=True)
+
+    def test_the_leader_last(self):
+        self.upgrade_nodes_then_agents_then_the_feature_level(leader_first=False)
+
+    def upgrade_nodes_then_agents_then_the_feature_level(self, leader_first):
+        nodes = self.enterContext(contextlib.closing(cluster.Cluster(*ageing.SHORT_LOG)))
         self.start_load(nodes, nodes.endpoints)
         leader = nodes.wait_leader()
-        for number in sorted(range(3), key=lambda number: number == leader):
+        for number in sorted(range(3), key=lambda number: number == leader, reverse=leader_first):
             with mock.patch.object(harness, "BINARY", CURRENT):
                 self.assertNotEqual(nodes.run("feature-level", str(self.previous_level + 1)).code, 0,
                                     "an old node is still running")
@@ -195,7 +203,7 @@ class RollingUpgrade(UnderLoad):
 
 class SingleServerUnderLoad(UnderLoad):
     def test_an_upgrade_a_downgrade_and_an_upgrade_with_its_agents_and_the_feature_level(self):
-        server = self.server()
+        server = self.server(*ageing.SHORT_LOG)
         self.start_load(server, server.address)
         for program in (CURRENT, PREVIOUS, CURRENT):
             self.replace(server, program)
@@ -210,16 +218,18 @@ class SingleServerUnderLoad(UnderLoad):
 class SingleServer(harness.TestCase):
     def test_the_previous_release_can_be_put_back_until_an_administrator_raises_the_level(self):
         with mock.patch.object(harness, "BINARY", PREVIOUS):
-            server = self.server()
+            server = self.server(*ageing.SHORT_LOG)
             previous_level = highest_level(server)
         with mock.patch.object(harness, "BINARY", CURRENT):
             created = server.json("quota", "create", "api", "--rate", "1/s", "--burst", "1", "--regions", "eu")
             self.assertEqual(created["feature_level_raised_to"], 2)
             server.restart()
             Leases(server.address).create(lease("db", "a"))
+            facts = ageing.age(server)
         with mock.patch.object(harness, "BINARY", PREVIOUS):
             server.restart()
             self.assertEqual(holder_of(Leases(server.address).get("db")), "a")
+            facts.check(server)
         with mock.patch.object(harness, "BINARY", CURRENT):
             server.words = ("--set", "tick=500ms")  # The entry that sets the level is then likely to be the last.
             server.restart()

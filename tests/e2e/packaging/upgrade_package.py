@@ -9,6 +9,7 @@ import pathlib
 import shutil
 
 import package_test
+from lib import ageing
 from lib import harness
 from lib.release import CHECKOUT, identity_of, output_of
 from lib.resp import Resp
@@ -65,6 +66,7 @@ class Upgrade(package_test.OnThisMachine):
         pathlib.Path("/etc/holdfast/admin.token").write_text(TOKEN)
         with open(CONFIGURATION, "a", encoding="utf-8") as file:
             file.write(f'resp_listen = "{redis}"\n'
+                       'snapshot_bytes = "1MiB"\nsegment_bytes = "64KiB"\n'
                        '[[identity]]\nname = "admin"\nrole = "admin"\ntoken_file = "/etc/holdfast/admin.token"\n')
         AGENT_DEFAULTS.write_text("HOLDFAST_ENDPOINTS=n1.example:7420\n")
         self.addCleanup(pathlib.Path("/etc/holdfast/admin.token").unlink)
@@ -81,6 +83,8 @@ class Upgrade(package_test.OnThisMachine):
         held = self.call("acquire", "report", "-n", "jobs", "--ttl", "10m")
         self.call("quota", "create", "api", "--rate", "100/s", "--burst", "200", "--regions", "eu")
         self.assertEqual(ask_redis("SET", "key", "mine", "NX", "PX", "600000"), "OK")
+        access = ageing.Access([self.address], lambda: self.server.logged(), resp=redis, token=TOKEN)
+        facts = ageing.age(access)
         before = self.call("status")
         old, new = identity_of(os.environ["HOLDFAST_PREVIOUS"]), identity_of(harness.BINARY)
         self.assertNotEqual(old, new)
@@ -101,6 +105,7 @@ class Upgrade(package_test.OnThisMachine):
                              "RENEWED")
             self.assertEqual([pool["pool"] for pool in self.call("quota", "list")["pools"]], ["api"])
             self.assertEqual(ask_redis("GET", "key"), "mine")
+            facts.check(access)
             token, earlier = int(self.call("acquire", commit)["fencing_token"]), token
             self.assertGreater(token, earlier)
 
