@@ -4,6 +4,7 @@ import contextlib
 import http.client
 import json
 
+from lib import ageing
 from lib import rpc_classes  # first, because it may start another interpreter
 from lib import agents
 from lib import harness
@@ -113,13 +114,16 @@ class NewLog(harness.TestCase):
         self.assertIn("the log stays at feature level 3", server.logged())
 
     def test_a_restored_log_keeps_the_level_of_its_backup(self):
-        server = self.server()
+        server = self.server(*ageing.SHORT_LOG)
+        facts = ageing.age(server)
         self.assertEqual(server.stop(), 0)
         for words in (("backup", server.data_dir, self.path("backup")),
                       ("restore", self.path("backup"), self.path("restored"), "--token-floor", "1000")):
             answer = harness.run(*words)
             self.assertEqual(answer.code, 0, answer)
-        self.assertEqual(level_of(self.server(name="restored", env={VARIABLE: "latest"})), 1)
+        restored = self.server(name="restored", env={VARIABLE: "latest"})
+        self.assertEqual(level_of(restored), 1)
+        facts.check(restored, recovered=True)
 
     def test_a_wrong_variable_is_named(self):
         answer = harness.run("server", "--data-dir", self.path("data"), "--check-config", env={VARIABLE: "newest"})

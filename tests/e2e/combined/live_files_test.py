@@ -11,6 +11,7 @@ import pathlib
 import subprocess
 import threading
 
+from lib import ageing
 from lib import cluster
 from lib import dynamodb
 from lib import dynamodb_model
@@ -59,8 +60,8 @@ class LiveFiles(harness.TestCase):
         self.assertEqual(tool.wait(), 0, last)
         return json.loads(last), read
 
-    def assert_backup_has(self, token):
-        restored, _ = self.run_tool("restore", self.path("backup"), self.path("restored"))
+    def assert_backup_has(self, token, name="backup"):
+        restored, _ = self.run_tool("restore", self.path(name), self.path(name + "-restored"))
         self.assertGreaterEqual(int(restored["token_floor"]), token)
 
     def test_the_journal_of_a_server_is_read_once(self):
@@ -77,14 +78,17 @@ class LiveFiles(harness.TestCase):
                 self.assertLess(read, 2 * SEGMENT_BYTES)
         self.assert_backup_has(acknowledged)
 
-    def test_a_cluster_is_backed_up_at_a_standby(self):
-        nodes = cluster.Cluster(size=2)
+    def test_a_cluster_is_backed_up_at_the_leader_and_at_a_standby(self):
+        nodes = cluster.Cluster(*ageing.SETTINGS, size=2)
         self.addCleanup(nodes.close)
-        standby = nodes.nodes[1 - nodes.wait_leader()]
-        with steady_writes(lambda number: acquire(standby.port, number)) as tokens:
-            acknowledged = tokens[-1]
-            self.run_tool("backup", standby.data_dir, self.path("backup"), "--etcd", ",".join(nodes.etcd.clients))
-        self.assert_backup_has(acknowledged)
+        facts = ageing.age(nodes)
+        for number, node in enumerate(nodes.nodes):
+            name = f"backup{number}"
+            with steady_writes(lambda count: acquire(node.port, 2 * count + number)) as tokens:
+                acknowledged = tokens[-1]
+                self.run_tool("backup", node.data_dir, self.path(name), "--etcd", ",".join(nodes.etcd.clients))
+            self.assert_backup_has(acknowledged, name)
+            facts.check_backup(self.path(name))
 
     def test_the_compatible_store_is_backed_up(self):
         def start(name):

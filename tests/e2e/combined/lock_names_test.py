@@ -6,6 +6,7 @@ import http.client
 import json
 import urllib.parse
 
+from lib import ageing
 from lib import rpc_classes  # first, because it may start another interpreter
 from lib import agents
 from lib import harness
@@ -235,10 +236,11 @@ class Durability(Case):
         self.assertEqual(target.json("describe", name, *words)["holder"]["fencing_token"], grant["fencing_token"])
 
     def test_long_names_survive_a_restart_and_a_restore(self):
-        self.serve()
+        self.serve(*ageing.SHORT_LOG)
         grants = {name: self.service.json("acquire", name, "--ttl", "10m") for name in (CYRILLIC, "Orders")}
         self.service.restart()  # This replays the log.
         self.assert_holder(self.service, CYRILLIC, grants[CYRILLIC])
+        facts = ageing.age(self.service)
         self.assertEqual(self.service.stop(), 0)  # This writes a snapshot.
         self.service.start()
         self.assertEqual(harness.run("backup", self.service.data_dir, self.path("backup")).code, 0)
@@ -250,6 +252,7 @@ class Durability(Case):
         for name, grant in grants.items():
             self.assert_holder(self.service, name, grant)
             self.assertTrue(self.service.json("release", name, "--lease-id", grant["lease_id"])["released"])
+        facts.check(self.service, recovered=True)
 
     def test_an_agent_keeps_a_long_name_over_its_restart(self):
         self.serve()

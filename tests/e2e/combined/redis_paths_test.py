@@ -3,6 +3,7 @@ identities, a restore, and feature levels below 5."""
 
 import re
 
+from lib import ageing
 from lib import agents
 from lib import harness
 from lib.cluster import Cluster, Etcd
@@ -142,10 +143,11 @@ class Identities(Case, agents.TestCase):
 class Restore(Case):
     def test_long_and_endless_locks_block_grants_and_tokens_keep_rising(self):
         self.resp, http = address(), address()
-        url, old = f"redis://{self.resp}", self.server("--resp", self.resp)
+        url, old = f"redis://{self.resp}", self.server("--resp", self.resp, *ageing.SHORT_LOG)
         self.connect().pipeline(f"SET import v NX PX {3 * DAY}", "DEL import")
         old.json("namespace", "create", "redis-1", "--redis-endless-locks", "true")
         self.connect().pipeline("SELECT 1", "SETNX endless v")
+        facts = ageing.age(old)
         self.assertEqual(self.symfony(url, "invoice", "a", "acquire"), [True])
         self.output(harness.BINARY, "backup", old.data_dir, self.path("backup"))
         token = self.hand_over("job", url)
@@ -168,6 +170,7 @@ class Restore(Case):
         new.json("namespace", "unblock", "--all", "--reason", "all clients were restarted")
         self.assertGreater(self.hand_over("job", url, url), max(token, 1000))
         self.assertEqual(self.connect().pipeline("SELECT 1", "TTL endless", "SETNX new v"), ["OK", -1, 1])
+        facts.check(new, recovered=True)
 
 
 class Regions(Case):

@@ -5,6 +5,7 @@ import http.client
 import json
 import subprocess
 
+from lib import ageing
 from lib import agents
 from lib import harness
 from lib.resp import Resp
@@ -12,11 +13,17 @@ from lib.resp import Resp
 
 class Case(agents.TestCase):
     def serve(self, *words, ttl_max="4s"):
-        self.service = self.server("--set", "failover_grace=0s", "--audit-log", self.path("audit"), *words)
+        self.service = self.server("--set", "failover_grace=0s", "--audit-log", self.path("audit"),
+                                   *ageing.SETTINGS, *words)
         self.admin("namespace", "set", "default", "--ttl-max", ttl_max, "--ttl-default", ttl_max, "--lock-delay", "0s")
+        self.facts = ageing.age(self.service, redis=False)
 
     def admin(self, *words, code=0):
         return self.service.json(*words, code=code)
+
+    def block_of(self, namespace):
+        (block,) = (each for each in self.admin("namespace", "blocks")["blocks"] if each["namespace"] == namespace)
+        return block
 
     def backup(self):
         self.assertEqual(harness.run("backup", self.service.data_dir, self.path("backup")).code, 0)
@@ -28,6 +35,7 @@ class Case(agents.TestCase):
         answer = harness.run("restore", self.path("backup"), self.service.data_dir, "--token-floor", "1000")
         self.assertEqual(answer.code, 0, answer)
         self.service.start()
+        self.facts.check(self.service, recovered=True)
 
 
 class Sessions(Case):
@@ -84,7 +92,7 @@ class Quota(Case):
         self.restore()
         harness.wait_until(lambda: self.leased() == 0, "the agent has started again")
         harness.wait_until(lambda: self.allowed(address), "a new lease")
-        (block,) = self.admin("namespace", "blocks")["blocks"]
+        block = self.block_of("default")
         self.assertEqual(block["quota_ms"], 0)
         self.assertGreater(block["locks_ms"], 0)
 
@@ -132,8 +140,9 @@ class Blocks(Case):
         restore = ("restore", self.path("backup"))
         for result in (tool(*restore, self.path("plain")), tool("recover", self.path("plain"))):
             self.assertIn("--block-for-policy", result["warning"])
-            self.assertEqual(result["short_blocks"], [{"namespace": name, "covered_ms": 1000, "allowed_ms": week}
-                                                      for name in ("default", "*")])
+            # A new namespace gets the longest block, which is that of the aged one.
+            self.assertEqual(result["short_blocks"], [{"namespace": name, "covered_ms": covered, "allowed_ms": week}
+                                                      for name, covered in (("default", 1000), ("*", 86_410_000))])
         for result in (tool("recover", self.path("plain"), "--block-for-policy"),
                        tool(*restore, self.path("long"), "--block", "7d"),
                        tool(*restore, self.path("restored"), "--block-for-policy"),
@@ -146,7 +155,7 @@ class Blocks(Case):
         client = Resp(resp)
         self.addCleanup(client.close)
         self.assertIn("GRANTS_BLOCKED", str(client.call("SET", "import", "second", "NX", "EX", 3600)))
-        self.assertGreater(self.admin("namespace", "blocks")["blocks"][0]["locks_ms"], week - 600_000)
+        self.assertGreater(self.block_of("default")["locks_ms"], week - 600_000)
         self.service.stop()
         self.assertIn("warning", tool("recover", self.service.data_dir), "the option counts for one recovery")
 

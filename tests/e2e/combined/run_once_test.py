@@ -4,6 +4,7 @@ import json
 import os
 import signal
 
+from lib import ageing
 from lib import agents
 from lib import harness
 from lib.cluster import Cluster, Etcd
@@ -149,14 +150,16 @@ class OneServer(Case):
         self.assertEqual((answer.code, answer.out, json.loads(answer.err)["limit"]), (75, "", "runs_per_tenant=1"))
 
     def test_a_restore_keeps_the_records_of_its_backup_and_loses_the_later_ones(self):
-        old = self.server()
+        old = self.server(*ageing.SHORT_LOG)
         self.assert_runs(old)
+        facts = ageing.age(old)
         self.assertEqual(harness.run("backup", old.data_dir, self.path("backup")).code, 0)
         self.assert_runs(old, *PER_YEAR)
         old.kill()
         self.assertEqual(harness.run("restore", self.path("backup"), self.path("new"), "--token-floor", "1000",
                                      "--block", "1h").code, 0)
         new = self.server(name="new")
+        facts.check(new, recovered=True)
         self.assert_done(new)
         self.assertEqual(json.loads(self.job(new, *PER_YEAR).err)["outcome"], "GRANTS_BLOCKED")
         new.json("namespace", "unblock", "--all", "--reason", "test")

@@ -2,6 +2,7 @@
 
 from unittest import mock
 
+from lib import ageing
 from lib import harness
 from lib import inspection
 from lib.inspection import ORDERS, SESSIONS, WAITS, pick
@@ -81,20 +82,22 @@ class Alarms(inspection.TestCase):
         harness.wait_until(lambda: "NOT_SERVING" not in standby.alarms(), "the standby has taken over")
 
     def test_grants_are_blocked_after_a_restore(self):
-        server = self.server()
+        server = self.server(*ageing.SETTINGS)
         node = inspection.Client(self, server)
         for name in ("z", "a", "m"):
             node.acquire(name)
         node.post("/v1/elections/campaign", acquire={"resource": "leader", "ttl": inspection.LONG}, value="me")
+        facts = ageing.age(server)
         server.stop()
         self.assertEqual(harness.run("backup", server.data_dir, self.path("backup")).code, 0)
         server.data_dir = self.path("restored")
         self.assertEqual(harness.run("restore", self.path("backup"), server.data_dir, "--token-floor", "1000").code, 0)
         server.start()
+        facts.check(server, recovered=True)
 
         self.assert_doctor_warns(node, self.assert_alarm(node, "GRANTS_BLOCKED", ""))
-        self.assertEqual(node.names(order="AGE", page_size=1), ["z", "a", "m", "leader"])
-        self.assertEqual(node.names(elections=True), ["leader"])
+        self.assertEqual(node.names(namespace="default", order="AGE", page_size=1), ["z", "a", "m", "leader"])
+        self.assertEqual(node.names(namespace="default", elections=True), ["leader"])
         node.cli("namespace", "unblock", "--all", "--reason", "nobody is left")
         node.wait_no_alarms()
         node.acquire("b")

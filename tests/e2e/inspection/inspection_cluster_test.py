@@ -3,6 +3,7 @@
 import datetime
 import shutil
 
+from lib import ageing
 from lib import harness
 from lib import inspection
 from lib.inspection import pick
@@ -11,13 +12,13 @@ CHANGES = "/v1/leader-changes"
 
 
 class Case(inspection.TestCase):
-    def start(self, size):
+    def start(self, size, *words):
         """Starts nodes over one etcd member. The first one leads."""
         self.store = self.etcd()
         identities = self.identities(root='role = "admin"', user='namespaces = ["other"]')
         self.nodes = {}
         for name in (f"n{number}" for number in range(size)):
-            self.nodes[name] = inspection.Client(self, self.node(name, self.store, *identities), "root")
+            self.nodes[name] = inspection.Client(self, self.node(name, self.store, *identities, *words), "root")
             self.wait_history(lambda changes: changes)
 
     def running(self):
@@ -69,11 +70,13 @@ class History(Case):
         self.assertEqual(inspection.Client(self, self.nodes["n0"].server, "user").get(CHANGES)["changes"], history)
 
     def test_a_restart_keeps_the_history_and_a_recovery_drops_it(self):
-        self.start(1)
+        self.start(1, *ageing.SETTINGS)
         self.assertEqual(self.change(lambda leader: leader.server.restart())["cause"], "RESTART")
         self.assertEqual(self.change(lambda leader: (leader.server.stop(), leader.server.start()))["cause"], "SHUTDOWN")
 
         server = self.nodes["n0"].server
+        ageing.age(ageing.Access([server.address], server.logged, token=inspection.token_of("root"),
+                                 etcdctl_flags=self.store.etcdctl_flags()))
         server.kill()
         shutil.rmtree(server.data_dir)
         answer = harness.run("recover", "--etcd", self.store.clients[0], "--block", "5s", timeout=60)

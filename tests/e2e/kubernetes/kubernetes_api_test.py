@@ -4,6 +4,7 @@ import json
 import os
 import urllib.request
 
+from lib import ageing
 from lib import agents
 from lib import harness
 from lib import inspection
@@ -309,8 +310,9 @@ class Rights(Case):
 
 class Restore(Case):
     def test_a_restored_holder_cannot_renew_and_nobody_leads_during_the_block(self):
-        self.serve()
+        self.serve(*ageing.SETTINGS)
         first = self.leases.create(lease("db", "a"))
+        facts = ageing.age(self.service)
         self.assertEqual(harness.run("backup", self.service.data_dir, self.path("backup")).code, 0)
         second = self.leases.update(with_holder(self.leases.update(with_holder(first, "")), "b"))
         self.service.stop()
@@ -318,6 +320,7 @@ class Restore(Case):
         restored = harness.run("restore", self.path("backup"), self.service.data_dir, "--token-floor", "1000")
         self.assertEqual(restored.code, 0, restored)
         self.service.start()
+        facts.check(self.service, recovered=True)
         self.assertEqual(self.leases.get("db"), first)
         self.assertIn("restored from a backup", self.leases.update(first, 409)["message"])
         self.leases.update(second, 409)

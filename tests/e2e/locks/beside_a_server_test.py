@@ -1,5 +1,6 @@
 """Tests the tools for a data directory, both while the server writes to it and after the server has stopped."""
 
+from lib import ageing
 from lib import harness
 
 
@@ -20,7 +21,8 @@ class BesideAServer(harness.TestCase):
         self.assertGreater(checks, 5)
 
     def test_a_backup_knows_the_tokens_that_it_has_granted(self) -> None:
-        holdfast = self.server()
+        holdfast = self.server(*ageing.SETTINGS)
+        ageing.age(holdfast)
         for number in range(5):
             token = int(holdfast.json("acquire", f"a/{number}")["fencing_token"])
         backup = self.path("backup")

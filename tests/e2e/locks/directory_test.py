@@ -4,6 +4,7 @@ import os
 import shutil
 import subprocess
 
+from lib import ageing
 from lib import harness
 
 
@@ -51,8 +52,9 @@ class Directory(harness.TestCase):
             self.assertEqual(harness.run("journal", "inspect", holdfast.data_dir).code, 0)
 
     def test_copied_directory_grants_nothing_until_recovered(self):
-        holdfast = self.server()
+        holdfast = self.server(*ageing.SETTINGS)
         self.short_leases(holdfast)
+        facts = ageing.age(holdfast)
         token = int(holdfast.json("acquire", "a")["fencing_token"])
         copy = self.path("copy")
         holdfast.stop()
@@ -72,10 +74,12 @@ class Directory(harness.TestCase):
         copied.kill()
         copied.start()  # the pause is over for good
         copied.json("acquire", "d")
+        facts.check(copied, recovered=True)
 
     def test_backup_beside_a_server_and_restore(self):
-        holdfast = self.server()
+        holdfast = self.server(*ageing.SETTINGS)
         self.short_leases(holdfast)
+        facts = ageing.age(holdfast)
         holdfast.json("namespace", "create", "long")
         kept = holdfast.json("acquire", "kept", "--namespace", "long", "--ttl", "10m", "--request-id", "r")
         backup = self.path("file.backup")
@@ -94,6 +98,7 @@ class Directory(harness.TestCase):
         self.assert_error(harness.run("restore", backup, self.path("new"), "--token-floor", "1", "-o",
                                       "json"), 64)
         new = self.server(name="new")
+        facts.check(new, recovered=True)
         again = new.json("acquire", "kept", "--namespace", "long", "--ttl", "10m", "--request-id", "r")
         self.assertEqual(again["lease_id"], kept["lease_id"])
         self.assertEqual(new.json("acquire", "x", code=75)["outcome"], "GRANTS_BLOCKED")
@@ -107,8 +112,9 @@ class Directory(harness.TestCase):
         self.assert_error(damaged, 65, contains="file.backup")
 
     def test_restored_tokens_are_above_the_floor(self):
-        holdfast = self.server()
+        holdfast = self.server(*ageing.SETTINGS)
         self.short_leases(holdfast)
+        ageing.age(holdfast)
         backup = self.path("file.backup")
         self.assertEqual(harness.run("backup", holdfast.data_dir, backup).code, 0)
         token = int(holdfast.json("acquire", "later")["fencing_token"])

@@ -6,6 +6,7 @@ import json
 import os
 import signal
 
+from lib import ageing
 from lib import harness
 from locks.faults_test import INTERVAL, SLACK, FaultCase, boot_time, reply_of
 from locks.journal_test import SECTOR
@@ -63,9 +64,9 @@ class Tokens(FaultCase):
     GRACE = ("--set", "failover_grace=500ms")
     SHORT = ("--ttl-default", "1s", "--ttl-max", "1s", "--lock-delay", "0s")
 
-    def start_short(self):
+    def start_short(self, *words):
         """Short leases and a short grace, so that the pause after a recovery is short too."""
-        self.holdfast = self.server(*self.GRACE)
+        self.holdfast = self.server(*self.GRACE, *words)
         self.holdfast.json("namespace", "set", "default", *self.SHORT)
 
     def grant(self, name, *words):
@@ -100,7 +101,7 @@ class Tokens(FaultCase):
         self.assertIn("discarded an append", self.holdfast.logged())
 
     def test_tokens_never_go_back(self):
-        self.start_short()
+        self.start_short(*ageing.SETTINGS)
         for _ in range(3):  # the last key is gone each time
             self.holdfast.json("release", "a", "--lease-id", self.grant("a")["lease_id"])
         for _ in range(2):
@@ -108,6 +109,7 @@ class Tokens(FaultCase):
             lease = self.grant("a", "--namespace", "n")["lease_id"]
             self.holdfast.json("release", "a", "--namespace", "n", "--lease-id", lease)
             self.holdfast.json("namespace", "delete", "n")
+        facts = ageing.age(self.holdfast)
         backup = self.path("backup")
         self.assertEqual(harness.run("backup", self.holdfast.data_dir, backup).code, 0)
         self.holdfast.load("--resources", "100000", "--ttl", "1s", duration="300ms")
@@ -127,7 +129,9 @@ class Tokens(FaultCase):
         self.assertIn("--token-floor", refused.logged())
         self.assertEqual(harness.run("restore", backup, self.path("new"), "--token-floor", str(self.highest)).code, 0)
         self.holdfast = self.server(*self.GRACE, name="new")
-        self.unblocked()
+        self.assertEqual(self.holdfast.json("acquire", "early", code=75)["outcome"], "GRANTS_BLOCKED")
+        facts.check(self.holdfast, recovered=True)
+        self.holdfast.json("namespace", "unblock", "--all", "--reason", "the old holders are gone")
         self.grant("e")
 
     def test_tokens_beyond_the_numbers_of_other_systems(self):

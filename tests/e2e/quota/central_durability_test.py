@@ -10,6 +10,7 @@ import json
 import threading
 from typing import Any, Callable, NamedTuple
 
+from lib import ageing
 from lib import cluster
 from lib import harness
 from lib import regions
@@ -204,11 +205,12 @@ class OneThousandAMonth(CentralCase):
 
 class Restore(CentralCase):
     def test_spending_since_the_backup_is_forgotten_and_takes_are_not_blocked(self) -> None:
-        self.start_server()
+        self.start_server(*ageing.SHORT_LOG)
         self.service.json("feature-level", "5")
         self.create_monthly_pools(self.http)
         for pool in monthly_pools():
             self.assert_admitted(take(self.http, pool, 400), 600)
+        facts = ageing.age(self.service)
         self.assertEqual(harness.run("backup", self.service.data_dir, self.path("backup")).code, 0)
         for pool in monthly_pools():
             self.assert_admitted(take(self.http, pool, 600), 0)
@@ -223,6 +225,7 @@ class Restore(CentralCase):
             self.assert_admitted(take(self.http, pool, 600), 0)
             self.assertEqual(take_at_server(self.http, pool), "empty")
         self.assertEqual(self.service.json("acquire", "a", code=75)["outcome"], "GRANTS_BLOCKED")
+        facts.check(self.service, recovered=True)
 
 
 class Access(CentralCase):
