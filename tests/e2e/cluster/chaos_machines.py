@@ -244,10 +244,10 @@ class Run:
         assert paths, f"{host.name} has no {FILES[kind]}"
         self.say(f"  {paths[-1].relative_to(host.data)}: {damage_file(paths[-1], self.dice)}")
         host.start(ready=False)
-        is_healthy = self.cluster.run("cluster", "status", "--wait", SELF_REPAIR_TIMEOUT).code == 0
-        self.say(f"  the cluster is {'healthy' if is_healthy else 'not healthy'}")
+        status = self.cluster.run("cluster", "status", "--wait", SELF_REPAIR_TIMEOUT)
+        self.say("  the cluster is healthy" if status.code == 0 else f"  the cluster is not healthy:\n{status.out}")
         self.facts.check(self.cluster.access(without=host), self.recovered)
-        if not is_healthy or kind in UNCHECKED_FILES:
+        if status.code != 0 or kind in UNCHECKED_FILES:
             self._change_members(("replace", host.name), [host.name])
         self.facts.check_backup(self._take_backup(host))
 
