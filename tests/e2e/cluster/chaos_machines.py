@@ -145,8 +145,6 @@ class Run:
     def _change_members(self, words, new_names):
         self.cluster.json("cluster", *words, "--no-wait")
         for name in new_names:
-            if self.cluster[name].is_running():
-                self.cluster[name].stop()
             self.cluster.deploy(name[0])
         self.cluster.json("cluster", *words)
 
@@ -243,12 +241,12 @@ class Run:
         paths = sorted(host.data.glob(FILES[kind]))
         assert paths, f"{host.name} has no {FILES[kind]}"
         self.say(f"  {paths[-1].relative_to(host.data)}: {damage_file(paths[-1], self.dice)}")
-        host.start(ready=False)
+        host.start()
         status = self.cluster.run("cluster", "status", "--wait", SELF_REPAIR_TIMEOUT)
         self.say("  the cluster is healthy" if status.code == 0 else f"  the cluster is not healthy:\n{status.out}")
         self.facts.check(self.cluster.access(without=host), self.recovered)
         if status.code != 0 or kind in UNCHECKED_FILES:
-            self._change_members(("replace", host.name), [host.name])
+            self.cluster.json("cluster", "replace", host.name, *(["--force"] if status.code == 0 else []))
         self.facts.check_backup(self._take_backup(host))
 
 

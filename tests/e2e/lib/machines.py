@@ -84,10 +84,10 @@ class Host(harness.Daemon):
     def copy_folder(self, name: str = "") -> None:
         shutil.copytree(self.cluster.admin.parent / (name or self.name), self.folder, dirs_exist_ok=True)
 
-    def start(self, *words: str, ready: bool = True) -> None:
+    def start(self, *words: str) -> None:
         self.plug_in()
         self.launch([*self.enter, self.program, "server", "--config", self.config, *self.cluster.words, *words],
-                    "the supervisor has started" if ready else None)
+                    "the supervisor has started")
 
     def run(self, *words: str, prefix: tuple[str, ...] = ()) -> harness.Answer:
         """Runs the program on this machine, with its configuration."""
