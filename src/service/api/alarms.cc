@@ -56,9 +56,7 @@ void AddDiskAlarms(const engine::PeerState& peer, v1::GetStatusResponse& status)
              "or upgrade it");
   }
   if (peer.record.damaged_snapshots > 0) {
-    AddAlarm(status, "SNAPSHOT_DAMAGED", peer.name,
-             "node " + peer.name + " has found a damaged snapshot on its disk within the last day",
-             "it replaces the snapshot by itself; check that disk, and replace it if this recurs");
+    AddDamagedSnapshotAlarm(peer.name, status);
   }
 }
 
@@ -213,6 +211,13 @@ void AddAlarms(const engine::MemberStatus* member, WallTime now, v1::GetStatusRe
                          status.expiry_lag().seconds()),
              "check the server's CPU and disk; a mass expiry ends by itself");
   }
+}
+
+void AddDamagedSnapshotAlarm(const std::string& node, v1::GetStatusResponse& status) {
+  AddAlarm(status, "SNAPSHOT_DAMAGED", node,
+           (node.empty() ? "this server" : "node " + node) +
+               " has found a damaged snapshot on its disk within the last day",
+           "it replaces the snapshot by itself; check that disk, and replace it if this recurs");
 }
 
 const char* NextStepForRegionAlarm(std::string_view code) {

@@ -2,6 +2,7 @@
 // `status` and `doctor` all show these texts. docs/operating/alerts.md lists the codes. Pure.
 #pragma once
 
+#include <string>
 #include <string_view>
 
 #include "common/base/time.h"
@@ -19,6 +20,9 @@ namespace holdfast::api {
 // Derives the alarms of a node from the other fields of its status. `member` is null for a single
 // server and for an agent.
 void AddAlarms(const engine::MemberStatus* member, WallTime now, v1::GetStatusResponse& status);
+
+// `node` is empty for a single server. AddAlarms covers the nodes of a cluster.
+void AddDamagedSnapshotAlarm(const std::string& node, v1::GetStatusResponse& status);
 
 // Returns the next step for an alarm of a region, whose leader may run a later release with codes
 // that this one does not know.

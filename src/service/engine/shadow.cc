@@ -10,6 +10,7 @@
 #include "common/base/log.h"
 #include "service/core/limits.h"
 #include "service/engine/snapshots.h"
+#include "service/journal/layout.h"
 
 namespace holdfast::engine {
 namespace {
@@ -147,7 +148,10 @@ void Shadow::Scrub() {
     log::Error("a snapshot is damaged and will be replaced; check the disk error=\"{}\"",
                read.error().message);
     store_.ForgetChecks();
+    is_last_snapshot_damaged_ = true;
     bytes_since_snapshot_ = options_.snapshot_bytes;  // This makes the next one due.
+    const std::lock_guard lock(mutex_);
+    stats_.damage_reported_until = clock_.Wall() + journal::SnapshotScrubber::kDamageReportedFor;
   }
 }
 
@@ -174,6 +178,11 @@ Status Shadow::Snapshot() {
                      .should_continue = [this] { return !stopping_; }});
   if (!written.ok()) {
     return written.error();
+  }
+  // Otherwise the damaged snapshot would be kept as the spare one, instead of its predecessor.
+  if (std::exchange(is_last_snapshot_damaged_, false) && last_snapshot_.index != header.index) {
+    (void)files_.Remove(
+        journal::PathIn(options_.directory, journal::SnapshotName(last_snapshot_.index)));
   }
   bytes_since_snapshot_ = 0;
   last_snapshot_ = *written;

@@ -40,6 +40,7 @@ struct ShadowStats {
   std::uint64_t snapshot_index = 0;
   WallTime snapshot_at{};
   std::uint64_t snapshots = 0;
+  WallTime damage_reported_until{};
 };
 
 class Shadow {
@@ -80,6 +81,7 @@ class Shadow {
   std::uint64_t next_index_ = 1;
   std::uint64_t bytes_since_snapshot_ = 0;
   journal::SnapshotHeader last_snapshot_ = start_;
+  bool is_last_snapshot_damaged_ = false;
   journal::SnapshotStore store_{files_, options_.directory};
   journal::SnapshotScrubber scrubber_{files_, options_.directory};
 

@@ -18,6 +18,8 @@ namespace holdfast::journal {
 class SnapshotScrubber {
  public:
   static constexpr Duration kStepInterval = Seconds(1);
+  // The alarm outlasts the repair, so that somebody looks at the disk.
+  static constexpr Duration kDamageReportedFor = Seconds(86'400);
 
   SnapshotScrubber(storage::FileSystem& files, std::string directory)
       : files_(files), directory_(std::move(directory)) {}

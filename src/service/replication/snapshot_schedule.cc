@@ -1,12 +1,12 @@
 #include "service/replication/snapshot_schedule.h"
 
 #include <algorithm>
-#include <chrono>
 
 #include "common/base/check.h"
 #include "common/base/planted.h"
 #include "service/core/limits.h"
 #include "service/engine/snapshots.h"
+#include "service/journal/snapshot_scrubber.h"
 
 namespace holdfast::engine {
 namespace {
@@ -17,7 +17,6 @@ constexpr std::size_t kRetryDoublingsMax = 5;
 constexpr std::size_t kCopyAttempts = 3;
 // A standby's first snapshot comes within two intervals, and the log is too large after four.
 constexpr std::uint64_t kIntervalsWithoutCopy = 3;
-constexpr Duration kDamageReportedFor = std::chrono::hours(24);
 
 }  // namespace
 
@@ -115,7 +114,7 @@ void SnapshotSchedule::OnDamaged(std::uint64_t index, BootTime now) {
 }
 
 std::uint64_t SnapshotSchedule::DamagedSnapshots(BootTime now) const {
-  return now - damaged_at_ < kDamageReportedFor ? damaged_ : 0;
+  return now - damaged_at_ < journal::SnapshotScrubber::kDamageReportedFor ? damaged_ : 0;
 }
 
 }  // namespace holdfast::engine

@@ -150,7 +150,10 @@ class Run:
 
     def _take_backup(self, host):
         path = str(self.folder / f"{self.turn}.hfb")
-        host.json("backup", str(host.data), path)
+        if self.dice.random() < 0.5:
+            host.json("backup", str(host.data), path)
+        else:
+            self.cluster.json("backup", path, "--endpoints", host.name)
         return path
 
     def _rebuild(self, first, lost, *words):

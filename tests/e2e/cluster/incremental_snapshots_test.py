@@ -65,6 +65,20 @@ class IncrementalSnapshots(harness.TestCase):
         self.assertEqual(remembered, server.json("status")["request_ids"])
         self.assertEqual(grant["lease_id"], server.json(*KEPT)["lease_id"])
 
+    def test_an_idle_single_server_finds_and_repairs_damage(self):
+        server = self.server(*ageing.SETTINGS)
+        facts = ageing.age(server)
+        ageing.add_extents(server)
+        for pattern in ("extent-*-2.hfx", "snapshot-*.hfs"):
+            with self.subTest(pattern):
+                harness.wait_until(lambda: server.json("status")["shadow_lag"] == 0, "the last snapshot")
+                max(pathlib.Path(server.data_dir).glob(pattern)).write_bytes(b"damaged")
+                alarms = harness.wait_until(lambda: server.json("status")["alarms"], server.logged, 120)
+                self.assertEqual(["SNAPSHOT_DAMAGED"], [alarm["code"] for alarm in alarms])
+                harness.wait_until(lambda: harness.run("journal", "verify", server.data_dir).code == 0, server.logged)
+                server.restart()
+                facts.check(server)
+
     def test_a_node_that_lost_its_extents_gets_a_snapshot_and_can_lead(self):
         cluster = Cluster(*OFTEN, *LATEST)
         self.addCleanup(cluster.close)

@@ -30,12 +30,10 @@ class BitRot(machines.TestCase):
         return harness.wait_until(condition, cluster.logged, machines.DEADLINE)
 
     def back_up(self, host):
-        return host.run("backup", str(host.folder / "data"), f"{self.folder}/{host.name}.hfb")
+        return host.run("backup", str(host.data), f"{self.folder}/{host.name}.hfb")
 
-    def test_a_damaged_entry_in_the_leader_of_etcd(self):
-        cluster, facts = self.aged_cluster()
-        bad = cluster[cluster.etcd_leader()]
-        database = bad.folder / "data/etcd/member/snap/db"
+    def damage_new_entry(self, cluster, bad):
+        database = bad.data / "etcd/member/snap/db"
         index = int(cluster.json("status")["index"]) + 1
         key, later = (b"/holdfast/log/%016x" % number for number in (index, index + 20))
         self.wait(cluster, lambda: later in database.read_bytes())
@@ -44,6 +42,22 @@ class BitRot(machines.TestCase):
         flip(database, [found.end() + 12 for found in re.finditer(key + STORED_FIELDS, database.read_bytes())])
         os.kill(etcd, signal.SIGCONT)
 
+    def test_a_survivor_with_a_damaged_entry_is_recovered_only_on_request(self):
+        cluster, facts = self.aged_cluster()
+        survivor = cluster.by_role()[0]
+        self.damage_new_entry(cluster, survivor)
+        cluster.cut_power()
+        refused = survivor.run("recover", "--token-floor", "1000000")
+        self.assertNotEqual(refused.code, 0)
+        self.assertIn("copy of the log is damaged after entry", refused.err)
+        survivor.json("recover", "--token-floor", "1000000", "--accept-damage")
+        survivor.start()
+        facts.check(cluster, recovered=True)
+
+    def test_a_damaged_entry_in_the_leader_of_etcd(self):
+        cluster, facts = self.aged_cluster()
+        bad = cluster[cluster.etcd_leader()]
+        self.damage_new_entry(cluster, bad)
         alarm, = self.wait(cluster, lambda: self.alarms(cluster, "ETCD_MEMBER_DAMAGED"))
         self.assertIn(f"on machine {bad.name}", alarm["message"])
         cluster.wait_status(lambda status: not status["healthy"], "the damage in the cluster's status")
@@ -68,7 +82,7 @@ class BitRot(machines.TestCase):
         for host in (leader, standby):
             def is_reported(host=host):
                 # A new snapshot can replace the damaged ones before they are read.
-                for path in set((host.folder / "data").rglob("*.hf[sx]")) - damaged:
+                for path in set(host.data.rglob("*.hf[sx]")) - damaged:
                     damaged.add(path)
                     if "a snapshot is damaged" not in host.logged():
                         flip(path, [path.stat().st_size // 2])
