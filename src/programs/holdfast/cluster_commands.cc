@@ -322,7 +322,11 @@ Status RemoveMemberToRepair(const Invocation& invocation, ClusterAccess& access,
     }
     const Report* report = seen.ReportOf(machine.name);
     const bool is_joining = member->is_learner && (report == nullptr || report->damage.empty());
-    if (!force && (is_joining || WhyNotHealthy(seen, machine).empty())) {
+    // A node can take long to load a large state.
+    const bool may_be_starting = seen.IsHealthy(*member) && report != nullptr &&
+                                 report->damage.empty() && !seen.IsDamaged(*member) &&
+                                 !IsBehindLog(seen, machine);
+    if (!force && (is_joining || may_be_starting || WhyNotHealthy(seen, machine).empty())) {
       return {};
     }
     old_id = member->id;

@@ -187,6 +187,14 @@ TEST_F(MaintenanceTest, TheLastCopyIsNotRemoved) {
   EXPECT_FALSE(CheckRemoval(Seen(), view_.members[2]).ok());
 }
 
+TEST_F(MaintenanceTest, AnEmptyDiskIsNoCopyWhileEtcdIsOutOfSpace) {
+  reports_[1].node_is_ready = false;
+  reports_[1].member->no_space = true;
+  EXPECT_TRUE(Seen().HasCopy(view_.members[1]));
+  reports_[1].lacks_node_data = true;
+  EXPECT_FALSE(Seen().HasCopy(view_.members[1]));
+}
+
 TEST_F(MaintenanceTest, TheLeadershipMovesFromADamagedMemberToAnIntactOne) {
   view_.damaged_members = {2};
   EXPECT_EQ(PlanAfter({}).kind, Kind::kNone);

@@ -80,7 +80,7 @@ bool Observation::HasCopy(const Member& member) const {
   // out of space, no node is ready, but nothing is trimmed either.
   return view.has_value() && report != nullptr && view->ClaimsCopy(report->membership.name) &&
          report->member.has_value() && (report->node_is_ready || report->member->no_space) &&
-         report->damage.empty() && !IsDamaged(member);
+         !report->lacks_node_data && report->damage.empty() && !IsDamaged(member);
 }
 
 bool Observation::RunsNode(const std::string& name) const {

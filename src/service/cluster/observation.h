@@ -109,6 +109,7 @@ struct Report {
   std::string problem;
   std::string damage;              // What is wrong with the node or with the files outside of etcd.
   bool member_is_damaged = false;  // Its member has returned a damaged value to the supervisor.
+  bool lacks_node_data = false;    // Its node has not yet joined a log.
   bool checks_copies = false;      // It is false for release 0.3.0, whose leader keeps no copy.
 };
 

@@ -549,7 +549,7 @@ constexpr std::uint32_t kSeeds = 100;
 
 TEST(Supervisors, KeepTheirRulesUnderFaults) {
   std::map<std::string, int> events;
-  for (std::uint32_t seed = 1; seed <= testing_support::Scaled(kSeeds, 5U); ++seed) {
+  for (std::uint32_t seed = 1; seed <= testing_support::Scaled(kSeeds, 12U); ++seed) {
     World world(seed);
     EXPECT_EQ(world.Run(), "") << "seed " << seed << "\n" << world.Describe();
     for (const auto& [event, count] : world.events()) {

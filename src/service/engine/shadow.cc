@@ -181,8 +181,11 @@ Status Shadow::Snapshot() {
   }
   // Otherwise the damaged snapshot would be kept as the spare one, instead of its predecessor.
   if (std::exchange(is_last_snapshot_damaged_, false) && last_snapshot_.index != header.index) {
-    (void)files_.Remove(
-        journal::PathIn(options_.directory, journal::SnapshotName(last_snapshot_.index)));
+    const std::string damaged =
+        journal::PathIn(options_.directory, journal::SnapshotName(last_snapshot_.index));
+    if (const Status removed = files_.Remove(damaged); !removed.ok()) {
+      log::Warning("cannot remove a damaged snapshot error=\"{}\"", removed.error().message);
+    }
   }
   bytes_since_snapshot_ = 0;
   last_snapshot_ = *written;

@@ -132,6 +132,7 @@ Status BackupSender::CheckFreeSpace() {
 Result<std::unique_ptr<storage::File>> BackupSender::Prepare(Channel& channel) {
   BootTime resumed_at = BootNow();
   BootTime heartbeat_at = resumed_at + kHeartbeatInterval;
+  int attempts = 1;
   const auto pace = [&]() -> Status {
     const BootTime now = BootNow();
     if (now - resumed_at < kWorkBetweenPauses) {
@@ -141,18 +142,19 @@ Result<std::unique_ptr<storage::File>> BackupSender::Prepare(Channel& channel) {
       heartbeat_at = now + kHeartbeatInterval;
       HF_RETURN_IF_ERROR(channel.Offer({}, options_.stall_timeout));
     }
-    HF_RETURN_IF_ERROR(channel.Pause(std::min(kPausePerWork * (now - resumed_at), kPauseMax)));
+    // A later attempt pauses less, because etcd may have compacted the log under the earlier one.
+    const Duration pause = (kPausePerWork / attempts) * (now - resumed_at);
+    HF_RETURN_IF_ERROR(channel.Pause(std::min(pause, kPauseMax)));
     resumed_at = BootNow();
     return CheckFreeSpace();
   };
   // If the server crashes while the file still has this name, its next start removes it.
-  const std::string path =
-      journal::PathIn(options_.directory, "backup" + std::string(journal::kTemporarySuffix));
-  for (int attempts = 1;; ++attempts) {
+  const std::string path = journal::PathIn(options_.directory, journal::kPendingBackupName);
+  for (;; ++attempts) {
     HF_RETURN_IF_ERROR(CheckFreeSpace());
     HF_ASSIGN_OR_RETURN(std::unique_ptr<storage::File> file, files_.Create(path));
-    HF_RETURN_IF_ERROR(files_.Remove(path));
     const Result<journal::BackupSummary> written = write_(*file, pace);
+    HF_RETURN_IF_ERROR(files_.Remove(path));
     if (written.ok()) {
       return file;
     }

@@ -1,6 +1,6 @@
 // Prepares the backups that clients download, one at a time and on a thread of its own.
 //
-// A backup is first written to a file without a name in the data directory. A slow client therefore
+// A backup is first written to a temporary file in the data directory. A slow client therefore
 // cannot make it miss a part of the log, its size is known before its first byte is sent, and a
 // crash leaves nothing behind.
 #pragma once

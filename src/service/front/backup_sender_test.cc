@@ -94,6 +94,20 @@ TEST_F(BackupSenderTest, StartsAgainIfASnapshotVanishes) {
   EXPECT_EQ(ReadAll(**Begin()).value(), content_);
 }
 
+TEST_F(BackupSenderTest, KeepsTheExtentsOfARemovedSnapshotWhileItNeedsThem) {
+  const std::string extent = "data/" + journal::ExtentStore::FileName(Id128{1}, 1);
+  const auto survives_a_snapshot = [&] {
+    EXPECT_TRUE(journal::SnapshotStore(files_, "data").Retain(2).ok());
+    return files_.Exists(extent);
+  };
+  finish_ = [&](const auto&) { return survives_a_snapshot() ? Status() : NotFoundError("gone"); };
+  Start();
+  ASSERT_TRUE(files_.Create(extent).ok());
+  EXPECT_TRUE(ReadAll(**Begin()).ok());
+  sender_.reset();
+  EXPECT_FALSE(survives_a_snapshot());
+}
+
 TEST_F(BackupSenderTest, LastingDamageSendsTheClientToAnotherNode) {
   finish_ = [](const auto&) { return CorruptError("it is damaged"); };
   Start();

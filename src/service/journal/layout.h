@@ -24,6 +24,8 @@ inline constexpr std::string_view kIdentityName = "identity";
 // In the directory of a replicated node: the log that its snapshots are of.
 inline constexpr std::string_view kLogIdName = "log-id";
 inline constexpr std::string_view kTemporarySuffix = ".tmp";
+// The backup that a server is preparing. No extent is removed meanwhile, because it may need them.
+inline constexpr std::string_view kPendingBackupName = "backup.tmp";
 
 std::string SegmentName(std::uint64_t first_index);
 std::string SnapshotName(std::uint64_t index);

@@ -240,6 +240,9 @@ Status SnapshotStore::CheckExtentCopies(std::uint64_t index) {
 }
 
 Status SnapshotStore::RemoveUnusedExtents() {
+  if (files_.Exists(PathIn(directory_, kPendingBackupName))) {
+    return {};
+  }
   const auto indexes = List();
   if (!indexes.ok()) {
     return indexes.error();

@@ -57,11 +57,14 @@ ExpectedKeys ExpectedKeysOf(const Layout& layout, const Txn& txn) {
 }
 
 std::string FindDamagedKey(const Layout& layout, const TxnResult& result, ExpectedKeys expected) {
+  std::string missing =
+      expected.first_entry ? FindMissingEntry(layout, result, *expected.first_entry) : "";
   std::size_t records_found = 0;
   for (const std::vector<KeyValue>& pairs : result.gets) {
     for (const KeyValue& pair : pairs) {
       if (FailsChecksum(layout, pair)) {
-        return pair.key;
+        // If the damage is in the key, the other members know the entry by the missing one.
+        return missing.empty() || IsRecord(layout, pair.key) ? pair.key : missing;
       }
       records_found += std::erase(expected.records, pair.key);
     }
@@ -70,7 +73,7 @@ std::string FindDamagedKey(const Layout& layout, const TxnResult& result, Expect
   if (expected.records.size() == 1 && records_found >= 2) {
     return expected.records.front();
   }
-  return expected.first_entry ? FindMissingEntry(layout, result, *expected.first_entry) : "";
+  return missing;
 }
 
 }  // namespace holdfast::journal::etcd

@@ -80,19 +80,40 @@ void EndpointSet::EndCall(const Ticket& ticket, Answer& answer, BootTime now) {
 bool EndpointSet::CheckValues(std::size_t endpoint, const TxnResult& result,
                               const ExpectedKeys& expected) {
   const std::string key = options_.wide_area ? "" : FindDamagedKey(layout_, result, expected);
-  if (key.empty() || damaged_everywhere_.contains(key) || Planted(Bug::kBelievesDamagedMember)) {
+  if (key.empty()) {
+    ConfirmSuspects(result);
     return true;
   }
-  states_[endpoint].damaged_key = key;
-  if (std::ranges::count(states_, key, &State::damaged_key) < std::ssize(states_)) {
+  if (damaged_everywhere_.contains(key) || Planted(Bug::kBelievesDamagedMember)) {
+    return true;
+  }
+  if (std::exchange(states_[endpoint].suspect_key, key) != key) {
+    repeats_scan_ = true;
+  }
+  if (std::ranges::count(states_, key, &State::suspect_key) < std::ssize(states_)) {
     MoveAwayFrom(endpoint);
     return false;
   }
   damaged_everywhere_.insert(key);
   for (State& state : states_) {
-    state.damaged_key.clear();
+    state.suspect_key.clear();
   }
   return true;
+}
+
+// Only replacing a member ends its alarm, so it is not blamed for a key that no member may have.
+void EndpointSet::ConfirmSuspects(const TxnResult& intact) {
+  for (State& state : states_) {
+    if (state.suspect_key.empty()) {
+      continue;
+    }
+    for (const std::vector<KeyValue>& pairs : intact.gets) {
+      const auto pair = std::ranges::find(pairs, state.suspect_key, &KeyValue::key);
+      if (pair != pairs.end() && !pair->value.empty()) {
+        state.damaged_key = state.suspect_key;
+      }
+    }
+  }
 }
 
 std::optional<Txn> EndpointSet::ScanRequest(std::size_t endpoint) const {
@@ -335,6 +356,7 @@ void EndpointSet::EndHealthCheck(std::vector<EndpointHealth>& health,
     }
     if (const std::uint64_t id = health[i].member_id; id != 0) {
       if (state.member_id != 0 && state.member_id != id) {
+        state.suspect_key.clear();
         state.damaged_key.clear();
       }
       state.member_id = id;
@@ -350,7 +372,9 @@ void EndpointSet::EndHealthCheck(std::vector<EndpointHealth>& health,
       health[i].problem = "it " + std::move(why);
     }
   }
-  scan_from_ = next_scan_from_;
+  if (!std::exchange(repeats_scan_, false)) {
+    scan_from_ = next_scan_from_;
+  }
   if (!IsUsable(current_)) {
     MoveAwayFrom(current_);
   }
@@ -376,7 +400,7 @@ void EndpointSet::PreferLeader(const std::vector<EndpointHealth>& health,
     }
   }
   if (leader.has_value() && !states_[*leader].failed_since_check &&
-      states_[*leader].damaged_key.empty() &&
+      states_[*leader].suspect_key.empty() &&
       latencies[*leader] <= 2 * latencies[current_] + Millis(1)) {
     current_ = *leader;
   }

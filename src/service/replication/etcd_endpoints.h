@@ -91,7 +91,8 @@ class EndpointSet {
     std::uint64_t last_answered = 0;  // The number of the newest call with a result.
     std::string last_error;
     std::uint64_t member_id = 0;
-    std::string damaged_key;  // The last one that this member has returned.
+    std::string suspect_key;  // The last one that this member has lacked or returned damaged.
+    std::string damaged_key;  // A suspect key that another member has returned intact.
   };
 
   Contents ContentsOf(const TxnResult& probe) const;
@@ -100,6 +101,7 @@ class EndpointSet {
   bool OnResult(const Ticket& ticket, const TxnResult& result, BootTime now);
   // Returns false if the result is damaged, and another member may have an intact one.
   bool CheckValues(std::size_t endpoint, const TxnResult& result, const ExpectedKeys& expected);
+  void ConfirmSuspects(const TxnResult& intact);
   bool MostHave(Fault fault) const;
   std::uint64_t ChooseCluster(BootTime now) const;
   void Reconsider(BootTime now);
@@ -124,6 +126,7 @@ class EndpointSet {
   // The first entries that this health check and the next one read.
   std::uint64_t scan_from_ = 1;
   std::uint64_t next_scan_from_ = 1;
+  bool repeats_scan_ = false;  // The other members have yet to be asked for a new suspect key.
   std::set<std::string> damaged_everywhere_;  // These keys were committed as they are.
 
   std::uint64_t cluster_id_ = 0;  // That of our etcd, or 0 before the first decision.

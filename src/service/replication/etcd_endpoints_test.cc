@@ -70,7 +70,11 @@ TEST(EndpointSet, ADamagedValueIsPassedOnOnlyIfEveryMemberHasIt) {
   EXPECT_FALSE(IsPassedOn(set, damaged));
   EXPECT_TRUE(IsPassedOn(set, ResponseOf('A')));
   EXPECT_EQ(damaged_members(), 1);
+
+  set = Compared("AAA");
   EXPECT_FALSE(IsPassedOn(set, damaged));
+  EXPECT_FALSE(IsPassedOn(set, damaged));
+  EXPECT_EQ(damaged_members(), 0) << "the third member may have the same value";
   EXPECT_TRUE(IsPassedOn(set, damaged));
   EXPECT_EQ(damaged_members(), 0) << "no disk is at fault";
 }

@@ -49,12 +49,12 @@ void LogTrimmer::BeginLeading(const etcd::Guard& epoch) {
 
 LogTrimmer::Request LogTrimmer::Plan(const Survey& survey, std::uint64_t last_index, BootTime now) {
   HF_CHECK(leading_.has_value(), "only a leader trims");
-  const bool is_too_large = log_bytes_ > options_.log_bytes_max;
+  const bool is_too_large = log_bytes_ > options_.log_bytes_max || survey.is_etcd_full;
   std::optional<BootTime>& since = leading_->too_large_since;
   since = is_too_large ? std::optional(since.value_or(now)) : std::nullopt;
-  std::optional<TrimPlan> plan = PlanTrim(
-      survey.nodes, {first_index_, last_index, survey.machines, is_too_large || survey.is_etcd_full,
-                     is_too_large && now - *since >= kOverdueAfter});
+  std::optional<TrimPlan> plan =
+      PlanTrim(survey.nodes, {first_index_, last_index, survey.machines, is_too_large,
+                              is_too_large && now - *since >= kOverdueAfter});
   if (!plan.has_value()) {
     return std::nullopt;
   }

@@ -28,7 +28,7 @@ class LogTrimmer {
     std::vector<PeerState> nodes;
     journal::etcd::Revision revision = 0;  // That of the read.
     std::size_t machines = 0;              // See TrimLimits.
-    bool is_etcd_full = false;             // The log then counts as too large, but not as overdue.
+    bool is_etcd_full = false;             // The log then counts as too large.
   };
   // A node gets this long to store a snapshot once the log is too large.
   static constexpr Duration kOverdueAfter = Seconds(30);

@@ -109,5 +109,13 @@ TEST_F(LogTrimmerTest, ALiveNodeIsLeftBehindOnlyAfterTheLogHasBeenTooLargeForAWh
   EXPECT_EQ(Trim(), 301U);
 }
 
+TEST_F(LogTrimmerTest, ALiveNodeDoesNotKeepEtcdFull) {
+  survey_.nodes[2].record.snapshot_index = 0;
+  survey_.is_etcd_full = true;
+  EXPECT_EQ(Trim(), 1U);
+  now_ += LogTrimmer::kOverdueAfter;
+  EXPECT_EQ(Trim(), 301U);
+}
+
 }  // namespace
 }  // namespace holdfast::engine

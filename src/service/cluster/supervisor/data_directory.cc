@@ -142,10 +142,17 @@ Status DataDirectory::SetAside(std::uint64_t generation) const {
   return {};
 }
 
+// A reset that was interrupted runs again, and must keep the files that it has already moved.
 Status DataDirectory::Reset() const {
+  const Path collected = path_ / fmt::format("{}.partial", kReplacedName);
+  HF_RETURN_IF_ERROR(MoveData(path_, collected));
+  HF_RETURN_IF_ERROR(RemoveAll(DataDirectory(collected).member_path()));
+  HF_ASSIGN_OR_RETURN(const std::vector<std::string> names, NamesIn(collected));
+  if (names.empty()) {
+    return RemoveAll(collected);
+  }
   HF_RETURN_IF_ERROR(RemoveAll(path_ / kReplacedName));
-  HF_RETURN_IF_ERROR(MoveData(path_, path_ / kReplacedName));
-  return RemoveAll(DataDirectory(path_ / kReplacedName).member_path());
+  return Move(collected, path_ / kReplacedName);
 }
 
 Status DataDirectory::CommitRecovery(const DataDirectory& prepared) const {

@@ -129,6 +129,7 @@ void WriteReport(const Report& report, wire::Report& message) {
   message.set_damage(report.damage);
   message.set_member_is_damaged(report.member_is_damaged);
   message.set_checks_copies(report.checks_copies);
+  message.set_lacks_node_data(report.lacks_node_data);
 }
 
 Result<Report> ReadReport(const wire::Report& message) {
@@ -163,6 +164,7 @@ Result<Report> ReadReport(const wire::Report& message) {
   report.damage = message.damage();
   report.member_is_damaged = message.member_is_damaged();
   report.checks_copies = message.checks_copies();
+  report.lacks_node_data = message.lacks_node_data();
   return report;
 }
 

@@ -466,6 +466,7 @@ Report Reconciler::CreateReport(const LocalFacts& local, const Observation& seen
   report.certificates_expire = EarliestExpiry(setup_.config);
   report.problem = problem_;
   report.damage = local.damage;
+  report.lacks_node_data = !local.has_node_data;
   report.member_is_damaged = damaged_member_ == local.membership.member_id;
   return report;
 }
