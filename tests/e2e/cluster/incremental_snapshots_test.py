@@ -73,7 +73,7 @@ class IncrementalSnapshots(harness.TestCase):
             with self.subTest(pattern):
                 harness.wait_until(lambda: server.json("status")["shadow_lag"] == 0, "the last snapshot")
                 max(pathlib.Path(server.data_dir).glob(pattern)).write_bytes(b"damaged")
-                alarms = harness.wait_until(lambda: server.json("status")["alarms"], server.logged, 120)
+                alarms = harness.wait_until(lambda: server.json("status")["node_alarms"], server.logged, 120)
                 self.assertEqual(["SNAPSHOT_DAMAGED"], [alarm["code"] for alarm in alarms])
                 harness.wait_until(lambda: harness.run("journal", "verify", server.data_dir).code == 0, server.logged)
                 server.restart()

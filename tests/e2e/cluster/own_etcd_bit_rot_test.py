@@ -23,7 +23,7 @@ class BitRot(machines.TestCase):
     @staticmethod
     def alarms(cluster, code):
         answer = cluster.run("status", "-o", "json")
-        return [alarm for alarm in answer.json.get("alarms", []) if alarm["code"] == code] if answer.out else []
+        return [alarm for alarm in answer.json["node_alarms"] if alarm["code"] == code] if answer.out else []
 
     @staticmethod
     def wait(cluster, condition):
@@ -59,7 +59,7 @@ class BitRot(machines.TestCase):
         bad = cluster[cluster.etcd_leader()]
         self.damage_new_entry(cluster, bad)
         alarm, = self.wait(cluster, lambda: self.alarms(cluster, "ETCD_MEMBER_DAMAGED"))
-        self.assertIn(f"on machine {bad.name}", alarm["message"])
+        self.assertIn(f"on machine {bad.name}", alarm["alarm"])
         cluster.wait_status(lambda status: not status["healthy"], "the damage in the cluster's status")
         for host in cluster.hosts.values():
             joins = host.logged().count("role=STANDBY")
