@@ -4,6 +4,8 @@
 #include <iterator>
 #include <utility>
 
+#include "service/journal/layout.h"
+#include "tools/sim/node.h"
 #include "tools/sim/worker.h"
 
 namespace holdfast::sim {
@@ -310,7 +312,9 @@ void Faults::CutOffInTurn(Dice& dice) {
 bool Faults::MistakeEtcd(Dice& dice) {
   const int node = AnyNode(dice);
   const Duration mistaken = Seconds(1) + dice.UpTo(Seconds(2));
-  if (!site_.IsUp(node)) {
+  // A node that has never joined a log cannot tell that another one is wrong.
+  if (!site_.IsUp(node) ||
+      !cluster_->disk(node).Exists(journal::PathIn(kDataDirectory, journal::kLogIdName))) {
     return false;
   }
   cluster_->ReachOtherEtcd(node, mistaken);

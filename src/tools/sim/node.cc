@@ -224,9 +224,6 @@ void Node::CopySnapshot(const engine::SnapshotSource& source) {
     if (life != life_then) {
       return;
     }
-    if (cluster.dice_.PerThousand(cluster.nastiness_.failed_syncs)) {
-      files->FailNextSync();
-    }
     const auto saved =
         directory->Copy(source, std::bind_front(&Node::CallPeer, this, source.address), [] {});
     cluster.Count(saved.ok() ? "snapshot copied" : "snapshot copy failed");
@@ -250,6 +247,10 @@ Status Node::CallPeer(const std::string& address, const engine::SnapshotRequest&
   const Node* peer = Reach(address);
   const bool is_sent =
       peer != nullptr && engine::SendSnapshot({*peer->files, kDataDirectory}, request, carry).ok();
+  if (is_sent && cluster.dice_.PerThousand(cluster.nastiness_.failed_syncs)) {
+    files->FailNextSync();
+    cluster.Count("snapshot sync failed");
+  }
   return is_sent || !taken.ok() ? taken : interrupted;
 }
 
