@@ -157,7 +157,7 @@ bool Cluster::DamageSnapshot(int node) {
     path = extents[dice_.Below(extents.size())];
     if (dice_.OneIn(2)) {
       Count("extent missing");
-      return files.Remove(path).ok();
+      return files.Remove(path).ok() && files.SyncDirectory(kDataDirectory).ok();
     }
     Count("extent damaged");
   }

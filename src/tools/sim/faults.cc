@@ -280,7 +280,11 @@ void Faults::AddBlowsOnCluster() {
             if (!pairs.empty()) {
               const auto pair =
                   std::next(pairs.begin(), static_cast<int>(dice.Below(pairs.size())));
-              cluster_->DamageEtcdValue(bad_member, pair->first, dice.OneIn(3));
+              // Nothing tells a lost node record from that of a node that was removed.
+              const bool is_lost =
+                  dice.OneIn(3) &&
+                  !pair->first.starts_with(etcd::Layout(cluster_->options.prefix).Nodes());
+              cluster_->DamageEtcdValue(bad_member, pair->first, is_lost);
             }
             return !pairs.empty();
           }));

@@ -49,7 +49,11 @@ using Disk = storage::SimulatedFileSystem;
 std::unique_ptr<Disk> CrashAtEachSync(Site& site, Disk& before, const std::string& directory,
                                       const journal::SnapshotHeader& header,
                                       const core::StateImage& state, int extent_copies) {
-  const std::set<std::uint64_t> damaged = DamagedSnapshots(before, directory);
+  std::set<std::uint64_t> damaged = DamagedSnapshots(before, directory);
+  // An interrupted copy may have replaced a lost extent, without making its name durable.
+  Disk durable(before);
+  durable.CrashPower(0, [](const storage::Unsynced& /*write*/) { return storage::Fate::kDropped; });
+  damaged.merge(DamagedSnapshots(durable, directory));
   const auto listed = ValueOrEmpty(journal::SnapshotStore(before, directory).List());
   for (std::uint64_t step = 0;; ++step) {
     auto files = std::make_unique<Disk>(before);
