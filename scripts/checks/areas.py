@@ -66,7 +66,7 @@ AREAS = (
          "integration_etcd e2e.cluster_(access|etcd_life|faults_etcd|etcd_upgrade)$ "
          "e2e.(cluster|rotation|secure_cluster)$ e2e.cluster_(went_back|day_two|faults_links)$", "locks regions"),
     Area("replication", r"src/service/replication/", "e2e.cluster(?!_sessions) cluster sim.seeds$ e2e.chaos$ "
-         "e2e.deployed_(faults|shared_locks) e2e.regions_shared_locks e2e.own_etcd_(whole_copies|chaos)",
+         "e2e.deployed_(faults|shared_locks) e2e.regions_shared_locks e2e.own_etcd_(whole_copies|chaos|bit_rot)",
          "locks regions"),
     Area("the journal", r"src/(service/(journal|codec)|common/storage)/",
          "crash e2e.(journal|durability|directory|faults_restart|restore|live_files) sim.seeds$", EVERYTHING),
