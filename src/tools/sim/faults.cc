@@ -274,6 +274,10 @@ void Faults::AddBlowsOnCluster() {
             }
             return leader >= 0;
           }));
+  AddBlowsOnCopies();
+}
+
+void Faults::AddBlowsOnCopies() {
   const int bad_member = AnyNode(dice_) % kEtcdMembers;
   AddBlow("etcd value damaged", Seconds(3), Strike([this, bad_member](Dice& dice) {
             const auto& pairs = cluster_->store().pairs();

@@ -60,6 +60,7 @@ class Faults {
   void AddBlow(const char* name, Duration every, std::function<void(Dice&)> strike);
   void AddBlowsAnywhere();
   void AddBlowsOnCluster();
+  void AddBlowsOnCopies();
   void AddBlowsOnServer();
 
   Site& site_;
