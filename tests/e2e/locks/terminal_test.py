@@ -192,10 +192,11 @@ class Jobs(TerminalCase):
 
     def test_suspended_and_in_the_foreground_again(self) -> None:
         shell = self.shell()
-        gate = self.gate()
-        shell.start("holdfast lock x --ttl 6s -- sh -c 'echo begun; cat gate; echo done'")
-        shell.expect("begun")
+        shell.start("holdfast lock x --ttl 6s -- sed -u 's/ping/pong/; /quit/q'")
         for _ in range(2):
+            # Ctrl-Z is lost if it arrives before `fg` has continued the job, so wait for the job to respond.
+            shell.type("ping\n")
+            shell.expect("pong\r\n")
             shell.type(CTRL_Z)
             self.assertRegex(shell.prompt(), r"\[1\]\+  Stopped +holdfast lock x")
             self.assertIn("Stopped", shell.run("jobs"))
@@ -203,8 +204,8 @@ class Jobs(TerminalCase):
             shell.start("fg")
         # The lock is being renewed again. Otherwise it would expire within this time.
         harness.wait_until(lambda: self.describe()["holder"]["held_for_ms"] > 7000, "it is held for long")
-        gate.open()
-        self.assertIn("\ndone\n", shell.prompt())
+        shell.type("ping quit\n")
+        self.assertIn("pong quit\n", shell.prompt())
         self.assertEqual(shell.run("echo $?"), "0\n")
         self.assertTrue(self.is_free())
 
