@@ -334,7 +334,7 @@ Task<Admission> Guard::Admit(const std::string& method, const std::string& targe
         Problem{503, "UNAVAILABLE",
                 UnavailableReason("the guard has reached its limit of locks: raise --max-locks")});
   }
-  std::string lock = StoredNameOfKey(required->key);
+  const std::string lock = StoredNameOfKey(required->key);
   if (!sequencer_.Submit(++last_write_id_, {check.offered.token, lock}, EventLoop::Now())) {
     waiting_[last_write_id_] = {{}, lock, &client, EventLoop::Now() + kDisconnectCheckInterval};
     const Task<WaitResult> decision = waiting_[last_write_id_].result.Wait();
@@ -352,7 +352,7 @@ Task<Admission> Guard::Admit(const std::string& method, const std::string& targe
     }
   }
   ++writes_["ACCEPTED"];
-  co_return Admission{.lock = std::move(lock)};
+  co_return Admission{.lock = lock};
 }
 
 Admission Guard::Refuse(const FenceCheck& check) {
