@@ -1,5 +1,5 @@
 holdfast_module(auth
-  SOURCES authenticator.cc client_certificate.cc settings_file.cc
+  SOURCES authenticator.cc client_certificate.cc settings_file.cc token_hash.cc
   DEPS base net
   LIBS fmt::fmt OpenSSL::SSL tomlplusplus::tomlplusplus
   TESTS authenticator_test.cc settings_file_test.cc)

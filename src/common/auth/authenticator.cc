@@ -5,10 +5,9 @@
 #include <utility>
 
 #include <openssl/crypto.h>
-#include <openssl/sha.h>
 
+#include "common/auth/token_hash.h"
 #include "common/base/errors.h"
-#include "common/base/id.h"
 #include "common/base/lock_name.h"
 #include "common/base/names.h"
 #include "common/base/text_file.h"
@@ -22,31 +21,6 @@ constexpr std::size_t kTokenBytesMin = 16;
 constexpr std::size_t kTokenBytesMax = 4096;
 
 using Digest = std::array<std::uint8_t, 32>;
-
-Digest Sha256(std::string_view text) {
-  Digest digest{};
-  SHA256(reinterpret_cast<const unsigned char*>(text.data()), text.size(), digest.data());
-  return digest;
-}
-
-std::optional<Digest> ParseDigest(const std::string& text) {
-  std::string lower = text;
-  std::transform(lower.begin(), lower.end(), lower.begin(), [](char c) {
-    return c >= 'A' && c <= 'F' ? static_cast<char>(c - 'A' + 'a') : c;
-  });
-  if (lower.size() != 64) {
-    return std::nullopt;
-  }
-  const auto first = ParseId(std::string_view(lower).substr(0, 32));
-  const auto second = ParseId(std::string_view(lower).substr(32));
-  if (!first.has_value() || !second.has_value()) {
-    return std::nullopt;
-  }
-  Digest digest{};
-  std::copy(first->begin(), first->end(), digest.begin());
-  std::copy(second->begin(), second->end(), digest.begin() + 16);
-  return digest;
-}
 
 // Names appear in logs, views and audit lines.
 bool IsPrincipal(std::string_view name) {
@@ -118,11 +92,11 @@ Result<std::vector<Digest>> DigestsOf(const Identity& identity) {
       return tokens.error();
     }
     for (const std::string& token : *tokens) {
-      digests.push_back(Sha256(token));
+      digests.push_back(HashOfLine(token));
     }
   }
   for (const std::string& text : identity.token_sha256) {
-    const auto digest = ParseDigest(text);
+    const auto digest = ParseTokenHash(text);
     if (!digest.has_value()) {
       return BadIdentity(identity, "64 hexadecimal digits", "token_sha256 is not a SHA-256 hash");
     }
@@ -253,7 +227,7 @@ Result<std::shared_ptr<const Caller>> Authenticator::FromBearer(const Table& tab
                   [&](char expected, char given) { return same(given, expected); })) {
     return UnauthenticatedError("the authorization header is not of the form: Bearer TOKEN");
   }
-  const Digest digest = Sha256(authorization.substr(kBearer.size()));
+  const Digest digest = HashOfToken(authorization.substr(kBearer.size()));
   // Every token is compared in constant time, so that the timing does not reveal a near match.
   const Bearer* found = nullptr;
   for (const Bearer& bearer : table.bearers) {

@@ -1,0 +1,53 @@
+#include "common/auth/token_hash.h"
+
+#include <algorithm>
+
+#include <openssl/sha.h>
+
+#include "common/base/hex.h"
+#include "common/base/id.h"
+
+namespace holdfast::auth {
+namespace {
+
+constexpr std::string_view kHashPrefix = "sha256:";
+
+}  // namespace
+
+std::string CreateToken() {
+  return ToHex(RandomId()) + ToHex(RandomId());
+}
+
+TokenHash HashOfToken(std::string_view token) {
+  TokenHash hash{};
+  SHA256(reinterpret_cast<const unsigned char*>(token.data()), token.size(), hash.data());
+  return hash;
+}
+
+std::string FormatTokenHash(const TokenHash& hash) {
+  std::string digits(2 * hash.size(), '0');
+  EncodeHex(hash, digits.data());
+  return digits;
+}
+
+std::optional<TokenHash> ParseTokenHash(std::string_view digits) {
+  std::string lower(digits);
+  std::transform(lower.begin(), lower.end(), lower.begin(), [](char c) {
+    return c >= 'A' && c <= 'F' ? static_cast<char>(c - 'A' + 'a') : c;
+  });
+  TokenHash hash{};
+  return DecodeHex(lower, hash) ? std::optional(hash) : std::nullopt;
+}
+
+std::string LineOfHash(const TokenHash& hash) {
+  return std::string(kHashPrefix) + FormatTokenHash(hash);
+}
+
+TokenHash HashOfLine(std::string_view line) {
+  const std::optional<TokenHash> hash = line.starts_with(kHashPrefix)
+                                            ? ParseTokenHash(line.substr(kHashPrefix.size()))
+                                            : std::nullopt;
+  return hash.has_value() ? *hash : HashOfToken(line);
+}
+
+}  // namespace holdfast::auth
