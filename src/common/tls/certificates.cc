@@ -1,6 +1,7 @@
 #include "common/tls/certificates.h"
 
 #include <algorithm>
+#include <array>
 #include <ctime>
 #include <memory>
 #include <utility>
@@ -135,6 +136,12 @@ Result<std::string> PublicKeyOf(const std::string& pem) {
   return ToPem([&](BIO* out) { return PEM_write_bio_PUBKEY(out, key.get()); });
 }
 
+bool HaveSameKey(const std::string& pem, const std::string& other) {
+  const Result<std::string> first = PublicKeyOf(pem);
+  const Result<std::string> second = PublicKeyOf(other);
+  return first.ok() && second.ok() && *first == *second;
+}
+
 Result<std::string> CreateAuthorityCertificate(const std::string& name, const std::string& key,
                                                Duration life) {
   const Key parsed = ReadPrivateKey(key);
@@ -186,6 +193,18 @@ Result<Validity> ValidityOf(const std::string& certificate) {
   }
   return Validity{TimeOf(X509_get0_notBefore(parsed[0].get())),
                   TimeOf(X509_get0_notAfter(parsed[0].get()))};
+}
+
+std::string IssuerOf(const std::string& certificate) {
+  const std::vector<Certificate> parsed = ReadCertificates(certificate);
+  if (parsed.empty()) {
+    return {};
+  }
+  std::array<char, 256> name{};
+  X509_NAME_get_text_by_NID(X509_get_issuer_name(parsed[0].get()), NID_commonName, name.data(),
+                            name.size());
+  const ASN1_OCTET_STRING* key = X509_get0_authority_key_id(parsed[0].get());
+  return name.data() + (key == nullptr ? "" : std::string(key->data, key->data + key->length));
 }
 
 bool IsSignedBy(const std::string& chain, const std::string& authorities) {

@@ -13,6 +13,7 @@ namespace holdfast::tls {
 Result<std::string> CreatePrivateKey();
 // `pem` is a certificate or a private key.
 Result<std::string> PublicKeyOf(const std::string& pem);
+bool HaveSameKey(const std::string& pem, const std::string& other);
 
 struct Authority {
   std::string certificate;
@@ -40,6 +41,9 @@ struct Validity {
   WallTime until{};
 };
 Result<Validity> ValidityOf(const std::string& certificate);
+// Returns the common name of the issuer, followed by the bytes that identify its key. It is empty
+// if the text is not a certificate.
+std::string IssuerOf(const std::string& certificate);
 
 // `chain` is a certificate with its intermediates, and `authorities` may list several CAs. The time
 // is not checked.

@@ -1,13 +1,17 @@
 #include "common/tls/tls_context.h"
 
+#include <map>
+#include <mutex>
 #include <utility>
 
 #include <boost/asio/buffer.hpp>
 #include <boost/asio/ssl/context.hpp>
-#include <openssl/pem.h>
 #include <openssl/ssl.h>
 
+#include "common/base/clock.h"
+#include "common/base/status_macros.h"
 #include "common/base/text_file.h"
+#include "common/tls/certificates.h"
 
 namespace holdfast::tls {
 namespace {
@@ -59,6 +63,24 @@ Status ReadPem(const std::string& option, const std::string& path, std::string& 
   return {};
 }
 
+// Refuses an expired certificate while the last one from that file is valid. All listeners of a
+// process reload through this function, and keep their certificate after an error.
+Status AcceptCertificate(const std::string& option, const std::string& path,
+                         const std::string& pem) {
+  static std::mutex mutex;
+  static std::map<std::string, WallTime> accepted_until;
+  const Result<Validity> validity = ValidityOf(pem);
+  if (!validity.ok()) {
+    return {};
+  }
+  const std::lock_guard lock(mutex);
+  if (const WallTime now = WallNow(); validity->until < now && now <= accepted_until[path]) {
+    return InvalidArgument(option, "a valid certificate", option + ": " + path + " has expired");
+  }
+  accepted_until[path] = validity->until;
+  return {};
+}
+
 // Whether they fit each other is seen when they are used.
 Result<TlsContext> UsePems(const PemData& pems, const TlsFiles& files, const std::string& section,
                            const std::string& ca_name) {
@@ -82,6 +104,7 @@ Result<TlsContext> UsePems(const PemData& pems, const TlsFiles& files, const std
     }
     RequireClients(*context);
   }
+  HF_RETURN_IF_ERROR(AcceptCertificate(section + ".cert", files.certificate, pems.certificate));
   return context;
 }
 
@@ -129,18 +152,11 @@ std::optional<Duration> LifeLeft(const std::string& certificate_path) {
   if (!ReadPem("", certificate_path, pem).ok() || pem.empty()) {
     return std::nullopt;
   }
-  BIO* memory = BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size()));
-  X509* certificate = PEM_read_bio_X509(memory, nullptr, nullptr, nullptr);
-  BIO_free(memory);
-  if (certificate == nullptr) {
+  const Result<Validity> validity = ValidityOf(pem);
+  if (!validity.ok()) {
     return std::nullopt;
   }
-  int days = 0;
-  int seconds = 0;
-  const bool known = ASN1_TIME_diff(&days, &seconds, nullptr, X509_get0_notAfter(certificate)) == 1;
-  X509_free(certificate);
-  constexpr std::int64_t kDay = 86'400;
-  return known ? std::optional<Duration>(Seconds(days * kDay + seconds)) : std::nullopt;
+  return std::chrono::ceil<std::chrono::seconds>(validity->until - WallNow());
 }
 
 }  // namespace holdfast::tls

@@ -7,7 +7,7 @@ holdfast_module(cli
           region_output.cc region_demo_command.cc region_commands.cc server_verb.cc session_verbs.cc top_verb.cc
           ttl_warning.cc verify_verb.cc central_output.cc limit_replay.cc pool_lookup.cc pool_plan.cc
           quota_take_commands.cc inspection_commands.cc inspection_output.cc kubeconfig_command.cc cluster_access.cc
-          cluster_commands.cc cluster_setup_commands.cc sharing_output.cc key_plan.cc key_plan_file.cc
+          cluster_commands.cc cluster_folders.cc cluster_setup_commands.cc sharing_output.cc key_plan.cc key_plan_file.cc
           quota_plan_commands.cc quota_usage_command.cc usage_output.cc backup_download.cc
   DEPS agent_daemon base client cluster_setup cmdline codec connect console core csv demo demo_console demo_locks
        demo_quota demo_regions engine exec guard journal limits membership process quota_sim replication server

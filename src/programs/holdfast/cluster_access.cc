@@ -69,7 +69,7 @@ const Observation& ClusterAccess::Survey() {
   const Observation& seen = last_survey_;
   if (folder_.has_value() && seen.NewestCluster() != nullptr) {
     // A folder that cannot be changed keeps its permit, which expires by itself.
-    static_cast<void>(folder_->DeletePermits(manifest_.machines));
+    static_cast<void>(folder_->RecordFounding(manifest_.machines));
   }
   if (seen.view.has_value() && !seen.view->machines.empty()) {
     manifest_.machines = seen.view->machines;

@@ -24,6 +24,7 @@ class ClusterAccess {
   static Result<std::unique_ptr<ClusterAccess>> Open(const AccessOptions& options);
 
   cluster::ControlClient& client() { return client_; }
+  bool has_folder() const { return folder_.has_value(); }
   // These two may be used only if the administrator's folder was opened.
   const cluster::AdminFolder& folder() const;
   const cluster::Manifest& manifest() const { return manifest_; }

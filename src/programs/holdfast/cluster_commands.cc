@@ -16,6 +16,7 @@
 #include "common/base/status_macros.h"
 #include "common/base/time_text.h"
 #include "programs/holdfast/cluster_access.h"
+#include "programs/holdfast/cluster_folders.h"
 #include "programs/holdfast/verbs.h"
 #include "service/cluster/maintenance.h"
 
@@ -34,6 +35,7 @@ struct ChangeOptions {
   std::vector<std::string> machines;
   std::string name;
   std::string with;
+  std::string like;
   bool force = false;
   bool no_wait = false;
   bool no_resolve = false;
@@ -134,6 +136,24 @@ Result<int> ShowStatus(const Invocation& invocation, const ChangeOptions& option
       PrintStatus(invocation, access.last_survey(), access.machines()) ? kDone : kFailed);
 }
 
+// A cluster that existed before may have lost a machine, which is no failure of the command.
+Result<int> AwaitFounding(const Invocation& invocation, ClusterAccess& access, Duration timeout,
+                          bool has_founded) {
+  if (access.has_folder() && !cluster::Exists(access.folder().founded_path())) {
+    PrintNotes(invocation, {"cannot write " + access.folder().founded_path().string() +
+                            ", so this folder could found the cluster again"});
+  }
+  const Status settled = access.WaitFor(
+      invocation, has_founded ? timeout : std::min<Duration>(timeout, Seconds(30)),
+      [&](const Observation& seen) { return WhyNotSettled(seen, access.machines()); });
+  if (!settled.ok() && has_founded) {
+    return UnknownOutcomeError(settled.error().message +
+                               "; the cluster is founded, and you can repeat the command");
+  }
+  Print(invocation.format, {{"founded", has_founded}, {"exists", true}, {"healthy", settled.ok()}});
+  return static_cast<int>(kDone);
+}
+
 Result<int> Found(const Invocation& invocation, const ChangeOptions& options,
                   ClusterAccess& access) {
   const Machine first = access.machines().front();
@@ -150,17 +170,22 @@ Result<int> Found(const Invocation& invocation, const ChangeOptions& options,
       return blocker->report.has_value() ? blocker->machine.name + " is not empty"
                                          : WhyNotHealthy(seen, blocker->machine);
     }
+    if (access.has_folder() && cluster::Exists(access.folder().founded_path())) {
+      return {};
+    }
     const Status granted = access.client().GrantPermit(first);
     has_granted = has_granted || granted.ok();
     return granted.ok() ? WhyNotHealthy(seen, first) : granted.error().message;
   };
-  const Status done =
-      access.WaitFor(invocation, options.access.timeout.value_or(kChangeTimeout), offer_permit);
-  if (!done.ok()) {
-    return done.error();
+  const Duration timeout = options.access.timeout.value_or(kChangeTimeout);
+  HF_RETURN_IF_ERROR(access.WaitFor(invocation, timeout, offer_permit));
+  if (access.last_survey().NewestCluster() == nullptr) {
+    return AlreadyExistsError(
+        "this cluster has run before, and a new one would issue its fencing tokens again; use "
+        "`holdfast restore` or `holdfast recover`, or if nothing remembers its tokens, delete " +
+        access.folder().founded_path().string());
   }
-  Print(invocation.format, {{"founded", has_granted}, {"exists", true}});
-  return static_cast<int>(kDone);
+  return AwaitFounding(invocation, access, timeout, has_granted);
 }
 
 // A change needs a quorum. It waits a moment for one, because an election may be under way, and
@@ -201,15 +226,23 @@ Status ChangeMachines(const Invocation& invocation, const ChangeOptions& options
     HF_RETURN_IF_ERROR(CheckHosts(fresh, "HOST"));
   }
   HF_RETURN_IF_ERROR(CheckResize(seen, wanted));
-  for (const Machine& machine : fresh) {
-    HF_RETURN_IF_ERROR(access.folder().WriteMachine(manifest, machine));
+  if (!fresh.empty() && access.has_folder()) {
+    HF_RETURN_IF_ERROR(
+        WriteNewFolders(invocation, access, wanted, fresh, absl::AsciiStrToLower(options.like)));
+  } else if (!options.with.empty()) {
+    return InvalidArgument("--with", "only with --profile",
+                           "a new machine needs certificates from the administrator's folder");
   }
   if (seen.view.has_value() && seen.view->machines != wanted) {
     HF_RETURN_IF_ERROR(SendToAny(seen, [&](const Machine& through) {
       return access.client().StoreMachines(through, wanted, seen.view->machines_revision);
     }));
   }
-  HF_RETURN_IF_ERROR(access.folder().Update(manifest));
+  if (!access.has_folder()) {
+    return {};
+  }
+  HF_ASSIGN_OR_RETURN(const cluster::Notes notes, access.folder().UpdateMachines(wanted));
+  PrintNotes(invocation, notes);
   for (const Machine& machine : fresh) {
     const std::string folder = access.folder().FolderOf(machine);
     PrintNotice(
@@ -273,7 +306,7 @@ Result<int> Add(const Invocation& invocation, const ChangeOptions& options, Clus
 // A machine that is no longer listed is known by its folder, so that a command can be repeated.
 Status CheckKnown(ClusterAccess& access, const std::string& name) {
   if (FindMachine(access.machines(), name) != nullptr ||
-      (cluster::IsNodeName(name) &&
+      (access.has_folder() && cluster::IsNodeName(name) &&
        cluster::Exists(access.folder().FolderOf(Machine{name, {}}) / "holdfast.toml"))) {
     return {};
   }
@@ -381,15 +414,18 @@ Result<int> Replace(const Invocation& invocation, const ChangeOptions& options,
 // Returns the certificates that the machine now uses.
 Result<cluster::MachineCertificates> RenewMachine(ClusterAccess& access, const Machine& machine) {
   HF_ASSIGN_OR_RETURN(const auto current, access.client().GetCertificates(machine));
-  HF_ASSIGN_OR_RETURN(auto renewed, access.folder().Renew(access.manifest(), machine, current));
+  HF_ASSIGN_OR_RETURN(auto renewed,
+                      access.folder().authorities().Renew(access.manifest(), machine, current));
   HF_RETURN_IF_ERROR(access.client().InstallCertificates(machine, renewed));
+  HF_RETURN_IF_ERROR(
+      access.folder().authorities().StoreRenewal(access.manifest(), machine, renewed));
   return renewed;
 }
 
 Result<int> Renew(const Invocation& invocation, const ChangeOptions& /*options*/,
                   ClusterAccess& access) {
   access.Survey();
-  HF_RETURN_IF_ERROR(access.folder().RenewOwnCertificate(access.manifest()));
+  HF_RETURN_IF_ERROR(access.folder().authorities().RenewOwnCertificate(access.manifest()));
   std::vector<Object> rows;
   bool all_renewed = true;
   for (const Machine& machine : access.machines()) {
@@ -400,6 +436,10 @@ Result<int> Renew(const Invocation& invocation, const ChangeOptions& /*options*/
                     {"note", !renewed.ok()          ? renewed.error().message
                              : renewed->api.empty() ? "tls.cert is from another CA, and stays"
                                                     : ""}});
+  }
+  if (const Status forgotten = ForgetRevokedTokens(access); !forgotten.ok()) {
+    PrintNotes(invocation,
+               {"a folder may still list revoked tokens: " + forgotten.error().message});
   }
   Print(invocation.format, {{"days", access.manifest().days}, {"machines", std::move(rows)}});
   return static_cast<int>(all_renewed ? kDone : kNotAcquired);
@@ -421,6 +461,7 @@ class CommandBuilder {
   void AddJoinFlags() {
     AddTimeout();
     verb.Flag("--no-wait", options->no_wait, "Do not wait for the new machine to join")
+        .Text("--like", options->like, "The machine whose settings to copy, if the machines differ")
         .Flag("--no-resolve", options->no_resolve, "Accept host names that do not resolve here");
   }
   void Finish(const char* example, const std::vector<ExitCode>& exits, Change change) {
@@ -450,13 +491,15 @@ void AddClusterMaintenanceCommands(CommandLine& line) {
                    "Wait up to this long for the cluster to become healthy");
   status.Finish("holdfast cluster status --profile holdfast-cluster/admin", {kFailed}, ShowStatus);
 
-  CommandBuilder found(line, "cluster found",
-                       "Permit machines that are all empty to found a new cluster. Its fencing "
-                       "tokens start at 1, so use `holdfast recover` or `holdfast restore` instead "
-                       "if the cluster has run before. It does nothing if a cluster exists.");
+  CommandBuilder found(
+      line, "cluster found",
+      "Wait for all machines, found a new cluster if they are empty, and wait until it is healthy. "
+      "Its fencing tokens start at 1, so the command refuses if the administrator's folder has "
+      "seen the cluster run; use `holdfast recover` or `holdfast restore` then. It changes nothing "
+      "if a cluster exists.");
   found.AllowConfig();
   found.AddTimeout();
-  found.Finish("holdfast cluster found", {}, Found);
+  found.Finish("holdfast cluster found", {kOutcomeUnknown}, Found);
 
   CommandBuilder replace(line, "cluster replace",
                          "Replace a machine that is damaged or gone. Unless it is healthy, it gets "
@@ -468,6 +511,7 @@ void AddClusterMaintenanceCommands(CommandLine& line) {
             "[NAME=]HOST[:PORT] of a new machine with another address")
       .Flag("--force", replace.options->force,
             "Discard the machine's data even if it seems healthy");
+  replace.AllowConfig();
   replace.AddJoinFlags();
   replace.Finish("holdfast cluster replace b.example", {kOutcomeUnknown}, Replace);
 
@@ -483,12 +527,14 @@ void AddClusterMaintenanceCommands(CommandLine& line) {
                         "Remove machines from the cluster, unless the others would lack a quorum. "
                         "You can stop them afterwards.");
   remove.verb.Texts("NAME", remove.options->machines, "The machines to remove").Required();
+  remove.AllowConfig();
   remove.AddTimeout();
   remove.Finish("holdfast cluster remove d.example,e.example", {kOutcomeUnknown}, Remove);
 
   CommandBuilder renew(line, "cluster renew",
                        "Issue new certificates for the keys of all machines, and install them "
-                       "without a restart. Repeat it for a machine that was unreachable.");
+                       "without a restart. It also updates their folders here. Repeat it for a "
+                       "machine that was unreachable.");
   renew.Finish("holdfast cluster renew", {kNotAcquired}, Renew);
 }
 

@@ -20,6 +20,7 @@
 #include "common/process/local_server.h"
 #include "common/process/program_path.h"
 #include "programs/holdfast/cluster_access.h"
+#include "programs/holdfast/cluster_folders.h"
 #include "programs/holdfast/verbs.h"
 #include "service/cluster/setup/folder_texts.h"
 #include "service/cluster/setup/install.h"
@@ -52,12 +53,14 @@ struct InitOptions {
   bool no_resolve = false;
 };
 
-Status ApplyIdentities(const InitOptions& options, Manifest& manifest) {
+Status ApplyIdentities(const InitOptions& options, const AdminFolder& folder, Manifest& manifest) {
+  std::vector<cluster::ClientIdentity> given;
+  given.reserve(options.admins.size() + options.monitors.size() + options.apps.size());
   for (const std::string& name : options.admins) {
-    SetIdentity(manifest, {name, "admin"});
+    given.push_back({name, "admin"});
   }
   for (const std::string& name : options.monitors) {
-    SetIdentity(manifest, {name, "reader"});
+    given.push_back({name, "reader"});
   }
   for (const std::string& app : options.apps) {
     const std::vector<std::string> words =
@@ -65,7 +68,14 @@ Status ApplyIdentities(const InitOptions& options, Manifest& manifest) {
     if (words.size() < 2 || !app.starts_with(words[0] + "=")) {
       return InvalidArgument("--app", "NAME=NAMESPACE,...", "--app " + app + " names no namespace");
     }
-    SetIdentity(manifest, {words[0], "user", {words.begin() + 1, words.end()}});
+    given.push_back({words[0], "user", {words.begin() + 1, words.end()}});
+  }
+  for (const cluster::ClientIdentity& identity : given) {
+    if (folder.IsInLog(identity.name)) {
+      return AlreadyExistsError("the identity " + identity.name +
+                                " is in the cluster's log; change it with `holdfast identity set`");
+    }
+    SetIdentity(manifest, identity);
   }
   return {};
 }
@@ -93,12 +103,13 @@ Result<Manifest> ManifestOf(const InitOptions& options, const AdminFolder& folde
     manifest.aliases.push_back(absl::AsciiStrToLower(alias));
   }
   manifest.days = options.days.value_or(manifest.days);
-  HF_RETURN_IF_ERROR(ApplyIdentities(options, manifest));
+  HF_RETURN_IF_ERROR(ApplyIdentities(options, folder, manifest));
   HF_RETURN_IF_ERROR(CheckManifest(manifest));
   return manifest;
 }
 
-Result<Manifest> WriteFolders(const InitOptions& options, const AdminFolder& folder) {
+Result<Manifest> WriteFolders(const Invocation& invocation, const InitOptions& options,
+                              const AdminFolder& folder) {
   Result<Manifest> manifest = ManifestOf(options, folder);
   if (manifest.ok() && !folder.HasManifest()) {
     for (const Machine& machine : manifest->machines) {
@@ -109,14 +120,15 @@ Result<Manifest> WriteFolders(const InitOptions& options, const AdminFolder& fol
       }
     }
   }
-  const Status written =
-      manifest.ok() ? folder.Initialize(*manifest, !options.no_permit) : Status();
-  return written.ok() ? manifest : written.error();
+  HF_RETURN_IF_ERROR(manifest);
+  HF_ASSIGN_OR_RETURN(const cluster::Notes notes, folder.Initialize(*manifest, !options.no_permit));
+  PrintNotes(invocation, notes);
+  return manifest;
 }
 
 int Init(const Invocation& invocation, const InitOptions& options) {
   const AdminFolder folder(Path(options.directory) / cluster::kAdminName);
-  const Result<Manifest> manifest = WriteFolders(options, folder);
+  const Result<Manifest> manifest = WriteFolders(invocation, options, folder);
   if (!manifest.ok()) {
     return ReportFailure(invocation, manifest.error());
   }
@@ -131,10 +143,14 @@ int Init(const Invocation& invocation, const InitOptions& options) {
                                 ? "keep it secret; it has the keys of the CAs"
                                 : "give it to a client with the role " + identity.role}});
   }
-  Object answer = {{"folders", std::move(rows)},
-                   {"next",
-                    "on each machine, run `sudo holdfast cluster install FOLDER`, or without "
-                    "systemd `holdfast server --config FOLDER/holdfast.toml`"}};
+  std::string next =
+      "on each machine, run `sudo holdfast cluster install FOLDER`, or without "
+      "systemd `holdfast server --config FOLDER/holdfast.toml`";
+  if (!cluster::Exists(folder.founded_path())) {
+    next += "; for a new cluster, then run `holdfast cluster found --profile " +
+            cluster::QuoteForShell(folder.path()) + "`";
+  }
+  Object answer = {{"folders", std::move(rows)}, {"next", next}};
   if (const std::size_t size = manifest->machines.size(); size < 3 || size % 2 == 0) {
     answer.push_back(
         {"warning", fmt::format("a cluster of {} survives the loss of {} machines; use "
@@ -157,6 +173,7 @@ int Install(const Invocation& invocation, const InstallOptions& options) {
   if (!done.ok()) {
     return ReportFailure(invocation, done.error());
   }
+  PrintNotes(invocation, done->kept);
   Object answer = {{"installed", done->config},
                    {"data_dir", done->data_directory},
                    {"next", options.no_start ? "run `systemctl start holdfast`"
@@ -222,7 +239,8 @@ Status RunTrial(const Invocation& invocation, const AdminFolder& folder, const M
              {"endpoints", JoinAddresses(manifest.machines, cluster::Port::kClients)}});
     } else {
       PrintRaw("# The cluster is ready. Ctrl-C stops it. In another terminal, run:\n" +
-               EnvironmentText(manifest, folder.path()));
+               cluster::EnvironmentText(JoinAddresses(manifest.machines, cluster::Port::kClients),
+                                        folder.path()));
     }
     for (int signal = 0; sigwait(&signals, &signal) != 0;) {
     }
@@ -263,7 +281,7 @@ int Up(const Invocation& invocation, const UpOptions& options) {
         fmt::format("n{0}=127.0.0.{0}:{1}", i, options.port.value_or(cluster::kDefaultPort)));
   }
   const Result<Manifest> manifest =
-      folder.HasManifest() ? folder.ReadManifest() : WriteFolders(init, folder);
+      folder.HasManifest() ? folder.ReadManifest() : WriteFolders(invocation, init, folder);
   const auto is_as_asked = [&](const Machine& machine) {
     const auto port = static_cast<std::uint64_t>(machine.port);
     return IsOnLoopback(machine) && options.port.value_or(port) == port;
@@ -284,8 +302,8 @@ void AddInit(CommandLine& line) {
   auto init = std::make_shared<InitOptions>();
   line.Local("cluster init", "",
              "Write one folder for each machine of a new cluster, and one for its administrator. "
-             "They contain certificates, tokens and configuration. Running it again keeps all keys "
-             "and tokens, adds the given identities, and rewrites the other files.")
+             "They contain certificates, tokens and configuration. Running it again keeps keys, "
+             "tokens and your edits, adds the given identities, and renews the certificates.")
       .Path("DIR", init->directory, "Directory for the folders (holdfast-cluster)")
       .Names("--nodes", init->nodes,
              "The machines, each as [NAME=]HOST[:PORT]; required for a new cluster")
@@ -299,9 +317,10 @@ void AddInit(CommandLine& line) {
       .Pairs("--zone", init->zones, "MACHINE=ZONE for machines that can fail together; repeatable")
       .Number("--days", init->days, "How long certificates are valid (365)")
       .Flag("--no-permit", init->no_permit,
-            "Write no permit for founding, because `restore` or `migrate` will start the cluster")
+            "Write no permit, so that only `cluster found`, `restore` or `migrate` starts the "
+            "cluster (recommended)")
       .Flag("--no-resolve", init->no_resolve, "Accept host names that do not resolve here")
-      .Example("holdfast cluster init --nodes a.example,b.example,c.example")
+      .Example("holdfast cluster init --no-permit --nodes a.example,b.example,c.example")
       .Exits({kDamaged})
       .Run([init](const Invocation& invocation) { return Init(invocation, *init); });
 }
@@ -317,7 +336,8 @@ void AddClusterSetupCommands(CommandLine& line) {
   line.Local("cluster install", "",
              "Run a machine's folder as the systemd service holdfast. It copies the folder to "
              "/etc/holdfast, and keeps the data in /var/lib/holdfast/cluster. It needs root, and "
-             "restarts a service that is already running.")
+             "restarts a service that is already running. It keeps edits and renewals that were "
+             "made on the machine, and refuses the folder of another cluster.")
       .Path("FOLDER", install->folder, "This machine's folder from `holdfast cluster init`")
       .Required()
       .Flag("--no-start", install->no_start, "Leave the service stopped")

@@ -39,13 +39,13 @@ std::vector<std::string> OverridesOf(const ServerOptions& options) {
 
 // The node is this program with the same arguments.
 Status Supervise(const Invocation& invocation, const server::Config& config,
-                 server::ConfigSource source) {
+                 server::ConfigSource source, const std::string& path) {
   if (!source) {
     return InvalidArgument("--config", "a regular file",
                            "cluster.nodes must be set in a configuration file, which is read again "
                            "for each start of the node");
   }
-  cluster::Launch launch{invocation.words, std::move(source)};
+  cluster::Launch launch{invocation.words, std::move(source), path};
   launch.node_command.insert(launch.node_command.begin(), ProgramPath());
   return cluster::RunSupervisor(config, launch);
 }
@@ -88,8 +88,9 @@ int Serve(const Invocation& invocation, const ServerOptions& options) {
     return kDone;
   }
   server::ConfigSource source = server::CreateConfigSource(options.config, OverridesOf(options));
-  const Status status = supervises ? Supervise(invocation, *config, std::move(source))
-                                   : server::RunServer(*config, std::move(source));
+  const Status status = supervises
+                            ? Supervise(invocation, *config, std::move(source), options.config)
+                            : server::RunServer(*config, std::move(source));
   return status.ok() ? static_cast<int>(kDone) : refuse(status.error());
 }
 

@@ -173,8 +173,9 @@ class Founding(machines.TestCase):
         self.assertEqual([row["member"] for row in status["machines"]], ["waiting"] * 3)
         self.assertIn("run `holdfast recover`", status["problems"][0]["problem"])
 
-        self.assertEqual(cluster.json("cluster", "found"), {"founded": True, "exists": True})
-        self.assertEqual(cluster.json("cluster", "found"), {"founded": False, "exists": True})
+        (cluster.admin / "founded").unlink()
+        self.assertEqual(cluster.json("cluster", "found"), {"founded": True, "exists": True, "healthy": True})
+        self.assertEqual(cluster.json("cluster", "found"), {"founded": False, "exists": True, "healthy": True})
         self.assertEqual(cluster.token("again"), 1)
 
     def test_an_expired_permit_founds_nothing(self):

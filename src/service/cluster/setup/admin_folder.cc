@@ -1,14 +1,15 @@
 #include "service/cluster/setup/admin_folder.h"
 
 #include <algorithm>
-#include <functional>
 #include <system_error>
 
+#include "common/auth/token_hash.h"
 #include "common/base/clock.h"
 #include "common/base/errors.h"
-#include "common/base/id.h"
 #include "common/base/status_macros.h"
 #include "common/base/text_file.h"
+#include "common/settings/settings_table.h"
+#include "common/storage/posix_file_system.h"
 #include "service/cluster/setup/folder_texts.h"
 #include "service/cluster/supervisor/permit.h"
 
@@ -16,59 +17,44 @@ namespace holdfast::cluster {
 namespace {
 
 constexpr const char* kManifestName = "cluster.json";
-// Clients trust only the API's CA, so the other one can stay private to the machines.
-constexpr const char* kNodeAuthority = "node";
-constexpr const char* kApiAuthority = "api";
+constexpr const char* kWrittenName = "last-written.json";
 
-Duration Days(std::uint64_t days) {
-  return std::chrono::hours(24 * days);
+std::string TokenFileOf(const std::string& identity) {
+  return Path(kCredentialsName) / (identity + kTokenSuffix);
 }
 
-// Runs the steps in order, until one fails.
-Status RunSteps(const std::vector<std::function<Status()>>& steps) {
-  for (const std::function<Status()>& step : steps) {
-    HF_RETURN_IF_ERROR(step());
+Result<Manifest> ReadManifestFile(const Path& path) {
+  const Result<std::string> text = ReadSmallFile(path);
+  Result<Manifest> manifest = text.ok() ? ManifestFromJson(*text) : text.error();
+  return manifest.ok() ? manifest : manifest.error().WithContext(path.string());
+}
+
+// Returns the files of a client's folder that depend on the machines.
+TextMap ClientTexts(const Manifest& manifest, const Path& folder) {
+  const std::string endpoints = JoinAddresses(manifest.machines, Port::kClients);
+  return {{"endpoints", endpoints + "\n"},
+          {"env", EnvironmentText(endpoints, folder)},
+          {"prometheus.yml", PrometheusText(manifest)}};
+}
+
+Status UpdateClientFile(const Path& path, const std::string& base, const std::string& wanted,
+                        Notes& notes) {
+  if (base == wanted || !Exists(path)) {
+    return {};
   }
-  return {};
-}
-
-template <typename T>
-Status ForEach(const std::vector<T>& items, const std::function<Status(const T&)>& step) {
-  for (const T& item : items) {
-    HF_RETURN_IF_ERROR(step(item));
+  HF_ASSIGN_OR_RETURN(const std::string edited, ReadSmallFile(path));
+  const std::string updated = UpdateLines(base, edited, wanted);
+  if (updated == edited && edited != wanted) {
+    notes.push_back(path.string() + " was edited and stays as it is, so check its addresses");
   }
-  return {};
+  return StoreFile(path, updated);
 }
 
-Status Store(const Path& path, const Result<std::string>& text) {
-  HF_RETURN_IF_ERROR(text);
-  return WritePrivateFile(path, *text);
-}
-
-Result<std::string> ReadOrCreateKey(const Path& path) {
-  if (!Exists(path)) {
-    HF_RETURN_IF_ERROR(Store(path, tls::CreatePrivateKey()));
-  }
-  return ReadSmallFile(path);
-}
-
-tls::CertificateRequest NodeRequest(const Manifest& manifest, const Machine& machine) {
-  return {.public_key = {},
-          .common_name = machine.name,
-          .hosts = {kNodeCertificateName, machine.BareHost()},
-          .for_server = true,
-          .for_client = true,
-          .life = Days(manifest.days)};
-}
-
-tls::CertificateRequest ApiRequest(const Manifest& manifest, const Machine& machine) {
-  std::vector<std::string> hosts = manifest.aliases;
-  hosts.insert(hosts.begin(), machine.BareHost());
-  return {.public_key = {},
-          .common_name = machine.name,
-          .hosts = std::move(hosts),
-          .for_server = true,
-          .life = Days(manifest.days)};
+Status UpdateMachineList(const Path& config, const Machines& machines) {
+  HF_ASSIGN_OR_RETURN(const std::string text, ReadSmallFile(config));
+  HF_ASSIGN_OR_RETURN(TextMap values, ParseSettings(text));
+  values["cluster.nodes"] = settings::QuoteToml(FormatMachines(machines));
+  return StoreFile(config, RewriteSettings(text, values));
 }
 
 Path ParentOf(const Path& path) {
@@ -98,198 +84,247 @@ Result<Manifest> AdminFolder::ReadManifest() const {
         "--profile", "the folder admin that `holdfast cluster init` has written",
         path_.string() + " is not an administrator's folder: it has no " + kManifestName);
   }
-  const Result<std::string> text = ReadSmallFile(path_ / kManifestName);
-  Result<Manifest> manifest = text.ok() ? ManifestFromJson(*text) : text.error();
-  return manifest.ok() ? manifest : manifest.error().WithContext((path_ / kManifestName).string());
+  return ReadManifestFile(path_ / kManifestName);
 }
 
-Status AdminFolder::Initialize(const Manifest& manifest, bool wants_permit) const {
-  const bool is_new = !HasManifest();
-  const Path permit = FolderOf(manifest.machines.front()) / kPermitName;
-  const auto place_permit = [&]() -> Status {
-    if (is_new) {
-      return wants_permit ? WritePrivateFile(permit, CreatePermitText(WallNow())) : Status();
-    }
-    HF_ASSIGN_OR_RETURN(const Manifest before, ReadManifest());
-    if (!wants_permit) {
-      return DeletePermits(before.machines);
-    }
-    const Path earlier = FolderOf(before.machines.front()) / kPermitName;
-    return earlier != permit && Exists(earlier) ? Move(earlier, permit) : Status();
-  };
-  // The manifest is written last, so an interrupted run still counts as the first.
-  return RunSteps({
-      [&] { return is_new ? CreateAuthority(kNodeAuthority) : Status(); },
-      [&] { return is_new ? CreateAuthority(kApiAuthority) : Status(); },
-      [&] { return RenewOwnCertificate(manifest); },
-      [&] {
-        return ForEach<ClientIdentity>(manifest.identities,
-                                       std::bind_front(&AdminFolder::WriteClient, this, manifest));
-      },
-      [&] {
-        return ForEach<Machine>(manifest.machines,
-                                std::bind_front(&AdminFolder::WriteMachine, this, manifest));
-      },
-      place_permit,
-      [&] { return WritePrivateFile(path_ / kManifestName, ManifestToJson(manifest)); },
-  });
-}
-
-Status AdminFolder::Update(const Manifest& manifest) const {
-  return RunSteps({
-      [&] {
-        return ForEach<ClientIdentity>(manifest.identities,
-                                       std::bind_front(&AdminFolder::WriteClient, this, manifest));
-      },
-      [&] {
-        return ForEach<Machine>(manifest.machines, [&](const Machine& machine) {
-          // A folder with data is in use, and its file may have been edited.
-          const Path folder = FolderOf(machine);
-          return Exists(folder / kConfigName) && !Exists(folder / "data")
-                     ? WriteMachineConfig(manifest, machine)
-                     : Status();
-        });
-      },
-      [&] { return WritePrivateFile(path_ / kManifestName, ManifestToJson(manifest)); },
-  });
-}
-
-Status AdminFolder::WriteMachine(const Manifest& manifest, const Machine& machine) const {
-  const Path folder = FolderOf(machine) / kCredentialsName;
-  return RunSteps({
-      [&] {
-        return WriteCertificate(kNodeAuthority, NodeRequest(manifest, machine), folder / "node");
-      },
-      [&] {
-        return WriteCertificate(kApiAuthority, ApiRequest(manifest, machine), folder / "api");
-      },
-      [&] { return Store(folder / "node-ca.pem", ReadAuthorityCertificate(kNodeAuthority)); },
-      [&] { return WriteMachineConfig(manifest, machine); },
-  });
-}
-
-Status AdminFolder::WriteMachineConfig(const Manifest& manifest, const Machine& machine) const {
-  const Path folder = FolderOf(machine);
-  for (const ClientIdentity& each : manifest.identities) {
-    HF_RETURN_IF_ERROR(AddToken(each, folder / kCredentialsName / (each.name + ".token")));
+Result<Manifest> AdminFolder::ReadWrittenManifest() const {
+  if (Exists(path_ / kWrittenName)) {
+    return ReadManifestFile(path_ / kWrittenName);
   }
-  return WritePrivateFile(folder / kConfigName, MachineConfigText(manifest, machine));
+  // Release 0.3.0 has not recorded it, but a removed identity has left its folder behind.
+  HF_ASSIGN_OR_RETURN(Manifest manifest, ReadManifest());
+  HF_ASSIGN_OR_RETURN(const std::vector<std::string> names, ListClients());
+  HF_ASSIGN_OR_RETURN(TextMap files, ReadMachineFolder(FolderOf(manifest.machines.front())));
+  manifest.issued_tokens = HashesOf(files[TokenFileOf(kAdminName)]);
+  for (const std::string& name : names) {
+    manifest.issued_tokens.merge(HashesOf(files[TokenFileOf(name)]));
+    if (files[kConfigName].find(TokenFileOf(name)) != std::string::npos &&
+        std::none_of(manifest.identities.begin(), manifest.identities.end(),
+                     [&](const ClientIdentity& each) { return each.name == name; })) {
+      manifest.identities.push_back({name, "user"});
+    }
+  }
+  return manifest;
+}
+
+Result<std::vector<std::string>> AdminFolder::ListClients() const {
+  return Exists(path_ / "clients") ? storage::PosixFileSystem().List(path_ / "clients")
+                                   : std::vector<std::string>();
+}
+
+Result<Notes> AdminFolder::Initialize(Manifest manifest, bool wants_permit) const {
+  std::error_code ignored;
+  manifest.location = std::filesystem::absolute(path_, ignored);
+  const bool was_written = HasManifest() || Exists(path_ / kWrittenName);
+  HF_ASSIGN_OR_RETURN(const Manifest before, was_written ? ReadWrittenManifest() : manifest);
+  std::map<std::string, FolderPlan> plans;
+  for (const Machine& machine : manifest.machines) {
+    const Result<FolderPlan> plan = PlanMachine(before, manifest, machine);
+    if (!plan.ok()) {
+      return plan.error().WithContext((FolderOf(machine) / kConfigName).string());
+    }
+    plans[machine.name] = *plan;
+  }
+  if (!HasManifest()) {
+    HF_RETURN_IF_ERROR(authorities().Create());
+  }
+  HF_RETURN_IF_ERROR(authorities().RenewOwnCertificate(manifest));
+  Notes notes;
+  HF_RETURN_IF_ERROR(UpdateClients(before, manifest, notes));
+  manifest.issued_tokens.clear();
+  for (const ClientIdentity& identity : manifest.identities) {
+    HF_ASSIGN_OR_RETURN(const std::string token, CreateClient(manifest, identity));
+    manifest.issued_tokens.merge(HashesOf(token));
+  }
+  for (const Machine& machine : manifest.machines) {
+    HF_RETURN_IF_ERROR(AddClientTokens(manifest, before.issued_tokens, plans[machine.name]));
+    HF_RETURN_IF_ERROR(WriteMachine(manifest, machine, plans[machine.name], notes));
+  }
+  HF_RETURN_IF_ERROR(PlacePermit(before.machines, manifest.machines, wants_permit));
+  // The manifests are written last, so an interrupted run still counts as the first.
+  HF_RETURN_IF_ERROR(StoreFile(path_ / kManifestName, ManifestToJson(manifest)));
+  HF_RETURN_IF_ERROR(StoreFile(path_ / kWrittenName, ManifestToJson(manifest)));
+  return notes;
+}
+
+Result<Notes> AdminFolder::UpdateMachines(const Machines& machines) const {
+  HF_ASSIGN_OR_RETURN(Manifest manifest, ReadManifest());
+  HF_ASSIGN_OR_RETURN(const Manifest before, ReadWrittenManifest());
+  Manifest written = before;
+  written.machines = manifest.machines = machines;
+  Notes notes;
+  HF_RETURN_IF_ERROR(UpdateClients(before, written, notes));
+  for (const Machine& machine : machines) {
+    const Path config = FolderOf(machine) / kConfigName;
+    if (const Status done = UpdateMachineList(config, machines); !done.ok() && Exists(config)) {
+      notes.push_back(config.string() + " keeps the old list: " + done.error().message);
+    }
+  }
+  HF_RETURN_IF_ERROR(StoreFile(path_ / kManifestName, ManifestToJson(manifest)));
+  HF_RETURN_IF_ERROR(StoreFile(path_ / kWrittenName, ManifestToJson(written)));
+  return notes;
+}
+
+Result<FolderPlan> AdminFolder::PlanMachine(const Manifest& before, const Manifest& manifest,
+                                            const Machine& machine) const {
+  FolderPlan plan;
+  HF_ASSIGN_OR_RETURN(plan.files, ReadMachineFolder(FolderOf(machine)));
+  const Machine* earlier = FindMachine(before.machines, machine.name);
+  const Machine& origin = earlier == nullptr ? machine : *earlier;
+  if (!plan.files.contains(kConfigName)) {
+    HF_ASSIGN_OR_RETURN(const std::vector<PeerSettings> peers, ReadSettings(before.machines));
+    if (!peers.empty()) {
+      HF_ASSIGN_OR_RETURN(plan,
+                          InheritSettings(before, origin, {peers[0]}, peers[0].settings.revoked));
+      plan.notes.push_back("it has the settings of the folder " + peers[0].machine.name);
+    }
+  }
+  const std::string base = MachineConfigText(before, origin);
+  const std::string edited = FindText(plan.files, kConfigName).value_or(base);
+  plan.files[kConfigName] = MachineConfigText(manifest, machine);
+  plan.files.erase(kPermitName);  // A machine that runs from this folder may be using it up.
+  HF_RETURN_IF_ERROR(plan.MergeEdits(base, edited));
+  return plan;
+}
+
+Result<Notes> AdminFolder::WriteNewMachine(const Manifest& manifest, const Machine& machine,
+                                           const std::vector<PeerSettings>& peers,
+                                           const TokenHashes& revoked) const {
+  HF_ASSIGN_OR_RETURN(const Manifest before, ReadWrittenManifest());
+  HF_ASSIGN_OR_RETURN(const TextMap existing, ReadMachineFolder(FolderOf(machine)));
+  FolderPlan inherited{{{kConfigName, MachineConfigText(manifest, machine)}}, {}};
+  if (peers.empty()) {
+    HF_RETURN_IF_ERROR(AddClientTokens(manifest, {}, inherited));
+  } else {
+    HF_ASSIGN_OR_RETURN(inherited, InheritSettings(manifest, machine, peers, revoked,
+                                                   ReadOrEmpty(FolderOf(machine) / kConfigName)));
+  }
+  const auto plan = KeepFolderEdits(inherited, MachineConfigText(before, machine), existing);
+  if (!plan.ok()) {
+    return plan.error().WithContext(FolderOf(machine).string());
+  }
+  Notes notes;
+  HF_RETURN_IF_ERROR(WriteMachine(manifest, machine, *plan, notes));
+  return notes;
+}
+
+Result<std::vector<PeerSettings>> AdminFolder::ReadSettings(const Machines& machines) const {
+  std::vector<PeerSettings> peers;
+  for (const Machine& machine : machines) {
+    if (const Path folder = FolderOf(machine); Exists(folder / kConfigName)) {
+      HF_ASSIGN_OR_RETURN(const auto settings,
+                          ReadMachineSettings(folder / kConfigName, folder / "data"));
+      peers.push_back({machine, settings});
+    }
+  }
+  return peers;
+}
+
+Status AdminFolder::WriteMachine(const Manifest& manifest, const Machine& machine,
+                                 const FolderPlan& plan, Notes& notes) const {
+  const Path folder = FolderOf(machine);
+  for (const auto& [name, text] : plan.files) {
+    const bool hashes = manifest.hashes_tokens && name.ends_with(kTokenSuffix);
+    HF_RETURN_IF_ERROR(StoreFile(folder / name, hashes ? HashTokens(text) : text));
+  }
+  for (const std::string& note : plan.notes) {
+    notes.push_back(folder.string() + ": " + note);
+  }
+  return authorities().WriteCertificates(manifest, machine);
 }
 
 // A new token is added to the old ones, which clients may still use.
-Status AdminFolder::AddToken(const ClientIdentity& identity, const Path& list) const {
-  const Path source = FolderOf(identity) / "token";
-  HF_ASSIGN_OR_RETURN(const std::string text, ReadSmallFile(source));
-  HF_ASSIGN_OR_RETURN(const std::string listed, Exists(list) ? ReadSmallFile(list) : std::string());
+Status AdminFolder::AddClientTokens(const Manifest& manifest, const TokenHashes& issued,
+                                    FolderPlan& plan) const {
+  for (const ClientIdentity& identity : manifest.identities) {
+    if (IsInLog(identity.name)) {
+      continue;
+    }
+    HF_ASSIGN_OR_RETURN(const std::string token, CreateClient(manifest, identity));
+    std::string& list = plan.files[TokenFileOf(identity.name)];
+    list = AddTokens(list, token, list.empty() ? TokenHashes() : issued);
+  }
+  return {};
+}
+
+Status AdminFolder::ForgetTokens(const Machines& machines, const TokenHashes& revoked) const {
+  HF_ASSIGN_OR_RETURN(Manifest written, ReadWrittenManifest());
+  written.issued_tokens.insert(revoked.begin(), revoked.end());
+  HF_RETURN_IF_ERROR(StoreFile(path_ / kWrittenName, ManifestToJson(written)));
+  for (const Machine& machine : machines) {
+    HF_ASSIGN_OR_RETURN(const TextMap files, ReadMachineFolder(FolderOf(machine)));
+    for (const auto& [name, text] : files) {
+      const std::string kept = name.ends_with(kTokenSuffix) ? RemoveTokens(text, revoked) : text;
+      HF_RETURN_IF_ERROR(
+          LinesOf(kept) == LinesOf(text) ? Status() : StoreFile(FolderOf(machine) / name, kept));
+    }
+  }
+  return {};
+}
+
+Result<std::string> AdminFolder::CreateClient(const Manifest& manifest,
+                                              const ClientIdentity& identity) const {
+  const Path folder = FolderOf(identity);
+  HF_RETURN_IF_ERROR(StoreFileOnce(folder / "token", auth::CreateToken() + "\n"));
+  HF_RETURN_IF_ERROR(StoreFileOnce(folder / "ca.pem", ReadSmallFile(path_ / "ca/api-ca.pem")));
+  for (const auto& [name, text] : ClientTexts(manifest, folder)) {
+    const bool is_needed = name != "prometheus.yml" || identity.role == "reader";
+    HF_RETURN_IF_ERROR(is_needed ? StoreFileOnce(folder / name, text) : Status());
+  }
+  HF_ASSIGN_OR_RETURN(const std::string text, ReadSmallFile(folder / "token"));
   const std::vector<std::string> token = TokensOf(text);
   if (token.size() != 1 || token[0].size() < 16) {
     return CorruptError(
-        source.string() +
+        (folder / "token").string() +
         " must hold one token of at least 16 characters; delete it to get a new one");
   }
-  const std::vector<std::string> known = TokensOf(listed);
-  if (std::find(known.begin(), known.end(), token[0]) != known.end()) {
-    return {};
-  }
-  const bool ends_line = listed.empty() || listed.ends_with('\n');
-  return WritePrivateFile(list, listed + (ends_line ? "" : "\n") + token[0] + "\n");
+  return token[0];
 }
 
-Status AdminFolder::WriteClient(const Manifest& manifest, const ClientIdentity& identity) const {
-  const Path folder = FolderOf(identity);
-  const auto write_once = [&](const char* name, const Result<std::string>& text) {
-    return Exists(folder / name) ? Status() : Store(folder / name, text);
+// The manifest does not list the identities in the log, but they have folders too.
+Status AdminFolder::UpdateClients(const Manifest& before, const Manifest& manifest,
+                                  Notes& notes) const {
+  const auto texts = [this](const Manifest& from, const ClientIdentity& client) {
+    return ClientTexts(
+        from, AdminFolder(from.location.empty() ? path_ : Path(from.location)).FolderOf(client));
   };
-  return RunSteps({
-      [&] { return write_once("token", ToHex(RandomId()) + ToHex(RandomId()) + "\n"); },
-      // The file may have been given the CA of the user's own certificates.
-      [&] { return write_once("ca.pem", ReadAuthorityCertificate(kApiAuthority)); },
-      [&] {
-        return WritePrivateFile(folder / "endpoints",
-                                JoinAddresses(manifest.machines, Port::kClients) + "\n");
-      },
-      [&] { return WritePrivateFile(folder / "env", EnvironmentText(manifest, folder)); },
-      [&] {
-        return identity.role == "reader"
-                   ? WritePrivateFile(folder / "prometheus.yml", PrometheusText(manifest))
-                   : Status();
-      },
-  });
+  HF_ASSIGN_OR_RETURN(std::vector<std::string> names, ListClients());
+  names.emplace_back(kAdminName);
+  for (const std::string& name : names) {
+    const ClientIdentity client{name, {}};
+    const TextMap base = texts(before, client);
+    for (const auto& [file, wanted] : texts(manifest, client)) {
+      HF_RETURN_IF_ERROR(UpdateClientFile(FolderOf(client) / file, base.at(file), wanted, notes));
+    }
+  }
+  return {};
+}
+
+Status AdminFolder::PlacePermit(const Machines& before, const Machines& machines,
+                                bool wants_permit) const {
+  if (!wants_permit || Exists(founded_path())) {
+    return DeletePermits(before);
+  }
+  const Path permit = FolderOf(machines.front()) / kPermitName;
+  if (!HasManifest()) {
+    return WritePrivateFile(permit, CreatePermitText(WallNow()));
+  }
+  const Path earlier = FolderOf(before.front()) / kPermitName;
+  return earlier != permit && Exists(earlier) ? Move(earlier, permit) : Status();
 }
 
 Status AdminFolder::DeletePermits(const Machines& machines) const {
-  return ForEach<Machine>(machines, [this](const Machine& machine) {
-    return RemoveFile(FolderOf(machine) / kPermitName);
-  });
-}
-
-Result<MachineCertificates> AdminFolder::Renew(const Manifest& manifest, const Machine& machine,
-                                               const MachineCertificates& current) const {
-  HF_ASSIGN_OR_RETURN(const std::string node,
-                      Issue(kNodeAuthority, NodeRequest(manifest, machine), current.node));
-  HF_ASSIGN_OR_RETURN(const std::string authority, ReadAuthorityCertificate(kApiAuthority));
-  if (!tls::IsSignedBy(current.api, authority)) {
-    return MachineCertificates{node, {}};
+  for (const Machine& machine : machines) {
+    HF_RETURN_IF_ERROR(RemoveFile(FolderOf(machine) / kPermitName));
   }
-  HF_ASSIGN_OR_RETURN(const std::string api,
-                      Issue(kApiAuthority, ApiRequest(manifest, machine), current.api));
-  return MachineCertificates{node, api};
+  return {};
 }
 
-Status AdminFolder::RenewOwnCertificate(const Manifest& manifest) const {
-  return WriteCertificate(kNodeAuthority,
-                          {.public_key = {},
-                           .common_name = kAdminCertificateName,
-                           .hosts = {},
-                           .for_client = true,
-                           .life = Days(manifest.days)},
-                          path_ / "control");
-}
-
-Status AdminFolder::CreateAuthority(const std::string& name) const {
-  const Path certificate = path_ / "ca" / (name + "-ca.pem");
-  if (Exists(certificate)) {
-    return {};
-  }
-  HF_ASSIGN_OR_RETURN(const std::string key, ReadOrCreateKey(path_ / "ca" / (name + "-ca.key")));
-  return Store(certificate, tls::CreateAuthorityCertificate("Holdfast " + name + " CA", key,
-                                                            Days(kAuthorityDays)));
-}
-
-Result<std::string> AdminFolder::ReadAuthorityCertificate(const std::string& name) const {
-  return ReadSmallFile(path_ / "ca" / (name + "-ca.pem"));
-}
-
-Result<std::string> AdminFolder::Issue(const std::string& authority,
-                                       tls::CertificateRequest request,
-                                       const std::string& key_or_certificate) const {
-  const Result<std::string> certificate = ReadAuthorityCertificate(authority);
-  const Result<std::string> key = ReadSmallFile(path_ / "ca" / (authority + "-ca.key"));
-  const Result<std::string> public_key = tls::PublicKeyOf(key_or_certificate);
-  for (const Result<std::string>* each : {&certificate, &key, &public_key}) {
-    if (!each->ok()) {
-      return each->error().WithContext("cannot issue a certificate for " + request.common_name);
-    }
-  }
-  request.public_key = *public_key;
-  return tls::IssueCertificate(request, {*certificate, *key});
-}
-
-Status AdminFolder::WriteCertificate(const std::string& authority,
-                                     const tls::CertificateRequest& request,
-                                     const Path& stem) const {
-  const Path path = stem.string() + ".pem";
-  const Result<std::string> current = Exists(path) ? ReadSmallFile(path) : std::string();
-  const Result<std::string> issuer = ReadAuthorityCertificate(authority);
-  if (current.ok() && issuer.ok() && tls::ValidityOf(*current).ok() &&
-      !tls::IsSignedBy(*current, *issuer)) {
-    // Users may replace the API's certificate by one from their own CA.
-    return authority == kApiAuthority
-               ? Status()
-               : AlreadyExistsError(path.string() + " belongs to another cluster");
-  }
-  HF_ASSIGN_OR_RETURN(const std::string key, ReadOrCreateKey(stem.string() + ".key"));
-  return Store(path, Issue(authority, request, key));
+Status AdminFolder::RecordFounding(const Machines& machines) const {
+  Status deleted = DeletePermits(machines);
+  const std::string text = "This cluster ran at " + FormatRfc3339Seconds(WallNow()) + ".\n";
+  HF_RETURN_IF_ERROR(StoreFileOnce(founded_path(), text));
+  return deleted;
 }
 
 }  // namespace holdfast::cluster

@@ -5,14 +5,17 @@
 
 #include <absl/strings/ascii.h>
 #include <absl/strings/str_replace.h>
+#include <absl/strings/str_split.h>
 #include <fmt/format.h>
+
+#include "common/base/text_file.h"
 
 namespace holdfast::cluster {
 namespace {
 
 constexpr const char* kMachineConfig =
-    R"(# The configuration of the machine {name}. `holdfast cluster` rewrites this file in the
-# administrator's copy of the folder. Relative paths count from the folder.
+    R"(# The configuration of the machine {name}. `holdfast cluster` keeps your edits.
+# Relative paths count from the folder.
 
 {data_line}
 {audit_line}
@@ -75,20 +78,35 @@ std::string MachineConfigText(const Manifest& manifest, const Machine& machine) 
   return text;
 }
 
-std::string EnvironmentText(const Manifest& manifest, const Path& folder) {
+std::string EnvironmentText(const std::string& endpoints, const Path& folder, bool has_ca) {
   std::error_code ignored;
   const Path whole = std::filesystem::weakly_canonical(std::filesystem::absolute(folder), ignored);
   return fmt::format(
-      "export HOLDFAST_PROFILE={}\nexport HOLDFAST_ENDPOINTS={}\nexport HOLDFAST_CA={}\n"
-      "export HOLDFAST_TOKEN_FILE={}\n",
-      QuoteForShell(whole), QuoteForShell(JoinAddresses(manifest.machines, Port::kClients)),
-      QuoteForShell(whole / "ca.pem"), QuoteForShell(whole / "token"));
+      "export HOLDFAST_PROFILE={}\nexport HOLDFAST_ENDPOINTS={}\n{}export HOLDFAST_TOKEN_FILE={}\n",
+      QuoteForShell(whole), QuoteForShell(endpoints),
+      has_ca ? "export HOLDFAST_CA=" + QuoteForShell(whole / "ca.pem") + "\n" : "",
+      QuoteForShell(whole / "token"));
 }
 
 std::string PrometheusText(const Manifest& manifest) {
   return fmt::format(
       kPrometheusJob,
       absl::StrReplaceAll(JoinAddresses(manifest.machines, Port::kHttp), {{",", "\", \""}}));
+}
+
+std::string UpdateLines(const std::string& base, const std::string& edited,
+                        const std::string& wanted) {
+  const std::vector<std::string> before = LinesOf(base);
+  const std::vector<std::string> after = LinesOf(wanted);
+  std::vector<std::string> lines = absl::StrSplit(edited, '\n');
+  for (std::string& line : lines) {
+    for (std::size_t i = 0; i < std::min(before.size(), after.size()); ++i) {
+      if (LinesOf(line) == std::vector{before[i]}) {
+        line.replace(line.find(before[i]), before[i].size(), after[i]);
+      }
+    }
+  }
+  return fmt::format("{}", fmt::join(lines, "\n"));
 }
 
 std::string QuoteForShell(const std::string& text) {

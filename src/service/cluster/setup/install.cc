@@ -18,6 +18,7 @@
 #include "common/process/program_path.h"
 #include "common/storage/posix_file_system.h"
 #include "service/cluster/setup/folder_texts.h"
+#include "service/cluster/setup/install_plan.h"
 #include "service/cluster/supervisor/child_process.h"
 #include "service/cluster/supervisor/data_directory.h"
 #include "service/cluster/supervisor/preflight.h"
@@ -36,6 +37,8 @@ constexpr const char* kLogFolder = "/var/log/holdfast";
 constexpr const char* kLocalUnit = "/etc/systemd/system/holdfast.service";
 constexpr std::array kPackagedUnits = {"/lib/systemd/system/holdfast.service",
                                        "/usr/lib/systemd/system/holdfast.service"};
+// This copy of the last folder tells its changes from those that were made on the machine.
+constexpr const char* kLastFolder = "/etc/holdfast/last-installed";
 
 struct Owner {
   uid_t user = 0;
@@ -97,36 +100,54 @@ Status WriteRootFile(const Path& path, const std::string& text, gid_t group, mod
   return SetOwner(path, {0, group});
 }
 
-Status CopyCredentials(const Path& folder, const Owner& owner) {
-  const Path target = Path(kConfigFolder) / kCredentialsName;
-  HF_ASSIGN_OR_RETURN(const auto names, storage::PosixFileSystem().List(folder / kCredentialsName));
-  HF_RETURN_IF_ERROR(MakeFolder(target, owner, 0700));
-  for (const std::string& name : names) {
-    HF_ASSIGN_OR_RETURN(const std::string text, ReadSmallFile(folder / kCredentialsName / name));
-    HF_RETURN_IF_ERROR(WritePrivateFile(target / name, text));
-    HF_RETURN_IF_ERROR(SetOwner(target / name, owner));
-  }
-  std::error_code ignored;
-  const bool is_in_place = std::filesystem::equivalent(folder, kConfigFolder, ignored);
-  return is_in_place ? Status() : RemoveFile(folder / kPermitName);
-}
-
-Status CopyConfig(const Path& folder, const Owner& owner) {
-  const Path target = Path(kConfigFolder) / kConfigName;
-  HF_ASSIGN_OR_RETURN(const std::string source, ReadSmallFile(folder / kConfigName));
-  const std::string text = absl::StrReplaceAll(
-      source, {{kDataLine, fmt::format("data_dir = \"{}\"", kDataDirectory)},
-               {kAuditLine, fmt::format("audit_log = \"{}/audit.jsonl\"", kLogFolder)}});
+Result<InstallSources> ReadSources(const Path& folder) {
+  InstallSources sources;
+  HF_ASSIGN_OR_RETURN(sources.last, ReadMachineFolder(kLastFolder));
+  HF_ASSIGN_OR_RETURN(sources.machine, ReadMachineFolder(kConfigFolder));
+  HF_ASSIGN_OR_RETURN(sources.folder, ReadMachineFolder(folder));
+  std::string& text = sources.folder[kConfigName];
+  absl::StrReplaceAll({{kDataLine, kServiceDataLine}, {kAuditLine, kServiceAuditLine}}, &text);
   if (text.find(kDataDirectory) == std::string::npos) {
     return InvalidArgument("data_dir", fmt::format("\"data\" or \"{}\"", kDataDirectory),
                            fmt::format("the service keeps its data in {}, so {} needs the line {}",
                                        kDataDirectory, (folder / kConfigName).string(), kDataLine));
   }
+  return sources;
+}
+
+// The service can put links among its credentials, and must not get a copy of what they lead to.
+Status WriteCredentials(const TextMap& files, const TextMap& before, const Owner& owner) {
+  HF_RETURN_IF_ERROR(MakeFolder(Path(kConfigFolder) / kCredentialsName, owner, 0700));
+  for (const auto& [name, text] : files) {
+    const Path target = Path(kConfigFolder) / name;
+    if (name == kConfigName) {
+      continue;
+    }
+    const bool stays = FindText(before, name) == text;
+    if (std::error_code ignored; !stays && std::filesystem::is_symlink(target, ignored)) {
+      return AlreadyExistsError(target.string() + " is a link; update the file behind it yourself");
+    }
+    HF_RETURN_IF_ERROR(stays ? Status() : WritePrivateFile(target, text));
+    HF_RETURN_IF_ERROR(SetOwner(target, owner));
+  }
+  return {};
+}
+
+Status WriteServiceConfig(const std::string& text, const Owner& owner) {
+  const Path target = Path(kConfigFolder) / kConfigName;
   const Result<std::string> before = ReadSmallFile(target);
   if (before.ok() && *before != text) {
     HF_RETURN_IF_ERROR(WriteRootFile(target.string() + ".old", *before, owner.group, 0640));
   }
   return WriteRootFile(target, text, owner.group, 0640);
+}
+
+Status RecordFolder(const Path& folder, TextMap files) {
+  files.erase(kPermitName);
+  for (const auto& [name, text] : files) {
+    HF_RETURN_IF_ERROR(WritePrivateFile(Path(kLastFolder) / name, text));
+  }
+  return RemoveFile(folder / kPermitName);
 }
 
 Status InstallUnit() {
@@ -187,13 +208,6 @@ std::string FindUsedServer() {
   return state.ok() && state->machine->last_token() == 0 ? Path() : directory;
 }
 
-// The service is stopped first, so that a port in use is reported here and not only in its log.
-Status StartService(const server::Config& config) {
-  HF_ASSIGN_OR_RETURN(const MachineSetup setup, PrepareMachine(config));
-  HF_RETURN_IF_ERROR(CheckPortsAreFree(setup));
-  return RunProgram({"systemctl", "start", "holdfast.service"});
-}
-
 }  // namespace
 
 Result<Installation> InstallService(const Path& folder, bool start) {
@@ -213,27 +227,40 @@ Result<Installation> InstallService(const Path& folder, bool start) {
         "server, or stop it and move its data away",
         earlier));
   }
+  HF_ASSIGN_OR_RETURN(const InstallSources sources, ReadSources(folder));
+  std::error_code ignored;
+  const bool is_in_place = std::filesystem::equivalent(folder, kConfigFolder, ignored);
+  const Result<FolderPlan> plan =
+      is_in_place ? FolderPlan{sources.folder, {}} : PlanInstall(sources, WallNow());
+  if (!plan.ok()) {
+    return plan.error().WithContext(kConfigFolder);
+  }
   HF_RETURN_IF_ERROR(InstallUnit());
   HF_ASSIGN_OR_RETURN(const Owner owner, FindOrCreateUser());
   HF_RETURN_IF_ERROR(MakeFolder(kConfigFolder, {0, owner.group}, 0750));
   HF_RETURN_IF_ERROR(MakeFolder(kStateFolder, owner, 0700));
   HF_RETURN_IF_ERROR(MakeFolder(kDataDirectory, owner, 0700));
   HF_RETURN_IF_ERROR(MakeFolder(kLogFolder, owner, 0750));
-  HF_RETURN_IF_ERROR(CopyCredentials(folder, owner));
-  HF_RETURN_IF_ERROR(CopyConfig(folder, owner));
+  HF_RETURN_IF_ERROR(WriteCredentials(plan->files, sources.machine, owner));
+  HF_RETURN_IF_ERROR(WriteServiceConfig(plan->files.at(kConfigName), owner));
+  HF_RETURN_IF_ERROR(is_in_place ? Status() : RecordFolder(folder, sources.folder));
   HF_RETURN_IF_ERROR(RunProgram({"systemctl", "daemon-reload"}));
   HF_RETURN_IF_ERROR(RunProgram({"systemctl", "enable", "holdfast.service"}));
-  HF_RETURN_IF_ERROR(RunProgram({"systemctl", "stop", "holdfast.service"}));
-  Installation installation{Path(kConfigFolder) / kConfigName, {}, {}};
+  Installation installation{Path(kConfigFolder) / kConfigName, {}, {}, plan->notes};
   HF_ASSIGN_OR_RETURN(const server::Config config, server::LoadConfig(installation.config, {}));
+  // An edit on the machine may be wrong, and then the service keeps running.
+  HF_ASSIGN_OR_RETURN(const MachineSetup setup, PrepareMachine(config));
+  HF_RETURN_IF_ERROR(RunProgram({"systemctl", "stop", "holdfast.service"}));
   if (start) {
-    HF_RETURN_IF_ERROR(StartService(config));
+    // A port in use is reported here, and not only in the service's log.
+    HF_RETURN_IF_ERROR(CheckPortsAreFree(setup));
+    HF_RETURN_IF_ERROR(RunProgram({"systemctl", "start", "holdfast.service"}));
   }
   installation.data_directory = config.data_dir;
   if (!earlier.empty()) {
     installation.note = fmt::format(
         "the server with the data in {} no longer runs; the cluster continues its fencing tokens "
-        "only if you migrate it",
+        "only if you migrate it instead of running `holdfast cluster found`",
         earlier);
   }
   return installation;

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "holdfast/result.h"
-#include "service/cluster/supervisor/files.h"
+#include "service/cluster/setup/folder_plan.h"
 
 namespace holdfast::cluster {
 
@@ -12,10 +12,11 @@ struct Installation {
   std::string config;
   std::string data_directory;
   std::string note;  // What else the user should know. It may be empty.
+  Notes kept;        // The changes on the machine that the folder lacks.
 };
 
-// Needs root. It can be repeated with a newer copy of the folder, and keeps the data. The permit
-// moves out of the folder, so that it cannot be installed twice.
+// Needs root. It can be repeated with another copy of the folder, and keeps the data and the edits
+// on the machine. The permit moves out of the folder, so that it cannot be installed twice.
 Result<Installation> InstallService(const Path& folder, bool start);
 
 }  // namespace holdfast::cluster

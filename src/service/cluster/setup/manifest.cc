@@ -99,12 +99,15 @@ std::string ManifestToJson(const Manifest& manifest) {
                                  {"nodes", FormatMachines(manifest.machines)},
                                  {"zones", manifest.zones},
                                  {"aliases", manifest.aliases},
-                                 {"days", manifest.days}};
+                                 {"days", manifest.days},
+                                 {"hashes_tokens", manifest.hashes_tokens},
+                                 {"issued_tokens", manifest.issued_tokens},
+                                 {"location", manifest.location}};
   for (const ClientIdentity& identity : manifest.identities) {
     json["identities"].push_back(
         {{"name", identity.name}, {"role", identity.role}, {"namespaces", identity.namespaces}});
   }
-  return json.dump(2) + "\n";
+  return json.dump(2, ' ', false, nlohmann::json::error_handler_t::replace) + "\n";
 }
 
 Result<Manifest> ManifestFromJson(const std::string& text) {
@@ -119,6 +122,9 @@ Result<Manifest> ManifestFromJson(const std::string& text) {
     json.at("zones").get_to(manifest.zones);
     json.at("aliases").get_to(manifest.aliases);
     json.at("days").get_to(manifest.days);
+    manifest.hashes_tokens = json.value("hashes_tokens", false);
+    manifest.issued_tokens = json.value("issued_tokens", std::set<std::string>());
+    manifest.location = json.value("location", "");
     manifest.identities = {{kAdminName, "admin"}};
     for (const nlohmann::json& each : json.at("identities")) {
       SetIdentity(manifest, {each.at("name").get<std::string>(), each.at("role").get<std::string>(),

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -25,7 +26,11 @@ struct Manifest {
   std::map<std::string, std::string> zones;  // A machine that is missing is a zone of its own.
   std::vector<std::string> aliases;          // More names under which clients reach the machines.
   std::vector<ClientIdentity> identities = {{kAdminName, "admin"}, {"prometheus", "reader"}};
-  std::uint64_t days = 365;  // How long a new certificate is valid.
+  std::uint64_t days = 365;   // How long a new certificate is valid.
+  bool hashes_tokens = true;  // It is false for the folders of release 0.3.0.
+  // The hashes of the clients' tokens that the machines' folders have been given.
+  std::set<std::string> issued_tokens;
+  std::string location;  // The absolute path that the administrator's folder had then.
 };
 
 // The CAs are valid for this long, and so no certificate is valid for longer.

@@ -79,6 +79,7 @@ Status Channels::Call(const std::string& address, const char* method,
   const ErrorCode code =
       status.error_code() == grpc::StatusCode::INVALID_ARGUMENT    ? ErrorCode::kInvalidArgument
       : status.error_code() == grpc::StatusCode::PERMISSION_DENIED ? ErrorCode::kPermissionDenied
+      : status.error_code() == grpc::StatusCode::UNIMPLEMENTED     ? ErrorCode::kUnsupported
                                                                    : ErrorCode::kUnavailable;
   return MakeError(code, ExplainFailure(address, status));
 }

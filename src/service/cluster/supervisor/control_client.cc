@@ -80,4 +80,16 @@ Status ControlClient::InstallCertificates(const Machine& machine,
   return Send(machine, "/holdfast.cluster.wire.Supervisor/InstallCertificates", request);
 }
 
+Result<MachineSettings> ControlClient::GetSettings(const Machine& machine) {
+  wire::Settings response;
+  HF_RETURN_IF_ERROR(channels_.Call(machine.Address(Port::kSupervisor),
+                                    "/holdfast.cluster.wire.Supervisor/GetSettings", wire::Empty(),
+                                    response, kRequestTimeout));
+  return MachineSettings{response.config(),
+                         response.folder(),
+                         {response.token_files().begin(), response.token_files().end()},
+                         {response.other_files().begin(), response.other_files().end()},
+                         {response.revoked().begin(), response.revoked().end()}};
+}
+
 }  // namespace holdfast::cluster

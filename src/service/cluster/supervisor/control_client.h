@@ -7,6 +7,7 @@
 #include "holdfast/result.h"
 #include "service/cluster/observation.h"
 #include "service/cluster/supervisor/channels.h"
+#include "service/cluster/supervisor/machine_settings.h"
 
 namespace holdfast::cluster {
 
@@ -30,6 +31,8 @@ class ControlClient {
   Status RemoveMember(const Machine& through, std::uint64_t member_id);
   Result<MachineCertificates> GetCertificates(const Machine& machine);
   Status InstallCertificates(const Machine& machine, const MachineCertificates& certificates);
+  // Fails with kUnsupported if the machine runs release 0.3.0.
+  Result<MachineSettings> GetSettings(const Machine& machine);
 
  private:
   Contact RequestReport(const Machine& machine, Duration timeout);

@@ -18,8 +18,10 @@
 #include "service/cluster/supervisor/blocked_streams.h"
 #include "service/cluster/supervisor/etcd_admin.h"
 #include "service/cluster/supervisor/files.h"
+#include "service/cluster/supervisor/machine_settings.h"
 #include "service/cluster/supervisor/messages.h"
 #include "service/cluster/supervisor/preflight.h"
+#include "service/cluster/supervisor/renewals.h"
 #include "service/cluster/supervisor/send_buffers.h"
 
 namespace holdfast::cluster {
@@ -48,10 +50,7 @@ std::string Authorize(const std::vector<std::string>& names) {
 
 Status CheckReplacement(const std::string& path, const std::string& key_path,
                         const std::string& certificate) {
-  const Result<std::string> current = ReadSmallFile(path);
-  const Result<std::string> old_key = current.ok() ? tls::PublicKeyOf(*current) : current;
-  const Result<std::string> new_key = tls::PublicKeyOf(certificate);
-  if (!old_key.ok() || !new_key.ok() || *old_key != *new_key) {
+  if (!tls::HaveSameKey(ReadOrEmpty(path), certificate)) {
     return InvalidArgument("", "", "the new certificate is not for the key of " + path);
   }
   if (path == key_path) {
@@ -92,6 +91,14 @@ class GrpcControlServer final : public ControlServer, public wire::Supervisor::S
     HF_ASSIGN_OR_RETURN(tls::PemData pems, tls::ReadTlsFiles(setup_.node_files(), "node", "ca"));
     keys_.Replace(std::move(pems));
     return {};
+  }
+
+  void RestoreRenewals() override {
+    const std::lock_guard lock(install_mutex_);
+    const Status kept = KeepRenewals(setup_.config);
+    if (std::exchange(keeps_renewals_, kept.ok()) && !kept.ok()) {
+      log::Error("cannot keep the newest certificates error=\"{}\"", kept.error().message);
+    }
   }
 
   grpc::Status GetReport(ServerContext* /*context*/, const wire::Empty* /*request*/,
@@ -148,6 +155,27 @@ class GrpcControlServer final : public ControlServer, public wire::Supervisor::S
     return ToGrpc(ReplaceCertificates(*request));
   }
 
+  grpc::Status GetSettings(ServerContext* context, const wire::Empty* /*request*/,
+                           wire::Settings* response) override {
+    // The files have secrets, and the certificate of a removed machine stays valid.
+    const auto names = context->auth_context()->FindPropertyValues("x509_common_name");
+    if (names.size() != 1 || names[0] != kAdminCertificateName) {
+      return {grpc::StatusCode::PERMISSION_DENIED, "only the administrator may read the settings"};
+    }
+    const auto settings = ReadMachineSettings(setup_.config_path, setup_.config.data_dir);
+    if (!settings.ok()) {
+      return ToGrpc(settings.error());
+    }
+    response->set_config(settings->config);
+    response->set_folder(settings->folder);
+    response->mutable_token_files()->insert(settings->token_files.begin(),
+                                            settings->token_files.end());
+    response->mutable_other_files()->insert(settings->other_files.begin(),
+                                            settings->other_files.end());
+    response->mutable_revoked()->Add(settings->revoked.begin(), settings->revoked.end());
+    return grpc::Status::OK;
+  }
+
  private:
   Status ReplaceCertificates(const wire::Certificates& request) {
     const server::Config& config = setup_.config;
@@ -159,6 +187,11 @@ class GrpcControlServer final : public ControlServer, public wire::Supervisor::S
       HF_RETURN_IF_ERROR(WritePrivateFile(config.tls_cert, request.api()));
     }
     HF_RETURN_IF_ERROR(WritePrivateFile(config.node_cert, request.node()));
+    HF_RETURN_IF_ERROR(KeepRenewals(config));
+    if (ReadOrEmpty(config.node_cert) != request.node()) {
+      return InvalidArgument("", "",
+                             "its certificate was issued later than the new one; check the clocks");
+    }
     HF_RETURN_IF_ERROR(ReloadTls());
     log::Info("the certificates were renewed");
     return {};
@@ -177,6 +210,7 @@ class GrpcControlServer final : public ControlServer, public wire::Supervisor::S
   Channels channels_;
   tls::ReloadableCertificate keys_;
   std::mutex install_mutex_;
+  bool keeps_renewals_ = true;
   std::mutex streams_mutex_;
   BlockedStreamDetector streams_;
   std::unique_ptr<grpc::Server> server_;

@@ -17,6 +17,8 @@ class ControlServer {
 
   // After an error the old certificate stays in use.
   virtual Status ReloadTls() = 0;
+  // Runs KeepRenewals while no certificate is being installed, and logs a failure once.
+  virtual void RestoreRenewals() = 0;
 };
 
 }  // namespace holdfast::cluster

@@ -34,7 +34,8 @@ Result<std::vector<std::string>> NamesIn(const Path& folder) {
   return exists ? storage::PosixFileSystem().List(folder) : std::vector<std::string>();
 }
 
-// The directory may also hold files of the operator, such as the audit log.
+// The directory may also hold files of the operator, such as the audit log. The records of
+// revoked tokens and renewed certificates must also outlast a repair or a recovery.
 bool IsNodeFile(const std::string& name) {
   return name == journal::kLogIdName || name == engine::kLogMemoryName ||
          name.starts_with("snapshot-") || name.starts_with("extent-");

@@ -25,5 +25,20 @@ TEST(DataDirectory, ARepeatedResetKeepsTheFilesOfTheNode) {
                                   "before-replace/snapshot-2"}));
 }
 
+TEST(DataDirectory, RevocationsAndRenewalsOutlastARepairAndARecovery) {
+  const auto scratch = bench::ScratchDirectory::Create(testing::TempDir());
+  const DataDirectory data(scratch.value().path());
+  const DataDirectory prepared(data.staging_path() / "new");
+  for (const char* name : {"tokens", "newest-node.pem", "log-id"}) {
+    ASSERT_TRUE(WritePrivateFile(data.path() / name, name).ok());
+  }
+  ASSERT_TRUE(data.Reset().ok());
+  ASSERT_TRUE(prepared.WriteMembership({"a", Phase::kVoter, {1, 1, 1}, 1, {{"a", "a"}}}).ok());
+  ASSERT_TRUE(data.CommitRecovery(prepared).ok());
+  for (const char* name : {"tokens", "newest-node.pem"}) {
+    EXPECT_EQ(ReadOrEmpty(data.path() / name), name);
+  }
+}
+
 }  // namespace
 }  // namespace holdfast::cluster

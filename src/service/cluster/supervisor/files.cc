@@ -35,6 +35,11 @@ Result<std::string> ReadSmallFile(const Path& path) {
   return ReadTextFile(path, std::size_t{1} << 20U);
 }
 
+std::string ReadOrEmpty(const Path& path) {
+  const Result<std::string> text = ReadSmallFile(path);
+  return text.ok() ? *text : "";
+}
+
 Status WritePrivateFile(const Path& path, const std::string& text) {
   storage::PosixFileSystem files;
   if (!Exists(FolderOf(path))) {
@@ -42,6 +47,15 @@ Status WritePrivateFile(const Path& path, const std::string& text) {
   }
   return storage::ReplaceFile(files, FolderOf(path), path, path.string() + ".new",
                               [&text] { return Result<std::string>(text); });
+}
+
+Status StoreFile(const Path& path, const Result<std::string>& text) {
+  HF_RETURN_IF_ERROR(text);
+  return ReadOrEmpty(path) == *text && Exists(path) ? Status() : WritePrivateFile(path, *text);
+}
+
+Status StoreFileOnce(const Path& path, const Result<std::string>& text) {
+  return Exists(path) ? Status() : StoreFile(path, text);
 }
 
 Status RemoveFile(const Path& path) {

@@ -18,6 +18,7 @@ struct MachineSetup {
   server::Config config;
   Machines configured;
   EtcdSettings etcd;
+  std::string config_path = {};  // It is set only in a supervisor.
 
   const Machine& self() const { return etcd.self; }
   tls::TlsFiles node_files() const { return {config.node_cert, config.node_key, config.node_ca}; }

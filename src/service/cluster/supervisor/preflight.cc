@@ -26,6 +26,7 @@
 #include "common/tls/certificates.h"
 #include "service/cluster/supervisor/data_directory.h"
 #include "service/cluster/supervisor/permit.h"
+#include "service/cluster/supervisor/renewals.h"
 #include "service/core/checks.h"
 #include "service/journal/layout.h"
 #include "service/server/check_start.h"
@@ -169,7 +170,7 @@ Result<std::string> FindEtcd(const server::Config& config) {
 }
 
 Status CheckCertificates(const MachineSetup& setup) {
-  HF_ASSIGN_OR_RETURN(const std::string certificate, ReadSmallFile(setup.config.node_cert));
+  HF_ASSIGN_OR_RETURN(const std::string certificate, ReadNewestNodeCertificate(setup.config));
   const Status valid = CheckValidity(setup.config.node_cert, certificate);
   // After a boot the clock may not be set yet, and the certificate becomes valid in any case.
   if (const Result<tls::Validity> validity = tls::ValidityOf(certificate);

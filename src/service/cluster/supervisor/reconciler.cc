@@ -68,8 +68,7 @@ Status Record(const DataDirectory& directory, const Membership& record) {
 WallTime EarliestExpiry(const server::Config& config) {
   WallTime earliest{};
   for (const std::string& path : {config.node_cert, config.tls_cert}) {
-    const Result<std::string> text = ReadSmallFile(path);
-    if (const auto validity = tls::ValidityOf(text.ok() ? *text : ""); validity.ok()) {
+    if (const auto validity = tls::ValidityOf(ReadOrEmpty(path)); validity.ok()) {
       earliest = earliest == WallTime() ? validity->until : std::min(earliest, validity->until);
     }
   }

@@ -22,6 +22,7 @@ namespace holdfast::cluster {
 struct Launch {
   Command node_command;
   server::ConfigSource config_source;
+  std::string config_path;
 };
 
 // Returns the report of a machine about which nothing is known yet. It does not claim to be empty.

@@ -21,6 +21,7 @@
 #include "service/cluster/supervisor/data_directory.h"
 #include "service/cluster/supervisor/etcd_admin.h"
 #include "service/cluster/supervisor/preflight.h"
+#include "service/cluster/supervisor/renewals.h"
 #include "service/cluster/supervisor/wal_tail.h"
 #include "service/journal/layout.h"
 #include "service/server/node.h"
@@ -313,6 +314,10 @@ Result<ClusterRecoveryReport> RecoverMachine(server::Config config,
   config.data_dir = path.string();
   HF_ASSIGN_OR_RETURN(const MachineSetup setup, PrepareMachine(config));
   const DataDirectory directory(config.data_dir);
+  // With an expired certificate, a cluster that still runs would seem to be gone.
+  if (!CheckValidity(config.node_cert, ReadOrEmpty(config.node_cert)).ok()) {
+    HF_RETURN_IF_ERROR(KeepRenewals(config));
+  }
   // PrepareMachine has refused every error but damage, and a recovery writes a new membership.
   const Result<std::optional<Membership>> read = directory.ReadMembership();
   const std::optional<Membership> stored = read.ok() ? *read : std::nullopt;

@@ -10,6 +10,7 @@
 #include "common/base/status_macros.h"
 #include "service/cluster/supervisor/control_server.h"
 #include "service/cluster/supervisor/preflight.h"
+#include "service/cluster/supervisor/renewals.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -82,6 +83,7 @@ Status RunUntilSignal(Supervisor& supervisor, ControlServer& control, const sigs
   for (;;) {
     HF_RETURN_IF_ERROR(supervisor.FollowPauseLock());
     const int signal = sigtimedwait(&signals, nullptr, &kTick);
+    control.RestoreRenewals();
     if (signal == SIGTERM || signal == SIGINT) {
       log::Info("the supervisor is stopping signal={}", signal == SIGTERM ? "SIGTERM" : "SIGINT");
       return {};
@@ -106,10 +108,12 @@ Status RunSupervisor(const server::Config& config, const Launch& launch) {
   }
   pthread_sigmask(SIG_BLOCK, &signals, nullptr);
   log::SetLevel(server::LogLevelOf(config));
-  HF_ASSIGN_OR_RETURN(const MachineSetup setup, PrepareMachine(config));
+  HF_ASSIGN_OR_RETURN(MachineSetup setup, PrepareMachine(config));
+  setup.config_path = launch.config_path;
   HF_ASSIGN_OR_RETURN(const FileDescriptor lock,
                       DataDirectory(config.data_dir).TryLock(Lock::kSupervisor));
   HF_RETURN_IF_ERROR(WaitForFreePorts(setup));
+  static_cast<void>(KeepRenewals(config));  // The first tick tries again, and logs an error.
   SharedState shared;
   shared.Publish(InitialReport(setup), BootNow());
   HF_ASSIGN_OR_RETURN(const std::unique_ptr<ControlServer> control,

@@ -1,0 +1,248 @@
+"""The folders of a cluster: no command and no old copy undoes an edit, a renewal, a revocation or the founding."""
+
+import hashlib
+import json
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+
+from lib import harness, machines
+
+USAGE, NOT_PERMITTED = 64, 77
+ALLOW = 'allow = [{ prefix = "orders/", verbs = "lock" }]  # Nothing else.\n'
+BILLING = ("--app", "billing=default")
+
+
+def append(path, text):
+    path.write_text(path.read_text() + text)
+
+
+def contents(folder):
+    return {path: path.read_text() for path in folder.rglob("*") if path.is_file()}
+
+
+def hash_of(token):
+    return f"sha256:{hashlib.sha256(token.strip().encode()).hexdigest()}\n"
+
+
+def expire(cluster, credentials):
+    """Replaces both certificates in a folder by ones that have expired."""
+    for name in ("node", "api"):
+        path, ca = credentials / f"{name}.pem", cluster.admin / f"ca/{name}-ca"
+        path.write_bytes(subprocess.run(["openssl", "x509", "-in", path, "-CA", f"{ca}.pem", "-CAkey", f"{ca}.key",
+                                         "-days", "0"], capture_output=True, check=True).stdout)
+
+
+class Case(machines.TestCase):
+    def init(self, cluster, *words, code=0):
+        answer = harness.run("cluster", "init", str(cluster.admin.parent), *words)
+        self.assertEqual(answer.code, code, answer)
+        return answer.err
+
+
+class Workstation(Case):
+    def setUp(self):
+        super().setUp()
+        self.machines = self.cluster(options=BILLING, start=False)
+        self.admin, self.desk = self.machines.admin, self.machines.admin.parent
+        self.config = self.desk / "a.example/holdfast.toml"
+
+    def test_init_keeps_edits_or_refuses(self):
+        edits = ALLOW + '\n[global]\nregion = "eu"\netcd = ["127.0.0.1:2379"]\n'
+        append(self.config, edits)
+        job = self.admin / "clients/prometheus/prometheus.yml"
+        for path in (job, self.admin / "env"):
+            append(path, "# Mine\n")
+        (self.admin / "endpoints").write_text("locks.example:443\n")
+        notes = self.init(self.machines, "--app", "shop=default", "--nodes", "a.example,b.example,d.example")
+        self.assertRegex(notes, "(?s)endpoints was edited.*kept the edits of global.etcd")
+        for path in (self.config, self.desk / "d.example/holdfast.toml"):
+            self.assertIn(edits + '\n[[identity]]\nname = "shop"', path.read_text())
+        for path in (job, self.admin / "env"):
+            self.assertRegex(path.read_text(), "(?s)d.example.*# Mine")
+        self.assertEqual((self.admin / "endpoints").read_text(), "locks.example:443\n")
+
+        self.config.write_text(self.config.read_text().replace('["default"]', '["mine"]'))
+        (self.admin / "clients/shop/in-log").touch()
+        before = contents(self.desk)
+        self.assertIn("identity.billing.namespaces", self.init(self.machines, "--app", "billing=other", code=USAGE))
+        self.assertIn("identity set", self.init(self.machines, "--app", "shop=other", code=USAGE))
+        self.assertEqual(contents(self.desk), before)
+
+    def test_init_follows_the_manifest_and_a_move(self):
+        append(self.config, ALLOW)
+        manifest = json.loads((self.admin / "cluster.json").read_text())
+        manifest["identities"].pop()
+        (self.admin / "cluster.json").write_text(json.dumps(manifest))
+        moved = self.desk.rename(self.path("moved"))
+        self.assertEqual(harness.run("cluster", "init", str(moved)).code, 0)
+        self.assertNotRegex((moved / "a.example/holdfast.toml").read_text(), "billing|allow")
+        self.assertNotIn("workstation", (moved / "admin/env").read_text())
+
+    def test_machines_get_hashes_and_a_deleted_one_stays_deleted(self):
+        for token in self.admin.rglob("token"):
+            self.assertNotIn(token.read_text().strip(), str(contents(self.config.parent)))
+        token, listed = self.admin / "clients/billing/token", self.config.parent / "credentials/billing.token"
+        listed.write_text(hash_of("another"))
+        self.init(self.machines)
+        token.unlink()
+        self.init(self.machines)
+        self.assertEqual(listed.read_text(), hash_of("another") + hash_of(token.read_text()))
+
+
+class Install(Case):
+    def install(self, cluster, code=0):
+        """Runs the command with a private /etc and /var, and with a systemctl that does nothing."""
+        script = 'mount --bind etc /etc; mount --bind var /var; PATH=$PWD:$PATH exec "$0" cluster install "$1"'
+        done = subprocess.run([*cluster["a"].enter, "unshare", "--mount", "sh", "-ec", script,
+                               os.path.abspath(harness.BINARY), cluster.admin.parent / "a.example"],
+                              cwd=self.folder, capture_output=True, text=True, check=False)
+        self.assertEqual(done.returncode, code, done)
+        return done.stderr
+
+    def test_keeps_edits_and_refuses_another_cluster(self):
+        root = pathlib.Path(self.folder)
+        for name in ("etc/systemd/system", "var/lib", "var/log"):
+            (root / name).mkdir(parents=True)
+        for name in ("hosts", "nsswitch.conf"):
+            shutil.copy(f"/etc/{name}", root / "etc")
+        (root / "etc/systemd/system/holdfast.service").touch()
+        (root / "etc/passwd").write_text("holdfast:x:0:0::/:/bin/false\n")
+        (root / "systemctl").symlink_to("/bin/true")
+        cluster = self.cluster(options=BILLING, start=False)
+        self.install(cluster)
+
+        installed = root / "etc/holdfast"
+        append(installed / "holdfast.toml", ALLOW)
+        (installed / "credentials/billing.token").write_text(hash_of("another"))
+        self.init(cluster, "--app", "shop=default")
+        for _ in range(2):
+            self.assertIn("identity.billing.allow", self.install(cluster))
+            self.assertIn(ALLOW + '\n[[identity]]\nname = "shop"', (installed / "holdfast.toml").read_text())
+            self.assertEqual((installed / "credentials/billing.token").read_text(), hash_of("another"))
+
+        before = contents(installed)
+        shutil.rmtree(cluster.admin.parent)
+        self.init(cluster, "--nodes", "a.example,b.example,c.example")
+        self.assertIn("another cluster", self.install(cluster, USAGE))
+        self.assertEqual(contents(installed), before)
+
+
+class Running(Case):
+    def test_stored_folders_found_no_second_cluster(self):
+        cluster = self.cluster(options=("--no-permit",), start=False, names="ab")
+        cluster.deploy("a")
+        cluster.json("cluster", "found", "--timeout", "1s", code=69)
+        interrupted = self.in_background(cluster, "cluster", "found")
+        cluster.deploy("b")
+        cluster["a"].wait_logged("founding a new cluster")
+        interrupted.close()
+        self.assertTrue(cluster.json("cluster", "found")["healthy"])
+        self.assertEqual(cluster.token("first"), 1)
+
+        for name in "ab":
+            cluster[name].wipe()
+        self.init(cluster)
+        cluster.deploy("ab")
+        self.assert_error(cluster.run("cluster", "found", "-o", "json"), USAGE, contains="has run before")
+        self.assertEqual([row["member"] for row in cluster.json("cluster", "status", code=1)["machines"]],
+                         ["waiting"] * 2)
+
+    def test_a_new_machine_gets_the_settings_of_its_peers(self):
+        cluster = self.cluster(options=BILLING)
+        billing = cluster.admin / "clients/billing"
+        in_log = shutil.copytree(billing, billing.with_name("shop"))
+        leaked, token = hash_of((billing / "token").read_text()), "a-token-from-the-machines\n"
+        for name in "ab":
+            append(cluster[name].folder / "credentials/billing.token", token)
+        with open(cluster["b"].data / "tokens", "a", encoding="ascii") as file:
+            file.write("revoked " + leaked)
+        append(pathlib.Path(cluster["a"].config), ALLOW)
+        cluster["c"].wipe()
+        words = ("cluster", "replace", "c.example", "--with", "d.example", "--no-wait")
+        self.assert_error(cluster.run(*words, "-o", "json"), USAGE, contains="differ in identity.billing.allow")
+        cluster.json(*words, "--like", "a.example")
+        self.init(cluster)
+        for name in "abd":
+            text = str(contents(cluster.admin.parent / f"{name}.example"))
+            self.assertNotRegex(text, f"{leaked.strip()}|{token.strip()}")
+        self.assertIn("d.example", (in_log / "endpoints").read_text())
+
+        cluster.deploy("d")
+        cluster.wait_healthy()
+        (billing / "token").write_text(token)
+        for resource, code in (("orders/1", 0), ("stock/1", NOT_PERMITTED)):
+            answer = harness.run("acquire", resource, "--profile", str(billing), "--endpoints", "d.example")
+            self.assertEqual(answer.code, code, answer)
+
+    def test_old_folders_undo_no_renewal(self):
+        cluster = self.cluster(names="a")
+        host, desk = cluster["a"], cluster.admin.parent / "a.example"
+
+        def certificates(folder):
+            return [(folder / f"credentials/{name}.pem").read_text() for name in ("node", "api")]
+
+        old = shutil.copytree(desk, desk.with_name("old"))
+        cluster.json("cluster", "renew")
+        self.assertNotEqual(certificates(desk), certificates(old))
+        self.assertEqual(certificates(desk), certificates(host.folder))
+        host.copy_folder("old")
+        harness.wait_until(lambda: certificates(host.folder) == certificates(desk), host.logged)
+
+        host.stop()
+        expire(cluster, old / "credentials")
+        host.copy_folder("old")
+        host.start()
+        self.assertEqual(certificates(desk), certificates(host.folder))
+        cluster.token("after-restart")
+
+    def test_a_single_server_keeps_a_valid_certificate(self):
+        cluster = self.cluster(options=("--alias", "127.0.0.1"), start=False)
+        files = cluster.admin.parent / "a.example/credentials"
+        server = harness.Daemon(self.path("server.log"))
+        server.launch([harness.BINARY, "server", "--data-dir", self.path("data"), "--set", f"tls.cert={files}/api.pem",
+                       "--set", f"tls.key={files}/api.key"], "holdfast is ready")
+        self.addCleanup(server.kill)
+        expire(cluster, files)
+        server.process.send_signal(signal.SIGHUP)
+        harness.wait_until(lambda: "api.pem has expired" in server.logged(), server.logged)
+        self.assertEqual(harness.run("acquire", "x", "--ca", str(cluster.admin / "ca.pem")).code, 0)
+
+    def test_root_replaces_a_lost_workstation(self):
+        """These are the steps of docs/operating/cluster.md."""
+        cluster = self.cluster(options=BILLING)
+        hosts, admin = [cluster[name] for name in "abc"], cluster.admin
+        lease = cluster.json("acquire", "held", "--ttl", "5m")["lease_id"]
+        lost = admin.parent.rename(self.path("lost")) / "admin"
+        self.assertTrue(hosts[0].json("cluster", "replace", "c.example", "--force")["healthy"])
+
+        self.init(cluster, "--no-permit", "--nodes", "a.example,b.example,c.example")
+        for ours, theirs in (("ca.pem", "api"), ("ca/node-ca.pem", "node")):
+            append(admin / ours, (hosts[0].folder / f"credentials/{theirs}-ca.pem").read_text())
+        for host in hosts:
+            shutil.copy(admin.parent / host.name / "credentials/admin.token", host.folder / "credentials")
+            host.process.send_signal(signal.SIGHUP)
+            at = ("whoami", "--endpoints", host.name)
+            harness.wait_until(lambda: cluster.run(*at).code == 0, host.logged)
+            self.assertEqual(harness.run(*at, "--profile", str(lost)).code, NOT_PERMITTED)
+
+        for host in hosts:
+            shutil.copy(admin / "ca/node-ca.pem", host.folder / "credentials")
+            host.stop()
+            host.start()
+            host.json("cluster", "status", "--wait", "1m")
+            shutil.copytree(host.folder, admin.parent / host.name, dirs_exist_ok=True,
+                            ignore=shutil.ignore_patterns("data"))
+        shutil.copy(admin / "ca.pem", admin / "ca/api-ca.pem")
+        self.assertEqual([row["note"] for row in cluster.json("cluster", "renew")["machines"]], [""] * 3)
+        cluster.json("cluster", "add", "d.example", "--no-wait")
+        cluster.deploy("d")
+        cluster.wait_healthy()
+        self.assertEqual(cluster.json("renew", "held", "--lease-id", lease)["outcome"], "RENEWED")
+        cluster.json("acquire", "x", "--token-file", str(lost / "clients/billing/token"), "--endpoints", "d.example")
+
+
+if __name__ == "__main__":
+    machines.main()
