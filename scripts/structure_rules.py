@@ -23,7 +23,7 @@ ARROWS: dict[str, str] = {
     "tools/sim": "common/storage common/cmdline gossip/protocol client/library client/bucket service/core "
                  "service/codec service/journal service/engine service/replication service/region service/quota "
                  "service/redis_locks service/relay service/limits agent/limiter agent/sessions tools/check "
-                 "tools/scheduler tools/quota_sim",
+                 "tools/scheduler tools/quota_sim common/auth service/rights",
     "tools/orders_sim": "common/cmdline common/json dynamodb/values dynamodb/keyspace orders/core orders/store "
                         "tools/scheduler",
     "tools/quota_sim": "common/csv common/plot client/bucket service/core service/quota tools/scheduler",

@@ -366,6 +366,16 @@ groups:
             Run holdfast doctor, which names the machine and the remedy.
             See docs/operating/alerts.md#holdfastcopyatrisk
 
+      - alert: HoldfastIdentityFiles
+        expr: holdfast_alarms{code=~"IDENTITIES_DIFFER|IDENTITY_IGNORED|REVOKED_TOKEN_LISTED"} > 0
+        for: 30m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} reports a problem with the identities in its files ({{ $labels.code }})."
+          description: >-
+            Run holdfast doctor, which names the remedy.
+            See docs/operating/alerts.md#holdfastidentityfiles
+
       - alert: HoldfastNodeNameInUse
         expr: max_over_time(holdfast_alarms{code="NODE_NAME_IN_USE"}[10m]) > 0
         labels: {severity: ticket}

@@ -72,6 +72,8 @@ AREAS = (
          "crash e2e.(journal|durability|directory|faults_restart|restore|live_files) sim.seeds$", EVERYTHING),
     Area("jobs that run once", r"src/service/(core/runs/|api/run_table)",
          "e2e.(run_once|clock|rights_paths)$ sim.mixed", "locks clients"),
+    Area("identities", r"src/.*(/identit(ies|y_)|/access_control)",
+         "e2e.(.*identities|rights_paths)$ core.IdentitiesTest", "locks"),
     Area("searches", r"src/service/core/inspection/", "e2e.inspection", "console locks"),
     Area("recovery", r"src/service/core/recovery/", "e2e.(restore|cluster_recover|cluster_went_back)$ sim.mixed",
          EVERYTHING),
@@ -79,7 +81,7 @@ AREAS = (
          "integration_(server|library) e2e.(verbs|verify|restore|cluster|request_id|clock|vanished)$ sim.mixed "
          "sim.(traces|planted|seeds) e2e.faults e2e.cluster_faults_locks scenario model$ trial_part", EVERYTHING),
     Area("access control and TLS", r"src/(service/rights|common/(auth|tls))/",
-         "e2e.(.*_)?(access|rights|security|rotation|revocation|tls)", EVERYTHING),
+         "e2e.(.*_)?(access|identities|rights|security|rotation|revocation|tls)", EVERYTHING),
     Area("metrics and alerts", r"src/(service/observe|common/metrics)/|deploy/(prometheus|grafana)/|tests/alerts/",
          "e2e.(.*metrics|audit|alerts|manual_reference)", "locks"),
     Area("the server", r"src/service/|proto/",

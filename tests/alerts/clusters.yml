@@ -177,7 +177,13 @@ tests:
       - {series: 'holdfast_alarms{job="holdfast",instance="a0",code="RESTORE_UNCHECKED"}', values: '0x5 1x70 0x30'}
       - {series: 'holdfast_alarms{job="holdfast",instance="a0",code="NODE_NAME_IN_USE"}', values: '0x5 1x70 0x30'}
       - {series: 'holdfast_alarms{job="holdfast",instance="a0",code="NODE_BEHIND"}', values: '0x5 1x70 0x30'}
+      - {series: 'holdfast_alarms{job="holdfast",instance="a0",code="IDENTITIES_DIFFER"}', values: '0x5 1x70 0x30'}
     alert_rule_test:
+      - {eval_time: 30m, alertname: HoldfastIdentityFiles, exp_alerts: []}
+      - eval_time: 70m
+        alertname: HoldfastIdentityFiles
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0, code: IDENTITIES_DIFFER}, exp_annotations: {summary: "a0 reports a problem with the identities in its files (IDENTITIES_DIFFER).", description: "Run holdfast doctor, which names the remedy. See docs/operating/alerts.md#holdfastidentityfiles"}}]
+      - {eval_time: 100m, alertname: HoldfastIdentityFiles, exp_alerts: []}
       - {eval_time: 12m, alertname: HoldfastCopyAtRisk, exp_alerts: []}
       - eval_time: 70m
         alertname: HoldfastCopyAtRisk

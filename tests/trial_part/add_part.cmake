@@ -21,11 +21,11 @@ with_line(messages.h "#include \"service/core/sessions/messages.h\"\n"
           "#include \"service/core/sessions/messages.h\"\n#include \"tests/trial_part/messages.h\"\n")
 with_line(fields.h "#include \"service/core/sessions/fields.h\"\n"
           "#include \"service/core/sessions/fields.h\"\n#include \"tests/trial_part/fields.h\"\n")
-with_line(messages.h "RunMessages>" "RunMessages, TallyMessages>")
+with_line(messages.h "IdentityMessages>" "IdentityMessages, TallyMessages>")
 with_line(parts.h "#include \"service/core/sessions/sessions.h\"\n"
           "#include \"service/core/sessions/sessions.h\"\n#include \"tests/trial_part/tallies.h\"\n")
 with_line(parts.h "  CentralQuota central{namespaces, central_pools, quota};\n"
           "  CentralQuota central{namespaces, central_pools, quota};\n  Tallies tallies;\n")
-with_line(parts.h "self.runs)" "self.runs, self.tallies)")
-with_line(limits.h "kFeatureLevelMax = 6" "kFeatureLevelMax = 8")
+with_line(parts.h "self.identities)" "self.identities, self.tallies)")
+with_line(limits.h "kFeatureLevelMax = 7" "kFeatureLevelMax = 9")
 file(WRITE "${OUTPUT}" "${text}")

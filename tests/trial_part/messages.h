@@ -56,12 +56,12 @@ Status Check(const DropTally& command);
 Status Check(const ReadTally& query);
 
 struct TallyMessages {
-  static constexpr std::uint32_t kPart = 9;
-  static constexpr std::uint32_t kFirstLevel = 7;
-  using Commands = Tagged<Tag<2305, CountUp>, Tag<2306, DropTally>>;
-  using Outcomes = Tagged<Tag<2305, Counted>>;
-  using Queries = Tagged<Tag<2305, ReadTally>>;
-  using Views = Tagged<Tag<2305, TallyView>>;
+  static constexpr std::uint32_t kPart = 10;
+  static constexpr std::uint32_t kFirstLevel = 8;
+  using Commands = Tagged<Tag<2561, CountUp>, Tag<2562, DropTally>>;
+  using Outcomes = Tagged<Tag<2561, Counted>>;
+  using Queries = Tagged<Tag<2561, ReadTally>>;
+  using Views = Tagged<Tag<2561, TallyView>>;
 
   static constexpr auto kForgotten = PartKind<EventKind>(kPart, 1);
   static const char* EventName(EventKind kind) {

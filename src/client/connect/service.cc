@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "client/connect/reach.h"
-#include "common/cmdline/token_file.h"
+#include "common/base/token_file.h"
 
 namespace holdfast::cli {
 namespace {
@@ -117,10 +117,7 @@ std::function<std::string()> TokenSourceOf(const Connection& connection) {
   if (connection.token_file.empty()) {
     return {};
   }
-  return [path = connection.token_file] {
-    const Result<std::string> token = ReadTokenFile(path);
-    return token.ok() ? *token : std::string();  // somebody is about to replace it
-  };
+  return TokenFileSource(connection.token_file);
 }
 
 Result<std::unique_ptr<client::Client>> Connect(const Connection& connection) {

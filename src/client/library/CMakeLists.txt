@@ -6,6 +6,7 @@ holdfast_module(client
           redis_wire.cc redlock.cc redlock_flow.cc tls_credentials.cc transport.cc watermark.cc wire_members.cc
           wire_central.cc wire_inspection.cc wire_recovery.cc wire_regions.cc job_run.cc run_once.cc
           sharing.cc wire_holders.cc central_pools.cc outage_detector.cc take.cc take_result.cc download_backup.cc
+          identities.cc
   DEPS base bucket proto
   LIBS OpenSSL::Crypto
   TESTS call_test.cc deadline_test.cc lease_keeper_test.cc quota_messages_test.cc lock_flow_test.cc

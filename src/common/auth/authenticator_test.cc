@@ -47,7 +47,7 @@ TEST_F(AuthenticatorTest, CountsOnlyTheReloadsThatTakeATokenAway) {
     WithToken("ann", of_ann);
     WithToken("bob", of_bob);
     EXPECT_TRUE(authenticator->Reload().ok());
-    return authenticator->revocations();
+    return authenticator->directory().revocations();
   };
   EXPECT_EQ(reload(first + "\n" + second, third), 0U);
   EXPECT_EQ(reload(second, third), 1U);

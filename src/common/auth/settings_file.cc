@@ -1,7 +1,6 @@
 #include "common/auth/settings_file.h"
 
 #include <algorithm>
-#include <array>
 #include <limits>
 #include <optional>
 #include <utility>
@@ -31,13 +30,13 @@ std::optional<std::string> TextOf(const toml::node& node) {
   return std::nullopt;
 }
 
-constexpr std::array<std::pair<std::string_view, Role>, 3> kRoles{
-    {{"admin", Role::kAdmin}, {"user", Role::kUser}, {"reader", Role::kReader}}};
-
 std::optional<Role> RoleNamed(std::string_view name) {
-  const auto found = std::find_if(kRoles.begin(), kRoles.end(),
-                                  [&](const auto& role) { return role.first == name; });
-  return found == kRoles.end() ? std::nullopt : std::optional(found->second);
+  for (const Role role : {Role::kReader, Role::kUser, Role::kAdmin}) {
+    if (NameOf(role) == name) {
+      return role;
+    }
+  }
+  return std::nullopt;
 }
 
 Error BadIdentityKey(std::string_view key, std::string limit) {
@@ -243,12 +242,6 @@ Status ReadSettingsFile(const std::string& path, std::vector<Identity>& identiti
                            fmt::format("{}:{}:{}: {}", path, error.source().begin.line,
                                        error.source().begin.column, error.description()));
   }
-}
-
-std::string_view NameOf(Role role) {
-  return std::find_if(kRoles.begin(), kRoles.end(),
-                      [&](const auto& known) { return known.second == role; })
-      ->first;
 }
 
 Status CheckListener(const char* key, const std::string& address, const Protection& protection) {

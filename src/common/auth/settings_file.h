@@ -18,9 +18,6 @@ using TakeSetting = std::function<Status(const std::string& key, const std::stri
 Status ReadSettingsFile(const std::string& path, std::vector<Identity>& identities,
                         const TakeSetting& take);
 
-// Returns the role as it is written in the file.
-std::string_view NameOf(Role role);
-
 struct Protection {
   bool tls = false;
   bool names = false;  // Whether callers are identified, by tokens or by client certificates.

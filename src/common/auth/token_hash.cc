@@ -18,16 +18,15 @@ std::string CreateToken() {
   return ToHex(RandomId()) + ToHex(RandomId());
 }
 
+bool IsToken(std::string_view text) {
+  return text.size() >= 16 && text.size() <= 4096 && text.front() != ' ' && text.back() != ' ' &&
+         std::all_of(text.begin(), text.end(), [](char c) { return c >= ' ' && c <= '~'; });
+}
+
 TokenHash HashOfToken(std::string_view token) {
   TokenHash hash{};
   SHA256(reinterpret_cast<const unsigned char*>(token.data()), token.size(), hash.data());
   return hash;
-}
-
-std::string FormatTokenHash(const TokenHash& hash) {
-  std::string digits(2 * hash.size(), '0');
-  EncodeHex(hash, digits.data());
-  return digits;
 }
 
 std::optional<TokenHash> ParseTokenHash(std::string_view digits) {

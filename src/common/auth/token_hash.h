@@ -1,24 +1,25 @@
 // Creates, checks and hashes bearer tokens. A server needs only the hash of a token.
 #pragma once
 
-#include <array>
-#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
 
-namespace holdfast::auth {
+#include "common/base/access.h"
 
-// The SHA-256 of a token.
-using TokenHash = std::array<std::uint8_t, 32>;
+namespace holdfast::auth {
 
 // Returns 256 random bits as hexadecimal digits.
 std::string CreateToken();
 
+// An HTTP header could carry no other characters, and would lose the blanks.
+inline constexpr const char* kTokenRule =
+    "16 .. 4096 printable ASCII characters, without blanks at the ends";
+bool IsToken(std::string_view text);
+
 TokenHash HashOfToken(std::string_view token);
 
-// These convert to and from 64 hexadecimal digits. The parser accepts either case.
-std::string FormatTokenHash(const TokenHash& hash);
+// Accepts 64 hexadecimal digits in either case.
 std::optional<TokenHash> ParseTokenHash(std::string_view digits);
 
 // A line of a token file is a token, or "sha256:" and the hash of one.

@@ -168,6 +168,8 @@ enum class Bug {
   kRemovalIgnoresCopies,       // a member is removed although too few others have the state
   kCloneRunsMember,            // a voter runs although another machine is at its address
   kMoveRemovesFirst,           // a healthy member leaves before its successor votes
+  kRevocationForgotten,        // a repeated declaration brings a revoked token back
+  kLeaderTrustsStandby,  // the leader takes requests from a node whose identities are outdated
 };
 
 #ifdef HOLDFAST_PLANTED_BUGS

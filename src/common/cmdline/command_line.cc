@@ -13,7 +13,7 @@
 #include "common/base/endpoints.h"
 #include "common/base/log.h"
 #include "common/base/openssl_check.h"
-#include "common/base/text_file.h"
+#include "common/base/profile.h"
 #include "common/base/value_text.h"
 #include "common/cmdline/quota_text.h"
 #include "common/cmdline/words.h"
@@ -180,7 +180,7 @@ void AddConnection(CLI::App& app, Connection& connection) {
           ->multi_option_policy(kLastCounts)
           ->type_name("NS"));
   add(app.add_option("--profile", connection.profile,
-                     "Folder from `holdfast cluster init` with the endpoints, CA and token to use")
+                     "Folder with the endpoints, CA and token to use")
           ->envname(kProfileVariable)
           ->multi_option_policy(kLastCounts)
           ->type_name("DIR"));
@@ -222,20 +222,19 @@ void ApplyProfile(const CLI::App& app, Connection& connection) {
   const auto applies_to = [&](const char* name) {
     return app.count(name) == 0 || (is_from_variable(name) && !is_from_variable("--profile"));
   };
-  const Result<std::string> endpoints = ReadTextFile(connection.profile + "/endpoints", 1U << 16U);
-  if (!endpoints.ok() || LinesOf(*endpoints).empty()) {
-    throw BadValue{InvalidArgument(
-        "--profile", "a client's folder from `holdfast cluster init`",
-        endpoints.ok() ? connection.profile + "/endpoints is empty" : endpoints.error().message)};
+  const Result<Profile> profile = ReadProfileFolder(connection.profile, !connection.cert.empty());
+  if (!profile.ok()) {
+    throw BadValue{profile.error()};
   }
   if (applies_to("--endpoints")) {
-    connection.endpoints = LinesOf(*endpoints);
+    connection.endpoints = profile->endpoints;
   }
   if (applies_to("--ca")) {
-    connection.ca = connection.profile + "/ca.pem";
+    connection.ca = profile->ca_file;
+    connection.tls = connection.tls || (profile->tls && profile->ca_file.empty());
   }
   if (applies_to("--token-file")) {
-    connection.token_file = connection.profile + "/token";
+    connection.token_file = profile->token_file;
   }
 }
 

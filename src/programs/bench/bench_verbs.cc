@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "common/cmdline/token_file.h"
+#include "common/base/token_file.h"
 #include "common/process/local_server.h"
 #include "common/process/program_path.h"
 #include "programs/holdfast/bench_program.h"

@@ -67,6 +67,9 @@ int Begin(const Invocation& invocation, const ClusterOptions& target,
                    : "start the node of " + options.directory +
                          ", and the other nodes with empty data directories"}};
   AddShortBlocks(report->short_blocks, answer);
+  if (report->identities.has_value()) {
+    AddRestoredIdentities(*report->identities, answer);
+  }
   Print(invocation.format, answer);
   return kDone;
 }

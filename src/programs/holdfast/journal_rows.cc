@@ -163,4 +163,23 @@ void AddShortBlocks(const std::vector<core::ShortBlock>& blocks, Object& answer)
   answer.push_back({"short_blocks", std::move(rows)});
 }
 
+void AddRestoredIdentities(const std::vector<core::IdentityRecord>& identities, Object& answer) {
+  std::vector<Object> rows;
+  for (const core::IdentityRecord& identity : identities) {
+    std::string tokens;
+    for (const core::IdentityToken& token : identity.tokens) {
+      tokens += (tokens.empty() ? "" : ",") + auth::TokenIdOf(token.hash);
+    }
+    if (!identity.removed) {
+      rows.push_back({{"name", identity.name},
+                      {"role", std::string(auth::NameOf(identity.rights.role))},
+                      {"token_ids", tokens}});
+    }
+  }
+  answer.push_back({"access",
+                    "later changes to identities are lost, so a revoked token or a removed name "
+                    "may work again; repeat them with `holdfast identity`"});
+  answer.push_back({"identities", std::move(rows)});
+}
+
 }  // namespace holdfast::cli

@@ -19,4 +19,7 @@ Object ReportOf(const journal::DirectoryReport& report);
 // Adds the blocks of a recovery that are shorter than their policy allows, and a warning if any is.
 void AddShortBlocks(const std::vector<core::ShortBlock>& blocks, Object& answer);
 
+// Adds the identities that a restore or recovery has kept, and a warning about their tokens.
+void AddRestoredIdentities(const std::vector<core::IdentityRecord>& identities, Object& answer);
+
 }  // namespace holdfast::cli

@@ -19,6 +19,7 @@
 #include "programs/holdfast/journal_rows.h"
 #include "programs/holdfast/verbs.h"
 #include "service/codec/batch_codec.h"
+#include "service/core/identities/identities.h"
 #include "service/engine/recovery.h"
 #include "service/journal/backup.h"
 #include "service/journal/inspect.h"
@@ -248,10 +249,11 @@ int Backup(const Invocation& invocation, CopyOptions options) {
   return kDone;
 }
 
-// Adds what the next start of the directory will leave uncovered. The settings come from its
-// identity, which also has those of an earlier restore or recovery that was never started.
-void AddShortBlocksOf(storage::FileSystem& files, const std::string& directory,
-                      const Result<std::unique_ptr<core::Machine>>& state, Object& answer) {
+// Adds what the next start of the directory will leave uncovered, and whom it will admit. The
+// settings come from its identity, which also has those of an earlier restore or recovery that was
+// never started.
+void AddRisksOf(storage::FileSystem& files, const std::string& directory,
+                const Result<std::unique_ptr<core::Machine>>& state, Object& answer) {
   const auto identity = journal::LoadIdentity(files, directory);
   if (!state.ok() || !identity.ok()) {
     answer.push_back({"warning", "cannot compare the block with the policies: " +
@@ -264,6 +266,7 @@ void AddShortBlocksOf(storage::FileSystem& files, const std::string& directory,
   AddShortBlocks(core::FindShortBlocks(plan, {.block = identity->block,
                                               .block_for_policy = identity->block_for_policy}),
                  answer);
+  AddRestoredIdentities((*state)->identities().ChangedSince(0), answer);
 }
 
 int Restore(const Invocation& invocation, const CopyOptions& options) {
@@ -300,7 +303,7 @@ int Restore(const Invocation& invocation, const CopyOptions& options) {
       {"next", options.token_floor.has_value()
                    ? "start the server; it grants nothing until all old leases have expired"
                    : "holdfast recover " + options.to + " --token-floor N"});
-  AddShortBlocksOf(files, options.to, std::move(state->machine), answer);
+  AddRisksOf(files, options.to, std::move(state->machine), answer);
   Print(invocation.format, answer);
   return kDone;
 }
@@ -418,8 +421,8 @@ int Recover(const Invocation& invocation, const RecoverOptions& options) {
       {"entries_dropped", report->entries_dropped},
       {"put_aside", std::move(aside)},
       {"next", "start the server; it grants nothing until all old leases have expired"}};
-  AddShortBlocksOf(files, options.directory,
-                   ReplayDirectory(files, options.directory, report->snapshot_index), answer);
+  AddRisksOf(files, options.directory,
+             ReplayDirectory(files, options.directory, report->snapshot_index), answer);
   Print(invocation.format, answer);
   return kDone;
 }

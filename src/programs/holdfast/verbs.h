@@ -14,6 +14,7 @@ void AddClusterSetupCommands(CommandLine& line);
 void AddCompletionCommand(CommandLine& line);
 void AddDoctorCommand(CommandLine& line);
 void AddBlockCommands(CommandLine& line);
+void AddIdentityCommands(CommandLine& line);
 void AddFeatureLevelCommand(CommandLine& line);
 void AddGuardCommands(CommandLine& line);
 void AddInspectionCommands(CommandLine& line);

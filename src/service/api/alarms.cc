@@ -92,6 +92,12 @@ void AddNodeAlarms(const engine::MemberStatus& member, WallTime now,
       AddDiskAlarms(peer, status);
     }
   }
+  for (const std::string& node : NodesWithOtherIdentities(member)) {
+    AddAlarm(
+        status, "IDENTITIES_DIFFER", node,
+        "the files of nodes " + member.name + " and " + node + " give different rights or tokens",
+        "compare `holdfast identity list` at both nodes, and correct their files");
+  }
   if (member.name_used_at.has_value()) {
     AddAlarm(status, "NODE_NAME_IN_USE", member.name,
              "another process, at " + *member.name_used_at + ", also runs as node " + member.name,
@@ -210,6 +216,34 @@ void AddAlarms(const engine::MemberStatus* member, WallTime now, v1::GetStatusRe
              fmt::format("leases expire {} s late, so waiters get their locks late",
                          status.expiry_lag().seconds()),
              "check the server's CPU and disk; a mass expiry ends by itself");
+  }
+}
+
+std::vector<std::string> NodesWithOtherIdentities(const engine::MemberStatus& member) {
+  std::vector<std::string> nodes;
+  for (const engine::PeerState& peer : member.peers) {
+    // An import takes an identity out of the digest, so only equal revisions can be compared.
+    if (peer.alive && peer.name != member.name && !IsZero(peer.record.file_identities) &&
+        peer.record.identities_revision == member.identities_revision &&
+        peer.record.file_identities != member.file_identities) {
+      nodes.push_back(peer.name);
+    }
+  }
+  return nodes;
+}
+
+void AddIdentityAlarms(const auth::FileIdentities& files, v1::GetStatusResponse& status) {
+  for (const std::string& name : files.ignored) {
+    AddAlarm(status, "IDENTITY_IGNORED", name,
+             "the identity " + name +
+                 " is in the log, so its [[identity]] table and token files have no effect",
+             "make the change with `holdfast identity`, and delete the table");
+  }
+  for (const std::string& name : files.with_revoked_token) {
+    AddAlarm(status, "REVOKED_TOKEN_LISTED", name,
+             "the files of the identity " + name +
+                 " list a token that was deleted earlier, which stays revoked",
+             "correct the files, and the folder from which they were copied");
   }
 }
 

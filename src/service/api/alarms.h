@@ -4,7 +4,9 @@
 
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "common/auth/directory.h"
 #include "common/base/time.h"
 
 namespace holdfast::v1 {
@@ -20,6 +22,11 @@ namespace holdfast::api {
 // Derives the alarms of a node from the other fields of its status. `member` is null for a single
 // server and for an agent.
 void AddAlarms(const engine::MemberStatus* member, WallTime now, v1::GetStatusResponse& status);
+
+// Returns the running nodes whose configuration has other identities than this node's.
+std::vector<std::string> NodesWithOtherIdentities(const engine::MemberStatus& member);
+// Adds the alarms about the identities in this node's configuration.
+void AddIdentityAlarms(const auth::FileIdentities& files, v1::GetStatusResponse& status);
 
 // `node` is empty for a single server. AddAlarms covers the nodes of a cluster.
 void AddDamagedSnapshotAlarm(const std::string& node, v1::GetStatusResponse& status);

@@ -156,6 +156,7 @@ struct Surroundings {
   const observe::Telemetry& telemetry;
   quota::CoordinatorThread& quota;
   const MemberList& members;  // empty: it does not gossip
+  const auth::Directory& identities;
   bool is_agent = false;
   bool has_audit_log = false;
   // Writes an audit line for a part of a request that the caller had no right to.

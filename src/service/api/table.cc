@@ -22,6 +22,7 @@ const std::vector<Row>& Table() {
              GossipTable(),
              RecoveryTable(),
              InspectionTable(),
+             IdentityTable(),
          }) {
       rows.insert(rows.end(), std::make_move_iterator(part.begin()),
                   std::make_move_iterator(part.end()));
@@ -32,10 +33,11 @@ const std::vector<Row>& Table() {
 }
 
 bool IsAboutNode(std::string_view verb) {
-  static constexpr std::array<std::string_view, 11> kVerbs{
-      "StepDown",    "RemoveNode", "ListHotResources", "Listen",      "WhoAmI",
-      "SearchLocks", "ListWaits",  "ListSessions",     "GetActivity", "ListLeaderChanges",
-      "Backup"};
+  static constexpr std::array<std::string_view, 18> kVerbs{
+      "StepDown",    "RemoveNode",  "ListHotResources", "Listen",         "WhoAmI",
+      "SearchLocks", "ListWaits",   "ListSessions",     "GetActivity",    "ListLeaderChanges",
+      "Backup",      "AddIdentity", "SetIdentity",      "RemoveIdentity", "ImportIdentity",
+      "AddToken",    "RevokeToken", "ListIdentities"};
   return std::find(kVerbs.begin(), kVerbs.end(), verb) != kVerbs.end();
 }
 

@@ -78,5 +78,6 @@ std::vector<Row> RegionTable();
 std::vector<Row> GossipTable();
 std::vector<Row> RecoveryTable();
 std::vector<Row> InspectionTable();
+std::vector<Row> IdentityTable();
 
 }  // namespace holdfast::api

@@ -17,11 +17,12 @@ holdfast_module(core
           quota/acknowledge_offer.cc
           quota/messages.cc quota/quota.cc quota/snapshot.cc recovery/messages.cc recovery/promises.cc
           recovery/recovery.cc requests/packed_records.cc requests/requests.cc requests/snapshot.cc
+          identities/identities.cc identities/messages.cc
           runs/messages.cc runs/runs.cc sessions/messages.cc sessions/sessions.cc
   DEPS base
   LIBS absl::btree absl::flat_hash_map absl::flat_hash_set
   TESTS central/central_quota_test.cc central/key_plans_test.cc
-        inspection/inspection_test.cc locks/shared_holds_test.cc
+        identities/identities_test.cc inspection/inspection_test.cc locks/shared_holds_test.cc
         domains/domains_test.cc grace_test.cc hash_test.cc machine_test.cc quota/quota_test.cc
         recovery/recovery_test.cc representation_test.cc requests_test.cc slab_test.cc slot_index_test.cc
         runs/runs_test.cc snapshot_test.cc timers_test.cc validate_test.cc)

@@ -22,6 +22,7 @@
 
 #include "service/core/central/fields.h"
 #include "service/core/domains/fields.h"
+#include "service/core/identities/fields.h"
 #include "service/core/inspection/fields.h"
 #include "service/core/keys/fields.h"
 #include "service/core/kubernetes/fields.h"

@@ -73,6 +73,6 @@ inline constexpr std::uint32_t kStrictRulesLevel = 5;
 inline constexpr std::uint32_t kCompactStorageLevel = 6;
 
 // What this build can apply. A log that asks for more is not opened.
-inline constexpr std::uint32_t kFeatureLevelMax = 6;
+inline constexpr std::uint32_t kFeatureLevelMax = 7;
 
 }  // namespace holdfast::core

@@ -72,6 +72,14 @@ const Domains& Machine::domains() const {
   return parts().domains;
 }
 
+const Identities& Machine::identities() const {
+  return parts().identities;
+}
+
+std::uint64_t Machine::identities_revision() const {
+  return parts().identities.revision();
+}
+
 void Machine::Apply(const Batch& batch, Applied& out) {
   HF_CHECK(batch.index > index_ && batch.epoch >= epoch_, "batches follow each other");
   HF_CHECK(batch.time >= now_ && batch.time - now_ <= kTimeStepMax,

@@ -25,6 +25,7 @@ namespace holdfast::core {
 // The tables stay out of this header, so that a new part does not slow down every user of Machine.
 struct Context;
 class Domains;
+class Identities;
 struct Look;
 struct Origin;
 struct Parts;
@@ -68,6 +69,9 @@ class Machine {
   std::uint32_t feature_level() const { return feature_level_; }
   Token last_token() const;
   const Domains& domains() const;
+  const Identities& identities() const;
+  // The same as identities().revision(), for callers that do not include the part.
+  std::uint64_t identities_revision() const;
   // Due work is left over from the last batch: seal another one soon.
   bool HasBacklog() const;
 

@@ -4,6 +4,7 @@
 
 #include "service/core/central/messages.h"
 #include "service/core/domains/messages.h"
+#include "service/core/identities/messages.h"
 #include "service/core/inspection/messages.h"
 #include "service/core/keys/messages.h"
 #include "service/core/kubernetes/messages.h"
@@ -45,6 +46,6 @@ struct AllOf {
 
 using Messages = AllOf<LockMessages, SessionMessages, NamespaceMessages, LogMessages, QuotaMessages,
                        KeyMessages, DomainMessages, RecoveryMessages, CentralMessages,
-                       InspectionMessages, KubernetesMessages, RunMessages>;
+                       InspectionMessages, KubernetesMessages, RunMessages, IdentityMessages>;
 
 }  // namespace holdfast::core

@@ -6,6 +6,7 @@
 
 #include "service/core/central/central_quota.h"
 #include "service/core/domains/domains.h"
+#include "service/core/identities/identities.h"
 #include "service/core/inspection/inspection.h"
 #include "service/core/keys/keys.h"
 #include "service/core/kubernetes/lease_objects.h"
@@ -32,6 +33,7 @@ struct Parts {
   CentralQuota central{namespaces, central_pools, quota};
   LeaseObjects lease_objects{namespaces, locks};
   Runs runs{namespaces, locks};
+  Identities identities;
   // It has no state, and so no place in the snapshot.
   Inspection inspection{namespaces, sessions, locks};
 
@@ -41,7 +43,7 @@ struct Parts {
   static decltype(auto) Give(Self& self, Use&& use) {
     return std::forward<Use>(use)(self.namespaces, self.requests, self.sessions, self.locks,
                                   self.quota, self.keys, self.domains, self.central,
-                                  self.lease_objects, self.runs);
+                                  self.lease_objects, self.runs, self.identities);
   }
 
   // Calls `act` with each part that exists at this feature level.

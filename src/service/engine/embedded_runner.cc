@@ -241,6 +241,9 @@ void EmbeddedRunner::Append() {
   for (Observer* observer : observers_) {
     observer->OnApplied(engine_->last_batch(), engine_->last_applied());
   }
+  if (options_.on_state) {
+    options_.on_state(engine_->machine(), /*follows=*/true);
+  }
   Measure(entries);
   engine_->Answer(output_);
   watches_.Publish(engine_->last_batch().index, engine_->last_batch().wall, engine_->events());

@@ -43,6 +43,7 @@ struct RunnerOptions {
   std::uint64_t snapshot_bytes = std::uint64_t{256}
                                  << 20U;  // a snapshot after at most so many bytes of log
   std::size_t snapshots_kept = 2;
+  StateListener on_state = {};
 };
 
 class EmbeddedRunner : public Runner {

@@ -35,6 +35,9 @@ struct Sender {
 // audits a denial. It is called by whichever thread drives the engine.
 using AliasAuthorizer = std::function<Status(const Request& resolved)>;
 
+// The revision of a request that does not depend on the identities in the log.
+inline constexpr std::uint64_t kAnyIdentities = UINT64_MAX;
+
 // One request of a front. Commands must have passed core::Validate.
 struct Proposal {
   std::uint64_t tag = 0;  // the front's own; unique among its requests without a reply
@@ -42,6 +45,8 @@ struct Proposal {
   std::shared_ptr<const Sender> sender = nullptr;  // only at an agent
   // Only for an administrative request of an administrator who is limited to some namespaces.
   std::shared_ptr<const AliasAuthorizer> alias_authorizer = nullptr;
+  // The revision of the identities against which its caller was last authenticated.
+  std::uint64_t identities_revision = kAnyIdentities;
 };
 
 // Where a request about a namespace of a domain has gone.

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -42,6 +43,10 @@ struct RunnerStats {
 inline std::string ClusterOf(const RunnerStats& stats) {
   return IsZero(stats.log_id) ? std::string() : Fingerprint(stats.log_id);
 }
+
+// The driver calls this after the state may have changed, and before it sends the responses.
+// `follows` is false while the node is starting, or receives no updates of the log.
+using StateListener = std::function<void(const core::Machine& machine, bool follows)>;
 
 class Runner {
  public:

@@ -72,6 +72,9 @@ struct NodeRecord {
   std::uint64_t state_trace = 0;
   std::vector<DamagedMember> damaged_members;  // This node or another one has found them.
   std::uint64_t damaged_snapshots = 0;         // How many it has recently found on its own disk.
+  // The digest of the identities in its configuration file. It is zero up to release 0.3.0.
+  Id128 file_identities{};
+  std::uint64_t identities_revision = 0;  // That of the identities in its log.
 
   // Whether its snapshot and a log that begins with this entry give the whole state (I15).
   bool IsWholeCopy(std::uint64_t first_index) const { return snapshot_index + 1 >= first_index; }
@@ -149,6 +152,9 @@ struct MemberStatus {
   std::optional<std::uint64_t> unconfirmed_entry;
   // The address of another process that uses this node's name.
   std::optional<std::string> name_used_at;
+  // These two are as in a NodeRecord.
+  Id128 file_identities{};
+  std::uint64_t identities_revision = 0;
   std::vector<PeerState> peers;
   std::vector<journal::etcd::LeaderChange> leader_changes;  // The newest first.
 };

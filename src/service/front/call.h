@@ -39,7 +39,8 @@ class Call {
   // After Loop::AddWaiting: this node cannot serve. What may take long must end with `why` now, so
   // that its client moves to another node. This is repeated while the node stays unready.
   virtual void OnDrain(const Error& /*why*/) {}
-  // After Loop::AddWaiting: a token was revoked. The call must check whether it was its own.
+  // After Loop::AddWaiting: a token or a right was revoked. The call must check whether it was its
+  // own.
   virtual void OnRevocation() {}
   // After Loop::ChargeResponse: the client does not read, while other responses wait for room. A
   // protocol without a timeout for that must drop the response, but not delete the call in here.

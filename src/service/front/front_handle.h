@@ -40,8 +40,6 @@ class FrontHandle {
   virtual void Stop(Duration grace) = 0;
   // Answers the requests that wait, and closes the open connections. New ones are still served.
   virtual void Drain() = 0;
-  // Ends what was authenticated with a token that is no longer valid.
-  virtual void OnRevocation() = 0;
   // Takes over a connection that an agent has accepted. Any thread may call it, before Stop.
   virtual void Adopt(const AcceptedConnection& arrival) = 0;
   virtual const std::string& address() const = 0;  // HOST:PORT with the real port

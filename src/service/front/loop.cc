@@ -5,10 +5,13 @@
 #include "common/base/check.h"
 #include "common/base/errors.h"
 #include "common/base/log.h"
+#include "common/base/status_macros.h"
+#include "service/api/alarms.h"
 #include "service/api/table.h"
 #include "service/front/backup_sender.h"
 #include "service/observe/audit.h"
 #include "service/observe/telemetry.h"
+#include "service/rights/log_identities.h"
 
 namespace holdfast::front {
 namespace {
@@ -31,8 +34,9 @@ std::size_t ReservationFor(const engine::Request& request) {
   const auto is_one_of = [query]<typename... Lists>(core::Types<Lists...> /*lists*/) {
     return (std::holds_alternative<Lists>(*query) || ...);
   };
-  using Pages = core::Types<core::List, core::ListNamespaces, core::ListPools,
-                            core::ListCentralPools, core::ListKeyUsage, core::ListBlocks>;
+  using Pages =
+      core::Types<core::List, core::ListNamespaces, core::ListPools, core::ListCentralPools,
+                  core::ListKeyUsage, core::ListBlocks, core::ListIdentities>;
   return is_one_of(core::Joined<Pages, core::InspectionMessages::Queries>{}) ? kPageBytes : 0;
 }
 
@@ -40,7 +44,8 @@ std::size_t ReservationFor(const engine::Request& request) {
 
 Error TokenRevokedError() {
   return UnavailableError(
-      "the token of this call was revoked; retry with a valid token and the same request id");
+      "the token of this call was revoked, or its rights have changed; retry with a valid token "
+      "and the same request id");
 }
 
 Call::Call(Loop& loop) : loop_(loop) {
@@ -100,6 +105,10 @@ observe::FrontCounters Loop::counters() const {
 void Loop::Begin() {
   thread_ = std::this_thread::get_id();
   mailbox_->SetReader();
+  if (!authenticator_.IsOpen() && options_.agent_hooks == nullptr) {
+    authenticator_.directory().Subscribe([mailbox = mailbox_] { mailbox->PostRevocation(); });
+    FollowIdentities();
+  }
 }
 
 void Loop::EndTurn() {
@@ -171,6 +180,15 @@ void Loop::ForEachWaiting(const std::function<void(Call&)>& visit) {
   }
 }
 
+void Loop::FollowIdentities() {
+  const std::uint64_t revision = authenticator_.directory().revision();
+  const std::uint64_t revocations = authenticator_.directory().revocations();
+  if (std::exchange(revocations_, revocations) != revocations) {
+    ForEachWaiting(&Call::OnRevocation);
+  }
+  identities_revision_ = revision;
+}
+
 void Loop::HandleLetters(Mailbox::Letters&& letters) {
   Deliver(std::move(letters.replies));
   for (const std::uint64_t key : letters.wakes) {
@@ -182,7 +200,7 @@ void Loop::HandleLetters(Mailbox::Letters&& letters) {
     }
   }
   if (letters.revocation) {
-    ForEachWaiting(&Call::OnRevocation);
+    FollowIdentities();
   }
   if (letters.drain) {
     const Error why = UnavailableError(
@@ -270,7 +288,8 @@ std::uint64_t Loop::Propose(Call& call, std::uint32_t cookie, engine::Request&& 
       requests_.Add({&call, cookie, observe::MeterVerbOf(request), proposing_since_});
   ++call.requests_;
   auto authorizer = limited_admins_.empty() ? nullptr : AliasAuthorizerFor(request);
-  proposals_.push_back({tag, std::move(request), call.sender_, std::move(authorizer)});
+  proposals_.push_back(
+      {tag, std::move(request), call.sender_, std::move(authorizer), identities_revision_});
   return tag;
 }
 
@@ -362,6 +381,7 @@ api::Surroundings Loop::surroundings() {
       .telemetry = *options_.telemetry,
       .quota = *options_.quota,
       .members = options_.members,
+      .identities = authenticator_.directory(),
       .is_agent = options_.agent_hooks != nullptr,
       .has_audit_log = audit_ != nullptr,
       .audit_denial =
@@ -387,6 +407,7 @@ Status Loop::Permit(const api::Caller& caller, api::Access access, const char* v
                  "endpoints",
                  {}};
   }
+  HF_RETURN_IF_ERROR(authenticator_.directory().CheckCurrent(caller));
   if (caller.role == api::Role::kAdmin && api::AccessOf(request) == api::Access::kAdmin) {
     limited_admins_.erase(caller.principal);
     if (!caller.namespaces.empty()) {
@@ -394,11 +415,30 @@ Status Loop::Permit(const api::Caller& caller, api::Access access, const char* v
     }
   }
   Status status = api::Authorize(caller, access, request);
+  if (const auto* command = std::get_if<core::Command>(&request);
+      command != nullptr && std::holds_alternative<core::ChangeIdentity>(command->body) &&
+      status.ok()) {
+    status = CheckIdentityChange(std::get<core::ChangeIdentity>(command->body));
+  }
   if (!status.ok()) {
     AuditDenial(caller.principal, api::AuditedMethodOf(request, verb).c_str(),
                 api::NamespaceOf(request).value_or(""), status.error());
   }
   return status;
+}
+
+Status Loop::CheckIdentityChange(const core::ChangeIdentity& change) {
+  if (change.action == core::IdentityAction::kImport &&
+      !authenticator_.directory().IsInLog(change.name)) {
+    const std::vector<std::string> others =
+        api::NodesWithOtherIdentities(runner_.Stats().member.value_or(engine::MemberStatus{}));
+    if (!others.empty()) {
+      return UnsupportedError(
+          "the files of node " + others.front() +
+          " give other rights or tokens than this node's: make them equal first");
+    }
+  }
+  return auth::CheckAgainstFile(authenticator_, change);
 }
 
 Result<std::unique_ptr<BackupDownload>> Loop::BeginBackup(const std::string& principal,
@@ -413,6 +453,9 @@ Result<std::unique_ptr<BackupDownload>> Loop::BeginBackup(const std::string& pri
 
 void Loop::AuditDenial(std::string_view principal, const char* verb, std::string_view name_space,
                        const Error& error) {
+  if (error.code == ErrorCode::kUnavailable) {
+    return;  // This node could not check the credential, so it has denied nothing.
+  }
   meter_.RecordDenied();
   if (audit_ != nullptr) {
     audit_->Denied(principal, verb, name_space, error);

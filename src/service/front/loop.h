@@ -159,6 +159,8 @@ class Loop : public engine::Front {
   void HandleLetters(Mailbox::Letters&& letters);
   void ForEachWaiting(const std::function<void(Call&)>& visit);
   void AdvanceBudget();
+  void FollowIdentities();
+  Status CheckIdentityChange(const core::ChangeIdentity& change);
 
   engine::Runner& runner_;
   Clock& clock_;
@@ -168,6 +170,9 @@ class Loop : public engine::Front {
   const LoopOptions options_;
   engine::FrontId front_ = 0;
   std::thread::id thread_;
+  // The values of the directory against which all open calls have been authenticated.
+  std::uint64_t identities_revision_ = engine::kAnyIdentities;
+  std::uint64_t revocations_ = 0;
 
   std::vector<engine::Proposal> proposals_;
   std::vector<engine::Proposal> submitting_;

@@ -139,6 +139,9 @@ AuditRecord RecordOf(const core::Command& command, const core::Outcome& outcome)
   record.outcome = core::NameIn(core::kAuditNames, record.outcome);
   if (const auto* acquire = std::get_if<core::Acquire>(&command.body)) {
     record.share = acquire->share;
+  } else if (const auto* change = std::get_if<core::ChangeIdentity>(&command.body)) {
+    record.resource = change->name;
+    record.change = core::DescribeChange(*change);
   }
   return record;
 }
@@ -274,6 +277,7 @@ std::string AuditLine(const AuditRecord& record) {
     WriteIfSet(out, "holders", record.shared_holders);
   }
   WriteIfAny(out, "owner", record.owner);
+  WriteIfAny(out, "change", record.change);
   WriteIfAny(out, "reason", record.reason);
   if (!IsZero(record.lease)) {
     WriteIfAny(out, "lease_fp", Fingerprint(record.lease));

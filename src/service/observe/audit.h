@@ -45,6 +45,7 @@ struct AuditRecord {
   std::string_view outcome;  // a literal
   const char* cause = "";
   std::string owner;
+  std::string change;  // What a command sets in the identity that `resource` names.
   std::string reason;
   Id128 lease{};
   Id128 session{};

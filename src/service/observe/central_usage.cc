@@ -126,12 +126,14 @@ std::uint64_t CentralUsage::keys() const {
   return keys_;
 }
 
-void CentralUsage::AddMetrics(metrics::MetricFamilies& families) const {
+void CentralUsage::AddMetrics(metrics::MetricFamilies& families, const PoolFilter& may_see) const {
   using Type = metrics::MetricFamilies::Type;
   std::unique_lock lock(mutex_);
-  const auto all_counts = counts_;
+  auto all_counts = counts_;
   const std::uint64_t keys = keys_;
   lock.unlock();
+  std::erase_if(all_counts,
+                [&](const auto& pool) { return !may_see(pool.first.first, pool.first.second); });
   // The label is not called `namespace`, because Kubernetes gives that label to every target.
   families.Open("holdfast_quota_central_requests_total", Type::Counter,
                 "Decisions of central pools. The result is paid, empty, key_limit or invalid. "

@@ -5,6 +5,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <mutex>
 #include <string>
@@ -51,7 +52,9 @@ class CentralUsage {
                                  std::size_t limit) const;
   // Returns the number of buckets that have state.
   std::uint64_t keys() const;
-  void AddMetrics(metrics::MetricFamilies& families) const;
+  // Leaves out the pools for whose namespace and name `may_see` returns false.
+  using PoolFilter = std::function<bool(const std::string&, const std::string&)>;
+  void AddMetrics(metrics::MetricFamilies& families, const PoolFilter& may_see) const;
 
  private:
   static constexpr std::array kResults{"paid", "empty", "key_limit", "invalid"};

@@ -23,7 +23,7 @@ class CentralUsageTest : public testing::Test {
   }
   std::string Text() const {
     metrics::MetricFamilies families;
-    usage_.AddMetrics(families);
+    usage_.AddMetrics(families, [](const auto&, const auto&) { return true; });
     return families.Text();
   }
 

@@ -157,7 +157,8 @@ void AddAlarmCounts(Families& families, const v1::GetStatusResponse& status) {
       {"ETCD_ACCESS_DENIED", 0},    {"ETCD_ADVISORY", 0},    {"ETCD_COMPACTION_STALLS", 0},
       {"ETCD_ENDPOINT_SKIPPED", 0}, {"ETCD_MEMBER_DOWN", 0}, {"ETCD_MEMBER_UNHEALTHY", 0},
       {"ETCD_NOT_COMPACTED", 0},    {"NODE_NAME_IN_USE", 0}, {"RESTORE_UNCHECKED", 0},
-      {"ETCD_MEMBER_DAMAGED", 0},   {"NODE_BEHIND", 0},      {"SNAPSHOT_DAMAGED", 0}};
+      {"ETCD_MEMBER_DAMAGED", 0},   {"NODE_BEHIND", 0},      {"SNAPSHOT_DAMAGED", 0},
+      {"IDENTITIES_DIFFER", 0},     {"IDENTITY_IGNORED", 0}, {"REVOKED_TOKEN_LISTED", 0}};
   for (const v1::Alarm& alarm : status.alarms()) {
     ++counts[alarm.code()];
   }
@@ -361,7 +362,7 @@ std::string MetricsText(const MetricsSources& sources) {
   Families families;
   AddRequests(families, sources.fronts);
   AddLeases(families, sources.telemetry);
-  sources.telemetry.central().AddMetrics(families);
+  sources.telemetry.central().AddMetrics(families, sources.may_see_pool);
   AddLog(families, sources.status, sources.stats);
   AddCluster(families, sources.stats);
   AddAlarmCounts(families, sources.status);

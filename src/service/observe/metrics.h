@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "service/engine/runner.h"
+#include "service/observe/central_usage.h"
 #include "service/observe/front_load.h"
 
 namespace holdfast::v1 {
@@ -23,6 +24,7 @@ struct MetricsSources {
   std::size_t watchers = 0;  // subscriptions of all fronts
   const std::vector<FrontLoad>& fronts;
   const Telemetry& telemetry;
+  CentralUsage::PoolFilter may_see_pool;
 };
 
 std::string MetricsText(const MetricsSources& sources);

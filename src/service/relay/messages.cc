@@ -38,25 +38,6 @@ void Archive(A& a, SharedEvent& event) {
 
 }  // namespace core
 
-namespace auth {
-
-constexpr bool EnumInRange(Role role) {
-  return role <= Role::kAdmin;
-}
-
-template <typename A>
-void Archive(A& a, Right& right) {
-  a(right.prefix, right.locks);
-}
-
-template <typename A>
-void Archive(A& a, Caller& caller) {
-  a(caller.principal, caller.role, caller.namespaces, caller.allow, caller.scripts,
-    caller.any_address);
-}
-
-}  // namespace auth
-
 namespace engine {
 
 template <typename A>

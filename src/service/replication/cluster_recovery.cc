@@ -10,6 +10,7 @@
 
 #include <fmt/core.h>
 
+#include "service/core/identities/identities.h"
 #include "service/core/machine.h"
 #include "service/core/quota/limits.h"
 #include "service/core/recovery/promises.h"
@@ -332,6 +333,7 @@ class Recovery {
       };
       loss_ = plan(settings);
       report_.short_blocks = core::FindShortBlocks(plan, settings);
+      report_.identities = machine_->identities().ChangedSince(0);
       if (all_lost) {
         loss_->others.quota = core::CountedFor(core::kQuotaLeaseMax + core::kReserveTime);
       }

@@ -58,6 +58,8 @@ struct ClusterRecoveryReport {
   std::uint64_t token_floor = 0;
   Duration block{};  // the longest of any namespace
   std::vector<core::ShortBlock> short_blocks;
+  // The identities of the new log, unless no state was lost.
+  std::optional<std::vector<core::IdentityRecord>> identities;
 };
 
 using Pause = std::function<void(Duration)>;

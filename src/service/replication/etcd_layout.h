@@ -141,6 +141,7 @@ void Archive(A& a, NodeRecord& r) {
     r.feature_level_max, r.client_address);
   a.Later(r.state_index, r.state_trace);
   a.Later(r.damaged_members, r.damaged_snapshots);
+  a.Later(r.file_identities, r.identities_revision);
 }
 
 // Every value ends in a CRC-32C of what is before it.

@@ -13,10 +13,11 @@
 namespace holdfast::engine {
 namespace {
 
-// A report follows its request in the same frame, and has the same id.
-enum class Item : std::uint8_t { kRequest = 1, kAbandon = 2, kReport = 3 };
+// A report follows its request in the same frame, and has the same id. In place of an id,
+// kIdentities has the revision of the identities for all requests before it in the frame.
+enum class Item : std::uint8_t { kRequest = 1, kAbandon = 2, kReport = 3, kIdentities = 4 };
 constexpr bool EnumInRange(Item item) {
-  return item >= Item::kRequest && item <= Item::kReport;
+  return item >= Item::kRequest && item <= Item::kIdentities;
 }
 
 Error Damaged() {
@@ -107,6 +108,7 @@ void Forwarder::Accept(EngineInput&& input, EngineOutput& output) {
       }
     }
     by_request_.emplace(request, id);
+    identities_revision_ = std::min(identities_revision_, input.proposal.identities_revision);
     ArchiveWriter writer(frame_);
     ByteWriter body;
     codec::EncodeRequest(input.proposal.request, body);
@@ -138,11 +140,15 @@ void Forwarder::Abandon(std::uint64_t id) {
   writer(Item::kAbandon, id, std::string());
 }
 
-std::string Forwarder::TakeFrame(bool with_reports) {
+std::string Forwarder::TakeFrame(bool with_reports, bool with_revision) {
   for (auto at = open_.lower_bound(unsent_from_); at != open_.end(); ++at) {
     at->second.sent = true;
   }
   unsent_from_ = next_id_;
+  if (const std::uint64_t revision = std::exchange(identities_revision_, kAnyIdentities);
+      with_revision && revision != kAnyIdentities) {
+    ArchiveWriter{frame_}(Item::kIdentities, revision, std::string());
+  }
   const std::string reports = reports_.Take();
   return with_reports ? frame_.Take() + reports : frame_.Take();
 }
@@ -212,6 +218,12 @@ Result<Forwarded> DecodeForwarded(std::string_view frame) {
     }
     if (item == Item::kAbandon) {
       forwarded.abandoned.push_back(id);
+      continue;
+    }
+    if (item == Item::kIdentities) {
+      for (Proposal& proposal : forwarded.proposals) {
+        proposal.identities_revision = id;
+      }
       continue;
     }
     if (item == Item::kReport) {

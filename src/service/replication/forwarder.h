@@ -45,8 +45,9 @@ class Forwarder {
   // limit: answered with kOverloaded.
   void Accept(EngineInput&& input, EngineOutput& output);
   // What was accepted since the last call, for the link to carry; empty when there is nothing.
-  // The agents' reports are dropped unless `with_reports` is set.
-  std::string TakeFrame(bool with_reports = false);
+  // The agents' reports are dropped unless `with_reports` is set, and the revision of the
+  // identities unless `with_revision` is.
+  std::string TakeFrame(bool with_reports = false, bool with_revision = false);
   // kCorrupt: the link has to be broken off.
   Status OnFrame(std::string_view frame, EngineOutput& output);
   // The link is gone: answers everything that was sent or not. If the leader is known to have
@@ -68,8 +69,9 @@ class Forwarder {
   std::map<std::pair<FrontId, std::uint64_t>, std::uint64_t> by_request_;
   std::uint64_t next_id_ = 1;
   ByteWriter frame_;
-  ByteWriter reports_;             // Those of the requests in frame_.
-  std::uint64_t unsent_from_ = 1;  // ids from here on are in frame_
+  ByteWriter reports_;                                  // Those of the requests in frame_.
+  std::uint64_t unsent_from_ = 1;                       // ids from here on are in frame_
+  std::uint64_t identities_revision_ = kAnyIdentities;  // The lowest of the requests in frame_.
 };
 
 // The leader's end.

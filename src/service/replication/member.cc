@@ -6,8 +6,10 @@
 #include <fmt/core.h>
 
 #include "common/base/check.h"
+#include "common/base/errors.h"
 #include "common/base/id.h"
 #include "common/base/log.h"
+#include "common/base/planted.h"
 #include "service/core/domains/domains.h"
 
 namespace holdfast::engine {
@@ -86,7 +88,11 @@ std::string Member::ExplainRegionSettings() const {
 
 void Member::Accept(EngineInput&& input) {
   if (role_ == Role::kLeading) {
-    if (std::optional<Error> why = WhyNot(input); why.has_value()) {
+    std::optional<Error> why = WhyNot(input);
+    if (HasOutdatedIdentities(input.proposal)) {
+      why = UnavailableError("this node has missed a change of the identities; nothing was done");
+    }
+    if (why.has_value()) {
       output_.replies.emplace_back(input.front, Reply{input.proposal.tag, std::move(*why), 0});
       return;
     }
@@ -108,6 +114,12 @@ void Member::Accept(EngineInput&& input) {
                   {},
                   {}},
             0});
+}
+
+bool Member::HasOutdatedIdentities(const Proposal& proposal) {
+  IdentityGate& gate = leading_->identity_gate;
+  return proposal.identities_revision < gate.newest() && !Planted(Bug::kLeaderTrustsStandby) &&
+         !gate.Admits(proposal.identities_revision, clock_.Now());
 }
 
 // What the log could take and the cluster should not.

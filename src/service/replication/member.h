@@ -13,6 +13,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -80,6 +81,7 @@ struct MemberOptions {
   std::uint64_t entry_overhead_bytes = 0;
   std::uint64_t snapshot_bytes = std::uint64_t{64} << 20U;  // of log between two snapshots
   std::uint64_t log_bytes_max = std::uint64_t{512} << 20U;  // See TrimLimits.
+  std::function<Id128()> file_identities = {};  // Returns that field of the node's record.
 };
 
 class MemberHost {
@@ -141,6 +143,8 @@ class Member {
   // Why a change that is asked for here would not be done now; empty: it would. More than RouteOf:
   // a standby passes requests on until it is sure, here the leader's silence is enough.
   std::string WhyNotServing() const;
+  // Whether this node has read the log to its end, and has not been without updates for long.
+  bool FollowsLog() const;
   // Of a front, while RouteOf is kHere.
   void Accept(EngineInput&& input);
   // Replies since the last call.
@@ -294,6 +298,7 @@ class Member {
   void RememberLog();
   std::string NodeBelow(const EngineInput& input) const;
   std::optional<Error> WhyNot(const EngineInput& input) const;
+  bool HasOutdatedIdentities(const Proposal& proposal);
   etcd::Revision NewestRevision() const {
     return std::max(seen_revision_, follower_.last_revision());
   }

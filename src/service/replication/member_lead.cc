@@ -204,6 +204,7 @@ void Member::OnAppend(const etcd::Answer& answer) {
   rhythm_.commit_time +=
       (std::min(now_ - leading_->last_batch_at, kCommitTimeMax) - rhythm_.commit_time) / 8;
   leading_->engine.Committed();
+  leading_->identity_gate.OnCommit(machine().identities_revision(), now_);
   traces_.Note({machine().index(), machine().trace()});
   host_.OnApplied(leading_->engine.last_batch(), leading_->engine.last_applied(),
                   leading_->engine.events());

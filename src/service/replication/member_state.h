@@ -17,6 +17,7 @@
 #include "service/replication/etcd_append.h"
 #include "service/replication/etcd_layout.h"
 #include "service/replication/etcd_wire.h"
+#include "service/replication/identity_gate.h"
 
 namespace holdfast::engine {
 
@@ -89,6 +90,7 @@ struct Leading {
       : engine(std::move(machine), last, options, std::nullopt), last_batch_at(now) {}
 
   Engine engine;
+  IdentityGate identity_gate{engine.machine().identities_revision()};
   // It is always set, and is replaced when a batch is abandoned.
   std::optional<etcd::Appender> appender;
   std::optional<BatchInFlight> batch;

@@ -69,6 +69,11 @@ std::string Member::WhyNotServing() const {
                                                : "";
 }
 
+bool Member::FollowsLog() const {
+  return role_ == Role::kStandby ? now_ - silence_.heard_at < options_.refuse_after
+                                 : role_ != Role::kJoining && role_ != Role::kFailed && !refusing_;
+}
+
 MemberStatus Member::Look() const {
   MemberStatus status;
   status.name = options_.name;
@@ -106,6 +111,9 @@ MemberStatus Member::Look() const {
   if (name_conflict_.exists()) {
     status.name_used_at = name_conflict_.other_address();
   }
+  const etcd::NodeRecord own = MyRecord();
+  status.file_identities = own.file_identities;
+  status.identities_revision = own.identities_revision;
   status.leader_changes = known_.epoch.changes;
   for (const auto& [name, peer] : peers_) {
     status.peers.push_back(peer);

@@ -37,6 +37,8 @@ etcd::NodeRecord Member::MyRecord() const {
   record.state_trace = machine().trace();
   record.damaged_members = etcd_monitor_.damaged_members();
   record.damaged_snapshots = snapshots_.DamagedSnapshots(now_);
+  record.file_identities = options_.file_identities ? options_.file_identities() : Id128{};
+  record.identities_revision = machine().identities_revision();
   return record;
 }
 

@@ -181,6 +181,9 @@ void ReplicatedRunner::Turn() {
     interceptor_->Advance();
   }
   member_->Advance();
+  if (options_.on_state) {
+    options_.on_state(member_->machine(), member_->FollowsLog());
+  }
   router_->Flush(output_);
   EngineOutput own = member_->TakeOutput();
   std::move(own.replies.begin(), own.replies.end(), std::back_inserter(output_.replies));

@@ -54,6 +54,7 @@ struct ReplicatedOptions {
   // Of a node in a region; goes together with EngineOptions::regional.
   std::function<Result<std::unique_ptr<RequestInterceptor>>(const InterceptorContext&)>
       make_interceptor;
+  StateListener on_state;
 };
 
 class ReplicatedRunner : public Runner, private MemberHost, private PortSink {

@@ -165,8 +165,10 @@ void Router::Flush(EngineOutput& output) {
   // The leader's record in etcd may be missing or old, so only the handshake can tell whether a
   // report would break the link.
   const bool with_reports = peer_level_ >= kAgentReportsLevel && !Planted(Bug::kStandbyKeepsDemand);
+  const bool with_revision = peer_level_ >= core::IdentityMessages::kFirstLevel;
   // Without a link, the frame has only requests that were abandoned already.
-  if (std::string frame = forwarder_.TakeFrame(with_reports); link_ != 0 && !frame.empty()) {
+  if (std::string frame = forwarder_.TakeFrame(with_reports, with_revision);
+      link_ != 0 && !frame.empty()) {
     peers_.Send(link_, std::move(frame));
   }
 }

@@ -1,4 +1,4 @@
 holdfast_module(rights
-  SOURCES rights.cc
+  SOURCES log_identities.cc rights.cc
   DEPS auth base core
   LIBS fmt::fmt)

@@ -9,7 +9,7 @@
 #include "common/base/errors.h"
 #include "common/net/listen.h"
 #include "common/tls/tls_context.h"
-#include "service/api/auth.h"
+#include "service/server/access_control.h"
 #include "service/server/node.h"
 
 namespace holdfast::server {
@@ -52,16 +52,8 @@ Status CheckAuditLog(const std::string& path) {
 }
 
 Status CheckIdentities(const Config& config) {
-  for (const std::string& listen : {config.listen, config.http_listen, config.resp_listen}) {
-    const auto made =
-        api::Authenticator::Create({.identities = config.identities,
-                                    .client_certificates = !config.tls_client_ca.empty(),
-                                    .loopback = net::IsLoopback(listen)});
-    if (!made.ok()) {
-      return made.error();
-    }
-  }
-  return {};
+  const auto access = AccessControl::Open(config);
+  return access.ok() ? Status() : access.error();
 }
 
 void NoteExpiry(const char* option, const std::string& path, std::vector<std::string>& notes) {

@@ -45,6 +45,7 @@ struct Config {
   std::string tls_cert;
   std::string tls_key;
   std::string tls_client_ca;
+  bool tls_require_identity = false;
   std::string etcd_endpoints;  // empty: embedded
   std::string etcd_prefix = "/holdfast";
   std::uint64_t etcd_quota_bytes = std::uint64_t{2} << 30U;

@@ -102,6 +102,9 @@ void AddTlsSettings(SettingsTable& table, Config& config) {
   table.Text("tls.client_ca", config.tls_client_ca,
              "The PEM file with the CA of client certificates. If it is set, every client needs a "
              "certificate (mutual TLS). For RESP clients, this applies only with resp_tls.");
+  table.Boolean("tls.require_identity", config.tls_require_identity,
+                "Refuses a client certificate unless an identity has its name. If it is false, "
+                "such a client is a user of all namespaces.");
 }
 
 void AddClusterSettings(SettingsTable& table, Config& config) {

@@ -273,7 +273,7 @@ Status ReloadPeerNames(const ConfigSource& source, peers::PeerServer& peers) {
 
 Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, Clock& clock,
                        const Config& config, const engine::EngineOptions& engine,
-                       peers::ReplyCompleter complete_reply) {
+                       AccessControl& access, peers::ReplyCompleter complete_reply) {
   Result<etcd::ClientOptions> etcd_options = EtcdOptionsOf(config);
   if (!etcd_options.ok()) {
     return etcd_options.error();
@@ -306,6 +306,10 @@ Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, Clock& clo
     return ports;
   };
   engine::ReplicatedOptions options = OptionsOf(config, engine);
+  options.on_state = std::bind_front(&AccessControl::OnState, &access);
+  options.member.file_identities = [&access] {
+    return access.for_main().directory().file_identities()->digest;
+  };
   options.check_leader = peers::CreateLeaderCheck(queue, clock, *tls);
   if (!config.global_etcd.empty()) {
     Result<RegionSetup> region = RegionSetupOf(config);

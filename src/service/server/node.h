@@ -13,6 +13,7 @@
 #include "service/replication/cluster_recovery.h"
 #include "service/replication/peers/peer_service.h"
 #include "service/replication/replicated_runner.h"
+#include "service/server/access_control.h"
 #include "service/server/config.h"
 
 namespace holdfast::server {
@@ -34,10 +35,10 @@ Status ReloadPeerNames(const ConfigSource& source, peers::PeerServer& peers);
 
 // Errors: kInvalidArgument of the configuration, kUnsupported for a version of etcd that loses
 // entries, kUnavailable when it cannot listen. An etcd that does not answer yet is waited for in
-// the background. `queue` must outlive the node.
+// the background. `queue` and `access` must outlive the node.
 Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, Clock& clock,
                        const Config& config, const engine::EngineOptions& engine,
-                       peers::ReplyCompleter complete_reply);
+                       AccessControl& access, peers::ReplyCompleter complete_reply);
 
 // Fails once the node has given up its name to another process. The server then exits, so that
 // whoever started it notices.

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "common/base/log.h"
+#include "common/base/status_macros.h"
 #include "common/net/descriptors.h"
 #include "common/net/listen.h"
 #include "common/storage/posix_file_system.h"
@@ -106,17 +107,7 @@ Status Server::Open() {
   if (Status reserved = net::ReserveDescriptors(DescriptorReserveOf(config_)); !reserved.ok()) {
     return reserved;
   }
-  auto authenticator = MakeAuthenticator(config_.listen);
-  auto for_http = MakeAuthenticator(config_.http_listen);
-  auto for_resp = MakeAuthenticator(config_.resp_listen);
-  for (const auto* made : {&authenticator, &for_http, &for_resp}) {
-    if (!made->ok()) {
-      return made->error();
-    }
-  }
-  authenticator_ = std::move(*authenticator);
-  http_authenticator_ = std::move(*for_http);
-  resp_authenticator_ = std::move(*for_resp);
+  HF_ASSIGN_OR_RETURN(access_, AccessControl::Open(config_));
   files_ = std::make_unique<storage::PosixFileSystem>();
   if (!config_.audit_log.empty()) {
     auto audit = observe::AuditLog::Open(
@@ -136,6 +127,7 @@ Status Server::Open() {
   if (const Status started = StartRunner(); !started.ok()) {
     return started;
   }
+  (void)access_->Reload();  // This saves the tokens. Refresh repeats and reports a failure.
   quota_.Start(*runner_);
   const Status gossips = config_.gossip_listen.empty() ? Status() : StartGossip();
   return gossips.ok() ? OpenFronts() : gossips;
@@ -179,6 +171,7 @@ Status Server::StartRunner() {
     engine::RunnerOptions options = RunnerOptionsOf(config_);
     options.journal.created = clock_.Wall();
     options.observers = observers;
+    options.on_state = std::bind_front(&AccessControl::OnState, access_.get());
     auto runner = engine::EmbeddedRunner::Start(*files_, clock_, options);
     if (!runner.ok()) {
       return runner.error();
@@ -190,7 +183,7 @@ Status Server::StartRunner() {
     return {};
   }
   Result<Node> node =
-      StartNode(*files_, queue_, clock_, config_, RunnerOptionsOf(config_).engine,
+      StartNode(*files_, queue_, clock_, config_, RunnerOptionsOf(config_).engine, *access_,
                 [this](engine::Reply& reply) { api::CompleteForStandby(quota_, reply); });
   if (!node.ok()) {
     return node.error();
@@ -203,20 +196,6 @@ Status Server::StartRunner() {
   }
   peers_ = std::move(node->peers);
   return {};
-}
-
-Result<std::unique_ptr<api::Authenticator>> Server::MakeAuthenticator(
-    const std::string& listen) const {
-  auto authenticator =
-      api::Authenticator::Create({.identities = config_.identities,
-                                  .client_certificates = !config_.tls_client_ca.empty(),
-                                  .loopback = net::IsLoopback(listen),
-                                  .anonymous_any_address = config_.anonymous_any_address,
-                                  .local_admin = config_.local_admin});
-  if (!authenticator.ok()) {
-    return authenticator.error();
-  }
-  return std::make_unique<api::Authenticator>(std::move(*authenticator));
 }
 
 Status Server::OpenFronts() {
@@ -235,8 +214,8 @@ Status Server::OpenFronts() {
   if (gossiper_ != nullptr) {
     options.loop.members = std::bind_front(&gossip::Gossiper::List, gossiper_.get());
   }
-  auto front = grpc_front::GrpcFront::Start(*runner_, queue_, clock_, *authenticator_, audit_.get(),
-                                            options);
+  auto front = grpc_front::GrpcFront::Start(*runner_, queue_, clock_, access_->for_main(),
+                                            audit_.get(), options);
   if (!front.ok()) {
     return front.error();
   }
@@ -287,8 +266,8 @@ Status Server::OpenHttp(const grpc_front::GrpcFrontOptions& grpc) {
     return http::ListenerRules{.authenticator = &authenticator,
                                .check_host = authenticator.IsOpen() && net::IsLoopback(listen)};
   };
-  options.calls.own_listener = rules_of(*http_authenticator_, config_.http_listen);
-  options.calls.shared_listener = rules_of(*authenticator_, config_.listen);
+  options.calls.own_listener = rules_of(access_->for_http(), config_.http_listen);
+  options.calls.shared_listener = rules_of(access_->for_main(), config_.listen);
   options.calls.own_listener.max_watches = config_.http_max_watches;
   options.calls.shared_listener.max_watches = engine::WatchHub::kWatchersMax;  // As for gRPC.
   options.limits = {.max_connections = config_.http_max_connections,
@@ -299,7 +278,7 @@ Status Server::OpenHttp(const grpc_front::GrpcFrontOptions& grpc) {
                     .auth_timeout = config_.auth_timeout,
                     .keepalive_time = config_.keepalive_time,
                     .keepalive_timeout = config_.keepalive_timeout};
-  auto http = http::HttpFront::Start(*runner_, clock_, *http_authenticator_, audit_.get(), options);
+  auto http = http::HttpFront::Start(*runner_, clock_, access_->for_http(), audit_.get(), options);
   if (!http.ok()) {
     return http.error();
   }
@@ -321,7 +300,7 @@ Status Server::OpenResp() {
   auto front = resp::StartRespFront(
       {.runner = *runner_,
        .clock = clock_,
-       .authenticator = *resp_authenticator_,
+       .authenticator = access_->for_resp(),
        .audit = audit_.get(),
        .telemetry = telemetry_.get(),
        .quota = &quota_,
@@ -381,33 +360,12 @@ void Server::Reopen() {
   Refresh();
 }
 
-Status Server::ReloadTokens() {
-  Status status;
-  bool has_revoked = false;
-  for (api::Authenticator* authenticator :
-       {authenticator_.get(), http_authenticator_.get(), resp_authenticator_.get()}) {
-    const std::uint64_t before = authenticator->revocations();
-    const Status read = authenticator->Reload();
-    status = read.ok() ? status : read;
-    has_revoked = has_revoked || authenticator->revocations() != before;
-  }
-  if (has_revoked) {
-    log::Info("a token was revoked, which ends its watches and waiting requests");
-    front_->OnRevocation();
-    http_->OnRevocation();
-    if (resp_ != nullptr) {
-      resp_->OnRevocation();
-    }
-  }
-  return status;
-}
-
 void Server::Refresh() {
   std::string problem;
   const auto note = [&problem](const Status& read) {
     problem = read.ok() ? problem : read.error().message;
   };
-  note(ReloadTokens());
+  note(access_->Reload());
   note(front_->ReloadTls());
   note(http_->ReloadTls());
   note(resp_tls_ != nullptr ? resp_tls_->Reload() : Status());

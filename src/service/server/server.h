@@ -13,7 +13,6 @@
 #include "common/tls/server_session.h"
 #include "gossip/transport/gossiper.h"
 #include "holdfast/result.h"
-#include "service/api/auth.h"
 #include "service/engine/embedded_runner.h"
 #include "service/engine/runner.h"
 #include "service/front/backup_sender.h"
@@ -23,6 +22,7 @@
 #include "service/observe/audit.h"
 #include "service/observe/telemetry.h"
 #include "service/quota/coordinator_thread.h"
+#include "service/server/access_control.h"
 #include "service/server/config.h"
 #include "service/server/drain_monitor.h"
 #include "service/server/node.h"
@@ -64,22 +64,16 @@ class Server {
   explicit Server(const Config& config) : config_(config) {}
   Status Open();
   Status StartRunner();
-  Result<std::unique_ptr<api::Authenticator>> MakeAuthenticator(const std::string& listen) const;
   Status OpenFronts();
   Status OpenHttp(const grpc_front::GrpcFrontOptions& grpc);
   Status OpenResp();
   Status StartGossip();
   void DrainFronts();
-  // Reloads the tokens, and ends the calls of those that are gone.
-  Status ReloadTokens();
 
   const Config config_;
   SystemClock clock_;
   std::unique_ptr<storage::FileSystem> files_;
-  std::unique_ptr<api::Authenticator> authenticator_;
-  std::unique_ptr<api::Authenticator>
-      http_authenticator_;  // who is on loopback differs by listener
-  std::unique_ptr<api::Authenticator> resp_authenticator_;
+  std::unique_ptr<AccessControl> access_;
   std::unique_ptr<observe::AuditLog> audit_;  // null without one
   std::unique_ptr<observe::Telemetry> telemetry_;
   quota::CoordinatorThread quota_;

@@ -272,15 +272,18 @@ std::optional<Reply> Cluster::TakeReply(std::uint64_t tag) {
 }
 
 std::uint64_t Cluster::Serve(int number, EngineRequest request, OnReply reply,
-                             engine::Source source) {
+                             engine::Source source, std::uint64_t identities_revision) {
   Node& node = At(number);
   const std::uint64_t tag = ++served_;
   if (!node.up()) {
     return tag;  // The request is lost.
   }
   node.open.emplace(tag, std::move(reply));
-  node.Take({EngineInput::Kind::kPropose, kClientFront, engine::Proposal{tag, std::move(request)}},
-            source);
+  node.Take(
+      {EngineInput::Kind::kPropose, kClientFront,
+       engine::Proposal{
+           .tag = tag, .request = std::move(request), .identities_revision = identities_revision}},
+      source);
   Turn(node);
   return tag;
 }

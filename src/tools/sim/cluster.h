@@ -120,7 +120,8 @@ class Cluster : public Site {
   std::uint64_t Serve(int node, EngineRequest request, OnReply reply) override {
     return Serve(node, std::move(request), std::move(reply), engine::Source::kClient);
   }
-  std::uint64_t Serve(int node, EngineRequest request, OnReply reply, engine::Source source);
+  std::uint64_t Serve(int node, EngineRequest request, OnReply reply, engine::Source source,
+                      std::uint64_t identities_revision = engine::kAnyIdentities);
   // Runs as an input of the node's present process, as soon as that is not paused.
   void Post(int node, std::function<void()> input);
   void Abandon(int node, std::uint64_t number) override;

@@ -1,5 +1,6 @@
 #include "tools/sim/load.h"
 
+#include "tools/sim/identity_load.h"
 #include "tools/sim/job_load.h"
 #include "tools/sim/key_load.h"
 #include "tools/sim/limits_load.h"
@@ -8,7 +9,7 @@
 
 namespace holdfast::sim {
 
-// Add a new load at the end and give it its own generator, dice.Split(600) and so on. Then the
+// Add a new load at the end and give it its own generator, dice.Split(700) and so on. Then the
 // clients of the other loads draw the same random numbers as before.
 std::vector<std::unique_ptr<Load>> MakeLoads(Site& site, int clients, const Dice& dice,
                                              std::uint32_t first_level) {
@@ -29,6 +30,11 @@ std::vector<std::unique_ptr<Load>> MakeLoads(Site& site, int clients, const Dice
   }
   if (const Dice job_dice = dice.Split(400); loads.size() == 1 && Dice(job_dice).OneIn(4)) {
     loads.push_back(std::make_unique<JobLoad>(site, job_dice, /*raises_level=*/true));
+  }
+  if (auto* cluster = dynamic_cast<Cluster*>(&site);
+      cluster != nullptr && first_level >= core::IdentityMessages::kFirstLevel &&
+      dice.Split(601).OneIn(2)) {
+    loads.push_back(std::make_unique<IdentityLoad>(*cluster, dice.Split(600)));
   }
   return loads;
 }

@@ -82,6 +82,8 @@ inline constexpr auto kPlantedBugs = std::to_array<PlantedBug>({
     {"keeps-unready-connection", Bug::kKeepsUnreadyConnection},
     {"former-holder-records-run", Bug::kFormerHolderRecordsRun},
     {"run-forgotten-early", Bug::kRunForgottenEarly},
+    {"revocation-forgotten", Bug::kRevocationForgotten},
+    {"leader-trusts-standby", Bug::kLeaderTrustsStandby},
     {"period-changes-on-the-hour", Bug::kPeriodChangesOnTheHour},
     {"reader-overtakes-writer", Bug::kReaderOvertakesWriter},
     {"queue-stalls-when-head-leaves", Bug::kQueueStallsWhenHeadLeaves},

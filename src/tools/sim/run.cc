@@ -320,6 +320,7 @@ const std::vector<std::string>& RareEvents() {
                                                   "several holders broken",
                                                   "value proclaimed",
                                                   "former leader's value refused",
+                                                  "revoked token known to a node",
                                                   "job found done",
                                                   "former holder's run refused",
                                                   "change of keys found made",

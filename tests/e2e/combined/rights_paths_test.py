@@ -20,6 +20,8 @@ from lib.cluster import Etcd
 
 # A search covers only the domains of the region that is asked.
 SEARCHES = {"Inspection.SearchLocks", "Inspection.ListWaits", "Inspection.ListSessions"}
+OF_IDENTITIES = {"Identities." + name for name in (
+    "AddIdentity", "SetIdentity", "RemoveIdentity", "ImportIdentity", "AddToken", "RevokeToken", "ListIdentities")}
 # These are the methods that a path does not carry, and the error that it returns instead. The test fails if a listed
 # method is carried, or if an unlisted one is not.
 NOT_CARRIED = {
@@ -29,7 +31,8 @@ NOT_CARRIED = {
         "CentralQuota.SetCentralPool", "CentralQuota.DropCentralPool", "CentralQuota.DescribeCentralPool",
         "CentralQuota.ListCentralPools", "CentralQuota.SetKeyPlans", "CentralQuota.ListKeyUsage", "CentralQuota.Take",
         "Regions.DescribeRegions", "Regions.SteerRegions", "Regions.PlanMove", "Regions.AliasNamespace",
-        "Inspection.WhoAmI", "Inspection.ListLeaderChanges", "Inspection.GetActivity", "Admin.Backup", *SEARCHES}),
+        "Inspection.WhoAmI", "Inspection.ListLeaderChanges", "Inspection.GetActivity", "Admin.Backup", *SEARCHES,
+        *OF_IDENTITIES}),
     "region": ("UNAVAILABLE", {"Locks.Watch", "Elections.Observe"}),
 }
 # An agent keeps the sessions of its processes itself, so one that it opens leaves no line at the service.
@@ -42,6 +45,9 @@ SAMPLES = {
     "Admin.SetFeatureLevel": {"level": 1},
     "Admin.LiftBlock": {"name": "default"},  # a namespace of a domain has no such block
     "Admin.RemoveNode": {"name": "nobody"},
+    "Identities.AddIdentity": {"name": "looker", "token_sha256": "0" * 64},
+    "Identities.AddToken": {"token_sha256": "0" * 64},
+    "Identities.RevokeToken": {"token_id": "0" * 12},
     "Quota.SetPool": {"spec": {"limit": {"rate": 1000, "burst": 1000}, "regions": [{"name": "a"}]}},
     "CentralQuota.SetCentralPool": {"spec": {"tokens": 1000, "period_seconds": 1, "burst": 1000}},
     "CentralQuota.SetKeyPlans": {"changes": [{"key": "k"}]},
@@ -149,7 +155,9 @@ class Deployment:
             for path in ("direct", "region"):
                 self.wait(path, ("namespace", "alias", f"redis-{database}", f"eu.{name}"))
         for path in ("direct", "region"):
-            self.wait(path, ("feature-level", "6"))
+            self.wait(path, ("feature-level", "7"))
+            for name in ("team-admin", "user", "looker", "host"):  # The others stay in the file.
+                self.wait(path, ("identity", "import", name))
         # While this lock is held, DeleteNamespace leaves the namespace alone.
         self.wait("direct", ("acquire", "anchor", "--namespace", "eu.default", "--ttl", "10m"))
 

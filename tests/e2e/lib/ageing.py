@@ -29,6 +29,7 @@ Json = dict[str, Any]
 SHORT_LOG = ("--set", "snapshot_bytes=1MiB", "--set", "segment_bytes=64KiB")
 SETTINGS = (*SHORT_LOG, "--set", "initial_feature_level=latest")
 NAMESPACE = "aged"
+AGED_TOKEN = "the-token-of-the-aged-identity"
 DAY = "86400s"
 DEADLINE = 120.0
 CONNECTIONS = 16
@@ -202,6 +203,8 @@ class Facts:
                 {"key": "planned", "plan": {"tokens": 1000, "period_seconds": 1, "burst": 5000}}])
             client.call("locks/record-run", resource="held", lease_id=self.grants["held"]["lease_id"], key="run",
                         remember=DAY)
+        if self.level >= 7 and self._has_login:
+            client.request("/v1/identities/add", {"name": "aged", "namespaces": [NAMESPACE], "token": AGED_TOKEN})
         self._readings = self._read(client)
         assert all(self._readings.values()), self._readings
 
@@ -224,6 +227,11 @@ class Facts:
         if self.level >= 6:
             found["plans"] = int(pool["plans"])
             found["run"] = client.call("locks/check-run", resource="held", key="run", remember=DAY).get("done")
+        if self.level >= 7 and self._has_login:
+            found["identity"] = client.request("/v1/identities", {"prefix": "aged"})["identities"]
+            if client.access.token:
+                with contextlib.closing(_Client(dataclasses.replace(client.access, token=AGED_TOKEN))) as application:
+                    application.call("locks/describe", resource="held")
         return found
 
     def check(self, service: Any, recovered: bool = False) -> None:

@@ -141,7 +141,6 @@ class GrpcFront::Impl {
     rpc::SendGoaway(*server_);
     mailbox_->PostDrain();
   }
-  void OnRevocation() { mailbox_->PostRevocation(); }
 
   void Adopt(int descriptor) { grpc::AddInsecureChannelFromFd(server_.get(), descriptor); }
 
@@ -239,10 +238,6 @@ Status GrpcFront::ReloadTls() {
 
 void GrpcFront::Drain() {
   impl_->Drain();
-}
-
-void GrpcFront::OnRevocation() {
-  impl_->OnRevocation();
 }
 
 void GrpcFront::Adopt(const front::AcceptedConnection& arrival) {

@@ -65,8 +65,6 @@ class GrpcFront {
   // Sends GOAWAY on the open connections, and ends their streams and waiting calls. New connections
   // are still served. It must not be called during or after Stop.
   void Drain();
-  // Ends the calls whose token is no longer valid.
-  void OnRevocation();
 
   // Of an agent, before Stop.
   void Adopt(const front::AcceptedConnection& arrival);

@@ -5,8 +5,6 @@
 
 #include <grpcpp/server_context.h>
 
-#include "common/base/errors.h"
-
 namespace holdfast::grpc_front {
 
 LongLivedCall::LongLivedCall(front::Loop& loop, std::atomic<std::size_t>& gauge)
@@ -41,21 +39,11 @@ void LongLivedCall::OnStart(bool ok) {
 }
 
 void LongLivedCall::OnRevocation() {
-  if (!Reauthenticate().ok()) {
-    Interrupt(front::TokenRevokedError());
-  }
-}
-
-Status LongLivedCall::Reauthenticate() {
   auto caller = CallerOf(loop(), *context_);
-  if (!caller.ok()) {
-    return caller.error();
-  }
-  if ((*caller)->principal != caller_->principal) {
-    return UnavailableError("the token now belongs to another identity");
+  if (!caller.ok() || !(*caller)->IsEquivalentTo(*caller_)) {
+    return Interrupt(front::TokenRevokedError());
   }
   caller_ = std::move(*caller);
-  return {};
 }
 
 }  // namespace holdfast::grpc_front

@@ -43,9 +43,6 @@ class LongLivedCall : public front::Call {
   bool admitted() const { return caller_ != nullptr; }
   const api::Caller& caller() const { return *caller_; }
 
-  // Checks the credential against the current identities. Fails unless the principal is the same.
-  Status Reauthenticate();
-
  private:
   void OnStart(bool ok);
   void OnFinished(bool /*ok*/) {}

@@ -69,12 +69,7 @@ class RelayCall final : public LongLivedCall {
     if (!ok) {
       return End(UnavailableError("the agent closed the connection"));
     }
-    const BootTime now = loop().clock().Now();
-    Status status = ended_ ? Status() : AuthenticateIfDue(now);
-    if (!status.ok()) {
-      return End(status.error());
-    }
-    status = ended_ ? Status() : server_->OnFrame(in_.body(), now);
+    const Status status = ended_ ? Status() : server_->OnFrame(in_.body(), loop().clock().Now());
     if (!status.ok()) {
       return End(status.error());
     }
@@ -82,15 +77,6 @@ class RelayCall final : public LongLivedCall {
     // next read waits for two flushes: the loop flushes once before it submits, and once after.
     turns_until_read_ = 2;
     loop().FlushLater(*this);
-  }
-
-  // A link stays open indefinitely and serves new processes, so a revoked token has to end it.
-  Status AuthenticateIfDue(BootTime now) {
-    if (now < authenticate_at_) {
-      return {};
-    }
-    authenticate_at_ = now + Seconds(1);
-    return Reauthenticate();
   }
 
   void OnWritten(bool ok) {
@@ -183,7 +169,6 @@ class RelayCall final : public LongLivedCall {
   internal::v1::RelayFrame in_;
   internal::v1::RelayFrame out_;
   grpc::Alarm alarm_;
-  BootTime authenticate_at_{};
   std::optional<BootTime> alarm_at_;
   std::optional<Error> end_error_;  // The error that still has to be sent.
   int turns_until_read_ = 0;

@@ -137,7 +137,7 @@ class UnaryCall final : public front::Call {
   void OnDrain(const Error& why) override { Interrupt(why); }
   void OnRevocation() override {
     const auto caller = CallerOf(loop(), context_);
-    if (!caller.ok() || (*caller)->principal != caller_->principal) {
+    if (!caller.ok() || !(*caller)->IsEquivalentTo(*caller_)) {
       Interrupt(front::TokenRevokedError());
     }
   }

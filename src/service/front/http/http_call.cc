@@ -52,11 +52,16 @@ class MetricsVerb final : public HttpVerb {
     api::Complete(loop.surroundings(), caller, request_, response);
     std::vector<observe::FrontLoad> loads = options_.other_loads();
     loads.push_back({"http", loop.counters(), &loop.meter()});
+    const auto may_see_pool = [&caller](const std::string& name_space, const std::string& pool) {
+      return api::MayUse(caller, name_space) &&
+             api::CheckResource(caller, pool, /*changes=*/false).ok();
+    };
     return observe::MetricsText({.status = response,
                                  .stats = loop.runner().Stats(),
                                  .watchers = loop.runner().watches().watchers(),
                                  .fronts = loads,
-                                 .telemetry = *loop.telemetry()}) +
+                                 .telemetry = *loop.telemetry(),
+                                 .may_see_pool = may_see_pool}) +
            loop.surroundings().quota.Metrics(loop.clock().Now()) +
            net::ConnectionLimiter::Metrics("holdfast_") +
            (options_.more_metrics ? options_.more_metrics() : std::string());
@@ -399,7 +404,7 @@ void HttpCall::OnStop() {
 void HttpCall::OnRevocation() {
   if (IsLongPoll()) {
     const auto caller = Authenticate(exchange_->request());
-    if (!caller.ok() || (*caller)->principal != caller_->principal) {
+    if (!caller.ok() || !(*caller)->IsEquivalentTo(*caller_)) {
       Interrupt(front::TokenRevokedError());
     }
   }

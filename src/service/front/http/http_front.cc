@@ -100,7 +100,6 @@ class HttpFront::Impl final : public RequestHandler {
       mailbox_->PostDrain();
     });
   }
-  void OnRevocation() { mailbox_->PostRevocation(); }
 
   void Adopt(const front::AcceptedConnection& arrival) {
     server_.Post([this, arrival] {
@@ -182,10 +181,6 @@ Status HttpFront::ReloadTls() {
 
 void HttpFront::Drain() {
   impl_->Drain();
-}
-
-void HttpFront::OnRevocation() {
-  impl_->OnRevocation();
 }
 
 void HttpFront::Adopt(const front::AcceptedConnection& arrival) {

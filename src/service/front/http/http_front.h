@@ -65,8 +65,6 @@ class HttpFront {
   // Ends the streams and the waiting requests, and closes each open connection after its response.
   // New connections are still served.
   void Drain();
-  // Ends the streams and the waiting requests whose token is no longer valid.
-  void OnRevocation();
 
   // Of an agent, before Stop.
   void Adopt(const front::AcceptedConnection& arrival);

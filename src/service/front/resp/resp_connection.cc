@@ -5,7 +5,9 @@
 
 #include "common/auth/client_certificate.h"
 #include "common/base/errors.h"
+#include "common/base/status_macros.h"
 #include "service/front/abandoned_wait.h"
+#include "service/front/resp/resp_error.h"
 
 namespace holdfast::resp {
 
@@ -51,11 +53,14 @@ RespConnection::~RespConnection() {
 
 // A client whose certificate is missing or has no usable name can still send a token.
 void RespConnection::OnTlsEstablished(const tls::ServerSession& session) {
-  auto caller = loop().authenticator().Authenticate(auth::CertificateOf(session.connection()));
-  if (caller.ok()) {
-    session_.caller = std::move(*caller);
-    stream_.SetAwaitsAuthentication(false);
-  }
+  certificate_ = auth::CertificateOf(session.connection());
+  (void)AuthenticateByCertificate();
+}
+
+Status RespConnection::AuthenticateByCertificate() {
+  HF_ASSIGN_OR_RETURN(session_.caller, loop().authenticator().Authenticate(certificate_));
+  stream_.SetAwaitsAuthentication(false);
+  return {};
 }
 
 void RespConnection::OnProtocolError(const std::string& message) {
@@ -69,6 +74,8 @@ void RespConnection::Execute(const std::vector<std::string_view>& arguments) {
   if (loop().agent_hooks() != nullptr && ExecuteAtAgent(arguments)) {
     return;
   }
+  // The node may have caught up with the log, or the identity may have been added meanwhile.
+  const Status authenticated = session_.caller != nullptr ? Status() : AuthenticateByCertificate();
   if (session_.caller != nullptr && redis_->state().Handles(arguments.front())) {
     return ExecuteRedis(arguments);
   }
@@ -97,6 +104,9 @@ void RespConnection::Execute(const std::vector<std::string_view>& arguments) {
     stream_.SetAwaitsAuthentication(session_.caller == nullptr);
     UpdateSender();
     return;
+  }
+  if (!authenticated.ok() && authenticated.error().code == ErrorCode::kUnavailable) {
+    return Answer([&](RespWriter& writer) { WriteError(authenticated.error(), writer); });
   }
   if (session_.caller == nullptr) {
     loop().AuditDenial("", "AUTH", "", {ErrorCode::kUnauthenticated, "no token", "", ""});
@@ -265,18 +275,23 @@ void RespConnection::OnDrain(const Error& why) {
 }
 
 void RespConnection::OnRevocation() {
-  if (session_.authorization.empty()) {
+  if (session_.caller == nullptr) {
     return;
   }
-  api::Credentials credentials;
+  api::Credentials credentials = certificate_;
   credentials.authorization = session_.authorization;
   const auto caller = loop().authenticator().Authenticate(credentials);
-  if (caller.ok() && (*caller)->principal == session_.caller->principal) {
+  if (!caller.ok() || (*caller)->principal != session_.caller->principal) {
+    session_.caller = nullptr;
+    if (!std::exchange(session_.authorization, {}).empty()) {
+      certificate_ = {};  // A revoked token must not fall back to the rights of the certificate.
+    }
+    FailWaits(UnauthenticatedError("the token of this connection was revoked"));
+  } else if (std::exchange(session_.caller, *caller)->IsEquivalentTo(**caller)) {
     return;
+  } else {
+    FailWaits(front::AbandonedWaitError(front::TokenRevokedError()));
   }
-  session_.caller = nullptr;
-  session_.authorization.clear();
-  FailWaits(UnauthenticatedError("the token of this connection was revoked"));
   // A push cannot carry an error, so only the end of the connection can end a watch.
   if (!watches_.empty() || !channel_watches_.empty() ||
       std::ranges::any_of(slots_, [](const Slot& slot) { return slot.watch != nullptr; })) {

@@ -150,8 +150,10 @@ class RespConnection final : public front::Call, private ClientStream::Handler {
   void FlushSlots();
   // Answers the commands that wait for a lock with this error.
   void FailWaits(const Error& error);
+  Status AuthenticateByCertificate();
 
   RespSession session_;
+  api::Credentials certificate_;  // It is empty without a client certificate.
   std::shared_ptr<RedisClient> redis_;
   Poller& poller_;
   TakePacer& pacer_;

@@ -71,7 +71,6 @@ class RespFront final : public front::FrontHandle {
   }
 
   void Drain() override { mailbox_->PostDrain(); }
-  void OnRevocation() override { mailbox_->PostRevocation(); }
 
   const std::string& address() const override { return listener_.address(); }
   const char* name() const override { return "resp"; }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "service/api/arguments.h"
+#include "service/front/resp/resp_error.h"
 
 namespace holdfast::resp {
 namespace {
@@ -43,6 +44,11 @@ bool Authenticate(const Answering& a, std::string_view token) {
   api::Credentials credentials;
   credentials.authorization = header;
   auto caller = a.service.authenticator->Authenticate(credentials);
+  if (!caller.ok() && caller.error().code == ErrorCode::kUnavailable) {
+    RespWriter writer = a.writer();
+    WriteError(caller.error(), writer);
+    return false;
+  }
   if (!caller.ok()) {
     a.session.refused_token = caller.error();
     a.writer().Error("WRONGPASS", "the token does not match any configured identity");

@@ -28,6 +28,7 @@
 #include "holdfast/export.h"
 #include "holdfast/hold.h"
 #include "holdfast/hold_set.h"
+#include "holdfast/identities.h"
 #include "holdfast/inspection.h"
 #include "holdfast/members.h"
 #include "holdfast/metrics.h"
@@ -65,6 +66,10 @@ class HOLDFAST_API Client {
  public:
   // Checks the options and reads the certificates; connects only when it is first needed.
   static Result<std::unique_ptr<Client>> Create(const ClientOptions& options);
+  // Takes the endpoints, the CA and the token from a folder that `holdfast identity add` has
+  // written. The client reads the token again when the service rejects it.
+  static Result<std::unique_ptr<Client>> CreateFromProfile(const std::string& folder,
+                                                           ClientOptions options = {});
   // What Lock, KeepSession, AcquireAll, Lead, UseRedlock and KeepQuota made must be gone before.
   ~Client();
   Client(const Client&) = delete;
@@ -182,6 +187,16 @@ class HOLDFAST_API Client {
 
   // Who the node or agent that answers knows by gossip.
   Result<Members> ListMembers();
+
+  // --- identities; see identities.h. Each call may be repeated. ---
+  Result<IdentityResult> AddIdentity(const IdentityRequest& request);
+  Result<IdentityResult> SetIdentity(const IdentityRequest& request);
+  Result<IdentityResult> RemoveIdentity(const IdentityRequest& request);
+  Result<IdentityResult> ImportIdentity(const IdentityRequest& request);
+  Result<IdentityResult> AddToken(const IdentityRequest& request);
+  Result<IdentityResult> RevokeToken(const IdentityRequest& request);
+  Result<SearchPage<IdentityInfo>> ListIdentities(const std::string& prefix, bool with_removed,
+                                                  const std::string& page_token);
 
   // --- inspection; see inspection.h ---
   Result<CallerInfo> WhoAmI();

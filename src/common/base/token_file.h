@@ -1,13 +1,14 @@
-// Reads the file that --token-file names.
+// Reads the token file of a client.
 #pragma once
 
+#include <functional>
 #include <string>
 #include <vector>
 
 #include "common/base/text_file.h"
 #include "holdfast/result.h"
 
-namespace holdfast::cli {
+namespace holdfast {
 
 // Returns the first token, since a file may have several during a rotation.
 inline Result<std::string> ReadTokenFile(const std::string& path) {
@@ -22,4 +23,12 @@ inline Result<std::string> ReadTokenFile(const std::string& path) {
   return tokens.front();
 }
 
-}  // namespace holdfast::cli
+// Returns a function for Client::SetTokenSource. Its result is empty while the file is replaced.
+inline std::function<std::string()> TokenFileSource(const std::string& path) {
+  return [path] {
+    const Result<std::string> token = ReadTokenFile(path);
+    return token.ok() ? *token : std::string();
+  };
+}
+
+}  // namespace holdfast

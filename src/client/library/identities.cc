@@ -1,0 +1,162 @@
+// The methods of Client that manage identities, or connect with the profile of one.
+#include <algorithm>
+#include <array>
+
+#include "client/library/client_impl.h"
+#include "client/library/decode_parts.h"
+#include "common/base/profile.h"
+#include "common/base/status_macros.h"
+#include "common/base/token_file.h"
+#include "holdfast/v1/identities.pb.h"
+
+namespace holdfast::client {
+namespace {
+
+// The API numbers the roles from 1.
+constexpr std::array<std::string_view, 3> kRoleNames{"reader", "user", "admin"};
+
+template <typename Message>
+Message IdentityMessage(const IdentityRequest& request) {
+  Message message;
+  message.set_name(request.name);
+  message.set_reason(request.reason);
+  return message;
+}
+
+template <typename Message>
+Message MessageWithRights(const IdentityRequest& request) {
+  auto message = IdentityMessage<Message>(request);
+  if (request.role.has_value()) {
+    // An unknown name gets a number that the service refuses.
+    const auto index = std::ranges::find(kRoleNames, *request.role) - kRoleNames.begin();
+    message.set_role(static_cast<v1::WhoAmIResponse::Role>(index + 1));
+  }
+  if (request.namespaces.has_value()) {
+    message.mutable_namespaces()->Assign(request.namespaces->begin(), request.namespaces->end());
+  }
+  for (const CallerInfo::Right& right : request.allow.value_or(std::vector<CallerInfo::Right>())) {
+    v1::WhoAmIResponse::Right& row = *message.add_allow();
+    row.set_prefix(right.prefix);
+    row.set_may_lock(right.may_lock);
+  }
+  if (request.scripts.has_value()) {
+    message.set_scripts(*request.scripts);
+  }
+  if (request.any_address.has_value()) {
+    message.set_any_address(*request.any_address);
+  }
+  return message;
+}
+
+IdentityInfo IdentityOf(const v1::Identity& from, bool in_file) {
+  IdentityInfo info{{}, from.scripts(), from.any_address(), {}, from.removed(), in_file};
+  info.caller.principal = from.name();
+  if (const auto index = static_cast<std::size_t>(from.role()) - 1; index < kRoleNames.size()) {
+    info.caller.role = kRoleNames[index];
+  }
+  info.caller.namespaces.assign(from.namespaces().begin(), from.namespaces().end());
+  for (const v1::WhoAmIResponse::Right& right : from.allow()) {
+    info.caller.allow.push_back({right.prefix(), right.may_lock()});
+  }
+  for (const v1::Identity::Token& token : from.tokens()) {
+    info.tokens.push_back(
+        {token.id(), in_file ? std::nullopt : std::optional(TimeOf(token.added_at()))});
+  }
+  return info;
+}
+
+Result<IdentityResult> DecodeIdentityResult(std::string_view body) {
+  v1::IdentityResponse from;
+  if (!Parse(body, from)) {
+    return Unreadable("a change of an identity");
+  }
+  return IdentityResult{from.changed(), IdentityOf(from.identity(), /*in_file=*/false)};
+}
+
+Result<SearchPage<IdentityInfo>> DecodeIdentities(std::string_view body) {
+  v1::ListIdentitiesResponse from;
+  if (!Parse(body, from)) {
+    return Unreadable("ListIdentities");
+  }
+  SearchPage<IdentityInfo> page{{}, from.next_page_token()};
+  for (const v1::Identity& identity : from.file_identities()) {
+    page.rows.push_back(IdentityOf(identity, /*in_file=*/true));
+  }
+  for (const v1::Identity& identity : from.identities()) {
+    page.rows.push_back(IdentityOf(identity, /*in_file=*/false));
+  }
+  return page;
+}
+
+}  // namespace
+
+Result<std::unique_ptr<Client>> Client::CreateFromProfile(const std::string& folder,
+                                                          ClientOptions options) {
+  HF_ASSIGN_OR_RETURN(const Profile profile,
+                      ReadProfileFolder(folder, !options.tls_cert_file.empty()));
+  options.endpoints = profile.endpoints;
+  options.tls = options.tls || profile.tls;
+  options.tls_ca_file = profile.ca_file;
+  if (profile.token_file.empty()) {
+    return Create(options);
+  }
+  HF_ASSIGN_OR_RETURN(options.token, ReadTokenFile(profile.token_file));
+  HF_ASSIGN_OR_RETURN(std::unique_ptr<Client> client, Create(options));
+  client->SetTokenSource(TokenFileSource(profile.token_file));
+  return client;
+}
+
+Result<IdentityResult> Client::AddIdentity(const IdentityRequest& request) {
+  auto message = MessageWithRights<v1::AddIdentityRequest>(request);
+  message.set_token_sha256(request.token_sha256);
+  message.set_update(request.update);
+  return impl_->Ask(Repeat::kIdempotent, Raw("/holdfast.v1.Identities/AddIdentity", message),
+                    DecodeIdentityResult);
+}
+
+Result<IdentityResult> Client::SetIdentity(const IdentityRequest& request) {
+  auto message = MessageWithRights<v1::SetIdentityRequest>(request);
+  message.set_all_namespaces(request.namespaces.has_value() && request.namespaces->empty());
+  message.set_allow_all(request.allow.has_value() && request.allow->empty());
+  return impl_->Ask(Repeat::kIdempotent, Raw("/holdfast.v1.Identities/SetIdentity", message),
+                    DecodeIdentityResult);
+}
+
+Result<IdentityResult> Client::RemoveIdentity(const IdentityRequest& request) {
+  const auto message = IdentityMessage<v1::IdentityRequest>(request);
+  return impl_->Ask(Repeat::kIdempotent, Raw("/holdfast.v1.Identities/RemoveIdentity", message),
+                    DecodeIdentityResult);
+}
+
+Result<IdentityResult> Client::ImportIdentity(const IdentityRequest& request) {
+  const auto message = IdentityMessage<v1::IdentityRequest>(request);
+  return impl_->Ask(Repeat::kIdempotent, Raw("/holdfast.v1.Identities/ImportIdentity", message),
+                    DecodeIdentityResult);
+}
+
+Result<IdentityResult> Client::AddToken(const IdentityRequest& request) {
+  auto message = IdentityMessage<v1::AddTokenRequest>(request);
+  message.set_token_sha256(request.token_sha256);
+  return impl_->Ask(Repeat::kIdempotent, Raw("/holdfast.v1.Identities/AddToken", message),
+                    DecodeIdentityResult);
+}
+
+Result<IdentityResult> Client::RevokeToken(const IdentityRequest& request) {
+  auto message = IdentityMessage<v1::RevokeTokenRequest>(request);
+  message.set_token_id(request.token_sha256);
+  return impl_->Ask(Repeat::kIdempotent, Raw("/holdfast.v1.Identities/RevokeToken", message),
+                    DecodeIdentityResult);
+}
+
+Result<SearchPage<IdentityInfo>> Client::ListIdentities(const std::string& prefix,
+                                                        bool with_removed,
+                                                        const std::string& page_token) {
+  v1::ListIdentitiesRequest message;
+  message.set_prefix(prefix);
+  message.set_removed(with_removed);
+  message.set_page_token(page_token);
+  return impl_->Ask(Repeat::kRead, Raw("/holdfast.v1.Identities/ListIdentities", message),
+                    DecodeIdentities);
+}
+
+}  // namespace holdfast::client

@@ -1,0 +1,147 @@
+#include "common/auth/identity.h"
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <tuple>
+#include <utility>
+
+#include "common/auth/token_hash.h"
+#include "common/base/archive.h"
+#include "common/base/lock_name.h"
+#include "common/base/names.h"
+#include "common/base/status_macros.h"
+#include "common/base/text_file.h"
+
+namespace holdfast::auth {
+namespace {
+
+Error BadIdentity(const Identity& identity, const std::string& limit, const std::string& message) {
+  return InvalidArgument("identity", limit, "identity \"" + identity.name + "\": " + message);
+}
+
+// Reads one token per line, without the blanks that editors and shells leave around it.
+Result<std::vector<std::string>> ReadTokens(const Identity& identity, const std::string& path) {
+  const Result<std::string> text = ReadTextFile(path);
+  if (!text.ok()) {
+    return BadIdentity(identity, "a token_file that can be read", text.error().message);
+  }
+  std::vector<std::string> tokens = TokensOf(*text);
+  if (tokens.empty()) {
+    return BadIdentity(identity, "a token in token_file", path + " contains no token");
+  }
+  if (!std::ranges::all_of(tokens, IsToken)) {
+    return BadIdentity(
+        identity, kTokenRule,
+        path +
+            " has a line that is too short or too long to be a token, or has non-ASCII characters");
+  }
+  return tokens;
+}
+
+Status CheckIdentity(const Identity& identity) {
+  if (!IsIdentityName(identity.name)) {
+    return BadIdentity(identity, kIdentityNameRule, "the name is not valid");
+  }
+  for (const std::string& name : identity.namespaces) {
+    const Status status = names::ValidateNamespace(name);
+    if (!status.ok()) {
+      return BadIdentity(identity, status.error().limit,
+                         "namespaces contains the invalid name \"" + name + "\"");
+    }
+  }
+  if (identity.role == Role::kAdmin && !identity.allow.empty()) {
+    return BadIdentity(
+        identity, "allow only for users and readers",
+        "allow has no effect, because an administrator may do everything in its namespaces");
+  }
+  return {};
+}
+
+// Rights are compared with escaped names. A prefix that is not valid stays, and matches no name.
+std::vector<Right> WithEscapedPrefixes(std::vector<Right> rights) {
+  for (Right& right : rights) {
+    right.prefix = EscapedLockPrefix(right.prefix);
+  }
+  return rights;
+}
+
+Result<std::vector<TokenHash>> HashesOf(const Identity& identity) {
+  std::vector<TokenHash> hashes;
+  for (const std::string& path : identity.token_file) {
+    const auto tokens = ReadTokens(identity, path);
+    if (!tokens.ok()) {
+      return tokens.error();
+    }
+    for (const std::string& token : *tokens) {
+      hashes.push_back(HashOfLine(token));
+    }
+  }
+  for (const std::string& text : identity.token_sha256) {
+    const auto hash = ParseTokenHash(text);
+    if (!hash.has_value()) {
+      return BadIdentity(identity, "64 hexadecimal digits", "token_sha256 is not a SHA-256 hash");
+    }
+    hashes.push_back(*hash);
+  }
+  return hashes;
+}
+
+}  // namespace
+
+bool Caller::IsEquivalentTo(const Caller& other) const {
+  return principal == other.principal && role == other.role && namespaces == other.namespaces &&
+         allow == other.allow && scripts == other.scripts && any_address == other.any_address;
+}
+
+Id128 KnownIdentity::Digest() const {
+  KnownIdentity sorted = *this;
+  std::ranges::sort(sorted.caller.namespaces);
+  std::ranges::sort(sorted.caller.allow, {},
+                    [](const Right& right) { return std::tie(right.prefix, right.locks); });
+  std::ranges::sort(sorted.tokens);
+  ByteWriter bytes;
+  ArchiveWriter{bytes}(sorted.caller, sorted.tokens);
+  return Hash128(bytes.bytes());
+}
+
+Result<std::vector<KnownIdentity>> LoadIdentities(const std::vector<Identity>& tables,
+                                                  bool client_certificates,
+                                                  const std::vector<KnownIdentity>& previous,
+                                                  Status& problem) {
+  std::vector<KnownIdentity> loaded;
+  std::set<std::string> names;
+  std::map<TokenHash, std::string> owners;
+  for (const Identity& table : tables) {
+    HF_RETURN_IF_ERROR(CheckIdentity(table));
+    if (!names.insert(table.name).second) {
+      return BadIdentity(table, "unique names; one identity can have several tokens",
+                         "the name is used twice");
+    }
+    Result<std::vector<TokenHash>> hashes = HashesOf(table);
+    if (!hashes.ok() && !previous.empty()) {
+      problem = hashes.error();
+      hashes = previous[loaded.size()].tokens;
+    }
+    HF_RETURN_IF_ERROR(hashes);
+    if (hashes->empty() && !client_certificates) {
+      return BadIdentity(table, "token_sha256 or token_file, or tls.client_ca",
+                         "no client can authenticate as it, because it has no token and client "
+                         "certificates are not enabled");
+    }
+    KnownIdentity& identity = loaded.emplace_back();
+    identity.caller = {table.name,       table.role,
+                       table.namespaces, WithEscapedPrefixes(table.allow),
+                       table.scripts,    table.any_address};
+    for (const TokenHash& hash : *hashes) {
+      if (const auto [owner, is_new] = owners.emplace(hash, table.name); is_new) {
+        identity.tokens.push_back(hash);
+      } else if (owner->second != table.name) {
+        return BadIdentity(table, "a unique token", "its token is also used by another identity");
+      }
+    }
+  }
+  return loaded;
+}
+
+}  // namespace holdfast::auth

@@ -1,0 +1,39 @@
+// What a node remembers about the identities in its configuration, so that an old copy of its files
+// undoes no revocation. It does no I/O. docs/internals/formats/cluster.md has the format.
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "common/auth/identity.h"
+#include "holdfast/result.h"
+
+namespace holdfast::auth {
+
+class TokenMemory {
+ public:
+  static constexpr std::size_t kRevokedMax = 10'000;
+
+  // A kCorrupt error names the line.
+  static Result<TokenMemory> Parse(std::string_view text);
+  std::string Format() const;
+
+  // Takes the revoked tokens out of `identities`, and returns the names that had one. An identity
+  // that has only such tokens keeps those that it had, because its file is an old copy. Every other
+  // token that has disappeared is revoked from now on.
+  std::vector<std::string> Apply(std::vector<KnownIdentity>& identities);
+
+  // The names of the configuration that the log has too.
+  const std::set<std::string>& replaced() const { return replaced_; }
+  void set_replaced(const std::set<std::string>& names) { replaced_ = names; }
+
+ private:
+  std::map<TokenHash, std::string> valid_;  // The value is the name of the identity.
+  std::vector<TokenHash> revoked_;          // The oldest is first.
+  std::set<std::string> replaced_;
+};
+
+}  // namespace holdfast::auth

@@ -1,0 +1,112 @@
+#include "programs/holdfast/identity_profile.h"
+
+#include <system_error>
+
+#include <fmt/format.h>
+
+#include "common/auth/token_hash.h"
+#include "common/base/status_macros.h"
+#include "common/base/token_file.h"
+#include "service/cluster/setup/admin_folder.h"
+#include "service/cluster/setup/folder_texts.h"
+
+namespace holdfast::cli {
+namespace {
+
+// This file has the name of the identity.
+constexpr const char* kOwnerFile = "in-log";
+constexpr const char* kPendingTokenFile = "token.pending";
+
+bool UsesAdminFolder(const Connection& connection) {
+  return !connection.profile.empty() && cluster::AdminFolder(connection.profile).HasManifest();
+}
+
+// Returns an empty path if the name is not that of a folder.
+cluster::Path DefaultProfileFolder(const Connection& connection, const std::string& name) {
+  if (name.find('/') != std::string::npos || name.starts_with('.')) {
+    return {};
+  }
+  return UsesAdminFolder(connection) ? cluster::Path(connection.profile) / "clients" / name
+                                     : cluster::Path(name);
+}
+
+}  // namespace
+
+Result<IdentityProfile> IdentityProfile::Open(const Connection& connection, const std::string& name,
+                                              const std::string& folder) {
+  if (!auth::IsIdentityName(name)) {
+    return InvalidArgument("NAME", auth::kIdentityNameRule, "the identity's name is not valid");
+  }
+  const cluster::Path path =
+      folder.empty() ? DefaultProfileFolder(connection, name) : cluster::Path(folder);
+  if (path.empty()) {
+    return InvalidArgument("--out", "a folder",
+                           name + " cannot be the name of a folder: pass --out");
+  }
+  std::error_code ignored;
+  const Result<std::string> owner = cluster::ReadSmallFile(path / kOwnerFile);
+  if (cluster::Exists(path) && !std::filesystem::is_empty(path, ignored) &&
+      !(owner.ok() && LinesOf(*owner) == std::vector{name})) {
+    return InvalidArgument(
+        "--out", "a new folder, or this identity's profile",
+        fmt::format("{} exists, and `holdfast identity` has not written it for {}: pass --out, or "
+                    "run `holdfast identity import` if that identity is in the configuration file",
+                    path.string(), name));
+  }
+  return IdentityProfile(path, name);
+}
+
+Status IdentityProfile::Adopt(const Connection& connection, const std::string& name) {
+  const cluster::Path path = DefaultProfileFolder(connection, name);
+  return UsesAdminFolder(connection) && cluster::Exists(path)
+             ? IdentityProfile(path, name).WriteIfMissing(kOwnerFile, name + "\n")
+             : Status();
+}
+
+Status IdentityProfile::WriteIfMissing(const char* file, const std::string& text) const {
+  return cluster::Exists(folder_ / file) ? Status()
+                                         : cluster::WritePrivateFile(folder_ / file, text);
+}
+
+Result<std::string> IdentityProfile::PrepareToken() const {
+  HF_RETURN_IF_ERROR(WriteIfMissing(kOwnerFile, name_ + "\n"));
+  HF_RETURN_IF_ERROR(WriteIfMissing(kPendingTokenFile, auth::CreateToken() + "\n"));
+  return ReadTokenFile(folder_ / kPendingTokenFile);
+}
+
+Status IdentityProfile::Commit(const Connection& connection, const std::string& token) const {
+  const std::string endpoints = fmt::format("{}", fmt::join(connection.endpoints, ","));
+  HF_RETURN_IF_ERROR(WriteIfMissing(kOwnerFile, name_ + "\n"));
+  HF_RETURN_IF_ERROR(WriteIfMissing("endpoints", endpoints + "\n"));
+  if (connection.ca.empty()) {
+    const bool has_tls = connection.tls || !connection.cert.empty();
+    HF_RETURN_IF_ERROR(WriteIfMissing("tls", has_tls ? "system\n" : "off\n"));
+  } else {
+    HF_ASSIGN_OR_RETURN(const std::string authority, ReadTextFile(connection.ca));
+    HF_RETURN_IF_ERROR(WriteIfMissing("ca.pem", authority));
+  }
+  if (token.empty()) {
+    return {};
+  }
+  HF_RETURN_IF_ERROR(
+      WriteIfMissing("env", cluster::EnvironmentText(endpoints, folder_, !connection.ca.empty())));
+  // An unchanged token keeps its file, whose owner or mode may have been set for the application.
+  if (const Result<std::string> current = ReadTokenFile(token_file());
+      !current.ok() || *current != token) {
+    HF_RETURN_IF_ERROR(cluster::WritePrivateFile(token_file(), token + "\n"));
+  }
+  const Result<std::string> pending = ReadTokenFile(folder_ / kPendingTokenFile);
+  return pending.ok() && *pending == token ? cluster::RemoveFile(folder_ / kPendingTokenFile)
+                                           : Status();
+}
+
+void IdentityProfile::Abort() const {
+  std::error_code ignored;
+  std::filesystem::remove(folder_ / kPendingTokenFile, ignored);
+  if (!cluster::Exists(folder_ / "endpoints") &&
+      std::filesystem::remove(folder_ / kOwnerFile, ignored)) {
+    std::filesystem::remove(folder_, ignored);  // This leaves a folder that is not empty.
+  }
+}
+
+}  // namespace holdfast::cli

@@ -1,0 +1,222 @@
+// Applies changes to identities. Each change is made to a copy, so a refusal leaves no trace, and a
+// repeated change is recognized by its equal result.
+#include "service/core/identities/identities.h"
+
+#include <algorithm>
+#include <span>
+#include <utility>
+
+#include "common/base/check.h"
+#include "common/base/planted.h"
+#include "service/core/identities/fields.h"
+
+namespace holdfast::core {
+namespace {
+
+IdentityRights WithPatch(const IdentityRights& rights, const RightsPatch& patch) {
+  return {patch.role.value_or(rights.role), patch.namespaces.value_or(rights.namespaces),
+          patch.allow.value_or(rights.allow), patch.scripts.value_or(rights.scripts),
+          patch.any_address.value_or(rights.any_address)};
+}
+
+bool HasToken(const IdentityRecord& record, const auth::TokenHash& hash) {
+  return std::ranges::count(record.tokens, hash, &IdentityToken::hash) > 0;
+}
+
+}  // namespace
+
+IdentityChanged Identities::Run(Context& context, const Origin& /*from*/,
+                                const ChangeIdentity& command) {
+  const auto found = by_name_.find(command.name);
+  const bool is_known = found != by_name_.end();
+  const IdentityRecord before =
+      is_known ? found->second.record : IdentityRecord{.name = command.name, .removed = true};
+  if (!is_known && !command.MayCreate()) {
+    return {IdentityResult::kNoIdentity};
+  }
+  // A repeated import must not undo what has been changed since.
+  if (is_known && command.action == IdentityAction::kImport) {
+    return IsZero(before.imported_from) ? IdentityChanged{IdentityResult::kNameInUse}
+                                        : IdentityChanged{IdentityResult::kUnchanged, before};
+  }
+  IdentityRecord after = before;
+  if (const IdentityResult result = Edit(command, context.wall, after);
+      result != IdentityResult::kChanged) {
+    return {result};
+  }
+  if (after == before) {
+    return {IdentityResult::kUnchanged, before};
+  }
+  if (!before.removed && command.action == IdentityAction::kAdd) {
+    return {IdentityResult::kNameInUse};
+  }
+  if (after.rights.role == auth::Role::kAdmin && !after.rights.allow.empty()) {
+    return {IdentityResult::kAdminWithAllow};
+  }
+  if ((before.removed && count_ >= kIdentitiesMax) ||
+      (!is_known && by_name_.size() >= kIdentityNamesMax)) {
+    return {IdentityResult::kTooManyIdentities};
+  }
+  after.changed_at = context.wall;
+  Store(after, ++revision_);
+  return {IdentityResult::kChanged, std::move(after)};
+}
+
+IdentityResult Identities::Edit(const ChangeIdentity& command, WallTime now,
+                                IdentityRecord& record) const {
+  switch (command.action) {
+    case IdentityAction::kImport:
+      record.imported_from = command.imported_from;
+      [[fallthrough]];
+    case IdentityAction::kAdd:
+    case IdentityAction::kAddOrUpdate:
+      record.removed = false;
+      record.rights = WithPatch({}, command.rights);
+      return AddTokens(command, now, record);
+    case IdentityAction::kSet:
+    case IdentityAction::kAddToken:
+      record.rights = WithPatch(record.rights, command.rights);
+      return record.removed ? IdentityResult::kNoIdentity : AddTokens(command, now, record);
+    case IdentityAction::kRemove:
+      record.removed = true;
+      record.rights = {};
+      record.tokens.clear();
+      return IdentityResult::kChanged;
+    case IdentityAction::kRevokeToken:
+      break;
+  }
+  const std::size_t revoked = std::erase_if(record.tokens, [&](const IdentityToken& token) {
+    return auth::TokenIdOf(token.hash) == command.token_id;
+  });
+  return revoked > 0 || HasRevoked(command.token_id) ? IdentityResult::kChanged
+                                                     : IdentityResult::kNoToken;
+}
+
+IdentityResult Identities::AddTokens(const ChangeIdentity& command, WallTime now,
+                                     IdentityRecord& record) const {
+  for (const auth::TokenHash& token : command.tokens) {
+    if (HasToken(record, token)) {
+      continue;
+    }
+    if (revoked_tokens_.contains(token)) {
+      return IdentityResult::kTokenRevoked;
+    }
+    if (valid_tokens_.contains(token)) {
+      return IdentityResult::kTokenInUse;
+    }
+    record.tokens.push_back({token, now});
+  }
+  return record.tokens.size() > kTokensPerIdentityMax ? IdentityResult::kTooManyTokens
+                                                      : IdentityResult::kChanged;
+}
+
+bool Identities::HasRevoked(const std::string& token_id) const {
+  auth::TokenHash lowest{};
+  DecodeHex(token_id, std::span(lowest).first(auth::kTokenIdDigits / 2));
+  const auto found = revoked_tokens_.lower_bound(lowest);
+  return found != revoked_tokens_.end() && auth::TokenIdOf(*found) == token_id;
+}
+
+void Identities::Store(IdentityRecord record, std::uint64_t revision) {
+  HF_CHECK(revision > 0 && !by_revision_.contains(revision), "each change has its own revision");
+  Entry& entry = by_name_[record.name];
+  for (const IdentityToken& token : entry.record.tokens) {
+    if (!HasToken(record, token.hash)) {
+      valid_tokens_.erase(token.hash);
+      RememberRevoked(token.hash);
+    }
+  }
+  for (const IdentityToken& token : record.tokens) {
+    valid_tokens_.insert(token.hash);
+  }
+  if (by_revision_.erase(entry.revision) > 0 && !entry.record.removed) {
+    --count_;
+  }
+  count_ += record.removed ? 0U : 1U;
+  entry = {std::move(record), revision};
+  by_revision_.emplace(revision, &entry.record);
+}
+
+void Identities::RememberRevoked(const auth::TokenHash& token) {
+  revoked_tokens_.insert(token);
+  revocation_order_.push_back(token);
+  if (revocation_order_.size() > kRevokedTokensKept || Planted(Bug::kRevocationForgotten)) {
+    revoked_tokens_.erase(revocation_order_.front());
+    revocation_order_.pop_front();
+  }
+}
+
+IdentitiesView Identities::Answer(const Look& /*look*/, const ListIdentities& query) const {
+  IdentitiesView view;
+  std::size_t examined = 0;
+  for (auto at = by_name_.lower_bound(std::max(query.prefix, query.first));
+       at != by_name_.end() && at->first.starts_with(query.prefix); ++at) {
+    if (view.identities.size() == query.page_size || ++examined > kEntriesExaminedMax) {
+      view.next = at->first;
+      break;
+    }
+    if (query.with_removed || !at->second.record.removed) {
+      view.identities.push_back(at->second.record);
+    }
+  }
+  return view;
+}
+
+std::vector<IdentityRecord> Identities::ChangedSince(std::uint64_t revision) const {
+  std::vector<IdentityRecord> changed;
+  for (auto at = by_revision_.upper_bound(revision); at != by_revision_.end(); ++at) {
+    changed.push_back(*at->second);
+  }
+  return changed;
+}
+
+void Identities::Save(Saver& saver) const {
+  saver(static_cast<std::uint64_t>(by_revision_.size()));
+  for (const auto& [revision, record] : by_revision_) {
+    saver(revision, *record);
+  }
+  saver(std::vector(revocation_order_.begin(), revocation_order_.end()));
+}
+
+void Identities::Load(ArchiveReader& reader, Timers& /*timers*/) {
+  std::uint64_t count = 0;
+  reader(count);
+  for (std::uint64_t i = 0; i < count; ++i) {
+    std::uint64_t revision = 0;
+    IdentityRecord record;
+    reader(revision, record);
+    if (!reader.ok() || revision <= revision_ || by_name_.contains(record.name)) {
+      return reader.Fail();
+    }
+    revision_ = revision;
+    Store(std::move(record), revision);
+  }
+  std::vector<auth::TokenHash> revoked;
+  reader(revoked);
+  for (const auth::TokenHash& token : revoked) {
+    RememberRevoked(token);
+  }
+}
+
+std::string Identities::FindInconsistency(const Timers& /*timers*/,
+                                          const EpochFloors& /*floors*/) const {
+  std::size_t identities = 0;
+  std::size_t tokens = 0;
+  for (const auto& [name, entry] : by_name_) {
+    identities += entry.record.removed ? 0U : 1U;
+    tokens += entry.record.tokens.size();
+    for (const IdentityToken& token : entry.record.tokens) {
+      if (entry.record.removed || revoked_tokens_.contains(token.hash)) {
+        return "an identity has a revoked token";
+      }
+    }
+  }
+  if (tokens != valid_tokens_.size()) {
+    return "a token does not belong to exactly one identity";
+  }
+  return identities == count_ && by_revision_.size() == by_name_.size()
+             ? ""
+             : "the identities are miscounted";
+}
+
+}  // namespace holdfast::core

@@ -1,0 +1,95 @@
+#include "service/server/access_control.h"
+
+#include <utility>
+
+#include "common/base/log.h"
+#include "common/base/status_macros.h"
+#include "common/base/text_file.h"
+#include "common/net/listen.h"
+#include "common/storage/posix_file_system.h"
+#include "common/storage/replace_file.h"
+#include "service/rights/log_identities.h"
+
+namespace holdfast::server {
+namespace {
+
+std::string TokenMemoryPath(const std::string& data_directory) {
+  return data_directory + "/tokens";
+}
+
+Result<auth::TokenMemory> ReadTokenMemory(const std::string& path) {
+  if (!storage::PosixFileSystem().Exists(path)) {
+    return auth::TokenMemory();
+  }
+  HF_ASSIGN_OR_RETURN(const std::string text, ReadTextFile(path));
+  Result<auth::TokenMemory> memory = auth::TokenMemory::Parse(text);
+  return memory.ok() ? memory
+                     : memory.error().WithContext(path + ", which you can copy from another node");
+}
+
+}  // namespace
+
+Result<std::unique_ptr<AccessControl>> AccessControl::Open(const Config& config) {
+  std::unique_ptr<AccessControl> access(new AccessControl());
+  if (!config.etcd_endpoints.empty()) {
+    access->data_directory_ = config.data_dir;
+    HF_ASSIGN_OR_RETURN(access->memory_, ReadTokenMemory(TokenMemoryPath(config.data_dir)));
+    access->saved_memory_ = access->memory_.Format();
+  }
+  auth::AuthenticatorOptions options{.identities = config.identities,
+                                     .client_certificates = !config.tls_client_ca.empty(),
+                                     .loopback = net::IsLoopback(config.listen),
+                                     .anonymous_any_address = config.anonymous_any_address,
+                                     .local_admin = config.local_admin,
+                                     .requires_identity = config.tls_require_identity};
+  // Only these machines get their files as copies of generated folders. Elsewhere, a token that is
+  // put back into its file works again.
+  if (!config.cluster_nodes.empty()) {
+    options.remove_revoked = [&self = *access](std::vector<auth::KnownIdentity>& identities) {
+      const std::lock_guard lock(self.memory_mutex_);
+      return self.memory_.Apply(identities);
+    };
+  }
+  HF_ASSIGN_OR_RETURN(access->main_, auth::Authenticator::Create(options));
+  access->main_->directory().AwaitLog(access->memory_.replaced());
+  access->http_ = access->main_->ForListener(net::IsLoopback(config.http_listen));
+  access->resp_ = access->main_->ForListener(net::IsLoopback(config.resp_listen));
+  return access;
+}
+
+Status AccessControl::Reload() {
+  const std::uint64_t before = main_->directory().revocations();
+  const Status read = main_->Reload();
+  const Status saved = SaveMemory();
+  if (main_->directory().revocations() != before) {
+    log::Info("a token was revoked, which ends its watches and waiting requests");
+  }
+  return read.ok() ? saved : read;
+}
+
+void AccessControl::OnState(const core::Machine& machine, bool follows) {
+  auth::Directory& directory = main_->directory();
+  const std::uint64_t before = directory.revocations();
+  auth::FollowLog(machine, follows, directory);
+  if (directory.revocations() != before) {
+    // This waits for the disk only after an import. Reload repeats and reports a failure.
+    (void)SaveMemory();
+  }
+}
+
+Status AccessControl::SaveMemory() {
+  const std::lock_guard lock(memory_mutex_);
+  memory_.set_replaced(main_->directory().file_identities()->replaced);
+  std::string text = memory_.Format();
+  if (data_directory_.empty() || text == saved_memory_) {
+    return {};
+  }
+  storage::PosixFileSystem files;
+  const std::string path = TokenMemoryPath(data_directory_);
+  HF_RETURN_IF_ERROR(storage::ReplaceFile(files, data_directory_, path, path + ".new",
+                                          [&text]() -> Result<std::string> { return text; }));
+  saved_memory_ = std::move(text);
+  return {};
+}
+
+}  // namespace holdfast::server
