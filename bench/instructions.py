@@ -2,7 +2,8 @@
 """Counts the instructions that a server executes per lock operation, rate limit decision, order and DynamoDB put.
 
 usage: bench/instructions.py BUILD_DIRECTORY
-           [locks|reused|shared|semaphore|http|https|allow|allow-tls|allow-month|allow-resp|take|orders|puts ...]
+           [locks|reused|shared|semaphore|http|https|file-token|log-token|allow|allow-tls|allow-month|allow-resp|take|
+            orders|puts ...]
 
 `locks` pipelines 64 locks over RESP, each under a new name. `shared` instead takes shared locks of one name that has
 10,000 other holders, and `semaphore` adds a limit, so that each hold has a slot. Compare those two with `reused`, which
@@ -13,6 +14,9 @@ takes exclusive locks of the same 64 names in each round, at the same feature le
 latest feature level, which counts its usage. `allow-resp` pipelines 64 decisions over RESP, and `take` has 64 in one
 request to /v1/quota/take.
 
+`file-token` is `http` with the token of the only identity in the configuration file, and `log-token` with that of one
+of 10,000 identities in the log. Both run at the latest feature level.
+
 Each server runs under callgrind (Debian's valgrind), which counts all of its threads, but not the kernel.
 Counting starts after a warm-up. Timer-driven work is counted too, so compare two builds on a
 machine that is equally busy.
@@ -20,6 +24,7 @@ machine that is equally busy.
 
 import contextlib
 import functools
+import hashlib
 import http.client
 import json
 import os
@@ -41,6 +46,7 @@ from lib.kubernetes import make_certificate  # type: ignore[import]  # noqa: E40
 
 PIPELINE = 64  # locks or decisions per round
 OTHER_HOLDERS = 10_000
+IDENTITIES = 10_000
 TOKEN_BUCKET = "--rate 1/15min --burst 100000"
 # The loads over RESP have a second listener here, for the command line.
 API_ADDRESS = f"127.0.0.1:{harness.free_port()}"
@@ -54,6 +60,7 @@ class Server(NamedTuple):
     port: int
     #: The file that clients trust, or "" without TLS.
     ca: str
+    token: str
 
 
 def resp_array(command: str) -> str:
@@ -98,6 +105,7 @@ def shared_locks(server: Server, options: str = "") -> contextlib.AbstractContex
 @contextlib.contextmanager
 def http_clients(server: Server) -> Iterator[Callable[[str, list[dict[str, Any]]], list[Any]]]:
     """Yields a function that posts one body on each connection, as the libraries do, and returns the responses."""
+    login = f"Authorization: Bearer {server.token}\r\n" if server.token else ""
     with contextlib.ExitStack() as stack:
         connections = [stack.enter_context(socket.create_connection(("127.0.0.1", server.port)))
                        for _ in range(PIPELINE)]
@@ -118,7 +126,7 @@ def http_clients(server: Server) -> Iterator[Callable[[str, list[dict[str, Any]]
             for connection, body in zip(connections, bodies, strict=True):
                 text = json.dumps(body, separators=(",", ":"))
                 connection.sendall(f"POST {path} HTTP/1.1\r\nHost: 127.0.0.1:{server.port}\r\nContent-Type: "
-                                   f"application/json\r\nContent-Length: {len(text)}\r\n\r\n{text}".encode())
+                                   f"application/json\r\n{login}Content-Length: {len(text)}\r\n\r\n{text}".encode())
             return [receive(connection) for connection in connections]
         yield post_all
 
@@ -140,6 +148,14 @@ def http_locks(server: Server) -> Iterator[Round]:
                 sys.exit(f"a lock was not released: {releases}")
             return 2 * PIPELINE
         yield one_round
+
+
+def http_locks_of_logged_identity(server: Server) -> contextlib.AbstractContextManager[Round]:
+    identities = [{"name": f"a{number:04}", "token": secrets.token_hex(32)} for number in range(IDENTITIES)]
+    with http_clients(server) as post_all:
+        for first in range(0, IDENTITIES, PIPELINE):
+            post_all("/v1/identities/add", [identities[(first + i) % IDENTITIES] for i in range(PIPELINE)])
+    return http_locks(server._replace(token=identities[IDENTITIES // 2]["token"]))
 
 
 def create_pool(server: Server, address: str, limit: str = TOKEN_BUCKET) -> None:
@@ -218,9 +234,11 @@ class Load(NamedTuple):
     #: The rounds that are counted. A tenth as many come before them.
     rounds: int = 1000
     tls: bool = False
+    has_admin: bool = False
 
 
 HOLDFAST = ["holdfast", "server", "--log-level", "error", "--listen"]
+AT_LATEST_LEVEL = ["holdfast", "server", "--set", "initial_feature_level=latest", *HOLDFAST[2:]]
 RESP_AT_LATEST_LEVEL = [*HOLDFAST, API_ADDRESS, "--set", "initial_feature_level=latest", "--resp"]
 LOADS = {
     "locks": Load(locks, [*HOLDFAST, API_ADDRESS, "--resp"]),
@@ -229,10 +247,11 @@ LOADS = {
     "semaphore": Load(functools.partial(shared_locks, options=f"LIMIT {2 * OTHER_HOLDERS}"), RESP_AT_LATEST_LEVEL),
     "http": Load(http_locks, HOLDFAST, rounds=50),
     "https": Load(http_locks, HOLDFAST, rounds=50, tls=True),
+    "file-token": Load(http_locks, AT_LATEST_LEVEL, rounds=200, has_admin=True),
+    "log-token": Load(http_locks_of_logged_identity, AT_LATEST_LEVEL, rounds=200, has_admin=True),
     "allow": Load(allow, HOLDFAST, rounds=100),
     "allow-tls": Load(allow, HOLDFAST, rounds=100, tls=True),
-    "allow-month": Load(functools.partial(allow, limit="--limit 100000/month"),
-                        ["holdfast", "server", "--set", "initial_feature_level=latest", *HOLDFAST[2:]], rounds=100),
+    "allow-month": Load(functools.partial(allow, limit="--limit 100000/month"), AT_LATEST_LEVEL, rounds=100),
     "allow-resp": Load(allow_over_resp, [*HOLDFAST, API_ADDRESS, "--resp"], rounds=500),
     "take": Load(take, HOLDFAST, rounds=500),
     "orders": Load(orders, ["holdfast-orders", "serve", "--listen"]),
@@ -253,6 +272,11 @@ def instructions_per_operation(build: str, name: str, scratch: str) -> int:
     if load.tls:
         certificate, key = make_certificate(scratch, "server")
         words += ["--set", f"tls.cert={certificate}", "--set", f"tls.key={key}"]
+    token = secrets.token_hex(32) if load.has_admin else ""
+    if token:
+        config, digest = pathlib.Path(scratch, "holdfast.toml"), hashlib.sha256(token.encode()).hexdigest()
+        config.write_text(f"[[identity]]\nname = 'admin'\nrole = 'admin'\ntoken_sha256 = '{digest}'\n", "utf-8")
+        words += ["--config", str(config)]
     counts = pathlib.Path(scratch, "counts")
     with subprocess.Popen(["valgrind", "--quiet", "--tool=callgrind", "--instr-atstart=no",
                            f"--callgrind-out-file={counts}", program, *words], stdout=subprocess.DEVNULL) as server:
@@ -261,7 +285,7 @@ def instructions_per_operation(build: str, name: str, scratch: str) -> int:
 
         try:
             harness.wait_until(lambda: listens(port), f"{program} listens", 120)
-            with load.connect(Server(program, port, certificate)) as one_round:
+            with load.connect(Server(program, port, certificate, token)) as one_round:
                 warm_up = load.rounds // 10
                 for number in range(warm_up):
                     one_round(number)

@@ -23,6 +23,31 @@ engine::Reply CallNode(Cluster& cluster, int node, EngineRequest request,
   return reply.has_value() ? std::move(*reply) : engine::Reply{};
 }
 
+TEST(IdentitiesAtStandby, AChangeFailsNoRequestInFlightButLaterOnesOfTheOldRevision) {
+  Cluster cluster{1, 2};
+  cluster.first_feature_level = core::IdentityMessages::kFirstLevel;
+  engine::StartAll(cluster, 1);
+  cluster.Start(1);
+  cluster.RunFor(Seconds(2));
+  const auto is_served = [&](std::uint64_t revision) {
+    bool has_view = false;
+    const auto keep = [&](engine::Reply&& reply) {
+      has_view = std::holds_alternative<core::View>(reply.answer);
+    };
+    cluster.Serve(1, core::Query(core::ListNamespaces{}), keep, engine::Source::kClient, revision);
+    cluster.RunFor(engine::IdentityGate::kGrace);
+    return has_view;
+  };
+  CallNode(cluster, 0, core::Command{"admin", "", core::ChangeIdentity{.name = "app"}});
+  EXPECT_TRUE(is_served(0));
+  EXPECT_FALSE(is_served(0));
+  EXPECT_TRUE(is_served(1));
+  cluster.Kill(0);
+  ASSERT_TRUE(cluster.RunUntil([&] { return cluster.Leader() == 1; }, Seconds(10)));
+  EXPECT_FALSE(is_served(0));
+  EXPECT_TRUE(is_served(1));
+}
+
 // Node 0 leads, and node 1 is a standby of this release.
 class QuotaAtStandby : public testing::Test {
  protected:

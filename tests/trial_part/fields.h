@@ -20,7 +20,7 @@ void Archive(A& a, DropTally& c) {
 }
 template <typename A>
 void ArchiveAdded(A& a, DropTally& c, std::uint32_t level) {
-  if (level >= 8) {
+  if (level >= 9) {
     a(c.reason);
   }
 }

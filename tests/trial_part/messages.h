@@ -29,7 +29,7 @@ struct DropTally {
   std::string tally;
   std::string reason = {};  // This stands for a field that came with a later release.
 
-  std::uint32_t AddedFieldsLevel() const { return reason.empty() ? 0 : 8; }
+  std::uint32_t AddedFieldsLevel() const { return reason.empty() ? 0 : 9; }
   const std::string* Subject() const { return &tally; }
 };
 

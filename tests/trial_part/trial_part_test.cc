@@ -96,19 +96,19 @@ TEST_F(TrialPart, CommandsAreStoredUnderNumbersOfThePart) {
 TEST_F(TrialPart, ACommandGainsAFieldAndKeepsItsBytesWithoutIt) {
   const auto encoded = [](const Command& command) {
     ByteWriter out;
-    codec::EncodeBatch(Batch{.commands = {command}}, 8, out);
+    codec::EncodeBatch(Batch{.commands = {command}}, 9, out);
     return out.Take();
   };
   const Command plain{"", "", DropTally{"x"}};
-  EXPECT_EQ(LevelOf(plain), 7U);
-  EXPECT_TRUE(encoded(plain).ends_with("\x82\x12\x01x")) << "the tag 2306, and the name";
+  EXPECT_EQ(LevelOf(plain), 8U);
+  EXPECT_TRUE(encoded(plain).ends_with("\x82\x14\x01x")) << "the tag 2562, and the name";
 
   const Command extended{"", "", DropTally{"x", "why"}};
-  EXPECT_EQ(LevelOf(extended), 8U);
+  EXPECT_EQ(LevelOf(extended), 9U);
   std::string bytes = encoded(extended);
   EXPECT_EQ(std::get<DropTally>(codec::DecodeBatch(bytes)->batch.commands[0].body).reason, "why");
 
-  bytes.at(bytes.find("\x82\x92\x20") + 2) = '\x24';  // Now it has fields of level 9.
+  bytes.at(bytes.find("\x82\x94\x24") + 2) = '\x28';  // Now it has fields of level 10.
   EXPECT_EQ(codec::DecodeBatch(bytes).error().code, ErrorCode::kUnsupported);
 }
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "common/base/check.h"
+#include "common/base/errors.h"
 #include "service/rights/rights.h"
 
 namespace holdfast::sessions {
@@ -21,6 +22,7 @@ void Subscriptions::SendIfNeeded(Identity& identity, const std::string& name_spa
   if (identity.up && identity.unsent.subscribes.size() < kPerFrameMax &&
       !std::exchange(subscription.requested, true)) {
     identity.unsent.subscribes.push_back({name_space, subscription.index});
+    subscription.rights = identity.rights;
   }
 }
 
@@ -36,6 +38,20 @@ void Subscriptions::OnLinkChange(Identity& identity) {
     const std::string& name_space = at->first.second;
     at->second.requested = false;
     at->second.leaders.clear();
+    // The service leaves out the events that the new rights do not cover. A watch would not notice
+    // that, so it has to start again, and be checked again.
+    if (std::optional<auth::Caller>& before = at->second.rights;
+        before.has_value() && identity.rights.has_value() &&
+        !before->IsEquivalentTo(*identity.rights)) {
+      before.reset();
+      OnEvents(
+          identity,
+          {name_space,
+           0,
+           {},
+           {},
+           UnavailableError("the rights of this identity have changed; start the watch again")});
+    }
     SendIfNeeded(identity, name_space, at->second);
     if (identity.IsRejected()) {
       out_.events.emplace_back(identity.authorization,

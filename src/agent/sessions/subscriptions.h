@@ -60,8 +60,9 @@ class Subscriptions {
   };
   struct Subscription {
     BootTime expires_at{};
-    bool requested = false;   // Whether it was sent on the current link.
-    std::uint64_t index = 0;  // The last log position that was seen, or 0.
+    bool requested = false;              // Whether it was sent on the current link.
+    std::uint64_t index = 0;             // The last log position that was seen, or 0.
+    std::optional<auth::Caller> rights;  // Those with which it was last sent.
     std::map<std::string, CachedLeader> leaders;
   };
   using Key = std::pair<std::string, std::string>;  // The authorization and the namespace.

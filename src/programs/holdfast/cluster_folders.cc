@@ -79,7 +79,8 @@ Status WriteNewFolders(const Invocation& invocation, ClusterAccess& access,
   manifest.hashes_tokens =
       !survey.has_old_release && (manifest.hashes_tokens || CanHashTokens(access));
   if (!manifest.hashes_tokens) {
-    PrintNotes(invocation, {"tokens are not hashed, because the cluster has not confirmed feature level 7"});
+    PrintNotes(invocation,
+               {"tokens are not hashed, because the cluster has not confirmed feature level 7"});
   }
   for (const cluster::Machine& machine : fresh) {
     std::vector<cluster::PeerSettings> chosen = survey.peers;
@@ -87,11 +88,13 @@ Status WriteNewFolders(const Invocation& invocation, ClusterAccess& access,
       return peer.machine.name != (like.empty() ? machine.name : like);
     });
     if (chosen.empty() && !like.empty()) {
-      return InvalidArgument("--like", "a running machine", like + " has not reported its settings");
+      return InvalidArgument("--like", "a running machine",
+                             like + " has not reported its settings");
     }
-    HF_ASSIGN_OR_RETURN(const cluster::Notes notes,
-                        access.folder().WriteNewMachine(
-                            manifest, machine, chosen.empty() ? survey.peers : chosen, survey.revoked));
+    HF_ASSIGN_OR_RETURN(
+        const cluster::Notes notes,
+        access.folder().WriteNewMachine(manifest, machine, chosen.empty() ? survey.peers : chosen,
+                                        survey.revoked));
     PrintNotes(invocation, notes);
   }
   return access.folder().ForgetTokens(wanted, survey.revoked);

@@ -11,6 +11,7 @@
 
 #include "client/connect/service.h"
 #include "common/auth/token_hash.h"
+#include "common/base/errors.h"
 #include "common/base/status_macros.h"
 #include "common/base/time_text.h"
 #include "common/base/token_file.h"
@@ -113,7 +114,16 @@ Result<Object> SendIdentityChange(const Invocation& invocation, client::Client& 
   constexpr std::uint32_t kLevel = core::IdentityMessages::kFirstLevel;
   HF_ASSIGN_OR_RETURN(const client::IdentityRequest request, IdentityRequestOf(options));
   LevelNotice notice(invocation, client, kLevel);
-  const auto send = [&] { return (client.*kMethod)(request); };
+  const auto send = [&]() -> Result<client::IdentityResult> {
+    auto sent = (client.*kMethod)(request);
+    // Only a new identity is a reason to raise the level, which cannot be undone.
+    const bool creates =
+        kMethod == &client::Client::AddIdentity || kMethod == &client::Client::ImportIdentity;
+    if (!creates && !sent.ok() && NeedsLevel(sent.error())) {
+      return NotFoundError("there is no identity " + request.name);
+    }
+    return sent;
+  };
   HF_ASSIGN_OR_RETURN(const client::IdentityResult result,
                       SendAtLevel(invocation, client, kLevel, send));
   notice.Print();

@@ -37,6 +37,25 @@ ErrorCode CodeOf(const Reply& reply) {
   return error != nullptr ? error->code : ErrorCode::kInternal;
 }
 
+TEST(Forwarder, AFrameHasTheOldestRevisionOfTheIdentitiesIfTheLeaderKnowsThem) {
+  Forwarder forwarder;
+  EngineOutput output;
+  std::uint64_t tag = 0;
+  const auto arriving = [&](const std::vector<std::uint64_t>& revisions, bool with_revision) {
+    for (const std::uint64_t revision : revisions) {
+      EngineInput input = Ask(1, ++tag);
+      input.proposal.identities_revision = revision;
+      forwarder.Accept(std::move(input), output);
+    }
+    return DecodeForwarded(forwarder.TakeFrame(true, with_revision))
+        ->proposals.at(0)
+        .identities_revision;
+  };
+  EXPECT_EQ(arriving({5, 0, kAnyIdentities}, true), 0U);
+  EXPECT_EQ(arriving({5}, false), kAnyIdentities);
+  EXPECT_EQ(arriving({6}, true), 6U);
+}
+
 TEST(Forwarder, AnAnswerFindsItsRequest) {
   Forwarder forwarder;
   EngineOutput output;

@@ -9,7 +9,6 @@
 #include "common/base/errors.h"
 #include "common/base/id.h"
 #include "common/base/log.h"
-#include "common/base/planted.h"
 #include "service/core/domains/domains.h"
 
 namespace holdfast::engine {
@@ -114,12 +113,6 @@ void Member::Accept(EngineInput&& input) {
                   {},
                   {}},
             0});
-}
-
-bool Member::HasOutdatedIdentities(const Proposal& proposal) {
-  IdentityGate& gate = leading_->identity_gate;
-  return proposal.identities_revision < gate.newest() && !Planted(Bug::kLeaderTrustsStandby) &&
-         !gate.Admits(proposal.identities_revision, clock_.Now());
 }
 
 // What the log could take and the cluster should not.

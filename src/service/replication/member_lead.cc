@@ -55,6 +55,12 @@ void Member::Lead() {
   DriveLeader();
 }
 
+bool Member::HasOutdatedIdentities(const Proposal& proposal) {
+  IdentityGate& gate = leading_->identity_gate;
+  return proposal.identities_revision < gate.newest() && !Planted(Bug::kLeaderTrustsStandby) &&
+         !gate.Admits(proposal.identities_revision, clock_.Now());
+}
+
 void Member::DriveLeader() {
   if (role_ != Role::kLeading || main_.step != Step::kNone) {
     return;

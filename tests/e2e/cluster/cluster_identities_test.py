@@ -106,7 +106,7 @@ class Identities(harness.TestCase):
 
     def test_different_files_raise_an_alarm_and_prevent_an_import(self):
         def differing():
-            return [alarm["subject"] for alarm in self.leader.json("status").get("alarms", [])
+            return [alarm["subject"] for alarm in self.leader.json("status")["node_alarms"]
                     if alarm["code"] == "IDENTITIES_DIFFER"]
         self.assertEqual(differing(), [])
         config = pathlib.Path(self.standby.config)

@@ -130,7 +130,7 @@ class Commands(WithAdmin):
         self.holdfast.restart()
         self.assertFalse(self.admin("identity", "import", "app")["changed"])
         self.assertEqual(self.http(token("one"), "/v1/status"), 401)
-        self.assertFalse(self.admin("status").get("alarms"))
+        self.assertFalse(self.admin("status")["node_alarms"])
         self.write("lines", token("three"))
         self.holdfast.process.send_signal(signal.SIGHUP)
         harness.wait_until(lambda: "IDENTITY_IGNORED" in self.text_of(ROOT, "/v1/status"), "the alarm")

@@ -113,7 +113,7 @@ Status Authorities::CreateAuthority(const std::string& name) const {
   }
   HF_ASSIGN_OR_RETURN(const std::string key, ReadOrCreateKey(path_ / "ca" / (name + "-ca.key")));
   return StoreFile(certificate, tls::CreateAuthorityCertificate("Holdfast " + name + " CA", key,
-                                                            Days(kAuthorityDays)));
+                                                                Days(kAuthorityDays)));
 }
 
 Result<std::string> Authorities::ReadAuthorityCertificate(const std::string& name) const {

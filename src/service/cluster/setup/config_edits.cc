@@ -55,7 +55,8 @@ void CollectSettings(const std::string& prefix, const toml::table& table, Parsed
     if (key == "identity" && node.is_array_of_tables()) {
       for (const toml::node& item : *node.as_array()) {
         const toml::table& identity = *item.as_table();
-        CollectSettings(fmt::format("identity.{}.", identity["name"].value_or("")), identity, parsed);
+        CollectSettings(fmt::format("identity.{}.", identity["name"].value_or("")), identity,
+                        parsed);
       }
     } else if (prefix.empty() && node.is_table()) {
       CollectSettings(key + ".", *node.as_table(), parsed);
@@ -93,7 +94,9 @@ std::string ChangeSetting(const std::string& text, const ParsedConfig& parsed,
                           const std::string& key, const std::optional<std::string>& value) {
   std::vector<std::string> lines = absl::StrSplit(text, '\n');
   const std::string table = TableOfKey(key);
-  const auto line_of = [&](const std::string& name) { return lines.begin() + parsed.lines.at(name); };
+  const auto line_of = [&](const std::string& name) {
+    return lines.begin() + parsed.lines.at(name);
+  };
   const std::string added = key.substr(table.size()) + " = " + value.value_or("");
   if (!parsed.lines.contains(table)) {
     const std::string name = IsIdentityName(key) ? "[identity]" : table.substr(0, table.size() - 1);
@@ -101,8 +104,9 @@ std::string ChangeSetting(const std::string& text, const ParsedConfig& parsed,
   }
   if (!parsed.lines.contains(key)) {
     // A table's name stays first, and so do the comments at the top of the file.
-    const auto after = parsed.lines.contains(table + "name") ? table + "name"
-                       : table.empty() && parsed.lines.contains("data_dir") ? "data_dir" : table;
+    const auto after = parsed.lines.contains(table + "name")                ? table + "name"
+                       : table.empty() && parsed.lines.contains("data_dir") ? "data_dir"
+                                                                            : table;
     lines.insert(after.empty() ? lines.begin() : line_of(after) + 1, added);
     return absl::StrJoin(lines, "\n");
   }
@@ -167,7 +171,8 @@ Result<std::string> RewriteSettings(std::string text, const TextMap& wanted) {
     if (!changed.ok() || changed->values != parsed.values) {
       return AlreadyExistsError(
           fmt::format("{} must become {}, but its table was removed or is written in another form; "
-                      "make that change yourself", key, value.value_or("absent")));
+                      "make that change yourself",
+                      key, value.value_or("absent")));
     }
     parsed = *changed;
   }

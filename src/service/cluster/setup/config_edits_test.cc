@@ -7,22 +7,28 @@
 namespace holdfast::cluster {
 namespace {
 
-std::string MergedOrError(const std::string& base, const std::string& edited, const std::string& wanted) {
+std::string MergedOrError(const std::string& base, const std::string& edited,
+                          const std::string& wanted) {
   const Result<std::string> merged = MergeConfig(base, edited, wanted);
   return merged.ok() ? *merged : merged.error().message;
 }
 
 TEST(ConfigEdits, ChangesOnlyTheValue) {
-  EXPECT_EQ(MergedOrError("[node]\nzone = \"a#\"\n", "# Mine\r\n[node]\r\n  zone = 'a#'  # Why\r\nx = 1", "[node]\nzone = \"b\"\n"),
-            "# Mine\r\n[node]\r\n  zone = \"b\"  # Why\r\nx = 1");
-  EXPECT_EQ(MergedOrError("a = [1]", "a = [\n  1, # One\n]\nb = 2\n", "a = [3]"), "a = [3]\nb = 2\n");
-  EXPECT_EQ(MergedOrError("[node]\nzone = 1", "node.zone = 1", "[node]\nzone = 2"), "node.zone = 2");
+  EXPECT_EQ(
+      MergedOrError("[node]\nzone = \"a#\"\n", "# Mine\r\n[node]\r\n  zone = 'a#'  # Why\r\nx = 1",
+                    "[node]\nzone = \"b\"\n"),
+      "# Mine\r\n[node]\r\n  zone = \"b\"  # Why\r\nx = 1");
+  EXPECT_EQ(MergedOrError("a = [1]", "a = [\n  1, # One\n]\nb = 2\n", "a = [3]"),
+            "a = [3]\nb = 2\n");
+  EXPECT_EQ(MergedOrError("[node]\nzone = 1", "node.zone = 1", "[node]\nzone = 2"),
+            "node.zone = 2");
 }
 
 TEST(ConfigEdits, AddsAndRemovesWholeIdentities) {
   const std::string first = "[[identity]]\nname = \"a\"\n";
   const std::string second = "[[identity]]\nname = \"a.b\"\nallow = [{ prefix = \"x\" }]\n";
-  EXPECT_EQ(MergedOrError(first, first + "scripts = false\n", first + second), first + "scripts = false\n\n" + second);
+  EXPECT_EQ(MergedOrError(first, first + "scripts = false\n", first + second),
+            first + "scripts = false\n\n" + second);
   EXPECT_EQ(MergedOrError(first + second, first + "scripts = false\n" + second, second), second);
   EXPECT_EQ(MergedOrError(first + second, second, first + second), second);
   EXPECT_TRUE(MergedOrError(first, "", first + "role = 'admin'").starts_with("identity.a.role"));
@@ -37,7 +43,8 @@ TEST(ConfigEdits, NamesWhatItCannotMerge) {
 }
 
 TEST(ConfigEdits, TheListOfMachinesIsNoEdit) {
-  EXPECT_EQ(MergedOrError("cluster.nodes = 1", "cluster.nodes = 2", "cluster.nodes = 3"), "cluster.nodes = 3");
+  EXPECT_EQ(MergedOrError("cluster.nodes = 1", "cluster.nodes = 2", "cluster.nodes = 3"),
+            "cluster.nodes = 3");
 }
 
 TEST(ConfigEdits, UpdatesOnlyGeneratedLines) {

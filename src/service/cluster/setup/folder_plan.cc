@@ -24,7 +24,8 @@ Result<std::vector<std::string>> FolderPlan::MergeEdits(const std::string& base,
 Result<TextMap> ReadMachineFolder(const Path& folder) {
   std::vector<Path> paths = {kConfigName};
   if (Exists(folder / kCredentialsName)) {
-    HF_ASSIGN_OR_RETURN(const auto names, storage::PosixFileSystem().List(folder / kCredentialsName));
+    HF_ASSIGN_OR_RETURN(const auto names,
+                        storage::PosixFileSystem().List(folder / kCredentialsName));
     for (const std::string& name : names) {
       paths.push_back(Path(kCredentialsName) / name);
     }

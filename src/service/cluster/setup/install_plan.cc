@@ -33,8 +33,9 @@ bool IsOfAnotherCluster(const InstallSources& sources) {
 }
 
 Error UnclearChange(const std::string& what) {
-  return AlreadyExistsError(what + " differs from the folder's, and may have been changed on this "
-                                   "machine; make them agree, and repeat the command");
+  return AlreadyExistsError(what +
+                            " differs from the folder's, and may have been changed on this "
+                            "machine; make them agree, and repeat the command");
 }
 
 Result<std::string> MergeCredential(const std::string& name, const InstallSources& sources,
@@ -75,12 +76,15 @@ Status CheckSameRights(const TextMap& own, const TextMap& wanted, const TextMap&
 
 // Each command that writes a folder issues its certificates again, so they tell its age.
 Status CheckNotOutdated(const InstallSources& sources, WallTime now) {
-  if (!IsRenewalOf(CredentialOf(sources.last, "node.pem"), CredentialOf(sources.folder, "node.pem"), now)) {
+  if (!IsRenewalOf(CredentialOf(sources.last, "node.pem"), CredentialOf(sources.folder, "node.pem"),
+                   now)) {
     return {};
   }
   for (const auto& [name, text] : sources.folder) {
-    if ((name == kConfigName || name.ends_with(kTokenSuffix)) && FindText(sources.last, name) != text) {
-      return AlreadyExistsError("it was installed from a newer folder, and this one would undo changes of " + name);
+    if ((name == kConfigName || name.ends_with(kTokenSuffix)) &&
+        FindText(sources.last, name) != text) {
+      return AlreadyExistsError(
+          "it was installed from a newer folder, and this one would undo changes of " + name);
     }
   }
   return {};

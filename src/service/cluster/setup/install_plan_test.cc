@@ -27,9 +27,11 @@ class InstallPlan : public testing::Test {
   }
 
   InstallPlan() {
-    sources_.last = sources_.machine = sources_.folder = {
-        {kConfigName, "cluster.nodes = 'a'\n[[identity]]\nname = 'admin'\n"},
-        {kCertificate, Issue(authority_)}, {"credentials/node-ca.pem", authority_.certificate}, {kTokens, "one\ntwo\n"}};
+    sources_.last = sources_.machine =
+        sources_.folder = {{kConfigName, "cluster.nodes = 'a'\n[[identity]]\nname = 'admin'\n"},
+                           {kCertificate, Issue(authority_)},
+                           {"credentials/node-ca.pem", authority_.certificate},
+                           {kTokens, "one\ntwo\n"}};
   }
 
   std::string PlannedOrError(const std::string& name) const {

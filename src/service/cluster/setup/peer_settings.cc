@@ -41,7 +41,8 @@ std::string TakeFile(const MachineSettings& peer, const std::string& path, Folde
   }
   const bool is_in_place =
       whole.parent_path() == (Path(peer.folder) / kCredentialsName).lexically_normal();
-  std::string name = Path(kCredentialsName) /
+  std::string name =
+      Path(kCredentialsName) /
       (is_in_place ? whole.filename().string()
                    : absl::StrReplaceAll(Path(path).relative_path().string(), {{"/", "-"}}));
   name += has_tokens && !name.ends_with(kTokenSuffix) ? kTokenSuffix : "";
@@ -65,24 +66,29 @@ Result<FolderPlan> InheritFrom(const Manifest& manifest, const Machine& machine,
                                const PeerSettings& peer, const TextMap& existing) {
   const std::string text = absl::StrReplaceAll(
       peer.settings.config,
-      {{kServiceDataLine, kDataLine}, {kServiceAuditLine, kAuditLine},
+      {{kServiceDataLine, kDataLine},
+       {kServiceAuditLine, kAuditLine},
        {"of the machine " + peer.machine.name + ".", "of the machine " + machine.name + "."}});
   HF_ASSIGN_OR_RETURN(TextMap values, ParseSettings(text));
   HF_ASSIGN_OR_RETURN(const TextMap own, ParseSettings(MachineConfigText(manifest, machine)));
   FolderPlan plan;
   for (auto& [key, value] : values) {
     const std::optional<std::string> chosen = FindText(existing, key);
-    if (key.ends_with("_file") || key.ends_with("ca") || key == "global.cert" || key == "global.key") {
+    if (key.ends_with("_file") || key.ends_with("ca") || key == "global.cert" ||
+        key == "global.key") {
       const std::string copies = TakeFiles(peer.settings, value, plan);
       value = chosen == value ? value : copies;
     } else if (peer.machine != machine && (key.ends_with("listen") || key.ends_with("address"))) {
-      value = chosen.has_value() && chosen != FindText(own, key) ? *chosen : MoveAddress(value, peer.machine, machine);
+      value = chosen.has_value() && chosen != FindText(own, key)
+                  ? *chosen
+                  : MoveAddress(value, peer.machine, machine);
       if (value != FindText(own, key)) {
         plan.notes.push_back(fmt::format("its {} is {}", key, value));
       }
     }
   }
-  for (const char* key : {"node.name", "node.zone", "node.cert", "node.key", "tls.cert", "tls.key"}) {
+  for (const char* key :
+       {"node.name", "node.zone", "node.cert", "node.key", "tls.cert", "tls.key"}) {
     if (peer.machine != machine && values.contains(key)) {
       values[key] = own.at(key);
     }

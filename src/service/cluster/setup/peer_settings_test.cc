@@ -14,7 +14,9 @@ class Inheritance : public testing::Test {
   Inheritance() {
     manifest_.machines = *ParseMachines("a,b,c:8420", "nodes");
     for (const Machine& machine : {manifest_.machines[0], manifest_.machines[1]}) {
-      peers_.push_back({machine, {MachineConfigText(manifest_, machine), "/etc/holdfast", {{kTokens, "new\n"}}, {}, {}}});
+      peers_.push_back(
+          {machine,
+           {MachineConfigText(manifest_, machine), "/etc/holdfast", {{kTokens, "new\n"}}, {}, {}}});
     }
   }
 
@@ -34,7 +36,8 @@ TEST_F(Inheritance, GivesTheGeneratedTextWithoutEdits) {
 TEST_F(Inheritance, MovesAddressesAndFilesUnlessTheOperatorChoseThem) {
   for (PeerSettings& peer : peers_) {
     peer.settings.config = "resp_listen = '127.0.0.1:7421'\n" + peer.settings.config +
-                           "[gossip]\nkey_file = '/srv/key'\nlisten = '" + peer.machine.host + ":7450'\n";
+                           "[gossip]\nkey_file = '/srv/key'\nlisten = '" + peer.machine.host +
+                           ":7450'\n";
     peer.settings.other_files["/srv/key"] = "secret";
   }
   TextMap values = *ParseSettings(Inherit()->files.at(kConfigName));
@@ -43,7 +46,8 @@ TEST_F(Inheritance, MovesAddressesAndFilesUnlessTheOperatorChoseThem) {
   EXPECT_EQ(values["gossip.key_file"], "\"credentials/srv-key\"");
   EXPECT_EQ(Inherit()->files.at("credentials/srv-key"), "secret");
 
-  values = *ParseSettings(Inherit({}, "[gossip]\nkey_file = '/srv/key'\nlisten = 'x:1'")->files.at(kConfigName));
+  values = *ParseSettings(
+      Inherit({}, "[gossip]\nkey_file = '/srv/key'\nlisten = 'x:1'")->files.at(kConfigName));
   EXPECT_EQ(values["gossip.listen"], "\"x:1\"");
   EXPECT_EQ(values["gossip.key_file"], "\"/srv/key\"");
 }
@@ -52,15 +56,18 @@ TEST_F(Inheritance, PeersMayDifferOnlyInRevokedTokens) {
   peers_[0].settings.token_files[kTokens] = "old\n" + HashTokens("new");
   EXPECT_TRUE(Inherit().error().message.starts_with("a and b differ in credentials/admin.token"));
   EXPECT_EQ(Inherit(HashesOf("old"))->files.at("credentials/admin.token"), HashTokens("new"));
-  const TokenHashes left = HashesOf(Inherit(HashesOf("old\nnew"))->files.at("credentials/admin.token"));
+  const TokenHashes left =
+      HashesOf(Inherit(HashesOf("old\nnew"))->files.at("credentials/admin.token"));
   ASSERT_EQ(left.size(), 1U);
   EXPECT_FALSE(HashesOf("old\nnew").contains(*left.begin()));
 }
 
 TEST_F(Inheritance, KeepsEditsOfTheFolderUnlessTheyAreRights) {
   const std::string tuned = "tick = '1s'\n" + Generated();
-  EXPECT_EQ(KeepFolderEdits(*Inherit(), Generated(), {{kConfigName, tuned}})->files.at(kConfigName), tuned);
-  EXPECT_FALSE(KeepFolderEdits(*Inherit(), Generated(), {{kConfigName, tuned + "any_address = true"}}).ok());
+  EXPECT_EQ(KeepFolderEdits(*Inherit(), Generated(), {{kConfigName, tuned}})->files.at(kConfigName),
+            tuned);
+  EXPECT_FALSE(
+      KeepFolderEdits(*Inherit(), Generated(), {{kConfigName, tuned + "any_address = true"}}).ok());
 }
 
 }  // namespace

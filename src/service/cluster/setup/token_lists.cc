@@ -33,7 +33,8 @@ std::string RemoveTokens(const std::string& list, const TokenHashes& removed) {
     kept += removed.contains(HashLine(line)) ? "" : line + "\n";
   }
   if (TokensOf(kept).empty()) {
-    kept += "# All tokens were revoked, and nobody has this one.\n" + HashTokens(auth::CreateToken());
+    kept +=
+        "# All tokens were revoked, and nobody has this one.\n" + HashTokens(auth::CreateToken());
   }
   return kept;
 }

@@ -40,7 +40,9 @@ bool IsRenewalOf(const std::string& newer, const std::string& older, WallTime no
   const std::string issuer = tls::IssuerOf(newer);
   return later.ok() && earlier.ok() && issuer.starts_with("Holdfast ") &&
          issuer == tls::IssuerOf(older) && tls::HaveSameKey(newer, older) && later->from <= now &&
-         now <= later->until && (earlier->until < now || std::tie(later->from, later->until) > std::tie(earlier->from, earlier->until));
+         now <= later->until &&
+         (earlier->until < now ||
+          std::tie(later->from, later->until) > std::tie(earlier->from, earlier->until));
 }
 
 Result<std::string> ReadNewestNodeCertificate(const server::Config& config) {

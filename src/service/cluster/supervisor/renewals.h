@@ -12,7 +12,8 @@
 namespace holdfast::cluster {
 
 // Whether a CA from `holdfast cluster init` has issued both certificates for the same key, and
-// `newer` is valid, while `older` was issued before it or has expired. A user's own certificates are never judged.
+// `newer` is valid, while `older` was issued before it or has expired. A user's own certificates
+// are never judged.
 bool IsRenewalOf(const std::string& newer, const std::string& older, WallTime now);
 
 // Returns what node.cert contains after the next call of KeepRenewals.
