@@ -226,9 +226,10 @@ Status ChangeMachines(const Invocation& invocation, const ChangeOptions& options
     HF_RETURN_IF_ERROR(CheckHosts(fresh, "HOST"));
   }
   HF_RETURN_IF_ERROR(CheckResize(seen, wanted));
+  cluster::Notes inherited;
   if (!fresh.empty() && access.has_folder()) {
-    HF_RETURN_IF_ERROR(
-        WriteNewFolders(invocation, access, wanted, fresh, absl::AsciiStrToLower(options.like)));
+    HF_ASSIGN_OR_RETURN(
+        inherited, WriteNewFolders(access, wanted, fresh, absl::AsciiStrToLower(options.like)));
   } else if (!options.with.empty()) {
     return InvalidArgument("--with", "only with --profile",
                            "a new machine needs certificates from the administrator's folder");
@@ -242,7 +243,6 @@ Status ChangeMachines(const Invocation& invocation, const ChangeOptions& options
     return {};
   }
   HF_ASSIGN_OR_RETURN(const cluster::Notes notes, access.folder().UpdateMachines(wanted));
-  PrintNotes(invocation, notes);
   for (const Machine& machine : fresh) {
     const std::string folder = access.folder().FolderOf(machine);
     PrintNotice(
@@ -250,6 +250,9 @@ Status ChangeMachines(const Invocation& invocation, const ChangeOptions& options
         fmt::format("copy {} to {}, and start it there unless it runs", folder, machine.host),
         {{"folder", folder}, {"host", machine.host}});
   }
+  // Scripts read the folder from the first notice.
+  PrintNotes(invocation, inherited);
+  PrintNotes(invocation, notes);
   return {};
 }
 

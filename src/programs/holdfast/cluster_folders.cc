@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <vector>
 
+#include <absl/strings/str_join.h>
+
 #include "client/connect/service.h"
 #include "common/base/errors.h"
 #include "common/base/status_macros.h"
@@ -63,13 +65,12 @@ bool CanHashTokens(ClusterAccess& access) {
 
 }  // namespace
 
-Status WriteNewFolders(const Invocation& invocation, ClusterAccess& access,
-                       const cluster::Machines& wanted, const cluster::Machines& fresh,
-                       const std::string& like) {
+Result<cluster::Notes> WriteNewFolders(ClusterAccess& access, const cluster::Machines& wanted,
+                                       const cluster::Machines& fresh, const std::string& like) {
   PeerSurvey survey = RequestSettings(access);
-  PrintNotes(invocation, survey.failures);
+  cluster::Notes notes = survey.failures;
   if (survey.peers.empty() && !survey.has_old_release) {
-    return UnavailableError("no machine has reported its settings");
+    return UnavailableError("no machine has reported its settings; " + absl::StrJoin(notes, "; "));
   }
   if (survey.peers.empty()) {
     HF_ASSIGN_OR_RETURN(survey.peers, access.folder().ReadSettings(access.machines()));
@@ -79,8 +80,8 @@ Status WriteNewFolders(const Invocation& invocation, ClusterAccess& access,
   manifest.hashes_tokens =
       !survey.has_old_release && (manifest.hashes_tokens || CanHashTokens(access));
   if (!manifest.hashes_tokens) {
-    PrintNotes(invocation,
-               {"tokens are not hashed, because the cluster has not confirmed feature level 7"});
+    notes.emplace_back(
+        "tokens are not hashed, because the cluster has not confirmed feature level 7");
   }
   for (const cluster::Machine& machine : fresh) {
     std::vector<cluster::PeerSettings> chosen = survey.peers;
@@ -92,12 +93,13 @@ Status WriteNewFolders(const Invocation& invocation, ClusterAccess& access,
                              like + " has not reported its settings");
     }
     HF_ASSIGN_OR_RETURN(
-        const cluster::Notes notes,
+        const cluster::Notes more,
         access.folder().WriteNewMachine(manifest, machine, chosen.empty() ? survey.peers : chosen,
                                         survey.revoked));
-    PrintNotes(invocation, notes);
+    notes.insert(notes.end(), more.begin(), more.end());
   }
-  return access.folder().ForgetTokens(wanted, survey.revoked);
+  HF_RETURN_IF_ERROR(access.folder().ForgetTokens(wanted, survey.revoked));
+  return notes;
 }
 
 Status ForgetRevokedTokens(ClusterAccess& access) {

@@ -10,9 +10,8 @@ namespace holdfast::cli {
 // Writes the folders of the machines `fresh`, for a cluster of the machines `wanted`. Each gets the
 // settings of the machine `like` if that is not empty, or else its own if it runs, or else those on
 // which its peers agree.
-Status WriteNewFolders(const Invocation& invocation, ClusterAccess& access,
-                       const cluster::Machines& wanted, const cluster::Machines& fresh,
-                       const std::string& like);
+Result<cluster::Notes> WriteNewFolders(ClusterAccess& access, const cluster::Machines& wanted,
+                                       const cluster::Machines& fresh, const std::string& like);
 
 // Deletes the tokens that a running machine has revoked from the folders of all machines.
 Status ForgetRevokedTokens(ClusterAccess& access);

@@ -31,8 +31,10 @@ def expire(cluster, credentials):
     """Replaces both certificates in a folder by ones that have expired."""
     for name in ("node", "api"):
         path, ca = credentials / f"{name}.pem", cluster.admin / f"ca/{name}-ca"
-        path.write_bytes(subprocess.run(["openssl", "x509", "-in", path, "-CA", f"{ca}.pem", "-CAkey", f"{ca}.key",
-                                         "-days", "0"], capture_output=True, check=True).stdout)
+        request = subprocess.check_output(["openssl", "x509", "-x509toreq", "-copy_extensions", "copy", "-in", path,
+                                           "-key", path.with_suffix(".key")])
+        subprocess.run(["openssl", "x509", "-req", "-copy_extensions", "copy", "-CA", f"{ca}.pem", "-CAkey",
+                        f"{ca}.key", "-days", "0", "-out", path], input=request, capture_output=True, check=True)
 
 
 class Case(machines.TestCase):
@@ -90,6 +92,16 @@ class Workstation(Case):
         token.unlink()
         self.init(self.machines)
         self.assertEqual(listed.read_text(), hash_of("another") + hash_of(token.read_text()))
+
+    def test_the_folders_of_release_0_3_0_get_no_hashes(self):
+        manifest = json.loads((self.admin / "cluster.json").read_text())
+        del manifest["hashes_tokens"], manifest["issued_tokens"], manifest["location"], manifest["identities"][-1]
+        (self.admin / "cluster.json").write_text(json.dumps(manifest))
+        (self.admin / "last-written.json").unlink()
+        self.init(self.machines, "--app", "shop=default")
+        self.assertNotIn("billing", self.config.read_text())
+        self.assertEqual((self.config.parent / "credentials/shop.token").read_text(),
+                         (self.admin / "clients/shop/token").read_text())
 
 
 class Install(Case):

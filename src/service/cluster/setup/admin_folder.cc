@@ -241,8 +241,8 @@ Status AdminFolder::AddClientTokens(const Manifest& manifest, const TokenHashes&
       continue;
     }
     HF_ASSIGN_OR_RETURN(const std::string token, CreateClient(manifest, identity));
-    std::string& list = plan.files[TokenFileOf(identity.name)];
-    list = AddTokens(list, token, list.empty() ? TokenHashes() : issued);
+    const auto [list, is_new] = plan.files.try_emplace(TokenFileOf(identity.name));
+    list->second = AddTokens(list->second, token, is_new ? TokenHashes() : issued);
   }
   return {};
 }
