@@ -12,6 +12,11 @@ import (
 // Config holds the settings of a [Client]. An empty field takes its value from the environment
 // variable that its comment names, so the zero Config behaves like the holdfast command.
 type Config struct {
+	// Profile is a folder with the endpoints, the token and the authorities to trust, as written by
+	// "holdfast identity add". It replaces their three variables, and other fields override it.
+	// The default is HOLDFAST_PROFILE, which is used only if nothing else names endpoints, and
+	// which the other variables override.
+	Profile string
 	// Endpoints lists the servers as HOST:PORT, or names one agent as unix:PATH. The prefix
 	// https:// enables TLS. The default is HOLDFAST_ENDPOINTS, or else 127.0.0.1:7420.
 	Endpoints []string
@@ -47,24 +52,44 @@ type Config struct {
 	Hooks Hooks
 }
 
-// withDefaults fills in the empty fields, and checks the fields that need no file access.
-func (c Config) withDefaults(getenv func(string) string) (Config, *Error) {
+// withEnvironment fills in the empty fields from the variables and the profile.
+func (c Config) withEnvironment(getenv func(string) string) (Config, *Error) {
 	fromEnv := func(field *string, name string) {
 		if *field == "" {
 			*field = getenv(name)
 		}
 	}
+	fromEnv(&c.Namespace, "HOLDFAST_NAMESPACE")
+	if c.TLS == nil {
+		fromEnv(&c.CertFile, "HOLDFAST_CERT")
+		fromEnv(&c.KeyFile, "HOLDFAST_KEY")
+	}
+	if c.Profile != "" {
+		return c.withProfile(c.Profile)
+	}
 	if len(c.Endpoints) == 0 {
 		c.Endpoints = []string{getenv("HOLDFAST_ENDPOINTS")}
 	}
-	fromEnv(&c.Namespace, "HOLDFAST_NAMESPACE")
 	if c.Token == "" && c.TokenFunc == nil {
 		fromEnv(&c.TokenFile, "HOLDFAST_TOKEN_FILE")
 	}
 	if c.TLS == nil {
 		fromEnv(&c.CAFile, "HOLDFAST_CA")
-		fromEnv(&c.CertFile, "HOLDFAST_CERT")
-		fromEnv(&c.KeyFile, "HOLDFAST_KEY")
+	}
+	// Other endpoints may belong to another service, which must not get the profile's token.
+	if folder := getenv("HOLDFAST_PROFILE"); folder != "" && !c.hasEndpoints() {
+		return c.withProfile(folder)
+	}
+	return c, nil
+}
+
+func (c Config) hasEndpoints() bool { return strings.Join(c.Endpoints, "") != "" }
+
+// withDefaults fills in the empty fields, and checks the fields that need no file access.
+func (c Config) withDefaults(getenv func(string) string) (Config, *Error) {
+	c, err := c.withEnvironment(getenv)
+	if err != nil {
+		return c, err
 	}
 	if c.Owner == "" {
 		c.Owner = defaultOwner()

@@ -97,6 +97,12 @@ func checkToken(token string) *Error {
 	return nil
 }
 
+// readText returns the contents of a file without the byte order mark that some editors add.
+func readText(path string) (string, error) {
+	text, err := os.ReadFile(path)
+	return strings.TrimPrefix(string(text), "\uFEFF"), err
+}
+
 // loadTLS reads the certificates and returns the TLS settings of one connection.
 func loadTLS(config Config) (*tls.Config, *Error) {
 	settings := &tls.Config{MinVersion: tls.VersionTLS12}
@@ -106,12 +112,12 @@ func loadTLS(config Config) (*tls.Config, *Error) {
 	// The server speaks gRPC to a client that offers HTTP/2.
 	settings.NextProtos = []string{"http/1.1"}
 	if config.CAFile != "" {
-		text, err := os.ReadFile(config.CAFile)
+		text, err := readText(config.CAFile)
 		if err != nil {
 			return nil, invalidArgument("ca", "a readable file", "cannot read the CA file: %v", err)
 		}
 		settings.RootCAs = x509.NewCertPool()
-		if !settings.RootCAs.AppendCertsFromPEM(text) {
+		if !settings.RootCAs.AppendCertsFromPEM([]byte(text)) {
 			return nil, invalidArgument("ca", "a PEM file", "%s contains no certificate", config.CAFile)
 		}
 	}

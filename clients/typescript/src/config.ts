@@ -13,6 +13,7 @@ import {
 import { type Endpoint, parseEndpoints } from "./endpoints.js";
 import { InvalidArgumentError } from "./errors.js";
 import type { AttemptEvent, ClientOptions, StateEvent } from "./options.js";
+import { readProfile } from "./profile.js";
 
 export interface Config {
   endpoints: Endpoint[];
@@ -30,13 +31,14 @@ export interface Config {
 type Variables = (name: string) => string | undefined;
 
 const CLIENT_OPTIONS = [
-  ...["endpoints", "namespace", "owner", "token", "tokenFile", "tls"],
+  ...["profile", "endpoints", "namespace", "owner", "token", "tokenFile", "tls"],
   ...["timeoutMs", "attemptTimeoutMs", "onAttempt", "onStateChange"],
 ];
 
 export function resolveConfig(options: ClientOptions, env: NodeJS.ProcessEnv): Config {
   checkOptionNames(options, CLIENT_OPTIONS);
-  const variable: Variables = (name) => (env[name] === "" ? undefined : env[name]);
+  const inherited: Variables = (name) => (env[name] === "" ? undefined : env[name]);
+  const { variable, tls } = applyProfile(options, inherited);
   const list = options.endpoints ?? variable("HOLDFAST_ENDPOINTS") ?? "127.0.0.1:7420";
   const { endpoints, https } = parseEndpoints([list].flat().join(","));
   return {
@@ -44,11 +46,37 @@ export function resolveConfig(options: ClientOptions, env: NodeJS.ProcessEnv): C
     namespace: options.namespace ?? variable("HOLDFAST_NAMESPACE") ?? "default",
     owner: options.owner ?? `${hostname().slice(0, 100)}:${process.pid}`,
     tokens: resolveTokens(options, variable),
-    certificates: resolveTls(options, https, variable),
+    certificates: resolveTls(tls, https, variable),
     timeoutMs: checkDuration("timeoutMs", options.timeoutMs ?? 10_000, 1),
     attemptTimeoutMs: checkDuration("attemptTimeoutMs", options.attemptTimeoutMs ?? 3000, 1),
     onAttempt: isolate(options.onAttempt),
     onStateChange: isolate(options.onStateChange),
+  };
+}
+
+/**
+ * Returns the variables and the option `tls` with the settings of the profile, if there is one. The
+ * option `profile` replaces the variables, and `HOLDFAST_PROFILE` supplies only the unset ones.
+ */
+function applyProfile(
+  { profile: option = "", endpoints, tls }: ClientOptions,
+  inherited: Variables,
+): { variable: Variables; tls: ClientOptions["tls"] } {
+  checkType("profile", option, "string");
+  // Other endpoints may belong to another service, which must not get the profile's token.
+  const hasEndpoints = (endpoints ?? inherited("HOLDFAST_ENDPOINTS")) !== undefined;
+  const folder = option || (hasEndpoints ? undefined : inherited("HOLDFAST_PROFILE"));
+  if (folder === undefined) return { variable: inherited, tls };
+  const profile = readProfile(folder);
+  const settings: NodeJS.ProcessEnv = {
+    HOLDFAST_ENDPOINTS: profile.endpoints,
+    HOLDFAST_TOKEN_FILE: profile.tokenFile,
+    HOLDFAST_CA: profile.caFile,
+  };
+  return {
+    variable: (name) =>
+      option !== "" && name in settings ? settings[name] : (inherited(name) ?? settings[name]),
+    tls: profile.tls ? (tls ?? true) : tls,
   };
 }
 
@@ -61,7 +89,7 @@ function resolveTokens({ token, tokenFile }: ClientOptions, variable: Variables)
   return path === undefined ? fixedToken(token) : tokenFromFile(path);
 }
 
-function resolveTls({ tls }: ClientOptions, https: boolean, variable: Variables) {
+function resolveTls(tls: ClientOptions["tls"], https: boolean, variable: Variables) {
   if (tls === false) {
     if (!https) return undefined;
     throw new InvalidArgumentError("tls", "true with https://", "an endpoint needs TLS");

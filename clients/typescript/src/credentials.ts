@@ -23,7 +23,7 @@ function checkToken(token: unknown, field: string): string {
   throw new InvalidArgumentError(field, limit, "the token is not valid in an HTTP header");
 }
 
-function readFile(path: string, field: string): string {
+export function readFile(path: string, field: string): string {
   try {
     return readFileSync(path, "utf8");
   } catch (cause) {

@@ -44,6 +44,12 @@ export interface Hooks {
 /** The settings of a client. An option overrides its environment variable. */
 export interface ClientOptions extends Hooks {
   /**
+   * A folder with the endpoints, the token and the authorities to trust. It replaces their three
+   * variables, and other options override it. The default is `HOLDFAST_PROFILE`, which is used only
+   * if nothing else names endpoints, and which the other variables override.
+   */
+  profile?: string | undefined;
+  /**
    * The servers as `HOST:PORT`, or an agent as `unix:PATH`. The default is `HOLDFAST_ENDPOINTS`, or
    * else `127.0.0.1:7420`.
    */
@@ -56,7 +62,7 @@ export interface ClientOptions extends Hooks {
   token?: string | (() => string | Promise<string>) | undefined;
   /** A file with a token, which is read again each second. The default is `HOLDFAST_TOKEN_FILE`. */
   tokenFile?: string | undefined;
-  /** By default, TLS is on if an endpoint has `https://` or a TLS variable is set. */
+  /** By default, TLS is on if an endpoint has `https://`, or a variable or profile needs it. */
   tls?: boolean | TlsOptions | undefined;
   /** The time for a request with all its retries, on top of its wait. The default is 10,000. */
   timeoutMs?: number | undefined;

@@ -5,6 +5,7 @@ import contextlib
 import http.client
 import json
 import os
+import pathlib
 import re
 import signal
 import ssl
@@ -21,6 +22,7 @@ from lib.links import Links
 from lib.regions import World
 
 ADMIN_TOKEN = "the-token-of-the-administrator"
+SECOND_TOKEN = "the-second-token-of-the-worker"
 
 
 class Deployment:
@@ -284,8 +286,28 @@ class Secured(OneServer):
                                            context=ssl.create_default_context(cafile=self.certificate))
 
     def fault_replace_token(self):
-        self.case.write("worker", "the-second-token-of-the-worker\n")
+        self.case.write("worker", SECOND_TOKEN + "\n")
         self.server.restart()
+
+
+class FromProfile(Secured):
+    """The client knows the secured server only from a profile, whose files were saved on Windows."""
+
+    def __init__(self, case: harness.TestCase) -> None:
+        super().__init__(case)
+        self.profile = pathlib.Path(case.path("profile"))
+        self.profile.mkdir()
+        self.save("endpoints", self.env.pop("HOLDFAST_ENDPOINTS") + "\n")
+        self.save("ca.pem", pathlib.Path(self.env.pop("HOLDFAST_CA")).read_text("utf-8"))
+        self.save("token", pathlib.Path(self.env.pop("HOLDFAST_TOKEN_FILE")).read_text("utf-8"))
+        self.env["HOLDFAST_PROFILE"] = str(self.profile)
+
+    def save(self, name: str, text: str) -> None:
+        (self.profile / name).write_text(text, "utf-8-sig", newline="\r\n")
+
+    def fault_replace_token(self) -> None:
+        self.save("token", SECOND_TOKEN + "\n")
+        super().fault_replace_token()
 
 
 class BehindAgent(OneServer):
@@ -358,4 +380,4 @@ class TwoRegions(Deployment):
 BY_NAME = {"server": OneServer, "dead-endpoints": DeadEndpoints, "shifted-wall-clock": ShiftedWallClock,
            "after-suspend": AfterSuspend, "secured": Secured, "agent": BehindAgent, "cluster": OverEtcd,
            "regions": TwoRegions, "foreign-responses": ForeignResponses, "few-descriptors": FewDescriptors,
-           "feature-level-5": AtFeatureLevel5, "without-shared-locks": WithoutSharedLocks}
+           "feature-level-5": AtFeatureLevel5, "without-shared-locks": WithoutSharedLocks, "profile": FromProfile}

@@ -10,7 +10,7 @@ from typing import Any, Callable
 from ._acquire import LockOptions, acquire, open_session
 from ._async_locks import AsyncLock, AsyncSession, Pending, acquire_async
 from ._cancellation import Cancellation
-from ._config import Config, read_environment, select_endpoints, select_tls, select_tokens
+from ._config import Config, apply_profile, read_environment, select_endpoints, select_tls, select_tokens
 from ._core import Core
 from ._credentials import Path
 from ._cursors import LeaderCursor, WatchCursor
@@ -32,7 +32,7 @@ from ._transport import Request
 
 class BaseClient:
     def __init__(self, endpoints: str | Sequence[str] | None = None, *, namespace: str | None = None,
-                 owner: str | None = None, token: str | Callable[[], str] | None = None,
+                 profile: Path | None = None, owner: str | None = None, token: str | Callable[[], str] | None = None,
                  token_file: Path | None = None, tls: bool | None = None, ca: Path | None = None,
                  cert: Path | None = None, key: Path | None = None, timeout: Seconds = 10,
                  attempt_timeout: Seconds = 3, on_attempt: Callable[[Attempt], object] | None = None,
@@ -43,6 +43,9 @@ class BaseClient:
             endpoints: `HOST:PORT` or `unix:PATH`, in a list or separated by commas. The default is
                 `HOLDFAST_ENDPOINTS`, or else `127.0.0.1:7420`.
             namespace: The default is `HOLDFAST_NAMESPACE`, or else `default`.
+            profile: A folder with the endpoints, the token and the trusted certificates. It replaces their three
+                variables, and other options override it. The default is `HOLDFAST_PROFILE`, which is used only if
+                nothing else names endpoints, and which the other variables override.
             owner: The name under which others see this client's locks. The default is `HOSTNAME:PID`.
             token: A bearer token, or a function that returns the current one.
             token_file: A file with the token. The default is `HOLDFAST_TOKEN_FILE`.
@@ -55,7 +58,9 @@ class BaseClient:
             on_attempt: This is called after each attempt of a request, on any thread. It must not block.
             on_state_change: This is called for each new state of a lease, on any thread. It must not block.
         """
-        environment = self._read_environment()
+        environment, profile_uses_tls = apply_profile(profile, endpoints is not None, self._read_environment())
+        if tls is None and profile_uses_tls:
+            tls = True
         addresses, https, without_port = select_endpoints(endpoints, environment)
         self._current_core = self._make_core(Config(
             endpoints=addresses, endpoints_without_port=without_port,

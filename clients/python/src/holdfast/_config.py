@@ -12,6 +12,7 @@ from ._credentials import Path, TlsSource, TokenSource, check_token, read_token_
 from ._endpoints import DEFAULT_PORT, Endpoint, Endpoints, parse_endpoints
 from ._errors import InvalidArgument
 from ._hooks import Attempt, StateChange
+from ._profile import read_profile
 
 
 @dataclass(frozen=True)
@@ -34,6 +35,22 @@ def read_environment() -> dict[str, str]:
     """Returns the variables `HOLDFAST_*`, without that prefix. An empty variable counts as unset."""
     return {name.removeprefix("HOLDFAST_"): value for name, value in os.environ.copy().items()
             if name.startswith("HOLDFAST_") and value}
+
+
+def apply_profile(option: Path | None, has_endpoints: bool,
+                  environment: Mapping[str, str]) -> tuple[Mapping[str, str], bool]:
+    """Returns the environment with the settings of the profile, if there is one, and whether that asks for TLS.
+
+    A profile from the option replaces the variables. One from `HOLDFAST_PROFILE` supplies only those that are unset.
+    """
+    # Other endpoints may belong to another service, which must not get the token of HOLDFAST_PROFILE.
+    folder = option or (None if has_endpoints or "ENDPOINTS" in environment else environment.get("PROFILE"))
+    if not folder:
+        return environment, False
+    profile = read_profile(folder)
+    settings = {"ENDPOINTS": profile.endpoints, "TOKEN_FILE": profile.token_file, "CA": profile.ca}
+    merged = {**environment, **settings} if option else {**settings, **environment}
+    return {name: value for name, value in merged.items() if value}, profile.tls
 
 
 def select_endpoints(endpoints: str | Sequence[str] | None, environment: Mapping[str, str]) -> Endpoints:
