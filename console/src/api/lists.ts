@@ -1,4 +1,5 @@
 // Adapts the API's lists to the common form of logic/paging.
+import { type ListedIdentity, toIdentityPage } from "../logic/identities";
 import { chain, type Source } from "../logic/paging";
 import type { Api } from "./client";
 import { toApiError } from "./error";
@@ -45,6 +46,11 @@ export function keys(api: Api, query: Query): Source<KeyUsage> {
     const page = await api.read("/v1/quota/central/usage", { ...query, page_token, page_size });
     return { rows: page.keys, next: page.next_page_token };
   };
+}
+
+export function identities(api: Api, query: Query): Source<ListedIdentity> {
+  return async (page_token, page_size) =>
+    toIdentityPage(await api.get("/v1/identities", { ...query, page_token, page_size }));
 }
 
 export type ListedPool = { namespace: string } & (

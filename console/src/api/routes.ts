@@ -1,5 +1,6 @@
 // The response of each path that the console calls.
 import type * as admin from "./admin";
+import type { IdentityList } from "./identities";
 import type * as locks from "./locks";
 import type * as quota from "./quota";
 import type * as regions from "./regions";
@@ -8,6 +9,7 @@ import type { Duration, Paged } from "./scalars";
 export interface GetRoutes {
   "/v1/activity": admin.Activity;
   "/v1/hot-resources": { resources: admin.HotResource[]; window: Duration };
+  "/v1/identities": IdentityList;
   "/v1/leader-changes": { changes: admin.LeaderChange[] };
   "/v1/locks/describe": locks.LockDescription;
   "/v1/locks/holders": Paged & { holders: locks.Holder[] };

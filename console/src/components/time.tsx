@@ -1,6 +1,6 @@
 import { useContext, useRef } from "preact/hooks";
 import type { Duration, Timestamp } from "../api/scalars";
-import { formatClock, formatTime, NONE, toSeconds } from "../logic/format";
+import { formatAgo, formatClock, formatTime, NONE, toSeconds } from "../logic/format";
 import { Store, useStore } from "../state/store";
 import { Bar } from "./layout";
 import { Freshness } from "./loaded";
@@ -58,6 +58,15 @@ export function Time({ value }: { value: Timestamp | undefined }) {
   return (
     <time dateTime={new Date(value).toISOString()} title={value}>
       {formatTime(value)}
+    </time>
+  );
+}
+
+/** The age of an event by the browser's clock. */
+export function TimeAgo({ value }: { value: Timestamp }) {
+  return (
+    <time dateTime={new Date(value).toISOString()} title={value}>
+      {formatAgo(value)}
     </time>
   );
 }

@@ -33,9 +33,10 @@ export function formatRate(perSecond: number): string {
   return `${formatMeasure(perSecond)}/s`;
 }
 
-/** Returns "1 lock" or "14 locks". */
+/** Returns "1 lock", "14 locks" or "2 identities". */
 export function plural(count: number | Int64, noun: string): string {
-  return `${formatCount(count)} ${noun}${Number(count) === 1 ? "" : "s"}`;
+  const several = `${noun.replace(/([^aeiou])y$/, "$1ie")}s`;
+  return `${formatCount(count)} ${Number(count) === 1 ? noun : several}`;
 }
 
 const UNITS = [
@@ -68,6 +69,13 @@ export function formatClock(seconds: number): string {
   return seconds < 10
     ? `${(Math.floor(Math.max(0, seconds) * 10) / 10).toFixed(1)} s`
     : formatSeconds(Math.floor(seconds));
+}
+
+/** Formats an age in one unit. It has no seconds, because the server's clock may differ a little. */
+export function formatAgo(time: Timestamp, now = Date.now()): string {
+  const seconds = (now - Date.parse(time)) / 1000;
+  const unit = UNITS.find(([, size]) => seconds >= size);
+  return unit ? `${formatCount(Math.floor(seconds / unit[1]))} ${unit[0]} ago` : "just now";
 }
 
 export function formatBytes(bytes: number): string {

@@ -2,7 +2,7 @@
 // server still decides each request.
 import type { Identity } from "../api/admin";
 
-/** Whether the identity may make the leader step down, and move or freeze domains. */
+/** Whether the identity may list identities, make the leader step down, and steer domains. */
 export function mayAdministerService(identity: Identity): boolean {
   return identity.role === "ADMIN" && identity.namespaces.length === 0;
 }

@@ -88,3 +88,9 @@ export const guaranteeWords = wordsFrom({
   FENCED: ["good", "Fenced", "Resources reject the tokens of earlier holders."],
   ADVISORY: ["neutral", "Advisory", "Resources do not check tokens."],
 });
+
+export const roleWords = wordsFrom({
+  ADMIN: ["info", "Administrator"],
+  USER: ["neutral", "User"],
+  READER: ["neutral", "Reader"],
+});

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { toApiError } from "../api/error";
+import { type ApiError, toApiError } from "../api/error";
 import { Note } from "../components/layout";
 import { Text } from "../components/text";
 import { toSentence } from "../logic/format";
@@ -23,6 +23,15 @@ export function Entrance({ title, children }: { title: string; children: Compone
   );
 }
 
+function describeFailure(error: ApiError): string {
+  if (error.reason === "UNAUTHENTICATED") {
+    return "The server does not accept this token.";
+  }
+  // A node that is starting or cut off cannot tell whether a token from the log is valid.
+  const advice = error.transient ? "The token could not be checked, so try again shortly. " : "";
+  return advice + toSentence(error.message);
+}
+
 export function LoginPage({ expired }: { expired: boolean }) {
   const field = useRef<HTMLInputElement>(null);
   const [problem, setProblem] = useState(expired ? "Your login is no longer valid." : "");
@@ -33,11 +42,7 @@ export function LoginPage({ expired }: { expired: boolean }) {
     // The token never becomes state, and it leaves the field at once.
     field.current?.form?.reset();
     setProblem("");
-    logIn(token).catch((thrown: unknown) => {
-      const error = toApiError(thrown);
-      const rejected = error.reason === "UNAUTHENTICATED";
-      setProblem(rejected ? "The server does not accept this token." : toSentence(error.message));
-    });
+    logIn(token).catch((thrown: unknown) => setProblem(describeFailure(toApiError(thrown))));
   };
   return (
     <Entrance title="Log in">

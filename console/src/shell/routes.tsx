@@ -1,12 +1,15 @@
 import type { ComponentType } from "preact";
+import type { Identity } from "../api/admin";
 import type { IconName } from "../components/icon";
 import { Empty, PageHeader } from "../components/layout";
 import { Link } from "../components/link";
+import { mayAdministerService } from "../logic/rights";
 import { hrefOf, type Route } from "../state/router";
 import { AgentPage } from "../views/agent";
 import { Agents } from "../views/agents";
 import { CentralPoolPage } from "../views/central_pool";
 import { Elections } from "../views/elections";
+import { Identities } from "../views/identities";
 import { LeasedPoolPage } from "../views/leased_pool";
 import { LockPage } from "../views/lock";
 import { Locks } from "../views/locks";
@@ -23,6 +26,8 @@ interface Section {
   label: string;
   icon: IconName;
   page: ComponentType;
+  /** Who gets a link to the view. The default is everybody. */
+  visibleTo?: (identity: Identity) => boolean;
 }
 
 /** The entries of the navigation. */
@@ -36,6 +41,13 @@ export const SECTIONS: Section[] = [
   { view: "quota", label: "Quota", icon: "quota", page: Quota },
   { view: "regions", label: "Regions", icon: "region", page: RegionsPage },
   { view: "namespaces", label: "Namespaces", icon: "namespace", page: Namespaces },
+  {
+    view: "identities",
+    label: "Identities",
+    icon: "identity",
+    page: Identities,
+    visibleTo: mayAdministerService,
+  },
 ];
 
 /** The pages of single objects, each with the URL parameters that name its object. */

@@ -3,12 +3,11 @@ import { Icon } from "../components/icon";
 import { Link } from "../components/link";
 import { Text } from "../components/text";
 import { plural } from "../logic/format";
+import { roleWords } from "../logic/words";
 import { canLogOut, logOut } from "../state/login";
 import { hrefOf } from "../state/router";
 import { useService } from "../state/service";
 import { SECTIONS } from "./routes";
-
-const ROLES = { ADMIN: "Administrator", USER: "User", READER: "Reader" };
 
 export function Brand() {
   return (
@@ -21,6 +20,7 @@ export function Brand() {
 
 export function Sidebar({ section }: { section: string }) {
   const { identity, alarms, status, regions, balanced } = useService();
+  const sections = SECTIONS.filter(({ visibleTo }) => visibleTo?.(identity) ?? true);
   const place = [regions.data?.region, !balanced && status.data?.node?.name]
     .filter(Boolean)
     .join(" / ");
@@ -33,7 +33,7 @@ export function Sidebar({ section }: { section: string }) {
         </span>
       </div>
       <nav aria-label="Views">
-        {SECTIONS.map(({ view, label, icon }) => (
+        {sections.map(({ view, label, icon }) => (
           <Link key={view} href={hrefOf(view)} aria-current={view === section ? "page" : undefined}>
             <Icon name={icon} />
             {label}
@@ -49,7 +49,7 @@ export function Sidebar({ section }: { section: string }) {
       <div class="account">
         <p>
           <Text value={identity.principal} />
-          <span class="detail">{ROLES[identity.role]}</span>
+          <span class="detail">{roleWords(identity.role).label}</span>
         </p>
         {canLogOut() && (
           <button type="button" class="button" onClick={() => void logOut()}>

@@ -12,6 +12,7 @@ browserTest("each view of an empty server says what to do", async (page) => {
     Sessions: "holdfast session open",
     Agents: "holdfast agent --sessions",
     Quota: "holdfast quota create",
+    Identities: "holdfast identity add",
     Regions: "holdfast region demo",
   };
   for (const [view, text] of Object.entries(advice)) {

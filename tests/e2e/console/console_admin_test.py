@@ -18,6 +18,9 @@ class Admin(browser.TestCase):
     def test_actions(self):
         self.browse("actions", self.settings)
 
+    def test_identities(self) -> None:
+        self.browse("identities", self.settings)
+
     def test_shared_locks(self):
         self.browse("shared", self.settings)
 
