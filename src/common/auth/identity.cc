@@ -32,7 +32,7 @@ Result<std::vector<std::string>> ReadTokens(const Identity& identity, const std:
   }
   if (!std::ranges::all_of(tokens, IsToken)) {
     return BadIdentity(
-        identity, kTokenRule,
+        identity, "16 .. 4096 bytes in token_file",
         path +
             " has a line that is too short or too long to be a token, or has non-ASCII characters");
   }

@@ -99,7 +99,8 @@ void AddAuditCommand(CommandLine& line) {
   line.Local(
           "audit merge", "Data directory",
           "Merge the audit logs of all nodes into one. The lines are in the order of the events. "
-          "Events that a node missed while it was down are taken from the logs of the others.")
+          "Events that a node missed while it was down are taken from the logs of the others. "
+          "Each file is read as far as it was written at the start, without an incomplete line.")
       .Paths("FILE", *files, "Audit logs to merge")
       .Required()
       .Example("holdfast audit merge n0/audit.log n1/audit.log n2/audit.log")

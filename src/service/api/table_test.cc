@@ -50,6 +50,8 @@ void Fill(Message& message) {
       reflection.SetUInt64(&message, &field, 1000);
     } else if (name == "fencing_token") {
       reflection.SetUInt64(&message, &field, 1);
+    } else if (name == "token_sha256" || name == "token_id") {
+      reflection.SetString(&message, &field, std::string(64, 'a'));
     } else if (name == "target") {
       reflection.SetString(&message, &field, "a.b");
     } else if (name == "verb") {
@@ -75,7 +77,8 @@ TEST(ApiTable, EveryCommandAndQueryHasAVerb) {
   }
   const auto expect = [&](const char* name) { EXPECT_EQ(asked.count(name), 1U) << name; };
   [&]<typename... Body>(core::Types<Body...> /*commands*/) {
-    ((Body::kFacts.engine_only || std::is_same_v<Body, core::ChangeNamespace>
+    ((Body::kFacts.engine_only || std::is_same_v<Body, core::ChangeNamespace> ||
+              std::is_same_v<Body, core::ChangeIdentity>
           ? void()
           : expect(Body::kFacts.name)),
      ...);
@@ -83,7 +86,9 @@ TEST(ApiTable, EveryCommandAndQueryHasAVerb) {
   [&]<typename... Any>(core::Types<Any...> /*queries*/) {
     ((Any::kFacts.nodes_only ? void() : expect(Any::kFacts.name)), ...);
   }(core::Messages::Queries{});
-  for (const char* name : {"campaign", "create_namespace", "set_namespace", "delete_namespace"}) {
+  for (const char* name :
+       {"campaign", "create_namespace", "set_namespace", "delete_namespace", "add_identity",
+        "set_identity", "import_identity", "remove_identity", "add_token", "revoke_token"}) {
     expect(name);
   }
 }

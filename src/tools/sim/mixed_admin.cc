@@ -13,9 +13,9 @@ namespace {
 
 constexpr Duration kAdminStepEvery = Seconds(1);
 constexpr Duration kSetUpWithin = Seconds(60);
-// These are the highest feature levels of the releases 98848d7 and 0.2.0.
+// These are the highest feature levels of the releases 98848d7 and 0.3.0.
 constexpr std::uint32_t kOlderReleaseLevel = 4;
-constexpr std::uint32_t kLastReleaseLevel = 5;
+constexpr std::uint32_t kLastReleaseLevel = 6;
 
 }  // namespace
 
@@ -26,13 +26,14 @@ MixedAdmin::MixedAdmin(Deployment& deployment, MixedLocks& locks, const MixedPla
            : plan.redis_locks ? core::KeyMessages::kFirstLevel
            : plan.quota       ? core::QuotaMessages::kFirstLevel
                               : 1;
-  // An upgrade begins at either release. Half of the other runs stay at the last release's level,
+  // An upgrade begins at any release. Half of the other runs stay at a recent release's level,
   // because its rules remain in force until an administrator raises it.
   const bool is_behind = dice_.Split(1).OneIn(2);
+  const std::uint32_t recent_level = kLastReleaseLevel - (dice_.Split(2).OneIn(3) ? 0 : 1);
   const std::uint32_t known_level =
-      plan.upgrade ? (is_behind ? kOlderReleaseLevel : kLastReleaseLevel) : core::kFeatureLevelMax;
+      plan.upgrade ? (is_behind ? kOlderReleaseLevel : recent_level) : core::kFeatureLevelMax;
   if (dice_.OneIn(3) || plan.limits || plan.kubernetes_leases || plan.jobs) {
-    level_ = std::min(known_level, is_behind ? kLastReleaseLevel : core::kFeatureLevelMax);
+    level_ = std::min(known_level, is_behind ? recent_level : core::kFeatureLevelMax);
   }
   // During an upgrade, shared requests are rejected until the level has been raised.
   level_ = plan.shared_locks ? known_level : level_;
