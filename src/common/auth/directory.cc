@@ -18,8 +18,7 @@ std::size_t Directory::FirstBytes::operator()(const TokenHash& token) const noex
 Error Directory::NotCurrentError() {
   return UnavailableError(
       "this node is starting, is cut off or has no leader, so it accepts only the identities in "
-      "its "
-      "configuration file; nothing was done");
+      "its configuration file; nothing was done");
 }
 
 Error Directory::Refuse(std::string why) const {

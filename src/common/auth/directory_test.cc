@@ -100,7 +100,7 @@ TEST(KnownIdentity, TheDigestIgnoresOnlyTheOrder) {
   EXPECT_NE(Known("a", "1", {"x"}).Digest(), Known("a", "1").Digest());
 }
 
-TEST(TokenMemory, AnOldFileUndoesNoRevocationAndLocksNobodyOut) {
+TEST(TokenMemory, AnOldFileUndoesNoRevocationAndKeepsNewerTokens) {
   std::string saved;
   for (const auto& [in_file, accepted] :
        std::vector<std::pair<std::string, std::string>>{{"a", "a"},
@@ -109,7 +109,12 @@ TEST(TokenMemory, AnOldFileUndoesNoRevocationAndLocksNobodyOut) {
                                                         {"ab", "b"},
                                                         {"a", "b"},
                                                         {"ac", "c"},
-                                                        {"c", "c"}}) {
+                                                        {"c", "c"},
+                                                        {"cd", "cd"},
+                                                        {"c", "c"},
+                                                        {"cd", "c"},
+                                                        {"d", ""},
+                                                        {"e", "e"}}) {
     TokenMemory memory = TokenMemory::Parse(saved).value();
     std::vector identities{Known("app", in_file)};
     EXPECT_EQ(memory.Apply(identities).empty(), in_file == accepted);

@@ -1,7 +1,7 @@
 #include "common/auth/token_memory.h"
 
-#include <optional>
-#include <utility>
+#include <algorithm>
+#include <map>
 
 #include "common/auth/token_hash.h"
 #include "common/base/errors.h"
@@ -19,9 +19,9 @@ Result<TokenMemory> TokenMemory::Parse(std::string_view text) {
     const TokenHash token = HashOfLine(subject);
     const bool is_hash = LineOfHash(token) == subject;
     if (kind == "valid" && is_hash && IsIdentityName(rest)) {
-      memory.valid_.emplace(token, rest);
+      memory.entries_.push_back({token, std::string(rest)});
     } else if (kind == "revoked" && is_hash) {
-      memory.revoked_.push_back(token);
+      memory.entries_.push_back({token, {}});
     } else if (kind == "replaced" && IsIdentityName(subject)) {
       memory.replaced_.emplace(subject);
     } else {
@@ -33,11 +33,10 @@ Result<TokenMemory> TokenMemory::Parse(std::string_view text) {
 
 std::string TokenMemory::Format() const {
   std::string text;
-  for (const auto& [token, name] : valid_) {
-    text += "valid " + LineOfHash(token) + " " + name + "\n";
-  }
-  for (const TokenHash& token : revoked_) {
-    text += "revoked " + LineOfHash(token) + "\n";
+  for (const auto& [token, owner] : entries_) {
+    text +=
+        owner.empty() ? "revoked " + LineOfHash(token) : "valid " + LineOfHash(token) + " " + owner;
+    text += '\n';
   }
   for (const std::string& name : replaced_) {
     text += "replaced " + name + "\n";
@@ -45,33 +44,49 @@ std::string TokenMemory::Format() const {
   return text;
 }
 
+bool TokenMemory::RemoveRevoked(KnownIdentity& identity) const {
+  bool has_revoked = false;
+  std::vector<TokenHash> newer;
+  for (const Entry& entry : entries_) {
+    if (entry.owner == identity.caller.principal) {
+      newer.push_back(entry.token);
+    } else if (entry.owner.empty() && std::erase(identity.tokens, entry.token) > 0) {
+      has_revoked = true;
+      newer.clear();
+    }
+  }
+  if (has_revoked && identity.tokens.empty()) {
+    identity.tokens = newer;
+  }
+  return has_revoked;
+}
+
 std::vector<std::string> TokenMemory::Apply(std::vector<KnownIdentity>& identities) {
-  const std::set<TokenHash> revoked(revoked_.begin(), revoked_.end());
-  const auto is_revoked = [&](const TokenHash& token) { return revoked.contains(token); };
-  const std::map<TokenHash, std::string> before = std::exchange(valid_, {});
   std::vector<std::string> with_revoked_token;
+  std::map<TokenHash, std::string> owners;
   for (KnownIdentity& identity : identities) {
-    const std::string& name = identity.caller.principal;
-    if (std::erase_if(identity.tokens, is_revoked) > 0) {
-      with_revoked_token.push_back(name);
-      const bool is_old_copy = identity.tokens.empty();
-      for (const auto& [token, owner] : before) {
-        if (is_old_copy && owner == name) {
-          identity.tokens.push_back(token);
-        }
-      }
+    if (RemoveRevoked(identity)) {
+      with_revoked_token.push_back(identity.caller.principal);
     }
     for (const TokenHash& token : identity.tokens) {
-      valid_.emplace(token, name);
+      owners.emplace(token, identity.caller.principal);
     }
   }
-  for (const auto& [token, owner] : before) {
-    if (!valid_.contains(token)) {
-      revoked_.push_back(token);
+  std::size_t revoked = 0;
+  for (Entry& entry : entries_) {
+    const auto listed = owners.extract(entry.token);
+    entry.owner = listed.empty() ? "" : listed.mapped();
+    revoked += listed.empty() ? 1U : 0U;
+  }
+  for (const KnownIdentity& identity : identities) {
+    for (const TokenHash& token : identity.tokens) {
+      if (owners.erase(token) > 0) {
+        entries_.push_back({token, identity.caller.principal});
+      }
     }
   }
-  if (revoked_.size() > kRevokedMax) {
-    revoked_.erase(revoked_.begin(), revoked_.end() - kRevokedMax);
+  for (; revoked > kRevokedMax; --revoked) {
+    entries_.erase(std::ranges::find(entries_, std::string(), &Entry::owner));
   }
   return with_revoked_token;
 }

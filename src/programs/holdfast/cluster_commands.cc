@@ -440,10 +440,6 @@ Result<int> Renew(const Invocation& invocation, const ChangeOptions& /*options*/
                              : renewed->api.empty() ? "tls.cert is from another CA, and stays"
                                                     : ""}});
   }
-  if (const Status forgotten = ForgetRevokedTokens(access); !forgotten.ok()) {
-    PrintNotes(invocation,
-               {"a folder may still list revoked tokens: " + forgotten.error().message});
-  }
   Print(invocation.format, {{"days", access.manifest().days}, {"machines", std::move(rows)}});
   return static_cast<int>(all_renewed ? kDone : kNotAcquired);
 }

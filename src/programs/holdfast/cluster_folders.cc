@@ -17,7 +17,6 @@ constexpr std::uint32_t kHashedTokensLevel = 7;
 
 struct PeerSurvey {
   std::vector<cluster::PeerSettings> peers;
-  cluster::TokenHashes revoked;
   cluster::Notes failures;
   bool has_old_release = false;
 };
@@ -37,7 +36,6 @@ PeerSurvey RequestSettings(ClusterAccess& access) {
           (is_old ? "its release cannot report them" : settings.error().message));
       continue;
     }
-    survey.revoked.insert(settings->revoked.begin(), settings->revoked.end());
     // A machine that has yet to join may have been started from an old folder.
     if (!contact.report->is_empty) {
       survey.peers.push_back({contact.machine, *settings});
@@ -94,16 +92,10 @@ Result<cluster::Notes> WriteNewFolders(ClusterAccess& access, const cluster::Mac
     }
     HF_ASSIGN_OR_RETURN(
         const cluster::Notes more,
-        access.folder().WriteNewMachine(manifest, machine, chosen.empty() ? survey.peers : chosen,
-                                        survey.revoked));
+        access.folder().WriteNewMachine(manifest, machine, chosen.empty() ? survey.peers : chosen));
     notes.insert(notes.end(), more.begin(), more.end());
   }
-  HF_RETURN_IF_ERROR(access.folder().ForgetTokens(wanted, survey.revoked));
   return notes;
-}
-
-Status ForgetRevokedTokens(ClusterAccess& access) {
-  return access.folder().ForgetTokens(access.machines(), RequestSettings(access).revoked);
 }
 
 void PrintNotes(const Invocation& invocation, const cluster::Notes& notes) {

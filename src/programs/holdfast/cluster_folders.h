@@ -13,9 +13,6 @@ namespace holdfast::cli {
 Result<cluster::Notes> WriteNewFolders(ClusterAccess& access, const cluster::Machines& wanted,
                                        const cluster::Machines& fresh, const std::string& like);
 
-// Deletes the tokens that a running machine has revoked from the folders of all machines.
-Status ForgetRevokedTokens(ClusterAccess& access);
-
 void PrintNotes(const Invocation& invocation, const cluster::Notes& notes);
 
 }  // namespace holdfast::cli

@@ -158,8 +158,10 @@ Result<Object> SendWithToken(const Invocation& invocation, client::Client& clien
     if (ExitCodeOf(error) == kUsage || ExitCodeOf(error) == kNotPermitted) {
       profile.Abort();
     }
-    return error.field == "token" && options.token_from.has_value()
-               ? error.WithContext(*options.token_from)
+    const bool is_revoked = error.code == ErrorCode::kAlreadyExists && error.field == "token";
+    return is_revoked && options.token_from == profile.token_file().string()
+               ? AlreadyExistsError(*options.token_from +
+                                    " was revoked: delete that file to get a new token")
                : error;
   }
   HF_RETURN_IF_ERROR(profile.Commit(invocation.connection, token));

@@ -243,7 +243,7 @@ void AddIdentityAlarms(const auth::FileIdentities& files, v1::GetStatusResponse&
     AddAlarm(status, "REVOKED_TOKEN_LISTED", name,
              "the files of the identity " + name +
                  " list a token that was deleted earlier, which stays revoked",
-             "correct the files, and the folder from which they were copied");
+             "list a current or new token instead, also in the folder that is copied here");
   }
 }
 

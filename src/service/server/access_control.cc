@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "common/base/errors.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
 #include "common/base/text_file.h"
@@ -14,7 +15,7 @@ namespace holdfast::server {
 namespace {
 
 std::string TokenMemoryPath(const std::string& data_directory) {
-  return data_directory + "/tokens";
+  return data_directory + "/" + auth::TokenMemory::kFileName;
 }
 
 Result<auth::TokenMemory> ReadTokenMemory(const std::string& path) {
@@ -42,9 +43,9 @@ Result<std::unique_ptr<AccessControl>> AccessControl::Open(const Config& config)
                                      .anonymous_any_address = config.anonymous_any_address,
                                      .local_admin = config.local_admin,
                                      .requires_identity = config.tls_require_identity};
-  // Only these machines get their files as copies of generated folders. Elsewhere, a token that is
-  // put back into its file works again.
-  if (!config.cluster_nodes.empty()) {
+  // Only these machines get their files as copies of generated folders. Elsewhere, as in
+  // Kubernetes, a token that is put back into its file works again.
+  if (!config.cluster_nodes.empty() && !config.cluster_follow_nodes) {
     options.remove_revoked = [&self = *access](std::vector<auth::KnownIdentity>& identities) {
       const std::lock_guard lock(self.memory_mutex_);
       return self.memory_.Apply(identities);
@@ -63,6 +64,13 @@ Status AccessControl::Reload() {
   const Status saved = SaveMemory();
   if (main_->directory().revocations() != before) {
     log::Info("a token was revoked, which ends its watches and waiting requests");
+  }
+  // There is an alarm too, but the administrator may have no token left with which to read it.
+  if (const auto files = main_->directory().file_identities();
+      read.ok() && saved.ok() && !files->with_revoked_token.empty()) {
+    return AlreadyExistsError("the identity " + files->with_revoked_token.front() +
+                              " lists a token that was deleted earlier, which stays revoked: list "
+                              "a current or new one instead");
   }
   return read.ok() ? saved : read;
 }

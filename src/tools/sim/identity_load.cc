@@ -41,12 +41,19 @@ void IdentityLoad::Change(int node, std::uint64_t token) {
                    const auto* outcome = std::get_if<core::Outcome>(&reply.answer);
                    if (revokes && outcome != nullptr && core::Succeeded(*outcome)) {
                      revoked_at_.emplace(token, cluster_.now());
+                     for (int other = 0; other < cluster_.size(); ++other) {
+                       cluster_.scheduler().In(Millis(1001),
+                                               [this, other, token] { Use(other, token); });
+                     }
                      current_ = std::max(current_, token + 1);
                    }
                  });
 }
 
 void IdentityLoad::Use(int node, std::uint64_t token) {
+  if (ending_ || !cluster_.IsUp(node) || cluster_.IsPaused(node)) {
+    return;
+  }
   const auto [entry, is_new] = directories_.try_emplace({node, cluster_.LifeOf(node)});
   auth::Directory& directory = entry->second;
   if (is_new) {

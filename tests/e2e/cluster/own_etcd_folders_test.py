@@ -168,18 +168,15 @@ class Running(Case):
         in_log = shutil.copytree(billing, billing.with_name("shop"))
         leaked, token = hash_of((billing / "token").read_text()), "a-token-from-the-machines\n"
         for name in "ab":
-            append(cluster[name].folder / "credentials/billing.token", token)
-        with open(cluster["b"].data / "tokens", "a", encoding="ascii") as file:
-            file.write("revoked " + leaked)
+            (cluster[name].folder / "credentials/billing.token").write_text(token)
+            cluster[name].process.send_signal(signal.SIGHUP)
         append(pathlib.Path(cluster["a"].config), ALLOW)
         cluster["c"].wipe()
         words = ("cluster", "replace", "c.example", "--with", "d.example", "--no-wait")
         self.assert_error(cluster.run(*words, "-o", "json"), USAGE, contains="differ in identity.billing.allow")
         cluster.json(*words, "--like", "a.example")
         self.init(cluster)
-        for name in "abd":
-            text = str(contents(cluster.admin.parent / f"{name}.example"))
-            self.assertNotRegex(text, f"{leaked.strip()}|{token.strip()}")
+        self.assertNotRegex(str(contents(cluster.admin.parent / "d.example")), f"{leaked.strip()}|{token.strip()}")
         self.assertIn("d.example", (in_log / "endpoints").read_text())
 
         cluster.deploy("d")
@@ -188,6 +185,32 @@ class Running(Case):
         for resource, code in (("orders/1", 0), ("stock/1", NOT_PERMITTED)):
             answer = harness.run("acquire", resource, "--profile", str(billing), "--endpoints", "d.example")
             self.assertEqual(answer.code, code, answer)
+
+    def test_old_folders_undo_no_revocation_even_on_a_wiped_machine(self):
+        cluster = self.cluster(options=BILLING)
+        hosts, clients = [cluster[name] for name in "abc"], cluster.admin / "clients"
+        cluster.json("identity", "import", "billing")
+        cluster.json("identity", "remove", "billing")
+        cluster.json("identity", "add", "shop")
+        leaked = shutil.copytree(cluster.admin, self.path("leaked"))
+        (cluster.admin / "token").write_text("the-new-token-of-the-administrator")
+        for host in hosts:
+            shutil.copy(cluster.admin / "token", host.folder / "credentials/admin.token")
+            host.process.send_signal(signal.SIGHUP)
+            host.wait_logged("a token was revoked")
+        cluster.json("cluster", "renew")
+        hosts[1].stop()
+        hosts[2].wipe()
+        hosts[0].copy_folder()
+        cluster.deploy("bc")
+        cluster.wait_healthy()
+        for host in hosts:
+            host.process.send_signal(signal.SIGHUP)
+            host.wait_logged("which stays revoked")
+            self.assertIn("REVOKED_TOKEN_LISTED", str(cluster.json("status", "--endpoints", host.name)))
+            self.assertEqual([harness.run("whoami", "--endpoints", host.name, "--profile", str(profile)).code
+                              for profile in (leaked, clients / "billing", clients / "shop")],
+                             [NOT_PERMITTED, NOT_PERMITTED, 0])
 
     def test_old_folders_undo_no_renewal(self):
         cluster = self.cluster(names="a")

@@ -174,8 +174,7 @@ Result<FolderPlan> AdminFolder::PlanMachine(const Manifest& before, const Manife
   if (!plan.files.contains(kConfigName)) {
     HF_ASSIGN_OR_RETURN(const std::vector<PeerSettings> peers, ReadSettings(before.machines));
     if (!peers.empty()) {
-      HF_ASSIGN_OR_RETURN(plan,
-                          InheritSettings(before, origin, {peers[0]}, peers[0].settings.revoked));
+      HF_ASSIGN_OR_RETURN(plan, InheritSettings(before, origin, {peers[0]}));
       plan.notes.push_back("it has the settings of the folder " + peers[0].machine.name);
     }
   }
@@ -188,15 +187,14 @@ Result<FolderPlan> AdminFolder::PlanMachine(const Manifest& before, const Manife
 }
 
 Result<Notes> AdminFolder::WriteNewMachine(const Manifest& manifest, const Machine& machine,
-                                           const std::vector<PeerSettings>& peers,
-                                           const TokenHashes& revoked) const {
+                                           const std::vector<PeerSettings>& peers) const {
   HF_ASSIGN_OR_RETURN(const Manifest before, ReadWrittenManifest());
   HF_ASSIGN_OR_RETURN(const TextMap existing, ReadMachineFolder(FolderOf(machine)));
   FolderPlan inherited{{{kConfigName, MachineConfigText(manifest, machine)}}, {}};
   if (peers.empty()) {
     HF_RETURN_IF_ERROR(AddClientTokens(manifest, {}, inherited));
   } else {
-    HF_ASSIGN_OR_RETURN(inherited, InheritSettings(manifest, machine, peers, revoked,
+    HF_ASSIGN_OR_RETURN(inherited, InheritSettings(manifest, machine, peers,
                                                    ReadOrEmpty(FolderOf(machine) / kConfigName)));
   }
   const auto plan = KeepFolderEdits(inherited, MachineConfigText(before, machine), existing);
@@ -212,8 +210,7 @@ Result<std::vector<PeerSettings>> AdminFolder::ReadSettings(const Machines& mach
   std::vector<PeerSettings> peers;
   for (const Machine& machine : machines) {
     if (const Path folder = FolderOf(machine); Exists(folder / kConfigName)) {
-      HF_ASSIGN_OR_RETURN(const auto settings,
-                          ReadMachineSettings(folder / kConfigName, folder / "data"));
+      HF_ASSIGN_OR_RETURN(const auto settings, ReadMachineSettings(folder / kConfigName));
       peers.push_back({machine, settings});
     }
   }
@@ -243,21 +240,6 @@ Status AdminFolder::AddClientTokens(const Manifest& manifest, const TokenHashes&
     HF_ASSIGN_OR_RETURN(const std::string token, CreateClient(manifest, identity));
     const auto [list, is_new] = plan.files.try_emplace(TokenFileOf(identity.name));
     list->second = AddTokens(list->second, token, is_new ? TokenHashes() : issued);
-  }
-  return {};
-}
-
-Status AdminFolder::ForgetTokens(const Machines& machines, const TokenHashes& revoked) const {
-  HF_ASSIGN_OR_RETURN(Manifest written, ReadWrittenManifest());
-  written.issued_tokens.insert(revoked.begin(), revoked.end());
-  HF_RETURN_IF_ERROR(StoreFile(path_ / kWrittenName, ManifestToJson(written)));
-  for (const Machine& machine : machines) {
-    HF_ASSIGN_OR_RETURN(const TextMap files, ReadMachineFolder(FolderOf(machine)));
-    for (const auto& [name, text] : files) {
-      const std::string kept = name.ends_with(kTokenSuffix) ? RemoveTokens(text, revoked) : text;
-      HF_RETURN_IF_ERROR(
-          LinesOf(kept) == LinesOf(text) ? Status() : StoreFile(FolderOf(machine) / name, kept));
-    }
   }
   return {};
 }

@@ -41,13 +41,9 @@ class AdminFolder {
   Result<Notes> UpdateMachines(const Machines& machines) const;
   // Writes a machine's whole folder, with new certificates and the settings of `peers`.
   Result<Notes> WriteNewMachine(const Manifest& manifest, const Machine& machine,
-                                const std::vector<PeerSettings>& peers,
-                                const TokenHashes& revoked) const;
+                                const std::vector<PeerSettings>& peers) const;
   // Returns the settings in those folders of these machines that exist.
   Result<std::vector<PeerSettings>> ReadSettings(const Machines& machines) const;
-  // Deletes these tokens from the folders of the machines, so that Initialize does not add them
-  // again.
-  Status ForgetTokens(const Machines& machines, const TokenHashes& revoked) const;
 
   // This file exists once the folder has seen its cluster run.
   Path founded_path() const { return path_ / "founded"; }

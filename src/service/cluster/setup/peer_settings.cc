@@ -100,12 +100,10 @@ Result<FolderPlan> InheritFrom(const Manifest& manifest, const Machine& machine,
 }
 
 // Returns the settings and files in a form in which comments, order and hashing do not matter.
-Result<TextMap> MeaningOf(const FolderPlan& plan, const TokenHashes& revoked) {
+Result<TextMap> MeaningOf(const FolderPlan& plan) {
   HF_ASSIGN_OR_RETURN(TextMap meaning, ParseSettings(plan.files.at(kConfigName)));
   for (const auto& [name, text] : plan.files) {
-    TokenHashes lines = HashesOf(text);
-    lines.insert(revoked.begin(), revoked.end());
-    meaning[name] = name == kConfigName ? "" : absl::StrJoin(lines, " ");
+    meaning[name] = name == kConfigName ? "" : absl::StrJoin(HashesOf(text), " ");
   }
   return meaning;
 }
@@ -114,14 +112,14 @@ Result<TextMap> MeaningOf(const FolderPlan& plan, const TokenHashes& revoked) {
 
 Result<FolderPlan> InheritSettings(const Manifest& manifest, const Machine& machine,
                                    const std::vector<PeerSettings>& peers,
-                                   const TokenHashes& revoked, const std::string& existing) {
+                                   const std::string& existing) {
   HF_CHECK(!peers.empty(), "there is a machine to inherit from");
   HF_ASSIGN_OR_RETURN(const TextMap chosen, ParseSettings(existing));
   HF_ASSIGN_OR_RETURN(FolderPlan plan, InheritFrom(manifest, machine, peers.front(), chosen));
-  HF_ASSIGN_OR_RETURN(const TextMap first, MeaningOf(plan, revoked));
+  HF_ASSIGN_OR_RETURN(const TextMap first, MeaningOf(plan));
   for (const PeerSettings& peer : peers) {
     HF_ASSIGN_OR_RETURN(const FolderPlan other, InheritFrom(manifest, machine, peer, chosen));
-    HF_ASSIGN_OR_RETURN(const TextMap meaning, MeaningOf(other, revoked));
+    HF_ASSIGN_OR_RETURN(const TextMap meaning, MeaningOf(other));
     if (meaning != first) {
       return InvalidArgument(
           "--like", "the name of a machine",
@@ -129,9 +127,6 @@ Result<FolderPlan> InheritSettings(const Manifest& manifest, const Machine& mach
                       peers.front().machine.name, peer.machine.name,
                       fmt::join(DifferingKeys(first, meaning), ", ")));
     }
-  }
-  for (auto& [name, text] : plan.files) {
-    text = name.ends_with(kTokenSuffix) ? RemoveTokens(text, revoked) : text;
   }
   return plan;
 }

@@ -16,12 +16,12 @@ struct PeerSettings {
 };
 
 // Returns the folder of `machine` without its keys and certificates. It has the settings of the
-// peers with its own name and addresses, and none of the tokens `revoked`. It refuses if the peers
+// peers with its own name and addresses. It refuses if the peers
 // differ. There must be at least one, which may be the machine itself. Addresses and paths
 // that the operator has chosen in its `existing` configuration stay.
 Result<FolderPlan> InheritSettings(const Manifest& manifest, const Machine& machine,
                                    const std::vector<PeerSettings>& peers,
-                                   const TokenHashes& revoked, const std::string& existing = {});
+                                   const std::string& existing = {});
 
 // Adds the operator's edits of a folder that exists to such a plan. `generated` is its
 // configuration without edits. Edits that would give other rights than the peers do are refused.

@@ -16,12 +16,12 @@ class Inheritance : public testing::Test {
     for (const Machine& machine : {manifest_.machines[0], manifest_.machines[1]}) {
       peers_.push_back(
           {machine,
-           {MachineConfigText(manifest_, machine), "/etc/holdfast", {{kTokens, "new\n"}}, {}, {}}});
+           {MachineConfigText(manifest_, machine), "/etc/holdfast", {{kTokens, "new\n"}}, {}}});
     }
   }
 
-  Result<FolderPlan> Inherit(const TokenHashes& revoked = {}, const std::string& existing = {}) {
-    return InheritSettings(manifest_, manifest_.machines[2], peers_, revoked, existing);
+  Result<FolderPlan> Inherit(const std::string& existing = {}) {
+    return InheritSettings(manifest_, manifest_.machines[2], peers_, existing);
   }
   std::string Generated() const { return MachineConfigText(manifest_, manifest_.machines[2]); }
 
@@ -47,19 +47,14 @@ TEST_F(Inheritance, MovesAddressesAndFilesUnlessTheOperatorChoseThem) {
   EXPECT_EQ(Inherit()->files.at("credentials/srv-key"), "secret");
 
   values = *ParseSettings(
-      Inherit({}, "[gossip]\nkey_file = '/srv/key'\nlisten = 'x:1'")->files.at(kConfigName));
+      Inherit("[gossip]\nkey_file = '/srv/key'\nlisten = 'x:1'")->files.at(kConfigName));
   EXPECT_EQ(values["gossip.listen"], "\"x:1\"");
   EXPECT_EQ(values["gossip.key_file"], "\"/srv/key\"");
 }
 
-TEST_F(Inheritance, PeersMayDifferOnlyInRevokedTokens) {
+TEST_F(Inheritance, PeersMustHaveTheSameTokens) {
   peers_[0].settings.token_files[kTokens] = "old\n" + HashTokens("new");
   EXPECT_TRUE(Inherit().error().message.starts_with("a and b differ in credentials/admin.token"));
-  EXPECT_EQ(Inherit(HashesOf("old"))->files.at("credentials/admin.token"), HashTokens("new"));
-  const TokenHashes left =
-      HashesOf(Inherit(HashesOf("old\nnew"))->files.at("credentials/admin.token"));
-  ASSERT_EQ(left.size(), 1U);
-  EXPECT_FALSE(HashesOf("old\nnew").contains(*left.begin()));
 }
 
 TEST_F(Inheritance, KeepsEditsOfTheFolderUnlessTheyAreRights) {

@@ -88,8 +88,15 @@ Result<MachineSettings> ControlClient::GetSettings(const Machine& machine) {
   return MachineSettings{response.config(),
                          response.folder(),
                          {response.token_files().begin(), response.token_files().end()},
-                         {response.other_files().begin(), response.other_files().end()},
-                         {response.revoked().begin(), response.revoked().end()}};
+                         {response.other_files().begin(), response.other_files().end()}};
+}
+
+Result<std::string> ControlClient::GetTokenMemory(const Machine& machine) {
+  wire::TokenMemory response;
+  HF_RETURN_IF_ERROR(channels_.Call(machine.Address(Port::kSupervisor),
+                                    "/holdfast.cluster.wire.Supervisor/GetTokenMemory",
+                                    wire::Empty(), response, kRequestTimeout));
+  return response.text();
 }
 
 }  // namespace holdfast::cluster

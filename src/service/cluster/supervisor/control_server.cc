@@ -7,10 +7,12 @@
 
 #include <grpcpp/grpcpp.h>
 
+#include "common/auth/token_memory.h"
 #include "common/base/clock.h"
 #include "common/base/errors.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
+#include "common/base/text_file.h"
 #include "common/grpc/grpc_listener.h"
 #include "common/tls/certificates.h"
 #include "common/tls/tls_context.h"
@@ -162,7 +164,7 @@ class GrpcControlServer final : public ControlServer, public wire::Supervisor::S
     if (names.size() != 1 || names[0] != kAdminCertificateName) {
       return {grpc::StatusCode::PERMISSION_DENIED, "only the administrator may read the settings"};
     }
-    const auto settings = ReadMachineSettings(setup_.config_path, setup_.config.data_dir);
+    const auto settings = ReadMachineSettings(setup_.config_path);
     if (!settings.ok()) {
       return ToGrpc(settings.error());
     }
@@ -172,8 +174,15 @@ class GrpcControlServer final : public ControlServer, public wire::Supervisor::S
                                             settings->token_files.end());
     response->mutable_other_files()->insert(settings->other_files.begin(),
                                             settings->other_files.end());
-    response->mutable_revoked()->Add(settings->revoked.begin(), settings->revoked.end());
     return grpc::Status::OK;
+  }
+
+  grpc::Status GetTokenMemory(ServerContext* /*context*/, const wire::Empty* /*request*/,
+                              wire::TokenMemory* response) override {
+    const Path path = Path(setup_.config.data_dir) / auth::TokenMemory::kFileName;
+    const Result<std::string> text = Exists(path) ? ReadTextFile(path) : std::string();
+    response->set_text(text.ok() ? *text : "");
+    return text.ok() ? grpc::Status::OK : ToGrpc(text.error());
   }
 
  private:

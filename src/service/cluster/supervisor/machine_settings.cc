@@ -2,37 +2,17 @@
 
 #include <system_error>
 
-#include <absl/strings/str_split.h>
-
 #include "common/base/status_macros.h"
-#include "common/base/text_file.h"
 #include "service/server/config.h"
 
 namespace holdfast::cluster {
-namespace {
 
-// The node lists the tokens that were deleted from its token files.
-Result<std::set<std::string>> ReadRevokedTokens(const Path& path) {
-  HF_ASSIGN_OR_RETURN(const std::string text, Exists(path) ? ReadTextFile(path) : std::string());
-  std::set<std::string> revoked;
-  for (const std::string& line : LinesOf(text)) {
-    const std::vector<std::string> words = absl::StrSplit(line, ' ', absl::SkipEmpty());
-    if (words.size() >= 2 && words[0] == "revoked") {
-      revoked.insert(words[1]);
-    }
-  }
-  return revoked;
-}
-
-}  // namespace
-
-Result<MachineSettings> ReadMachineSettings(const Path& config_path, const Path& data_directory) {
+Result<MachineSettings> ReadMachineSettings(const Path& config_path) {
   HF_ASSIGN_OR_RETURN(const server::Config config, server::ReadConfig(config_path, {}));
   std::error_code ignored;
   MachineSettings settings;
   settings.folder = std::filesystem::absolute(config_path, ignored).parent_path();
   HF_ASSIGN_OR_RETURN(settings.config, ReadSmallFile(config_path));
-  HF_ASSIGN_OR_RETURN(settings.revoked, ReadRevokedTokens(data_directory / "tokens"));
   const auto add = [&](const std::string& path, std::map<std::string, std::string>& files) {
     for (const auto& own : {config.node_cert, config.node_key, config.tls_cert, config.tls_key}) {
       if (std::filesystem::equivalent(path, own, ignored)) {

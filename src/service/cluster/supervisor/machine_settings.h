@@ -2,7 +2,6 @@
 #pragma once
 
 #include <map>
-#include <set>
 #include <string>
 
 #include "holdfast/result.h"
@@ -17,9 +16,8 @@ struct MachineSettings {
   // left out, and so are files that cannot be read.
   std::map<std::string, std::string> token_files;
   std::map<std::string, std::string> other_files;
-  std::set<std::string> revoked;  // Each has the form sha256:HEX.
 };
 
-Result<MachineSettings> ReadMachineSettings(const Path& config_path, const Path& data_directory);
+Result<MachineSettings> ReadMachineSettings(const Path& config_path);
 
 }  // namespace holdfast::cluster

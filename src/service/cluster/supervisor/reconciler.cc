@@ -7,6 +7,7 @@
 
 #include <fmt/core.h>
 
+#include "common/auth/token_memory.h"
 #include "common/base/build_commit.h"
 #include "common/base/clock.h"
 #include "common/base/id.h"
@@ -157,8 +158,13 @@ bool Reconciler::RunRound() {
   if (stop_.stop_requested()) {
     return true;  // The calls were cancelled, so the observation says nothing about the others.
   }
-  const StartupPlan plan = PlanStartup(*local, seen);
+  StartupPlan plan = PlanStartup(*local, seen);
   is_clone_ = plan.is_clone;
+  if (const Status inherited = plan.run_node ? InheritRevocations(*local, seen) : Status();
+      !inherited.ok()) {
+    plan.run_node = false;
+    plan.problem = "cannot copy the list of revoked tokens: " + inherited.error().message;
+  }
   Report report = CreateReport(*local, seen);
   // The others must not count this machine as empty while it begins to join.
   report.is_empty = report.is_empty && plan.step == Step::kNone;
@@ -386,6 +392,29 @@ Status Reconciler::AddLearner(Membership record, const Observation& seen) {
   }
   member_.KeepRunning(ResumeCommand(setup_.etcd), JoinCommand(setup_.etcd, learner.members));
   return {};
+}
+
+// A new or wiped machine may have an old folder, so its node begins with the longest memory of
+// deleted tokens that a peer has.
+Status Reconciler::InheritRevocations(const LocalFacts& local, const Observation& seen) {
+  const Path path = Path(setup_.config.data_dir) / auth::TokenMemory::kFileName;
+  if (local.node_runs || local.has_node_data || Exists(path)) {
+    return {};
+  }
+  std::string longest;
+  Status failure;
+  for (const Contact& contact : seen.contacts) {
+    if (!contact.report.has_value() || contact.report->is_empty) {
+      continue;
+    }
+    const Result<std::string> text = ControlClient(channels_).GetTokenMemory(contact.machine);
+    if (!text.ok() && text.error().code != ErrorCode::kUnsupported) {
+      failure = text.error();
+    } else if (text.ok() && text->size() > longest.size() && auth::TokenMemory::Parse(*text).ok()) {
+      longest = *text;
+    }
+  }
+  return longest.empty() ? failure : WritePrivateFile(path, longest);
 }
 
 void Reconciler::KeepProcesses(const StartupPlan& plan, const LocalFacts& local,

@@ -54,6 +54,7 @@ class Reconciler {
   void StopUnwanted(const StartupPlan& plan);
   Status TakeStep(const StartupPlan& plan, const Observation& seen);
   Status AddLearner(Membership record, const Observation& seen);
+  Status InheritRevocations(const LocalFacts& local, const Observation& seen);
   void KeepProcesses(const StartupPlan& plan, const LocalFacts& local, const Observation& seen);
   Status TakeMaintenanceStep(const MaintenanceStep& step, const View& view);
   Report CreateReport(const LocalFacts& local, const Observation& seen) const;
