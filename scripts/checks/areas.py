@@ -73,7 +73,7 @@ AREAS = (
     Area("jobs that run once", r"src/service/(core/runs/|api/run_table)",
          "e2e.(run_once|clock|rights_paths)$ sim.mixed", "locks clients"),
     Area("identities", r"src/.*(/identit(ies|y_)|/access_control)",
-         "e2e.(.*identities|rights_paths)$ core.IdentitiesTest", "locks"),
+         "e2e.(.*identities|rights_paths)$", "locks"),
     Area("searches", r"src/service/core/inspection/", "e2e.inspection", "console locks"),
     Area("recovery", r"src/service/core/recovery/", "e2e.(restore|cluster_recover|cluster_went_back)$ sim.mixed",
          EVERYTHING),
