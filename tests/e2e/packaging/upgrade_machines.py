@@ -39,6 +39,28 @@ class Upgrade(machines.TestCase):
             host.json("backup", str(host.data), backup)
             facts.check_backup(backup)
 
+    def test_an_identity_moves_into_the_log_and_new_machines_get_hashes(self):
+        with mock.patch.object(harness, "BINARY", os.environ["HOLDFAST_PREVIOUS"]):
+            cluster = self.cluster(options=("--app", "billing=default"))
+        token = cluster.admin / "clients/billing/token"
+        as_billing = ("--token-file", str(token))
+        lease = cluster.json("acquire", "held", "--ttl", "5m", *as_billing)["lease_id"]
+        a, b, c = cluster.by_role()
+        for host, program in ((b, harness.BINARY), (b, a.program), *((host, harness.BINARY) for host in (a, b, c))):
+            host.stop()
+            host.program = program
+            host.start()
+            cluster.wait_healthy()
+            cluster.json("identity", "import", "billing", "--endpoints", host.name, code=64)
+        harness.wait_until(lambda: cluster.run("feature-level", "7").code == 0, "the level rises")
+        cluster.json("identity", "import", "billing")
+        cluster.json("cluster", "add", "d.example", "--no-wait")
+        cluster.deploy("d")
+        cluster.wait_healthy()
+        self.assertNotIn(token.read_text().strip(), (cluster["d"].folder / "credentials/billing.token").read_text())
+        cluster.json("renew", "held", "--lease-id", lease, "--endpoints", "d.example", *as_billing)
+        self.assertNotIn("IDENTIT", str(cluster.json("status", "--endpoints", "d.example")["node_alarms"]))
+
     def test_the_leader_first(self):
         self.assert_upgrade_makes_whole_copies(list)
 
