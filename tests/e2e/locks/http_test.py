@@ -270,6 +270,9 @@ class Verbs(HttpCase):
                          "REVOKING_STARTED")
         self.assertEqual(both("/v1/status")["role"], "leader")
         self.assertEqual(both("/v1/whoami")["principal"], "anonymous")
+        self.assertEqual(both("/v1/identities")["identities"], [])
+        for change in ("add", "set", "remove", "import", "add-token", "revoke-token"):
+            self.assertEqual(post("/v1/identities/" + change, 400, name="anonymous")["field"], "name")
         self.assertEqual(both("/v1/leader-changes")["changes"], [])
         self.assertGreater(int(both("/v1/activity")["grants"]), 0)
         self.assertEqual(both("/v1/members"), {"self": "", "members": []})
