@@ -131,7 +131,13 @@ void Member::NotePeer(const etcd::KeyValue& pair) {
   }
   peer.record = std::move(*record);
   peer.is_behind = !peer.record.IsWholeCopy(beats_.first_index);
+  const std::size_t damaged = etcd_monitor_.damaged_members().size();
   etcd_monitor_.AdoptDamage(peer.record.damaged_members);
+  // The first beat after a restart has erased this from the node's own record. A quick rolling
+  // restart must not leave all records without it, or `cluster replace` would see no damage.
+  if (etcd_monitor_.damaged_members().size() > damaged) {
+    beats_.next_at = BootTime{};
+  }
 }
 
 void Member::RemoveNode(const std::string& name) {
