@@ -14,8 +14,8 @@ struct Profile {
   // These files need not exist. Only the profile's file `tls` can make the first name empty, so a
   // lost file never sends a token in clear.
   std::string ca_file;
-  std::string
-      token_file;  // It is empty if there is no such file, and the client has a certificate.
+  // It is empty if there is no such file, and the client has a certificate.
+  std::string token_file;
 };
 
 Result<Profile> ReadProfileFolder(const std::string& folder, bool has_certificate);

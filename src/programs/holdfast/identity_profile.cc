@@ -13,8 +13,9 @@
 namespace holdfast::cli {
 namespace {
 
-// This file has the name of the identity.
-constexpr const char* kOwnerFile = "in-log";
+using cluster::kProfileOwnerFile;
+using cluster::StoreFileOnce;
+
 constexpr const char* kPendingTokenFile = "token.pending";
 
 bool UsesAdminFolder(const Connection& connection) {
@@ -44,9 +45,8 @@ Result<IdentityProfile> IdentityProfile::Open(const Connection& connection, cons
                            name + " cannot be the name of a folder: pass --out");
   }
   std::error_code ignored;
-  const Result<std::string> owner = cluster::ReadSmallFile(path / kOwnerFile);
   if (cluster::Exists(path) && !std::filesystem::is_empty(path, ignored) &&
-      !(owner.ok() && LinesOf(*owner) == std::vector{name})) {
+      LinesOf(cluster::ReadOrEmpty(path / kProfileOwnerFile)) != std::vector{name}) {
     return InvalidArgument(
         "--out", "a new folder, or this identity's profile",
         fmt::format("{} exists, and `holdfast identity` has not written it for {}: pass --out, or "
@@ -59,37 +59,32 @@ Result<IdentityProfile> IdentityProfile::Open(const Connection& connection, cons
 Status IdentityProfile::Adopt(const Connection& connection, const std::string& name) {
   const cluster::Path path = DefaultProfileFolder(connection, name);
   return UsesAdminFolder(connection) && cluster::Exists(path)
-             ? IdentityProfile(path, name).WriteIfMissing(kOwnerFile, name + "\n")
+             ? StoreFileOnce(path / kProfileOwnerFile, name + "\n")
              : Status();
 }
 
-Status IdentityProfile::WriteIfMissing(const char* file, const std::string& text) const {
-  return cluster::Exists(folder_ / file) ? Status()
-                                         : cluster::WritePrivateFile(folder_ / file, text);
-}
-
 Result<std::string> IdentityProfile::PrepareToken() const {
-  HF_RETURN_IF_ERROR(WriteIfMissing(kOwnerFile, name_ + "\n"));
-  HF_RETURN_IF_ERROR(WriteIfMissing(kPendingTokenFile, auth::CreateToken() + "\n"));
+  HF_RETURN_IF_ERROR(StoreFileOnce(folder_ / kProfileOwnerFile, name_ + "\n"));
+  HF_RETURN_IF_ERROR(StoreFileOnce(folder_ / kPendingTokenFile, auth::CreateToken() + "\n"));
   return ReadTokenFile(folder_ / kPendingTokenFile);
 }
 
 Status IdentityProfile::Commit(const Connection& connection, const std::string& token) const {
   const std::string endpoints = fmt::format("{}", fmt::join(connection.endpoints, ","));
-  HF_RETURN_IF_ERROR(WriteIfMissing(kOwnerFile, name_ + "\n"));
-  HF_RETURN_IF_ERROR(WriteIfMissing("endpoints", endpoints + "\n"));
+  HF_RETURN_IF_ERROR(StoreFileOnce(folder_ / kProfileOwnerFile, name_ + "\n"));
+  HF_RETURN_IF_ERROR(StoreFileOnce(folder_ / "endpoints", endpoints + "\n"));
   if (connection.ca.empty()) {
     const bool has_tls = connection.tls || !connection.cert.empty();
-    HF_RETURN_IF_ERROR(WriteIfMissing("tls", has_tls ? "system\n" : "off\n"));
+    HF_RETURN_IF_ERROR(StoreFileOnce(folder_ / "tls", std::string(has_tls ? "system\n" : "off\n")));
   } else {
     HF_ASSIGN_OR_RETURN(const std::string authority, ReadTextFile(connection.ca));
-    HF_RETURN_IF_ERROR(WriteIfMissing("ca.pem", authority));
+    HF_RETURN_IF_ERROR(StoreFileOnce(folder_ / "ca.pem", authority));
   }
   if (token.empty()) {
     return {};
   }
-  HF_RETURN_IF_ERROR(
-      WriteIfMissing("env", cluster::EnvironmentText(endpoints, folder_, !connection.ca.empty())));
+  HF_RETURN_IF_ERROR(StoreFileOnce(
+      folder_ / "env", cluster::EnvironmentText(endpoints, folder_, !connection.ca.empty())));
   // An unchanged token keeps its file, whose owner or mode may have been set for the application.
   if (const Result<std::string> current = ReadTokenFile(token_file());
       !current.ok() || *current != token) {
@@ -104,7 +99,7 @@ void IdentityProfile::Abort() const {
   std::error_code ignored;
   std::filesystem::remove(folder_ / kPendingTokenFile, ignored);
   if (!cluster::Exists(folder_ / "endpoints") &&
-      std::filesystem::remove(folder_ / kOwnerFile, ignored)) {
+      std::filesystem::remove(folder_ / kProfileOwnerFile, ignored)) {
     std::filesystem::remove(folder_, ignored);  // This leaves a folder that is not empty.
   }
 }

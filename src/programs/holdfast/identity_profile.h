@@ -33,7 +33,6 @@ class IdentityProfile {
  private:
   IdentityProfile(cluster::Path folder, std::string name)
       : folder_(std::move(folder)), name_(std::move(name)) {}
-  Status WriteIfMissing(const char* file, const std::string& text) const;
 
   cluster::Path folder_;
   std::string name_;

@@ -84,6 +84,8 @@ class AuditFields {
       record_.owner = text;
     } else if (std::string_view(key) == "reason" && !outcome_) {
       record_.reason = text;
+    } else if (std::string_view(key) == "change") {
+      record_.change = text;
     }
   }
   void IfAny(const char* /*key*/, core::Cause cause) {
@@ -141,7 +143,6 @@ AuditRecord RecordOf(const core::Command& command, const core::Outcome& outcome)
     record.share = acquire->share;
   } else if (const auto* change = std::get_if<core::ChangeIdentity>(&command.body)) {
     record.resource = change->name;
-    record.change = core::DescribeChange(*change);
   }
   return record;
 }

@@ -15,6 +15,9 @@
 
 namespace holdfast::cluster {
 
+// In a profile that `holdfast identity` has written, this file has the name of the identity.
+inline constexpr const char* kProfileOwnerFile = "in-log";
+
 class AdminFolder {
  public:
   explicit AdminFolder(const Path& path);
@@ -25,7 +28,7 @@ class AdminFolder {
   Path FolderOf(const ClientIdentity& identity) const;
   // Whether `holdfast identity` has written the folder of this client.
   bool IsInLog(const std::string& name) const {
-    return Exists(path_ / "clients" / name / "in-log");
+    return Exists(path_ / "clients" / name / kProfileOwnerFile);
   }
   // The files with which the administrator connects to supervisors.
   tls::TlsFiles control_files() const;
