@@ -57,6 +57,8 @@ class Recovery(machines.TestCase):
         done = survivor.run("recover", "--token-floor", str(FLOOR), "-o", "json")
         self.assertEqual(done.code, 0, done)
         self.assertNotEqual(done.json["log_id"], old_log)
+        self.assertIn("revoked token", done.json["access"])
+        self.assertEqual([row["name"] for row in done.json["identities"]], ["aged"])
         cluster.wait_healthy()
         names = [row["namespace"] for row in cluster.json("namespace", "list")["namespaces"]]
         self.assertEqual(("before" in names, "after" in names), (True, False))
@@ -103,6 +105,8 @@ class Recovery(machines.TestCase):
         cluster["b"].plug_in()
         done = cluster["b"].run("restore", backup, str(cluster["b"].folder / "data"), "--token-floor", str(FLOOR))
         self.assertEqual(done.code, 0, done)
+        self.assertIn("revoked token", done.out)
+        self.assertRegex(done.out, r"\baged +user\b")
         cluster["b"].start()
         cluster.wait_healthy()
         self.assertIn("payments", cluster.run("namespace", "list").out)
