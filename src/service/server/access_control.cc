@@ -25,7 +25,8 @@ Result<auth::TokenMemory> ReadTokenMemory(const std::string& path) {
   HF_ASSIGN_OR_RETURN(const std::string text, ReadTextFile(path));
   Result<auth::TokenMemory> memory = auth::TokenMemory::Parse(text);
   return memory.ok() ? memory
-                     : memory.error().WithContext(path + ", which you can copy from another node");
+                     : memory.error().WithContext(
+                           path + ", which you can correct or copy from another node");
 }
 
 }  // namespace

@@ -16,7 +16,8 @@ namespace holdfast::server {
 
 class AccessControl {
  public:
-  // Reads the token files and what the node remembers about them. It writes nothing.
+  // Reads the token files and what the node remembers about them. It writes nothing, and fails
+  // with kCorrupt if that memory is damaged.
   static Result<std::unique_ptr<AccessControl>> Open(const Config& config);
 
   // They differ only in the role of anonymous callers, which depends on the listener's address.

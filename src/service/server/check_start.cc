@@ -53,7 +53,13 @@ Status CheckAuditLog(const std::string& path) {
 
 Status CheckIdentities(const Config& config) {
   const auto access = AccessControl::Open(config);
-  return access.ok() ? Status() : access.error();
+  if (access.ok()) {
+    return {};
+  }
+  // The supervisor must run to repair a damaged token memory. Its node does not start until then.
+  const bool is_repairable =
+      access.error().code == ErrorCode::kCorrupt && !config.cluster_nodes.empty();
+  return is_repairable ? Status() : access.error();
 }
 
 void NoteExpiry(const char* option, const std::string& path, std::vector<std::string>& notes) {

@@ -186,7 +186,7 @@ class Running(Case):
             answer = harness.run("acquire", resource, "--profile", str(billing), "--endpoints", "d.example")
             self.assertEqual(answer.code, code, answer)
 
-    def test_old_folders_undo_no_revocation_even_on_a_wiped_machine(self):
+    def test_old_folders_undo_no_revocation_even_on_a_wiped_or_damaged_machine(self):
         cluster = self.cluster(options=BILLING)
         hosts, clients = [cluster[name] for name in "abc"], cluster.admin / "clients"
         cluster.json("identity", "import", "billing")
@@ -200,6 +200,8 @@ class Running(Case):
             host.wait_logged("a token was revoked")
         cluster.json("cluster", "renew")
         hosts[1].stop()
+        memory = hosts[1].data / "tokens"
+        memory.write_bytes(memory.read_bytes().replace(b"revoked", b"\xf2evoked"))
         hosts[2].wipe()
         hosts[0].copy_folder()
         cluster.deploy("bc")

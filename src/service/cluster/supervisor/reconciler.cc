@@ -13,6 +13,7 @@
 #include "common/base/id.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
+#include "common/base/text_file.h"
 #include "common/storage/posix_file_system.h"
 #include "common/tls/certificates.h"
 #include "service/cluster/supervisor/permit.h"
@@ -92,6 +93,11 @@ std::string DescribeNodeDamage(const DataDirectory::Contents& contents,
     return "the node has failed, and this machine's log says why";
   }
   return node.is_ready ? "" : DescribeFailure("the node", node);
+}
+
+bool IsDamagedTokenMemory(const Path& path) {
+  const Result<std::string> text = ReadTextFile(path);
+  return text.ok() && !auth::TokenMemory::Parse(*text).ok();
 }
 
 }  // namespace
@@ -395,10 +401,12 @@ Status Reconciler::AddLearner(Membership record, const Observation& seen) {
 }
 
 // A new or wiped machine may have an old folder, so its node begins with the longest memory of
-// deleted tokens that a peer has.
+// deleted tokens that a peer has. So does a node whose own memory is damaged.
 Status Reconciler::InheritRevocations(const LocalFacts& local, const Observation& seen) {
   const Path path = Path(setup_.config.data_dir) / auth::TokenMemory::kFileName;
-  if (local.node_runs || local.has_node_data || Exists(path)) {
+  const bool is_new = !local.node_runs && !local.has_node_data && !Exists(path);
+  const bool is_damaged = !node_.state().is_ready && IsDamagedTokenMemory(path);
+  if (!is_new && !is_damaged) {
     return {};
   }
   std::string longest;
@@ -414,7 +422,14 @@ Status Reconciler::InheritRevocations(const LocalFacts& local, const Observation
       longest = *text;
     }
   }
-  return longest.empty() ? failure : WritePrivateFile(path, longest);
+  if (longest.empty()) {
+    return failure;
+  }
+  HF_RETURN_IF_ERROR(WritePrivateFile(path, longest));
+  if (is_damaged) {
+    log::Warning("replaced a damaged file with another machine's copy file={}", path.string());
+  }
+  return {};
 }
 
 void Reconciler::KeepProcesses(const StartupPlan& plan, const LocalFacts& local,
