@@ -109,6 +109,7 @@ bool Directory::IndexFiles() {
   }
   files.with_revoked_token = with_revoked_token_;
   files.digest = Hash128(digests);
+  files.replaced_at = replaced_at_;
   files_ = std::make_shared<const FileIdentities>(std::move(files));
   return std::ranges::any_of(before, [this](const auto& old) {
     const auto now = file_tokens_.find(old.first);
@@ -129,7 +130,10 @@ void Directory::ApplyLog(std::vector<LoggedIdentity> changes, std::uint64_t revi
   bool revokes = false;
   bool replaces_table = false;
   for (LoggedIdentity& change : changes) {
-    replaces_table |= tables_.contains(change.identity.caller.principal);
+    if (const std::string& name = change.identity.caller.principal; tables_.contains(name)) {
+      replaces_table = true;
+      replaced_at_ = log_names_.contains(name) ? replaced_at_ : revision;
+    }
     revokes |= Store(std::move(change));
   }
   if (replaces_table) {

@@ -34,6 +34,8 @@ struct FileIdentities {
   std::vector<std::string> ignored;
   std::vector<std::string> with_revoked_token;  // See TokenMemory.
   Id128 digest{};  // It is the same on servers whose files give the same rights.
+  // The revision at which the log last replaced a table, and so changed the digest.
+  std::uint64_t replaced_at = 0;
 };
 
 class Directory {
@@ -95,6 +97,7 @@ class Directory {
   std::map<std::string, KnownIdentity> tables_;
   std::vector<std::string> with_revoked_token_;
   std::set<std::string> replaced_before_start_;
+  std::uint64_t replaced_at_ = 0;
   std::shared_ptr<const FileIdentities> files_ = std::make_shared<const FileIdentities>();
   std::map<std::string, std::shared_ptr<const Caller>> file_names_;
   ByToken file_tokens_;

@@ -60,6 +60,13 @@ TEST_F(DirectoryTest, AStartingNodeKnowsOnlyTheFileWithoutWhatWasImported) {
   EXPECT_EQ(ByToken("o"), "old") << "a restored log may lack the import";
 }
 
+TEST_F(DirectoryTest, NotesTheRevisionThatReplacedATable) {
+  for (const char* name : {"app", "old", "old", "app"}) {
+    Log({Known(name, "")});
+  }
+  EXPECT_EQ(directory_.file_identities()->replaced_at, 2U);
+}
+
 TEST_F(DirectoryTest, BeingCutOffMattersOnlyOnceTheLogHasIdentities) {
   directory_.SetFollowsLog(false);
   EXPECT_EQ(ByName("unknown"), "unknown");

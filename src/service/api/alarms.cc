@@ -92,12 +92,6 @@ void AddNodeAlarms(const engine::MemberStatus& member, WallTime now,
       AddDiskAlarms(peer, status);
     }
   }
-  for (const std::string& node : NodesWithOtherIdentities(member)) {
-    AddAlarm(
-        status, "IDENTITIES_DIFFER", node,
-        "the files of nodes " + member.name + " and " + node + " give different rights or tokens",
-        "compare `holdfast identity list` at both nodes, and correct their files");
-  }
   if (member.name_used_at.has_value()) {
     AddAlarm(status, "NODE_NAME_IN_USE", member.name,
              "another process, at " + *member.name_used_at + ", also runs as node " + member.name,
@@ -219,20 +213,34 @@ void AddAlarms(const engine::MemberStatus* member, WallTime now, v1::GetStatusRe
   }
 }
 
-std::vector<std::string> NodesWithOtherIdentities(const engine::MemberStatus& member) {
+std::vector<std::string> NodesWithOtherIdentities(const engine::MemberStatus* member,
+                                                  const auth::FileIdentities& files) {
   std::vector<std::string> nodes;
-  for (const engine::PeerState& peer : member.peers) {
-    // An import takes an identity out of the digest, so only equal revisions can be compared.
-    if (peer.alive && peer.name != member.name && !IsZero(peer.record.file_identities) &&
-        peer.record.identities_revision == member.identities_revision &&
-        peer.record.file_identities != member.file_identities) {
+  if (member == nullptr) {
+    return nodes;
+  }
+  for (const engine::PeerState& peer : member->peers) {
+    // An import takes an identity out of the digest, so both nodes must know the same imports.
+    const std::uint64_t revision = peer.record.identities_revision;
+    const bool is_comparable = !IsZero(peer.record.file_identities) &&
+                               files.replaced_at <= revision &&
+                               revision <= member->identities_revision;
+    if (peer.alive && peer.name != member->name && is_comparable &&
+        peer.record.file_identities != member->file_identities) {
       nodes.push_back(peer.name);
     }
   }
   return nodes;
 }
 
-void AddIdentityAlarms(const auth::FileIdentities& files, v1::GetStatusResponse& status) {
+void AddIdentityAlarms(const engine::MemberStatus* member, const auth::FileIdentities& files,
+                       v1::GetStatusResponse& status) {
+  for (const std::string& node : NodesWithOtherIdentities(member, files)) {
+    AddAlarm(status, "IDENTITIES_DIFFER", node,
+             "the files of nodes " + status.node().name() + " and " + node +
+                 " give different rights or tokens",
+             "compare `holdfast identity list` at both nodes, and correct their files");
+  }
   for (const std::string& name : files.ignored) {
     AddAlarm(status, "IDENTITY_IGNORED", name,
              "the identity " + name +

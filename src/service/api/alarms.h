@@ -23,10 +23,13 @@ namespace holdfast::api {
 // server and for an agent.
 void AddAlarms(const engine::MemberStatus* member, WallTime now, v1::GetStatusResponse& status);
 
-// Returns the running nodes whose configuration has other identities than this node's.
-std::vector<std::string> NodesWithOtherIdentities(const engine::MemberStatus& member);
+// Returns the running nodes whose configuration has other identities than this node's. In both
+// functions, `member` is null for a single server.
+std::vector<std::string> NodesWithOtherIdentities(const engine::MemberStatus* member,
+                                                  const auth::FileIdentities& files);
 // Adds the alarms about the identities in this node's configuration.
-void AddIdentityAlarms(const auth::FileIdentities& files, v1::GetStatusResponse& status);
+void AddIdentityAlarms(const engine::MemberStatus* member, const auth::FileIdentities& files,
+                       v1::GetStatusResponse& status);
 
 // `node` is empty for a single server. AddAlarms covers the nodes of a cluster.
 void AddDamagedSnapshotAlarm(const std::string& node, v1::GetStatusResponse& status);

@@ -99,6 +99,22 @@ TEST(Alarms, OnlyRecentUnplannedFailoversCount) {
   EXPECT_EQ(AlarmsOf(member), std::vector<std::string>{"FREQUENT_FAILOVERS "});
 }
 
+TEST(Alarms, IdentitiesAreComparedWithEveryNodeThatKnowsTheSameImports) {
+  auth::FileIdentities files;
+  files.replaced_at = 2;
+  engine::MemberStatus member;
+  member.identities_revision = 3;
+  member.file_identities = Hash128("ours");
+  for (const std::uint64_t revision : {1U, 2U, 3U, 4U}) {
+    engine::PeerState& peer = member.peers.emplace_back();
+    peer.name = std::to_string(revision);
+    peer.alive = true;
+    peer.record.identities_revision = revision;
+    peer.record.file_identities = Hash128("theirs");
+  }
+  EXPECT_EQ(NodesWithOtherIdentities(&member, files), (std::vector<std::string>{"2", "3"}));
+}
+
 TEST(Alarms, AnEtcdWithoutCompactionIsReportedWithTheDaysThatAreLeft) {
   engine::MemberStatus member;
   member.compaction = {true, Seconds(600), true, std::chrono::days(21)};

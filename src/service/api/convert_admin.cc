@@ -403,8 +403,9 @@ void Complete(const Surroundings& server, const Caller& /*caller*/,
   } else {
     response.set_shadow_lag(stats.engine.index - std::min(stats.engine.index, stats.shadow.index));
   }
-  AddAlarms(stats.member.has_value() ? &*stats.member : nullptr, wall, response);
-  AddIdentityAlarms(*server.identities.file_identities(), response);
+  const engine::MemberStatus* member = stats.member.has_value() ? &*stats.member : nullptr;
+  AddAlarms(member, wall, response);
+  AddIdentityAlarms(member, *server.identities.file_identities(), response);
   if (wall < stats.shadow.damage_reported_until) {
     AddDamagedSnapshotAlarm({}, response);
   }

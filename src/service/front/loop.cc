@@ -430,8 +430,9 @@ Status Loop::Permit(const api::Caller& caller, api::Access access, const char* v
 Status Loop::CheckIdentityChange(const core::ChangeIdentity& change) {
   if (change.action == core::IdentityAction::kImport &&
       !authenticator_.directory().IsInLog(change.name)) {
+    const engine::MemberStatus member = runner_.Stats().member.value_or(engine::MemberStatus{});
     const std::vector<std::string> others =
-        api::NodesWithOtherIdentities(runner_.Stats().member.value_or(engine::MemberStatus{}));
+        api::NodesWithOtherIdentities(&member, *authenticator_.directory().file_identities());
     if (!others.empty()) {
       return UnsupportedError(
           "the files of node " + others.front() +

@@ -114,6 +114,9 @@ class Identities(harness.TestCase):
         config.write_text(f"{original}\n[[identity]]\nname = 'more'\ntoken_sha256 = '{sha256(token('more'))}'\n")
         self.standby.restart()
         harness.wait_until(lambda: differing() == [self.standby.name], "the alarm")
+        for name in ("billing", "shop", "stock"):
+            self.add(name)
+            self.assertEqual(differing(), [self.standby.name], "a change in the log hides the alarm")
         self.assertIn(self.standby.name, self.leader.json("identity", "import", "app", code=64)["error"]["message"])
         config.write_text(original)
         self.standby.restart()
