@@ -169,7 +169,7 @@ class Revocation(WithAdmin, revocation_test.Revocation):
 
     def setUp(self):
         Secured.setUp(self)
-        self.start()
+        self.start(self.identity("other"))
         for path, secret in (("add", revocation_test.OLD), ("add-token", revocation_test.NEW)):
             self.assertEqual(self.http(ROOT, "/v1/identities/" + path, {"name": "app", "token": secret}), 200)
 

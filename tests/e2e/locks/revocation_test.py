@@ -16,7 +16,7 @@ class Revocation(Secured):
     def setUp(self):
         super().setUp()
         tokens = self.write("app.tokens", f"{OLD}\n{NEW}\n")
-        self.holdfast = self.serve(self.identity("app", f"token_file = '{tokens}'"))
+        self.holdfast = self.serve(self.identity("app", f"token_file = '{tokens}'"), self.identity("other"))
 
     def revoke(self):
         self.write("app.tokens", NEW + "\n")
@@ -104,6 +104,21 @@ class Revocation(Secured):
         self.assertEqual(other.call("PING"), "PONG")
         self.assertEqual(holder.call("AUTH", NEW), "OK")
         self.assertEqual(holder.outcome("HOLDFAST.RENEW", "job", lease)["outcome"], "RENEWED")
+
+    def test_resp_watches_and_waits_end_although_the_client_has_become_another_identity(self):
+        watcher, waiter, rotated = (self.resp(OLD, 3) for _ in range(3))
+        self.assertEqual(self.http(NEW, "/v1/locks/acquire", {"resource": "job", "ttl": "60s"}), 200)
+        waiter.call("HOLDFAST.ACQUIRE", "job", "WAIT", 60_000, "ASYNC")
+        self.wait_for_waiters(1)
+        for client in (watcher, rotated):
+            self.assertIn("watch", client.call("HOLDFAST.WATCH", "PREFIX", "later"))
+        for client, secret in ((watcher, token("other")), (waiter, token("other")), (rotated, NEW)):
+            self.assertEqual(client.call("AUTH", secret), "OK")
+        self.revoke()
+        self.assertEqual(self.http(NEW, "/v1/locks/acquire", {"resource": "later"}), 200)
+        self.assertIn("later", str(rotated.push()))
+        self.assertRaises(EOFError, watcher.push)
+        self.assertIn("revoked", str(waiter.push()[2]))
 
     def test_a_resp_watch_at_an_agent_ends(self):
         agent = agents.Agent(self.path("agent.sock"), self.holdfast.address)

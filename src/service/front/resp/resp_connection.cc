@@ -67,6 +67,35 @@ void RespConnection::OnProtocolError(const std::string& message) {
   Answer([&](RespWriter& writer) { writer.Error("ERR", message); });
 }
 
+bool RespConnection::ExecuteSessionCommand(const std::vector<std::string_view>& arguments) {
+  const RespService service{&loop().authenticator(), AllCommands(), true};
+  const std::shared_ptr<const api::Caller> previous = session_.caller;
+  std::string answer;
+  if (!AnswerSessionCommand(service, arguments, session_, answer)) {
+    return false;
+  }
+  if (previous != nullptr && previous->principal != session_.caller->principal) {
+    serves_earlier_identity_ |= !watches_.empty() || !async_.empty() || !slots_.empty();
+  }
+  Answer([&](RespWriter& writer) { writer.Raw(answer); });
+  if (const auto refused = std::exchange(session_.refused_token, std::nullopt)) {
+    loop().AuditDenial("", "AUTH", "", *refused);
+  }
+  // Clients send the other subcommands of CLIENT just in case, and work without them.
+  if (arguments.size() > 1 && redis_locks::EqualsKeyword(arguments[0], "CLIENT") &&
+      redis_locks::EqualsKeyword(arguments[1], "TRACKING")) {
+    redis_->ReportRefusal(
+        {redis_locks::Refusal::kUnknownCommand, "CLIENT TRACKING is not supported"},
+        session_.caller);
+  }
+  if (session_.quit) {
+    stream_.CloseAfterReplies();
+  }
+  stream_.SetAwaitsAuthentication(session_.caller == nullptr);
+  UpdateSender();
+  return true;
+}
+
 void RespConnection::Execute(const std::vector<std::string_view>& arguments) {
   if (IsHttp(arguments.front())) {
     return stream_.CloseAfterReplies();
@@ -84,25 +113,7 @@ void RespConnection::Execute(const std::vector<std::string_view>& arguments) {
     return limit == LimitCommand::kAllow ? ExecuteAllow(arguments) : ExecuteThrottle(arguments);
   }
   const RespVerb* verb = FindVerb(arguments.front());
-  const RespService service{&loop().authenticator(), AllCommands(), true};
-  if (std::string answer;
-      verb == nullptr && AnswerSessionCommand(service, arguments, session_, answer)) {
-    Answer([&](RespWriter& writer) { writer.Raw(answer); });
-    if (const auto refused = std::exchange(session_.refused_token, std::nullopt)) {
-      loop().AuditDenial("", "AUTH", "", *refused);
-    }
-    // Clients send the other subcommands of CLIENT just in case, and work without them.
-    if (arguments.size() > 1 && redis_locks::EqualsKeyword(arguments[0], "CLIENT") &&
-        redis_locks::EqualsKeyword(arguments[1], "TRACKING")) {
-      redis_->ReportRefusal(
-          {redis_locks::Refusal::kUnknownCommand, "CLIENT TRACKING is not supported"},
-          session_.caller);
-    }
-    if (session_.quit) {
-      stream_.CloseAfterReplies();
-    }
-    stream_.SetAwaitsAuthentication(session_.caller == nullptr);
-    UpdateSender();
+  if (verb == nullptr && ExecuteSessionCommand(arguments)) {
     return;
   }
   if (!authenticated.ok() && authenticated.error().code == ErrorCode::kUnavailable) {
@@ -281,13 +292,15 @@ void RespConnection::OnRevocation() {
   api::Credentials credentials = certificate_;
   credentials.authorization = session_.authorization;
   const auto caller = loop().authenticator().Authenticate(credentials);
+  const bool may_affect_earlier = std::exchange(serves_earlier_identity_, false);
   if (!caller.ok() || (*caller)->principal != session_.caller->principal) {
     session_.caller = nullptr;
     if (!std::exchange(session_.authorization, {}).empty()) {
       certificate_ = {};  // A revoked token must not fall back to the rights of the certificate.
     }
     FailWaits(UnauthenticatedError("the token of this connection was revoked"));
-  } else if (std::exchange(session_.caller, *caller)->IsEquivalentTo(**caller)) {
+  } else if (std::exchange(session_.caller, *caller)->IsEquivalentTo(**caller) &&
+             !may_affect_earlier) {
     return;
   } else {
     FailWaits(front::AbandonedWaitError(front::TokenRevokedError()));

@@ -103,6 +103,8 @@ class RespConnection final : public front::Call, private ClientStream::Handler {
   // Until this step has run, the stream keeps the call alive.
   void OnStreamReleased(bool /*ok*/) {}
 
+  // Returns false unless it is a command of the connection itself, such as AUTH or PING.
+  bool ExecuteSessionCommand(const std::vector<std::string_view>& arguments);
   void ExecuteRedis(const std::vector<std::string_view>& arguments);
   void OnRedisAnswer(std::uint32_t cookie, const redis_locks::Value& value);
   bool ExecuteWatch(const std::vector<std::string_view>& arguments);
@@ -154,6 +156,9 @@ class RespConnection final : public front::Call, private ClientStream::Handler {
 
   RespSession session_;
   api::Credentials certificate_;  // It is empty without a client certificate.
+  // AUTH has changed the identity while a watch or a request was open. The earlier credentials are
+  // not kept, so the next revocation of any token ends the watches and waits of this connection.
+  bool serves_earlier_identity_ = false;
   std::shared_ptr<RedisClient> redis_;
   Poller& poller_;
   TakePacer& pacer_;
