@@ -4,6 +4,7 @@ import contextlib
 import http.client
 import json
 import pathlib
+import re
 import shutil
 import signal
 
@@ -59,12 +60,17 @@ class Commands(WithAdmin):
         self.assertEqual(acquire("invoices/2"), 0)
         self.admin("identity", "revoke", "billing", sha256(first))
         self.assertEqual([acquire("invoices/3"), acquire("invoices/3", profile=self.path("billing"))], [77, 0])
+        self.refused("other rights", "add", "billing", "--out", self.path("billing"), "--role", "admin")
         self.admin("identity", "remove", "billing")
         lines = harness.wait_audit(self.path("audit"), lambda line: line.get("outcome") == "CHANGED", "changes", 5)
         self.assertEqual([(line["principal"], line["resource"], line["verb"]) for line in lines], [
             ("root", "billing", verb)
             for verb in ("ADD_IDENTITY", "SET_IDENTITY", "ADD_TOKEN", "REVOKE_TOKEN", "REMOVE_IDENTITY")])
         self.assertEqual((lines[0]["reason"], lines[1]["change"]), ("ticket 7", "allow=lock:invoices/"))
+        runbook = pathlib.Path(harness.REPOSITORY, "docs/operating/backup.md").read_text()
+        to_repeat = re.search(r"`grep -E '(.+)' audit.jsonl`", runbook)[1]
+        self.assertEqual([json.loads(line) for line in pathlib.Path(self.path("audit")).read_text().splitlines()
+                          if re.search(to_repeat, line)], lines)
         self.holdfast.restart()
         self.assertEqual(self.http(second, "/v1/status"), 401)
         self.refused("was revoked", "add", "billing", "--out", self.path("billing"))
