@@ -34,6 +34,21 @@ QUOTA_SECONDS = 10
 QUOTA_SHARE_MIN = 0.8
 # Starting a browser and thirty processes takes the whole machine, so the rounds of a test take turns at it.
 SETTING_UP = threading.Lock()
+MACHINE_SHARES = threading.Semaphore(len(FAULTS))
+TAKING_SHARES = threading.Lock()
+
+
+@contextlib.contextmanager
+def use_machine(alone):
+    """On a slow machine, concurrent rounds make each other's health checks time out, so a repeat runs alone."""
+    count = len(FAULTS) if alone else 1
+    with TAKING_SHARES:
+        for _ in range(count):
+            MACHINE_SHARES.acquire()
+    try:
+        yield
+    finally:
+        MACHINE_SHARES.release(count)
 
 
 class PremiseBroken(Exception):
@@ -346,7 +361,7 @@ class Case(agents.TestCase):
         for attempt in range(1, ATTEMPTS + 1):
             current = Round(self, mode, fault)
             try:
-                with current.check("the round runs to its end"):
+                with use_machine(alone=attempt > 1), current.check("the round runs to its end"):
                     current.run()
                 self.report(current)
                 return
