@@ -65,6 +65,9 @@ std::string ToString(const grpc::ByteBuffer& buffer) {
 
 // The cause, where gRPC's sentence buries it.
 std::string InWords(const std::string& message) {
+  // gRPC does not say which it is.
+  constexpr const char* kUntrusted =
+      "the server's certificate has expired or is not signed by a trusted CA";
   const std::pair<const char*, const char*> causes[] = {
       {"Connection refused", "nothing is listening there"},
       {"No such file or directory", "the socket does not exist: is `holdfast agent` running?"},
@@ -77,8 +80,8 @@ std::string InWords(const std::string& message) {
       {"Network is unreachable", "the network is unreachable"},
       {"WRONG_VERSION_NUMBER", "the client uses TLS, but the server does not"},
       {"wrong version number", "the client uses TLS, but the server does not"},
-      {"CERTIFICATE_VERIFY_FAILED", "the server's certificate is not signed by a trusted CA"},
-      {"certificate verify failed", "the server's certificate is not signed by a trusted CA"},
+      {"CERTIFICATE_VERIFY_FAILED", kUntrusted},
+      {"certificate verify failed", kUntrusted},
       {"Peer name", "the server's certificate is for another host name"},
       {"Hostname Verification", "the server's certificate is for another host name"}};
   for (const auto& [sign, cause] : causes) {

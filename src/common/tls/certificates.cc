@@ -6,11 +6,13 @@
 #include <memory>
 #include <utility>
 
+#include <arpa/inet.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
 #include "common/base/errors.h"
+#include "common/base/status_macros.h"
 
 namespace holdfast::tls {
 namespace {
@@ -29,8 +31,6 @@ using Buffer = Owned<BIO, BIO_free>;
 using Key = Owned<EVP_PKEY, EVP_PKEY_free>;
 using Certificate = Owned<X509, X509_free>;
 using Extensions = std::vector<std::pair<int, std::string>>;
-
-constexpr long kBackdatedSeconds = 3600;
 
 // OpenSSL would otherwise ask for a password at the terminal.
 int RefusePassword(char* /*buffer*/, int /*size*/, int /*writing*/, void* /*argument*/) {
@@ -75,6 +75,41 @@ bool IsAddress(const std::string& host) {
   return Owned<ASN1_OCTET_STRING, ASN1_OCTET_STRING_free>(a2i_IPADDRESS(host.c_str())) != nullptr;
 }
 
+// A kind of name that the constraints do not mention would be allowed without any limit.
+std::string NameConstraintsFor(const std::vector<std::string>& hosts) {
+  std::string text = "critical";
+  for (const std::string& host : hosts) {
+    const char* mask = host.find(':') == std::string::npos
+                           ? "/255.255.255.255"
+                           : "/ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff";
+    text += IsAddress(host) ? ",permitted;IP:" + host + mask
+                            : ",permitted;DNS:" + host.substr(host.starts_with("*.") ? 2 : 0);
+  }
+  text += std::ranges::all_of(hosts, IsAddress) ? ",permitted;DNS:invalid" : "";
+  return std::ranges::any_of(hosts, IsAddress)
+             ? text
+             : text + ",excluded;IP:0.0.0.0/0.0.0.0,excluded;IP:::/::";
+}
+
+std::vector<std::string> HostsOf(const X509* certificate) {
+  const Owned<GENERAL_NAMES, GENERAL_NAMES_free> names(static_cast<GENERAL_NAMES*>(
+      X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)));
+  std::vector<std::string> hosts;
+  for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
+    int type = 0;
+    const auto* name = static_cast<const ASN1_STRING*>(
+        GENERAL_NAME_get0_value(sk_GENERAL_NAME_value(names.get(), i), &type));
+    std::array<char, INET6_ADDRSTRLEN> address{};
+    if (type == GEN_DNS) {
+      hosts.emplace_back(name->data, name->data + name->length);
+    } else if (type == GEN_IPADD && (name->length == 4 || name->length == 16)) {
+      hosts.emplace_back(inet_ntop(name->length == 4 ? AF_INET : AF_INET6, name->data,
+                                   address.data(), address.size()));
+    }
+  }
+  return hosts;
+}
+
 // `issuer` is null for a self-signed certificate.
 Result<std::string> Sign(const std::string& name, EVP_PKEY* subject_key, Duration life,
                          const Extensions& extensions, X509* issuer, EVP_PKEY* issuer_key) {
@@ -82,6 +117,9 @@ Result<std::string> Sign(const std::string& name, EVP_PKEY* subject_key, Duratio
   X509* certificate = owned.get();
   issuer = issuer == nullptr ? certificate : issuer;
   const Owned<BIGNUM, BN_free> serial(BN_new());
+  const auto after = [now = std::time(nullptr)](Duration time) {
+    return now + ToMillis(time) / 1000;
+  };
   bool ok = certificate != nullptr && serial != nullptr &&
             X509_set_version(certificate, X509_VERSION_3) == 1 &&
             BN_rand(serial.get(), 127, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) == 1 &&
@@ -90,8 +128,8 @@ Result<std::string> Sign(const std::string& name, EVP_PKEY* subject_key, Duratio
                 X509_get_subject_name(certificate), NID_commonName, MBSTRING_UTF8,
                 reinterpret_cast<const unsigned char*>(name.c_str()), -1, -1, 0) == 1 &&
             X509_set_issuer_name(certificate, X509_get_subject_name(issuer)) == 1 &&
-            X509_gmtime_adj(X509_getm_notBefore(certificate), -kBackdatedSeconds) != nullptr &&
-            X509_gmtime_adj(X509_getm_notAfter(certificate), ToMillis(life) / 1000) != nullptr &&
+            ASN1_TIME_set(X509_getm_notBefore(certificate), after(-kBackdating)) != nullptr &&
+            ASN1_TIME_set(X509_getm_notAfter(certificate), after(life)) != nullptr &&
             X509_set_pubkey(certificate, subject_key) == 1;
   X509V3_CTX context{};
   X509V3_set_ctx(&context, issuer, certificate, nullptr, nullptr, 0);
@@ -149,10 +187,15 @@ Result<std::string> CreateAuthorityCertificate(const std::string& name, const st
     return Invalid("the CA's key is not a private key in PEM format");
   }
   return Sign(name, parsed.get(), life,
-              {{NID_basic_constraints, "critical,CA:TRUE,pathlen:0"},
+              {{NID_basic_constraints, "critical,CA:TRUE,pathlen:1"},
                {NID_key_usage, "critical,keyCertSign,cRLSign"},
                {NID_subject_key_identifier, "hash"}},
               nullptr, parsed.get());
+}
+
+bool AllowsIntermediates(const std::string& authority) {
+  const std::vector<Certificate> parsed = ReadCertificates(authority);
+  return !parsed.empty() && X509_get_pathlen(parsed[0].get()) > 0;
 }
 
 Result<std::string> IssueCertificate(const CertificateRequest& request,
@@ -172,6 +215,11 @@ Result<std::string> IssueCertificate(const CertificateRequest& request,
                            {NID_ext_key_usage, usage},
                            {NID_subject_key_identifier, "hash"},
                            {NID_authority_key_identifier, "keyid"}};
+  if (request.is_intermediate) {
+    extensions[0].second = "critical,CA:TRUE,pathlen:0";
+    extensions[1].second = "critical,keyCertSign";
+    extensions.emplace_back(NID_name_constraints, NameConstraintsFor(request.hosts));
+  }
   std::string names;
   for (const std::string& host : request.hosts) {
     if (host.find(',') != std::string::npos) {
@@ -184,6 +232,27 @@ Result<std::string> IssueCertificate(const CertificateRequest& request,
   }
   return Sign(request.common_name, subject.get(), request.life, extensions, issuer[0].get(),
               issuer_key.get());
+}
+
+Result<std::string> IssueChain(const std::string& subject, Duration life,
+                               const Authority& intermediate) {
+  const std::vector<Certificate> issuer = ReadCertificates(intermediate.certificate);
+  HF_ASSIGN_OR_RETURN(const std::string key, PublicKeyOf(subject));
+  // OpenSSL and Java compare a common name with the constraints if it could be a host name.
+  const CertificateRequest request{
+      key,  "Holdfast API", issuer.empty() ? std::vector<std::string>() : HostsOf(issuer[0].get()),
+      true, false,          life};
+  HF_ASSIGN_OR_RETURN(const std::string certificate, IssueCertificate(request, intermediate));
+  return certificate + intermediate.certificate;
+}
+
+std::vector<std::string> SplitCertificates(const std::string& pem) {
+  std::vector<std::string> texts;
+  for (const Certificate& each : ReadCertificates(pem)) {
+    const auto text = ToPem([&](BIO* out) { return PEM_write_bio_X509(out, each.get()); });
+    texts.push_back(text.ok() ? *text : "");
+  }
+  return texts;
 }
 
 Result<Validity> ValidityOf(const std::string& certificate) {
@@ -205,6 +274,13 @@ std::string IssuerOf(const std::string& certificate) {
                             name.size());
   const ASN1_OCTET_STRING* key = X509_get0_authority_key_id(parsed[0].get());
   return name.data() + (key == nullptr ? "" : std::string(key->data, key->data + key->length));
+}
+
+bool NamesAsIssuer(const std::string& certificate, const std::string& authority) {
+  const std::vector<Certificate> subject = ReadCertificates(certificate);
+  const std::vector<Certificate> issuer = ReadCertificates(authority);
+  return !subject.empty() && !issuer.empty() &&
+         X509_check_issued(issuer[0].get(), subject[0].get()) == X509_V_OK;
 }
 
 bool IsSignedBy(const std::string& chain, const std::string& authorities) {

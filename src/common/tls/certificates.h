@@ -20,9 +20,12 @@ struct Authority {
   std::string key;
 };
 
-// Returns the self-signed certificate of a CA that signs no other CA.
+// Returns the self-signed certificate of a CA that allows one level of intermediate CAs.
 Result<std::string> CreateAuthorityCertificate(const std::string& name, const std::string& key,
                                                Duration life);
+
+// It is false for the CAs of release 0.3.0. Only the first certificate counts.
+bool AllowsIntermediates(const std::string& authority);
 
 struct CertificateRequest {
   std::string public_key;
@@ -31,10 +34,20 @@ struct CertificateRequest {
   bool for_server = false;
   bool for_client = false;
   Duration life{};
+  bool is_intermediate = false;  // It is a CA, but only for `hosts` and their subdomains.
 };
 
-// The certificate is valid from an hour ago, because the clock of its machine may be behind.
+// A certificate is valid from this long before it is issued, because a clock may be behind.
+inline constexpr Duration kBackdating = Seconds(3600);
+
 Result<std::string> IssueCertificate(const CertificateRequest& request, const Authority& authority);
+// Returns a server's certificate for all hosts of the intermediate CA, followed by that CA's own.
+// `subject` is the server's private key or an earlier certificate.
+Result<std::string> IssueChain(const std::string& subject, Duration life,
+                               const Authority& intermediate);
+
+// Returns each certificate in the text, in a uniform spelling.
+std::vector<std::string> SplitCertificates(const std::string& pem);
 
 struct Validity {
   WallTime from{};
@@ -44,6 +57,8 @@ Result<Validity> ValidityOf(const std::string& certificate);
 // Returns the common name of the issuer, followed by the bytes that identify its key. It is empty
 // if the text is not a certificate.
 std::string IssuerOf(const std::string& certificate);
+// Compares only the name and the key that the certificate gives for its issuer.
+bool NamesAsIssuer(const std::string& certificate, const std::string& authority);
 
 // `chain` is a certificate with its intermediates, and `authorities` may list several CAs. The time
 // is not checked.

@@ -6,6 +6,7 @@
 
 #include <boost/asio/buffer.hpp>
 #include <boost/asio/ssl/context.hpp>
+#include <openssl/err.h>
 #include <openssl/ssl.h>
 
 #include "common/base/clock.h"
@@ -157,6 +158,26 @@ std::optional<Duration> LifeLeft(const std::string& certificate_path) {
     return std::nullopt;
   }
   return std::chrono::ceil<std::chrono::seconds>(validity->until - WallNow());
+}
+
+std::string WhyUntrusted(const std::string& endpoint, const std::string& ca_path) {
+  constexpr int kTimeoutSeconds = 2;
+  ssl::context context(ssl::context::tls_client);
+  error_code ignored;
+  ca_path.empty() ? context.set_default_verify_paths(ignored)
+                  : context.load_verify_file(ca_path, ignored);
+  const std::unique_ptr<BIO, decltype(&BIO_free_all)> link(
+      BIO_new_ssl_connect(context.native_handle()), BIO_free_all);
+  SSL* session = nullptr;
+  if (link == nullptr || BIO_get_ssl(link.get(), &session) != 1) {
+    return {};
+  }
+  BIO_set_conn_hostname(link.get(), endpoint.c_str());
+  SSL_set_tlsext_host_name(session, BIO_get_conn_hostname(link.get()));
+  BIO_do_connect_retry(link.get(), kTimeoutSeconds, 0);
+  ERR_clear_error();
+  const long result = SSL_get_verify_result(session);
+  return result == X509_V_OK ? "" : X509_verify_cert_error_string(result);
 }
 
 }  // namespace holdfast::tls

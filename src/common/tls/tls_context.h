@@ -32,5 +32,8 @@ Status CheckTlsFiles(const TlsFiles& files, const std::string& section,
                      const std::string& ca_name = "ca");
 // From now on, of the first certificate in the file; nothing: it cannot be read.
 std::optional<Duration> LifeLeft(const std::string& certificate_path);
+// Connects to HOST:PORT, and returns OpenSSL's reason for refusing its certificate, which gRPC does
+// not pass on. It is empty if there is none. Without a CA file, the system's CAs are trusted.
+std::string WhyUntrusted(const std::string& endpoint, const std::string& ca_path);
 
 }  // namespace holdfast::tls

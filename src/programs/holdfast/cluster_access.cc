@@ -50,6 +50,10 @@ Result<std::unique_ptr<ClusterAccess>> ClusterAccess::Open(const AccessOptions& 
     folder.emplace(profile);
     manifest = folder->ReadManifest();
     files = folder->control_files();
+    if (manifest.ok() && tls::LifeLeft(files.certificate).value_or(Seconds(1)) <= Duration()) {
+      // If this fails, the check below says that the certificate has expired.
+      static_cast<void>(folder->authorities().WriteOwnCertificate(*manifest, profile));
+    }
   } else {
     return InvalidArgument("--profile", "the folder admin that `holdfast cluster init` has written",
                            "name the administrator's folder with --profile or HOLDFAST_PROFILE");

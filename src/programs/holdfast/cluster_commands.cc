@@ -99,6 +99,11 @@ bool PrintStatus(const Invocation& invocation, const Observation& seen, const Ma
   std::vector<Object> warnings;
   for (const Machine& machine : machines) {
     rows.push_back(RowOf(seen, machine));
+    if (const Report* report = seen.ReportOf(machine.name); report != nullptr) {
+      for (const std::string& warning : report->warnings) {
+        warnings.push_back({{"warning", "on " + machine.name + ", " + warning}});
+      }
+    }
     if (std::string why = WhyNotHealthy(seen, machine); !why.empty()) {
       problems.push_back({{"problem", std::move(why)}});
     } else if (IsBehindLog(seen, machine)) {
@@ -420,6 +425,9 @@ Result<cluster::MachineCertificates> RenewMachine(ClusterAccess& access, const M
   HF_ASSIGN_OR_RETURN(auto renewed,
                       access.folder().authorities().Renew(access.manifest(), machine, current));
   HF_RETURN_IF_ERROR(access.client().InstallCertificates(machine, renewed));
+  if (!renewed.issuer.empty()) {
+    HF_ASSIGN_OR_RETURN(renewed, access.client().GetCertificates(machine));
+  }
   HF_RETURN_IF_ERROR(
       access.folder().authorities().StoreRenewal(access.manifest(), machine, renewed));
   return renewed;
@@ -428,7 +436,8 @@ Result<cluster::MachineCertificates> RenewMachine(ClusterAccess& access, const M
 Result<int> Renew(const Invocation& invocation, const ChangeOptions& /*options*/,
                   ClusterAccess& access) {
   access.Survey();
-  HF_RETURN_IF_ERROR(access.folder().authorities().RenewOwnCertificate(access.manifest()));
+  HF_RETURN_IF_ERROR(
+      access.folder().authorities().WriteOwnCertificate(access.manifest(), access.folder().path()));
   std::vector<Object> rows;
   bool all_renewed = true;
   for (const Machine& machine : access.machines()) {

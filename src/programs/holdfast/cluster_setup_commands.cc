@@ -17,6 +17,7 @@
 #include "common/base/errors.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
+#include "common/process/child_process.h"
 #include "common/process/local_server.h"
 #include "common/process/program_path.h"
 #include "programs/holdfast/cluster_access.h"
@@ -24,7 +25,6 @@
 #include "programs/holdfast/verbs.h"
 #include "service/cluster/setup/folder_texts.h"
 #include "service/cluster/setup/install.h"
-#include "service/cluster/supervisor/child_process.h"
 #include "service/cluster/supervisor/preflight.h"
 
 namespace holdfast::cli {
@@ -191,7 +191,7 @@ struct UpOptions {
   std::optional<std::uint64_t> port;
 };
 
-using Processes = std::vector<std::unique_ptr<cluster::ChildProcess>>;
+using Processes = std::vector<std::unique_ptr<process::ChildProcess>>;
 
 // Problems such as a port in use are reported here, instead of in the log of one machine.
 Status CheckMachineCanStart(const AdminFolder& folder, const Machine& machine) {
@@ -209,9 +209,9 @@ Result<Processes> StartMachines(const AdminFolder& folder, const Manifest& manif
     }
   }
   for (const Machine& machine : manifest.machines) {
-    processes.push_back(std::make_unique<cluster::ChildProcess>(
-        cluster::ChildProcess::Options{.name = machine.name,
-                                       .environment = cluster::CurrentEnvironment(),
+    processes.push_back(std::make_unique<process::ChildProcess>(
+        process::ChildProcess::Options{.name = machine.name,
+                                       .environment = process::CurrentEnvironment(),
                                        .log_file = folder.FolderOf(machine) / "holdfast.log",
                                        .stop_timeout = Seconds(2)}));
     processes.back()->KeepRunning(
@@ -315,7 +315,8 @@ void AddInit(CommandLine& line) {
       .Names("--alias", init->aliases,
              "More DNS names or IP addresses that clients use, such as that of a load balancer")
       .Pairs("--zone", init->zones, "MACHINE=ZONE for machines that can fail together; repeatable")
-      .Number("--days", init->days, "How long certificates are valid (365)")
+      .Number("--days", init->days,
+              "How long the API's certificates are valid; they renew themselves (365)")
       .Flag("--no-permit", init->no_permit,
             "Write no permit, so that only `cluster found`, `restore` or `migrate` starts the "
             "cluster (recommended)")

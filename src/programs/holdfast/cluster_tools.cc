@@ -7,17 +7,19 @@
 #include "client/connect/service.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/base/time_text.h"
 #include "common/storage/posix_file_system.h"
 #include "programs/holdfast/journal_rows.h"
 #include "programs/holdfast/verbs.h"
 #include "service/cluster/supervisor/recovery.h"
+#include "service/core/domains/domains.h"
 #include "service/server/node.h"
 
 namespace holdfast::cli {
 namespace {
 
-int RefuseWith(const Invocation& invocation, const Error& error) {
-  PrintError(invocation.format, error);
+int RefuseWith(const Invocation& invocation, const Error& error, const Object& more = {}) {
+  PrintError(invocation.format, error, more);
   return ExitCodeOf(error);
 }
 
@@ -38,7 +40,7 @@ Result<server::Config> ConfigOf(const ClusterOptions& options) {
 }
 
 int Begin(const Invocation& invocation, const ClusterOptions& target,
-          engine::ClusterRecoveryOptions options) {
+          engine::ClusterRecoveryOptions options, const Object& more = {}) {
   const auto config = ConfigOf(target);
   if (!config.ok()) {
     return RefuseWith(invocation, config.error());
@@ -66,6 +68,7 @@ int Begin(const Invocation& invocation, const ClusterOptions& target,
                    ? "start the nodes with empty data directories"
                    : "start the node of " + options.directory +
                          ", and the other nodes with empty data directories"}};
+  answer.insert(answer.end(), more.begin(), more.end());
   AddShortBlocks(report->short_blocks, answer);
   if (report->identities.has_value()) {
     AddRestoredIdentities(*report->identities, answer);
@@ -140,15 +143,42 @@ int RecoverCluster(const Invocation& invocation, const ClusterOptions& options,
   return Begin(invocation, options, begin);
 }
 
+Object EstimateTokenFloor(const core::Machine& backup, std::uint64_t token, bool is_region) {
+  // This is several times what a server has ever been measured to grant.
+  constexpr std::uint64_t kTokensPerMilli = 1000;
+  constexpr Duration kClockError = Seconds(3600);
+  const Duration age = WallNow() - backup.wall();
+  if (is_region || backup.domains().HasTopology()) {
+    return {{"estimate_note",
+             "no floor is estimated in a region, whose tokens follow those of the others"}};
+  }
+  if (backup.wall() == WallTime() || age < -kClockError) {
+    return {{"estimate_note",
+             "no floor is estimated, because this clock does not give the backup's age"}};
+  }
+  return {
+      {"estimated_token_floor",
+       Token(token + kTokensPerMilli * static_cast<std::uint64_t>(ToMillis(age + kClockError)))},
+      {"estimate_note",
+       "the estimate allows a million grants per second since " +
+           FormatRfc3339Seconds(backup.wall()) +
+           ", and is used only if you pass it as --token-floor; it is void if the service was "
+           "restored or recovered since then, or if the old service still runs"}};
+}
+
 int RestoreCluster(const Invocation& invocation, const ClusterOptions& options,
                    engine::SavedState& backup, const std::string& directory,
                    std::optional<std::uint64_t> token_floor, const BlockOptions& block) {
+  const auto config = ConfigOf(options);
+  const Object estimate = EstimateTokenFloor(*backup.machine, backup.machine->last_token(),
+                                             config.ok() && !config->global_etcd.empty());
   if (!token_floor.has_value()) {
     return RefuseWith(
         invocation,
         InvalidArgument("--token-floor", "at least the highest token that any client has seen",
                         "--token-floor is required, because clients may hold tokens that were "
-                        "granted after the backup"));
+                        "granted after the backup"),
+        estimate);
   }
   engine::ClusterRecoveryOptions begin;
   begin.directory = directory;
@@ -156,7 +186,7 @@ int RestoreCluster(const Invocation& invocation, const ClusterOptions& options,
   begin.token_floor = *token_floor;
   begin.block = block.time.value_or(Duration::zero());
   begin.block_for_policy = block.for_policy;
-  return Begin(invocation, options, begin);
+  return Begin(invocation, options, begin, estimate);
 }
 
 void AddClusterCommands(CommandLine& line) {

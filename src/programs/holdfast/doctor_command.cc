@@ -10,6 +10,7 @@
 
 #include "client/connect/reach.h"
 #include "client/connect/service.h"
+#include "common/tls/tls_context.h"
 #include "programs/holdfast/answers.h"
 #include "programs/holdfast/region_output.h"
 #include "programs/holdfast/verbs.h"
@@ -117,9 +118,18 @@ bool IsAgent(client::Client& client) {
          answer.error().field == "endpoints";
 }
 
-Check CheckFailedStatus(client::Client& client, const std::string& endpoint, const Error& error) {
+Check CheckFailedStatus(client::Client& client, const Connection& connection,
+                        const std::string& endpoint, const Error& error) {
   Check check = CheckService(endpoint, error);
-  if (check.what == "protocol" && IsAgent(client)) {
+  const bool is_refused = error.message.find("trusted CA") != std::string::npos;
+  if (const std::string why = is_refused ? tls::WhyUntrusted(endpoint, connection.ca) : "";
+      !why.empty()) {
+    check.found = "the server's certificate is refused: " + why;
+    check.next = why.find("expired") == std::string::npos
+                     ? "pass the server's CA with --ca, and check the clocks"
+                     : "replace it; for a cluster, repeat `holdfast cluster init`, and install "
+                       "each folder";
+  } else if (check.what == "protocol" && IsAgent(client)) {
     check.what = "service";
     check.found = "the agent responds, but cannot reach its service: " + error.message;
     check.next = "run `holdfast doctor` with the endpoints that the agent was started with";
@@ -195,7 +205,7 @@ void CheckEndpoint(const Invocation& invocation, const std::string& endpoint,
   }
   const auto response = (*client)->GetStatusWithAlarms();
   if (!response.ok()) {
-    checks.push_back(CheckFailedStatus(**client, endpoint, response.error()));
+    checks.push_back(CheckFailedStatus(**client, connection, endpoint, response.error()));
     return;
   }
   const client::DetailedStatus* status = &response->detailed;

@@ -1,6 +1,7 @@
 // Verbs on a data directory. They need no service; inspect, verify and backup work beside one.
 // Without a directory, backup asks the service.
 #include <algorithm>
+#include <filesystem>
 #include <memory>
 #include <optional>
 #include <string>
@@ -10,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "client/connect/service.h"
+#include "common/base/errors.h"
 #include "common/base/id.h"
 #include "common/base/log.h"
 #include "common/base/time_text.h"
@@ -26,6 +28,7 @@
 #include "service/journal/layout.h"
 #include "service/journal/recover.h"
 #include "service/replication/saved_state.h"
+#include "service/server/disk_space.h"
 
 namespace holdfast::cli {
 namespace {
@@ -229,6 +232,11 @@ Result<journal::BackupSummary> TakeBackup(const Invocation& invocation,
         options.from +
             " belongs to a replicated node, whose log is in etcd: pass --etcd or --config");
   }
+  constexpr std::uint64_t kReserveBytes = std::uint64_t{256} << 20U;
+  if (!server::HasRoom(server::MeasureDisk(options.from, kReserveBytes),
+                       std::filesystem::path(options.to).replace_filename("."))) {
+    return DiskFullError("the server needs the rest of this disk; write the backup to another one");
+  }
   return of_node ? BackupOfCluster(files, options.cluster, options.from, options.to)
                  : journal::Backup(files, options.from, options.to);
 }
@@ -303,6 +311,9 @@ int Restore(const Invocation& invocation, const CopyOptions& options) {
       {"next", options.token_floor.has_value()
                    ? "start the server; it grants nothing until all old leases have expired"
                    : "holdfast recover " + options.to + " --token-floor N"});
+  const Object estimate =
+      EstimateTokenFloor(*state->machine, std::max(token, summary->token_floor), false);
+  answer.insert(answer.end(), estimate.begin(), estimate.end());
   AddRisksOf(files, options.to, std::move(state->machine), answer);
   Print(invocation.format, answer);
   return kDone;

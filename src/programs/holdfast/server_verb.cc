@@ -5,13 +5,13 @@
 #include "common/base/utf8.h"
 #include "common/cmdline/setting_flags.h"
 #include "common/cmdline/words.h"
+#include "common/process/heartbeat.h"
 #include "common/process/program_path.h"
 #include "programs/holdfast/verbs.h"
 #include "service/cluster/supervisor/preflight.h"
 #include "service/cluster/supervisor/supervisor.h"
 #include "service/server/check_start.h"
 #include "service/server/config.h"
-#include "service/server/heartbeat.h"
 #include "service/server/server.h"
 
 namespace holdfast::cli {
@@ -69,7 +69,7 @@ int Serve(const Invocation& invocation, const ServerOptions& options) {
     PrintRaw(server::PrintConfig(*config));
     return kDone;
   }
-  const bool supervises = !config->cluster_nodes.empty() && !server::IsSupervised();
+  const bool supervises = !config->cluster_nodes.empty() && !process::IsSupervised();
   if (options.check_config) {
     if (supervises) {
       if (const auto setup = cluster::PrepareMachine(*config); !setup.ok()) {

@@ -11,6 +11,7 @@ void AddAuditCommand(CommandLine& line);
 void AddClusterCommands(CommandLine& line);
 void AddClusterMaintenanceCommands(CommandLine& line);
 void AddClusterSetupCommands(CommandLine& line);
+void AddReplaceCaCommand(CommandLine& line);
 void AddCompletionCommand(CommandLine& line);
 void AddDoctorCommand(CommandLine& line);
 void AddBlockCommands(CommandLine& line);

@@ -91,6 +91,9 @@ void AddNodeAlarms(const engine::MemberStatus& member, WallTime now,
     } else {
       AddDiskAlarms(peer, status);
     }
+    if (peer.alive && peer.name != member.name) {
+      AddMachineAlarms(peer.name, peer.record.alarms, status);
+    }
   }
   if (member.name_used_at.has_value()) {
     AddAlarm(status, "NODE_NAME_IN_USE", member.name,
@@ -252,6 +255,16 @@ void AddIdentityAlarms(const engine::MemberStatus* member, const auth::FileIdent
              "the files of the identity " + name +
                  " list a token that was deleted earlier, which stays revoked",
              "list a current or new token instead, also in the folder that is copied here");
+  }
+}
+
+void AddMachineAlarms(const std::string& node,
+                      const std::vector<journal::etcd::MachineAlarm>& alarms,
+                      v1::GetStatusResponse& status) {
+  for (const journal::etcd::MachineAlarm& alarm : alarms) {
+    AddAlarm(status, alarm.code.c_str(), node,
+             node.empty() ? alarm.message : "on node " + node + ", " + alarm.message,
+             alarm.next_step);
   }
 }
 

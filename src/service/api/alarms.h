@@ -8,14 +8,11 @@
 
 #include "common/auth/directory.h"
 #include "common/base/time.h"
+#include "service/engine/status.h"
 
 namespace holdfast::v1 {
 class GetStatusResponse;
 }  // namespace holdfast::v1
-
-namespace holdfast::engine {
-struct MemberStatus;
-}  // namespace holdfast::engine
 
 namespace holdfast::api {
 
@@ -31,6 +28,10 @@ std::vector<std::string> NodesWithOtherIdentities(const engine::MemberStatus* me
 void AddIdentityAlarms(const engine::MemberStatus* member, const auth::FileIdentities& files,
                        v1::GetStatusResponse& status);
 
+// `node` is empty for a single server. AddAlarms covers the other nodes of a cluster.
+void AddMachineAlarms(const std::string& node,
+                      const std::vector<journal::etcd::MachineAlarm>& alarms,
+                      v1::GetStatusResponse& status);
 // `node` is empty for a single server. AddAlarms covers the nodes of a cluster.
 void AddDamagedSnapshotAlarm(const std::string& node, v1::GetStatusResponse& status);
 

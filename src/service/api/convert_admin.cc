@@ -406,6 +406,9 @@ void Complete(const Surroundings& server, const Caller& /*caller*/,
   const engine::MemberStatus* member = stats.member.has_value() ? &*stats.member : nullptr;
   AddAlarms(member, wall, response);
   AddIdentityAlarms(member, *server.identities.file_identities(), response);
+  if (const auto health = server.telemetry.machine_health()) {
+    AddMachineAlarms(response.node().name(), health->alarms, response);
+  }
   if (wall < stats.shadow.damage_reported_until) {
     AddDamagedSnapshotAlarm({}, response);
   }

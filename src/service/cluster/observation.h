@@ -111,6 +111,8 @@ struct Report {
   bool member_is_damaged = false;  // Its member has returned a damaged value to the supervisor.
   bool lacks_node_data = false;    // Its node has not yet joined a log.
   bool checks_copies = false;      // It is false for release 0.3.0, whose leader keeps no copy.
+  bool needs_restart = false;      // Its node.ca or node.key has changed since etcd was started.
+  std::vector<std::string> warnings;  // The alarms about its disk, certificates and backups.
 };
 
 // The result of asking one machine.

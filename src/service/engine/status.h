@@ -56,6 +56,13 @@ struct DamagedMember {
   std::string key;
 };
 
+// A warning about a node's disk, certificates or backups, with the fields of an alarm of the API.
+struct MachineAlarm {
+  std::string code;
+  std::string message;
+  std::string next_step;
+};
+
 // What each node writes about itself into etcd.
 struct NodeRecord {
   std::string address;
@@ -75,6 +82,7 @@ struct NodeRecord {
   // The digest of the identities in its configuration file. It is zero up to release 0.3.0.
   Id128 file_identities{};
   std::uint64_t identities_revision = 0;  // That of the identities in its log.
+  std::vector<MachineAlarm> alarms;       // Every node shows them, since clients reach any one.
 
   // Whether its snapshot and a log that begins with this entry give the whole state (I15).
   bool IsWholeCopy(std::uint64_t first_index) const { return snapshot_index + 1 >= first_index; }

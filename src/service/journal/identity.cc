@@ -10,6 +10,7 @@
 
 #include "common/base/check.h"
 #include "common/base/crc32c.h"
+#include "common/base/status_macros.h"
 #include "common/storage/replace_file.h"
 #include "service/journal/layout.h"
 
@@ -155,6 +156,10 @@ Status StoreIdentity(storage::FileSystem& files, const std::string& directory,
                      DirectoryIdentity identity) {
   const std::string path = PathIn(directory, kIdentityName);
   const std::string temporary = path + std::string(kTemporarySuffix);
+  // Every restore and recovery comes here, and must be followed by a new backup.
+  if (const std::string marker = PathIn(directory, kBackedUpName); files.Exists(marker)) {
+    HF_RETURN_IF_ERROR(files.Remove(marker));
+  }
   return storage::ReplaceFile(files, directory, path, temporary, [&]() -> Result<std::string> {
     const auto self = files.Identity(temporary);
     const auto parent = files.Identity(directory);

@@ -26,6 +26,8 @@ inline constexpr std::string_view kLogIdName = "log-id";
 inline constexpr std::string_view kTemporarySuffix = ".tmp";
 // The backup that a server is preparing. No extent is removed meanwhile, because it may need them.
 inline constexpr std::string_view kPendingBackupName = "backup.tmp";
+// It has the ID of the log once a scheduled backup has been taken since the last recovery.
+inline constexpr std::string_view kBackedUpName = "backed-up";
 
 std::string SegmentName(std::uint64_t first_index);
 std::string SnapshotName(std::uint64_t index);

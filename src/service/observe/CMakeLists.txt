@@ -1,7 +1,8 @@
 holdfast_module(observe
-  SOURCES audit.cc central_usage.cc hot_resources.cc metrics.cc redis_refusals.cc request_meter.cc telemetry.cc throttled_tenants.cc
+  SOURCES audit.cc audit_files.cc central_usage.cc hot_resources.cc metrics.cc redis_refusals.cc request_meter.cc
+          telemetry.cc throttled_tenants.cc
   DEPS base core engine json metrics proto tls
-  LIBS fmt::fmt absl::flat_hash_map
+  LIBS fmt::fmt absl::flat_hash_map PkgConfig::zlib
   TESTS audit_test.cc central_usage_test.cc hot_resources_test.cc metrics_test.cc telemetry_test.cc
   TEST_LIBS nlohmann_json::nlohmann_json
   TEST_LABELS unit threaded)

@@ -1,20 +1,16 @@
 #include "service/observe/audit.h"
 
 #include <algorithm>
-#include <cerrno>
-#include <ctime>
 #include <iterator>
 #include <map>
 #include <optional>
-#include <system_error>
 #include <utility>
-
-#include <fcntl.h>
-#include <unistd.h>
 
 #include "common/base/errors.h"
 #include "common/base/escape.h"
 #include "common/base/log.h"
+#include "common/base/periodic.h"
+#include "common/base/status_macros.h"
 #include "common/base/time_text.h"
 #include "common/json/writer.h"
 #include "service/core/event.h"
@@ -243,13 +239,11 @@ AuditRecord RecordOf(const core::Event& event) {
   return record;
 }
 
-Result<int> OpenForAppend(const std::string& path) {
-  const int file = open(path.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
-  if (file < 0) {
-    return IoError("cannot open the audit log " + path + ": " +
-                   std::generic_category().message(errno));
+// A failure that lasts is logged once.
+void LogFailure(const Status& status, bool& has_failed) {
+  if (!std::exchange(has_failed, !status.ok()) && !status.ok()) {
+    log::Error("{}", status.error().message);
   }
-  return file;
 }
 
 }  // namespace
@@ -293,15 +287,23 @@ std::string AuditLine(const AuditRecord& record) {
 }
 
 Result<std::unique_ptr<AuditLog>> AuditLog::Open(Clock& clock, const AuditOptions& options) {
-  const auto file = OpenForAppend(options.path);
-  if (!file.ok()) {
-    return file.error();
-  }
-  return std::unique_ptr<AuditLog>(new AuditLog(clock, options, *file));
+  AuditFile file(options.path, options.rotation);
+  HF_RETURN_IF_ERROR(file.Open());
+  return std::unique_ptr<AuditLog>(new AuditLog(clock, options, std::move(file)));
 }
 
-AuditLog::AuditLog(Clock& clock, AuditOptions options, int file)
-    : clock_(clock), options_(std::move(options)), file_(file), writer_([this] { WriteLoop(); }) {}
+AuditLog::AuditLog(Clock& clock, AuditOptions options, AuditFile file)
+    : clock_(clock),
+      options_(std::move(options)),
+      file_(std::move(file)),
+      unwritten_(file_.is_torn() ? 1 : 0),
+      writer_([this] { WriteLoop(); }) {
+  if (options_.rotation.file_bytes > 0) {
+    tidier_ = RunPeriodically(Seconds(1), [this, has_failed = false](const auto& stop) mutable {
+      LogFailure(TidyAuditFiles(options_.path, options_.rotation, clock_.Wall(), stop), has_failed);
+    });
+  }
+}
 
 AuditLog::~AuditLog() {
   {
@@ -310,7 +312,6 @@ AuditLog::~AuditLog() {
   }
   work_.notify_one();
   writer_.join();
-  close(file_);
 }
 
 void AuditLog::OnApplied(const core::Batch& batch, const core::Applied& applied) {
@@ -405,79 +406,71 @@ void AuditLog::Reopen() {
 void AuditLog::WriteLoop() {
   std::vector<AuditRecord> records;
   bool stop = false;
+  bool has_failed = false;
   while (!stop) {
     bool reopen = false;
     std::uint64_t dropped = 0;
     {
       std::unique_lock<std::mutex> lock(mutex_);
-      work_.wait(lock, [this] { return !queue_.empty() || dropped_ > 0 || reopen_ || stop_; });
+      work_.wait_for(lock, Seconds(1),
+                     [this] { return !queue_.empty() || dropped_ > 0 || reopen_ || stop_; });
       records.swap(queue_);
       dropped = std::exchange(dropped_, 0);
       reopen = std::exchange(reopen_, false);
       stop = stop_;
     }
-    WriteRecords(records, dropped);
+    LogFailure(file_.RotateIfDue(clock_.Wall()), has_failed);
+    WriteRecords(records, dropped, stop);
     records.clear();
-    if (reopen) {
-      ReopenFile();
+    if (const Status opened = reopen ? file_.Open() : Status(); !opened.ok()) {
+      log::Error("{}; the old file stays in use", opened.error().message);
+    } else if (reopen) {
+      log::Info("audit log reopened path={}", options_.path);
     }
   }
 }
 
-void AuditLog::WriteRecords(const std::vector<AuditRecord>& records, std::uint64_t dropped) {
-  std::string text;
+void AuditLog::WriteRecords(const std::vector<AuditRecord>& records, std::uint64_t dropped,
+                            bool is_last) {
+  const WallTime now = clock_.Wall();
+  std::string text = unwritten_ > 0 ? GapLine(now, unwritten_) : "";
   for (const AuditRecord& record : records) {
     text += AuditLine(record);
   }
   // What was dropped came after what was queued.
-  if (dropped > 0) {
-    text += GapLine(clock_.Wall(), dropped);
-  }
+  text += dropped > 0 ? GapLine(now, dropped) : "";
+  dropped_total_ += dropped;
   if (text.empty()) {
     return;
   }
-  std::string lead = torn_ ? "\n" : "";
-  if (unwritten_ > 0) {
-    lead += GapLine(clock_.Wall(), unwritten_);
-  }
-  if (WriteText(lead + text)) {
+  const Status written = CheckRoom(text.size())
+                             ? file_.Append(text, now)
+                             : DiskFullError("the rest of the disk is reserved for the data");
+  const bool was_failing = std::exchange(is_failing_, !written.ok());
+  if (written.ok()) {
     unwritten_ = 0;
-  } else {
-    unwritten_ += records.size() + dropped;
-  }
-}
-
-bool AuditLog::WriteText(const std::string& text) {
-  std::size_t done = 0;
-  while (done < text.size()) {
-    const ssize_t written = write(file_, text.data() + done, text.size() - done);
-    if (written < 0 && errno == EINTR) {
-      continue;
-    }
-    if (written <= 0) {
-      if (unwritten_ == 0) {  // once for a run of failures
-        log::Error("audit log cannot be written path={} error={}", options_.path,
-                   std::generic_category().message(errno));
-      }
-      torn_ = torn_ || done > 0;
-      return false;
-    }
-    done += static_cast<std::size_t>(written);
-  }
-  torn_ = false;
-  return true;
-}
-
-void AuditLog::ReopenFile() {
-  const auto file = OpenForAppend(options_.path);
-  if (!file.ok()) {
-    log::Error("{}; the old file stays in use", file.error().message);
     return;
   }
-  close(file_);
-  file_ = *file;
-  torn_ = false;
-  log::Info("audit log reopened path={}", options_.path);
+  unwritten_ += records.size() + dropped;
+  dropped_total_ += records.size();
+  if (!was_failing) {
+    log::Error("audit log cannot be written path={} error={}", options_.path,
+               written.error().message);
+  }
+  // The first gap line marks where the loss begins, in case the process is killed before it ends.
+  if (!has_room_ && (!was_failing || is_last) && file_.Append(GapLine(now, unwritten_), now).ok()) {
+    unwritten_ = 0;
+  }
+}
+
+bool AuditLog::CheckRoom(std::size_t bytes) {
+  bytes_since_room_check_ += bytes;
+  if (bytes_since_room_check_ >> 20U > 0 || clock_.Now() >= next_room_check_) {
+    has_room_ = options_.has_room();
+    next_room_check_ = clock_.Now() + Seconds(1);
+    bytes_since_room_check_ = 0;
+  }
+  return has_room_;
 }
 
 }  // namespace holdfast::observe

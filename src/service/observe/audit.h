@@ -4,11 +4,14 @@
 // docs/internals/formats/audit.md.
 //
 // The driver of the engine and the fronts only copy records into a bounded queue; a thread formats
-// and writes. If the queue is full the records are dropped, and a line of kind "gap" says how many.
+// and writes. If the queue or the disk is full the records are dropped, and a line of kind "gap"
+// says how many.
 #pragma once
 
+#include <atomic>
 #include <condition_variable>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -22,6 +25,7 @@
 #include "common/base/time.h"
 #include "holdfast/result.h"
 #include "service/engine/observer.h"
+#include "service/observe/audit_files.h"
 
 namespace holdfast::observe {
 
@@ -29,6 +33,9 @@ struct AuditOptions {
   std::string path;
   bool renewals = false;
   std::size_t queue_max = 65'536;  // records
+  AuditRotation rotation = {};
+  // The writer calls it after each second or MiB, and drops records while it returns false.
+  std::function<bool()> has_room = [] { return true; };
 };
 
 // One line to be. Capabilities become fingerprints when it is written.
@@ -93,21 +100,28 @@ class AuditLog : public engine::Observer {
   // Thread-safe.
   void Reopen();
 
+  // Returns how many records have been lost since the start. Thread-safe.
+  std::uint64_t dropped() const { return dropped_total_; }
+
  private:
-  AuditLog(Clock& clock, AuditOptions options, int file);
+  AuditLog(Clock& clock, AuditOptions options, AuditFile file);
   void Append(std::vector<AuditRecord>&& records);
   void WriteLoop();
-  void WriteRecords(const std::vector<AuditRecord>& records, std::uint64_t dropped);
-  bool WriteText(const std::string& text);
-  void ReopenFile();
+  void WriteRecords(const std::vector<AuditRecord>& records, std::uint64_t dropped, bool is_last);
+  // Returns false if the disk's reserve has been reached.
+  bool CheckRoom(std::size_t bytes);
 
   Clock& clock_;
   const AuditOptions options_;
+  std::atomic<std::uint64_t> dropped_total_ = 0;
 
   // Only the writer's thread.
-  int file_;
-  bool torn_ = false;            // a write stopped within a line
-  std::uint64_t unwritten_ = 0;  // records that the file did not take
+  AuditFile file_;
+  std::uint64_t unwritten_ = 0;  // Lost records that no gap line counts yet.
+  bool is_failing_ = false;      // The last records were not written.
+  bool has_room_ = true;
+  BootTime next_room_check_{};
+  std::size_t bytes_since_room_check_ = 0;
 
   // Any thread, under mutex_.
   std::mutex mutex_;
@@ -118,6 +132,7 @@ class AuditLog : public engine::Observer {
   bool stop_ = false;
 
   std::thread writer_;
+  std::jthread tidier_;  // It runs only if the log is rotated.
 };
 
 }  // namespace holdfast::observe

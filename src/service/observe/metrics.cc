@@ -153,12 +153,25 @@ void AddCluster(Families& families, const engine::RunnerStats& stats) {
 
 void AddAlarmCounts(Families& families, const v1::GetStatusResponse& status) {
   // Alert rules use these codes, so their series exist from the start.
-  std::map<std::string, int> counts{
-      {"ETCD_ACCESS_DENIED", 0},    {"ETCD_ADVISORY", 0},    {"ETCD_COMPACTION_STALLS", 0},
-      {"ETCD_ENDPOINT_SKIPPED", 0}, {"ETCD_MEMBER_DOWN", 0}, {"ETCD_MEMBER_UNHEALTHY", 0},
-      {"ETCD_NOT_COMPACTED", 0},    {"NODE_NAME_IN_USE", 0}, {"RESTORE_UNCHECKED", 0},
-      {"ETCD_MEMBER_DAMAGED", 0},   {"NODE_BEHIND", 0},      {"SNAPSHOT_DAMAGED", 0},
-      {"IDENTITIES_DIFFER", 0},     {"IDENTITY_IGNORED", 0}, {"REVOKED_TOKEN_LISTED", 0}};
+  std::map<std::string, int> counts{{"ETCD_ACCESS_DENIED", 0},
+                                    {"ETCD_ADVISORY", 0},
+                                    {"ETCD_COMPACTION_STALLS", 0},
+                                    {"ETCD_ENDPOINT_SKIPPED", 0},
+                                    {"ETCD_MEMBER_DOWN", 0},
+                                    {"ETCD_MEMBER_UNHEALTHY", 0},
+                                    {"ETCD_NOT_COMPACTED", 0},
+                                    {"NODE_NAME_IN_USE", 0},
+                                    {"RESTORE_UNCHECKED", 0},
+                                    {"ETCD_MEMBER_DAMAGED", 0},
+                                    {"NODE_BEHIND", 0},
+                                    {"SNAPSHOT_DAMAGED", 0},
+                                    {"IDENTITIES_DIFFER", 0},
+                                    {"IDENTITY_IGNORED", 0},
+                                    {"REVOKED_TOKEN_LISTED", 0},
+                                    {"DISK_LOW", 0},
+                                    {"AUDIT_DROPPED", 0},
+                                    {"BACKUP_OVERDUE", 0},
+                                    {"CERTIFICATE_EXPIRING", 0}};
   for (const v1::Alarm& alarm : status.alarms()) {
     ++counts[alarm.code()];
   }
@@ -354,6 +367,13 @@ void AddLeases(Families& families, const Telemetry& telemetry) {
                  "The recommended minimum TTL, which is computed from the ttl settings.",
                  static_cast<double>(telemetry.recommended_ttl_min().count()) * 1e-9);
   tls::AddCertificateMetrics(families, telemetry.options().certificates);
+  if (const std::optional<MachineHealth> health = telemetry.machine_health()) {
+    families.Gauge("holdfast_disk_free_bytes", "The free space on the disk of the data directory.",
+                   static_cast<double>(health->disk_free_bytes));
+    families.Counter("holdfast_audit_dropped_total",
+                     "Audit records that were lost to a full queue or disk.",
+                     health->audit_dropped);
+  }
 }
 
 }  // namespace

@@ -61,6 +61,16 @@ void Telemetry::RemoveMeter(const RequestMeter& meter) {
   std::erase(meters_, &meter);
 }
 
+void Telemetry::SetMachineHealth(MachineHealth health) {
+  const std::lock_guard lock(health_mutex_);
+  health_ = std::move(health);
+}
+
+std::optional<MachineHealth> Telemetry::machine_health() const {
+  const std::lock_guard lock(health_mutex_);
+  return health_;
+}
+
 HistogramData Telemetry::CommandLatencies() const {
   const std::lock_guard lock(meters_mutex_);
   return RequestMeter::SumCommandLatencies(meters_);

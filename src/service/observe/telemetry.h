@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -18,6 +19,7 @@
 #include "service/core/event.h"
 #include "service/core/outcome.h"
 #include "service/engine/observer.h"
+#include "service/engine/status.h"
 #include "service/observe/central_usage.h"
 #include "service/observe/hot_resources.h"
 #include "service/observe/redis_refusals.h"
@@ -56,6 +58,13 @@ struct TelemetryCounts {
   HistogramData lease_overrun_seconds;
 };
 
+// The last check of the disk, the certificates and the backups.
+struct MachineHealth {
+  std::vector<journal::etcd::MachineAlarm> alarms;
+  std::uint64_t disk_free_bytes = 0;
+  std::uint64_t audit_dropped = 0;
+};
+
 class Telemetry : public engine::Observer {
  public:
   explicit Telemetry(const TelemetryOptions& options);
@@ -70,6 +79,9 @@ class Telemetry : public engine::Observer {
   const ThrottledTenants& throttled() const { return throttled_; }
   RedisRefusals& redis_refusals() { return redis_refusals_; }
   const RedisRefusals& redis_refusals() const { return redis_refusals_; }
+  void SetMachineHealth(MachineHealth health);
+  // Returns nothing at an agent.
+  std::optional<MachineHealth> machine_health() const;
   // Each front adds its meter, and removes it before that is destroyed.
   void AddMeter(const RequestMeter& meter);
   void RemoveMeter(const RequestMeter& meter);
@@ -132,6 +144,9 @@ class Telemetry : public engine::Observer {
   ThrottledTenants throttled_;
   RedisRefusals redis_refusals_;
   log::Throttle default_expiry_warnings_;
+
+  mutable std::mutex health_mutex_;
+  std::optional<MachineHealth> health_;
 
   mutable std::mutex meters_mutex_;
   std::vector<const RequestMeter*> meters_;

@@ -136,12 +136,17 @@ void Archive(A& a, DamagedMember& m) {
   a(m.id, m.endpoint, m.key);
 }
 template <typename A>
+void Archive(A& a, MachineAlarm& m) {
+  a(m.code, m.message, m.next_step);
+}
+template <typename A>
 void Archive(A& a, NodeRecord& r) {
   a(r.address, r.zone, r.applied, r.snapshot_index, r.snapshot_hash, r.beat, r.incarnation,
     r.feature_level_max, r.client_address);
   a.Later(r.state_index, r.state_trace);
   a.Later(r.damaged_members, r.damaged_snapshots);
   a.Later(r.file_identities, r.identities_revision);
+  a.Later(r.alarms);
 }
 
 // Every value ends in a CRC-32C of what is before it.

@@ -82,6 +82,7 @@ struct MemberOptions {
   std::uint64_t snapshot_bytes = std::uint64_t{64} << 20U;  // of log between two snapshots
   std::uint64_t log_bytes_max = std::uint64_t{512} << 20U;  // See TrimLimits.
   std::function<Id128()> file_identities = {};  // Returns that field of the node's record.
+  std::function<std::vector<journal::etcd::MachineAlarm>()> alarms = {};  // So does this.
 };
 
 class MemberHost {

@@ -39,6 +39,7 @@ etcd::NodeRecord Member::MyRecord() const {
   record.damaged_snapshots = snapshots_.DamagedSnapshots(now_);
   record.file_identities = options_.file_identities ? options_.file_identities() : Id128{};
   record.identities_revision = machine().identities_revision();
+  record.alarms = options_.alarms ? options_.alarms() : record.alarms;
   return record;
 }
 

@@ -83,7 +83,8 @@ Result<std::vector<std::string>> CheckStart(const Config& config) {
         tls::CheckTlsFiles({config.tls_cert, config.tls_key, config.tls_client_ca}, "tls",
                            "client_ca"),
         config.etcd_endpoints.empty() ? Status() : CheckNodeFiles(config),
-        CheckFolder("data_dir", config.data_dir), CheckAuditLog(config.audit_log)}) {
+        CheckFolder("data_dir", config.data_dir), CheckAuditLog(config.audit_log),
+        config.backup_dir.empty() ? Status() : CheckFolder("backup.dir", config.backup_dir)}) {
     if (!checked.ok()) {
       return checked.error();
     }

@@ -86,6 +86,17 @@ Status CheckAnonymousRights(const Config& config) {
   return {};
 }
 
+Status CheckDiskSettings(const Config& config) {
+  if (config.audit_file_bytes == 0 &&
+      (config.audit_keep_bytes > 0 || config.audit_keep_for > Duration::zero())) {
+    return InvalidArgument("audit_file_bytes", "a size such as 32MiB",
+                           "audit_keep_bytes and audit_keep_for require audit_file_bytes");
+  }
+  return config.backup_dir.empty() && !config.backup_command.empty()
+             ? InvalidArgument("backup.dir", "a directory", "backup.command requires backup.dir")
+             : Status();
+}
+
 Status CheckPrefix(const std::string& key, const std::string& prefix) {
   return prefix.size() >= 2 && prefix.front() == '/' && prefix.back() != '/'
              ? Status()
@@ -169,9 +180,10 @@ Status CheckNode(const Config& config) {
   return {};
 }
 
-// Older releases refuse a setting that they do not know, but ignore this variable. A manifest that
-// uses it therefore works with every image.
+// Older releases refuse a setting that they do not know, but ignore these variables. A manifest
+// that uses them therefore works with every image.
 constexpr const char* kInitialLevelVariable = "HOLDFAST_INITIAL_FEATURE_LEVEL";
+constexpr const char* kBackupDirVariable = "HOLDFAST_BACKUP_DIR";
 
 Status CheckInitialLevel(const Config& config, const char* source) {
   const std::string limit = fmt::format("1 to {}, or latest", core::kFeatureLevelMax);
@@ -212,6 +224,10 @@ Result<Config> ReadConfig(const std::string& path, const std::vector<std::string
     if (const Status valid = CheckInitialLevel(config, kInitialLevelVariable); !valid.ok()) {
       return valid.error();
     }
+  }
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): as above
+  if (const char* directory = std::getenv(kBackupDirVariable); directory != nullptr) {
+    config.backup_dir = directory;
   }
   const settings::SettingsTable table = SettingsOf(config);
   if (!path.empty()) {
@@ -309,7 +325,7 @@ Status CheckConfig(const Config& config) {
                            "gossip requires both gossip.listen and gossip.key_file");
   }
   return core::First({CheckMemberSettings(config), CheckNode(config), CheckRegion(config),
-                      CheckAnonymousRights(config),
+                      CheckAnonymousRights(config), CheckDiskSettings(config),
                       CheckInitialLevel(config, "initial_feature_level")});
 }
 

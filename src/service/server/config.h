@@ -30,6 +30,14 @@ struct Config {
   std::string log_level = "info";
   std::string audit_log;
   bool audit_renewals = false;
+  std::uint64_t audit_file_bytes = 0;
+  std::uint64_t audit_keep_bytes = 0;
+  Duration audit_keep_for{};
+  std::uint64_t disk_reserve_bytes = std::uint64_t{1} << 30U;
+  std::string backup_dir;
+  Duration backup_interval = Seconds(86'400);
+  std::uint64_t backup_keep = 7;
+  std::string backup_command;
   Duration tick = Millis(200);
   Duration failover_grace = Seconds(10);
   Duration stop_timeout = Seconds(5);
@@ -46,6 +54,7 @@ struct Config {
   std::string tls_key;
   std::string tls_client_ca;
   bool tls_require_identity = false;
+  Duration tls_warn_before = 30 * Seconds(86'400);
   std::string etcd_endpoints;  // empty: embedded
   std::string etcd_prefix = "/holdfast";
   std::uint64_t etcd_quota_bytes = std::uint64_t{2} << 30U;

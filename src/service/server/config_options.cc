@@ -11,6 +11,7 @@ using settings::SettingsTable;
 
 constexpr std::uint64_t kKiB = 1024;
 constexpr std::uint64_t kGiB = kKiB * kKiB * kKiB;
+constexpr Duration kYear = 365 * Seconds(86'400);
 
 void AddGeneralSettings(SettingsTable& table, Config& config) {
   table.Text("data_dir", config.data_dir,
@@ -95,6 +96,30 @@ void AddCapacitySettings(SettingsTable& table, Config& config) {
               "The number of busy resources that `holdfast top` tracks. 0 turns the tracking off.");
 }
 
+void AddDiskSettings(SettingsTable& table, Config& config) {
+  table.Bytes(
+      "audit_file_bytes", config.audit_file_bytes, 0, 1024 * kGiB,
+      "The audit log is rotated and compressed at this size, and every day. 0 turns that off.");
+  table.Bytes(
+      "audit_keep_bytes", config.audit_keep_bytes, 0, kGiB * kKiB * kKiB,
+      "The oldest rotated audit files are deleted beyond this total size. 0 means no limit.");
+  table.Time("audit_keep_for", config.audit_keep_for, Duration(), 100 * kYear,
+             "Rotated audit files are deleted at this age. 0 means no limit.");
+  table.Bytes("disk_reserve_bytes", config.disk_reserve_bytes, 0, 1024 * kGiB,
+              "The audit log and scheduled backups leave this much free, or half of a small disk, "
+              "plus twice the size of the snapshots and of etcd's database.");
+  table.Text("backup.dir", config.backup_dir,
+             "The directory for scheduled backups. If it is empty, none are taken. The environment "
+             "variable HOLDFAST_BACKUP_DIR replaces the default.");
+  table.Time("backup.interval", config.backup_interval, Seconds(1), kYear,
+             "The time between scheduled backups.");
+  table.Count("backup.keep", config.backup_keep, 1, 10'000,
+              "The number of scheduled backups to keep.");
+  table.Text("backup.command", config.backup_command,
+             "A shell command that copies the scheduled backup \"$1\" elsewhere. It is repeated "
+             "until it succeeds.");
+}
+
 void AddTlsSettings(SettingsTable& table, Config& config) {
   table.Text("tls.cert", config.tls_cert,
              "The PEM file with the server's certificate chain. If it is empty, TLS is off.");
@@ -105,6 +130,8 @@ void AddTlsSettings(SettingsTable& table, Config& config) {
   table.Boolean("tls.require_identity", config.tls_require_identity,
                 "Refuses a client certificate unless an identity has its name. If it is false, "
                 "such a client is a user of all namespaces.");
+  table.Time("tls.warn_before", config.tls_warn_before, Duration(), kYear,
+             "An alarm is raised this long before any configured certificate or CA expires.");
 }
 
 void AddClusterSettings(SettingsTable& table, Config& config) {
@@ -177,8 +204,7 @@ void AddMemberSettings(SettingsTable& table, Config& config) {
   table.Time("cluster.election_timeout", config.cluster_election_timeout, Millis(100), Seconds(50),
              "How long etcd waits for its leader before an election. Use the same value on all "
              "machines, and at least ten round trips between them.");
-  table.Time("cluster.defragment_after", config.cluster_defragment_after, Seconds(1),
-             Seconds(std::int64_t{365} * 86'400),
+  table.Time("cluster.defragment_after", config.cluster_defragment_after, Seconds(1), kYear,
              "A member is defragmented when most of its file has been unused for this long, and "
              "that part exceeds 1/32 of etcd.quota_bytes.");
 }
@@ -267,6 +293,7 @@ SettingsTable SettingsOf(Config& config) {
   SettingsTable table;
   AddGeneralSettings(table, config);
   AddCapacitySettings(table, config);
+  AddDiskSettings(table, config);
   AddTlsSettings(table, config);
   AddClusterSettings(table, config);
   AddMemberSettings(table, config);

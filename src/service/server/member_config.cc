@@ -30,7 +30,7 @@ void ResolveMemberPaths(const std::string& config_path, Config& config) {
     path = path.empty() ? path : (folder / path).string();
   };
   for (std::string* path :
-       {&config.data_dir, &config.audit_log, &config.tls_cert, &config.tls_key,
+       {&config.data_dir, &config.audit_log, &config.backup_dir, &config.tls_cert, &config.tls_key,
         &config.tls_client_ca, &config.node_ca, &config.node_cert, &config.node_key,
         &config.cluster_permit_file, &config.cluster_etcd_program, &config.global_password_file,
         &config.global_ca, &config.global_cert, &config.global_key, &config.gossip_key_file}) {

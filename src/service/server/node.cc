@@ -273,7 +273,8 @@ Status ReloadPeerNames(const ConfigSource& source, peers::PeerServer& peers) {
 
 Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, Clock& clock,
                        const Config& config, const engine::EngineOptions& engine,
-                       AccessControl& access, peers::ReplyCompleter complete_reply) {
+                       AccessControl& access, const observe::Telemetry& telemetry,
+                       peers::ReplyCompleter complete_reply) {
   Result<etcd::ClientOptions> etcd_options = EtcdOptionsOf(config);
   if (!etcd_options.ok()) {
     return etcd_options.error();
@@ -309,6 +310,9 @@ Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, Clock& clo
   options.on_state = std::bind_front(&AccessControl::OnState, &access);
   options.member.file_identities = [&access] {
     return access.for_main().directory().file_identities()->digest;
+  };
+  options.member.alarms = [&telemetry] {
+    return telemetry.machine_health().value_or(observe::MachineHealth()).alarms;
   };
   options.check_leader = peers::CreateLeaderCheck(queue, clock, *tls);
   if (!config.global_etcd.empty()) {

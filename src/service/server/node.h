@@ -10,6 +10,7 @@
 #include "common/grpc/queue.h"
 #include "common/storage/file_system.h"
 #include "holdfast/result.h"
+#include "service/observe/telemetry.h"
 #include "service/replication/cluster_recovery.h"
 #include "service/replication/peers/peer_service.h"
 #include "service/replication/replicated_runner.h"
@@ -35,10 +36,11 @@ Status ReloadPeerNames(const ConfigSource& source, peers::PeerServer& peers);
 
 // Errors: kInvalidArgument of the configuration, kUnsupported for a version of etcd that loses
 // entries, kUnavailable when it cannot listen. An etcd that does not answer yet is waited for in
-// the background. `queue` and `access` must outlive the node.
+// the background. `queue`, `access` and `telemetry` must outlive the node.
 Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, Clock& clock,
                        const Config& config, const engine::EngineOptions& engine,
-                       AccessControl& access, peers::ReplyCompleter complete_reply);
+                       AccessControl& access, const observe::Telemetry& telemetry,
+                       peers::ReplyCompleter complete_reply);
 
 // Fails once the node has given up its name to another process. The server then exits, so that
 // whoever started it notices.

@@ -11,12 +11,14 @@
 #include "common/base/status_macros.h"
 #include "common/net/descriptors.h"
 #include "common/net/listen.h"
+#include "common/process/heartbeat.h"
 #include "common/storage/posix_file_system.h"
 #include "service/api/quota.h"
 #include "service/console/files.h"
 #include "service/front/resp/resp_front.h"
+#include "service/server/api_certificate.h"
+#include "service/server/backup_schedule.h"
 #include "service/server/check_start.h"
-#include "service/server/heartbeat.h"
 #include "service/server/ttl_advice.h"
 
 // This is jemalloc's. It is null in a program that has another allocator, as under a sanitizer.
@@ -96,6 +98,7 @@ Server::~Server() {
 }
 
 Status Server::Open() {
+  (void)RenewCertificate();  // Refresh repeats it, and reports a failure.
   const auto notes = CheckStart(config_);
   if (!notes.ok()) {
     return notes.error();
@@ -109,14 +112,7 @@ Status Server::Open() {
   }
   HF_ASSIGN_OR_RETURN(access_, AccessControl::Open(config_));
   files_ = std::make_unique<storage::PosixFileSystem>();
-  if (!config_.audit_log.empty()) {
-    auto audit = observe::AuditLog::Open(
-        clock_, {.path = config_.audit_log, .renewals = config_.audit_renewals});
-    if (!audit.ok()) {
-      return audit.error();
-    }
-    audit_ = std::move(*audit);
-  }
+  HF_RETURN_IF_ERROR(config_.audit_log.empty() ? Status() : OpenAuditLog());
   telemetry_ = std::make_unique<observe::Telemetry>(
       observe::TelemetryOptions{.hot_resources = config_.hot_resources,
                                 .recommended_ttl_min = RecommendedTtlMin(config_),
@@ -128,9 +124,34 @@ Status Server::Open() {
     return started;
   }
   (void)access_->Reload();  // This saves the tokens. Refresh repeats and reports a failure.
+  CheckMachine();
+  backup_schedule_ = StartBackupSchedule(config_, *files_, *runner_, *backups_);
   quota_.Start(*runner_);
   const Status gossips = config_.gossip_listen.empty() ? Status() : StartGossip();
   return gossips.ok() ? OpenFronts() : gossips;
+}
+
+Status Server::OpenAuditLog() {
+  const auto has_room = [this] {
+    return HasRoom(MeasureDisk(config_.data_dir, config_.disk_reserve_bytes), config_.audit_log);
+  };
+  HF_ASSIGN_OR_RETURN(audit_,
+                      observe::AuditLog::Open(
+                          clock_, {.path = config_.audit_log,
+                                   .renewals = config_.audit_renewals,
+                                   .rotation = {config_.audit_file_bytes, config_.audit_keep_bytes,
+                                                config_.audit_keep_for},
+                                   .has_room = has_room}));
+  return {};
+}
+
+// A supervisor also writes this file, so it renews that of its node.
+Status Server::RenewCertificate() const {
+  return process::IsSupervised() ? Status() : RenewApiCertificate(config_);
+}
+
+void Server::CheckMachine() {
+  telemetry_->SetMachineHealth(monitor_.Check(audit_ == nullptr ? 0 : audit_->dropped()));
 }
 
 Status Server::StartGossip() {
@@ -166,7 +187,9 @@ Status Server::StartRunner() {
   if (audit_ != nullptr) {
     observers.push_back(audit_.get());
   }
-  const front::BackupSender::Options backup_options{.directory = config_.data_dir};
+  front::BackupSender::Options backup_options{.directory = config_.data_dir};
+  backup_options.free_bytes_min =
+      std::min(backup_options.free_bytes_min, config_.disk_reserve_bytes);
   if (config_.etcd_endpoints.empty()) {
     engine::RunnerOptions options = RunnerOptionsOf(config_);
     options.journal.created = clock_.Wall();
@@ -182,9 +205,9 @@ Status Server::StartRunner() {
         std::bind_front(journal::WriteBackup, std::ref(*files_), config_.data_dir));
     return {};
   }
-  Result<Node> node =
-      StartNode(*files_, queue_, clock_, config_, RunnerOptionsOf(config_).engine, *access_,
-                [this](engine::Reply& reply) { api::CompleteForStandby(quota_, reply); });
+  Result<Node> node = StartNode(
+      *files_, queue_, clock_, config_, RunnerOptionsOf(config_).engine, *access_, *telemetry_,
+      [this](engine::Reply& reply) { api::CompleteForStandby(quota_, reply); });
   if (!node.ok()) {
     return node.error();
   }
@@ -231,12 +254,12 @@ Status Server::OpenFronts() {
   front_->StartAccepting(std::bind_front(&http::HttpFront::ServeShared, http_.get()));
   // The clients of a single server have nowhere else to go, and it still serves their reads.
   if (runner_->Replicated()) {
-    heartbeat_ = StartHeartbeat([this] {
+    heartbeat_ = process::StartHeartbeat([this] {
       const engine::RunnerStats stats = runner_->Stats();
       if (stats.member.has_value() && stats.member->role == engine::Role::kFailed) {
-        return kHeartbeatFailed;
+        return process::kHeartbeatFailed;
       }
-      return stats.accepting_writes ? kHeartbeatReady : kHeartbeatNotReady;
+      return stats.accepting_writes ? process::kHeartbeatReady : process::kHeartbeatNotReady;
     });
     drain_monitor_ = std::make_unique<DrainMonitor>(
         clock_, [this] { return runner_->Stats().accepting_writes; }, [this] { DrainFronts(); });
@@ -331,6 +354,7 @@ void Server::Stop() {
   }
   stopped_ = true;
   heartbeat_ = {};
+  backup_schedule_ = {};
   drain_monitor_.reset();
   // Side by side, so that each has all of the time.
   std::vector<std::thread> stops;
@@ -366,6 +390,7 @@ void Server::Refresh() {
     problem = read.ok() ? problem : read.error().message;
   };
   note(access_->Reload());
+  note(RenewCertificate());
   note(front_->ReloadTls());
   note(http_->ReloadTls());
   note(resp_tls_ != nullptr ? resp_tls_->Reload() : Status());
@@ -374,6 +399,7 @@ void Server::Refresh() {
   if (problem != std::exchange(refresh_problem_, problem) && !problem.empty()) {
     log::Error("cannot reload the credentials; keeping the old ones error=\"{}\"", problem);
   }
+  CheckMachine();
 }
 
 void BlockSignals() {

@@ -25,6 +25,7 @@
 #include "service/server/access_control.h"
 #include "service/server/config.h"
 #include "service/server/drain_monitor.h"
+#include "service/server/machine_monitor.h"
 #include "service/server/node.h"
 
 namespace holdfast::server {
@@ -55,7 +56,7 @@ class Server {
   void Stop();
   // Opens the audit log anew, after a rotation, and does what Refresh does.
   void Reopen();
-  // Reads tokens, certificates and node.peers again. By one thread.
+  // Reads tokens, certificates and node.peers again, and checks the machine. By one thread.
   void Refresh();
   // Where Refresh finds node.peers. Without a source they stay. By the thread of Refresh.
   void SetConfigSource(ConfigSource source) { config_source_ = std::move(source); }
@@ -69,9 +70,13 @@ class Server {
   Status OpenResp();
   Status StartGossip();
   void DrainFronts();
+  Status OpenAuditLog();
+  Status RenewCertificate() const;
+  void CheckMachine();
 
   const Config config_;
   SystemClock clock_;
+  MachineMonitor monitor_{config_, clock_};
   std::unique_ptr<storage::FileSystem> files_;
   std::unique_ptr<AccessControl> access_;
   std::unique_ptr<observe::AuditLog> audit_;  // null without one
@@ -82,6 +87,7 @@ class Server {
   std::unique_ptr<peers::PeerServer> peers_;    // null when embedded
   std::unique_ptr<gossip::Gossiper> gossiper_;  // null without gossip
   std::unique_ptr<front::BackupSender> backups_;
+  std::jthread backup_schedule_;
   std::unique_ptr<grpc_front::GrpcFront> front_;
   std::unique_ptr<tls::ServerSessionFactory> resp_tls_;  // It is null without resp_tls.
   std::unique_ptr<front::FrontHandle> resp_;             // null without one

@@ -71,7 +71,9 @@ Path AdminFolder::FolderOf(const ClientIdentity& identity) const {
 }
 
 tls::TlsFiles AdminFolder::control_files() const {
-  return {path_ / "control.pem", path_ / "control.key", path_ / "ca/node-ca.pem"};
+  const Path next = NextPath(kNodeAuthority);
+  const Path folder = Exists(next / "control.pem") ? next : path_;
+  return {folder / "control.pem", folder / "control.key", path_ / "ca/node-ca.pem"};
 }
 
 bool AdminFolder::HasManifest() const {
@@ -126,9 +128,10 @@ Result<Notes> AdminFolder::Initialize(Manifest manifest, bool wants_permit) cons
     plans[machine.name] = *plan;
   }
   if (!HasManifest()) {
-    HF_RETURN_IF_ERROR(authorities().Create());
+    HF_RETURN_IF_ERROR(authorities().CreateIfMissing(kNodeAuthority));
+    HF_RETURN_IF_ERROR(authorities().CreateIfMissing(kApiAuthority));
   }
-  HF_RETURN_IF_ERROR(authorities().RenewOwnCertificate(manifest));
+  HF_RETURN_IF_ERROR(authorities().WriteOwnCertificate(manifest, path_));
   Notes notes;
   HF_RETURN_IF_ERROR(UpdateClients(before, manifest, notes));
   manifest.issued_tokens.clear();
@@ -227,7 +230,8 @@ Status AdminFolder::WriteMachine(const Manifest& manifest, const Machine& machin
   for (const std::string& note : plan.notes) {
     notes.push_back(folder.string() + ": " + note);
   }
-  return authorities().WriteCertificates(manifest, machine);
+  HF_RETURN_IF_ERROR(authorities().WriteNodeCertificate(manifest, machine));
+  return authorities().WriteApiCertificate(manifest, machine);
 }
 
 // A new token is added to the old ones, which clients may still use.

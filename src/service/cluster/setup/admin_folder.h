@@ -23,13 +23,17 @@ class AdminFolder {
   explicit AdminFolder(const Path& path);
 
   const Path& path() const { return path_; }
-  Authorities authorities() const { return {path_, parent_}; }
+  Authorities authorities() const { return {path_ / "ca", parent_}; }
+  // While a CA is being replaced, this folder has the new one.
+  Path NextPath(const std::string& authority) const { return path_ / "ca" / ("next-" + authority); }
+  Authorities NextAuthority(const std::string& name) const { return {NextPath(name), parent_}; }
   Path FolderOf(const Machine& machine) const { return parent_ / machine.name; }
   Path FolderOf(const ClientIdentity& identity) const;
   // Whether `holdfast identity` has written the folder of this client.
   bool IsInLog(const std::string& name) const {
     return Exists(path_ / "clients" / name / kProfileOwnerFile);
   }
+  Result<std::vector<std::string>> ListClients() const;
   // The files with which the administrator connects to supervisors.
   tls::TlsFiles control_files() const;
 
@@ -60,7 +64,6 @@ class AdminFolder {
   // Returns the manifest from which the folders were last written. The operator may have changed
   // the other one since.
   Result<Manifest> ReadWrittenManifest() const;
-  Result<std::vector<std::string>> ListClients() const;
   // Creates what a client's folder lacks, and returns its token.
   Result<std::string> CreateClient(const Manifest& manifest, const ClientIdentity& identity) const;
   Status UpdateClients(const Manifest& before, const Manifest& manifest, Notes& notes) const;

@@ -1,5 +1,6 @@
 #include "service/cluster/setup/authorities.h"
 
+#include "common/base/clock.h"
 #include "common/base/errors.h"
 #include "common/base/status_macros.h"
 #include "service/cluster/setup/folder_texts.h"
@@ -7,9 +8,7 @@
 namespace holdfast::cluster {
 namespace {
 
-// Clients trust only the API's CA, so the other one can stay private to the machines.
-constexpr const char* kNodeAuthority = "node";
-constexpr const char* kApiAuthority = "api";
+constexpr std::size_t kCommonNameMax = 64;
 
 Duration Days(std::uint64_t days) {
   return std::chrono::hours(24 * days);
@@ -41,19 +40,19 @@ tls::CertificateRequest ApiRequest(const Manifest& manifest, const Machine& mach
           .life = Days(manifest.days)};
 }
 
-}  // namespace
-
-Status Authorities::Create() const {
-  HF_RETURN_IF_ERROR(CreateAuthority(kNodeAuthority));
-  return CreateAuthority(kApiAuthority);
+tls::CertificateRequest IssuerRequest(const Manifest& manifest, const Machine& machine) {
+  tls::CertificateRequest request = ApiRequest(manifest, machine);
+  request.common_name = ("Holdfast api CA of " + machine.name).substr(0, kCommonNameMax);
+  request.is_intermediate = true;
+  return request;
 }
 
-Status Authorities::WriteCertificates(const Manifest& manifest, const Machine& machine) const {
+}  // namespace
+
+Status Authorities::WriteNodeCertificate(const Manifest& manifest, const Machine& machine) const {
   const Path folder = parent_ / machine.name / kCredentialsName;
   HF_RETURN_IF_ERROR(
       WriteCertificate(kNodeAuthority, NodeRequest(manifest, machine), folder / "node"));
-  HF_RETURN_IF_ERROR(
-      WriteCertificate(kApiAuthority, ApiRequest(manifest, machine), folder / "api"));
   // The operator may have added CAs, here or in the administrator's file.
   HF_ASSIGN_OR_RETURN(const std::string authority, ReadAuthorityCertificate(kNodeAuthority));
   const std::string trusted = ReadOrEmpty(folder / "node-ca.pem");
@@ -62,8 +61,27 @@ Status Authorities::WriteCertificates(const Manifest& manifest, const Machine& m
   } else if (!tls::IsSignedBy(ReadOrEmpty(folder / "node.pem"), trusted)) {
     HF_RETURN_IF_ERROR(StoreFile(folder / "node-ca.pem", authority + trusted));
   }
+  return {};
+}
+
+Status Authorities::WriteApiCertificate(const Manifest& manifest, const Machine& machine) const {
+  const Path folder = parent_ / machine.name / kCredentialsName;
+  HF_ASSIGN_OR_RETURN(const std::string authority, ReadAuthorityCertificate(kApiAuthority));
   // With this file, root on the machine can connect after the administrator's folder is lost.
-  return StoreFileOnce(folder / "api-ca.pem", ReadAuthorityCertificate(kApiAuthority));
+  HF_RETURN_IF_ERROR(StoreFileOnce(folder / "api-ca.pem", authority));
+  if (const std::string current = ReadOrEmpty(folder / "api.pem");
+      tls::ValidityOf(current).ok() && !tls::IsSignedBy(current, authority)) {
+    return {};
+  }
+  if (!tls::AllowsIntermediates(authority)) {
+    return WriteCertificate(kApiAuthority, ApiRequest(manifest, machine), folder / "api");
+  }
+  HF_RETURN_IF_ERROR(
+      WriteCertificate(kApiAuthority, IssuerRequest(manifest, machine), folder / "api-issuer"));
+  HF_ASSIGN_OR_RETURN(const std::string key, ReadOrCreateKey(folder / "api.key"));
+  return StoreFile(folder / "api.pem", tls::IssueChain(key, Days(manifest.days),
+                                                       {ReadOrEmpty(folder / "api-issuer.pem"),
+                                                        ReadOrEmpty(folder / "api-issuer.key")}));
 }
 
 Result<MachineCertificates> Authorities::Renew(const Manifest& manifest, const Machine& machine,
@@ -71,6 +89,11 @@ Result<MachineCertificates> Authorities::Renew(const Manifest& manifest, const M
   HF_ASSIGN_OR_RETURN(const std::string node,
                       Issue(kNodeAuthority, NodeRequest(manifest, machine), current.node));
   HF_ASSIGN_OR_RETURN(const std::string authority, ReadAuthorityCertificate(kApiAuthority));
+  if (tls::IsSignedBy(current.issuer, authority)) {
+    HF_ASSIGN_OR_RETURN(const std::string issuer,
+                        Issue(kApiAuthority, IssuerRequest(manifest, machine), current.issuer));
+    return MachineCertificates{node, {}, issuer, manifest.days};
+  }
   if (!tls::IsSignedBy(current.api, authority)) {
     return MachineCertificates{node, {}};
   }
@@ -86,45 +109,50 @@ Status Authorities::StoreRenewal(const Manifest& manifest, const Machine& machin
     return {};
   }
   if (!tls::HaveSameKey(ReadOrEmpty(folder / "node.key"), renewed.node)) {
-    return WriteCertificates(manifest, machine);
+    HF_RETURN_IF_ERROR(WriteNodeCertificate(manifest, machine));
+    return WriteApiCertificate(manifest, machine);
   }
   const std::string api = ReadOrEmpty(folder / "api.pem");
   HF_ASSIGN_OR_RETURN(const std::string authority, ReadAuthorityCertificate(kApiAuthority));
+  if (tls::HaveSameKey(ReadOrEmpty(folder / "api-issuer.pem"), renewed.issuer)) {
+    HF_RETURN_IF_ERROR(StoreFile(folder / "api-issuer.pem", renewed.issuer));
+  }
   if (tls::HaveSameKey(api, renewed.api) && tls::IsSignedBy(api, authority)) {
     HF_RETURN_IF_ERROR(StoreFile(folder / "api.pem", renewed.api));
   }
   return StoreFile(folder / "node.pem", renewed.node);
 }
 
-Status Authorities::RenewOwnCertificate(const Manifest& manifest) const {
+Status Authorities::WriteOwnCertificate(const Manifest& manifest, const Path& folder) const {
   return WriteCertificate(kNodeAuthority,
                           {.public_key = {},
                            .common_name = kAdminCertificateName,
                            .hosts = {},
                            .for_client = true,
                            .life = Days(manifest.days)},
-                          path_ / "control");
+                          folder / "control");
 }
 
-Status Authorities::CreateAuthority(const std::string& name) const {
-  const Path certificate = path_ / "ca" / (name + "-ca.pem");
+Status Authorities::CreateIfMissing(const std::string& name) const {
+  const Path certificate = path_ / (name + "-ca.pem");
   if (Exists(certificate)) {
     return {};
   }
-  HF_ASSIGN_OR_RETURN(const std::string key, ReadOrCreateKey(path_ / "ca" / (name + "-ca.key")));
-  return StoreFile(certificate, tls::CreateAuthorityCertificate("Holdfast " + name + " CA", key,
-                                                                Days(kAuthorityDays)));
+  HF_ASSIGN_OR_RETURN(const std::string key, ReadOrCreateKey(path_ / (name + "-ca.key")));
+  // While a CA is being replaced, a client must be able to tell the two apart by their names.
+  const std::string title = "Holdfast " + name + " CA " + Fingerprint(RandomId());
+  return StoreFile(certificate, tls::CreateAuthorityCertificate(title, key, Days(kAuthorityDays)));
 }
 
 Result<std::string> Authorities::ReadAuthorityCertificate(const std::string& name) const {
-  return ReadSmallFile(path_ / "ca" / (name + "-ca.pem"));
+  return ReadSmallFile(path_ / (name + "-ca.pem"));
 }
 
 Result<std::string> Authorities::Issue(const std::string& authority,
                                        tls::CertificateRequest request,
                                        const std::string& key_or_certificate) const {
   const Result<std::string> certificate = ReadAuthorityCertificate(authority);
-  const Result<std::string> key = ReadSmallFile(path_ / "ca" / (authority + "-ca.key"));
+  const Result<std::string> key = ReadSmallFile(path_ / (authority + "-ca.key"));
   const Result<std::string> public_key = tls::PublicKeyOf(key_or_certificate);
   for (const Result<std::string>* each : {&certificate, &key, &public_key}) {
     if (!each->ok()) {
@@ -132,6 +160,11 @@ Result<std::string> Authorities::Issue(const std::string& authority,
     }
   }
   request.public_key = *public_key;
+  // What no client sees lasts as long as its CA, unless that is one of release 0.3.0.
+  if ((authority == kNodeAuthority || request.is_intermediate) &&
+      tls::AllowsIntermediates(*certificate)) {
+    request.life = tls::ValidityOf(*certificate)->until - WallNow();
+  }
   return tls::IssueCertificate(request, {*certificate, *key});
 }
 
@@ -143,10 +176,9 @@ Status Authorities::WriteCertificate(const std::string& authority,
   const Result<std::string> issuer = ReadAuthorityCertificate(authority);
   if (current.ok() && issuer.ok() && tls::ValidityOf(*current).ok() &&
       !tls::IsSignedBy(*current, *issuer)) {
-    // Users may replace the API's certificate by one from their own CA.
-    return authority == kApiAuthority
-               ? Status()
-               : AlreadyExistsError(path.string() + " belongs to another cluster");
+    return AlreadyExistsError(
+        path.string() +
+        " belongs to another cluster or to a CA that was replaced; move the folder away");
   }
   HF_ASSIGN_OR_RETURN(const std::string key, ReadOrCreateKey(stem.string() + ".key"));
   return StoreFile(path, Issue(authority, request, key));

@@ -11,26 +11,32 @@
 
 namespace holdfast::cluster {
 
+// Clients trust only the API's CA, so the other one can stay private to the machines.
+inline constexpr const char* kNodeAuthority = "node";
+inline constexpr const char* kApiAuthority = "api";
+
 class Authorities {
  public:
-  // `path` is the administrator's folder, and `parent` has the folders of the machines.
+  // `path` has the files of the CAs, and `parent` the folders of the machines.
   Authorities(Path path, Path parent) : path_(std::move(path)), parent_(std::move(parent)) {}
 
-  // Creates the CAs that are missing.
-  Status Create() const;
-  // Writes new certificates into the machine's folder, and the keys and CA files that it lacks.
-  Status WriteCertificates(const Manifest& manifest, const Machine& machine) const;
+  Status CreateIfMissing(const std::string& name) const;
+  // The CA that issues comes first. The operator may have added others.
+  Result<std::string> ReadAuthorityCertificate(const std::string& name) const;
+  // These write new certificates into the machine's folder, and the keys and CA files that it
+  // lacks. A certificate for the API that another CA has issued stays.
+  Status WriteNodeCertificate(const Manifest& manifest, const Machine& machine) const;
+  Status WriteApiCertificate(const Manifest& manifest, const Machine& machine) const;
   // Returns new certificates for the keys of `current`. One that another CA has issued is left out.
   Result<MachineCertificates> Renew(const Manifest& manifest, const Machine& machine,
                                     const MachineCertificates& current) const;
-  // Puts the result of Renew into the machine's folder, if that exists.
+  // Puts what a machine has after a renewal into its folder, if that exists.
   Status StoreRenewal(const Manifest& manifest, const Machine& machine,
                       const MachineCertificates& renewed) const;
-  Status RenewOwnCertificate(const Manifest& manifest) const;
+  // Writes control.pem into `folder`, and control.key if it is missing.
+  Status WriteOwnCertificate(const Manifest& manifest, const Path& folder) const;
 
  private:
-  Status CreateAuthority(const std::string& name) const;
-  Result<std::string> ReadAuthorityCertificate(const std::string& name) const;
   Result<std::string> Issue(const std::string& authority, tls::CertificateRequest request,
                             const std::string& key_or_certificate) const;
   // Writes `stem`.pem, and `stem`.key if it is missing.

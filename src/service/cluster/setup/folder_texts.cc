@@ -18,11 +18,11 @@ constexpr const char* kMachineConfig =
 # Relative paths count from the folder.
 
 {data_line}
-{audit_line}
+{audit_line}{audit_limits}
 listen = "{listen}"
 http_listen = "{http_listen}"
 initial_feature_level = "latest"
-
+{backups}
 [tls]
 cert = "credentials/api.pem"
 key = "credentials/api.key"
@@ -45,6 +45,17 @@ quota_bytes = "8GiB"
 failover = "2s"
 )";
 
+constexpr const char* kAuditLimits = R"(
+audit_file_bytes = "32MiB"
+audit_keep_bytes = "2GiB"
+audit_keep_for = "365d")";
+
+constexpr const char* kBackups = R"(
+[backup]
+dir = "backups"
+# command = 'rsync "$1" backup.example:holdfast/'
+)";
+
 constexpr const char* kPrometheusJob = R"(scrape_configs:
   - job_name: holdfast
     scheme: https
@@ -63,7 +74,10 @@ std::string MachineConfigText(const Manifest& manifest, const Machine& machine) 
   const auto zone = manifest.zones.find(machine.name);
   std::string text = fmt::format(
       kMachineConfig, fmt::arg("name", machine.name), fmt::arg("data_line", kDataLine),
-      fmt::arg("audit_line", kAuditLine), fmt::arg("listen", machine.Address(Port::kClients, host)),
+      fmt::arg("audit_line", kAuditLine),
+      fmt::arg("audit_limits", manifest.is_unattended ? kAuditLimits : ""),
+      fmt::arg("backups", manifest.is_unattended ? kBackups : ""),
+      fmt::arg("listen", machine.Address(Port::kClients, host)),
       fmt::arg("http_listen", machine.Address(Port::kHttp, host)),
       fmt::arg("zone", zone == manifest.zones.end() ? machine.name : zone->second),
       fmt::arg("nodes", FormatMachines(manifest.machines)), fmt::arg("permit", kPermitName));

@@ -12,9 +12,11 @@ namespace holdfast::cluster {
 inline constexpr const char* kConfigName = "holdfast.toml";
 inline constexpr const char* kCredentialsName = "credentials";
 inline constexpr const char* kPermitName = "credentials/permit";
-// These two lines of a machine's configuration are replaced when it is installed as a service.
+// These lines of a machine's configuration are replaced when it is installed as a service.
 inline constexpr const char* kDataLine = "data_dir = \"data\"";
 inline constexpr const char* kAuditLine = "audit_log = \"audit.jsonl\"";
+inline constexpr const char* kBackupLine = "dir = \"backups\"";
+inline constexpr const char* kServiceBackupLine = "dir = \"/var/lib/holdfast/backups\"";
 inline constexpr const char* kServiceDataLine = "data_dir = \"/var/lib/holdfast/cluster\"";
 inline constexpr const char* kServiceAuditLine = "audit_log = \"/var/log/holdfast/audit.jsonl\"";
 

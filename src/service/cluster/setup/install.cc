@@ -14,12 +14,12 @@
 #include "common/base/clock.h"
 #include "common/base/errors.h"
 #include "common/base/status_macros.h"
+#include "common/process/child_process.h"
 #include "common/process/local_server.h"
 #include "common/process/program_path.h"
 #include "common/storage/posix_file_system.h"
 #include "service/cluster/setup/folder_texts.h"
 #include "service/cluster/setup/install_plan.h"
-#include "service/cluster/supervisor/child_process.h"
 #include "service/cluster/supervisor/data_directory.h"
 #include "service/cluster/supervisor/preflight.h"
 #include "service/journal/layout.h"
@@ -49,7 +49,8 @@ Status RunProgram(Command command) {
   const std::string text = fmt::format("{}", fmt::join(command, " "));
   const std::string on_path = FindOnPath(command[0]);
   command[0] = on_path.empty() ? "/usr/sbin/" + command[0] : on_path;
-  ChildProcess process({.name = text, .environment = CurrentEnvironment(), .restarts = false});
+  process::ChildProcess process(
+      {.name = text, .environment = process::CurrentEnvironment(), .restarts = false});
   process.KeepRunning(std::move(command));
   while (process.state().exits == 0) {
     std::this_thread::sleep_for(Millis(20));
@@ -106,7 +107,10 @@ Result<InstallSources> ReadSources(const Path& folder) {
   HF_ASSIGN_OR_RETURN(sources.machine, ReadMachineFolder(kConfigFolder));
   HF_ASSIGN_OR_RETURN(sources.folder, ReadMachineFolder(folder));
   std::string& text = sources.folder[kConfigName];
-  absl::StrReplaceAll({{kDataLine, kServiceDataLine}, {kAuditLine, kServiceAuditLine}}, &text);
+  absl::StrReplaceAll({{kDataLine, kServiceDataLine},
+                       {kAuditLine, kServiceAuditLine},
+                       {kBackupLine, kServiceBackupLine}},
+                      &text);
   if (text.find(kDataDirectory) == std::string::npos) {
     return InvalidArgument("data_dir", fmt::format("\"data\" or \"{}\"", kDataDirectory),
                            fmt::format("the service keeps its data in {}, so {} needs the line {}",
@@ -178,7 +182,7 @@ Status CheckFolder(const Path& folder) {
                     (folder / "data").string(), kDataDirectory, kUser));
   }
   config.data_dir = kDataDirectory;
-  config.audit_log.clear();
+  config.audit_log = config.backup_dir = config.backup_command = "";
   HF_RETURN_IF_ERROR(PrepareMachine(config));
   return {};
 }

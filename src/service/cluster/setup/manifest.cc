@@ -101,6 +101,7 @@ std::string ManifestToJson(const Manifest& manifest) {
                                  {"aliases", manifest.aliases},
                                  {"days", manifest.days},
                                  {"hashes_tokens", manifest.hashes_tokens},
+                                 {"unattended", manifest.is_unattended},
                                  {"issued_tokens", manifest.issued_tokens},
                                  {"location", manifest.location}};
   for (const ClientIdentity& identity : manifest.identities) {
@@ -123,6 +124,7 @@ Result<Manifest> ManifestFromJson(const std::string& text) {
     json.at("aliases").get_to(manifest.aliases);
     json.at("days").get_to(manifest.days);
     manifest.hashes_tokens = json.value("hashes_tokens", false);
+    manifest.is_unattended = json.value("unattended", false);
     manifest.issued_tokens = json.value("issued_tokens", std::set<std::string>());
     manifest.location = json.value("location", "");
     manifest.identities = {{kAdminName, "admin"}};

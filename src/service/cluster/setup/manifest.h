@@ -28,6 +28,7 @@ struct Manifest {
   std::vector<ClientIdentity> identities = {{kAdminName, "admin"}, {"prometheus", "reader"}};
   std::uint64_t days = 365;   // How long a new certificate is valid.
   bool hashes_tokens = true;  // It is false for the folders of release 0.3.0.
+  bool is_unattended = true;  // So is this. It turns on backups and the limits of the audit log.
   // The hashes of the clients' tokens that the machines' folders have been given.
   std::set<std::string> issued_tokens;
   std::string location;  // The absolute path that the administrator's folder had then.

@@ -68,6 +68,7 @@ Result<FolderPlan> InheritFrom(const Manifest& manifest, const Machine& machine,
       peer.settings.config,
       {{kServiceDataLine, kDataLine},
        {kServiceAuditLine, kAuditLine},
+       {kServiceBackupLine, kBackupLine},
        {"of the machine " + peer.machine.name + ".", "of the machine " + machine.name + "."}});
   HF_ASSIGN_OR_RETURN(TextMap values, ParseSettings(text));
   HF_ASSIGN_OR_RETURN(const TextMap own, ParseSettings(MachineConfigText(manifest, machine)));

@@ -4,7 +4,7 @@ holdfast_proto_module(supervisor_proto
 holdfast_grpc_stubs(supervisor_stubs OF supervisor_proto SERVICES holdfast/cluster/supervisor.proto)
 
 holdfast_module(supervisor
-  SOURCES blocked_streams.cc channels.cc child_process.cc control_client.cc control_server.cc data_directory.cc
+  SOURCES blocked_streams.cc channels.cc control_client.cc control_server.cc data_directory.cc
           etcd_admin.cc files.cc messages.cc preflight.cc reconciler.cc recovery.cc send_buffers.cc supervisor.cc
           machine_settings.cc renewals.cc survey.cc wal_tail.cc
   DEPS auth base membership etcd grpc net peers process replication server storage supervisor_stubs tls

@@ -69,7 +69,8 @@ Result<MachineCertificates> ControlClient::GetCertificates(const Machine& machin
   HF_RETURN_IF_ERROR(channels_.Call(machine.Address(Port::kSupervisor),
                                     "/holdfast.cluster.wire.Supervisor/GetCertificates",
                                     wire::Empty(), response, kRequestTimeout));
-  return MachineCertificates{response.node(), response.api()};
+  return MachineCertificates{response.node(), response.api(), response.issuer(), 0,
+                             response.node_ca()};
 }
 
 Status ControlClient::InstallCertificates(const Machine& machine,
@@ -77,6 +78,8 @@ Status ControlClient::InstallCertificates(const Machine& machine,
   wire::Certificates request;
   request.set_node(certificates.node);
   request.set_api(certificates.api);
+  request.set_issuer(certificates.issuer);
+  request.set_api_days(certificates.api_days);
   return Send(machine, "/holdfast.cluster.wire.Supervisor/InstallCertificates", request);
 }
 
@@ -97,6 +100,12 @@ Result<std::string> ControlClient::GetTokenMemory(const Machine& machine) {
                                     "/holdfast.cluster.wire.Supervisor/GetTokenMemory",
                                     wire::Empty(), response, kRequestTimeout));
   return response.text();
+}
+
+Status ControlClient::ReplaceCredentials(const Machine& machine, const CredentialTexts& files) {
+  wire::Credentials request;
+  request.mutable_files()->insert(files.begin(), files.end());
+  return Send(machine, "/holdfast.cluster.wire.Supervisor/ReplaceCredentials", request);
 }
 
 }  // namespace holdfast::cluster

@@ -8,6 +8,7 @@
 #include "service/cluster/observation.h"
 #include "service/cluster/supervisor/channels.h"
 #include "service/cluster/supervisor/machine_settings.h"
+#include "service/cluster/supervisor/renewals.h"
 
 namespace holdfast::cluster {
 
@@ -15,6 +16,11 @@ namespace holdfast::cluster {
 struct MachineCertificates {
   std::string node;
   std::string api;
+  // The intermediate CA, if tls.cert renews itself. A machine that is given one issues tls.cert at
+  // once, for `api_days`.
+  std::string issuer = {};
+  std::uint64_t api_days = 0;
+  std::string node_ca = {};  // It is only read.
 };
 
 // Each method blocks. Thread-safe.
@@ -34,6 +40,7 @@ class ControlClient {
   // These fail with kUnsupported if the machine runs release 0.3.0.
   Result<MachineSettings> GetSettings(const Machine& machine);
   Result<std::string> GetTokenMemory(const Machine& machine);
+  Status ReplaceCredentials(const Machine& machine, const CredentialTexts& files);
 
  private:
   Contact RequestReport(const Machine& machine, Duration timeout);

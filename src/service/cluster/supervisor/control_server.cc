@@ -6,6 +6,7 @@
 #include <utility>
 
 #include <grpcpp/grpcpp.h>
+#include <unistd.h>
 
 #include "common/auth/token_memory.h"
 #include "common/base/clock.h"
@@ -25,6 +26,8 @@
 #include "service/cluster/supervisor/preflight.h"
 #include "service/cluster/supervisor/renewals.h"
 #include "service/cluster/supervisor/send_buffers.h"
+#include "service/server/api_certificate.h"
+#include "service/server/machine_monitor.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -48,6 +51,17 @@ std::string Authorize(const std::vector<std::string>& names) {
                      })
              ? ""
              : "the certificate belongs to neither a node nor the administrator";
+}
+
+// The certificate of a removed machine stays valid, and a machine may have any name.
+bool IsAdministrator(const ServerContext& context) {
+  const auto names = context.auth_context()->FindPropertyValues("x509_common_name");
+  return names.size() == 1 && names[0] == kAdminCertificateName &&
+         context.auth_context()->FindPropertyValues("x509_subject_alternative_name").empty();
+}
+
+grpc::Status NotAdministrator() {
+  return {grpc::StatusCode::PERMISSION_DENIED, "only the administrator may do this"};
 }
 
 Status CheckReplacement(const std::string& path, const std::string& key_path,
@@ -89,10 +103,19 @@ class GrpcControlServer final : public ControlServer, public wire::Supervisor::S
     return {};
   }
 
-  Status ReloadTls() override {
-    HF_ASSIGN_OR_RETURN(tls::PemData pems, tls::ReadTlsFiles(setup_.node_files(), "node", "ca"));
-    keys_.Replace(std::move(pems));
-    return {};
+  void Refresh() override {
+    const std::lock_guard lock(install_mutex_);
+    const Status renewed = server::RenewApiCertificate(setup_.config);
+    if (std::exchange(renews_api_, renewed.ok()) && !renewed.ok()) {
+      log::Error("cannot renew tls.cert error=\"{}\"", renewed.error().message);
+    }
+    static_cast<void>(ReloadTls());  // The node reads the same files, and logs an error.
+    std::vector<std::string> warnings;
+    for (const journal::etcd::MachineAlarm& alarm : monitor_.Check(0).alarms) {
+      warnings.push_back(alarm.message + "; " + alarm.next_step);
+    }
+    const std::lock_guard report_lock(report_mutex_);
+    warnings_ = std::move(warnings);
   }
 
   void RestoreRenewals() override {
@@ -108,7 +131,11 @@ class GrpcControlServer final : public ControlServer, public wire::Supervisor::S
     Report report = shared_.report(BootNow());
     report.time = WallNow();
     // The rest is from the last round, but a buffer can fill in less time than that.
-    report.has_blocked_stream = HasBlockedStream();
+    const std::lock_guard lock(report_mutex_);
+    const int port = setup_.self().port + static_cast<int>(Port::kEtcdPeers);
+    report.has_blocked_stream = streams_.Update(FindFullSendBuffers(port), BootNow());
+    report.needs_restart = ReadTrust() != trust_at_start_;
+    report.warnings = warnings_;
     WriteReport(report, *response);
     return grpc::Status::OK;
   }
@@ -149,20 +176,20 @@ class GrpcControlServer final : public ControlServer, public wire::Supervisor::S
     };
     response->set_node(read(config.node_cert));
     response->set_api(read(config.tls_cert));
+    response->set_issuer(server::RenewsItself(config) ? read(server::ApiIssuerPath(config)) : "");
+    response->set_node_ca(read(config.node_ca));
     return grpc::Status::OK;
   }
 
-  grpc::Status InstallCertificates(ServerContext* /*context*/, const wire::Certificates* request,
+  grpc::Status InstallCertificates(ServerContext* context, const wire::Certificates* request,
                                    wire::Empty* /*response*/) override {
-    return ToGrpc(ReplaceCertificates(*request));
+    return IsAdministrator(*context) ? ToGrpc(ReplaceCertificates(*request)) : NotAdministrator();
   }
 
   grpc::Status GetSettings(ServerContext* context, const wire::Empty* /*request*/,
                            wire::Settings* response) override {
-    // The files have secrets, and the certificate of a removed machine stays valid.
-    const auto names = context->auth_context()->FindPropertyValues("x509_common_name");
-    if (names.size() != 1 || names[0] != kAdminCertificateName) {
-      return {grpc::StatusCode::PERMISSION_DENIED, "only the administrator may read the settings"};
+    if (!IsAdministrator(*context)) {
+      return NotAdministrator();
     }
     const auto settings = ReadMachineSettings(setup_.config_path);
     if (!settings.ok()) {
@@ -185,13 +212,55 @@ class GrpcControlServer final : public ControlServer, public wire::Supervisor::S
     return text.ok() ? grpc::Status::OK : ToGrpc(text.error());
   }
 
+  grpc::Status ReplaceCredentials(ServerContext* context, const wire::Credentials* request,
+                                  wire::Empty* /*response*/) override {
+    const CredentialTexts files(request->files().begin(), request->files().end());
+    return IsAdministrator(*context) ? ToGrpc(ReplaceFiles(files)) : NotAdministrator();
+  }
+
  private:
+  Status ReplaceFiles(const CredentialTexts& files) {
+    const server::Config& config = setup_.config;
+    const std::lock_guard lock(install_mutex_);
+    const auto after = [&](const char* name, const std::string& path) {
+      return files.contains(name) ? files.at(name) : ReadOrEmpty(path);
+    };
+    // The machine must be able to start with the result.
+    const std::string certificate = after("node.pem", config.node_cert);
+    HF_RETURN_IF_ERROR(CheckValidity("the new node.cert", certificate));
+    HF_RETURN_IF_ERROR(
+        CheckNodeCertificate(setup_, certificate, after("node-ca.pem", config.node_ca)));
+    if (config.node_cert == config.node_key ||
+        (files.contains("api.key") && config.tls_cert == config.tls_key) ||
+        !tls::HaveSameKey(certificate, after("node.key", config.node_key))) {
+      return InvalidArgument("", "", "each certificate needs its key, in a file of its own");
+    }
+    HF_RETURN_IF_ERROR(StoreCredentials(config, files));
+    if (!is_restarting_) {
+      is_restarting_ = ReadTrust() != trust_at_start_;
+      log::Info("the credentials were replaced restart={}", is_restarting_);
+      kill(getpid(), is_restarting_ ? kRestartSignal : SIGHUP);
+    }
+    return {};
+  }
+
+  Status ReplaceIssuer(const wire::Certificates& request) const {
+    const std::string path = server::ApiIssuerPath(setup_.config);
+    HF_RETURN_IF_ERROR(CheckReplacement(path, {}, request.issuer()));
+    HF_RETURN_IF_ERROR(WritePrivateFile(path, request.issuer()));
+    const auto days =
+        static_cast<std::int64_t>(std::min<std::uint64_t>(request.api_days(), 36'500));
+    return server::RenewApiCertificate(setup_.config, days * Seconds(86'400));
+  }
+
   Status ReplaceCertificates(const wire::Certificates& request) {
     const server::Config& config = setup_.config;
     const std::lock_guard lock(install_mutex_);
     HF_RETURN_IF_ERROR(CheckReplacement(config.node_cert, config.node_key, request.node()));
-    HF_RETURN_IF_ERROR(CheckNodeCertificate(setup_, request.node()));
-    if (!request.api().empty()) {
+    HF_RETURN_IF_ERROR(CheckNodeCertificate(setup_, request.node(), ReadOrEmpty(config.node_ca)));
+    if (!request.issuer().empty()) {
+      HF_RETURN_IF_ERROR(ReplaceIssuer(request));
+    } else if (!request.api().empty()) {
       HF_RETURN_IF_ERROR(CheckReplacement(config.tls_cert, config.tls_key, request.api()));
       HF_RETURN_IF_ERROR(WritePrivateFile(config.tls_cert, request.api()));
     }
@@ -208,10 +277,15 @@ class GrpcControlServer final : public ControlServer, public wire::Supervisor::S
 
   EtcdAdmin OwnMember() { return {channels_, setup_.self().Address(Port::kEtcdClients)}; }
 
-  bool HasBlockedStream() {
-    const std::lock_guard lock(streams_mutex_);
-    const int port = setup_.self().port + static_cast<int>(Port::kEtcdPeers);
-    return streams_.Update(FindFullSendBuffers(port), BootNow());
+  // etcd reads its CA only at its start, and no listener closes connections that it has accepted.
+  std::string ReadTrust() const {
+    return ReadOrEmpty(setup_.config.node_ca) + ReadOrEmpty(setup_.config.node_key);
+  }
+
+  Status ReloadTls() {
+    HF_ASSIGN_OR_RETURN(tls::PemData pems, tls::ReadTlsFiles(setup_.node_files(), "node", "ca"));
+    keys_.Replace(std::move(pems));
+    return {};
   }
 
   const MachineSetup& setup_;
@@ -220,7 +294,13 @@ class GrpcControlServer final : public ControlServer, public wire::Supervisor::S
   tls::ReloadableCertificate keys_;
   std::mutex install_mutex_;
   bool keeps_renewals_ = true;
-  std::mutex streams_mutex_;
+  bool renews_api_ = true;
+  bool is_restarting_ = false;
+  const std::string trust_at_start_ = ReadTrust();
+  SystemClock clock_;
+  server::MachineMonitor monitor_{setup_.config, clock_};
+  std::mutex report_mutex_;
+  std::vector<std::string> warnings_;
   BlockedStreamDetector streams_;
   std::unique_ptr<grpc::Server> server_;
   net::GrpcListener listener_{{.name = "supervisor", .max_connections = 512}};
@@ -232,6 +312,7 @@ Result<std::unique_ptr<ControlServer>> ControlServer::Start(const MachineSetup& 
                                                             SharedState& shared) {
   HF_ASSIGN_OR_RETURN(tls::PemData pems, tls::ReadTlsFiles(setup.node_files(), "node", "ca"));
   auto server = std::make_unique<GrpcControlServer>(setup, shared, std::move(pems));
+  server->Refresh();
   HF_RETURN_IF_ERROR(server->Listen());
   return std::unique_ptr<ControlServer>(std::move(server));
 }

@@ -1,12 +1,16 @@
 // A supervisor's listener. It accepts the certificates of nodes and of the administrator.
 #pragma once
 
+#include <csignal>
 #include <memory>
 
 #include "holdfast/result.h"
 #include "service/cluster/supervisor/machine_setup.h"
 
 namespace holdfast::cluster {
+
+// The server sends this signal to its own process, to have it start again with new credentials.
+inline constexpr int kRestartSignal = SIGUSR2;
 
 class ControlServer {
  public:
@@ -15,8 +19,9 @@ class ControlServer {
                                                       SharedState& shared);
   virtual ~ControlServer() = default;
 
-  // After an error the old certificate stays in use.
-  virtual Status ReloadTls() = 0;
+  // Renews tls.cert if that is due, reloads the listener's certificate, and checks the machine for
+  // the warnings in its report. One thread calls it every few seconds.
+  virtual void Refresh() = 0;
   // Runs KeepRenewals while no certificate is being installed, and logs a failure once.
   virtual void RestoreRenewals() = 0;
 };

@@ -130,6 +130,8 @@ void WriteReport(const Report& report, wire::Report& message) {
   message.set_member_is_damaged(report.member_is_damaged);
   message.set_checks_copies(report.checks_copies);
   message.set_lacks_node_data(report.lacks_node_data);
+  message.set_needs_restart(report.needs_restart);
+  message.mutable_warnings()->Assign(report.warnings.begin(), report.warnings.end());
 }
 
 Result<Report> ReadReport(const wire::Report& message) {
@@ -165,6 +167,8 @@ Result<Report> ReadReport(const wire::Report& message) {
   report.member_is_damaged = message.member_is_damaged();
   report.checks_copies = message.checks_copies();
   report.lacks_node_data = message.lacks_node_data();
+  report.needs_restart = message.needs_restart();
+  report.warnings.assign(message.warnings().begin(), message.warnings().end());
   return report;
 }
 

@@ -22,6 +22,7 @@
 #include "common/base/status_macros.h"
 #include "common/base/time_text.h"
 #include "common/net/listen.h"
+#include "common/process/child_process.h"
 #include "common/process/program_path.h"
 #include "common/tls/certificates.h"
 #include "service/cluster/supervisor/data_directory.h"
@@ -177,7 +178,8 @@ Status CheckCertificates(const MachineSetup& setup) {
       !valid.ok() && validity.ok() && WallNow() <= validity->until) {
     return UnavailableError(valid.error().message);
   }
-  return core::First({valid, CheckNodeCertificate(setup, certificate)});
+  return core::First(
+      {valid, CheckNodeCertificate(setup, certificate, ReadOrEmpty(setup.config.node_ca))});
 }
 
 Status CheckPort(const std::string& address, const char* purpose) {
@@ -250,17 +252,17 @@ Status CheckValidity(const std::string& what, const std::string& certificate) {
   }
   return InvalidArgument(
       "", "",
-      fmt::format(
-          "{} is valid from {} until {}, but the clock of this machine says {}; {}", what,
-          FormatRfc3339Seconds(validity->from), FormatRfc3339Seconds(validity->until),
-          FormatRfc3339Seconds(now),
-          now < validity->from
-              ? "correct this clock, or that of the machine that issued the certificate"
-              : "correct the clock, or get a new certificate with `holdfast cluster init`"));
+      fmt::format("{} is valid from {} until {}, but the clock of this machine says {}; {}", what,
+                  FormatRfc3339Seconds(validity->from), FormatRfc3339Seconds(validity->until),
+                  FormatRfc3339Seconds(now),
+                  now < validity->from
+                      ? "correct this clock, or that of the machine that issued the certificate"
+                      : "it has expired, so correct the clock, or repeat `holdfast cluster init` "
+                        "and install the new folder"));
 }
 
-Status CheckNodeCertificate(const MachineSetup& setup, const std::string& certificate) {
-  HF_ASSIGN_OR_RETURN(const std::string authority, ReadSmallFile(setup.config.node_ca));
+Status CheckNodeCertificate(const MachineSetup& setup, const std::string& certificate,
+                            const std::string& authority) {
   if (!tls::IsSignedBy(certificate, authority)) {
     return InvalidArgument("node.cert", "a certificate from node.ca",
                            "node.cert is not signed by " + setup.config.node_ca);
@@ -298,6 +300,15 @@ std::string FindOnPath(const std::string& name) {
     }
   }
   return {};
+}
+
+std::vector<std::string> EtcdEnvironment() {
+  std::vector<std::string> variables = process::CurrentEnvironment();
+  std::erase_if(variables, [](const std::string& each) {
+    return !each.starts_with("GOGC=") && !each.starts_with("GOMAXPROCS=") &&
+           !each.starts_with("GOMEMLIMIT=");
+  });
+  return variables;
 }
 
 }  // namespace holdfast::cluster

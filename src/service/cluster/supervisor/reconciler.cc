@@ -1,8 +1,6 @@
 #include "service/cluster/supervisor/reconciler.h"
 
 #include <algorithm>
-#include <condition_variable>
-#include <mutex>
 #include <utility>
 
 #include <fmt/core.h>
@@ -12,12 +10,14 @@
 #include "common/base/clock.h"
 #include "common/base/id.h"
 #include "common/base/log.h"
+#include "common/base/periodic.h"
 #include "common/base/status_macros.h"
 #include "common/base/text_file.h"
+#include "common/process/heartbeat.h"
 #include "common/storage/posix_file_system.h"
 #include "common/tls/certificates.h"
 #include "service/cluster/supervisor/permit.h"
-#include "service/server/heartbeat.h"
+#include "service/cluster/supervisor/preflight.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -35,9 +35,9 @@ constexpr Duration kJoinRetryInterval = Seconds(5);
 // How long a machine tries to learn whether it is a clone, before it starts without knowing.
 constexpr Duration kAddressCheckTime = Seconds(3);
 
-ChildProcess::Options NodeOptions(const server::Config& config) {
-  std::vector<std::string> environment = CurrentEnvironment();
-  environment.push_back(fmt::format("{}=1", server::kSupervisedVariable));
+process::ChildProcess::Options NodeOptions(const server::Config& config) {
+  std::vector<std::string> environment = process::CurrentEnvironment();
+  environment.push_back(fmt::format("{}=1", process::kSupervisedVariable));
   return {.name = "the node",
           .environment = std::move(environment),
           .sends_heartbeats = true,
@@ -77,7 +77,7 @@ WallTime EarliestExpiry(const server::Config& config) {
   return earliest;
 }
 
-std::string DescribeFailure(const char* name, const ChildProcess::State& state) {
+std::string DescribeFailure(const char* name, const process::ChildProcess::State& state) {
   return state.exits < 2 || state.last_exit.empty()
              ? ""
              : fmt::format("{} {}; its own messages are in this machine's log", name,
@@ -85,7 +85,7 @@ std::string DescribeFailure(const char* name, const ChildProcess::State& state) 
 }
 
 std::string DescribeNodeDamage(const DataDirectory::Contents& contents,
-                               const ChildProcess::State& node) {
+                               const process::ChildProcess::State& node) {
   if (contents.is_log_id_damaged) {
     return "the file log-id is damaged";
   }
@@ -129,12 +129,7 @@ Reconciler::Reconciler(const MachineSetup& setup, const Launch& launch, SharedSt
       started_at_(BootNow()),
       healthy_at_(BootNow()),
       thread_([this] {
-        std::mutex mutex;
-        std::condition_variable_any stopped;
-        std::unique_lock lock(mutex);
-        while (!stop_.stop_requested()) {
-          const Duration pause = RunRound() ? kIdleInterval : kBusyInterval;
-          stopped.wait_for(lock, stop_.get_token(), pause, [] { return false; });
+        while (SleepUnlessStopped(stop_.get_token(), RunRound() ? kIdleInterval : kBusyInterval)) {
         }
       }) {}
 
@@ -326,7 +321,7 @@ std::optional<View> Reconciler::ReadView(const LocalFacts& local, const Machines
 void Reconciler::NoteFailedJoin(const StartupPlan& plan, const LocalFacts& local) {
   if (local.has_member_data) {
     join_failure_.clear();
-  } else if (const ChildProcess::State etcd = member_.state();
+  } else if (const process::ChildProcess::State etcd = member_.state();
              plan.step == Step::kDiscardMember && local.membership.phase == Phase::kJoining &&
              etcd.exits > 0) {
     join_failure_ = fmt::format(

@@ -7,9 +7,9 @@
 #include <string>
 #include <thread>
 
+#include "common/process/child_process.h"
 #include "service/cluster/maintenance.h"
 #include "service/cluster/startup.h"
-#include "service/cluster/supervisor/child_process.h"
 #include "service/cluster/supervisor/control_client.h"
 #include "service/cluster/supervisor/data_directory.h"
 #include "service/cluster/supervisor/etcd_admin.h"
@@ -71,8 +71,8 @@ class Reconciler {
   std::stop_source stop_;
   Channels channels_;
   Maintenance maintenance_;
-  ChildProcess member_;
-  ChildProcess node_;
+  process::ChildProcess member_;
+  process::ChildProcess node_;
 
   Machines configured_;
   Machines node_machines_;          // The list with which the node was started.

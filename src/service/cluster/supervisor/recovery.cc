@@ -14,9 +14,9 @@
 #include "common/base/errors.h"
 #include "common/base/status_macros.h"
 #include "common/base/text_file.h"
+#include "common/process/child_process.h"
 #include "common/storage/posix_file_system.h"
 #include "service/cluster/startup.h"
-#include "service/cluster/supervisor/child_process.h"
 #include "service/cluster/supervisor/control_client.h"
 #include "service/cluster/supervisor/data_directory.h"
 #include "service/cluster/supervisor/etcd_admin.h"
@@ -89,7 +89,7 @@ class PrivateEtcd {
   const FileDescriptor folder_;
   const std::string address_;
   Channels channels_{{}};
-  ChildProcess process_;
+  process::ChildProcess process_;
 };
 
 Status CheckOwner(const Path& directory) {

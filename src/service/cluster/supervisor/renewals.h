@@ -1,8 +1,9 @@
-// Keeps a renewal from being undone when an old copy of the machine's folder is put back. The data
-// directory remembers the newest certificates. The configured files are repaired from it, because
-// etcd reads those for each handshake.
+// Keeps a renewal or a new CA from being undone when an old copy of the machine's folder is put
+// back. The data directory remembers the newest credentials. The configured files are repaired from
+// it, because etcd reads those for each handshake.
 #pragma once
 
+#include <map>
 #include <string>
 
 #include "common/base/time.h"
@@ -10,6 +11,9 @@
 #include "service/server/config.h"
 
 namespace holdfast::cluster {
+
+// The text of each file, by its name in a machine's folder, such as node.key.
+using CredentialTexts = std::map<std::string, std::string>;
 
 // Whether a CA from `holdfast cluster init` has issued both certificates for the same key, and
 // `newer` is valid, while `older` was issued before it or has expired. A user's own certificates
@@ -19,7 +23,13 @@ bool IsRenewalOf(const std::string& newer, const std::string& older, WallTime no
 // Returns what node.cert contains after the next call of KeepRenewals.
 Result<std::string> ReadNewestNodeCertificate(const server::Config& config);
 
-// Restores node.cert and tls.cert if they have gone back, and otherwise remembers them.
+// Restores the certificates if they have gone back, and otherwise remembers them.
 Status KeepRenewals(const server::Config& config);
+
+// Replaces the files, and retires the keys that they were for. After a crash, either none of them
+// has changed, or RestoreRetired changes the rest.
+Status StoreCredentials(const server::Config& config, const CredentialTexts& files);
+// Replaces each file that is for a retired key. KeepRenewals includes it.
+Status RestoreRetired(const server::Config& config);
 
 }  // namespace holdfast::cluster

@@ -78,7 +78,9 @@ class Supervisor {
   std::unique_ptr<Reconciler> reconciler_;
 };
 
-Status RunUntilSignal(Supervisor& supervisor, ControlServer& control, const sigset_t& signals) {
+// Returns whether the machine is to start again.
+Result<bool> RunUntilSignal(Supervisor& supervisor, ControlServer& control,
+                            const sigset_t& signals) {
   BootTime reloaded_at = BootNow();
   for (;;) {
     HF_RETURN_IF_ERROR(supervisor.FollowPauseLock());
@@ -86,28 +88,24 @@ Status RunUntilSignal(Supervisor& supervisor, ControlServer& control, const sigs
     control.RestoreRenewals();
     if (signal == SIGTERM || signal == SIGINT) {
       log::Info("the supervisor is stopping signal={}", signal == SIGTERM ? "SIGTERM" : "SIGINT");
-      return {};
+      return false;
+    }
+    if (signal == kRestartSignal) {
+      return true;
     }
     if (signal == SIGHUP || signal == SIGUSR1) {
       supervisor.SignalNode(signal == SIGHUP ? SIGHUP : SIGTERM);
     }
     if (signal == SIGHUP || BootNow() - reloaded_at >= kReloadInterval) {
       reloaded_at = BootNow();
-      static_cast<void>(control.ReloadTls());  // The node reads the same files, and logs an error.
+      control.Refresh();
     }
   }
 }
 
-}  // namespace
-
-Status RunSupervisor(const server::Config& config, const Launch& launch) {
-  sigset_t signals;
-  sigemptyset(&signals);
-  for (const int signal : {SIGTERM, SIGINT, SIGHUP, SIGUSR1}) {
-    sigaddset(&signals, signal);
-  }
-  pthread_sigmask(SIG_BLOCK, &signals, nullptr);
-  log::SetLevel(server::LogLevelOf(config));
+Result<bool> RunMachine(const server::Config& config, const Launch& launch,
+                        const sigset_t& signals) {
+  static_cast<void>(RestoreRetired(config));  // Otherwise the checks name the file that is wrong.
   HF_ASSIGN_OR_RETURN(MachineSetup setup, PrepareMachine(config));
   setup.config_path = launch.config_path;
   HF_ASSIGN_OR_RETURN(const FileDescriptor lock,
@@ -122,6 +120,22 @@ Status RunSupervisor(const server::Config& config, const Launch& launch) {
             setup.etcd.program, config.data_dir);
   Supervisor supervisor(setup, launch, shared);
   return RunUntilSignal(supervisor, *control, signals);
+}
+
+}  // namespace
+
+Status RunSupervisor(const server::Config& config, const Launch& launch) {
+  sigset_t signals;
+  sigemptyset(&signals);
+  for (const int signal : {SIGTERM, SIGINT, SIGHUP, SIGUSR1, kRestartSignal}) {
+    sigaddset(&signals, signal);
+  }
+  pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+  log::SetLevel(server::LogLevelOf(config));
+  for (bool runs = true; runs;) {
+    HF_ASSIGN_OR_RETURN(runs, RunMachine(config, launch, signals));
+  }
+  return {};
 }
 
 }  // namespace holdfast::cluster

@@ -4,7 +4,7 @@
 #include <functional>
 #include <thread>
 
-namespace holdfast::server {
+namespace holdfast::process {
 
 // A supervisor sets this variable for its node, and passes a socket as this descriptor.
 inline constexpr const char* kSupervisedVariable = "HOLDFAST_SUPERVISED";
@@ -19,4 +19,4 @@ bool IsSupervised();
 // The thread calls `next_beat` for each heartbeat. Without a supervisor, no thread is started.
 std::jthread StartHeartbeat(std::function<char()> next_beat);
 
-}  // namespace holdfast::server
+}  // namespace holdfast::process

@@ -13,9 +13,10 @@
 
 #include "common/base/file_descriptor.h"
 #include "common/base/time.h"
-#include "service/cluster/etcd_command.h"
 
-namespace holdfast::cluster {
+namespace holdfast::process {
+
+using Command = std::vector<std::string>;
 
 // Thread-safe.
 class ChildProcess {
@@ -26,7 +27,7 @@ class ChildProcess {
     std::string directory = {};  // Its working directory, if that is not ours.
     std::string log_file = {};   // Where its output goes, if not to our standard error.
     bool restarts = true;
-    // Whether it sends the heartbeats of service/server/heartbeat.h. It is killed when they stop.
+    // Whether it sends the heartbeats of common/process/heartbeat.h. It is killed when they stop.
     bool sends_heartbeats = false;
     Duration stop_timeout = Seconds(10);  // From SIGTERM until SIGKILL.
   };
@@ -80,8 +81,5 @@ class ChildProcess {
 
 // Returns this process's environment as NAME=VALUE.
 std::vector<std::string> CurrentEnvironment();
-// Returns only the variables that tune Go's runtime. etcd would take ETCD_* as flags, and would
-// send its peers' traffic to a proxy in HTTPS_PROXY.
-std::vector<std::string> EtcdEnvironment();
 
-}  // namespace holdfast::cluster
+}  // namespace holdfast::process

@@ -1,4 +1,4 @@
-#include "service/cluster/supervisor/child_process.h"
+#include "common/process/child_process.h"
 
 #include <algorithm>
 #include <array>
@@ -15,9 +15,9 @@
 #include "common/base/check.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
-#include "service/server/heartbeat.h"
+#include "common/process/heartbeat.h"
 
-namespace holdfast::cluster {
+namespace holdfast::process {
 namespace {
 
 constexpr Duration kPollInterval = Millis(100);
@@ -53,10 +53,10 @@ std::vector<char*> PointersTo(std::vector<std::string>& texts) {
     dup2(log, STDERR_FILENO);
   }
   if (heartbeats >= 0) {
-    dup2(heartbeats, server::kHeartbeatDescriptor);
-    fcntl(server::kHeartbeatDescriptor, F_SETFD, 0);
+    dup2(heartbeats, kHeartbeatDescriptor);
+    fcntl(kHeartbeatDescriptor, F_SETFD, 0);
   }
-  close_range(server::kHeartbeatDescriptor + (heartbeats >= 0 ? 1U : 0U), ~0U, 0);
+  close_range(kHeartbeatDescriptor + (heartbeats >= 0 ? 1U : 0U), ~0U, 0);
   if (getppid() == parent && (options.directory.empty() || chdir(options.directory.c_str()) == 0)) {
     execve(arguments[0], arguments, environment);
   }
@@ -180,8 +180,8 @@ void ChildProcess::ReadHeartbeats() {
       heartbeats_.ok() ? recv(heartbeats_.get(), beats.data(), beats.size(), MSG_DONTWAIT) : 0;
   if (size > 0) {
     const char beat = beats.at(static_cast<std::size_t>(size - 1));
-    state_.is_ready = beat == server::kHeartbeatReady;
-    state_.has_failed = beat == server::kHeartbeatFailed;
+    state_.is_ready = beat == kHeartbeatReady;
+    state_.has_failed = beat == kHeartbeatFailed;
     silent_polls_ = 0;
   } else if (silent_polls_ >= 0) {
     ++silent_polls_;
@@ -202,6 +202,7 @@ void ChildProcess::Reap() {
     }
     return;
   }
+  kill(-pid_, SIGKILL);  // A shell that is stopped leaves its commands running.
   if (!command_.empty()) {
     ++state_.exits;
     state_.last_exit = DescribeExit(status);
@@ -226,13 +227,4 @@ std::vector<std::string> CurrentEnvironment() {
   return variables;
 }
 
-std::vector<std::string> EtcdEnvironment() {
-  std::vector<std::string> variables = CurrentEnvironment();
-  std::erase_if(variables, [](const std::string& each) {
-    return !each.starts_with("GOGC=") && !each.starts_with("GOMAXPROCS=") &&
-           !each.starts_with("GOMEMLIMIT=");
-  });
-  return variables;
-}
-
-}  // namespace holdfast::cluster
+}  // namespace holdfast::process

@@ -1,0 +1,110 @@
+#include "service/cluster/setup/ca_replacement.h"
+
+#include <algorithm>
+
+#include "common/base/errors.h"
+#include "common/base/status_macros.h"
+#include "service/cluster/setup/folder_texts.h"
+
+namespace holdfast::cluster {
+namespace {
+
+// Returns the certificates of `bundle` that are not in `unwanted`.
+std::string WithoutCertificates(const std::string& bundle, const std::string& unwanted) {
+  const std::vector<std::string> dropped = tls::SplitCertificates(unwanted);
+  std::string text;
+  for (const std::string& certificate : tls::SplitCertificates(bundle)) {
+    text += std::ranges::count(dropped, certificate) == 0 ? certificate : "";
+  }
+  return text;
+}
+
+}  // namespace
+
+Result<std::vector<Path>> CaReplacement::ListClientFiles() const {
+  HF_ASSIGN_OR_RETURN(const std::vector<std::string> clients, folder_.ListClients());
+  std::vector<Path> paths = {folder_.path() / "ca.pem"};
+  for (const std::string& client : clients) {
+    paths.push_back(folder_.path() / "clients" / client / "ca.pem");
+  }
+  std::erase_if(paths, [&](const Path& path) { return name_ == kNodeAuthority || !Exists(path); });
+  return paths;
+}
+
+Status CaReplacement::Begin() const {
+  HF_RETURN_IF_ERROR(folder_.NextAuthority(name_).CreateIfMissing(name_));
+  HF_ASSIGN_OR_RETURN(std::vector<Path> paths, ListClientFiles());
+  paths.push_back(current_path());
+  for (const Path& path : paths) {
+    HF_ASSIGN_OR_RETURN(const std::string text, ReadSmallFile(path));
+    const char* separator = text.ends_with('\n') ? "" : "\n";
+    HF_RETURN_IF_ERROR(StoreFile(path, text + separator + WithoutCertificates(ReadNew(), text)));
+  }
+  return {};
+}
+
+Status CaReplacement::SwitchOwnCertificate(const Manifest& manifest) const {
+  return folder_.NextAuthority(name_).WriteOwnCertificate(manifest, next_);
+}
+
+Result<CredentialTexts> CaReplacement::PlanTrust(const Machine& machine,
+                                                 const MachineCertificates& current,
+                                                 bool keeps_old) const {
+  const std::string wanted = ReadNew() + (keeps_old ? WithoutCertificates(current.node_ca, ReadNew()) : "");
+  HF_RETURN_IF_ERROR(StoreFile(folder_.FolderOf(machine) / kCredentialsName / "node-ca.pem", wanted));
+  return wanted == current.node_ca ? CredentialTexts() : CredentialTexts{{"node-ca.pem", wanted}};
+}
+
+bool CaReplacement::HasOldApiCertificate(const std::string& chain) const {
+  return tls::IsSignedBy(chain, WithoutCertificates(ReadOrEmpty(current_path()), ReadNew()));
+}
+
+Result<CredentialTexts> CaReplacement::PlanKeys(const Manifest& manifest, const Machine& machine,
+                                                const MachineCertificates& current) const {
+  const bool is_node = name_ == kNodeAuthority;
+  if (is_node ? tls::IsSignedBy(current.node, ReadNew()) : !HasOldApiCertificate(current.api)) {
+    return CredentialTexts();
+  }
+  const Path folder = folder_.FolderOf(machine) / kCredentialsName;
+  const std::vector<std::string> names =
+      is_node ? std::vector<std::string>{"node.key", "node.pem"}
+              : std::vector<std::string>{"api-ca.pem", "api-issuer.key", "api-issuer.pem", "api.key", "api.pem"};
+  if (const std::string stored = ReadOrEmpty(folder / names.back()); !tls::IsSignedBy(stored, ReadNew())) {
+    if (!is_node && !stored.empty() && !HasOldApiCertificate(stored)) {
+      return AlreadyExistsError((folder / names.back()).string() +
+                                " is from another CA, unlike the machine's; install it or move it away");
+    }
+    for (const std::string& name : names) {
+      HF_RETURN_IF_ERROR(RemoveFile(folder / name));
+    }
+    const Authorities next = folder_.NextAuthority(name_);
+    HF_RETURN_IF_ERROR(is_node ? next.WriteNodeCertificate(manifest, machine)
+                               : next.WriteApiCertificate(manifest, machine));
+  }
+  CredentialTexts files;
+  for (const std::string& name : names) {
+    HF_ASSIGN_OR_RETURN(files[name], ReadSmallFile(folder / name));
+  }
+  return files;
+}
+
+Status CaReplacement::Finish() const {
+  const std::string old = WithoutCertificates(ReadOrEmpty(current_path()), ReadNew());
+  HF_ASSIGN_OR_RETURN(const std::vector<Path> paths, ListClientFiles());
+  for (const Path& path : paths) {
+    HF_RETURN_IF_ERROR(StoreFile(path, WithoutCertificates(ReadOrEmpty(path), old)));
+  }
+  for (const char* name : {"control.key", "control.pem"}) {
+    HF_RETURN_IF_ERROR(Exists(next_ / name) ? StoreFile(folder_.path() / name, ReadSmallFile(next_ / name)) : Status());
+  }
+  for (const std::string& name : {name_ + "-ca.key", name_ + "-ca.pem"}) {
+    HF_RETURN_IF_ERROR(StoreFile(folder_.path() / "ca" / name, ReadSmallFile(next_ / name)));
+  }
+  // Half of the folder must never look like a replacement that has just begun.
+  const Path finished = folder_.path() / "ca/finished";
+  HF_RETURN_IF_ERROR(RemoveAll(finished));
+  HF_RETURN_IF_ERROR(Move(next_, finished));
+  return RemoveAll(finished);
+}
+
+}  // namespace holdfast::cluster

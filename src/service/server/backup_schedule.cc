@@ -1,0 +1,148 @@
+#include "service/server/backup_schedule.h"
+
+#include <algorithm>
+
+#include "common/base/clock.h"
+#include "common/base/errors.h"
+#include "common/base/log.h"
+#include "common/base/periodic.h"
+#include "common/base/status_macros.h"
+#include "common/base/text_file.h"
+#include "common/process/child_process.h"
+#include "common/storage/replace_file.h"
+#include "service/journal/layout.h"
+#include "service/server/backup_folder.h"
+#include "service/server/disk_space.h"
+
+namespace holdfast::server {
+namespace {
+
+constexpr Duration kLongestRetry = Seconds(600);
+
+class BackupSchedule {
+ public:
+  BackupSchedule(const Config& config, storage::FileSystem& files, engine::Runner& runner, front::BackupSender& sender)
+      : config_(config), runner_(runner), sender_(sender), folder_(config), files_(files) {}
+
+  void operator()(const std::stop_token& stop) {
+    const Status done = TakeNextStep(stop);
+    retry_after_ = done.ok() ? Duration() : std::clamp(2 * retry_after_, Seconds(1), kLongestRetry);
+    if (!done.ok() && !stop.stop_requested()) {
+      log::Error("a scheduled backup has failed error=\"{}\"", done.error().message);
+      SleepUnlessStopped(stop, std::min(retry_after_, config_.backup_interval));
+    }
+  }
+
+ private:
+  Status TakeNextStep(const std::stop_token& stop) {
+    const engine::RunnerStats stats = runner_.Stats();
+    std::vector<StoredBackup> backups = folder_.List();
+    // A cluster's recovery starts a new log, and that of a single server deletes this file.
+    const std::string marker = journal::PathIn(config_.data_dir, journal::kBackedUpName);
+    const Result<std::string> backed_up = ReadTextFile(marker);
+    const bool is_due = backups.empty() || !backed_up.ok() || *backed_up != ToHex(stats.log_id) ||
+                        backups.back().Age(WallNow()) >= config_.backup_interval;
+    if (is_due && stats.accepting_writes && (stats.member.has_value() || stats.engine.batches > 0)) {
+      backups.push_back({backups.empty() ? 1 : backups.back().number + 1, WallNow()});
+      HF_RETURN_IF_ERROR(Take(backups.back(), stop));
+      HF_RETURN_IF_ERROR(Remember(config_.data_dir, marker, ToHex(stats.log_id)));
+      backups = folder_.List();
+      const std::size_t surplus = CountSurplus(backups, config_.backup_keep, config_.backup_interval);
+      for (std::size_t i = 0; i < surplus; ++i) {
+        HF_RETURN_IF_ERROR(files_.Remove(folder_.PathOf(backups[i])));
+      }
+    }
+    return config_.backup_command.empty() || backups.empty() || folder_.LastCopied() == backups.back()
+               ? Status()
+               : Copy(folder_.PathOf(backups.back()), stop);
+  }
+
+  // The file gets its name only once it has been read back from the disk.
+  Status Take(const StoredBackup& backup, const std::stop_token& stop) {
+    const std::string temporary = folder_.temporary_path();
+    const auto discard = [&] { return files_.Exists(temporary) ? files_.Remove(temporary) : Status(); };
+    const auto pace = [&](const auto& /*part*/) {
+      return stop.stop_requested() ? Status(UnavailableError("the server is stopping")) : Status();
+    };
+    HF_RETURN_IF_ERROR(files_.CreateDirectory(config_.backup_dir));
+    HF_RETURN_IF_ERROR(discard());
+    const Status written = Download(temporary, stop);
+    files_.DropFromCache(temporary);
+    const auto read = written.ok() ? journal::VisitBackup(files_, temporary, pace, pace) : written.error();
+    if (!read.ok()) {
+      HF_RETURN_IF_ERROR(discard());
+      return read.error();
+    }
+    HF_RETURN_IF_ERROR(files_.Rename(temporary, folder_.PathOf(backup)));
+    log::Info("a scheduled backup was taken file={} last_index={}", folder_.PathOf(backup),
+              read->last_index);
+    return files_.SyncDirectory(config_.backup_dir);
+  }
+
+  Status CheckRoom(std::uint64_t bytes) const {
+    return HasRoom(MeasureDisk(config_.data_dir, config_.disk_reserve_bytes), config_.backup_dir, bytes)
+               ? Status()
+               : DiskFullError("the rest of the disk is reserved for the data");
+  }
+
+  // The sender paces the work, and keeps the server from removing what the backup needs.
+  Status Download(const std::string& path, const std::stop_token& stop) {
+    HF_RETURN_IF_ERROR(CheckRoom(0));
+    HF_ASSIGN_OR_RETURN(const auto file, files_.Create(path));
+    HF_ASSIGN_OR_RETURN(const auto download, sender_.Begin([] {}));
+    while (SleepUnlessStopped(stop, Millis(2))) {
+      const std::optional<front::BackupPiece> piece = download->Take();
+      if (!piece.has_value() || piece->data.empty()) {
+        HF_RETURN_IF_ERROR(download->status());
+        continue;
+      }
+      HF_RETURN_IF_ERROR(piece->offset == 0 ? CheckRoom(piece->file_bytes) : Status());
+      HF_RETURN_IF_ERROR(file->WriteAt(piece->offset, piece->data));
+      if (piece->is_last()) {
+        return file->Sync();
+      }
+      // One large sync at the end would delay those of the journal.
+      HF_RETURN_IF_ERROR(piece->offset % (std::uint64_t{4} << 20U) == 0 ? file->Sync() : Status());
+    }
+    return UnavailableError("the server is stopping");
+  }
+
+  Status Copy(const std::string& path, const std::stop_token& stop) {
+    process::ChildProcess command({.name = "backup.command",
+                                   .environment = process::CurrentEnvironment(),
+                                   .restarts = false,
+                                   .stop_timeout = Seconds(1)});
+    command.KeepRunning({"/bin/sh", "-c", config_.backup_command, "sh", path});
+    const BootTime deadline = BootNow() + std::max(config_.backup_interval, Seconds(10));
+    while (command.state().exits == 0) {
+      if (BootNow() > deadline || !SleepUnlessStopped(stop, Millis(100))) {
+        return DeadlineExceededError("backup.command has not ended in time");
+      }
+    }
+    return command.state().has_succeeded
+               ? Remember(config_.backup_dir, folder_.copied_path(), path)
+               : UnavailableError("backup.command " + command.state().last_exit);
+  }
+
+  Status Remember(const std::string& directory, const std::string& path, const std::string& text) {
+    return storage::ReplaceFile(files_, directory, path, path + ".new",
+                                [&] { return Result<std::string>(text); });
+  }
+
+  const Config& config_;
+  engine::Runner& runner_;
+  front::BackupSender& sender_;
+  BackupFolder folder_;
+  storage::FileSystem& files_;
+  Duration retry_after_{};
+};
+
+}  // namespace
+
+std::jthread StartBackupSchedule(const Config& config, storage::FileSystem& files, engine::Runner& runner,
+                                 front::BackupSender& sender) {
+  return config.backup_dir.empty() ? std::jthread()
+                                   : RunPeriodically(Seconds(1), BackupSchedule(config, files, runner, sender));
+}
+
+}  // namespace holdfast::server
