@@ -20,6 +20,7 @@ CONDITIONS = {
     "kAlways": "This can affect every cluster.",
     "kSingleMember": "This can affect only a cluster of one machine.",
     "kWithAuthentication": "This cannot affect the members that Holdfast runs, because etcd's authentication is off.",
+    "kNever": "This endangers no lock, and raises no alarm.",
 }
 
 

@@ -156,9 +156,9 @@ class ChoiceOfEtcd(harness.TestCase):
         return answer[1]
 
     def test_the_recorded_build_is_used_while_a_suite_has_it(self):
-        self.publish(sid="3.5.33-1", forky="3.5.30-2", trixie="3.5.16-4")
+        self.publish(sid="3.5.36-1", forky="3.5.30-2", trixie="3.5.16-4")
         self.assertIn("member's status. This cannot affect", self.expect([], 0, "3.5.30-2", "the recorded etcd"))
-        self.assertNotIn("known bug", self.expect(["--etcd", "newest"], 0, "3.5.33-1", "As you asked"))
+        self.assertNotIn("known bug", self.expect(["--etcd", "newest"], 0, "3.5.36-1", "As you asked"))
         self.expect(["--etcd", "recorded"], 0, "3.5.30-2", "the recorded etcd")
 
     def test_the_newest_build_is_used_after_that_and_can_be_recorded(self):
@@ -174,6 +174,12 @@ class ChoiceOfEtcd(harness.TestCase):
         self.expect(["--etcd", "newest"], 1, None, "is etcd 3.5.16, but a release needs 3.5.20")
         self.publish(elsewhere="3.5.30-2")
         self.expect(["--etcd", only(self.mirror, "*/*.deb")], 0, "3.5.30-2", "the recorded etcd")
+
+    def test_bugs_that_raise_no_alarm_are_listed_until_their_fix(self):
+        fixes = {"TLS handshakes": 33, "received a snapshot": 35, "--force-new-cluster": 36, "removed itself": 36}
+        for patch in (32, 33, 35, 36):
+            printed = self.expect(["--etcd", self.make_etcd(f"3.5.{patch}")], 0, f"3.5.{patch}", "As you asked")
+            self.assertEqual([bug for bug in fixes if bug in printed], [bug for bug in fixes if patch < fixes[bug]])
 
     def test_other_contents_under_the_recorded_version_are_refused(self):
         self.publish(" with a change", sid="3.5.30-2")

@@ -10,9 +10,10 @@
 namespace holdfast::etcd {
 namespace {
 
-constexpr const char* kUse = "use 3.5.32, 3.6.12 or later";
+constexpr const char* kUse = "use 3.5.35, 3.6.15, 3.7.2 or later";
 
-enum class When : std::uint8_t { kAlways, kWithAuthentication, kSingleMember };
+// A bug with kNever endangers no lock, so it raises no alarm. `./dev release` lists it.
+enum class When : std::uint8_t { kAlways, kWithAuthentication, kSingleMember, kNever };
 
 // A known bug of the versions from 3.MINOR.FIRST up to, but not including, the patch FIXED. The
 // numbers are those of etcd's issues, and the facts are from its change logs.
@@ -61,6 +62,17 @@ constexpr std::array kFaults = {
           "only a user with the root role can read a member's status"},
     Fault{6, 0, 12, false, When::kWithAuthentication,
           "only a user with the root role can read a member's status"},
+    Fault{5, 0, 33, false, When::kWithAuthentication, "a user can watch keys without permission"},
+    Fault{6, 0, 14, false, When::kWithAuthentication, "a user can watch keys without permission"},
+    Fault{7, 0, 1, false, When::kWithAuthentication, "a user can watch keys without permission"},
+    Fault{5, 0, 33, false, When::kNever,
+          "TLS handshakes never time out, so whoever reaches etcd's ports can exhaust a member"},
+    Fault{5, 0, 35, false, When::kNever,
+          "a member that loses power just after it received a snapshot may have to be replaced"},
+    Fault{5, 0, 36, false, When::kNever,
+          "--force-new-cluster ruins a member whose WAL lost entries, but `recover` uses a copy"},
+    Fault{5, 0, 36, false, When::kNever,
+          "a leader that removed itself can serve stale reads, but appends compare revisions"},
 };
 
 struct Version {

@@ -25,18 +25,37 @@ TEST(EtcdVersions, OtherFaultsAreNamed) {
   const std::string debian = AdviceOn("3.4.23", kPlain);
   EXPECT_EQ(WhyRefused("3.4.23", kPlain), "");
   EXPECT_NE(debian.find("17780"), std::string::npos) << debian;
-  EXPECT_NE(debian.find("3.5.32"), std::string::npos) << debian;
+  EXPECT_NE(debian.find("3.5.35"), std::string::npos) << debian;
   EXPECT_EQ(debian.find("14370"), std::string::npos) << debian;
   EXPECT_NE(AdviceOn("3.4.19", kAlone).find("14370"), std::string::npos);
   EXPECT_NE(AdviceOn("3.5.30", kWithLogin).find("root role"), std::string::npos);
-  EXPECT_EQ(AdviceOn("3.5.30", kPlain), "");
   for (int patch = 15; patch <= 19; ++patch) {
     const std::string advice = AdviceOn("3.5." + std::to_string(patch), kPlain);
     EXPECT_EQ(advice.find("19406") != std::string::npos, patch >= 16 && patch <= 18) << advice;
   }
-  for (const char* good : {"3.4.46", "3.5.32", "3.6.12", "3.7.0", "4.0.0", "of my own"}) {
+  for (const char* good : {"3.4.46", "3.5.35", "3.6.15", "3.7.2", "4.0.0", "of my own"}) {
     EXPECT_EQ(WhyRefused(good, kWithLogin), "") << good;
     EXPECT_EQ(AdviceOn(good, kWithLogin), "") << good;
+  }
+}
+
+TEST(EtcdVersions, AWatchThatIgnoresPermissionsMattersOnlyWithAuthentication) {
+  for (const char* version : {"3.5.32", "3.6.13", "3.7.0"}) {
+    EXPECT_NE(AdviceOn(version, kWithLogin).find("can watch"), std::string::npos) << version;
+    EXPECT_EQ(WhyRefused(version, kWithLogin), "") << version;
+    EXPECT_EQ(AdviceOn(version, kPlain), "") << version;
+  }
+  for (const char* version : {"3.5.33", "3.6.14", "3.7.1"}) {
+    EXPECT_EQ(AdviceOn(version, kWithLogin), "") << version;
+  }
+}
+
+// The operator of a cluster could do nothing about such an alarm.
+TEST(EtcdVersions, TheBundledVersionAndLaterOnesRaiseNoAlarm) {
+  for (int patch = 30; patch <= 36; ++patch) {
+    const std::string version = "3.5." + std::to_string(patch);
+    EXPECT_EQ(AdviceOn(version, kPlain), "") << version;
+    EXPECT_EQ(AdviceOn(version, kAlone), "") << version;
   }
 }
 
