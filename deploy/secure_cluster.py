@@ -77,6 +77,7 @@ class Cluster:
     nodes: list[Machine]
     zones: dict[str, str]
     identities: list[Identity]
+    etcd_version: str
 
     @property
     def etcd_urls(self) -> str:
@@ -153,7 +154,7 @@ def cluster_of(options: argparse.Namespace) -> Cluster:
     """Checks the options against each other."""
     identities = [*(Identity(name, "admin") for name in options.admin or ["admin"]), *options.app,
                   *(Identity(name, "reader") for name in options.monitor or ["prometheus"])]
-    cluster = Cluster(options.etcd, options.node, dict(options.zone), identities)
+    cluster = Cluster(options.etcd, options.node, dict(options.zone), identities, options.etcd_version)
     for flag, machines in (("--etcd", cluster.members), ("--node", cluster.nodes)):
         require_unique(f"{flag}: the name", (machine.name for machine in machines))
         require_unique(f"{flag}: the address", (machine.address for machine in machines))
@@ -305,6 +306,8 @@ class Generator:
         self.ensure_certificate(folder, "server", "etcd", f"etcd-{member.name}", SERVER, member.alternative_names)
         etc = folder.resolve() if self.local else Path("/etc/etcd")
         client_url, peer_url = (f"https://{member.endpoint(port)}" for port in (2379, 2380))
+        # etcd 3.6 renames this setting, and 3.7 ignores a variable with the old name.
+        experimental = "EXPERIMENTAL_" if self.cluster.etcd_version in ("3.4", "3.5") else ""
         settings = {
             "NAME": member.name,
             # Debian's package starts a cluster of one member in /var/lib/etcd/default when it is installed.
@@ -326,7 +329,7 @@ class Generator:
             "SNAPSHOT_COUNT": 10000,
             "AUTO_COMPACTION_MODE": "periodic",
             "AUTO_COMPACTION_RETENTION": "5m",
-            "EXPERIMENTAL_COMPACTION_BATCH_LIMIT": 50,
+            f"{experimental}COMPACTION_BATCH_LIMIT": 50,
             "QUOTA_BACKEND_BYTES": ETCD_QUOTA_GIB << 30,
         }
         lines = (f"ETCD_{name}={shlex.quote(str(value))}\n" for name, value in settings.items())
@@ -502,6 +505,8 @@ def build_parser() -> Parser:
     command.add_argument("--etcd", type=parse_machine, action="append", required=True, metavar=machine,
                          help="an etcd member, which listens on IP. Its certificates are valid for NAME, IP and each "
                               "ALIAS, which is a DNS name or an IP address")
+    command.add_argument("--etcd-version", choices=("3.4", "3.5", "3.6", "3.7"), default="3.5",
+                         help="the version of the members, which determines the names of their settings (default: 3.5)")
     command.add_argument("--node", type=parse_machine, action="append", required=True, metavar=machine,
                          help="a Holdfast node, in the same form. It may share a machine with an etcd member")
     command.add_argument("--zone", type=parse_zone, action="append", default=[], metavar="NODE=ZONE",

@@ -61,6 +61,7 @@ spec:
             - --election-timeout=500
             - --auto-compaction-mode=periodic
             - --auto-compaction-retention=5m
+            # The image has etcd 3.4. From 3.6 on, this flag is --compaction-batch-limit.
             - --experimental-compaction-batch-limit=50
             - --quota-backend-bytes=8589934592
           ports:

@@ -12,6 +12,11 @@ namespace {
 // Earlier versions do not store the promotion of a learner in their database.
 constexpr long kPatchMin = 20;
 
+// etcd 3.6 renames these flags, and 3.7 does not start with their old names.
+std::string RenamedFlag(const EtcdSettings& settings, const char* flag) {
+  return fmt::format("--{}{}", settings.minor_version == "3.5" ? "experimental-" : "", flag);
+}
+
 // docs/operating/external-etcd.md gives the reason for each tuned value.
 Command CommonFlags(const EtcdSettings& settings, const std::string& members, const char* state) {
   const std::int64_t election_ms = ToMillis(settings.election_timeout);
@@ -27,7 +32,7 @@ Command CommonFlags(const EtcdSettings& settings, const std::string& members, co
           "--snapshot-count=10000",
           "--auto-compaction-mode=periodic",
           "--auto-compaction-retention=1m",
-          "--experimental-compaction-batch-limit=50",
+          RenamedFlag(settings, "compaction-batch-limit=50"),
           fmt::format("--quota-backend-bytes={}", settings.quota_bytes),
           "--enable-grpc-gateway=false",
           "--log-level=warn"};
@@ -50,7 +55,7 @@ Command WithListeners(Command command, const EtcdSettings& settings) {
        fmt::format("--client-cert-allowed-hostname={}", kNodeCertificateName),
        fmt::format("--peer-cert-allowed-hostname={}", kNodeCertificateName),
        // The name above identifies a peer. Its source address changes behind NAT, and for a pod.
-       "--experimental-peer-skip-client-san-verification=true"});
+       RenamedFlag(settings, "peer-skip-client-san-verification=true")});
   if (!settings.metrics_listen.empty()) {
     command.push_back("--listen-metrics-urls=http://" + settings.metrics_listen);
   }

@@ -29,6 +29,7 @@ struct EtcdSettings {
   std::string ca;
   std::string certificate;
   std::string key;
+  std::string minor_version = kEtcdMinorVersion;  // That of the program.
 };
 
 using Command = std::vector<std::string>;

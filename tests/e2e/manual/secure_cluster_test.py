@@ -35,6 +35,13 @@ class SecureCluster(harness.TestCase):
     def files(self):
         return {str(path.relative_to(self.root)): path.read_text() for path in self.root.rglob("*") if path.is_file()}
 
+    def test_the_settings_of_etcd_have_the_names_of_its_version(self):
+        old, new = "ETCD_EXPERIMENTAL_COMPACTION_BATCH_LIMIT=50", "ETCD_COMPACTION_BATCH_LIMIT=50"
+        for version, expected in (("", old), ("3.4", old), ("3.6", new), ("3.7", new)):
+            self.create(*MACHINES, *(("--etcd-version", version) if version else ()))
+            lines = self.files()["etcd/e1/etcd.env"].splitlines()
+            self.assertEqual([expected], [line for line in lines if "BATCH" in line or "EXPERIMENTAL" in line])
+
     def test_wrong_options_create_nothing(self):
         for words, cause in {
             "--node n2": "'n2' has no address",
@@ -54,6 +61,7 @@ class SecureCluster(harness.TestCase):
             "--app admin=payments": "the identity admin is given twice",
             "--admin anonymous": "reserved",
             "--days 0": "from 1 to 3650",
+            "--etcd-version 3.6.15": "choose from",
         }.items():
             with self.subTest(words):
                 self.assert_rejects(64, cause, "create", *MACHINES, *words.split())
