@@ -77,7 +77,7 @@ def main() -> int:
     parser.add_argument("--only", nargs="+", choices=PARTS, default=PARTS, help="make only these parts")
     parser.add_argument("--etcd", metavar="recorded|newest|FILE", help=(
         "insist on the etcd of scripts/release/etcd.toml, or accept the newest one in Debian's suites, or that of a "
-        "package or program (default: the recorded one while the suites have it, and then the newest)"))
+        "package, tarball or program (default: the recorded one while the suites have it, and then the newest)"))
     arguments = parser.parse_args()
     try:
         if arguments.output.exists():

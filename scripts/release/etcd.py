@@ -1,10 +1,14 @@
 """Chooses the etcd that a release contains, and checks it against etcd.toml and the server's table of known bugs."""
 
 import dataclasses
+import gzip
+import io
 import pathlib
 import re
 import shutil
+import tarfile
 import tomllib
+import zlib
 
 from release.build import CHECKOUT, ReleaseError, run, sha256_of
 
@@ -103,9 +107,27 @@ def read_package(package: pathlib.Path, scratch: pathlib.Path) -> Etcd:
                 f"{source}={source_version.strip('()') or version}", tuple(sorted(set(modules))))
 
 
-def read_program(path: pathlib.Path, scratch: pathlib.Path) -> Etcd:
+def unpack_program(path: pathlib.Path, program: pathlib.Path) -> None:
+    """Takes only the server from a tarball of etcd's authors, such as etcd-v3.5.35-linux-amd64.tar.gz."""
+    try:
+        # tarfile alone stops before gzip's checksum, and so would not notice a damaged program.
+        with tarfile.open(fileobj=io.BytesIO(gzip.decompress(path.read_bytes()))) as archive:
+            found = [one for one in archive if one.isfile() and re.fullmatch(r"(\./)?etcd-v[^/]+/etcd", one.name)]
+            if len(found) != 1 or not (content := archive.extractfile(found[0])):
+                raise ReleaseError(f"{path} must contain exactly one program etcd-vVERSION-linux-ARCHITECTURE/etcd, "
+                                   f"but has {len(found)}")
+            program.write_bytes(content.read())
+    except (tarfile.TarError, gzip.BadGzipFile, zlib.error, EOFError) as error:
+        raise ReleaseError(f"{path} is damaged, or is not a tarball: {error}") from error
+
+
+def read_program(path: pathlib.Path, scratch: pathlib.Path, is_tarball: bool) -> Etcd:
+    """The authors' tarball has no licence file, so it gets the same notice as a program that came alone."""
     program = scratch / "etcd"
-    shutil.copyfile(path, program)
+    if is_tarball:
+        unpack_program(path, program)
+    else:
+        shutil.copyfile(path, program)
     program.chmod(0o755)
     version = read_supported_version(program, path)
     # Go stores the text that `go version -m` prints in the program.
@@ -145,8 +167,9 @@ def choose(choice: str | None, scratch: pathlib.Path) -> tuple[Etcd | None, list
     else:
         path = pathlib.Path(str(choice))
         with path.open("rb") as file:
-            is_package = file.read(8) == b"!<arch>\n"
-        etcd = read_package(path, scratch) if is_package else read_program(path, scratch)
+            magic = file.read(8)
+        etcd = (read_package(path, scratch) if magic == b"!<arch>\n" else
+                read_program(path, scratch, is_tarball=magic.startswith(b"\x1f\x8b")))
 
     notices = [f"etcd {etcd.version} has a known bug: {text}" for _, text in find_faults(etcd.version)]
     if is_recorded(etcd):

@@ -1,5 +1,6 @@
 """What all files of a release share: checksums, the version and the commit. It also installs the client libraries."""
 
+import gzip
 import json
 import os
 import pathlib
@@ -198,6 +199,27 @@ class ChoiceOfEtcd(harness.TestCase):
         self.expect(["--etcd", "/bin/true"], 1, None, "is not etcd")
         self.expect(["--etcd", self.record], 1, None, "is not an etcd that runs on this machine")
         self.expect(["--etcd", self.path("missing")], 1, None, "No such file")
+
+    def make_tarball(self, version, programs=("etcdctl", "etcd", "etcdutl")):
+        """Returns a tarball with the layout of those that etcd's authors publish."""
+        top = pathlib.Path(self.path(f"etcd-v{version}-linux-amd64"))
+        for name in ("README.md", "README-etcdctl.md", "Documentation/etcd", *programs):
+            self.write_program(top / name, self.make_etcd(version).read_text() if name == "etcd" else "#!/bin/false\n")
+        return pathlib.Path(shutil.make_archive(str(top), "gztar", top.parent, top.name))
+
+    def test_the_tarball_of_etcds_authors(self):
+        printed = self.expect(["--etcd", self.make_tarball("3.5.36")], 0, "3.5.36", "As you asked")
+        self.assertIn(sha256_of(self.make_etcd("3.5.36")), printed)
+        self.assertIn("Apache License", (self.copy / "release/usr/share/doc/holdfast-etcd/copyright").read_text())
+        self.expect(["--etcd", self.make_tarball("3.6.15")], 1, None, ".tar.gz is etcd 3.6.15, but a release needs")
+        self.expect(["--etcd", self.make_tarball("3.5.35", ["etcdctl"])], 1, None, "must contain exactly one program")
+
+    def test_a_damaged_tarball_is_refused(self):
+        tarball = self.make_tarball("3.5.36")
+        whole = tarball.read_bytes()
+        for content in (whole[:len(whole) // 2], whole[:-8] + bytes(4) + whole[-4:], gzip.compress(b"text")):
+            tarball.write_bytes(content)
+            self.expect(["--etcd", tarball], 1, None, "is damaged, or is not a tarball")
 
 
 if __name__ == "__main__":
