@@ -1,10 +1,12 @@
 #include "service/cluster/etcd_command.h"
 
 #include <cstdlib>
+#include <optional>
 
 #include <fmt/core.h>
 
 #include "common/base/errors.h"
+#include "common/base/value_text.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -66,7 +68,29 @@ std::string OnlyMember(const Machine& self) {
   return self.name + "=" + self.PeerUrl();
 }
 
+std::string BareHostOf(const std::string& address) {
+  const std::string host = Machine{{}, address.substr(0, address.rfind(':'))}.BareHost();
+  return host.empty() || host == "::" ? "0.0.0.0" : host == "localhost" ? "127.0.0.1" : host;
+}
+
 }  // namespace
+
+Result<std::string> ParseMetricsListen(const std::string& text) {
+  const auto refuse = [&text](const std::string& why) {
+    return InvalidArgument("cluster.etcd_metrics_listen", "IP:PORT",
+                           fmt::format("cluster.etcd_metrics_listen is {}, but {}", text, why));
+  };
+  const std::size_t colon = text.rfind(':');
+  const std::string host = BareHostOf(text);
+  const std::optional<std::uint64_t> port = ParseCount(text.substr(colon + 1));
+  if (colon == std::string::npos || !port.has_value() || *port > UINT16_MAX) {
+    return text.empty() ? Result<std::string>(text) : refuse("it needs a port up to 65535");
+  }
+  if (!IsIpAddress(host) || (text.find(':') != colon && !text.starts_with('['))) {
+    return refuse("etcd binds only to an IP address, such as 127.0.0.1 or [::1] in brackets");
+  }
+  return fmt::format("{}:{}", host.find(':') == std::string::npos ? host : "[" + host + "]", *port);
+}
 
 Status CheckEtcdVersion(const std::string& program, const std::string& output) {
   const std::string label = "etcd Version: ";

@@ -43,5 +43,33 @@ TEST(EtcdCommand, LaterVersionsGetNoExperimentalFlag) {
   }
 }
 
+// Returns the address for etcd, or the message of the error.
+std::string MetricsListenOf(const std::string& text) {
+  const Result<std::string> address = ParseMetricsListen(text);
+  return address.ok() ? *address : address.error().message;
+}
+
+TEST(EtcdCommand, TheMetricsAddressGetsAFormThatEtcdBinds) {
+  for (const char* text : {"", "127.0.0.1:2381", "0.0.0.0:65535", "[::1]:2381", "127.0.0.1:0"}) {
+    EXPECT_EQ(MetricsListenOf(text), text);
+  }
+  // Go listens on both IPv4 and IPv6 for either wildcard.
+  EXPECT_EQ(MetricsListenOf(":19999"), "0.0.0.0:19999");
+  EXPECT_EQ(MetricsListenOf("[::]:19999"), "0.0.0.0:19999");
+  EXPECT_EQ(MetricsListenOf("localhost:2381"), "127.0.0.1:2381");
+  EXPECT_EQ(MetricsListenOf("[127.0.0.1]:2381"), "127.0.0.1:2381");
+}
+
+TEST(EtcdCommand, AMetricsAddressThatEtcdCannotBindIsRefused) {
+  for (const char* text : {"2381", "127.0.0.1", "127.0.0.1:", "[::1]", "127.0.0.1:65536",
+                           "127.0.0.1:http", "127.0.0.1:-1", "127.0.0.1:2381/metrics"}) {
+    EXPECT_THAT(MetricsListenOf(text), HasSubstr("needs a port")) << text;
+  }
+  for (const char* text : {"a.example:2381", "127.1:2381", "::1:2381", ":::2381", "::1",
+                           "[::1:2381", "[fe80::1%eth0]:2381", "http://127.0.0.1:2381"}) {
+    EXPECT_THAT(MetricsListenOf(text), HasSubstr("binds only to an IP address")) << text;
+  }
+}
+
 }  // namespace
 }  // namespace holdfast::cluster

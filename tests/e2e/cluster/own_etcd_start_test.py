@@ -81,6 +81,15 @@ class Mistakes(machines.TestCase):
         self.addCleanup(other.kill)
         self.refused(host, UNAVAILABLE, "the port for etcd's peers: cannot listen on 0.0.0.0:7433")
 
+    def test_address_for_the_metrics_of_etcd(self):
+        host = self.machines["a"]
+        host.copy_folder()
+        for address, message in (("a.example:19999", "only to an IP address"), ("127.0.0.1", "needs a port")):
+            self.refused(host, USAGE, message, "--check-config", "--set", f"cluster.etcd_metrics_listen={address}")
+        host.start("--set", "cluster.etcd_metrics_listen=:19999")
+        self.machines.deploy("bc")
+        self.machines.wait_healthy()
+
     def test_clock_that_is_off(self):
         host = self.machines["a"]
         host.copy_folder()

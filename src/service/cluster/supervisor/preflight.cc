@@ -214,13 +214,15 @@ Result<MachineSetup> PrepareMachine(const server::Config& config) {
   MachineSetup setup{config, *ParseMachines(config.cluster_nodes, "cluster.nodes"), {}};
   HF_ASSIGN_OR_RETURN(const std::string program, FindEtcd(config));
   HF_ASSIGN_OR_RETURN(const std::string listen_host, ListenHostOf(config));
+  HF_ASSIGN_OR_RETURN(const std::string metrics_listen,
+                      ParseMetricsListen(config.cluster_etcd_metrics_listen));
   setup.etcd = {.program = program,
                 .self = *FindMachine(setup.configured, config.node_name),
                 .data_directory = Absolute(DataDirectory(config.data_dir).member_path()),
                 .quota_bytes = config.etcd_quota_bytes,
                 .election_timeout = config.cluster_election_timeout,
                 .listen_host = listen_host,
-                .metrics_listen = config.cluster_etcd_metrics_listen,
+                .metrics_listen = metrics_listen,
                 .ca = Absolute(config.node_ca),
                 .certificate = Absolute(config.node_cert),
                 .key = Absolute(config.node_key)};
