@@ -323,7 +323,7 @@ groups:
         annotations:
           summary: "etcd does not compact its history, and will fill up."
           description: >-
-            Start its members with --auto-compaction-retention.
+            Run holdfast doctor for the remedy.
             See docs/operating/alerts.md#holdfastetcdnotcompacted
 
       - alert: HoldfastEtcdCompactionStalls
@@ -333,7 +333,7 @@ groups:
         annotations:
           summary: "etcd stops all writes while it compacts."
           description: >-
-            Lower its compaction batch limit.
+            Run holdfast doctor for the remedy.
             See docs/operating/alerts.md#holdfastetcdcompactionstalls
 
       - alert: HoldfastEtcdAdvisory

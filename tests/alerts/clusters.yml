@@ -197,12 +197,12 @@ tests:
       - {eval_time: 4m, alertname: HoldfastEtcdNotCompacted, exp_alerts: []}
       - eval_time: 70m
         alertname: HoldfastEtcdNotCompacted
-        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0, code: ETCD_NOT_COMPACTED}, exp_annotations: {summary: "etcd does not compact its history, and will fill up.", description: "Start its members with --auto-compaction-retention. See docs/operating/alerts.md#holdfastetcdnotcompacted"}}]
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0, code: ETCD_NOT_COMPACTED}, exp_annotations: {summary: "etcd does not compact its history, and will fill up.", description: "Run holdfast doctor for the remedy. See docs/operating/alerts.md#holdfastetcdnotcompacted"}}]
       - {eval_time: 100m, alertname: HoldfastEtcdNotCompacted, exp_alerts: []}
       - {eval_time: 15m, alertname: HoldfastEtcdCompactionStalls, exp_alerts: []}
       - eval_time: 70m
         alertname: HoldfastEtcdCompactionStalls
-        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0, code: ETCD_COMPACTION_STALLS}, exp_annotations: {summary: "etcd stops all writes while it compacts.", description: "Lower its compaction batch limit. See docs/operating/alerts.md#holdfastetcdcompactionstalls"}}]
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0, code: ETCD_COMPACTION_STALLS}, exp_annotations: {summary: "etcd stops all writes while it compacts.", description: "Run holdfast doctor for the remedy. See docs/operating/alerts.md#holdfastetcdcompactionstalls"}}]
       - {eval_time: 100m, alertname: HoldfastEtcdCompactionStalls, exp_alerts: []}
       - {eval_time: 4m, alertname: HoldfastEtcdAdvisory, exp_alerts: []}
       - eval_time: 70m

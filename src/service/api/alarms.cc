@@ -153,12 +153,14 @@ std::string DescribeTimeLeft(const engine::CompactionStatus& compaction) {
 }
 
 void AddEtcdAlarms(const engine::MemberStatus& member, v1::GetStatusResponse& status) {
+  const bool own = member.has_own_etcd;
   std::set<std::string> advised;  // The members usually run one version, and then share one alarm.
   for (const journal::etcd::EndpointHealth& etcd : member.store) {
     AddEndpointAlarm(etcd, status);
     if (!etcd.advice.empty() && advised.insert(etcd.advice).second) {
       AddAlarm(status, "ETCD_ADVISORY", etcd.endpoint, etcd.advice,
-               "upgrade etcd to a version that docs/operating/external-etcd.md recommends");
+               own ? "install a newer etcd 3.5, and restart the machines one at a time"
+                   : "upgrade etcd to a version that docs/operating/external-etcd.md recommends");
     }
   }
   for (const journal::etcd::DamagedMember& damaged : member.damaged_members) {
@@ -167,24 +169,27 @@ void AddEtcdAlarms(const engine::MemberStatus& member, v1::GetStatusResponse& st
   if (member.store_full) {
     AddAlarm(status, "ETCD_FULL", {},
              "etcd is nearly full, so new locks and central rate limit requests are refused",
-             "raise etcd.quota_bytes; compact and defragment an external etcd, or raise its "
-             "--quota-backend-bytes too");
+             own ? "raise etcd.quota_bytes, and restart the machines one at a time"
+                 : "compact and defragment etcd, or raise --quota-backend-bytes and "
+                   "etcd.quota_bytes");
   }
   if (member.compaction.overdue) {
     AddAlarm(status, "ETCD_NOT_COMPACTED", {},
              fmt::format("etcd has not compacted its history for at least {} minutes, {}",
                          ToMillis(member.compaction.none_for) / 60'000,
                          DescribeTimeLeft(member.compaction)),
-             "restart its members one at a time with --auto-compaction-mode=periodic "
-             "--auto-compaction-retention=5m");
+             own ? "read the log of the machine whose member leads etcd, and restart that machine"
+                 : "restart its members one at a time with --auto-compaction-mode=periodic "
+                   "--auto-compaction-retention=5m");
   }
   if (member.compaction.stall > Duration::zero()) {
     AddAlarm(status, "ETCD_COMPACTION_STALLS", {},
              fmt::format("etcd stopped all writes during its last two compactions, most recently "
                          "for {} ms",
                          ToMillis(member.compaction.stall)),
-             "restart its members one at a time with --experimental-compaction-batch-limit=50 "
-             "(from etcd 3.6, --compaction-batch-limit=50)");
+             own ? "give the machines faster disks, or move other work off their disks and CPUs"
+                 : "restart its members one at a time with --compaction-batch-limit=50 (before "
+                   "etcd 3.6, --experimental-compaction-batch-limit=50)");
   }
 }
 

@@ -83,6 +83,26 @@ TEST(Alarms, EachProblemOfAStatusRaisesOne) {
                 "ETCD_COMPACTION_STALLS ", "GRANTS_BLOCKED ", "EXPIRY_LAG "}));
 }
 
+TEST(Alarms, OnlyTheOperatorOfAnExternalEtcdIsToldToChangeItsFlags) {
+  engine::MemberStatus member;
+  AddHealthyEndpoint(member).advice = "this version has known bugs";
+  member.store_full = true;
+  member.compaction.overdue = true;
+  member.compaction.stall = Seconds(1);
+  for (const bool has_own_etcd : {false, true}) {
+    member.has_own_etcd = has_own_etcd;
+    v1::GetStatusResponse status;
+    AddAlarms(&member, kAlarmTime, status);
+    ASSERT_EQ(status.alarms_size(), 4);
+    for (const v1::Alarm& alarm : status.alarms()) {
+      const std::string& step = alarm.next_step();
+      const bool is_for_external =
+          step.find("--") != std::string::npos || step.find("external") != std::string::npos;
+      EXPECT_NE(is_for_external, has_own_etcd) << alarm.code() << ": " << step;
+    }
+  }
+}
+
 TEST(Alarms, OnlyRecentUnplannedFailoversCount) {
   engine::MemberStatus member;
   const auto add = [&](const char* cause, Duration age) {

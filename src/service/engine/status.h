@@ -152,6 +152,7 @@ struct MemberStatus {
   bool etcd_answers = true;
   std::string problem;  // Why the node does not serve, or empty if it does.
   std::vector<journal::etcd::EndpointHealth> store;  // The latest health check of each endpoint.
+  bool has_own_etcd = false;  // Supervisors start the members, and choose their flags.
   std::uint64_t store_quota_bytes = 0;
   std::vector<journal::etcd::DamagedMember> damaged_members;
   bool store_full = false;  // etcd is close to its quota, so nothing new is granted.

@@ -101,6 +101,7 @@ MemberStatus Member::Look() const {
   status.etcd_answers = !refusing_ && !IsZero(log_id_);
   status.store = etcd_monitor_.endpoints();
   status.problem = WhyNotServing();
+  status.has_own_etcd = options_.has_own_etcd;
   status.store_quota_bytes = etcd_monitor_.quota_bytes();
   status.damaged_members = etcd_monitor_.damaged_members();
   status.store_full = etcd_monitor_.is_full();
