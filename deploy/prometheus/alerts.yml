@@ -93,7 +93,7 @@ groups:
             See docs/operating/alerts.md#holdfastturnedaway
 
       - alert: HoldfastSlowAcquires
-        expr: histogram_quantile(0.99, sum without (verb) (rate(holdfast_request_duration_seconds_bucket{verb="acquire"}[5m]))) > 0.2
+        expr: histogram_quantile(0.99, sum without (verb) (rate(holdfast_request_duration_seconds_bucket{verb=~"acquire|acquire_shared"}[5m]))) > 0.2
         for: 5m
         labels: {severity: ticket}
         annotations:

@@ -118,6 +118,18 @@ tests:
       - {eval_time: 40m, alertname: HoldfastSlowAcquires, exp_alerts: []}
 
   - interval: 1m
+    name: shared acquires that are slow
+    input_series:
+      - {series: 'holdfast_request_duration_seconds_bucket{job="holdfast",instance="a0",verb="acquire_shared",le="0.25"}', values: '0x40'}
+      - {series: 'holdfast_request_duration_seconds_bucket{job="holdfast",instance="a0",verb="acquire_shared",le="0.5"}', values: '0+100x10 0+100x10 1000x20'}
+      - {series: 'holdfast_request_duration_seconds_bucket{job="holdfast",instance="a0",verb="acquire_shared",le="+Inf"}', values: '0+100x10 0+100x10 1000x20'}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: HoldfastSlowAcquires
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0}, exp_annotations: {summary: "The p99 latency of acquires that do not wait is 497.5ms.", description: "Compare the commit and sync durations. See docs/operating/alerts.md#holdfastslowacquires"}}]
+      - {eval_time: 40m, alertname: HoldfastSlowAcquires, exp_alerts: []}
+
+  - interval: 1m
     name: a slow disk of a server, and a slow etcd of a node, which syncs nothing itself
     input_series:
       - {series: 'holdfast_etcd_quota_bytes{job="holdfast",instance="single"}', values: '0x40'}

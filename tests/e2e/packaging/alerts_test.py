@@ -1,6 +1,7 @@
 """Runs the cases of tests/alerts with promtool, and checks the conventions that every alert rule must follow."""
 
 import glob
+import json
 import os
 import re
 import shutil
@@ -70,6 +71,14 @@ class Alerts(harness.TestCase):
         for alert, text in expressions().items():
             for name, behind in re.findall(r"\b(holdfast_[a-z0-9_]+)(?:\{[^}]*\})?(\[| offset )?", text):
                 self.assertTrue(behind or name not in counters, f"{alert}: {name} without a range")
+
+    def test_rules_and_panels_treat_shared_acquires_like_exclusive_ones(self) -> None:
+        with open(os.path.join(deploy_test.REPOSITORY, "deploy", "grafana", "holdfast.json"), encoding="utf-8") as file:
+            queries = [target["expr"] for panel in json.load(file)["panels"] for target in panel.get("targets", ())]
+        selectors = re.findall(r'verb[=!]~?"([^"]*)"', " ".join([*queries, *expressions().values()]))
+        self.assertTrue(selectors)
+        for verbs in selectors:
+            self.assertEqual(bool(re.fullmatch(verbs, "acquire")), bool(re.fullmatch(verbs, "acquire_shared")), verbs)
 
     def test_aggregations_keep_clusters_apart(self) -> None:
         for alert, text in expressions().items():
