@@ -75,7 +75,8 @@ std::string BareHostOf(const std::string& address) {
 
 }  // namespace
 
-Result<std::string> ParseMetricsListen(const std::string& text) {
+Result<std::string> ParseMetricsListen(const std::string& text,
+                                       const std::vector<std::string>& taken) {
   const auto refuse = [&text](const std::string& why) {
     return InvalidArgument("cluster.etcd_metrics_listen", "IP:PORT",
                            fmt::format("cluster.etcd_metrics_listen is {}, but {}", text, why));
@@ -89,7 +90,14 @@ Result<std::string> ParseMetricsListen(const std::string& text) {
   if (!IsIpAddress(host) || (text.find(':') != colon && !text.starts_with('['))) {
     return refuse("etcd binds only to an IP address, such as 127.0.0.1 or [::1] in brackets");
   }
-  return fmt::format("{}:{}", host.find(':') == std::string::npos ? host : "[" + host + "]", *port);
+  const std::string suffix = fmt::format(":{}", *port);
+  for (const std::string& other : taken) {
+    if (*port != 0 && other.ends_with(suffix) &&
+        (host == BareHostOf(other) || host == "0.0.0.0" || BareHostOf(other) == "0.0.0.0")) {
+      return refuse("this machine already listens on " + other);
+    }
+  }
+  return (host.find(':') == std::string::npos ? host : "[" + host + "]") + suffix;
 }
 
 Status CheckEtcdVersion(const std::string& program, const std::string& output) {

@@ -18,8 +18,10 @@ inline constexpr const char* kEtcdMinorVersion = "3.5";
 // Fails with kUnsupported unless this is the output of `etcd --version` of a version that may run.
 Status CheckEtcdVersion(const std::string& program, const std::string& output);
 
-// Returns cluster.etcd_metrics_listen in a form that etcd can bind. It may be empty.
-Result<std::string> ParseMetricsListen(const std::string& text);
+// Returns cluster.etcd_metrics_listen in a form that etcd can bind. It may be empty. `taken` has
+// the machine's other listeners.
+Result<std::string> ParseMetricsListen(const std::string& text,
+                                       const std::vector<std::string>& taken);
 
 struct EtcdSettings {
   std::string program;

@@ -44,8 +44,8 @@ TEST(EtcdCommand, LaterVersionsGetNoExperimentalFlag) {
 }
 
 // Returns the address for etcd, or the message of the error.
-std::string MetricsListenOf(const std::string& text) {
-  const Result<std::string> address = ParseMetricsListen(text);
+std::string MetricsListenOf(const std::string& text, const std::vector<std::string>& taken = {}) {
+  const Result<std::string> address = ParseMetricsListen(text, taken);
   return address.ok() ? *address : address.error().message;
 }
 
@@ -68,6 +68,16 @@ TEST(EtcdCommand, AMetricsAddressThatEtcdCannotBindIsRefused) {
   for (const char* text : {"a.example:2381", "127.1:2381", "::1:2381", ":::2381", "::1",
                            "[::1:2381", "[fe80::1%eth0]:2381", "http://127.0.0.1:2381"}) {
     EXPECT_THAT(MetricsListenOf(text), HasSubstr("binds only to an IP address")) << text;
+  }
+}
+
+TEST(EtcdCommand, TheMetricsAddressNeedsItsOwnPort) {
+  const std::vector<std::string> taken = {"", "0.0.0.0:7420", "192.0.2.1:7432", "127.0.0.1:0"};
+  for (const char* text : {"127.0.0.1:7420", "[::1]:7420", "192.0.2.1:7432", ":7432"}) {
+    EXPECT_THAT(MetricsListenOf(text, taken), HasSubstr("already listens")) << text;
+  }
+  for (const char* text : {"127.0.0.1:7432", "0.0.0.0:420", "127.0.0.1:0"}) {
+    EXPECT_EQ(MetricsListenOf(text, taken), text);
   }
 }
 

@@ -84,7 +84,8 @@ class Mistakes(machines.TestCase):
     def test_address_for_the_metrics_of_etcd(self):
         host = self.machines["a"]
         host.copy_folder()
-        for address, message in (("a.example:19999", "only to an IP address"), ("127.0.0.1", "needs a port")):
+        for address, message in (("a.example:19999", "etcd binds only to an IP address"), ("127.0.0.1", "needs a port"),
+                                 (":7432", "already listens on 0.0.0.0:7432")):
             self.refused(host, USAGE, message, "--check-config", "--set", f"cluster.etcd_metrics_listen={address}")
         host.start("--set", "cluster.etcd_metrics_listen=:19999")
         self.machines.deploy("bc")

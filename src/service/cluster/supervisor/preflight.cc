@@ -214,10 +214,15 @@ Result<MachineSetup> PrepareMachine(const server::Config& config) {
   MachineSetup setup{config, *ParseMachines(config.cluster_nodes, "cluster.nodes"), {}};
   HF_ASSIGN_OR_RETURN(const std::string program, FindEtcd(config));
   HF_ASSIGN_OR_RETURN(const std::string listen_host, ListenHostOf(config));
-  HF_ASSIGN_OR_RETURN(const std::string metrics_listen,
-                      ParseMetricsListen(config.cluster_etcd_metrics_listen));
+  const Machine& self = *FindMachine(setup.configured, config.node_name);
+  const auto own = [&](Port port) { return self.Address(port, listen_host); };
+  HF_ASSIGN_OR_RETURN(
+      const std::string metrics_listen,
+      ParseMetricsListen(config.cluster_etcd_metrics_listen,
+                         {config.listen, config.http_listen, config.resp_listen, config.node_listen,
+                          own(Port::kSupervisor), own(Port::kEtcdClients), own(Port::kEtcdPeers)}));
   setup.etcd = {.program = program,
-                .self = *FindMachine(setup.configured, config.node_name),
+                .self = self,
                 .data_directory = Absolute(DataDirectory(config.data_dir).member_path()),
                 .quota_bytes = config.etcd_quota_bytes,
                 .election_timeout = config.cluster_election_timeout,
