@@ -213,20 +213,21 @@ class Generator:
     def __init__(self, root: Path, cluster: Cluster, days: int, local: bool) -> None:
         self.root, self.cluster, self.days, self.local = root, cluster, days, local
         self.issued = 0
-        self.sets_level = self.may_set_level()
+        self.sets_level = self.may_set("sets_level")
+        self.is_unattended = self.may_set("unattended")
 
-    def may_set_level(self) -> bool:
-        """The nodes of a directory from release 0.2.0 may still run that release, which refuses the setting."""
+    def may_set(self, key: str) -> bool:
+        """The nodes of an earlier release's directory may still run that release, which refuses newer settings."""
         if not (self.root / MANIFEST).exists():
             return True
         try:
-            return json.loads((self.root / MANIFEST).read_text("utf-8"))["sets_level"] is True
+            return json.loads((self.root / MANIFEST).read_text("utf-8"))[key] is True
         except (ValueError, KeyError, TypeError):
             return False
 
     def run(self) -> None:
         manifest = {"etcd": self.cluster.etcd_urls, "users": [node.etcd_user for node in self.cluster.nodes],
-                    "sets_level": self.sets_level}
+                    "sets_level": self.sets_level, "unattended": self.is_unattended}
         write(self.root / MANIFEST, json.dumps(manifest, indent=2) + "\n", replace=True)
         for name in AUTHORITIES:
             self.ensure_authority(name)
@@ -383,11 +384,13 @@ scrape_configs:
                               ensure_ascii=False)
 
         level = 'initial_feature_level = "latest"\n' if self.sets_level else ""
+        limits = ('audit_file_bytes = "32MiB"\naudit_keep_bytes = "2GiB"\naudit_keep_for = "365d"\n'
+                  f'backup.dir = {path("/var/lib/holdfast/backups")}\n') if self.is_unattended else ""
         # Debian's package starts a single server in /var/lib/holdfast/data when it is installed.
         text = f"""\
 data_dir = {path("/var/lib/holdfast/node")}
 audit_log = {path("/var/log/holdfast/audit.jsonl")}
-listen = "{node.endpoint(7420)}"
+{limits}listen = "{node.endpoint(7420)}"
 http_listen = "{node.endpoint(7422)}"
 {level}
 [tls]

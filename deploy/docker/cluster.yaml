@@ -30,6 +30,7 @@ services:
         rm -rf new
         holdfast cluster init new --nodes node0,node1,node2 --no-resolve --alias localhost --alias 127.0.0.1
         sed -i 's|^data_dir = .*|data_dir = "/var/lib/holdfast/node"|' new/node?/holdfast.toml
+        sed -i 's|^dir = .*|dir = "/var/lib/holdfast/backups"|' new/node?/holdfast.toml
         if find /volumes -mindepth 2 -maxdepth 2 2>&1 | grep .; then
           rm new/node0/credentials/permit
           echo "These folders belong to an earlier cluster, so no new one is founded."

@@ -59,6 +59,8 @@ spec:
             # A new cluster gets every feature of the image. An existing one keeps its level.
             - name: HOLDFAST_INITIAL_FEATURE_LEVEL
               value: latest
+            - name: HOLDFAST_BACKUP_DIR
+              value: /var/lib/holdfast/backups
           command: [holdfast, server]
           args:
             - --config=/etc/holdfast/holdfast.toml

@@ -606,6 +606,46 @@ groups:
             Check CPU and packet loss on its machine.
             See docs/operating/alerts.md#holdfastgossipunhealthy
 
+      - alert: HoldfastDiskLow
+        expr: holdfast_alarms{code=~"DISK_LOW|AUDIT_DROPPED"} > 0
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} reports a disk that is filling up, or lost audit records ({{ $labels.code }})."
+          description: >-
+            Run holdfast doctor, which names the machine and the time that is left. Enlarge the disk or free space.
+            See docs/operating/alerts.md#holdfastdisklow
+
+      - alert: HoldfastBackupOverdue
+        expr: holdfast_alarms{code="BACKUP_OVERDUE"} > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} reports that a scheduled backup was not taken or not copied."
+          description: >-
+            Run holdfast doctor, which names the machine. Its log has the error.
+            See docs/operating/alerts.md#holdfastbackupoverdue
+
+      - alert: HoldfastGuardFilling
+        expr: holdfast_guard_locks > 0.8 * holdfast_guard_locks_max
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The guard {{ $labels.instance }} has stored more than 80% of the locks that it allows."
+          description: >-
+            Raise --max-locks, or map more paths to one lock with --route.
+            See docs/operating/alerts.md#holdfastguardfilling
+
+      - alert: HoldfastCertificateAlarm
+        expr: holdfast_alarms{code="CERTIFICATE_EXPIRING"} > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} reports a certificate or CA that expires within 30 days."
+          description: >-
+            Run holdfast doctor, which names the file and the command that replaces it.
+            See docs/operating/alerts.md#holdfastcertificatealarm
+
       # Lower both thresholds if your certificates are issued for less than a month.
       - alert: HoldfastCertificateExpiresSoon
         expr: holdfast_certificate_left_seconds < 14 * 86400

@@ -415,6 +415,8 @@ std::string Guard::Metrics() const {
       waiting_.size());
   families.Gauge("holdfast_guard_locks",
                  "Number of locks whose highest token the guard has stored.", sequencer_.locks());
+  families.Gauge("holdfast_guard_locks_max", "Number of locks at which the guard refuses new ones.",
+                 options_.locks_max);
   return families.Text() + net::ConnectionLimiter::Metrics("holdfast_guard_");
 }
 

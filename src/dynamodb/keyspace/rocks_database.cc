@@ -103,6 +103,7 @@ class ForwardingLogger final : public rocksdb::Logger {
 rocksdb::Options DatabaseOptions(const RocksOptions& tuning) {
   rocksdb::Options options;
   options.create_if_missing = true;
+  options.max_manifest_file_size = 16 * kMiB;  // The default lets it grow to 1 GiB.
 
   // Memtables are charged to the cache. They also have a limit of their own, because opening the
   // database must replay their contents from the log.

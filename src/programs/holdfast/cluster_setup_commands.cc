@@ -220,6 +220,19 @@ Result<Processes> StartMachines(const AdminFolder& folder, const Manifest& manif
   return processes;
 }
 
+// The machines append to their logs, so these can be emptied while they are open.
+void RotateLogs(const AdminFolder& folder, const Manifest& manifest) {
+  constexpr std::uintmax_t kLogBytesMax = std::uintmax_t{64} << 20U;
+  for (const Machine& machine : manifest.machines) {
+    const std::string log = folder.FolderOf(machine) / "holdfast.log";
+    if (std::error_code error; std::filesystem::file_size(log, error) > kLogBytesMax && !error) {
+      std::filesystem::copy_file(log, log + ".old",
+                                 std::filesystem::copy_options::overwrite_existing, error);
+      std::filesystem::resize_file(log, 0, error);
+    }
+  }
+}
+
 Status RunTrial(const Invocation& invocation, const AdminFolder& folder, const Manifest& manifest,
                 const sigset_t& signals) {
   constexpr Duration kStartTimeout = Seconds(120);
@@ -242,7 +255,8 @@ Status RunTrial(const Invocation& invocation, const AdminFolder& folder, const M
                cluster::EnvironmentText(JoinAddresses(manifest.machines, cluster::Port::kClients),
                                         folder.path()));
     }
-    for (int signal = 0; sigwait(&signals, &signal) != 0;) {
+    for (constexpr timespec kPause{10, 0}; sigtimedwait(&signals, nullptr, &kPause) < 0;) {
+      RotateLogs(folder, manifest);
     }
   }
   // The machines stop together. One that can then no longer hand over is killed, which is safe.

@@ -28,8 +28,12 @@ struct ReplaceCaOptions {
 class ReplaceCa {
  public:
   // The machines of `access` have been confirmed.
-  ReplaceCa(const Invocation& invocation, const ReplaceCaOptions& options, const ClusterAccess& access)
-      : invocation_(invocation), options_(options), folder_(access.folder()), manifest_(access.manifest()) {}
+  ReplaceCa(const Invocation& invocation, const ReplaceCaOptions& options,
+            const ClusterAccess& access)
+      : invocation_(invocation),
+        options_(options),
+        folder_(access.folder()),
+        manifest_(access.manifest()) {}
 
   // Returns what the operator must do before the command can go on, or an empty string.
   Result<std::string> Run() {
@@ -37,8 +41,9 @@ class ReplaceCa {
     const std::string machines = FormatMachines(manifest_.machines);
     const bool has_begun = api_.has_begun();
     if (options_.clients_ready && !has_begun) {
-      return InvalidArgument("--clients-ready", "only after a run without it",
-                             "no replacement is in progress, so it has finished or has yet to begin");
+      return InvalidArgument(
+          "--clients-ready", "only after a run without it",
+          "no replacement is in progress, so it has finished or has yet to begin");
     }
     HF_RETURN_IF_ERROR(has_begun ? Status() : cluster::StoreFile(record, machines));
     HF_RETURN_IF_ERROR(has_begun ? Status() : node_.Begin());
@@ -64,9 +69,10 @@ class ReplaceCa {
   Status ReplaceNodeAuthority() {
     using cluster::CaReplacement;
     const std::uint64_t last_step = options_.stop_after.value_or(3);
-    HF_RETURN_IF_ERROR(RunStep("step 1: the machines trust the new CA", [&](auto& machine, auto& current) {
-      return node_.PlanTrust(machine, current, /*keeps_old=*/true);
-    }));
+    HF_RETURN_IF_ERROR(
+        RunStep("step 1: the machines trust the new CA", [&](auto& machine, auto& current) {
+          return node_.PlanTrust(machine, current, /*keeps_old=*/true);
+        }));
     if (last_step >= 2) {
       HF_RETURN_IF_ERROR(node_.SwitchOwnCertificate(manifest_));
       HF_RETURN_IF_ERROR(RunStep("step 2: the machines get new keys",
@@ -75,9 +81,10 @@ class ReplaceCa {
     if (last_step < 3) {
       return {};
     }
-    HF_RETURN_IF_ERROR(RunStep("step 3: the machines refuse the old CA", [&](auto& machine, auto& current) {
-      return node_.PlanTrust(machine, current, /*keeps_old=*/false);
-    }));
+    HF_RETURN_IF_ERROR(
+        RunStep("step 3: the machines refuse the old CA", [&](auto& machine, auto& current) {
+          return node_.PlanTrust(machine, current, /*keeps_old=*/false);
+        }));
     return node_.Finish();
   }
 
@@ -130,12 +137,14 @@ class ReplaceCa {
     // The administrator's own certificate changes between the steps.
     HF_ASSIGN_OR_RETURN(const auto access, ClusterAccess::Open(options_.access));
     Result<std::string> state = std::string();
-    const Status done = access->WaitFor(invocation_, options_.access.timeout.value_or(Seconds(600)), [&](const auto& /*seen*/) {
-      state = Advance(*access, plan);
-      return state.ok() ? *state : "";
-    });
+    const Status done = access->WaitFor(invocation_, options_.access.timeout.value_or(Seconds(600)),
+                                        [&](const auto& /*seen*/) {
+                                          state = Advance(*access, plan);
+                                          return state.ok() ? *state : "";
+                                        });
     HF_RETURN_IF_ERROR(state);
-    return done.ok() ? done : UnknownOutcomeError(done.error().message + "; you can repeat the command");
+    return done.ok() ? done
+                     : UnknownOutcomeError(done.error().message + "; you can repeat the command");
   }
 
   const Invocation& invocation_;
@@ -148,9 +157,12 @@ class ReplaceCa {
 
 // A stolen machine can add itself to the cluster's list, so the operator names the hosts.
 Status CheckConfirmed(const ReplaceCaOptions& options, const cluster::Machines& listed) {
-  const auto confirmed = cluster::ParseMachines(fmt::format("{}", fmt::join(options.hosts, ",")), "HOST");
+  const auto confirmed =
+      cluster::ParseMachines(fmt::format("{}", fmt::join(options.hosts, ",")), "HOST");
   HF_RETURN_IF_ERROR(options.hosts.empty() || confirmed.ok() ? Status() : confirmed.error());
-  if (confirmed.ok() && std::ranges::is_permutation(*confirmed, listed, {}, &cluster::Machine::PeerUrl, &cluster::Machine::PeerUrl)) {
+  if (confirmed.ok() &&
+      std::ranges::is_permutation(*confirmed, listed, {}, &cluster::Machine::PeerUrl,
+                                  &cluster::Machine::PeerUrl)) {
     return {};
   }
   return InvalidArgument("HOST", "exactly the machines of the cluster",
@@ -160,9 +172,9 @@ Status CheckConfirmed(const ReplaceCaOptions& options, const cluster::Machines& 
 
 Result<std::string> RunReplaceCa(const Invocation& invocation, const ReplaceCaOptions& options) {
   HF_ASSIGN_OR_RETURN(const auto access, ClusterAccess::Open(options.access));
-  HF_RETURN_IF_ERROR(access->WaitFor(invocation, options.access.timeout.value_or(Seconds(60)), [&](const auto& seen) {
-    return WhyNotSettled(seen, access->machines());
-  }));
+  HF_RETURN_IF_ERROR(
+      access->WaitFor(invocation, options.access.timeout.value_or(Seconds(60)),
+                      [&](const auto& seen) { return WhyNotSettled(seen, access->machines()); }));
   HF_RETURN_IF_ERROR(CheckConfirmed(options, access->machines()));
   for (const cluster::Machine& machine : access->machines()) {
     const auto settings = access->client().GetSettings(machine);
@@ -173,8 +185,9 @@ Result<std::string> RunReplaceCa(const Invocation& invocation, const ReplaceCaOp
     }
     HF_ASSIGN_OR_RETURN(const cluster::TextMap values, cluster::ParseSettings(settings->config));
     if (values.contains("global.etcd") && !options.stop_after.has_value()) {
-      return InvalidArgument("--stop-after", "1, then 2, then 3",
-                             "regions share their CAs, so all of them must take each step together");
+      return InvalidArgument(
+          "--stop-after", "1, then 2, then 3",
+          "regions share their CAs, so all of them must take each step together");
     }
   }
   return ReplaceCa(invocation, options, *access).Run();
@@ -189,9 +202,11 @@ void AddReplaceCaCommand(CommandLine& line) {
              "restart one at a time, and holders keep their locks. The command then exits with 75 "
              "until you confirm that the clients have the new CA file.")
       .Texts("HOST", options->hosts, "All machines of the cluster, as HOST[:PORT], to confirm them")
-      .Path("--profile", options->access.profile, "The administrator's folder (the variable HOLDFAST_PROFILE)")
+      .Path("--profile", options->access.profile,
+            "The administrator's folder (the variable HOLDFAST_PROFILE)")
       .Flag("--clients-ready", options->clients_ready, "Every client trusts the new ca.pem")
-      .Number("--stop-after", options->stop_after, "The last step for the nodes' CA, from 1 to 3; for regions")
+      .Number("--stop-after", options->stop_after,
+              "The last step for the nodes' CA, from 1 to 3; for regions")
       .Time("--timeout", options->access.timeout, "How long to wait for each step (10m)")
       .Example("holdfast cluster replace-ca a.example,b.example,c.example")
       .Exits({kNotAcquired, kOutcomeUnknown})
@@ -203,7 +218,9 @@ void AddReplaceCaCommand(CommandLine& line) {
         }
         Print(invocation.format,
               {{"finished", next->empty()},
-               {"next", next->empty() ? "give the clients ca.pem again, so that they refuse the old CA" : *next}});
+               {"next", next->empty()
+                            ? "give the clients ca.pem again, so that they refuse the old CA"
+                            : *next}});
         return static_cast<int>(next->empty() ? kDone : kNotAcquired);
       });
 }

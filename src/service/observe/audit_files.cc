@@ -25,7 +25,8 @@ constexpr Duration kDay = Seconds(86'400);
 // The temporary file is hidden, so that a pattern such as audit.jsonl* does not match it.
 Status CompressFile(const fs::path& path, const fs::path& temporary) {
   std::ifstream input(path, std::ios::binary);
-  const FileDescriptor file(open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
+  const FileDescriptor file(
+      open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
   gzFile output = file.ok() ? gzdopen(fcntl(file.get(), F_DUPFD_CLOEXEC, 0), "wb1") : nullptr;
   std::string piece(std::size_t{64} << 10U, '\0');
   bool ok = output != nullptr;
@@ -103,9 +104,12 @@ Status TidyAuditFiles(const std::string& path, const AuditRotation& rotation, Wa
   const fs::path current = fs::absolute(path, error);
   const std::string prefix = current.filename().string() + ".";
   std::multimap<WallTime, fs::path, std::greater<>> rotated;
-  for (fs::directory_iterator at(current.parent_path(), error), end; at != end; at.increment(error)) {
-    const std::string name = at->path().extension() == ".gz" ? at->path().stem() : at->path().filename();
-    if (const auto time = name.starts_with(prefix) ? ParseFileTime(name.substr(prefix.size())) : std::nullopt) {
+  for (fs::directory_iterator at(current.parent_path(), error), end; at != end;
+       at.increment(error)) {
+    const std::string name =
+        at->path().extension() == ".gz" ? at->path().stem() : at->path().filename();
+    if (const auto time =
+            name.starts_with(prefix) ? ParseFileTime(name.substr(prefix.size())) : std::nullopt) {
       rotated.emplace(*time, at->path());
     }
   }

@@ -6,7 +6,7 @@
 namespace holdfast::quota {
 namespace {
 
-constexpr std::size_t kAgentsWithUnavailablePoolsMax = 10'000;
+constexpr std::size_t kRememberedAgentsMax = 10'000;
 constexpr std::size_t kUnavailablePoolsPerAgentMax = 10'000;
 
 // Returns the index of the named region, or regions.size() if the pool has no such region.
@@ -66,6 +66,10 @@ void Coordinator::RecordDemand(const std::string& name_space, const std::string&
   if (auto before = reported_pools_.extract(Key(name_space, agent)); !before.empty()) {
     omitted = std::move(before.mapped());
   }
+  // Agents that have left without a lease would stay forever. Live ones soon report again.
+  if (reported_pools_.size() >= kRememberedAgentsMax) {
+    reported_pools_.clear();
+  }
   const auto record = [&](const DemandReport& report) {
     Demand& demand = demands_[Key(name_space, report.pool)][agent];
     const bool same = demand.region == region && demand.last.HasSameDemand(report) &&
@@ -122,7 +126,7 @@ void Coordinator::SetUnavailable(const std::string& name_space, const std::strin
   if (reason.has_value()) {
     // An agent without a lease disappears without notice, so the map is cleared when it gets too
     // large. Live agents repeat their requests.
-    if (unavailable_.size() >= kAgentsWithUnavailablePoolsMax) {
+    if (unavailable_.size() >= kRememberedAgentsMax) {
       unavailable_.clear();
     }
     UnavailablePools& pools = unavailable_[Key(name_space, agent)];

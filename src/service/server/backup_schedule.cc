@@ -21,7 +21,8 @@ constexpr Duration kLongestRetry = Seconds(600);
 
 class BackupSchedule {
  public:
-  BackupSchedule(const Config& config, storage::FileSystem& files, engine::Runner& runner, front::BackupSender& sender)
+  BackupSchedule(const Config& config, storage::FileSystem& files, engine::Runner& runner,
+                 front::BackupSender& sender)
       : config_(config), runner_(runner), sender_(sender), folder_(config), files_(files) {}
 
   void operator()(const std::stop_token& stop) {
@@ -42,17 +43,20 @@ class BackupSchedule {
     const Result<std::string> backed_up = ReadTextFile(marker);
     const bool is_due = backups.empty() || !backed_up.ok() || *backed_up != ToHex(stats.log_id) ||
                         backups.back().Age(WallNow()) >= config_.backup_interval;
-    if (is_due && stats.accepting_writes && (stats.member.has_value() || stats.engine.batches > 0)) {
+    if (is_due && stats.accepting_writes &&
+        (stats.member.has_value() || stats.engine.batches > 0)) {
       backups.push_back({backups.empty() ? 1 : backups.back().number + 1, WallNow()});
       HF_RETURN_IF_ERROR(Take(backups.back(), stop));
       HF_RETURN_IF_ERROR(Remember(config_.data_dir, marker, ToHex(stats.log_id)));
       backups = folder_.List();
-      const std::size_t surplus = CountSurplus(backups, config_.backup_keep, config_.backup_interval);
+      const std::size_t surplus =
+          CountSurplus(backups, config_.backup_keep, config_.backup_interval);
       for (std::size_t i = 0; i < surplus; ++i) {
         HF_RETURN_IF_ERROR(files_.Remove(folder_.PathOf(backups[i])));
       }
     }
-    return config_.backup_command.empty() || backups.empty() || folder_.LastCopied() == backups.back()
+    return config_.backup_command.empty() || backups.empty() ||
+                   folder_.LastCopied() == backups.back()
                ? Status()
                : Copy(folder_.PathOf(backups.back()), stop);
   }
@@ -60,7 +64,9 @@ class BackupSchedule {
   // The file gets its name only once it has been read back from the disk.
   Status Take(const StoredBackup& backup, const std::stop_token& stop) {
     const std::string temporary = folder_.temporary_path();
-    const auto discard = [&] { return files_.Exists(temporary) ? files_.Remove(temporary) : Status(); };
+    const auto discard = [&] {
+      return files_.Exists(temporary) ? files_.Remove(temporary) : Status();
+    };
     const auto pace = [&](const auto& /*part*/) {
       return stop.stop_requested() ? Status(UnavailableError("the server is stopping")) : Status();
     };
@@ -68,7 +74,8 @@ class BackupSchedule {
     HF_RETURN_IF_ERROR(discard());
     const Status written = Download(temporary, stop);
     files_.DropFromCache(temporary);
-    const auto read = written.ok() ? journal::VisitBackup(files_, temporary, pace, pace) : written.error();
+    const auto read =
+        written.ok() ? journal::VisitBackup(files_, temporary, pace, pace) : written.error();
     if (!read.ok()) {
       HF_RETURN_IF_ERROR(discard());
       return read.error();
@@ -80,7 +87,8 @@ class BackupSchedule {
   }
 
   Status CheckRoom(std::uint64_t bytes) const {
-    return HasRoom(MeasureDisk(config_.data_dir, config_.disk_reserve_bytes), config_.backup_dir, bytes)
+    return HasRoom(MeasureDisk(config_.data_dir, config_.disk_reserve_bytes), config_.backup_dir,
+                   bytes)
                ? Status()
                : DiskFullError("the rest of the disk is reserved for the data");
   }
@@ -139,10 +147,11 @@ class BackupSchedule {
 
 }  // namespace
 
-std::jthread StartBackupSchedule(const Config& config, storage::FileSystem& files, engine::Runner& runner,
-                                 front::BackupSender& sender) {
-  return config.backup_dir.empty() ? std::jthread()
-                                   : RunPeriodically(Seconds(1), BackupSchedule(config, files, runner, sender));
+std::jthread StartBackupSchedule(const Config& config, storage::FileSystem& files,
+                                 engine::Runner& runner, front::BackupSender& sender) {
+  return config.backup_dir.empty()
+             ? std::jthread()
+             : RunPeriodically(Seconds(1), BackupSchedule(config, files, runner, sender));
 }
 
 }  // namespace holdfast::server

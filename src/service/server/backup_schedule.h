@@ -11,7 +11,7 @@
 namespace holdfast::server {
 
 // The arguments must outlive the thread. Without backup.dir, no thread is started.
-std::jthread StartBackupSchedule(const Config& config, storage::FileSystem& files, engine::Runner& runner,
-                                 front::BackupSender& sender);
+std::jthread StartBackupSchedule(const Config& config, storage::FileSystem& files,
+                                 engine::Runner& runner, front::BackupSender& sender);
 
 }  // namespace holdfast::server

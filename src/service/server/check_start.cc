@@ -83,13 +83,17 @@ Result<std::vector<std::string>> CheckStart(const Config& config) {
         tls::CheckTlsFiles({config.tls_cert, config.tls_key, config.tls_client_ca}, "tls",
                            "client_ca"),
         config.etcd_endpoints.empty() ? Status() : CheckNodeFiles(config),
-        CheckFolder("data_dir", config.data_dir), CheckAuditLog(config.audit_log),
-        config.backup_dir.empty() ? Status() : CheckFolder("backup.dir", config.backup_dir)}) {
+        CheckFolder("data_dir", config.data_dir), CheckAuditLog(config.audit_log)}) {
     if (!checked.ok()) {
       return checked.error();
     }
   }
   std::vector<std::string> notes;
+  // A volume that is missing must not keep the server from starting.
+  if (const Status usable = CheckFolder("backup.dir", config.backup_dir);
+      !config.backup_dir.empty() && !usable.ok()) {
+    notes.push_back(usable.error().message);
+  }
   NoteExpiry("tls.cert", config.tls_cert, notes);
   NoteExpiry("node.cert", config.node_cert, notes);
   NoteExpiry("etcd.cert", config.etcd_cert, notes);

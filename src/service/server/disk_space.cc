@@ -59,7 +59,8 @@ std::optional<Duration> DiskForecast::TimeLeft() const {
 
 bool DiskForecast::IsLow() const {
   // A new server and a burst of work both use space quickly for a while.
-  const bool is_trend = !samples_.empty() && now_ - samples_.front().first >= std::chrono::hours(1) &&
+  const bool is_trend = !samples_.empty() &&
+                        now_ - samples_.front().first >= std::chrono::hours(1) &&
                         space_.free < space_.total / 5 * 2;
   return space_.free < space_.reserve / 2 * 3 ||
          (is_trend && TimeLeft().value_or(Duration::max()) < std::chrono::hours(24));

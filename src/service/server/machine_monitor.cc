@@ -62,24 +62,28 @@ void MachineMonitor::CheckDisk(const DiskSpace& disk, Alarms& alarms) {
   const std::optional<Duration> left = forecast_.TimeLeft();
   alarms.push_back(
       {"DISK_LOW",
-       fmt::format("the disk has {} MiB of space left, {}; the audit log and backups stop at {} MiB",
-                   disk.free >> 20U,
-                   left.has_value() ? "which lasts about " + DescribeRoughly(*left)
-                                    : "and has not been filling lately",
-                   disk.reserve >> 20U),
+       fmt::format(
+           "the disk has {} MiB of space left, {}; the audit log and backups stop at {} MiB",
+           disk.free >> 20U,
+           left.has_value() ? "which lasts about " + DescribeRoughly(*left)
+                            : "and has not been filling lately",
+           disk.reserve >> 20U),
        "enlarge the disk or free space on it; audit_keep_bytes and backup.keep limit our files"});
 }
 
 void MachineMonitor::CheckCertificates(Alarms& alarms) {
   const WallTime now = clock_.Wall();
   const bool has_own_etcd = !config_.cluster_nodes.empty();
-  const auto check = [&](const std::string& what, WallTime end, Duration notice, const char* command) {
+  const auto check = [&](const std::string& what, WallTime end, Duration notice,
+                         const char* command) {
     if (end - now < notice) {
       alarms.push_back(
           {"CERTIFICATE_EXPIRING",
-           fmt::format("{} {} at {}", what, end < now ? "has expired" : "expires", FormatRfc3339Seconds(end)),
-           has_own_etcd ? fmt::format("run `holdfast cluster {}`, or replace a file of your own", command)
-                        : "replace the file, which needs no restart"});
+           fmt::format("{} {} at {}", what, end < now ? "has expired" : "expires",
+                       FormatRfc3339Seconds(end)),
+           has_own_etcd
+               ? fmt::format("run `holdfast cluster {}`, or replace a file of your own", command)
+               : "replace the file, which needs no restart"});
     }
   };
   const auto check_table = [&](const std::string& table, const std::string& cert,
@@ -88,11 +92,12 @@ void MachineMonitor::CheckCertificates(Alarms& alarms) {
     for (std::size_t i = 0; i < chain.size(); ++i) {
       Duration notice = config_.tls_warn_before;
       // A certificate with a short life is in trouble only once its renewal is overdue.
-      if (const auto own = tls::ValidityOf(chain[i]); i == 0 && own.ok() && table == "tls" && RenewsItself(config_)) {
+      if (const auto own = tls::ValidityOf(chain[i]);
+          i == 0 && own.ok() && table == "tls" && RenewsItself(config_)) {
         notice = std::min(notice, (own->until - own->from - tls::kBackdating) / 4);
       }
-      check((i == 0 ? "the certificate in " : "a CA in ") + table + ".cert", EndOf(chain[i]), notice,
-            i == 0 ? "renew" : "replace-ca");
+      check((i == 0 ? "the certificate in " : "a CA in ") + table + ".cert", EndOf(chain[i]),
+            notice, i == 0 ? "renew" : "replace-ca");
     }
     if (const std::optional<WallTime> end = EndOfAuthorities(ca, chain)) {
       check("the CA in " + ca_key, *end, config_.tls_warn_before, "replace-ca");
@@ -120,7 +125,8 @@ void MachineMonitor::CheckBackups(Alarms& alarms) {
   if (backups.empty() || is_overdue(backups.back())) {
     alarms.push_back({"BACKUP_OVERDUE",
                       backups.empty() ? "no scheduled backup has been taken"
-                                      : "the last scheduled backup is from " + FormatRfc3339Seconds(backups.back().time),
+                                      : "the last scheduled backup is from " +
+                                            FormatRfc3339Seconds(backups.back().time),
                       "check the free space and permissions of backup.dir; the log has the error"});
   } else if (!config_.backup_command.empty() && is_overdue(folder.LastCopied())) {
     alarms.push_back({"BACKUP_OVERDUE", "backup.command has not copied the newest backup",

@@ -80,8 +80,9 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            # An older image ignores these variables, but would refuse the settings in its configuration.
+            - {name: HOLDFAST_BACKUP_DIR, value: /var/lib/holdfast/backups}
             {{- if and $cluster .Values.cluster.initialFeatureLevel }}
-            # An older image ignores this variable, but would refuse the setting in its configuration.
             - name: HOLDFAST_INITIAL_FEATURE_LEVEL
               value: {{ include "holdfast.text" .Values.cluster.initialFeatureLevel | quote }}
             {{- end }}

@@ -50,8 +50,10 @@ Status CaReplacement::SwitchOwnCertificate(const Manifest& manifest) const {
 Result<CredentialTexts> CaReplacement::PlanTrust(const Machine& machine,
                                                  const MachineCertificates& current,
                                                  bool keeps_old) const {
-  const std::string wanted = ReadNew() + (keeps_old ? WithoutCertificates(current.node_ca, ReadNew()) : "");
-  HF_RETURN_IF_ERROR(StoreFile(folder_.FolderOf(machine) / kCredentialsName / "node-ca.pem", wanted));
+  const std::string wanted =
+      ReadNew() + (keeps_old ? WithoutCertificates(current.node_ca, ReadNew()) : "");
+  HF_RETURN_IF_ERROR(
+      StoreFile(folder_.FolderOf(machine) / kCredentialsName / "node-ca.pem", wanted));
   return wanted == current.node_ca ? CredentialTexts() : CredentialTexts{{"node-ca.pem", wanted}};
 }
 
@@ -68,11 +70,14 @@ Result<CredentialTexts> CaReplacement::PlanKeys(const Manifest& manifest, const 
   const Path folder = folder_.FolderOf(machine) / kCredentialsName;
   const std::vector<std::string> names =
       is_node ? std::vector<std::string>{"node.key", "node.pem"}
-              : std::vector<std::string>{"api-ca.pem", "api-issuer.key", "api-issuer.pem", "api.key", "api.pem"};
-  if (const std::string stored = ReadOrEmpty(folder / names.back()); !tls::IsSignedBy(stored, ReadNew())) {
+              : std::vector<std::string>{"api-ca.pem", "api-issuer.key", "api-issuer.pem",
+                                         "api.key", "api.pem"};
+  if (const std::string stored = ReadOrEmpty(folder / names.back());
+      !tls::IsSignedBy(stored, ReadNew())) {
     if (!is_node && !stored.empty() && !HasOldApiCertificate(stored)) {
-      return AlreadyExistsError((folder / names.back()).string() +
-                                " is from another CA, unlike the machine's; install it or move it away");
+      return AlreadyExistsError(
+          (folder / names.back()).string() +
+          " is from another CA, unlike the machine's; install it or move it away");
     }
     for (const std::string& name : names) {
       HF_RETURN_IF_ERROR(RemoveFile(folder / name));
@@ -95,7 +100,9 @@ Status CaReplacement::Finish() const {
     HF_RETURN_IF_ERROR(StoreFile(path, WithoutCertificates(ReadOrEmpty(path), old)));
   }
   for (const char* name : {"control.key", "control.pem"}) {
-    HF_RETURN_IF_ERROR(Exists(next_ / name) ? StoreFile(folder_.path() / name, ReadSmallFile(next_ / name)) : Status());
+    HF_RETURN_IF_ERROR(Exists(next_ / name)
+                           ? StoreFile(folder_.path() / name, ReadSmallFile(next_ / name))
+                           : Status());
   }
   for (const std::string& name : {name_ + "-ca.key", name_ + "-ca.pem"}) {
     HF_RETURN_IF_ERROR(StoreFile(folder_.path() / "ca" / name, ReadSmallFile(next_ / name)));

@@ -113,6 +113,15 @@ std::uint64_t DataDirectory::ReadLastToken() const {
   return memory.ok() ? (*memory)->loaded().token : 0;
 }
 
+Status DataDirectory::RemovePartialDatabases() const {
+  const Path folder = member_path() / "member/snap";
+  HF_ASSIGN_OR_RETURN(const std::vector<std::string> names, NamesIn(folder));
+  for (const std::string& name : names) {
+    HF_RETURN_IF_ERROR(name.starts_with("tmp") ? RemoveFile(folder / name) : Status());
+  }
+  return {};
+}
+
 Status DataDirectory::CopyNodeData(const Path& target) const {
   storage::PosixFileSystem files;
   HF_ASSIGN_OR_RETURN(const std::vector<std::string> names, NamesIn(path_));

@@ -47,6 +47,8 @@ class DataDirectory {
   Result<Contents> ReadContents() const;
   // The node must not be running.
   std::uint64_t ReadLastToken() const;
+  // Deletes what etcd was receiving from its leader when it was killed, which it never does itself.
+  Status RemovePartialDatabases() const;
   // Copies the node's files, without etcd's, into the folder `target`.
   Status CopyNodeData(const Path& target) const;
 

@@ -429,6 +429,9 @@ Status Reconciler::InheritRevocations(const LocalFacts& local, const Observation
 
 void Reconciler::KeepProcesses(const StartupPlan& plan, const LocalFacts& local,
                                const Observation& seen) {
+  if (plan.run_member && !member_.state().is_running) {
+    static_cast<void>(directory_.RemovePartialDatabases());  // They only waste space.
+  }
   if (plan.run_member) {
     const bool founds = local.membership.phase == Phase::kFounding && plan.step == Step::kNone;
     member_.KeepRunning(founds ? FoundCommand(setup_.etcd, ToHex(RandomId()))
