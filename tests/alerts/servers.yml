@@ -234,3 +234,33 @@ tests:
         alertname: HoldfastDenied
         exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0, front: grpc}, exp_annotations: {summary: "The grpc listener is rejecting requests as unauthenticated or not permitted.", description: "The audit log has the details. See docs/operating/alerts.md#holdfastdenied"}}]
       - {eval_time: 60m, alertname: HoldfastDenied, exp_alerts: []}
+
+  - interval: 1m
+    name: a disk, a backup, a CA and a guard are each in trouble for a while
+    input_series:
+      - {series: 'holdfast_alarms{instance="a0",code="DISK_LOW"}', values: '0x5 1x30 0x30'}
+      - {series: 'holdfast_alarms{instance="a0",code="BACKUP_OVERDUE"}', values: '0x5 1x30 0x30'}
+      - {series: 'holdfast_alarms{instance="a0",code="CERTIFICATE_EXPIRING"}', values: '0x5 1x30 0x30'}
+      - {series: 'holdfast_guard_locks{instance="g"}', values: '80x5 81x30 10x30'}
+      - {series: 'holdfast_guard_locks_max{instance="g"}', values: '100x67'}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: HoldfastDiskLow, exp_alerts: []}
+      - eval_time: 30m
+        alertname: HoldfastDiskLow
+        exp_alerts: [{exp_labels: {severity: page, instance: a0, code: DISK_LOW}, exp_annotations: {summary: "a0 reports a disk that is filling up, or lost audit records (DISK_LOW).", description: "Run holdfast doctor, which names the machine and the time that is left. Enlarge the disk or free space. See docs/operating/alerts.md#holdfastdisklow"}}]
+      - {eval_time: 50m, alertname: HoldfastDiskLow, exp_alerts: []}
+      - {eval_time: 5m, alertname: HoldfastBackupOverdue, exp_alerts: []}
+      - eval_time: 30m
+        alertname: HoldfastBackupOverdue
+        exp_alerts: [{exp_labels: {severity: ticket, instance: a0, code: BACKUP_OVERDUE}, exp_annotations: {summary: "a0 reports that a scheduled backup was not taken or not copied.", description: "Run holdfast doctor, which names the machine. Its log has the error. See docs/operating/alerts.md#holdfastbackupoverdue"}}]
+      - {eval_time: 50m, alertname: HoldfastBackupOverdue, exp_alerts: []}
+      - {eval_time: 5m, alertname: HoldfastCertificateAlarm, exp_alerts: []}
+      - eval_time: 30m
+        alertname: HoldfastCertificateAlarm
+        exp_alerts: [{exp_labels: {severity: ticket, instance: a0, code: CERTIFICATE_EXPIRING}, exp_annotations: {summary: "a0 reports a certificate or CA that expires within 30 days.", description: "Run holdfast doctor, which names the file and the command that replaces it. See docs/operating/alerts.md#holdfastcertificatealarm"}}]
+      - {eval_time: 50m, alertname: HoldfastCertificateAlarm, exp_alerts: []}
+      - {eval_time: 5m, alertname: HoldfastGuardFilling, exp_alerts: []}
+      - eval_time: 30m
+        alertname: HoldfastGuardFilling
+        exp_alerts: [{exp_labels: {severity: ticket, instance: g}, exp_annotations: {summary: "The guard g has stored more than 80% of the locks that it allows.", description: "Raise --max-locks, or map more paths to one lock with --route. See docs/operating/alerts.md#holdfastguardfilling"}}]
+      - {eval_time: 50m, alertname: HoldfastGuardFilling, exp_alerts: []}

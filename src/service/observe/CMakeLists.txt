@@ -3,7 +3,8 @@ holdfast_module(observe
           telemetry.cc throttled_tenants.cc
   DEPS base core engine json metrics proto tls
   LIBS fmt::fmt absl::flat_hash_map PkgConfig::zlib
-  TESTS audit_test.cc central_usage_test.cc hot_resources_test.cc metrics_test.cc telemetry_test.cc
+  TEST_DEPS process
+  TESTS audit_files_test.cc audit_test.cc central_usage_test.cc hot_resources_test.cc metrics_test.cc telemetry_test.cc
   TEST_LIBS nlohmann_json::nlohmann_json
   TEST_LABELS unit threaded)
 target_compile_definitions(holdfast_observe PRIVATE HOLDFAST_VERSION="${PROJECT_VERSION}")

@@ -103,14 +103,16 @@ Status TidyAuditFiles(const std::string& path, const AuditRotation& rotation, Wa
   std::error_code error;
   const fs::path current = fs::absolute(path, error);
   const std::string prefix = current.filename().string() + ".";
-  std::multimap<WallTime, fs::path, std::greater<>> rotated;
+  std::map<WallTime, fs::path, std::greater<>> rotated;
   for (fs::directory_iterator at(current.parent_path(), error), end; at != end;
        at.increment(error)) {
     const std::string name =
         at->path().extension() == ".gz" ? at->path().stem() : at->path().filename();
     if (const auto time =
             name.starts_with(prefix) ? ParseFileTime(name.substr(prefix.size())) : std::nullopt) {
-      rotated.emplace(*time, at->path());
+      // After a crash, a file can exist in both forms. It is then compressed again.
+      fs::path& file = rotated[*time];
+      file = file.empty() ? at->path() : std::min(file, at->path());
     }
   }
   Status done;

@@ -120,6 +120,16 @@ TEST_F(CoordinatorTest, APoolThatAReportOmitsHasNoDemand) {
   EXPECT_EQ(coordinator_.TakePoolQueries(9).size(), 0U);
 }
 
+TEST_F(CoordinatorTest, ForgetsTheReportsOfAgentsThatNeverReturn) {
+  Report("first", {{.pool = "rare", .rate = 50'000, .denied = true}});
+  for (int agent = 0; agent < 10'000; ++agent) {
+    Report(std::to_string(agent), {{.pool = "p"}});
+  }
+  EXPECT_EQ(coordinator_.TakePoolQueries(9).size(), 2U);
+  Report("first", {});
+  EXPECT_EQ(coordinator_.TakePoolQueries(9).size(), 0U) << "nothing says that it omits a pool";
+}
+
 TEST_F(CoordinatorTest, RepeatsAFailedQueryAtTheNextReport) {
   Report("a", {{.pool = "p"}});
   const std::vector<core::DescribePool> queries = coordinator_.TakePoolQueries(10);

@@ -27,10 +27,12 @@ Status RenewApiCertificate(const Config& config, std::optional<Duration> life) {
   if (!RenewsItself(config)) {
     return {};
   }
+  // The renewal and the reload can each be 10 s late.
+  constexpr Duration kShortestLife = Seconds(60);
   HF_ASSIGN_OR_RETURN(const std::string chain, ReadTextFile(config.tls_cert));
   HF_ASSIGN_OR_RETURN(const std::string issuer, ReadTextFile(ApiIssuerPath(config)));
   HF_ASSIGN_OR_RETURN(const tls::Validity own, tls::ValidityOf(chain));
-  const Duration length = std::max(own.until - own.from - tls::kBackdating, Seconds(30));
+  const Duration length = std::max(own.until - own.from - tls::kBackdating, kShortestLife);
   const WallTime now = WallNow();
   if (!life.has_value() && own.from <= now && now < own.until - length / 2 &&
       tls::SplitCertificates(chain).back() == tls::SplitCertificates(issuer).back()) {

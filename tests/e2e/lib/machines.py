@@ -272,7 +272,33 @@ class Cluster:
             host.close()
 
 
+class Holder:
+    """`holdfast lock`, which renews a short lease and ends as soon as it may have lost it."""
+
+    def __init__(self, cluster: Cluster, name: str) -> None:
+        self._cluster, self._pipe = cluster, cluster.folder / f"{name}.pipe"
+        os.mkfifo(self._pipe)
+        self.call = cluster.background("lock", name, "--ttl", "15s", "--wait", "30s", "--", "sh", "-c",
+                                       'echo held && exec cat "$0"', str(self._pipe))
+        self.call.wait_line(lambda line: "held" in line, "the lock")
+
+    def check(self) -> None:
+        assert self.call.process.poll() is None, f"{self.call.wait()}\n{self._cluster.logged()}"
+
+    def finish(self) -> None:
+        """Fails unless the lock was held all the time."""
+        self.check()
+        self._pipe.write_text("")
+        answer = self.call.wait()
+        assert answer.code == 0, f"{answer}\n{self._cluster.logged()}"
+
+
 class TestCase(harness.TestCase):
+    def hold(self, cluster: Cluster, name: str = "held-throughout") -> Holder:
+        holder = Holder(cluster, name)
+        self.addCleanup(holder.call.close)
+        return holder
+
     def cluster(self, *words: str, options: tuple[str, ...] = (), start: bool = True, names: str = "abc") -> Cluster:
         cluster = Cluster(self.folder, *words, options=options, names=names)
         self.addCleanup(cluster.close)

@@ -25,6 +25,18 @@ TEST(DataDirectory, ARepeatedResetKeepsTheFilesOfTheNode) {
                                   "before-replace/snapshot-2"}));
 }
 
+TEST(DataDirectory, OnlyPartialDatabasesAreRemoved) {
+  const auto scratch = bench::ScratchDirectory::Create(testing::TempDir());
+  const DataDirectory data(scratch.value().path());
+  const Path folder = data.member_path() / "member/snap";
+  for (const char* name : {"db", "tmp123", "00000000000000ff.snap.db"}) {
+    ASSERT_TRUE(WritePrivateFile(folder / name, "bytes").ok());
+  }
+  ASSERT_TRUE(data.RemovePartialDatabases().ok());
+  EXPECT_FALSE(Exists(folder / "tmp123"));
+  EXPECT_TRUE(Exists(folder / "db") && Exists(folder / "00000000000000ff.snap.db"));
+}
+
 TEST(DataDirectory, RevocationsAndRenewalsOutlastARepairAndARecovery) {
   const auto scratch = bench::ScratchDirectory::Create(testing::TempDir());
   const DataDirectory data(scratch.value().path());
