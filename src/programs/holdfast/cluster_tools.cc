@@ -143,7 +143,9 @@ int RecoverCluster(const Invocation& invocation, const ClusterOptions& options,
   return Begin(invocation, options, begin);
 }
 
-Object EstimateTokenFloor(const core::Machine& backup, std::uint64_t token, bool is_region) {
+Object EstimateTokenFloor(const engine::SavedState& saved, bool is_region) {
+  const core::Machine& backup = *saved.machine;
+  const std::uint64_t token = std::max(backup.last_token(), saved.token_floor);
   // This is several times what a server has ever been measured to grant.
   constexpr std::uint64_t kTokensPerMilli = 1000;
   constexpr Duration kClockError = Seconds(3600);
@@ -163,15 +165,14 @@ Object EstimateTokenFloor(const core::Machine& backup, std::uint64_t token, bool
        "the estimate allows a million grants per second since " +
            FormatRfc3339Seconds(backup.wall()) +
            ", and is used only if you pass it as --token-floor; it is void if the service was "
-           "restored or recovered since then, or if the old service still runs"}};
+           "restored, recovered or made a region since then, or if it still runs"}};
 }
 
 int RestoreCluster(const Invocation& invocation, const ClusterOptions& options,
                    engine::SavedState& backup, const std::string& directory,
                    std::optional<std::uint64_t> token_floor, const BlockOptions& block) {
   const auto config = ConfigOf(options);
-  const Object estimate = EstimateTokenFloor(*backup.machine, backup.machine->last_token(),
-                                             config.ok() && !config->global_etcd.empty());
+  const Object estimate = EstimateTokenFloor(backup, config.ok() && !config->global_etcd.empty());
   if (!token_floor.has_value()) {
     return RefuseWith(
         invocation,

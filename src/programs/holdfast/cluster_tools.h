@@ -45,7 +45,7 @@ struct ClusterLoss {
 int RecoverCluster(const Invocation& invocation, const ClusterOptions& options,
                    const ClusterLoss& loss);
 // Returns the fields that suggest a token floor for this backup, or say why none can be given.
-Object EstimateTokenFloor(const core::Machine& backup, std::uint64_t token, bool is_region);
+Object EstimateTokenFloor(const engine::SavedState& saved, bool is_region);
 // Starts a new log in etcd from a backup. `directory` becomes the data directory of the first node.
 int RestoreCluster(const Invocation& invocation, const ClusterOptions& options,
                    engine::SavedState& backup, const std::string& directory,

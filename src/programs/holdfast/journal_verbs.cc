@@ -311,8 +311,7 @@ int Restore(const Invocation& invocation, const CopyOptions& options) {
       {"next", options.token_floor.has_value()
                    ? "start the server; it grants nothing until all old leases have expired"
                    : "holdfast recover " + options.to + " --token-floor N"});
-  const Object estimate =
-      EstimateTokenFloor(*state->machine, std::max(token, summary->token_floor), false);
+  const Object estimate = EstimateTokenFloor(*state, false);
   answer.insert(answer.end(), estimate.begin(), estimate.end());
   AddRisksOf(files, options.to, std::move(state->machine), answer);
   Print(invocation.format, answer);

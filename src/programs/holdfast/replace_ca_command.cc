@@ -2,7 +2,9 @@
 // one of them only while all are healthy. So it can be interrupted and repeated.
 #include <algorithm>
 #include <functional>
+#include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -25,6 +27,16 @@ struct ReplaceCaOptions {
   std::optional<std::uint64_t> stop_after;
 };
 
+// The text changes whenever a machine is added, removed or replaced, even if that is undone.
+std::string DescribeMembers(const cluster::Observation& seen) {
+  const cluster::View view = seen.view.value_or(cluster::View());
+  std::set<std::uint64_t> ids;
+  for (const cluster::Member& member : view.members) {
+    ids.insert(member.id);
+  }
+  return fmt::format("{} {:x}\n", view.machines_revision, fmt::join(ids, " "));
+}
+
 class ReplaceCa {
  public:
   // The machines of `access` have been confirmed.
@@ -33,27 +45,27 @@ class ReplaceCa {
       : invocation_(invocation),
         options_(options),
         folder_(access.folder()),
-        manifest_(access.manifest()) {}
+        manifest_(access.manifest()),
+        members_(DescribeMembers(access.last_survey())) {}
 
   // Returns what the operator must do before the command can go on, or an empty string.
   Result<std::string> Run() {
     const cluster::Path record = folder_.path() / "ca/confirmed-machines";
-    const std::string machines = FormatMachines(manifest_.machines);
     const bool has_begun = api_.has_begun();
     if (options_.clients_ready && !has_begun) {
       return InvalidArgument(
           "--clients-ready", "only after a run without it",
           "no replacement is in progress, so it has finished or has yet to begin");
     }
-    HF_RETURN_IF_ERROR(has_begun ? Status() : cluster::StoreFile(record, machines));
+    HF_RETURN_IF_ERROR(has_begun ? Status() : cluster::StoreFile(record, members_));
     HF_RETURN_IF_ERROR(has_begun ? Status() : node_.Begin());
     HF_RETURN_IF_ERROR(api_.Begin());
-    HF_RETURN_IF_ERROR(cluster::StoreFileOnce(record, machines));
+    HF_RETURN_IF_ERROR(cluster::StoreFileOnce(record, members_));
     // A machine that has left since the first run may have a certificate of the new CA.
-    while (node_.has_begun() || cluster::ReadOrEmpty(record) != machines) {
+    while (node_.has_begun() || cluster::ReadOrEmpty(record) != members_) {
       const bool is_new = !node_.has_begun();
       HF_RETURN_IF_ERROR(node_.Begin());
-      HF_RETURN_IF_ERROR(is_new ? cluster::StoreFile(record, machines) : Status());
+      HF_RETURN_IF_ERROR(is_new ? cluster::StoreFile(record, members_) : Status());
       HF_RETURN_IF_ERROR(ReplaceNodeAuthority());
       if (node_.has_begun()) {
         return std::string("bring all regions to this step, and repeat the command with the next");
@@ -106,7 +118,16 @@ class ReplaceCa {
 
   // Sends the next machine its files. Returns what to wait for, which is empty once all have them.
   Result<std::string> Advance(ClusterAccess& access, const Plan& plan) const {
-    const cluster::Observation& seen = access.last_survey();
+    // The files are read before the survey, which then shows the restart that they have caused.
+    std::map<std::string, cluster::MachineCertificates> current;
+    for (const cluster::Machine& machine : manifest_.machines) {
+      const auto read = access.client().GetCertificates(machine);
+      if (!read.ok()) {
+        return read.error().message;
+      }
+      current[machine.name] = *read;
+    }
+    const cluster::Observation& seen = access.Survey();
     if (std::string why = WhyNotSettled(seen, manifest_.machines); !why.empty()) {
       return why;
     }
@@ -115,11 +136,8 @@ class ReplaceCa {
     const auto restarts = [&](const auto& each) { return seen.ReportOf(each.name)->needs_restart; };
     std::stable_partition(machines.begin(), machines.end(), restarts);
     for (const cluster::Machine& machine : machines) {
-      const auto current = access.client().GetCertificates(machine);
-      if (!current.ok()) {
-        return current.error().message;
-      }
-      HF_ASSIGN_OR_RETURN(const cluster::CredentialTexts files, plan(machine, *current));
+      HF_ASSIGN_OR_RETURN(const cluster::CredentialTexts files,
+                          plan(machine, current[machine.name]));
       if (files.empty() && !restarts(machine)) {
         continue;
       }
@@ -151,6 +169,7 @@ class ReplaceCa {
   const ReplaceCaOptions& options_;
   const cluster::AdminFolder& folder_;
   const cluster::Manifest manifest_;
+  const std::string members_;
   const cluster::CaReplacement node_{folder_, cluster::kNodeAuthority};
   const cluster::CaReplacement api_{folder_, cluster::kApiAuthority};
 };
@@ -182,6 +201,11 @@ Result<std::string> RunReplaceCa(const Invocation& invocation, const ReplaceCaOp
       return settings.error().code == ErrorCode::kUnsupported
                  ? UnsupportedError(machine.name + " must be upgraded first")
                  : settings.error();
+    }
+    HF_ASSIGN_OR_RETURN(const auto certificates, access->client().GetCertificates(machine));
+    if (!cluster::IsIssuedByHoldfast(certificates.node)) {
+      return UnsupportedError("node.cert of " + machine.name +
+                              " is from your own CA, so replace that yourself");
     }
     HF_ASSIGN_OR_RETURN(const cluster::TextMap values, cluster::ParseSettings(settings->config));
     if (values.contains("global.etcd") && !options.stop_after.has_value()) {

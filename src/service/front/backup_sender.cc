@@ -124,9 +124,10 @@ Status BackupSender::CheckFreeSpace() {
   HF_ASSIGN_OR_RETURN(const std::uint64_t free_bytes, files_.FreeSpace(options_.directory));
   return free_bytes >= options_.free_bytes_min
              ? Status()
-             : DiskFullError(fmt::format("the server's disk needs room for it and {} MiB more; "
-                                         "`holdfast backup DIR FILE` on that machine needs none",
-                                         options_.free_bytes_min >> 20U));
+             : DiskFullError(
+                   fmt::format("the server's disk needs room for it and {} MiB more; "
+                               "`holdfast backup DIR FILE` on that machine can use another disk",
+                               options_.free_bytes_min >> 20U));
 }
 
 Result<std::unique_ptr<storage::File>> BackupSender::Prepare(Channel& channel) {

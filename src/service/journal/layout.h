@@ -28,6 +28,8 @@ inline constexpr std::string_view kTemporarySuffix = ".tmp";
 inline constexpr std::string_view kPendingBackupName = "backup.tmp";
 // It has the ID of the log once a scheduled backup has been taken since the last recovery.
 inline constexpr std::string_view kBackedUpName = "backed-up";
+// It has the path of the last backup that backup.command has copied.
+inline constexpr std::string_view kBackupCopiedName = "backup-copied";
 
 std::string SegmentName(std::uint64_t first_index);
 std::string SnapshotName(std::uint64_t index);

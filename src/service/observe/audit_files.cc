@@ -60,6 +60,8 @@ Status AuditFile::Open() {
   is_torn_ = last != '\n';
   size_ = static_cast<std::uint64_t>(info.st_size);
   written_at_ = WallTime(Seconds(info.st_mtime));
+  // After a boot the clock may not be set yet, and the newest records must not pass for the oldest.
+  rotated_at_ = rotated_at_ == WallTime() && size_ > 0 ? written_at_ : rotated_at_;
   return {};
 }
 
@@ -83,6 +85,7 @@ Status AuditFile::RotateIfDue(WallTime now) {
   const Duration period =
       rotation_.keep_for > Duration::zero() ? std::min(rotation_.keep_for, kDay) : kDay;
   const bool is_old = written_at_.time_since_epoch() / period != now.time_since_epoch() / period;
+  HF_RETURN_IF_ERROR(file_.ok() ? Status() : Open());
   if (rotation_.file_bytes == 0 || size_ == 0 || (size_ < rotation_.file_bytes && !is_old)) {
     return {};
   }
@@ -93,6 +96,7 @@ Status AuditFile::RotateIfDue(WallTime now) {
       rename(path_.c_str(), (path_ + "." + FormatFileTime(rotated_at_)).c_str()) != 0) {
     return ErrnoError("rotate " + path_);
   }
+  file_.Close();  // The rotated file is about to be compressed and deleted.
   HF_RETURN_IF_ERROR(Open());
   size_ = 0;  // A file behind a link keeps growing, and must not be opened again for each line.
   return {};

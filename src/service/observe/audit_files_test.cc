@@ -27,7 +27,8 @@ class AuditFilesTest : public testing::Test {
     return names;
   }
 
-  const Result<bench::ScratchDirectory> scratch_ = bench::ScratchDirectory::Create(testing::TempDir());
+  const Result<bench::ScratchDirectory> scratch_ =
+      bench::ScratchDirectory::Create(testing::TempDir());
   const std::string path_ = scratch_.value().path() + "/log";
 };
 
@@ -60,7 +61,11 @@ TEST_F(AuditFilesTest, ALinkIsNotRotated) {
 }
 
 TEST_F(AuditFilesTest, OnlyItsOwnFilesAreDeleted) {
-  const Names others = {"log", "log.1", "log.2.gz", "log-20200101.gz", "log.20200101T000000.000Z.kept",
+  const Names others = {"log",
+                        "log.1",
+                        "log.2.gz",
+                        "log-20200101.gz",
+                        "log.20200101T000000.000Z.kept",
                         "log2.20200101T000000.000Z"};
   for (const std::string& name : others) {
     std::ofstream(scratch_.value().path() + "/" + name) << "line\n";

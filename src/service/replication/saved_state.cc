@@ -174,6 +174,7 @@ Result<SavedState> StateOfBackup(storage::FileSystem& files, const std::string& 
       return begun.error();
     }
   }
+  state.token_floor = read->token_floor;
   const journal::SnapshotHeader& header = read->snapshot;
   state.end = behind.last.index > 0
                   ? behind

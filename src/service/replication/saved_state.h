@@ -23,7 +23,8 @@ struct SavedState {
   // For a server's directory, this holds the directory's lock.
   std::unique_ptr<journal::FileJournal> journal;
   Id128 log_id{};
-  std::string moving_to;  // It is set if an earlier move to this target did not finish.
+  std::uint64_t token_floor = 0;  // That of a backup whose recovery had yet to be applied.
+  std::string moving_to;          // It is set if an earlier move to this target did not finish.
 };
 
 Result<SavedState> StateOfBackup(storage::FileSystem& files, const std::string& backup);

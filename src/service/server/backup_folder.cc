@@ -1,12 +1,10 @@
 #include "service/server/backup_folder.h"
 
 #include <algorithm>
-#include <filesystem>
 
 #include <fmt/core.h>
 
 #include "common/base/check.h"
-#include "common/base/text_file.h"
 #include "common/base/time_text.h"
 #include "common/base/value_text.h"
 #include "common/storage/posix_file_system.h"
@@ -41,11 +39,6 @@ std::vector<StoredBackup> BackupFolder::List() const {
   }
   std::sort(backups.begin(), backups.end());
   return backups;
-}
-
-std::optional<StoredBackup> BackupFolder::LastCopied() const {
-  const Result<std::string> path = ReadTextFile(copied_path());
-  return path.ok() ? Parse(std::filesystem::path(*path).filename()) : std::nullopt;
 }
 
 std::size_t CountSurplus(const std::vector<StoredBackup>& backups, std::uint64_t keep,

@@ -27,11 +27,8 @@ class BackupFolder {
 
   std::string PathOf(const StoredBackup& backup) const;
   std::string temporary_path() const { return directory_ + "/." + prefix_ + "unfinished"; }
-  // This file has the path of the last backup that backup.command has copied.
-  std::string copied_path() const { return directory_ + "/." + prefix_ + "copied"; }
   // Returns the oldest first.
   std::vector<StoredBackup> List() const;
-  std::optional<StoredBackup> LastCopied() const;
 
  private:
   std::optional<StoredBackup> Parse(const std::string& name) const;

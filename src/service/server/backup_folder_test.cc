@@ -16,7 +16,8 @@ constexpr WallTime kFirstDay(20'000 * kOneDay);
 
 void AddBackup(std::vector<StoredBackup>& backups, WallTime time) {
   backups.push_back({backups.empty() ? 1 : backups.back().number + 1, time});
-  backups.erase(backups.begin(), backups.begin() + static_cast<std::ptrdiff_t>(CountSurplus(backups, 7, kOneDay)));
+  backups.erase(backups.begin(),
+                backups.begin() + static_cast<std::ptrdiff_t>(CountSurplus(backups, 7, kOneDay)));
 }
 
 TEST(BackupFolder, SevenAreKeptAndRestoresDisplaceNoneOfThem) {
@@ -51,10 +52,12 @@ TEST(BackupFolder, NodesCanShareAFolderWithOtherFiles) {
   const BackupFolder other(config);
   config.node_name = "node";
   const BackupFolder own(config);
-  const std::vector<StoredBackup> backups = {{999'999, kFirstDay}, {1'000'000, kFirstDay - kOneDay}};
-  for (const std::string& path : {own.PathOf(backups[0]), own.PathOf(backups[1]), other.PathOf({1, kFirstDay}),
-                                  own.PathOf({2, kFirstDay}) + ".gpg", own.temporary_path(), config.backup_dir + "/n",
-                                  config.backup_dir + "/node-.-"}) {
+  const std::vector<StoredBackup> backups = {{999'999, kFirstDay},
+                                             {1'000'000, kFirstDay - kOneDay}};
+  for (const std::string& path :
+       {own.PathOf(backups[0]), own.PathOf(backups[1]), other.PathOf({1, kFirstDay}),
+        own.PathOf({2, kFirstDay}) + ".gpg", own.temporary_path(), config.backup_dir + "/n",
+        config.backup_dir + "/node-.-"}) {
     std::ofstream(path) << "text";
   }
   EXPECT_EQ(own.List(), backups);

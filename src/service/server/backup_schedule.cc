@@ -1,6 +1,7 @@
 #include "service/server/backup_schedule.h"
 
 #include <algorithm>
+#include <filesystem>
 
 #include "common/base/clock.h"
 #include "common/base/errors.h"
@@ -37,28 +38,33 @@ class BackupSchedule {
  private:
   Status TakeNextStep(const std::stop_token& stop) {
     const engine::RunnerStats stats = runner_.Stats();
-    std::vector<StoredBackup> backups = folder_.List();
+    const std::vector<StoredBackup> backups = folder_.List();
+    const StoredBackup newest = backups.empty() ? StoredBackup() : backups.back();
     // A cluster's recovery starts a new log, and that of a single server deletes this file.
-    const std::string marker = journal::PathIn(config_.data_dir, journal::kBackedUpName);
-    const Result<std::string> backed_up = ReadTextFile(marker);
-    const bool is_due = backups.empty() || !backed_up.ok() || *backed_up != ToHex(stats.log_id) ||
-                        backups.back().Age(WallNow()) >= config_.backup_interval;
-    if (is_due && stats.accepting_writes &&
-        (stats.member.has_value() || stats.engine.batches > 0)) {
-      backups.push_back({backups.empty() ? 1 : backups.back().number + 1, WallNow()});
-      HF_RETURN_IF_ERROR(Take(backups.back(), stop));
-      HF_RETURN_IF_ERROR(Remember(config_.data_dir, marker, ToHex(stats.log_id)));
-      backups = folder_.List();
-      const std::size_t surplus =
-          CountSurplus(backups, config_.backup_keep, config_.backup_interval);
-      for (std::size_t i = 0; i < surplus; ++i) {
-        HF_RETURN_IF_ERROR(files_.Remove(folder_.PathOf(backups[i])));
+    const bool is_new_log = Recall(journal::kBackedUpName) != ToHex(stats.log_id);
+    const bool serves =
+        stats.accepting_writes && (stats.member.has_value() || stats.engine.batches > 0);
+    if (serves &&
+        (backups.empty() || is_new_log || newest.Age(WallNow()) >= config_.backup_interval)) {
+      // A server that has lost its data starts empty, and must not displace the last good backup.
+      if (std::error_code ignored; is_new_log && !backups.empty()) {
+        std::filesystem::create_hard_link(folder_.PathOf(newest), folder_.PathOf(newest) + ".kept",
+                                          ignored);
       }
+      HF_RETURN_IF_ERROR(Take({newest.number + 1, WallNow()}, stop));
+      HF_RETURN_IF_ERROR(Remember(journal::kBackedUpName, ToHex(stats.log_id)));
+      HF_RETURN_IF_ERROR(DeleteSurplus());
     }
-    return config_.backup_command.empty() || backups.empty() ||
-                   folder_.LastCopied() == backups.back()
-               ? Status()
-               : Copy(folder_.PathOf(backups.back()), stop);
+    return config_.backup_command.empty() ? Status() : CopyNewest(stop);
+  }
+
+  Status DeleteSurplus() {
+    std::vector<StoredBackup> backups = folder_.List();
+    backups.resize(CountSurplus(backups, config_.backup_keep, config_.backup_interval));
+    for (const StoredBackup& backup : backups) {
+      HF_RETURN_IF_ERROR(files_.Remove(folder_.PathOf(backup)));
+    }
+    return {};
   }
 
   // The file gets its name only once it has been read back from the disk.
@@ -115,7 +121,12 @@ class BackupSchedule {
     return UnavailableError("the server is stopping");
   }
 
-  Status Copy(const std::string& path, const std::stop_token& stop) {
+  Status CopyNewest(const std::stop_token& stop) {
+    const std::vector<StoredBackup> backups = folder_.List();
+    const std::string path = backups.empty() ? "" : folder_.PathOf(backups.back());
+    if (path.empty() || path == Recall(journal::kBackupCopiedName)) {
+      return {};
+    }
     process::ChildProcess command({.name = "backup.command",
                                    .environment = process::CurrentEnvironment(),
                                    .restarts = false,
@@ -128,13 +139,19 @@ class BackupSchedule {
       }
     }
     return command.state().has_succeeded
-               ? Remember(config_.backup_dir, folder_.copied_path(), path)
+               ? Remember(journal::kBackupCopiedName, path)
                : UnavailableError("backup.command " + command.state().last_exit);
   }
 
-  Status Remember(const std::string& directory, const std::string& path, const std::string& text) {
-    return storage::ReplaceFile(files_, directory, path, path + ".new",
+  Status Remember(std::string_view name, const std::string& text) {
+    const std::string path = journal::PathIn(config_.data_dir, name);
+    return storage::ReplaceFile(files_, config_.data_dir, path, path + ".new",
                                 [&] { return Result<std::string>(text); });
+  }
+
+  std::string Recall(std::string_view name) const {
+    const Result<std::string> text = ReadTextFile(journal::PathIn(config_.data_dir, name));
+    return text.ok() ? *text : "";
   }
 
   const Config& config_;

@@ -212,7 +212,7 @@ TEST_F(ConfigTest, EveryPrintedOptionHasAMeaning) {
     before = line;
   }
   EXPECT_GT(options, 15);
-  EXPECT_LT(options, 90);
+  EXPECT_LT(options, 100);
 }
 
 }  // namespace

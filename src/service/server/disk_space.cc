@@ -30,9 +30,12 @@ DiskSpace MeasureDisk(const std::string& data_dir, std::uint64_t reserve_bytes) 
 bool HasRoom(const DiskSpace& data, const std::string& path, std::uint64_t bytes) {
   std::error_code error;
   const fs::space_info own = fs::space(path, error);
+  constexpr std::uint64_t kNoise = std::uint64_t{16} << 20U;
+  const auto [less, more] = std::minmax(data.free, own.available);
+  const bool is_elsewhere = own.capacity != data.total && more - less > kNoise;
   // A pipe or a terminal takes no space.
-  return data.total == 0 || error || fs::is_other(path, error) ||
-         std::max(data.free, own.available) >= data.reserve + bytes;
+  return data.total == 0 || error || fs::is_other(path, error) || is_elsewhere ||
+         data.free >= data.reserve + bytes;
 }
 
 void DiskForecast::Record(const DiskSpace& space, BootTime now) {

@@ -21,8 +21,8 @@ struct DiskSpace {
 // which a snapshot and a defragmentation need.
 DiskSpace MeasureDisk(const std::string& data_dir, std::uint64_t reserve_bytes);
 
-// Whether `bytes` may be written at `path`, which must exist. Different devices can share their
-// space, as in ZFS, so two paths count as separate only while either has room.
+// Whether `bytes` may be written at `path`, which must exist. On another disk they always may.
+// Disks are told apart by their sizes, because different devices can share their space, as in ZFS.
 bool HasRoom(const DiskSpace& data, const std::string& path, std::uint64_t bytes = 0);
 
 // Predicts when a disk will be full, from its last six hours.

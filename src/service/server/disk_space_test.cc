@@ -15,7 +15,8 @@ constexpr std::uint64_t kGiB = std::uint64_t{1} << 30U;
 template <typename FreeAt>
 int FirstLowMinute(DiskForecast& forecast, int count, FreeAt free_at) {
   for (int minute = 0; minute < count; ++minute) {
-    forecast.Record({free_at(static_cast<std::uint64_t>(minute)), 100 * kGiB, kGiB}, BootTime(minutes(minute)));
+    forecast.Record({free_at(static_cast<std::uint64_t>(minute)), 100 * kGiB, kGiB},
+                    BootTime(minutes(minute)));
     if (forecast.IsLow()) {
       return minute;
     }
@@ -25,14 +26,17 @@ int FirstLowMinute(DiskForecast& forecast, int count, FreeAt free_at) {
 
 TEST(DiskForecast, ASteadyGrowthIsAnnouncedADayAhead) {
   DiskForecast forecast;
-  const int low = FirstLowMinute(forecast, 6000, [](auto minute) { return 100 * kGiB - minute * kGiB / 60; });
+  const int low =
+      FirstLowMinute(forecast, 6000, [](auto minute) { return 100 * kGiB - minute * kGiB / 60; });
   EXPECT_NEAR(low, 76 * 60, 1);
   EXPECT_EQ(std::chrono::round<hours>(forecast.TimeLeft().value_or(hours(0))), hours(24));
 }
 
 TEST(DiskForecast, ABurstAfterTheStartAndASawtoothAreNoTrend) {
   DiskForecast forecast;
-  EXPECT_EQ(FirstLowMinute(forecast, 6000, [](auto minute) { return 30 * kGiB - minute % 10 * kGiB / 16; }), -1);
+  EXPECT_EQ(FirstLowMinute(forecast, 6000,
+                           [](auto minute) { return 30 * kGiB - minute % 10 * kGiB / 16; }),
+            -1);
 }
 
 TEST(DiskForecast, ADiskIsLowBeforeItsReserveIsReachedEvenWithoutGrowth) {
@@ -50,9 +54,12 @@ TEST(DiskForecast, ADiskThatCannotBeMeasuredStopsNothing) {
 }
 
 TEST(DiskSpace, AnotherDiskAndADeviceHaveRoom) {
-  EXPECT_TRUE(HasRoom({0, kGiB, 1}, testing::TempDir()));
-  EXPECT_FALSE(HasRoom({0, UINT64_MAX, UINT64_MAX / 2}, testing::TempDir()));
-  EXPECT_TRUE(HasRoom({0, UINT64_MAX, UINT64_MAX / 2}, "/dev/null"));
+  DiskSpace own = MeasureDisk(testing::TempDir(), 0);
+  EXPECT_TRUE(HasRoom(own, testing::TempDir()));
+  own.reserve = own.total + 1;
+  EXPECT_FALSE(HasRoom(own, testing::TempDir()));
+  EXPECT_TRUE(HasRoom(own, "/dev/null"));
+  EXPECT_TRUE(HasRoom({0, 1000, kGiB}, testing::TempDir()));
 }
 
 }  // namespace

@@ -4,12 +4,13 @@
 #include <set>
 
 #include <fmt/core.h>
+#include <sys/stat.h>
 
 #include "common/base/text_file.h"
 #include "common/base/time_text.h"
 #include "common/tls/certificates.h"
+#include "service/journal/layout.h"
 #include "service/server/api_certificate.h"
-#include "service/server/backup_folder.h"
 
 namespace holdfast::server {
 namespace {
@@ -26,13 +27,12 @@ WallTime EndOf(const std::string& certificate) {
 
 // A file of CAs may have old and unrelated ones. What counts is the one that has issued our own
 // chain, or else the one that lasts longest.
-std::optional<WallTime> EndOfAuthorities(const std::string& path,
-                                         const std::vector<std::string>& chain) {
+WallTime EndOfAuthorities(const std::string& path, const std::vector<std::string>& chain) {
   std::set<std::pair<bool, WallTime>> ends;
   for (const std::string& authority : ReadCertificateFile(path)) {
     ends.emplace(!chain.empty() && tls::NamesAsIssuer(chain.back(), authority), EndOf(authority));
   }
-  return ends.empty() ? std::nullopt : std::optional(ends.rbegin()->second);
+  return ends.empty() ? WallTime::max() : ends.rbegin()->second;
 }
 
 }  // namespace
@@ -89,6 +89,7 @@ void MachineMonitor::CheckCertificates(Alarms& alarms) {
   const auto check_table = [&](const std::string& table, const std::string& cert,
                                const std::string& ca_key, const std::string& ca) {
     const std::vector<std::string> chain = ReadCertificateFile(cert);
+    const WallTime ca_end = EndOfAuthorities(ca, chain);
     for (std::size_t i = 0; i < chain.size(); ++i) {
       Duration notice = config_.tls_warn_before;
       // A certificate with a short life is in trouble only once its renewal is overdue.
@@ -97,11 +98,9 @@ void MachineMonitor::CheckCertificates(Alarms& alarms) {
         notice = std::min(notice, (own->until - own->from - tls::kBackdating) / 4);
       }
       check((i == 0 ? "the certificate in " : "a CA in ") + table + ".cert", EndOf(chain[i]),
-            notice, i == 0 ? "renew" : "replace-ca");
+            notice, i == 0 && ca_end - now > notice ? "renew" : "replace-ca");
     }
-    if (const std::optional<WallTime> end = EndOfAuthorities(ca, chain)) {
-      check("the CA in " + ca_key, *end, config_.tls_warn_before, "replace-ca");
-    }
+    check("the CA in " + ca_key, ca_end, config_.tls_warn_before, "replace-ca");
   };
   check_table("tls", config_.tls_cert, "tls.client_ca", config_.tls_client_ca);
   check_table("node", config_.node_cert, "node.ca", config_.node_ca);
@@ -117,18 +116,16 @@ void MachineMonitor::CheckBackups(Alarms& alarms) {
   if (config_.backup_dir.empty() || clock_.Now() - started_at_ < std::min(grace, Seconds(600))) {
     return;
   }
-  const BackupFolder folder(config_);
-  const std::vector<StoredBackup> backups = folder.List();
-  const auto is_overdue = [&](const std::optional<StoredBackup>& backup) {
-    return !backup.has_value() || backup->Age(clock_.Wall()) > config_.backup_interval + grace;
+  // The monitor stays out of backup.dir, which may be a network volume that hangs.
+  const auto is_overdue = [&](std::string_view marker) {
+    struct stat info {};
+    return stat(journal::PathIn(config_.data_dir, marker).c_str(), &info) != 0 ||
+           clock_.Wall() - WallTime(Seconds(info.st_mtime)) > config_.backup_interval + grace;
   };
-  if (backups.empty() || is_overdue(backups.back())) {
-    alarms.push_back({"BACKUP_OVERDUE",
-                      backups.empty() ? "no scheduled backup has been taken"
-                                      : "the last scheduled backup is from " +
-                                            FormatRfc3339Seconds(backups.back().time),
+  if (is_overdue(journal::kBackedUpName)) {
+    alarms.push_back({"BACKUP_OVERDUE", "a scheduled backup is overdue",
                       "check the free space and permissions of backup.dir; the log has the error"});
-  } else if (!config_.backup_command.empty() && is_overdue(folder.LastCopied())) {
+  } else if (!config_.backup_command.empty() && is_overdue(journal::kBackupCopiedName)) {
     alarms.push_back({"BACKUP_OVERDUE", "backup.command has not copied the newest backup",
                       "correct the command or its destination; the log has its output"});
   }

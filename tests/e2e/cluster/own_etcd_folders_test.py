@@ -256,7 +256,7 @@ class Running(Case):
         self.assertTrue(hosts[0].json("cluster", "replace", "c.example", "--force")["healthy"])
 
         self.init(cluster, "--no-permit", "--nodes", "a.example,b.example,c.example")
-        for ours, theirs in (("ca.pem", "api"), ("ca/node-ca.pem", "node")):
+        for ours, theirs in (("ca.pem", "api"), ("ca/api-ca.pem", "api"), ("ca/node-ca.pem", "node")):
             append(admin / ours, (hosts[0].folder / f"credentials/{theirs}-ca.pem").read_text())
         for host in hosts:
             shutil.copy(admin.parent / host.name / "credentials/admin.token", host.folder / "credentials")
@@ -266,14 +266,14 @@ class Running(Case):
             self.assertEqual(harness.run(*at, "--profile", str(lost)).code, NOT_PERMITTED)
 
         for host in hosts:
-            shutil.copy(admin / "ca/node-ca.pem", host.folder / "credentials")
-            host.stop()
-            host.start()
-            host.json("cluster", "status", "--wait", "1m")
+            append(host.folder / "credentials/node-ca.pem", (admin / "ca/node-ca.pem").read_text())
             shutil.copytree(host.folder, admin.parent / host.name, dirs_exist_ok=True,
                             ignore=shutil.ignore_patterns("data"))
-        shutil.copy(admin / "ca.pem", admin / "ca/api-ca.pem")
-        self.assertEqual([row["note"] for row in cluster.json("cluster", "renew")["machines"]], [""] * 3)
+        for words, code in (((), 75), (("--clients-ready",), 0)):
+            call = self.in_background(cluster, "cluster", "replace-ca", *(host.name for host in hosts), *words)
+            answer = call.wait(timeout=4 * machines.DEADLINE)
+            self.assertEqual(answer.code, code, answer)
+        self.assertIn("unreachable", harness.run("cluster", "status", "--profile", str(lost)).out)
         cluster.json("cluster", "add", "d.example", "--no-wait")
         cluster.deploy("d")
         cluster.wait_healthy()

@@ -80,7 +80,7 @@ class ReplaceCa(machines.TestCase):
         cluster.deploy("b")
         cluster.wait_healthy()
         self.assertEqual(self.open_ports(stolen, "abc"), set())
-        self.assertIn("replaced", cluster.run("cluster", "add", "d.example", "--no-wait").err)
+        self.assertIn("move the folder away", cluster.run("cluster", "add", "d.example", "--no-wait").err)
         thief.stop()
         holder.finish()
         facts.check(cluster)
@@ -121,21 +121,65 @@ class ReplaceCa(machines.TestCase):
     def test_a_machine_that_is_removed_halfway_is_locked_out_too(self):
         cluster = self.cluster(names="ab")
         self.replace(cluster, "ab", "--stop-after", "2")
+        self.assertIn("replace-ca", cluster.run("cluster", "renew").err)
+        self.assertIn("replace-ca", harness.run("cluster", "init", str(cluster.admin.parent)).err)
         cluster.json("cluster", "remove", "b.example")
         self.assertIn("--clients-ready", self.replace(cluster, "a"))
         self.assertEqual(self.open_ports(cluster["b"].folder / "credentials", "a"), set())
+
+        # So is one that comes and goes while the command waits for the clients.
+        cluster.json("cluster", "add", "c.example", "--no-wait")
+        cluster.json("cluster", "remove", "c.example")
+        self.replace(cluster, "a", "--clients-ready", code=0)
+        self.assertEqual(self.open_ports(cluster.admin.parent / "c.example/credentials", "a"), set())
 
     def test_a_certificate_of_the_user_stays_and_needs_no_waiting(self):
         cluster = self.cluster(names="a", start=False)
         files = cluster.admin.parent / "a.example/credentials"
         certificates.create_self_signed(files / "api", "a.example", "subjectAltName=DNS:a.example")
         own = (files / "api.pem").read_text()
-        with open(cluster.admin / "ca.pem", "a") as file:
-            file.write(own)
+        for name in ("ca.pem", "ca/api-ca.pem"):
+            with open(cluster.admin / name, "a") as file:
+                file.write(own)
         cluster.deploy("a")
         self.replace(cluster, "a", code=0)
         self.assertEqual((cluster["a"].folder / "credentials/api.pem").read_text(), own)
         cluster.token("after")
+
+    def test_two_regions_take_each_step_together(self):
+        """These are the steps of docs/operating/security.md."""
+        tier = harness.Daemon(self.path("tier.log"))
+        url = f"http://{machines.WORKSTATION}:2379"
+        tier.launch(["etcd", "--data-dir", self.path("tier"), "--listen-client-urls", url, "--advertise-client-urls",
+                     url], "ready to serve client requests")
+        self.addCleanup(tier.kill)
+        regions = {}
+        for name in "ab":
+            if regions:
+                shutil.copytree(regions["a"].admin / "ca", self.path("b/workstation/admin/ca"))
+            regions[name] = cluster = machines.Cluster(self.path(name), names=name)
+            self.addCleanup(cluster.close)
+            with open(cluster.admin.parent / f"{name}.example/holdfast.toml", "a") as file:
+                file.write(f'[global]\netcd = "{machines.WORKSTATION}:2379"\nregion = "{name}"\n')
+            cluster.deploy(name)
+            cluster.wait_healthy()
+        self.assertIn("regions share their CAs", self.replace(regions["a"], "a", code=USAGE))
+        for step in "123":
+            for name, cluster in regions.items():
+                self.replace(cluster, name, "--stop-after", step)
+                if (step, name) == ("1", "a"):
+                    for folder in cluster.admin.glob("ca/next-*"):
+                        shutil.copytree(folder, regions["b"].admin / "ca" / folder.name)
+                for one, other in ("ab", "ba"):
+                    self.assertEqual(len(self.open_ports(regions[one][one].folder / "credentials", other)), 4)
+        for name, cluster in regions.items():
+            self.replace(cluster, name, "--stop-after", "3", "--clients-ready", code=0)
+        certificates.served_serial("b.example", 7422, regions["a"].admin / "ca.pem")
+        harness.wait_until(lambda: regions["a"].run("doctor").code == 0, lambda: regions["a"].run("doctor"))
+
+        backup = max(regions["a"]["a"].folder.glob("backups/*.hfb"))
+        answer = regions["a"]["a"].run("restore", str(backup), str(regions["a"]["a"].data))
+        self.assertIn("no floor is estimated in a region", answer.err)
 
 
 if __name__ == "__main__":

@@ -73,10 +73,11 @@ class Backups(harness.TestCase):
         server = self.server(*settings(backup_command=f"touch {self.folder}/copied"),
                              env={"HOLDFAST_BACKUP_DIR": str(self.backups)})
         self.wait_backup(server, 1)
-        harness.wait_until((self.backups / ".holdfast-copied").exists, server.logged)
+        marker = pathlib.Path(server.data_dir, "backup-copied")
+        harness.wait_until(marker.exists, server.logged)
         server.kill()
         # The copy is repeated only after the server has decided about a backup.
-        for path in (self.backups / ".holdfast-copied", pathlib.Path(self.path("copied"))):
+        for path in (marker, pathlib.Path(self.path("copied"))):
             path.unlink()
         server.start()
         harness.wait_until(pathlib.Path(self.path("copied")).exists, server.logged)
@@ -97,6 +98,17 @@ class Backups(harness.TestCase):
         self.wait_backup(server, 3)
         self.assertEqual(floor_of_newest("restored"), 9000)
 
+    def test_a_server_that_has_lost_its_data_keeps_the_last_good_backup(self):
+        server = self.server(*settings(backup_dir=self.backups, backup_interval="1s", backup_keep=1))
+        server.json("acquire", "x")
+        self.wait_backup(server, max(self.numbers(), default=0) + 2)
+        server.kill()
+        shutil.rmtree(server.data_dir)
+        server.start()
+        self.wait_backup(server, max(self.numbers()) + 3)
+        kept, = self.backups.glob("*.hfb.kept")
+        self.assertEqual(harness.run("restore", str(kept), self.path("restored"), "-o", "json").json["token_floor"], "1")
+
     def test_restore_prints_an_estimate_that_grows_and_does_not_apply_it(self):
         server = self.server()
         token = int(server.json("acquire", "x")["fencing_token"])
@@ -113,7 +125,7 @@ class Backups(harness.TestCase):
         os.mkfifo(self.path("never"))
         command = f"test -e {self.folder}/fixed || (cat {self.folder}/never & echo $! >> {self.folder}/pids; wait)"
         server = self.server(*settings(backup_dir=self.backups, backup_interval="1s", backup_command=command))
-        self.assertIn("backup.command has not copied", wait_alarm(server, "BACKUP_OVERDUE")["message"])
+        self.assertIn("backup.command has not copied", wait_alarm(server, "BACKUP_OVERDUE")["alarm"])
         pathlib.Path(self.path("fixed")).touch()
         harness.wait_until(lambda: "BACKUP_OVERDUE" not in alarms(server), server.logged)
         for pid in pathlib.Path(self.path("pids")).read_text().split():
@@ -123,7 +135,7 @@ class Backups(harness.TestCase):
     def test_a_folder_that_cannot_be_used_raises_an_alarm_but_does_not_stop_the_server(self):
         self.backups.touch()
         server = self.server(*settings(backup_dir=self.backups, backup_interval="1s"))
-        self.assertEqual(wait_alarm(server, "BACKUP_OVERDUE")["message"], "no scheduled backup has been taken")
+        self.assertEqual(wait_alarm(server, "BACKUP_OVERDUE")["alarm"], "a scheduled backup is overdue")
         self.assertEqual(metric(server, 'holdfast_alarms{code="BACKUP_OVERDUE"}'), 1)
         self.backups.unlink()
         harness.wait_until(lambda: "BACKUP_OVERDUE" not in alarms(server), server.logged)
@@ -190,7 +202,7 @@ class FullDisk(harness.TestCase):
         self.assertEqual(alarms(server), {})
         with open(disk / "filler", "wb") as file:
             os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(disk).free - 22 * MIB)
-        self.assertRegex(wait_alarm(server, "DISK_LOW")["message"], r"MiB of space left, which lasts about \d+ minute")
+        self.assertRegex(wait_alarm(server, "DISK_LOW")["alarm"], r"MiB of space left, which lasts about \d+ minute")
         self.assertEqual(metric(server, "holdfast_audit_dropped_total"), 0)
         self.assertIn("enlarge the disk", server.run("doctor").out)
 

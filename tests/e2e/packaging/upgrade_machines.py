@@ -61,6 +61,24 @@ class Upgrade(machines.TestCase):
         cluster.json("renew", "held", "--lease-id", lease, "--endpoints", "d.example", *as_billing)
         self.assertNotIn("IDENTIT", str(cluster.json("status", "--endpoints", "d.example")["node_alarms"]))
 
+    def test_replace_ca_converts_the_certificates_and_the_last_release_can_be_put_back(self):
+        with mock.patch.object(harness, "BINARY", os.environ["HOLDFAST_PREVIOUS"]):
+            cluster = self.cluster(names="a")
+        host, previous, command = cluster["a"], cluster["a"].program, ("cluster", "replace-ca", "a.example")
+        self.assertIn("must be upgraded first", cluster.run(*command).err)
+        self.assertEqual(harness.run("cluster", "init", str(cluster.admin.parent)).code, 0)
+        self.assertNotIn("audit_keep", (cluster.admin.parent / "a.example/holdfast.toml").read_text())
+        for program in (harness.BINARY, previous):
+            host.stop()
+            host.program = program
+            host.start()
+            cluster.wait_healthy()
+            if program == harness.BINARY:
+                cluster.json(*command, code=75)
+                cluster.json(*command, "--clients-ready")
+            cluster.token("works")
+        self.assertEqual((host.folder / "credentials/api.pem").read_text().count("BEGIN CERTIFICATE"), 2)
+
     def test_the_leader_first(self):
         self.assert_upgrade_makes_whole_copies(list)
 

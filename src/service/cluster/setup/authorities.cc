@@ -151,6 +151,11 @@ Result<std::string> Authorities::ReadAuthorityCertificate(const std::string& nam
 Result<std::string> Authorities::Issue(const std::string& authority,
                                        tls::CertificateRequest request,
                                        const std::string& key_or_certificate) const {
+  // Some machines may already refuse this CA.
+  if (Exists(path_ / "next-node")) {
+    return BusyError(
+        "no certificate is issued until you repeat and finish `holdfast cluster replace-ca`");
+  }
   const Result<std::string> certificate = ReadAuthorityCertificate(authority);
   const Result<std::string> key = ReadSmallFile(path_ / (authority + "-ca.key"));
   const Result<std::string> public_key = tls::PublicKeyOf(key_or_certificate);

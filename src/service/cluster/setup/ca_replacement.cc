@@ -31,6 +31,14 @@ Result<std::vector<Path>> CaReplacement::ListClientFiles() const {
   return paths;
 }
 
+std::string CaReplacement::ReadOld() const {
+  std::string old;
+  for (const std::string& certificate : tls::SplitCertificates(ReadOrEmpty(current_path()))) {
+    old += IsIssuedByHoldfast(certificate) && certificate != ReadNew() ? certificate : "";
+  }
+  return old;
+}
+
 Status CaReplacement::Begin() const {
   HF_RETURN_IF_ERROR(folder_.NextAuthority(name_).CreateIfMissing(name_));
   HF_ASSIGN_OR_RETURN(std::vector<Path> paths, ListClientFiles());
@@ -58,16 +66,20 @@ Result<CredentialTexts> CaReplacement::PlanTrust(const Machine& machine,
 }
 
 bool CaReplacement::HasOldApiCertificate(const std::string& chain) const {
-  return tls::IsSignedBy(chain, WithoutCertificates(ReadOrEmpty(current_path()), ReadNew()));
+  return tls::IsSignedBy(chain, ReadOld());
 }
 
 Result<CredentialTexts> CaReplacement::PlanKeys(const Manifest& manifest, const Machine& machine,
                                                 const MachineCertificates& current) const {
   const bool is_node = name_ == kNodeAuthority;
-  if (is_node ? tls::IsSignedBy(current.node, ReadNew()) : !HasOldApiCertificate(current.api)) {
+  const Path folder = folder_.FolderOf(machine) / kCredentialsName;
+  // `init` may have issued the folder's certificate again since the machine got its new one.
+  const bool is_api_done = tls::IsSignedBy(current.api, ReadNew())
+                               ? !HasOldApiCertificate(ReadOrEmpty(folder / "api.pem"))
+                               : !HasOldApiCertificate(current.api);
+  if (is_node ? tls::IsSignedBy(current.node, ReadNew()) : is_api_done) {
     return CredentialTexts();
   }
-  const Path folder = folder_.FolderOf(machine) / kCredentialsName;
   const std::vector<std::string> names =
       is_node ? std::vector<std::string>{"node.key", "node.pem"}
               : std::vector<std::string>{"api-ca.pem", "api-issuer.key", "api-issuer.pem",
@@ -94,7 +106,7 @@ Result<CredentialTexts> CaReplacement::PlanKeys(const Manifest& manifest, const 
 }
 
 Status CaReplacement::Finish() const {
-  const std::string old = WithoutCertificates(ReadOrEmpty(current_path()), ReadNew());
+  const std::string old = ReadOld();
   HF_ASSIGN_OR_RETURN(const std::vector<Path> paths, ListClientFiles());
   for (const Path& path : paths) {
     HF_RETURN_IF_ERROR(StoreFile(path, WithoutCertificates(ReadOrEmpty(path), old)));

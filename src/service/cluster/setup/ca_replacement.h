@@ -1,5 +1,5 @@
 // The workstation's part in replacing one CA. The new CA waits in a folder of its own until every
-// machine uses it, so other commands keep working meanwhile. Each method can be repeated.
+// machine uses it, so an interruption leaves a consistent state. Each method can be repeated.
 // docs/internals/protocols/supervisor.md gives the order of the steps.
 #pragma once
 
@@ -37,6 +37,8 @@ class CaReplacement {
 
  private:
   std::string ReadNew() const { return ReadOrEmpty(next_ / (name_ + "-ca.pem")); }
+  // Returns the CAs that are being replaced, which never include one of the user.
+  std::string ReadOld() const;
   Path current_path() const { return folder_.path() / "ca" / (name_ + "-ca.pem"); }
   // Returns the CA files of the administrator and the clients, or none for the nodes' CA.
   Result<std::vector<Path>> ListClientFiles() const;

@@ -51,13 +51,16 @@ Status KeepRenewal(const Path& configured, const Path& remembered) {
 
 }  // namespace
 
+bool IsIssuedByHoldfast(const std::string& certificate) {
+  return tls::IssuerOf(certificate).starts_with("Holdfast ");
+}
+
 bool IsRenewalOf(const std::string& newer, const std::string& older, WallTime now) {
   const Result<tls::Validity> later = tls::ValidityOf(newer);
   const Result<tls::Validity> earlier = tls::ValidityOf(older);
-  const std::string issuer = tls::IssuerOf(newer);
-  return later.ok() && earlier.ok() && issuer.starts_with("Holdfast ") &&
-         issuer == tls::IssuerOf(older) && tls::HaveSameKey(newer, older) && later->from <= now &&
-         now <= later->until &&
+  return later.ok() && earlier.ok() && IsIssuedByHoldfast(newer) &&
+         tls::IssuerOf(newer) == tls::IssuerOf(older) && tls::HaveSameKey(newer, older) &&
+         later->from <= now && now <= later->until &&
          (earlier->until < now ||
           std::tie(later->from, later->until) > std::tie(earlier->from, earlier->until));
 }

@@ -15,6 +15,9 @@ namespace holdfast::cluster {
 // The text of each file, by its name in a machine's folder, such as node.key.
 using CredentialTexts = std::map<std::string, std::string>;
 
+// It is false for a certificate or a CA that the user has supplied.
+bool IsIssuedByHoldfast(const std::string& certificate);
+
 // Whether a CA from `holdfast cluster init` has issued both certificates for the same key, and
 // `newer` is valid, while `older` was issued before it or has expired. A user's own certificates
 // are never judged.

@@ -12,7 +12,8 @@ namespace {
 
 CredentialTexts CreateNodeFiles() {
   const std::string key = tls::CreatePrivateKey().value();
-  return {{"node.key", key}, {"node.pem", tls::CreateAuthorityCertificate("a", key, Seconds(999)).value()}};
+  return {{"node.key", key},
+          {"node.pem", tls::CreateAuthorityCertificate("a", key, Seconds(999)).value()}};
 }
 
 class CredentialsTest : public testing::Test {
@@ -30,10 +31,12 @@ class CredentialsTest : public testing::Test {
   }
   CredentialTexts AfterRestart() const {
     EXPECT_TRUE(KeepRenewals(config_).ok());
-    return {{"node.key", ReadOrEmpty(config_.node_key)}, {"node.pem", ReadOrEmpty(config_.node_cert)}};
+    return {{"node.key", ReadOrEmpty(config_.node_key)},
+            {"node.pem", ReadOrEmpty(config_.node_cert)}};
   }
 
-  const Result<bench::ScratchDirectory> scratch_ = bench::ScratchDirectory::Create(testing::TempDir());
+  const Result<bench::ScratchDirectory> scratch_ =
+      bench::ScratchDirectory::Create(testing::TempDir());
   const CredentialTexts old_ = CreateNodeFiles();
   const CredentialTexts new_ = CreateNodeFiles();
   server::Config config_;

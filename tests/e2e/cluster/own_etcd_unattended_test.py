@@ -1,4 +1,4 @@
-"""The certificates of a cluster do not run out, and common clients accept their chain and enforce its limits."""
+"""A cluster that nobody looks after renews its certificates, which common clients accept, and can be restored."""
 
 import ipaddress
 import json
@@ -153,7 +153,7 @@ class Renewal(machines.TestCase):
         cluster["c"].process.send_signal(signal.SIGHUP)
         alarm, = harness.wait_until(lambda: self.alarms(cluster, "a.example"), cluster.logged)
         self.assertEqual(alarm["subject"], "c.example")
-        self.assertIn("on node c.example, the certificate in tls.cert expires at", alarm["message"])
+        self.assertIn("on node c.example, the certificate in tls.cert expires at", alarm["alarm"])
         self.assertIn("tls.cert expires", cluster.run("doctor", "--endpoints", "b.example").out)
         self.assertIn("on c.example, the certificate in tls.cert expires", cluster.run("cluster", "status").out)
         self.assertIn("stays", cluster.json("cluster", "renew")["machines"][2]["note"])
@@ -168,9 +168,9 @@ class Renewal(machines.TestCase):
         cluster["a"].start()
         cluster.wait_healthy()
         alarms = self.alarms(cluster, "a.example")
-        self.assertEqual([alarm["message"].split(", ")[1].split(" expires")[0] for alarm in alarms],
+        self.assertEqual([alarm["alarm"].split(", ")[1].split(" expires")[0] for alarm in alarms],
                          ["a CA in tls.cert", "the CA in node.ca"])
-        self.assertTrue(all("replace-ca" in alarm["next_step"] for alarm in alarms), alarms)
+        self.assertTrue(all("replace-ca" in alarm["next"] for alarm in alarms), alarms)
 
     def test_with_the_cas_of_the_last_release_an_end_is_announced_and_then_named(self):
         certificates.create_released_authorities(pathlib.Path(self.folder) / "workstation/admin")
@@ -191,6 +191,33 @@ class Renewal(machines.TestCase):
         self.assertIn("has expired", cluster.run("status", "--timeout", "2s").err)
         check = json.loads(cluster.run("doctor", "-o", "json").out)["checks"][-1]
         self.assertEqual(check["found"], "the server's certificate is refused: certificate has expired")
+
+
+class Restore(machines.TestCase):
+    def test_the_estimate_restores_a_scheduled_backup_and_every_machine_then_takes_another(self):
+        cluster, facts = self.aged_cluster()
+
+        def backups(host):
+            return sorted(host.folder.glob("backups/*.hfb"))
+
+        hosts = cluster.by_role()
+        for host in hosts:
+            (host.data / "backed-up").unlink()  # This stands for the end of a day.
+        harness.wait_until(lambda: all(len(backups(host)) == 2 for host in hosts), cluster.logged)
+        token = cluster.token("after-the-backup")
+        cluster.cut_power()
+        restore = ("restore", str(backups(hosts[0])[-1]), str(hosts[0].data))
+        refused = hosts[0].run(*restore, "-o", "json")
+        self.assertEqual(refused.code, 64)
+        self.assertGreater(int(refused.json["estimated_token_floor"]), token)
+        floor = hosts[0].json(*restore, "--token-floor", refused.json["estimated_token_floor"])["token_floor"]
+        for host in hosts:
+            host.start()
+        harness.wait_until(lambda: all(len(backups(host)) == 3 for host in hosts), cluster.logged, machines.DEADLINE)
+        facts.check(cluster, recovered=True)
+        for host in hosts:
+            later = harness.run("restore", str(backups(host)[-1]), self.path(host.name), "-o", "json").json
+            self.assertGreaterEqual(int(later["token_floor"]), int(floor))
 
 
 if __name__ == "__main__":
