@@ -1,8 +1,9 @@
 /*
  * How `holdfast cluster replace-ca` replaces the CA between machines.
  *
- * Modelled: src/programs/holdfast/replace_ca_command, src/service/cluster/setup/ca_replacement, and
- * ReplaceFiles in src/service/cluster/supervisor/control_server.
+ * Modelled: src/programs/holdfast/replace_ca_command, src/service/cluster/setup/ca_replacement,
+ * Issue in src/service/cluster/setup/authorities, and ReplaceFiles in
+ * src/service/cluster/supervisor/control_server.
  *
  * In step 1 the machines trust the new CA, in step 2 they get new keys, and in step 3 they refuse
  * the old CA. The command may be interrupted at any point and repeated. A machine may crash or be
@@ -10,29 +11,40 @@
  * restarts. Only a restart is sure to load new files, but some listeners load them earlier, so the
  * rules must hold for both the stored and the loaded ones.
  *
+ * A machine may handle a request after the command has stopped waiting for it. So the command reads
+ * every machine's files before the survey, which then shows the restart that they have caused.
+ *
+ * A machine may be added and removed again between two runs, except during steps 1 to 3, when no
+ * other command issues a certificate. The command records etcd's revision of the list, and replaces
+ * the CA again if that has changed.
+ *
  * Proves: Any two confirmed machines that run trust each other's certificates, and all of them
  * trust the administrator's. The command never has two machines restarting at once. Once it says
  * that other machines are locked out, no machine outside its list is trusted or connected.
  *
  * Bounds: There are three machines, of which one may be removed. A fourth was removed earlier, and
- * has copies of their first keys. The CA is replaced up to twice.
+ * has copies of their first keys. It also gets the certificate of each machine that is added and
+ * removed. Each machine has at most one late request, which is lost when the machine stops. The CA
+ * is replaced up to twice.
  *
- * Assumes: StoreCredentials and Finish are atomic, and only one command runs at a time. The code
- * needs two more assumptions that it does not enforce. A request has no effect after the command
- * has stopped waiting for it (see LATE_REQUEST). No machine is added before the replacement has
- * finished (see SAME_LIST).
+ * Assumes: StoreCredentials and Finish are atomic, and only one command runs at a time. Between
+ * runs, a certificate for a new machine is issued only if that machine enters the list. The code
+ * needs one more assumption that it does not enforce: a machine never handles a request from one
+ * replacement of the CA after a request from the next (see STALE_REQUEST).
  *
- * Leaves out: the API's CA, regions, expiry, quorums, and whether the command ever finishes.
+ * Leaves out: the API's CA, regions, expiry, quorums, added machines that stay, the member IDs in
+ * the record, and whether the command ever finishes.
  *
  * Planted errors, each a -D that must be found:
  *   plant EARLY_KEYS  a machine gets its new key before all machines trust the new CA
  *   plant EARLY_ADMIN  the administrator's certificate changes before step 1
  *   plant IGNORES_NEEDS_RESTART  the command passes over a machine that is about to restart
  *   plant NO_RESTART  in step 3 a machine loads its CAs without a restart
- *   plant NO_SECOND_ROUND  the CA is not replaced again after the list has shrunk
+ *   plant NO_SECOND_ROUND  the CA is not replaced again after the list has changed
  *   plant OLD_KEY  the new certificate is for the old key
- *   plant LATE_REQUEST  a machine stores its files after a timeout or an interruption
- *   plant SAME_LIST  a machine is added and removed between two runs
+ *   plant SURVEY_FIRST  the command reads a machine's files after the survey
+ *   plant NO_REVISION  the record holds only the list, so it misses an add that was undone
+ *   plant STALE_REQUEST  a late request of step 3 undoes step 1 of the next replacement
  * Other bounds:
  *   deep ROUNDS=4
  */
@@ -68,15 +80,19 @@ byte announced; /* The list with which the command last said that others are loc
 
 /* The administrator's folder. */
 byte current_ca = 1, next_ca, admin_cert = 1;
-byte record; /* The file ca/confirmed-machines, or 0. */
+/*
+ * The file ca/confirmed-machines, or 0. etcd's revision of the list only grows, so one bit says
+ * that the recorded revision is old although the machines are the same.
+ */
+#define OLD_REVISION (1 << N)
+byte record;
 bool api_has_begun;
 
 #define RUNS(m) (HAS(members, m) && state[m] != DOWN)
 #define NEEDS_RESTART(m) (stored_cas[m] != loaded_cas[m] || stored_cert[m] != loaded_cert[m])
 
-#ifdef LATE_REQUEST
+/* The files of a request that the command no longer waits for. */
 byte late_cas[N], late_cert[N];
-#endif
 
 /* A file that is not in the request is 0. */
 inline StoreFiles(m, cas, cert) {
@@ -98,9 +114,7 @@ inline RestartIfNeeded(m) {
 
 inline Stop(m) {
   state[m] = DOWN; accepted_cas[m] = 0; loaded_cas[m] = 0; loaded_cert[m] = 0;
-#ifdef LATE_REQUEST
   late_cas[m] = 0; late_cert[m] = 0
-#endif
 }
 
 proctype Machine(byte me) {
@@ -119,18 +133,19 @@ end:
        stored_cert[me] = stored_cert[me] | loaded_cert[me]; stored_cas[me] = 0; Stop(me);
        printf("%d is removed\n", me)
      }
-#ifdef LATE_REQUEST
   :: atomic {
        late_cas[me] || late_cert[me] ->
+       printf("%d handles a late request\n", me);
        StoreFiles(me, late_cas[me], late_cert[me]); RestartIfNeeded(me);
        late_cas[me] = 0; late_cert[me] = 0
      }
-#endif
   od
 }
 
 /* The command's memory, which an interruption clears. */
 byte list, step, at, saw_restart, new_cas, new_cert;
+byte todo; /* The machines that this pass has yet to ask. */
+byte planned_cas[N], lacks_key; /* What the machines needed when their files were read. */
 
 /* An interruption between two reads has the same effect as one after the last write. */
 inline MayBeInterrupted() {
@@ -147,16 +162,31 @@ inline Begin() {
   fi
 }
 
-/* PlanTrust and PlanKeys, which see the stored files of the machine `at`. */
-inline Plan() {
-  new_cas = (step == 1 -> stored_cas[at] | next_ca : (step == 3 -> next_ca : 0));
-  new_cas = (new_cas == stored_cas[at] -> 0 : new_cas);
-  if
 #ifdef EARLY_KEYS
-  :: step <= 2 && !(stored_cert[at] & next_ca) ->
+#define GIVES_KEYS (step <= 2)
 #else
-  :: step == 2 && !(stored_cert[at] & next_ca) ->
+#define GIVES_KEYS (step == 2)
 #endif
+
+/* GetCertificates, of which only what Plan needs is kept. */
+inline ReadFiles(m) {
+  planned_cas[m] = (step == 1 -> stored_cas[m] | next_ca : (step == 3 -> next_ca : 0));
+  planned_cas[m] = (planned_cas[m] == stored_cas[m] -> 0 : planned_cas[m]);
+  lacks_key = lacks_key | (GIVES_KEYS && !(stored_cert[m] & next_ca)) << m;
+  printf("the command reads the CAs %d and the certificate %d of %d\n",
+         stored_cas[m], stored_cert[m], m)
+}
+
+inline EndPass() {
+  todo = 0; at = 0; saw_restart = 0; new_cas = 0; new_cert = 0;
+  planned_cas[0] = 0; planned_cas[1] = 0; planned_cas[2] = 0; lacks_key = 0
+}
+
+/* PlanTrust and PlanKeys for the machine `at`. */
+inline Plan() {
+  new_cas = planned_cas[at];
+  if
+  :: HAS(lacks_key, at) ->
      new_cert = next_ca;
 #ifndef OLD_KEY
      copied_keys = copied_keys & ~(1 << at);
@@ -167,20 +197,29 @@ inline Plan() {
   fi
 }
 
+inline Deliver() {
+#ifndef STALE_REQUEST
+  /* By assumption, this request does not overtake one from an earlier replacement. */
+  late_cas[at] = (late_cas[at] & next_ca -> late_cas[at] : 0);
+  late_cert[at] = late_cert[at] & next_ca;
+#endif
+  StoreFiles(at, new_cas, new_cert)
+}
+
 inline Send() {
   if
-  :: RUNS(at) -> StoreFiles(at, new_cas, new_cert); RestartIfNeeded(at)
-  :: RUNS(at) -> StoreFiles(at, new_cas, new_cert) /* An error follows, and no restart. */
+  :: RUNS(at) -> Deliver(); RestartIfNeeded(at)
+  :: RUNS(at) -> Deliver() /* An error follows, and no restart. */
   :: !HAS(members, at) -> stored_cert[at] = stored_cert[at] | new_cert
-#ifdef LATE_REQUEST
   :: RUNS(at) ->
      late_cas[at] = new_cas; late_cert[at] = new_cert; printf("the request to %d times out\n", at)
-#endif
   :: true /* The request is lost. */
   fi
 }
 
 #define FIRST(set) (HAS(set, 0) -> 0 : (HAS(set, 1) -> 1 : 2))
+#define REST(set) ((set) & ((set) - 1))
+#define RESPONDS(m) (!HAS(members, m) || state[m] != DOWN) /* A removed machine may, too. */
 #ifdef NO_SECOND_ROUND
 #define LIST_HAS_CHANGED false
 #else
@@ -188,20 +227,20 @@ inline Send() {
 #endif
 
 active proctype Command() {
-  byte todo; /* The machines that this pass has yet to ask. */
   bool is_new;
 
 interrupted:
   atomic {
     list = 0; step = 0; is_new = false;
-#ifdef SAME_LIST
     if
-    :: api_has_begun && !next_ca ->
+    :: api_has_begun && !next_ca -> /* Authorities::Issue refuses while there is a next CA. */
        stored_cert[THIEF] = stored_cert[THIEF] | current_ca; announced = 0;
+#ifndef NO_REVISION
+       record = record | OLD_REVISION;
+#endif
        printf("a machine is added with the certificate %d, and removed\n", current_ca)
     :: true
     fi
-#endif
   }
   atomic { list = members; printf("the command runs with the list %d\n", list) }
   if
@@ -223,47 +262,60 @@ round:
   :: else -> step = 4 /* It waits like the others, but the API's files need no restart. */
   fi;
 
-  /* Advance. The machines may change between any two requests. */
-survey:
-  atomic { at = 0; saw_restart = 0; new_cas = 0; new_cert = 0; todo = 0; MayBeInterrupted() }
-  if
-  :: members != list -> goto survey
-  :: else
-  fi;
-  do
-  :: atomic { at < N && !HAS(list, at) -> at++ }
-  :: atomic { at < N && HAS(list, at) && state[at] > STOPPING -> goto survey }
-  :: atomic {
-       at < N && HAS(list, at) && state[at] <= STOPPING ->
-#ifndef IGNORES_NEEDS_RESTART
-       saw_restart = saw_restart | NEEDS_RESTART(at) << at;
-#endif
-       at++
-     }
-  :: atomic { at == N -> todo = list; printf("step %d: all are healthy\n", step); break }
-  od;
+  /*
+   * Advance. The machines may change between any two requests. A pass that fails before it sends
+   * anything has no effect, so the model waits where the code starts again.
+   */
+advance:
+  atomic { MayBeInterrupted(); todo = list }
+#ifndef SURVEY_FIRST
   do
   :: atomic {
-       todo ->
-       at = (saw_restart -> FIRST(saw_restart) : FIRST(todo)); todo = todo & ~(1 << at);
+       RESPONDS(FIRST(todo)) ->
+       ReadFiles(FIRST(todo)); todo = REST(todo);
        if
-       :: HAS(members, at) && state[at] == DOWN -> goto survey
-       :: else -> Plan()
+       :: !todo -> todo = list; break
+       :: else
        fi
      }
-     if
-     :: atomic { new_cas || new_cert || saw_restart -> Send(); goto survey }
-     :: else -> printf("%d needs nothing\n", at)
-     fi
-  :: else -> break
   od;
+#endif
+  do
+  :: atomic {
+       state[FIRST(todo)] <= STOPPING && (todo != list || members == list) ->
+#ifndef IGNORES_NEEDS_RESTART
+       saw_restart = saw_restart | NEEDS_RESTART(FIRST(todo)) << FIRST(todo);
+#endif
+       todo = REST(todo);
+       if
+       :: !todo -> todo = list; printf("step %d: all are healthy\n", step); break
+       :: else
+       fi
+     }
+  od;
+  atomic {
+    do
+    :: todo ->
+       at = (saw_restart -> FIRST(saw_restart) : FIRST(todo)); todo = todo & ~(1 << at);
+#ifdef SURVEY_FIRST
+       RESPONDS(at) -> ReadFiles(at);
+#endif
+       Plan();
+       if
+       :: new_cas || new_cert || saw_restart -> Send(); EndPass(); goto advance
+       :: else -> printf("%d needs nothing\n", at)
+       fi
+    :: else -> break
+    od;
+    EndPass()
+  }
 
   if
-  :: atomic { step == 1 -> admin_cert = next_ca; step = 2; goto survey }
-  :: atomic { step == 2 -> step = 3; goto survey }
-  :: atomic { step == 3 -> current_ca = next_ca; next_ca = 0; step = 0; at = 0; MayBeInterrupted() }
+  :: atomic { step == 1 -> admin_cert = next_ca; step = 2; goto advance }
+  :: atomic { step == 2 -> step = 3; goto advance }
+  :: atomic { step == 3 -> current_ca = next_ca; next_ca = 0; step = 0; MayBeInterrupted() }
      goto round
-  :: atomic { step == 4 -> announced = list; at = 0; printf("other machines are locked out\n") }
+  :: atomic { step == 4 -> announced = list; printf("other machines are locked out\n") }
   fi;
   /* Only a run with --clients-ready goes on from here. */
   MayBeInterrupted();
