@@ -46,6 +46,9 @@ AREAS = (
     Area("the sample stock files", r"examples/stock/", "e2e.orders_csv"),
     Area("the client libraries", r"clients/|examples/|scripts/(wire|generate_wire)",
          "e2e.conformance e2e.client_ e2e.deployed_faults e2e.examples e2e.openapi e2e.guards_shared", "clients"),
+    Area("unattended operation", r"src/service/(server/(api_cert|backup_|disk_|machine_)|observe/audit)|"
+         r"src/programs/holdfast/(audit|replace_ca)_|tests/e2e/cluster/soak",
+         "e2e.(unattended|live_files|cluster_day_two)$ e2e.own_etcd_(unattended|replace_ca|soak)", "locks"),
     Area("backups over the API", r"src/.*(/backup_|_backup)", "e2e.(cluster_backup_api|rights_paths)$", "locks"),
     Area("the C++ client", r"src/client/", "integration_library e2e.conformance_cpp e2e.(lock|terminal|library)$ "
          "e2e.lock_shared e2e.deployed_faults",

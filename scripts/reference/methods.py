@@ -11,8 +11,9 @@ from wire.model import flat_name
 
 API = "src/service/api/*.cc"
 # A row of a table names its method, its path, its HTTP methods and its RESP command. InspectionRow omits the last two.
-ROW = r'"holdfast\.v1\.(\w+\.\w+)",\s*"(/[^"]+)"(?:,\s*Http::(\w+),\s*(?:&(\w+))?)?'
+ROW = r'"holdfast\.v1\.(\w+\.\w+)",\s*"(/[^"]+)"(?:,\s*Http::(\w+)[,)]\s*(?:&(\w+))?)?'
 VERB = r'Verb<v1::(\w+),[^>]*>\s+\w+\{\s*"(\w+)",\s*Access::(\w+),\s*(\w+)'
+IDENTITY_VERB = r'IdentityVerb<[^,]+, v1::(\w+)>\("(\w+)"\)'
 
 
 @dataclasses.dataclass
@@ -43,8 +44,9 @@ def read_roles() -> dict[tuple[str, str], str]:
     """Returns the lowest role for each request message and method name. A reader may send queries, but no commands."""
     queries = {name for name, body in sources.find_all(r"^Result<EngineRequest> (\w+)\((.*?)^\}", API)
                if "core::Query" in body}
-    return {(f"`{request}`", name): "admin" if access == "kAdmin" else "reader" if reader in queries else "user"
-            for request, name, access, reader in sources.find_all(VERB, API)}
+    roles = {(f"`{request}`", name): "admin" if access == "kAdmin" else "reader" if reader in queries else "user"
+             for request, name, access, reader in sources.find_all(VERB, API)}
+    return roles | {(f"`{request}`", name): "admin" for request, name in sources.find_all(IDENTITY_VERB, API)}
 
 
 def read_methods() -> list[Method]:
@@ -58,9 +60,11 @@ def read_methods() -> list[Method]:
     for name, path, http_methods, resp_call in sources.find_all(ROW, API):
         method = methods[name]
         method.path, method.resp_call = path, resp_call
-        method.http_methods = "POST" if http_methods == "kPost" else "GET, POST"
+        is_post = http_methods in ("kPost", "")
+        method.http_methods = "POST" if is_post else "GET, POST"
         # Only methods that read accept GET.
-        method.role = roles.get((method.request, method.name), "") if http_methods == "kPost" else "reader"
+        role = roles.get((method.request, method.name), "")
+        method.role = role if is_post or role == "admin" else "reader"
         if not method.role:
             raise GeneratorError(f"cannot find the Verb of {name} in {API}")
     feeds = {name: path for path, name in

@@ -24,20 +24,20 @@ import time
 from lib import ageing, certificates, harness, machines
 
 MIB = 1 << 20
-AUDIT_FILE_BYTES = 4 * MIB
 GENERATIONS, BACKUPS, DISKS = 5, 30, 10
 # The last quarter of a run may use this much more than the third, as a share and as an amount.
-TOLERANCES = {"memory": (0.10, 8 * MIB), "descriptors": (0.10, 4), "disk": (0.10, 4 * MIB)}
+TOLERANCES = {"memory": (0.10, 8 * MIB), "descriptors": (0.10, 4), "disk": (0.10, MIB)}
 
 
 class Soak:
     def __init__(self, folder: str, seconds: float, seed: int, stack: contextlib.ExitStack) -> None:
         self.seconds, self.random, self.is_long = seconds, random.Random(seed), seconds >= 1200
-        self.audit_disk = 1024 * MIB if self.is_long else 24 * MIB
+        self.audit_disk = 1024 * MIB if self.is_long else 6 * MIB
+        self.file_bytes = 32 * MIB if self.is_long else MIB
         self.copies = pathlib.Path(folder) / "copies"
         self.copies.mkdir()
-        settings = {"audit_file_bytes": AUDIT_FILE_BYTES, "audit_keep_bytes": "4MiB", "disk_reserve_bytes": "64MiB",
-                    "backup.interval": f"{seconds // 50:.0f}s",
+        settings = {"audit_file_bytes": self.file_bytes, "audit_keep_bytes": self.file_bytes // 2,
+                    "disk_reserve_bytes": "64MiB", "backup.interval": f"{seconds // 50:.0f}s",
                     "backup.command": f'cp "$1" {self.copies}/$$ && mv {self.copies}/$$ {self.copies}/last.hfb'}
         words = [word for key, value in settings.items() for word in ("--set", f"{key}={value}")]
         self.cluster = machines.Cluster(folder, *machines.AGEING, *words)
@@ -68,8 +68,9 @@ class Soak:
         while not self.stop.is_set():
             answer = self.cluster.run("status", "-o", "json")
             leader = answer.json["node"]["leader"] if answer.code == 0 else ""
+            prefix = os.urandom(40).hex() + '"' * 900  # JSON needs two bytes for each of these.
             answer = self.cluster.run("bench", "locks", "--mode", "http", "--concurrency", "32", "--warm-up", "10ms",
-                                      "--duration", "5s", "--request-ids", "none", "--prefix", os.urandom(480).hex(),
+                                      "--duration", "5s", "--request-ids", "none", "--prefix", prefix,
                                       "--endpoints", f"{leader or 'a.example'}:7422", "--quiet", "-o", "json")
             self.pairs += answer.json["pairs"] if answer.code == 0 else 0
 
@@ -110,7 +111,7 @@ class Soak:
         # One file may have been rotated early, at midnight.
         files = min(len(self.audit_files[host.name]) for host in self.hosts) - 1
         return {"renewals": min(len(self.serials[host.name]) for host in self.hosts) - 1,
-                "backups": min(map(backups, self.hosts)), "disks": files * AUDIT_FILE_BYTES / self.audit_disk}
+                "backups": min(map(backups, self.hosts)), "disks": files * self.file_bytes / self.audit_disk}
 
     def _is_done(self, elapsed: float) -> bool:
         done = self._progress()

@@ -68,7 +68,7 @@ class Commands(WithAdmin):
             for verb in ("ADD_IDENTITY", "SET_IDENTITY", "ADD_TOKEN", "REVOKE_TOKEN", "REMOVE_IDENTITY")])
         self.assertEqual((lines[0]["reason"], lines[1]["change"]), ("ticket 7", "allow=lock:invoices/"))
         runbook = pathlib.Path(harness.REPOSITORY, "docs/operating/backup.md").read_text()
-        to_repeat = re.search(r"`grep -E '(.+)' audit.jsonl`", runbook)[1]
+        to_repeat = re.search(r"`zgrep -hE '(.+)' audit.jsonl\*`", runbook)[1]
         self.assertEqual([json.loads(line) for line in pathlib.Path(self.path("audit")).read_text().splitlines()
                           if re.search(to_repeat, line)], lines)
         self.holdfast.restart()

@@ -3,6 +3,7 @@
 import base64
 import itertools
 import json
+import os
 import pathlib
 import re
 import shlex
@@ -287,8 +288,11 @@ class BuiltInEtcd(Case):
         self.holdfast("acquire", "a")
         with self.network.entered():
             facts = ageing.age(self)
-        self.pods[0].output(*commands["backup"])
-        backup = shutil.copy(self.machine.claimed_volume("holdfast-0") / "backup.hfb", self.folder)
+        volume = self.machine.claimed_volume("holdfast-0")
+        (volume / "data/backed-up").unlink()  # This stands for the end of a day.
+        harness.wait_until((volume / "data/backed-up").exists, self.logs)
+        newest = self.pods[0].output(*shlex.split(re.search(r"^newest=.* -- (.*)\)$", page, re.M)[1])).strip()
+        backup = shutil.copy(volume / os.path.relpath(newest, "/var/lib/holdfast"), self.path("backup.hfb"))
 
         for number, pod in self.pods.items():
             pod.kill()
