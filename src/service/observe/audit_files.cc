@@ -85,7 +85,10 @@ Status AuditFile::RotateIfDue(WallTime now) {
   const Duration period =
       rotation_.keep_for > Duration::zero() ? std::min(rotation_.keep_for, kDay) : kDay;
   const bool is_old = written_at_.time_since_epoch() / period != now.time_since_epoch() / period;
-  HF_RETURN_IF_ERROR(file_.ok() ? Status() : Open());
+  // A file that was deleted to make room keeps its space for as long as it is open.
+  if (struct stat info{}; fstat(file_.get(), &info) != 0 || info.st_nlink == 0) {
+    HF_RETURN_IF_ERROR(Open());
+  }
   if (rotation_.file_bytes == 0 || size_ == 0 || (size_ < rotation_.file_bytes && !is_old)) {
     return {};
   }

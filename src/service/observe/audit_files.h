@@ -29,7 +29,7 @@ class AuditFile {
   // `lines` begin on a new line, even if a crash or a failed write has cut the last one short.
   Status Append(const std::string& lines, WallTime now);
   bool is_torn() const { return is_torn_; }
-  // Only a regular file is rotated, and not a link, pipe or device.
+  // Only a regular file is rotated, and not a link, pipe or device. A deleted one is replaced.
   Status RotateIfDue(WallTime now);
 
  private:

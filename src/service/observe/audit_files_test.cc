@@ -52,6 +52,13 @@ TEST_F(AuditFilesTest, WithoutTheSettingNothingIsRotated) {
   EXPECT_EQ(List(), Names{"log"});
 }
 
+TEST_F(AuditFilesTest, ADeletedFileIsReplaced) {
+  AuditFile file(path_, {});
+  ASSERT_TRUE(file.Open().ok() && std::filesystem::remove(path_));
+  ASSERT_TRUE(file.RotateIfDue(kNewYear).ok() && file.Append("line\n", kNewYear).ok());
+  EXPECT_EQ(std::filesystem::file_size(path_), 5U);
+}
+
 TEST_F(AuditFilesTest, ALinkIsNotRotated) {
   std::filesystem::create_symlink("target", path_);
   AuditFile file(path_, {.file_bytes = 1});

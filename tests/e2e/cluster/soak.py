@@ -68,7 +68,7 @@ class Soak:
         while not self.stop.is_set():
             answer = self.cluster.run("status", "-o", "json")
             leader = answer.json["node"]["leader"] if answer.code == 0 else ""
-            prefix = os.urandom(40).hex() + '"' * 900  # JSON needs two bytes for each of these.
+            prefix = os.urandom(40).hex() + '"' * 900  # Each of these is escaped with three bytes.
             answer = self.cluster.run("bench", "locks", "--mode", "http", "--concurrency", "32", "--warm-up", "10ms",
                                       "--duration", "5s", "--request-ids", "none", "--prefix", prefix,
                                       "--endpoints", f"{leader or 'a.example'}:7422", "--quiet", "-o", "json")
