@@ -17,6 +17,7 @@ import shutil
 import signal
 import ssl
 import statistics
+import sys
 import tempfile
 import threading
 import time
@@ -32,12 +33,12 @@ TOLERANCES = {"memory": (0.10, 8 * MIB), "descriptors": (0.10, 4), "disk": (0.10
 class Soak:
     def __init__(self, folder: str, seconds: float, seed: int, stack: contextlib.ExitStack) -> None:
         self.seconds, self.random, self.is_long = seconds, random.Random(seed), seconds >= 1200
-        self.audit_disk = 1024 * MIB if self.is_long else 6 * MIB
-        self.file_bytes = 32 * MIB if self.is_long else MIB
+        self.audit_disk = 1024 * MIB if self.is_long else 8 * MIB
+        self.file_bytes = 16 * MIB if self.is_long else MIB
         self.copies = pathlib.Path(folder) / "copies"
         self.copies.mkdir()
         settings = {"audit_file_bytes": self.file_bytes, "audit_keep_bytes": self.file_bytes // 2,
-                    "disk_reserve_bytes": "64MiB", "backup.interval": f"{seconds // 50:.0f}s",
+                    "disk_reserve_bytes": "32MiB", "backup.interval": f"{seconds // 50:.0f}s",
                     "backup.command": f'cp "$1" {self.copies}/$$ && mv {self.copies}/$$ {self.copies}/last.hfb'}
         words = [word for key, value in settings.items() for word in ("--set", f"{key}={value}")]
         self.cluster = machines.Cluster(folder, *machines.AGEING, *words)
@@ -68,11 +69,19 @@ class Soak:
         while not self.stop.is_set():
             answer = self.cluster.run("status", "-o", "json")
             leader = answer.json["node"]["leader"] if answer.code == 0 else ""
-            prefix = os.urandom(40).hex() + '"' * 900  # Each of these is escaped with three bytes.
-            answer = self.cluster.run("bench", "locks", "--mode", "http", "--concurrency", "32", "--warm-up", "10ms",
-                                      "--duration", "5s", "--request-ids", "none", "--prefix", prefix,
-                                      "--endpoints", f"{leader or 'a.example'}:7422", "--quiet", "-o", "json")
+            clients, duration = ("256", "20s") if self.is_long else ("64", "5s")
+            answer = self.cluster.run("bench", "locks", "--mode", "http", "--concurrency", clients, "--duration",
+                                      duration, "--warm-up", "10ms", "--request-ids", "none", "--prefix",
+                                      os.urandom(8).hex() * 62, "--endpoints", f"{leader or 'a.example'}:7422",
+                                      "--quiet", "-o", "json")
             self.pairs += answer.json["pairs"] if answer.code == 0 else 0
+
+    def _fill_wal(self) -> None:
+        """etcd reuses the space of its WAL only after 400 MB, which the load alone would take hours to write."""
+        for _ in range(1000):
+            self.cluster.etcdctl("a", "put", "filler", stdin=os.urandom(400_000))
+            if self.stop.wait(self.seconds / 4000):
+                return
 
     def _kill(self, victims: list[machines.Host]) -> None:
         host, part = self.random.choice(victims), self.random.choice(["machine", "node", "etcd"])
@@ -136,22 +145,26 @@ class Soak:
         self.cluster.wait_healthy()
         facts = ageing.age(self.cluster, redis=False)
         holders = [machines.Holder(self.cluster, f"holder-{number}") for number in range(5)]
-        load = threading.Thread(target=self._load)
-        for undo in (*(holder.call.close for holder in holders), load.join, self.stop.set):
+        loads = [threading.Thread(target=each) for each in [self._load, self._fill_wal][:2 if self.is_long else 1]]
+        for undo in (*(holder.call.close for holder in holders), *(load.join for load in loads), self.stop.set):
             self.stack.callback(undo)
-        load.start()
+        for load in loads:
+            load.start()
         began = time.monotonic()
         next_kill = pause = min(self.seconds / 7, 90)
         while not self._is_done(elapsed := time.monotonic() - began):
             if elapsed >= next_kill:
                 self._kill(self.hosts if elapsed < self.seconds / 4 else self.hosts[1:])
                 next_kill = elapsed + pause
+                used = [shutil.disk_usage(host.folder).used // MIB for host in self.hosts]
+                print(f"{elapsed:.0f} s: {self._progress()}, MiB used: {used}", file=sys.stderr, flush=True)
             self._observe(elapsed)
             for holder in holders:
                 holder.check()
             self.stop.wait(0.5)
         self.stop.set()
-        load.join()
+        for load in loads:
+            load.join()
         self.cluster.wait_healthy()
         for holder in holders:
             holder.finish()
