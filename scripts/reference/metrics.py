@@ -12,7 +12,7 @@ PARTS = {
     "requests": "request wait_duration token_checks overloaded front_denied front_turned_away operations",
     "leases": "grants leases lease_ renewals keepalives revocations wait sessions short_ttl redis recommended holds "
               "shared resources request_ids fencing_token expiry kubernetes",
-    "log": "commit batch queue journal accepting log_ epoch state_time shadow snapshot",
+    "log": "commit batch queue journal accepting log_ epoch state_time shadow snapshot disk audit",
     "cluster": "node alarms etcd log_unknown log_relists",
     "regions": "region",
     "quota": "quota",
