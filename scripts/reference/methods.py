@@ -60,10 +60,10 @@ def read_methods() -> list[Method]:
     for name, path, http_methods, resp_call in sources.find_all(ROW, API):
         method = methods[name]
         method.path, method.resp_call = path, resp_call
-        is_post = http_methods in ("kPost", "")
+        role = roles.get((method.request, method.name), "")
+        is_post = http_methods == "kPost" or (not http_methods and role == "admin")
         method.http_methods = "POST" if is_post else "GET, POST"
         # Only methods that read accept GET.
-        role = roles.get((method.request, method.name), "")
         method.role = role if is_post or role == "admin" else "reader"
         if not method.role:
             raise GeneratorError(f"cannot find the Verb of {name} in {API}")

@@ -25,6 +25,7 @@ import time
 from lib import ageing, certificates, harness, machines
 
 MIB = 1 << 20
+DISK_BYTES = 896 * MIB
 GENERATIONS, BACKUPS, DISKS = 5, 30, 10
 # The last quarter of a run may use this much more than the third, as a share and as an amount.
 TOLERANCES = {"memory": (0.10, 8 * MIB), "descriptors": (0.10, 4), "disk": (0.10, MIB)}
@@ -33,7 +34,7 @@ TOLERANCES = {"memory": (0.10, 8 * MIB), "descriptors": (0.10, 4), "disk": (0.10
 class Soak:
     def __init__(self, folder: str, seconds: float, seed: int, stack: contextlib.ExitStack) -> None:
         self.seconds, self.random, self.is_long = seconds, random.Random(seed), seconds >= 1200
-        self.audit_disk = 1024 * MIB if self.is_long else 8 * MIB
+        self.audit_disk = DISK_BYTES if self.is_long else 8 * MIB
         self.file_bytes = 16 * MIB if self.is_long else MIB
         self.copies = pathlib.Path(folder) / "copies"
         self.copies.mkdir()
@@ -44,7 +45,7 @@ class Soak:
         self.cluster = machines.Cluster(folder, *machines.AGEING, *words)
         self.hosts = [self.cluster[name] for name in "abc"]
         for host in self.hosts:
-            self._mount(stack, host.folder, 1024 * MIB)
+            self._mount(stack, host.folder, DISK_BYTES)
             (host.folder / "log").mkdir()
             if not self.is_long:
                 self._mount(stack, host.folder / "log", self.audit_disk)
@@ -77,9 +78,9 @@ class Soak:
             self.pairs += answer.json["pairs"] if answer.code == 0 else 0
 
     def _fill_wal(self) -> None:
-        """etcd reuses the space of its WAL only after 400 MB, which the load alone would take hours to write."""
+        """etcd reuses the space of its WAL only after 400 MB, which the load alone writes too late."""
         for _ in range(1000):
-            self.cluster.etcdctl("a", "put", "filler", stdin=os.urandom(400_000))
+            self.cluster.etcdctl("a", "put", "filler", stdin=os.urandom(200_000))
             if self.stop.wait(self.seconds / 4000):
                 return
 
@@ -143,6 +144,8 @@ class Soak:
         for host in self.hosts:
             host.start()
         self.cluster.wait_healthy()
+        # Ten minutes of request IDs would be most of the state, and of each backup.
+        self.cluster.json("namespace", "set", "default", "--request-memory", "10s")
         facts = ageing.age(self.cluster, redis=False)
         holders = [machines.Holder(self.cluster, f"holder-{number}") for number in range(5)]
         loads = [threading.Thread(target=each) for each in [self._load, self._fill_wal][:2 if self.is_long else 1]]
@@ -156,6 +159,7 @@ class Soak:
             if elapsed >= next_kill:
                 self._kill(self.hosts if elapsed < self.seconds / 4 else self.hosts[1:])
                 next_kill = elapsed + pause
+                assert all("audit log cannot" not in host.logged() for host in self.hosts), self.cluster.logged()
                 used = [shutil.disk_usage(host.folder).used // MIB for host in self.hosts]
                 print(f"{elapsed:.0f} s: {self._progress()}, MiB used: {used}", file=sys.stderr, flush=True)
             self._observe(elapsed)
@@ -171,7 +175,6 @@ class Soak:
         facts.check(self.cluster)
         self.cluster.wait_status(lambda status: not status["warnings"], "no warning")
         for host in self.hosts:
-            assert "audit log cannot be written" not in host.logged(), host.name
             kept = len(list(host.folder.glob("backups/*.hfb")))
             assert kept in (7, 8), f"{host.name} has {kept} backups"  # The eighth is about to displace the first.
         facts.check_backup(shutil.copy(self.copies / "last.hfb", self.copies / "restored.hfb"))
