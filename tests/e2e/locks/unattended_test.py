@@ -107,7 +107,8 @@ class Backups(harness.TestCase):
         server.start()
         self.wait_backup(server, max(self.numbers()) + 3)
         kept, = self.backups.glob("*.hfb.kept")
-        self.assertEqual(harness.run("restore", str(kept), self.path("restored"), "-o", "json").json["token_floor"], "1")
+        restored = harness.run("restore", str(kept), self.path("restored"), "-o", "json")
+        self.assertEqual(restored.json["token_floor"], "1")
 
     def test_restore_prints_an_estimate_that_grows_and_does_not_apply_it(self):
         server = self.server()
