@@ -9,6 +9,7 @@ import signal
 import subprocess
 
 from lib import harness, machines
+from lib.certificates import DAY, age_api
 
 USAGE, NOT_PERMITTED = 64, 77
 ALLOW = 'allow = [{ prefix = "orders/", verbs = "lock" }]  # Nothing else.\n'
@@ -27,9 +28,9 @@ def hash_of(token):
     return f"sha256:{hashlib.sha256(token.strip().encode()).hexdigest()}\n"
 
 
-def expire(cluster, credentials):
-    """Replaces both certificates in a folder by ones that have expired."""
-    for name in ("node", "api"):
+def expire(cluster, credentials, names=("node", "api")):
+    """Replaces certificates in a folder by ones that have expired, and that do not renew themselves."""
+    for name in names:
         path, ca = credentials / f"{name}.pem", cluster.admin / f"ca/{name}-ca"
         request = subprocess.check_output(["openssl", "x509", "-x509toreq", "-copy_extensions", "copy", "-in", path,
                                            "-key", path.with_suffix(".key")])
@@ -229,7 +230,8 @@ class Running(Case):
         harness.wait_until(lambda: certificates(host.folder) == certificates(desk), host.logged)
 
         host.stop()
-        expire(cluster, old / "credentials")
+        expire(cluster, old / "credentials", ["node"])
+        age_api(old / "credentials", -DAY, 365 * DAY)
         host.copy_folder("old")
         host.start()
         self.assertEqual(certificates(desk), certificates(host.folder))
