@@ -44,7 +44,7 @@ std::optional<WallTime> ParseFileTime(const std::string& text) {
 
 std::string DescribeRoughly(Duration time) {
   const std::int64_t minutes = std::chrono::ceil<std::chrono::minutes>(time).count();
-  return minutes >= 48 * 60 ? fmt::format("{} days", minutes / 60 / 24)
+  return minutes / 60 >= 48 ? fmt::format("{} days", minutes / 60 / 24)
          : minutes >= 120   ? fmt::format("{} hours", minutes / 60)
                             : fmt::format("{} minute{}", minutes, minutes == 1 ? "" : "s");
 }
