@@ -212,7 +212,8 @@ Status CheckEtcd(etcd::Client& client, bool must_answer) {
   return {};
 }
 
-engine::ReplicatedOptions OptionsOf(const Config& config, const engine::EngineOptions& engine) {
+engine::ReplicatedOptions OptionsOf(const Config& config, const engine::EngineOptions& engine,
+                                    AccessControl& access, const observe::Telemetry& telemetry) {
   engine::ReplicatedOptions options;
   options.data_directory = config.data_dir;
   options.member.name = config.node_name;
@@ -236,6 +237,13 @@ engine::ReplicatedOptions OptionsOf(const Config& config, const engine::EngineOp
     incarnation = incarnation << 8U | byte;
   }
   options.member.incarnation = incarnation;
+  options.on_state = std::bind_front(&AccessControl::OnState, &access);
+  options.member.file_identities = [&access] {
+    return access.for_main().directory().file_identities()->digest;
+  };
+  options.member.alarms = [&telemetry] {
+    return telemetry.machine_health().value_or(observe::MachineHealth()).alarms;
+  };
   return options;
 }
 
@@ -306,14 +314,7 @@ Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, Clock& clo
     ports.peers = peers::MakePeerLink(sink, queue, *tls);
     return ports;
   };
-  engine::ReplicatedOptions options = OptionsOf(config, engine);
-  options.on_state = std::bind_front(&AccessControl::OnState, &access);
-  options.member.file_identities = [&access] {
-    return access.for_main().directory().file_identities()->digest;
-  };
-  options.member.alarms = [&telemetry] {
-    return telemetry.machine_health().value_or(observe::MachineHealth()).alarms;
-  };
+  engine::ReplicatedOptions options = OptionsOf(config, engine, access, telemetry);
   options.check_leader = peers::CreateLeaderCheck(queue, clock, *tls);
   if (!config.global_etcd.empty()) {
     Result<RegionSetup> region = RegionSetupOf(config);
