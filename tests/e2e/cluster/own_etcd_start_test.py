@@ -98,7 +98,7 @@ class Mistakes(machines.TestCase):
         subprocess.run(["cc", "-shared", "-fPIC", "-o", self.path("shim.so"), source, "-ldl"], check=True)
         shift = pathlib.Path(self.path("shift"))
         shifted = ("env", f"LD_PRELOAD={self.path('shim.so')}", f"WALL_CLOCK_SHIFT_FILE={shift}")
-        for days, code, advice in ((-2, UNAVAILABLE, "correct this clock"), (400, USAGE, "or get a new certificate")):
+        for days, code, advice in ((-2, UNAVAILABLE, "correct this clock"), (4000, USAGE, "it has expired")):
             shift.write_bytes(struct.pack("q", days * 86400))
             answer = host.run("server", prefix=shifted)
             self.assertEqual(answer.code, code, answer)
