@@ -280,9 +280,7 @@ Status ReloadPeerNames(const ConfigSource& source, peers::PeerServer& peers) {
 }
 
 Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, Clock& clock,
-                       const Config& config, const engine::EngineOptions& engine,
-                       AccessControl& access, const observe::Telemetry& telemetry,
-                       peers::ReplyCompleter complete_reply) {
+                       const Config& config, const engine::EngineOptions& engine, NodeHooks hooks) {
   Result<etcd::ClientOptions> etcd_options = EtcdOptionsOf(config);
   if (!etcd_options.ok()) {
     return etcd_options.error();
@@ -314,7 +312,7 @@ Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, Clock& clo
     ports.peers = peers::MakePeerLink(sink, queue, *tls);
     return ports;
   };
-  engine::ReplicatedOptions options = OptionsOf(config, engine, access, telemetry);
+  engine::ReplicatedOptions options = OptionsOf(config, engine, hooks.access, hooks.telemetry);
   options.check_leader = peers::CreateLeaderCheck(queue, clock, *tls);
   if (!config.global_etcd.empty()) {
     Result<RegionSetup> region = RegionSetupOf(config);
@@ -336,7 +334,7 @@ Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, Clock& clo
   }
   node.runner = std::move(*runner);
   Result<std::unique_ptr<peers::PeerServer>> peers = peers::PeerServer::Start(
-      *node.runner, queue, config.node_listen, *tls, std::move(complete_reply));
+      *node.runner, queue, config.node_listen, *tls, std::move(hooks.complete_reply));
   if (!peers.ok()) {
     return peers.error();
   }

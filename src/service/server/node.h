@@ -34,13 +34,18 @@ ConfigSource CreateConfigSource(const std::string& path, const std::vector<std::
 // Applies the current `node.peers` to a running node. After an error the old names stay.
 Status ReloadPeerNames(const ConfigSource& source, peers::PeerServer& peers);
 
+// The parts of a server that its node calls. They must outlive it.
+struct NodeHooks {
+  AccessControl& access;
+  const observe::Telemetry& telemetry;
+  peers::ReplyCompleter complete_reply;
+};
+
 // Errors: kInvalidArgument of the configuration, kUnsupported for a version of etcd that loses
 // entries, kUnavailable when it cannot listen. An etcd that does not answer yet is waited for in
-// the background. `queue`, `access` and `telemetry` must outlive the node.
+// the background. `queue` must outlive the node.
 Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, Clock& clock,
-                       const Config& config, const engine::EngineOptions& engine,
-                       AccessControl& access, const observe::Telemetry& telemetry,
-                       peers::ReplyCompleter complete_reply);
+                       const Config& config, const engine::EngineOptions& engine, NodeHooks hooks);
 
 // Fails once the node has given up its name to another process. The server then exits, so that
 // whoever started it notices.

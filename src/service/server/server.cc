@@ -205,9 +205,10 @@ Status Server::StartRunner() {
         std::bind_front(journal::WriteBackup, std::ref(*files_), config_.data_dir));
     return {};
   }
-  Result<Node> node = StartNode(
-      *files_, queue_, clock_, config_, RunnerOptionsOf(config_).engine, *access_, *telemetry_,
-      [this](engine::Reply& reply) { api::CompleteForStandby(quota_, reply); });
+  Result<Node> node = StartNode(*files_, queue_, clock_, config_, RunnerOptionsOf(config_).engine,
+                                {*access_, *telemetry_, [this](engine::Reply& reply) {
+                                   api::CompleteForStandby(quota_, reply);
+                                 }});
   if (!node.ok()) {
     return node.error();
   }

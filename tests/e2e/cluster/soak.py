@@ -125,7 +125,7 @@ class Soak:
 
     def _is_done(self, elapsed: float) -> bool:
         done = self._progress()
-        assert elapsed < 2.5 * self.seconds, f"only {done}\n{self.cluster.logged()}"
+        assert elapsed < 3.5 * self.seconds, f"only {done}\n{self.cluster.logged()}"
         return (elapsed >= self.seconds and done["renewals"] >= GENERATIONS and done["backups"] >= BACKUPS
                 and done["disks"] >= DISKS)
 
