@@ -155,7 +155,7 @@ class AuditLog(harness.TestCase):
     def test_no_record_is_lost_or_repeated_between_its_own_rotation_and_logrotate(self):
         server = self.server(*settings(audit_log=self.audit, audit_file_bytes="64KiB"))
         pathlib.Path(self.path("rules")).write_text(
-            f"{self.audit} {{\n rotate 9\n compress\n delaycompress\n nocreate\n missingok\n"
+            f"{self.audit} {{\n rotate 999\n compress\n delaycompress\n nocreate\n missingok\n"
             f" postrotate\n kill -HUP {server.process.pid}\n endscript\n}}\n")
         while len(list(self.logs.glob("*Z.gz"))) < 5 or not (self.logs / "audit.jsonl.2.gz").exists():
             server.load(duration="200ms")
