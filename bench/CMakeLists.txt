@@ -51,8 +51,8 @@ holdfast_program(lock_targets
 
 holdfast_program(echo_server
   SOURCES echo_server.cc
-  DEPS bench grpc storage
-  LIBS absl::synchronization CLI11::CLI11)
+  DEPS bench grpc http storage
+  LIBS CLI11::CLI11)
 add_dependencies(lock_targets echo_server)
 
 # Items beside dynalite and PostgreSQL: docs/reference/performance.md.

@@ -3,32 +3,31 @@
 //
 // It takes the command line of `holdfast server`. Like that, it reads all requests that are ready,
 // writes and syncs a preallocated file once, and then responds to them. Every request succeeds.
-// Unlike that, it serves HTTP on the RESP address, because gRPC owns the main one.
+// Unlike that, it serves HTTP on the RESP address, with none of the HTTP server's code.
 #include <array>
 #include <filesystem>
-#include <functional>
 #include <map>
 #include <memory>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
 #include <CLI/CLI.hpp>
 #include <fmt/core.h>
-#include <grpcpp/grpcpp.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
 
-#include "absl/synchronization/mutex.h"
 #include "common/base/check.h"
 #include "common/base/file_descriptor.h"
-#include "common/grpc/queue.h"
+#include "common/grpc/server_call.h"
+#include "common/http/http_server.h"
 #include "common/net/listen.h"
 #include "common/storage/posix_file_system.h"
-#include "holdfast/v1/locks.grpc.pb.h"
-#include "holdfast/v1/stream.grpc.pb.h"
+#include "holdfast/v1/locks.pb.h"
+#include "holdfast/v1/stream.pb.h"
 #include "tools/bench/resp_wire.h"
 #include "tools/load/wires.h"
 
@@ -186,70 +185,51 @@ void Succeed(v1::ReleaseResponse& response) {
 }
 
 // Serves acquires and releases as unary calls, and on streams that have one frame in flight.
-class GrpcEcho {
+class GrpcEcho final : public http::RequestHandler {
  public:
   GrpcEcho(const std::string& address, Log& log) : log_(log) {
-    queue_.server_builder().AddListeningPort(address, grpc::InsecureServerCredentials());
-    server_ =
-        queue_.server_builder().RegisterService(&service_).RegisterService(&locks_).BuildAndStart();
-    HF_CHECK(server_ != nullptr, "the gRPC port is free");
-    queue_.Run([this] {
-      queue_.SetTurnEnd([this] { EndTurn(); });
-      new Stream(*this);
-      for (int i = 0; i < kCallsAwaited; ++i) {
-        new Call<v1::AcquireRequest, v1::AcquireResponse, &Locks::RequestAcquire>(*this);
-        new Call<v1::ReleaseRequest, v1::ReleaseResponse, &Locks::RequestRelease>(*this);
-      }
-    });
+    HF_CHECK(server_.Listen(address).ok(), "the gRPC port is free");
   }
 
+  void Run() { server_.Run(*this); }
+
  private:
-  using Locks = v1::Locks::AsyncService;
-  static constexpr int kCallsAwaited = 64;
+  // It deletes itself when its stream closes.
+  class Call final : public rpc::ServerCall {
+   public:
+    Call(GrpcEcho& echo, std::shared_ptr<http::Http2Stream> stream)
+        : ServerCall(std::move(stream), std::size_t{4} << 20U), echo_(echo) {}
 
-  // It deletes itself when it has responded.
-  template <typename Request, typename Response, auto kAwait>
-  struct Call {
-    explicit Call(GrpcEcho& owner) : echo(owner) {
-      auto* queue = echo.queue_.get();
-      (echo.locks_.*kAwait)(&context, &request, &writer, queue, queue, opened.tag());
-    }
-    void OnOpened(bool /*ok*/) {
-      new Call(echo);
-      echo.ready_.emplace_back([this] { Respond(); });
-    }
-    void OnFinished(bool /*ok*/) { delete this; }
     void Respond() {
-      Response response;
+      if (Is("/Stream")) {
+        return RespondToFrame();
+      }
+      Is("/Acquire") ? RespondWith(v1::AcquireResponse()) : RespondWith(v1::ReleaseResponse());
+    }
+
+   private:
+    bool Is(std::string_view method) const { return stream().request().target.ends_with(method); }
+
+    void OnInput() override {
+      while (Is("/Stream") ? Read(in_) : ReadRequest().has_value()) {
+        echo_.ready_.push_back(this);
+      }
+    }
+
+    void OnClosed() override {
+      std::erase(echo_.ready_, this);
+      delete this;
+    }
+
+    void RespondWith(auto response) {
       Succeed(response);
-      writer.Finish(response, grpc::Status::OK, finished.tag());
+      Write(response);
+      Finish({});
     }
 
-    GrpcEcho& echo;
-    grpc::ServerContext context;
-    grpc::ServerAsyncResponseWriter<Response> writer{&context};
-    Request request;
-    rpc::Event<Call> opened{*this, &Call::OnOpened};
-    rpc::Event<Call> finished{*this, &Call::OnFinished};
-  };
-
-  // It deletes itself when its client has gone.
-  struct Stream {
-    explicit Stream(GrpcEcho& owner) : echo(owner) {
-      auto* queue = echo.queue_.get();
-      echo.service_.RequestStream(&context, &stream, queue, queue, opened.tag());
-    }
-    void OnOpened(bool ok) {
-      new Stream(echo);
-      OnWritten(ok);
-    }
-    void OnRead(bool ok) {
-      ok ? echo.ready_.push_back([this] { Respond(); }) : delete this;
-    }
-    void OnWritten(bool ok) { ok ? stream.Read(&in, read.tag()) : delete this; }
-    void Respond() {
-      out.Clear();
-      for (const v1::Operation& operation : in.operations()) {
+    void RespondToFrame() {
+      v1::ResultFrame out;
+      for (const v1::Operation& operation : in_.operations()) {
         v1::OperationResult& result = *out.add_results();
         result.set_tag(operation.tag());
         if (operation.has_acquire()) {
@@ -258,35 +238,34 @@ class GrpcEcho {
           Succeed(*result.mutable_release());
         }
       }
-      stream.Write(out, written.tag());
+      Write(out);
     }
 
-    GrpcEcho& echo;
-    grpc::ServerContext context;
-    grpc::ServerAsyncReaderWriter<v1::ResultFrame, v1::OperationFrame> stream{&context};
-    v1::OperationFrame in;
-    v1::ResultFrame out;
-    rpc::Event<Stream> opened{*this, &Stream::OnOpened};
-    rpc::Event<Stream> read{*this, &Stream::OnRead};
-    rpc::Event<Stream> written{*this, &Stream::OnWritten};
+    GrpcEcho& echo_;
+    v1::OperationFrame in_;
   };
 
-  void EndTurn() {
+  bool TakeStream(const std::shared_ptr<http::Http2Stream>& stream) override {
+    new Call(*this, stream);
+    return true;
+  }
+
+  void OnRequest(std::shared_ptr<http::Exchange> exchange) override {
+    exchange->Respond(rpc::NotACallResponse());
+  }
+
+  void OnTurnEnd() override {
     if (!ready_.empty()) {
       log_.Commit(ready_.size());
     }
-    for (const std::function<void()>& respond : ready_) {
-      respond();
+    for (Call* call : std::exchange(ready_, {})) {
+      call->Respond();
     }
-    ready_.clear();
   }
 
   Log& log_;
-  v1::Operations::AsyncService service_;
-  Locks locks_;
-  rpc::Queue queue_;
-  std::unique_ptr<grpc::Server> server_;
-  std::vector<std::function<void()>> ready_;  // Each sends one response.
+  http::HttpServer server_{{}, {{.serves_http2 = true}}};
+  std::vector<Call*> ready_;
 };
 
 }  // namespace
@@ -294,8 +273,6 @@ class GrpcEcho {
 
 int main(int argc, char** argv) {
   namespace bench = holdfast::bench;
-  // Holdfast's programs turn this off too. It would make gRPC slower.
-  absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
   std::string directory;
   std::string grpc_address;
   std::string resp_address;
@@ -308,6 +285,7 @@ int main(int argc, char** argv) {
   std::filesystem::create_directories(directory);
   bench::Log grpc_log(directory + "/grpc");
   bench::Log resp_log(directory + "/resp");
-  const bench::GrpcEcho grpc_echo(grpc_address, grpc_log);
+  bench::GrpcEcho grpc_echo(grpc_address, grpc_log);
+  const std::jthread grpc_thread([&grpc_echo] { grpc_echo.Run(); });
   bench::SocketEcho(resp_address, resp_log).Run();
 }

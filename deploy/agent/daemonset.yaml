@@ -45,7 +45,7 @@ spec:
             - --endpoints=holdfast-client:7420
             - --ca=/etc/holdfast/tls/ca.crt
             # Only metrics and /healthz: other machines reach this address.
-            - --http=0.0.0.0:7440
+            - --http=[::]:7440
           ports:
             - {name: metrics, containerPort: 7440}
           readinessProbe:

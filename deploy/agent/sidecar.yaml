@@ -31,7 +31,7 @@ spec:
             - --ca=/etc/holdfast/tls/ca.crt
             - --token-file=/etc/holdfast/token/token
             # Only metrics and /healthz: other machines reach this address.
-            - --http=0.0.0.0:7440
+            - --http=[::]:7440
           ports:
             - {name: metrics, containerPort: 7440}
           # The worker starts when this has succeeded.

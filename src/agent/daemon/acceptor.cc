@@ -1,7 +1,6 @@
 // The accept loop of the agent: detects each connection's protocol and hands it to its front.
 #include "agent/daemon/acceptor.h"
 
-#include <algorithm>
 #include <array>
 #include <utility>
 #include <vector>
@@ -29,31 +28,11 @@ constexpr std::size_t kPeekBytes = std::size_t{32} << 10U;
 constexpr Duration kAcceptorCheckInterval = Millis(500);
 // While descriptors are short, a new connection has this long to show its protocol.
 constexpr Duration kShortageTimeout = Seconds(1);
-// gRPC identifies a connection by its descriptor. The kernel would reuse that number for the very
-// next connection, while calls of the old one are still in flight. So the descriptors that gRPC
-// gets rotate through this range.
-constexpr int kGrpcDescriptorsFrom = 1024;
-constexpr int kGrpcDescriptorCount = 4096;
 
 // Whether the text begins with a method and a path, as "GET /" does.
 bool BeginsLikeHttp(std::string_view text) {
   const std::size_t end = text.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ");
   return end != 0 && end != std::string_view::npos && text.substr(end).starts_with(" /");
-}
-
-// Returns a second descriptor below `ceiling` for the connection, or an invalid one.
-FileDescriptor DuplicateForGrpc(const FileDescriptor& descriptor, engine::ConnectionId connection,
-                                int ceiling) {
-  const int first = std::min(kGrpcDescriptorsFrom, ceiling / 2);
-  const auto count =
-      static_cast<engine::ConnectionId>(std::clamp(ceiling - first, 1, kGrpcDescriptorCount));
-  for (const int from : {first + static_cast<int>(connection % count), 0}) {
-    FileDescriptor duplicate(fcntl(descriptor.get(), F_DUPFD_CLOEXEC, from));
-    if (duplicate.ok() && duplicate.get() < ceiling) {
-      return duplicate;
-    }
-  }
-  return {};
 }
 
 }  // namespace
@@ -75,8 +54,8 @@ std::optional<Protocol> DetectProtocol(std::string_view first) {
                                                            : Protocol::kResp;
 }
 
-Acceptor::Acceptor(Hooks hooks)
-    : hooks_(std::move(hooks)),
+Acceptor::Acceptor(OnAccepted on_accepted)
+    : on_accepted_(std::move(on_accepted)),
       epoll_(epoll_create1(EPOLL_CLOEXEC)),
       stop_(eventfd(0, EFD_CLOEXEC)) {
   epoll_event event{EPOLLIN, {.fd = stop_.get()}};
@@ -141,12 +120,6 @@ void Acceptor::Stop() {
   }
 }
 
-front::AcceptedConnection Acceptor::FindConnection(int descriptor) const {
-  const std::lock_guard lock(mutex_);
-  const auto found = grpc_connections_.find(descriptor);
-  return found != grpc_connections_.end() ? found->second : front::AcceptedConnection();
-}
-
 void Acceptor::Watch(Watched watched, std::uint32_t events) {
   const int descriptor = watched.descriptor.get();
   epoll_event event{events, {.fd = descriptor}};
@@ -180,11 +153,8 @@ void Acceptor::Run() {
     const Watched& watched = watched_.at(descriptor);
     if (watched.kind == Watched::Kind::kListener) {
       Accept(watched);
-    } else if (watched.kind == Watched::Kind::kUndetected) {
-      PeekAtProtocol(descriptor);
     } else {
-      hooks_.on_closed(watched.connection);
-      Unwatch(descriptor);
+      PeekAtProtocol(descriptor);
     }
   }
 }
@@ -241,28 +211,7 @@ void Acceptor::PeekAtProtocol(int descriptor) {
 }
 
 void Acceptor::HandOver(FileDescriptor descriptor, Protocol protocol, bool on_socket) {
-  front::AcceptedConnection accepted{-1, ++last_connection_, on_socket};
-  if (protocol != Protocol::kGrpc) {
-    accepted.descriptor = descriptor.Release();
-    return hooks_.on_accepted(protocol, accepted);
-  }
-  descriptor = FileDescriptor(grpc_limiter_.Admit(descriptor.Release()));
-  if (!descriptor.ok()) {
-    return;
-  }
-  const int ceiling = net::ConnectionLimiter::DescriptorCeiling(net::Priority::kNormal);
-  accepted.descriptor = DuplicateForGrpc(descriptor, accepted.connection, ceiling).Release();
-  if (accepted.descriptor < 0) {
-    return grpc_limiter_.Refuse(descriptor.Release(),
-                                "a gRPC connection needs two file descriptors");
-  }
-  {
-    const std::lock_guard lock(mutex_);
-    grpc_connections_[accepted.descriptor] = accepted;
-  }
-  hooks_.on_accepted(protocol, accepted);
-  Watch({Watched::Kind::kGrpcCopy, std::move(descriptor), protocol, accepted.connection},
-        EPOLLRDHUP);
+  on_accepted_(protocol, {descriptor.Release(), ++last_connection_, on_socket});
 }
 
 }  // namespace holdfast::agent_daemon

@@ -1,15 +1,11 @@
 // Accepts the connections of local processes on its own thread, and hands each one to the front for
 // its protocol. A TCP listener has a fixed protocol. On the Unix socket the first bytes decide.
-//
-// gRPC does not report when a connection closes, but the agent needs that to release locks. So the
-// acceptor keeps a second descriptor of each gRPC connection and watches it for the close.
 #pragma once
 
 #include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <functional>
-#include <mutex>
 #include <optional>
 #include <string_view>
 #include <thread>
@@ -30,14 +26,10 @@ std::optional<Protocol> DetectProtocol(std::string_view first);
 
 class Acceptor {
  public:
-  // The hooks run on the acceptor's thread.
-  struct Hooks {
-    std::function<void(Protocol, const front::AcceptedConnection&)> on_accepted;
-    // Runs only for gRPC connections. The other fronts report their own closes.
-    std::function<void(engine::ConnectionId)> on_closed;
-  };
+  // It runs on the acceptor's thread.
+  using OnAccepted = std::function<void(Protocol, const front::AcceptedConnection&)>;
 
-  explicit Acceptor(Hooks hooks);
+  explicit Acceptor(OnAccepted on_accepted);
   ~Acceptor() { Stop(); }
   Acceptor(const Acceptor&) = delete;
   Acceptor& operator=(const Acceptor&) = delete;
@@ -47,14 +39,11 @@ class Acceptor {
   void Listen(FileDescriptor listener, Protocol protocol);
   // Starts the thread that accepts connections.
   void Start();
-  // Stops that thread. No hook runs afterwards. It may be called more than once.
+  // Stops that thread. Nothing is handed over afterwards. It may be called more than once.
   void Stop();
 
   // Fails while the socket file is gone and cannot be created again. Thread-safe.
   Status CheckSocket() const;
-
-  // Returns the connection behind a descriptor that was handed to gRPC. Thread-safe.
-  front::AcceptedConnection FindConnection(int descriptor) const;
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -63,12 +52,10 @@ class Acceptor {
     enum class Kind : std::uint8_t {
       kListener,
       kUndetected,  // A connection that has not shown its protocol yet.
-      kGrpcCopy,    // The second descriptor of a gRPC connection.
     };
     Kind kind = Kind::kListener;
     FileDescriptor descriptor;
     std::optional<Protocol> protocol = {};
-    engine::ConnectionId connection = 0;
   };
 
   void Run();
@@ -81,14 +68,12 @@ class Acceptor {
   void RestoreSocket();
   void HandOver(FileDescriptor descriptor, Protocol protocol, bool on_socket);
 
-  const Hooks hooks_;
+  const OnAccepted on_accepted_;
   const FileDescriptor epoll_;
   const FileDescriptor stop_;
   // This only bounds the connections that have not reached their front. The limiter of the front
   // has a lower priority, and refuses in the protocol of the client.
   const net::ConnectionLimiter limiter_{{.listener = "agent", .priority = net::Priority::kHighest}};
-  const net::ConnectionLimiter grpc_limiter_{
-      {.listener = "grpc", .priority = net::Priority::kNormal}};
   AgentSocket socket_;
   int socket_listener_ = -1;  // It is owned by watched_.
   log::Throttle socket_log_;
@@ -97,8 +82,6 @@ class Acceptor {
   // When connections are closed unless they have shown their protocol. They hold nothing yet.
   std::unordered_map<int, Clock::time_point> deadlines_;
   engine::ConnectionId last_connection_ = 0;
-  mutable std::mutex mutex_;
-  std::unordered_map<int, front::AcceptedConnection> grpc_connections_;  // Guarded by mutex_.
   std::thread thread_;
 };
 

@@ -20,9 +20,9 @@ constexpr Duration kShutdownGrace = Millis(500);
 
 }  // namespace
 
-SessionServer::SessionServer()
-    : acceptor_({.on_accepted = std::bind_front(&SessionServer::OnAccepted, this),
-                 .on_closed = std::bind_front(&SessionServer::OnConnectionClosed, this)}) {}
+SessionServer::SessionServer() : acceptor_(std::bind_front(&SessionServer::OnAccepted, this)) {
+  rpc::RedirectLibraryLog();
+}
 
 Result<std::unique_ptr<SessionServer>> SessionServer::Open(AgentSocket socket,
                                                            SessionServerOptions options) {
@@ -44,7 +44,6 @@ SessionServer::~SessionServer() {
   if (resp_ != nullptr) {
     resp_->Stop(kShutdownGrace);
     http_->Stop(kShutdownGrace);
-    grpc_->Stop(kShutdownGrace);
   }
   if (runner_ != nullptr) {
     runner_->Stop();
@@ -103,21 +102,12 @@ Status SessionServer::StartRunner(SessionServerOptions& options) {
 Status SessionServer::StartFronts(SessionServerOptions& options) {
   authenticator_ = std::make_unique<api::Authenticator>(
       api::Authenticator::Create({.identities = {}, .passes_on = true}).value());
-  const front::LoopOptions loop{.telemetry = &telemetry_,
-                                .quota = &coordinator_,
-                                .members = options.members,
-                                .agent_hooks = this};
-  grpc_front::GrpcFrontOptions grpc;
-  grpc.loop = loop;
-  grpc.others = std::move(options.extra_methods);
-  auto grpc_front =
-      grpc_front::GrpcFront::Start(*runner_, queue_, clock_, *authenticator_, nullptr, grpc);
-  if (!grpc_front.ok()) {
-    return grpc_front.error();
-  }
-  grpc_ = std::move(*grpc_front);
   http::HttpFrontOptions http;
-  http.loop = loop;
+  http.loop = {.telemetry = &telemetry_,
+               .quota = &coordinator_,
+               .members = options.members,
+               .agent_hooks = this};
+  http.other_methods = std::move(options.extra_methods);
   http.calls.other_loads = [] { return std::vector<observe::FrontLoad>(); };
   for (const std::string_view path :
        {http::kMetricsPath, http::kAllowPath, http::kCheckPath, http::kCheckHeadersPath}) {
@@ -125,8 +115,11 @@ Status SessionServer::StartFronts(SessionServerOptions& options) {
   }
   http.calls.check_health = options.http_api.check_health;
   http.calls.check_ready = options.http_api.check_ready;
-  http.calls.own_listener.check_host = true;
+  http.calls.listeners[http::kHttp1Listener].check_host = true;
   http.limits.max_connections = kConnectionsMax;
+  http.limits.max_http1_connections = kConnectionsMax;
+  // The kernel reports when a local process ends, and one that is paused must not seem to be gone.
+  http.limits.keepalive_time = Duration::zero();
   auto http_front = http::HttpFront::Start(*runner_, clock_, *authenticator_, nullptr, http);
   if (!http_front.ok()) {
     return http_front.error();
@@ -144,9 +137,9 @@ void SessionServer::OnAccepted(Protocol protocol, const front::AcceptedConnectio
                                                        : std::nullopt);
   switch (protocol) {
     case Protocol::kGrpc:
-      return grpc_->Adopt(accepted);
+      return http_->Adopt(accepted, http::kMainListener);
     case Protocol::kHttp:
-      return http_->Adopt(accepted);
+      return http_->Adopt(accepted, http::kHttp1Listener);
     case Protocol::kResp:
       return resp_->Adopt(accepted);
   }

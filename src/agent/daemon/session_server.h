@@ -1,6 +1,6 @@
-// The part of `holdfast agent` that serves locks and sessions. It connects the acceptor, the three
-// fronts of a server (gRPC, HTTP and RESP) and the session proxy, which takes the engine's place.
-// The agent's quota requests are answered on the same listeners.
+// The part of `holdfast agent` that serves locks and sessions. It connects the acceptor, the
+// fronts of a server (HTTP with gRPC, and RESP) and the session proxy, which takes the engine's
+// place. The agent's quota requests are answered on the same listeners.
 #pragma once
 
 #include <array>
@@ -14,7 +14,6 @@
 #include "agent/quota/http_api.h"
 #include "service/api/convert.h"
 #include "service/front/front_handle.h"
-#include "service/front/grpc/grpc_front.h"
 #include "service/front/http/http_front.h"
 #include "service/front/resp/command_extension.h"
 #include "service/observe/telemetry.h"
@@ -67,9 +66,6 @@ class SessionServer final : private front::AgentHooks {
   Status Listen(Protocol protocol, const std::string& address);
   void OnAccepted(Protocol protocol, const front::AcceptedConnection& accepted);
 
-  front::AcceptedConnection FindConnection(int descriptor) override {
-    return acceptor_.FindConnection(descriptor);
-  }
   void OnConnectionClosed(engine::ConnectionId connection) override {
     runner_->OnConnectionClosed(connection);
   }
@@ -84,13 +80,9 @@ class SessionServer final : private front::AgentHooks {
   // because the service refuses the requests that would use them when those come through an agent.
   observe::Telemetry telemetry_{{}};
   quota::CoordinatorThread coordinator_;
-  // The runner and the gRPC front use this queue, so it is destroyed after them. An agent commits
-  // no batches, so the queue does not poll for more requests to fill one.
-
-  rpc::Queue queue_{/*empty_polls=*/0};
+  rpc::Queue queue_;  // The runner uses it, so it is destroyed later.
   std::unique_ptr<ProxyRunner> runner_;
   Acceptor acceptor_;
-  std::unique_ptr<grpc_front::GrpcFront> grpc_;
   std::unique_ptr<http::HttpFront> http_;
   std::unique_ptr<front::FrontHandle> resp_;
   std::array<std::string, 3> addresses_;

@@ -8,6 +8,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <utility>
 
 #include "common/base/time.h"
@@ -16,7 +17,7 @@
 
 namespace holdfast::agent {
 
-class GrpcFront {
+class GrpcFront final : private http::RequestHandler {
  public:
   using Method = grpc_front::RawMethod;
   using Methods = grpc_front::RawMethods;
@@ -25,17 +26,22 @@ class GrpcFront {
   // grpc.health.v1.Health/Check, which reports every service that has a method as serving.
   static Result<std::unique_ptr<GrpcFront>> Start(const std::string& listen, Methods methods);
   // Fails the calls that still wait, and closes all connections.
-  ~GrpcFront();
+  ~GrpcFront() override;
   GrpcFront(const GrpcFront&) = delete;
   GrpcFront& operator=(const GrpcFront&) = delete;
 
   // Returns HOST:PORT with the actual port.
-  const std::string& address() const;
+  const std::string& address() const { return server_.address(); }
 
  private:
-  class Impl;
-  explicit GrpcFront(std::unique_ptr<Impl> impl);
-  std::unique_ptr<Impl> impl_;
+  explicit GrpcFront(Methods methods);
+  bool TakeStream(const std::shared_ptr<http::Http2Stream>& stream) override;
+  void OnRequest(std::shared_ptr<http::Exchange> exchange) override;
+  void OnStop() override { calls_.Stop(); }
+
+  http::HttpServer server_;
+  grpc_front::RawCalls calls_;
+  std::thread thread_;
 };
 
 // Wraps a handler that takes and delivers protobuf messages:

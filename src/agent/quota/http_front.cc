@@ -9,9 +9,9 @@
 namespace holdfast::agent {
 namespace {
 
-constexpr http::ServerOptions kServerOptions{.priority = net::Priority::kHigh,
-                                             .evict_idle = false,
-                                             .max_body_bytes = std::size_t{4} << 10U,
+constexpr http::ListenerOptions kListenerOptions{.priority = net::Priority::kHigh,
+                                                 .evict_idle = false};
+constexpr http::ServerOptions kServerOptions{.max_body_bytes = std::size_t{4} << 10U,
                                              .idle_timeout = Seconds(60),
                                              .send_timeout = Seconds(10),
                                              .always_linger = true,
@@ -36,7 +36,7 @@ Result<std::unique_ptr<HttpFront>> HttpFront::Start(const std::string& listen,
 }
 
 HttpFront::HttpFront(http::AsyncHandler handler)
-    : handler_(std::move(handler)), server_(kServerOptions) {}
+    : handler_(std::move(handler)), server_(kServerOptions, {kListenerOptions}) {}
 
 HttpFront::~HttpFront() {
   if (thread_.joinable()) {

@@ -15,8 +15,11 @@ Credentials CertificateOf(const ssl_st* connection) {
   const int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
   if (at >= 0) {
     const ASN1_STRING* name = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at));
-    credentials.certificate_name.assign(reinterpret_cast<const char*>(ASN1_STRING_get0_data(name)),
-                                        static_cast<std::size_t>(ASN1_STRING_length(name)));
+    unsigned char* text = nullptr;
+    if (const int size = ASN1_STRING_to_UTF8(&text, name); size >= 0) {
+      credentials.certificate_name.assign(text, text + size);
+      OPENSSL_free(text);
+    }
   }
   auto* names = static_cast<GENERAL_NAMES*>(
       X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr));

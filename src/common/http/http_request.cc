@@ -76,6 +76,14 @@ Result<std::string> QueryToJson(std::string_view target) {
   return text;
 }
 
+Error HeadTooLargeError(std::size_t max_bytes) {
+  return InvalidArgument("header", std::to_string(max_bytes) + " bytes", "the header is too long");
+}
+
+Error BodyTooLargeError(std::size_t max_bytes) {
+  return InvalidArgument("body", std::to_string(max_bytes) + " bytes", "the body is too long");
+}
+
 std::string_view HttpRequest::Field(std::string_view name) const {
   const auto found = std::find_if(fields.begin(), fields.end(),
                                   [name](const auto& field) { return field.first == name; });
@@ -202,12 +210,10 @@ HttpRequest RequestReader::Take(HttpRequest&& spare) {
 Error RequestReader::ParseError() const {
   HF_CHECK(parser_->state > State::kDone, "the request could not be read");
   if (parser_->state == State::kHeadTooLarge) {
-    return InvalidArgument("header", std::to_string(max_head_bytes_) + " bytes",
-                           "the header is too long");
+    return HeadTooLargeError(max_head_bytes_);
   }
   if (parser_->state == State::kBodyTooLarge) {
-    return InvalidArgument("body", std::to_string(max_body_bytes_) + " bytes",
-                           "the body is too long");
+    return BodyTooLargeError(max_body_bytes_);
   }
   return InvalidArgument("request", "HTTP/1.1", "not HTTP/1.1: " + parser_->last_error.message());
 }

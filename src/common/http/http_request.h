@@ -24,6 +24,9 @@ bool IsJson(std::string_view content_type);
 // for a bad escape, a repeated parameter, or bytes that are not UTF-8.
 Result<std::string> QueryToJson(std::string_view target);
 
+Error HeadTooLargeError(std::size_t max_bytes);
+Error BodyTooLargeError(std::size_t max_bytes);
+
 struct HttpRequest {
   std::string method;
   // The path and the query, still percent-encoded.

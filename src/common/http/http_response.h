@@ -13,7 +13,7 @@ struct HttpResponse {
   // Header lines, each ending in CRLF. The server adds Content-Length, Date and Connection.
   std::string fields = {};
   std::string body = {};
-  // Whether the connection is closed after this response.
+  // Whether an HTTP/1 connection is closed after this response.
   bool close = false;
   // If this is set, it is sent with fields that forbid caching and content sniffing. A response
   // that must not have those puts its Content-Type into `fields` instead.

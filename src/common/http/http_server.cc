@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <csignal>
 #include <cstdint>
+#include <deque>
 #include <utility>
 #include <vector>
 
@@ -15,7 +16,8 @@
 #include "common/base/check.h"
 #include "common/base/clock.h"
 #include "common/base/errors.h"
-#include "common/http/http_connection.h"
+#include "common/base/status_macros.h"
+#include "common/http/connection.h"
 #include "common/http/problem.h"
 #include "common/net/acceptor.h"
 #include "common/net/event_loop.h"
@@ -28,10 +30,23 @@ namespace asio = boost::asio;
 using asio::ip::tcp;
 using boost::system::error_code;
 
-bool IsLoopbackAddress(const asio::ip::address& address) {
-  return address.is_v6() && address.to_v6().is_v4_mapped()
-             ? asio::ip::make_address_v4(asio::ip::v4_mapped, address.to_v6()).is_loopback()
-             : address.is_loopback();
+// While a listener is full, new connections wait in its backlog, because those from the reserve end
+// soon. They are refused only if no place has become free for this long.
+constexpr Duration kFullListenerWaitMax = Seconds(5);
+
+// An IPv4 client of an IPv6 socket gets its IPv4 address. The result is empty for a Unix socket,
+// whose address Asio would misread as IPv6, and if the client has already gone.
+std::optional<asio::ip::address> PeerAddressOf(const tcp::socket& socket) {
+  error_code error;
+  const tcp::endpoint peer = socket.remote_endpoint(error);
+  if (const int family = peer.data()->sa_family;
+      error || (family != AF_INET && family != AF_INET6)) {
+    return std::nullopt;
+  }
+  if (peer.address().is_v6() && peer.address().to_v6().is_v4_mapped()) {
+    return asio::ip::make_address_v4(asio::ip::v4_mapped, peer.address().to_v6());
+  }
+  return peer.address();
 }
 
 void SetSocketOptions(int descriptor, const ServerOptions& options) {
@@ -63,31 +78,55 @@ HttpResponse RequestHandler::TooManyConnections(const std::string& reason) const
 
 class HttpServer::Impl {
  public:
-  explicit Impl(const ServerOptions& options)
-      : state_{options, net::ConnectionLimiter(LimiterOptions(options))} {}
+  struct Listener {
+    Listener(Impl& server, ListenerId id, const ListenerOptions& options)
+        : state{options, net::ConnectionLimiter(server.LimiterOptions(id, options))},
+          acceptor(server.loop_.io(), state.limiter,
+                   std::bind_front(&Impl::OnAccepted, &server, id)) {}
 
-  Status Listen(const std::string& requested) {
-    const Result<int> bound = acceptor_.Listen(requested);
-    if (!bound.ok()) {
-      return bound.error();
+    ListenerState state;
+    net::Acceptor acceptor;
+    std::string address;
+    int port = 0;
+    BootTime last_admitted{};
+  };
+
+  Impl(const ServerOptions& options, const std::vector<ListenerOptions>& listeners)
+      : state_{options, clock_} {
+    for (const ListenerOptions& listener : listeners) {
+      listeners_.emplace_back(*this, listeners_.size(), listener);
     }
-    port_ = *bound;
-    address_ = net::WithPort(requested, port_);
+  }
+
+  Status Listen(const std::string& requested, ListenerId id) {
+    Listener& listener = listeners_.at(id);
+    HF_ASSIGN_OR_RETURN(listener.port, listener.acceptor.Listen(
+                                           requested, listener.state.options.uses_all_addresses));
+    listener.address = net::WithPort(requested, listener.port);
     return {};
   }
 
-  std::shared_ptr<Exchange> Adopt(FileDescriptor accepted) {
-    tcp::socket socket = MakeSocket(is_stopping() ? -1 : state_.limiter.Admit(accepted.Release()));
-    return socket.is_open()
-               ? StartConnection(std::move(socket), {.from_this_machine = true}, /*tls=*/nullptr)
-               : nullptr;
-  }
-
-  void ServeShared(FileDescriptor accepted) {
-    if (tcp::socket socket = MakeSocket(is_stopping() ? -1 : accepted.Release());
-        socket.is_open()) {
-      OnAccepted(std::move(socket), /*is_shared=*/true);
+  bool Adopt(FileDescriptor accepted, ListenerId id, std::any context) {
+    const net::ConnectionLimiter& limiter = listeners_.at(id).state.limiter;
+    const int descriptor = is_stopping() ? -1 : limiter.Admit(accepted.Release());
+    if (descriptor < 0) {
+      return false;
     }
+    // Asio reads the address family from the socket, so this also works for IPv6 and Unix sockets.
+    tcp::socket socket(loop_.io());
+    error_code error;
+    socket.assign(tcp::v4(), descriptor, error);
+    if (error) {
+      limiter.Refuse(descriptor, error.message());
+      return false;
+    }
+    const std::optional<asio::ip::address> peer = PeerAddressOf(socket);
+    StartConnection(std::move(socket), {.listener = id,
+                                        .address = peer.has_value() ? peer->to_string() : "",
+                                        .is_local = true,
+                                        .is_adopted = true,
+                                        .context = std::move(context)});
+    return true;
   }
 
   void Run(RequestHandler& handler) {
@@ -97,6 +136,13 @@ class HttpServer::Impl {
     while (!is_stopping() || (!state_.connections.empty() && !grace_is_over_)) {
       Turn();
       handler.OnTurnEnd();
+      Flush();
+    }
+  }
+
+  void Flush() {
+    for (const std::shared_ptr<Connection>& connection : std::exchange(state_.unflushed, {})) {
+      connection->Flush();
     }
   }
 
@@ -108,12 +154,12 @@ class HttpServer::Impl {
     }
     state_.stopping_since = BootNow();
     loop_.After(grace, [this] { grace_is_over_ = true; });
-    acceptor_.Close();
+    for (Listener& listener : listeners_) {
+      listener.acceptor.Close();
+    }
     state_.handler->OnStop();
     for (const auto& connection : CopyConnections()) {
-      if (connection->idle_since().has_value()) {
-        connection->Close();
-      }
+      connection->Stop();
     }
   }
 
@@ -124,52 +170,46 @@ class HttpServer::Impl {
 
   void UseTls(std::shared_ptr<asio::ssl::context> tls) { tls_ = std::move(tls); }
   net::EventLoop& loop() { return loop_; }
-  const std::string& address() const { return address_; }
-  int port() const { return port_; }
+  const Listener& listener_at(ListenerId id) const { return listeners_.at(id); }
   std::size_t connections() const { return state_.connections.size(); }
   bool is_stopping() const { return state_.stopping_since.has_value(); }
 
  private:
-  net::ConnectionLimiter::Options LimiterOptions(const ServerOptions& options) {
-    return {.listener = "http",
+  net::ConnectionLimiter::Options LimiterOptions(ListenerId id, const ListenerOptions& options) {
+    return {.listener = options.name,
             .priority = options.priority,
             .max_connections = options.max_connections,
-            .count_open = [this] { return connections() - state_.shared_connections; },
-            .close_idle = [this] { return state_.options.evict_idle && CloseOldestIdle(); },
-            .refusal = [this](const std::string& reason) { return SerializeRefusal(reason); }};
+            .count_open = [this, id] { return listeners_[id].state.connections; },
+            .close_idle = [this, options] { return options.evict_idle && CloseOldestIdle(); },
+            .expects_room = std::bind_front(&Impl::ExpectsRoom, this, id),
+            .refusal = std::bind_front(&Impl::SerializeRefusal, this, id)};
   }
 
-  // Takes over a connection that was accepted elsewhere. Returns a closed socket for -1.
-  tcp::socket MakeSocket(int descriptor) {
-    tcp::socket socket(loop_.io());
-    if (descriptor >= 0) {
-      // Asio reads the address family from the socket, so this also works for IPv6 and Unix
-      // sockets.
-      error_code error;
-      socket.assign(tcp::v4(), descriptor, error);
-      if (error) {
-        state_.limiter.Refuse(descriptor, error.message());
-      }
-    }
-    return socket;
+  bool ExpectsRoom(ListenerId id) {
+    return listeners_[id].state.options.keeps_reserve &&
+           clock_.Now() < listeners_[id].last_admitted + kFullListenerWaitMax;
   }
 
-  void OnAccepted(tcp::socket&& socket, bool is_shared) {
-    error_code disconnected;
-    const tcp::endpoint peer = socket.remote_endpoint(disconnected);
-    if (!disconnected) {
+  void OnAccepted(ListenerId id, tcp::socket&& socket) {
+    if (const std::optional<asio::ip::address> peer = PeerAddressOf(socket)) {
       SetSocketOptions(socket.native_handle(), state_.options);
-      StartConnection(std::move(socket), {IsLoopbackAddress(peer.address()), is_shared},
-                      tls_.get());
+      StartConnection(
+          std::move(socket),
+          {.listener = id, .address = peer->to_string(), .is_local = peer->is_loopback()});
     }
   }
 
-  std::shared_ptr<Connection> StartConnection(tcp::socket&& socket, Origin origin,
-                                              asio::ssl::context* tls) {
+  void StartConnection(tcp::socket&& socket, ClientInfo client) {
     HF_CHECK(state_.handler != nullptr, "connections arrive only after Run has begun");
-    auto connection = MakeConnection(state_, std::move(socket), origin, tls);
-    connection->Start();
-    return connection;
+    listeners_[client.listener].last_admitted = clock_.Now();
+    ListenerState& listener = listeners_[client.listener].state;
+    const bool is_reserved =
+        listener.options.keeps_reserve && listener.limiter.NeedsReserve(socket.native_handle());
+    auto transport = MakeTransport(std::move(socket), client.is_adopted ? nullptr : tls_.get(),
+                                   listener.options.serves_http2);
+    std::make_shared<Connection>(state_, listener, std::move(transport), std::move(client),
+                                 is_reserved)
+        ->Start();
   }
 
   // Runs periodically. One timer for all connections is cheaper than a timer for each request.
@@ -182,9 +222,9 @@ class HttpServer::Impl {
     loop_.After(state_.options.timeout_check_interval, [this] { CheckTimeouts(); });
   }
 
-  // A TLS client is not told the reason, because that would take a handshake.
-  std::string SerializeRefusal(const std::string& reason) const {
-    if (tls_ != nullptr) {
+  // A client is not told the reason if that would take a handshake, or if its version is unknown.
+  std::string SerializeRefusal(ListenerId id, const std::string& reason) const {
+    if (tls_ != nullptr || listeners_[id].state.options.serves_http2) {
       return {};
     }
     HttpResponse response = state_.handler->TooManyConnections(reason);
@@ -208,44 +248,35 @@ class HttpServer::Impl {
 
   // This is declared first, because it must outlive the sockets.
   net::EventLoop loop_;
+  SystemClock clock_;
+  std::deque<Listener> listeners_;
   ServerState state_;
-  net::Acceptor acceptor_{loop_.io(), state_.limiter, [this](tcp::socket&& socket) {
-                            OnAccepted(std::move(socket), /*is_shared=*/false);
-                          }};
   std::shared_ptr<asio::ssl::context> tls_;
-  std::string address_;
-  int port_ = 0;
   bool grace_is_over_ = false;
 };
 
-HttpServer::HttpServer(const ServerOptions& options) : impl_(std::make_unique<Impl>(options)) {}
+HttpServer::HttpServer(const ServerOptions& options, const std::vector<ListenerOptions>& listeners)
+    : impl_(std::make_unique<Impl>(options, listeners)) {}
 HttpServer::~HttpServer() = default;
 
-Status HttpServer::Listen(const std::string& address) {
-  return impl_->Listen(address);
+Status HttpServer::Listen(const std::string& address, ListenerId listener) {
+  return impl_->Listen(address, listener);
 }
 
-const std::string& HttpServer::address() const {
-  return impl_->address();
+const std::string& HttpServer::address(ListenerId listener) const {
+  return impl_->listener_at(listener).address;
 }
 
-int HttpServer::port() const {
-  return impl_->port();
+int HttpServer::port(ListenerId listener) const {
+  return impl_->listener_at(listener).port;
 }
 
 void HttpServer::UseTls(std::shared_ptr<asio::ssl::context> tls) {
   impl_->UseTls(std::move(tls));
 }
 
-std::shared_ptr<Exchange> HttpServer::Adopt(FileDescriptor descriptor) {
-  return impl_->Adopt(std::move(descriptor));
-}
-
-void HttpServer::ServeShared(FileDescriptor descriptor) {
-  // The task owns the connection, which is therefore also closed if the task never runs.
-  Post([this, owned = std::make_shared<FileDescriptor>(std::move(descriptor))] {
-    impl_->ServeShared(std::move(*owned));
-  });
+bool HttpServer::Adopt(FileDescriptor descriptor, ListenerId listener, std::any context) {
+  return impl_->Adopt(std::move(descriptor), listener, std::move(context));
 }
 
 void HttpServer::Run(RequestHandler& handler) {
@@ -254,6 +285,10 @@ void HttpServer::Run(RequestHandler& handler) {
 
 void HttpServer::Turn() {
   impl_->Turn();
+}
+
+void HttpServer::Flush() {
+  impl_->Flush();
 }
 
 void HttpServer::Stop(Duration grace) {
@@ -273,14 +308,8 @@ void HttpServer::CloseConnections() {
 }
 
 void HttpServer::DrainConnections() {
-  // A client that has just connected or got a response is likely to be sending a request.
-  const BootTime recent = BootNow() - Seconds(1);
   for (const auto& connection : impl_->CopyConnections()) {
-    if (connection->idle_since().value_or(BootTime::max()) < recent) {
-      connection->Close();
-    } else {
-      connection->CloseAfterNextResponse();
-    }
+    connection->Drain();
   }
 }
 

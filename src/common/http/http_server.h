@@ -1,86 +1,36 @@
-// The HTTP/1.1 server of all programs: the lock server, the agent, the order service and the
+// The HTTP server of all programs: the lock server, the agent, the order service and the
 // DynamoDB store. A program implements RequestHandler and calls HttpServer::Run.
 //
 // The server has no thread of its own, and runs in turns. A turn passes every request that is ready
-// to the handler and then calls OnTurnEnd, so that the handler can finish them as one batch. A
-// connection has one request in flight, which keeps the responses to pipelined requests in order.
+// to the handler and then calls OnTurnEnd, so that the handler can finish them as one batch. An
+// HTTP/1 connection has one request in flight, which keeps pipelined responses in order.
 // The handler sees HEAD as GET, and the server leaves the body of the response out.
 //
 // Everything here belongs to the thread that calls Run, unless its comment says otherwise.
 #pragma once
 
+#include <any>
 #include <cstddef>
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "common/base/file_descriptor.h"
 #include "common/base/time.h"
+#include "common/http/exchange.h"
 #include "common/http/http_request.h"
 #include "common/http/http_response.h"
 #include "common/http/server_options.h"
 #include "holdfast/result.h"
 
-struct ssl_st;
 namespace boost::asio::ssl {
 class context;
 }
 
 namespace holdfast::http {
 
-// Follows one connection, for a handler that streams or must know when a client disconnects.
-class ConnectionObserver {
- public:
-  virtual ~ConnectionObserver() = default;
-
-  // The connection is closed. This is the last call, and may come from inside a method of Exchange.
-  virtual void OnClosed() = 0;
-  // Asked after OnRequest. If it is true, the connection reads while the request is served, and a
-  // client that shuts down its sending side is taken to be gone. Any other client gets its
-  // response.
-  virtual bool IsLongPoll() const = 0;
-  // The stream can take its next piece. This never comes from inside a method of Exchange.
-  virtual void OnPieceSent() = 0;
-  // The stream has sent nothing for ServerOptions::stream_idle_time.
-  virtual void OnStreamIdle() = 0;
-  // The response has been sent, and the connection waits for the next request.
-  virtual void OnResponseSent() {}
-};
-
-// The handler's side of a connection and of its current request. The handler must call one of
-// Respond, BeginStream and Drop for each request, at once or in a later turn. On a connection that
-// is closed, the sending methods do nothing.
-class Exchange {
- public:
-  virtual ~Exchange() = default;
-
-  // The request does not change until the handler has responded, even if the connection closes.
-  virtual HttpRequest& request() = 0;
-  // Whether the client has a loopback address, or the connection was adopted.
-  virtual bool from_this_machine() const = 0;
-  // Whether the connection was passed to HttpServer::ServeShared.
-  virtual bool from_shared_listener() const = 0;
-  // The TLS session, which has the client's certificate; null for plain text.
-  virtual const ssl_st* tls() = 0;
-
-  // Records that the client has proved an identity, which lifts the authentication timeout.
-  virtual void MarkAuthenticated() = 0;
-  // Lifts the idle, receive and send timeouts until the server stops.
-  virtual void DisableTimeouts() = 0;
-  // May be called once. The observer must live until its OnClosed.
-  virtual void SetObserver(ConnectionObserver& observer) = 0;
-  // Null if there is no observer, or the connection is closed.
-  virtual ConnectionObserver* observer() const = 0;
-
-  virtual void Respond(HttpResponse&& response) = 0;
-  // Begins a response that lasts until the connection ends, with `response.body` as its first
-  // piece. The connection must have an observer.
-  virtual void BeginStream(HttpResponse&& response) = 0;
-  // Sends the next piece, which is allowed once after each OnPieceSent. `last` ends the stream.
-  virtual void SendPiece(std::string&& piece, bool last) = 0;
-  // Closes the connection without a response.
-  virtual void Drop() = 0;
-};
+class Http2Stream;
 
 // The application behind a server.
 class RequestHandler {
@@ -88,7 +38,12 @@ class RequestHandler {
   virtual ~RequestHandler() = default;
 
   // Called for each new connection, after its TLS handshake and before its first request.
-  virtual void OnConnection(const std::shared_ptr<Exchange>& /*exchange*/) {}
+  virtual void OnConnection(ClientInfo& /*client*/) {}
+  // Called after the connection's exchanges have closed, and also if its handshake has failed.
+  virtual void OnConnectionClosed(const ClientInfo& /*client*/) {}
+  // Called with the head of each HTTP/2 request. To take it as a duplex stream, the handler gives
+  // it an observer and returns true. Otherwise OnRequest follows when the request is complete.
+  virtual bool TakeStream(const std::shared_ptr<Http2Stream>& /*stream*/) { return false; }
   virtual void OnRequest(std::shared_ptr<Exchange> exchange) = 0;
   // Called after each turn. There is a turn at least every ServerOptions::timeout_check_interval.
   virtual void OnTurnEnd() {}
@@ -111,7 +66,8 @@ class HttpServer {
   // How long a stopping server waits for open requests, unless the caller says otherwise.
   static constexpr Duration kDefaultStopGrace = Seconds(10);
 
-  explicit HttpServer(const ServerOptions& options = {});
+  explicit HttpServer(const ServerOptions& options = {},
+                      const std::vector<ListenerOptions>& listeners = {{}});
   // Closes the remaining connections without telling their observers. Each Exchange must have been
   // released by the handler before, unless only a pending task or timer holds it.
   ~HttpServer();
@@ -119,29 +75,27 @@ class HttpServer {
   HttpServer& operator=(const HttpServer&) = delete;
 
   // Listens on HOST:PORT, where port 0 picks a free one. The next turn must be one of Run.
-  Status Listen(const std::string& address);
+  Status Listen(const std::string& address, ListenerId listener = 0);
   // The address and the port that Listen has bound. Any thread may read them afterwards.
-  const std::string& address() const;
-  int port() const;
+  const std::string& address(ListenerId listener = 0) const;
+  int port(ListenerId listener = 0) const;
 
   // Serves new connections over TLS with this context. Open ones keep the context that they have.
   void UseTls(std::shared_ptr<boost::asio::ssl::context> tls);
 
   // Serves a local connection, TCP or Unix, that was accepted elsewhere, in plain text. Returns
-  // null if it is refused. Run must have begun.
-  std::shared_ptr<Exchange> Adopt(FileDescriptor descriptor);
-
-  // Serves a TCP connection of a listener that is shared with another protocol, with this server's
-  // TLS and timeouts. That listener has admitted it, so it does not count against
-  // `max_connections`. Thread-safe.
-  void ServeShared(FileDescriptor descriptor);
+  // false if it is refused. `context` becomes that of its ClientInfo. Run must have begun.
+  bool Adopt(FileDescriptor descriptor, ListenerId listener = 0, std::any context = {});
 
   // Serves until the server has been stopped, and its connections have closed or the grace is over.
   void Run(RequestHandler& handler);
   // Runs one turn without OnTurnEnd, for tasks and timers that are needed before or after Run.
   void Turn();
+  // Sends what HTTP/2 connections have collected, which otherwise happens after OnTurnEnd. It calls
+  // neither the handler nor an observer.
+  void Flush();
 
-  // Closes the listener and the idle connections. The others close after their current response.
+  // Closes the listeners and the idle connections. The others close after their current response.
   // Thread-safe. Only the first call has an effect.
   void Stop(Duration grace = kDefaultStopGrace);
   // Makes SIGTERM and SIGINT stop the server.
@@ -149,7 +103,7 @@ class HttpServer {
   // Closes every connection at once, and tells the observers.
   void CloseConnections();
   // Closes the connections that have been idle for a second. The other open ones close after their
-  // next response. New connections are served as before.
+  // next response, or after GOAWAY. New connections are served as before.
   void DrainConnections();
   // Returns kUnavailable once the server is stopping.
   Status CheckReady() const;

@@ -105,7 +105,7 @@ class EventQueue {
   std::deque<std::string> events_;
 };
 
-class RecordingObserver final : public ConnectionObserver {
+class RecordingObserver final : public ExchangeObserver {
  public:
   RecordingObserver(EventQueue& events, bool is_long_poll)
       : events_(events), is_long_poll_(is_long_poll) {}
@@ -160,9 +160,9 @@ class HttpServerTest : public ::testing::Test {
     handler.held.reset();
   }
 
-  void Start(ServerOptions options = {}) {
+  void Start(ServerOptions options = {}, ListenerOptions listener = {}) {
     options.timeout_check_interval = Millis(5);
-    server.emplace(options);
+    server.emplace(options, std::vector{listener});
     ASSERT_TRUE(server->Listen("127.0.0.1:0").ok());
     thread = std::thread([this] { server->Run(handler); });
   }
@@ -311,12 +311,12 @@ TEST_F(HttpServerTest, ServesAnAdoptedUnixSocket) {
   std::array<int, 2> ends{};
   ASSERT_EQ(socketpair(AF_UNIX, SOCK_STREAM, 0, ends.data()), 0);
   Client client{FileDescriptor(ends[0])};
-  RunOnServer([&] { EXPECT_NE(server->Adopt(FileDescriptor(ends[1])), nullptr); });
+  RunOnServer([&] { EXPECT_TRUE(server->Adopt(FileDescriptor(ends[1]))); });
   EXPECT_THAT(client.Send(Get("/a")).ReadUntil(">"), EndsWith("</a>"));
 }
 
 TEST_F(HttpServerTest, AtTheLimitTheOldestIdleConnectionMakesRoom) {
-  Start({.max_connections = 3});
+  Start({}, {.max_connections = 3});
   Client busy = ConnectAndHold("/hold");
   Client oldest = Connect();
   Client newer = ConnectAndGet("/a");
@@ -328,7 +328,7 @@ TEST_F(HttpServerTest, AtTheLimitTheOldestIdleConnectionMakesRoom) {
 }
 
 TEST_F(HttpServerTest, AtTheLimitANewConnectionIsRefusedIfEvictionIsOff) {
-  Start({.max_connections = 1, .evict_idle = false});
+  Start({}, {.max_connections = 1, .evict_idle = false});
   Client first = ConnectAndGet("/a");
   EXPECT_THAT(Connect().ReadUntilClosed(),
               AllOf(StartsWith("HTTP/1.1 503 "), HasSubstr("the limit is 1")));

@@ -11,15 +11,31 @@
 
 namespace holdfast::http {
 
-struct ServerOptions {
+// The position of a listener in the list that its server was created with.
+using ListenerId = std::size_t;
+
+struct ListenerOptions {
+  // Names the listener in logs and metrics.
+  const char* name = "http";
   // Decides who still gets connections when the process is short of file descriptors.
   net::Priority priority = net::Priority::kLow;
   std::size_t max_connections = 4096;
   // If true, the connection that has been idle for longest is closed to make room for a new one.
   bool evict_idle = true;
+  // If true, the last connections below the limit, or below that on descriptors, are a reserve for
+  // probes and renewals (net::LimitWithoutReserve). Each of those closes after one short request.
+  bool keeps_reserve = false;
+  // If true, clients may speak HTTP/2, and have ServerOptions::auth_timeout to show their version.
+  bool serves_http2 = false;
+  // If true, it listens as net::ListenOnAll does, and otherwise as net::Listen.
+  bool uses_all_addresses = false;
+};
 
+struct ServerOptions {
   std::size_t max_head_bytes = RequestReader::kHeadMax;
   std::size_t max_body_bytes = RequestReader::kBodyMax;
+  // The number of requests that may be open on one HTTP/2 connection.
+  std::size_t max_streams = 1000;
 
   // The time that a connection may stay open between requests.
   Duration idle_timeout = Seconds(300);
@@ -46,8 +62,8 @@ struct ServerOptions {
   Duration linger_timeout = Seconds(5);
   std::size_t max_linger_bytes = std::numeric_limits<std::size_t>::max();
 
-  // TCP keepalive, which detects a client that vanished without closing: the quiet time before the
-  // probe, and the time for its acknowledgement. A time of zero turns keepalive off.
+  // TCP probes and HTTP/2 pings detect a client that vanished without closing. These are the quiet
+  // time before a probe, and the time for its acknowledgement. A time of zero turns both off.
   Duration keepalive_time{0};
   Duration keepalive_timeout{0};
 

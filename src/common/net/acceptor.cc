@@ -8,27 +8,23 @@
 #include <boost/asio/steady_timer.hpp>
 #include <unistd.h>
 
+#include "common/base/status_macros.h"
 #include "common/net/listen.h"
 
 namespace holdfast::net {
 
 using boost::asio::ip::tcp;
 
-class Acceptor::Impl {
+class Acceptor::Socket {
  public:
-  Impl(boost::asio::io_context& io, const ConnectionLimiter& limiter, Handler handler)
-      : limiter_(limiter), handler_(std::move(handler)), acceptor_(io), retry_(io) {}
-
-  Result<int> Listen(const std::string& address) {
-    const Result<ListeningSocket> socket = net::Listen(address);
-    if (!socket.ok()) {
-      return socket.error();
-    }
-    protocol_ = socket->is_ipv6 ? tcp::v6() : tcp::v4();
-    acceptor_.assign(protocol_, socket->descriptor);
+  Socket(const Acceptor& owner, const ListeningSocket& socket)
+      : limiter_(owner.limiter_),
+        handler_(owner.handler_),
+        protocol_(socket.is_ipv6 ? tcp::v6() : tcp::v4()),
+        acceptor_(owner.io_, protocol_, socket.descriptor),
+        retry_(owner.io_) {
     acceptor_.non_blocking(true);
     WaitForConnection();
-    return socket->port;
   }
 
   void Close() {
@@ -68,23 +64,34 @@ class Acceptor::Impl {
   }
 
   const ConnectionLimiter& limiter_;
-  const Handler handler_;
-  tcp protocol_ = tcp::v4();
+  const Handler& handler_;
+  const tcp protocol_;
   tcp::acceptor acceptor_;
   boost::asio::steady_timer retry_;
 };
 
 Acceptor::Acceptor(boost::asio::io_context& io, const ConnectionLimiter& limiter, Handler handler)
-    : impl_(std::make_unique<Impl>(io, limiter, std::move(handler))) {}
+    : io_(io), limiter_(limiter), handler_(std::move(handler)) {}
 
 Acceptor::~Acceptor() = default;
 
-Result<int> Acceptor::Listen(const std::string& address) {
-  return impl_->Listen(address);
+Result<int> Acceptor::Listen(const std::string& address, bool uses_all_addresses) {
+  std::vector<ListeningSocket> sockets(1);
+  if (uses_all_addresses) {
+    HF_ASSIGN_OR_RETURN(sockets, ListenOnAll(address));
+  } else {
+    HF_ASSIGN_OR_RETURN(sockets.front(), net::Listen(address));
+  }
+  for (const ListeningSocket& socket : sockets) {
+    sockets_.push_back(std::make_unique<Socket>(*this, socket));
+  }
+  return sockets.front().port;
 }
 
 void Acceptor::Close() {
-  impl_->Close();
+  for (const auto& socket : sockets_) {
+    socket->Close();
+  }
 }
 
 }  // namespace holdfast::net

@@ -4,6 +4,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "common/net/connection_limiter.h"
 #include "holdfast/result.h"
@@ -37,14 +38,19 @@ class Acceptor {
   Acceptor& operator=(const Acceptor&) = delete;
 
   // Listens on HOST:PORT and returns the port. Connections are accepted when the io_context runs.
-  Result<int> Listen(const std::string& address);
+  // `uses_all_addresses` chooses between net::ListenOnAll and net::Listen.
+  Result<int> Listen(const std::string& address, bool uses_all_addresses = false);
 
-  // Closes the listening socket. The handler is not called afterwards.
+  // Closes the listening sockets. The handler is not called afterwards.
   void Close();
 
  private:
-  class Impl;
-  const std::unique_ptr<Impl> impl_;
+  class Socket;
+
+  boost::asio::io_context& io_;
+  const ConnectionLimiter& limiter_;
+  const Handler handler_;
+  std::vector<std::unique_ptr<Socket>> sockets_;
 };
 
 }  // namespace holdfast::net

@@ -74,6 +74,9 @@ ConnectionLimiter::ConnectionLimiter(Options options)
 }
 
 ConnectionLimiter::Accepted ConnectionLimiter::Accept(int listening_socket) const {
+  if (IsFull() && options_.expects_room && options_.expects_room()) {
+    return {.retry_later = true};
+  }
   const int descriptor = accept4(listening_socket, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
   if (descriptor >= 0) {
     return {.descriptor = Admit(descriptor)};
@@ -105,6 +108,12 @@ int ConnectionLimiter::Admit(int descriptor) const {
               fmt::format("too many connections, the process is limited to {} file descriptors",
                           DescriptorLimit()));
   return -1;
+}
+
+bool ConnectionLimiter::NeedsReserve(int descriptor) const {
+  const auto ceiling = static_cast<std::size_t>(DescriptorCeiling(Priority::kLow));
+  return options_.count_open() >= LimitWithoutReserve(MaxConnections()) ||
+         static_cast<std::size_t>(descriptor) >= LimitWithoutReserve(ceiling);
 }
 
 void ConnectionLimiter::Refuse(int descriptor, const std::string& reason) const {

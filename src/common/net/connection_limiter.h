@@ -34,6 +34,12 @@ enum class Priority : std::uint8_t {
   kHighest = 4,  // the other nodes of a cluster
 };
 
+// An eighth of each limit on connections, streams and calls is reserved for short requests, such as
+// probes and renewals. Returns the rest, which requests that wait may fill.
+constexpr std::size_t LimitWithoutReserve(std::size_t limit) {
+  return limit <= 1 ? limit : limit - 1 - (limit - 1) / 8;
+}
+
 // The methods are thread-safe if the callbacks in the options are.
 class ConnectionLimiter {
  public:
@@ -49,6 +55,8 @@ class ConnectionLimiter {
     std::function<std::size_t()> count_open = {};
     // Closes a connection that holds nothing, and returns false if there is none. Optional.
     std::function<bool()> close_idle = {};
+    // Returns whether a full listener will soon have room, so that Accept should wait. Optional.
+    std::function<bool()> expects_room = {};
     // Returns the bytes that give a refused client the reason. Optional.
     std::function<std::string(const std::string& reason)> refusal = {};
   };
@@ -68,6 +76,10 @@ class ConnectionLimiter {
   // Takes ownership of a connection. Returns it, possibly under another number, or refuses it and
   // returns -1.
   int Admit(int descriptor) const;
+
+  // Returns whether a connection that has been admitted, but is not counted as open yet, is beyond
+  // LimitWithoutReserve of the connections or of the descriptors.
+  bool NeedsReserve(int descriptor) const;
 
   // Refuses and closes a connection that exceeds a limit which the listener checks itself.
   void Refuse(int descriptor, const std::string& reason) const;

@@ -2,6 +2,7 @@
 #include "common/net/listen.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <cstdint>
 
 #include <boost/asio/io_context.hpp>
@@ -10,6 +11,7 @@
 #include <fcntl.h>
 
 #include "common/base/errors.h"
+#include "common/base/file_descriptor.h"
 
 namespace holdfast::net {
 
@@ -40,6 +42,11 @@ Result<std::vector<tcp::endpoint>> ResolveListenAddress(const std::string& addre
     return CannotListen(address, error.message());
   }
   return std::vector<tcp::endpoint>(found.begin(), found.end());
+}
+
+bool HasIpv6() {
+  const FileDescriptor probe(socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  return probe.ok() || errno != EAFNOSUPPORT;
 }
 
 Result<ListeningSocket> ListenAt(const std::string& address, const tcp::endpoint& endpoint,
@@ -95,7 +102,12 @@ bool HasPort(const std::string& address) {
 
 Result<ListeningSocket> Listen(const std::string& address) {
   const Result<std::vector<tcp::endpoint>> endpoints = ResolveListenAddress(address);
-  return endpoints.ok() ? ListenAt(address, endpoints->front()) : endpoints.error();
+  if (!endpoints.ok()) {
+    return endpoints.error();
+  }
+  const tcp::endpoint& first = endpoints->front();
+  const bool falls_back = first.address().is_unspecified() && !HasIpv6();
+  return ListenAt(address, falls_back ? tcp::endpoint(tcp::v4(), first.port()) : first);
 }
 
 Result<std::vector<ListeningSocket>> ListenOnAll(const std::string& address) {

@@ -28,7 +28,8 @@ bool IsLoopbackHost(std::string_view host);
 bool HasPort(const std::string& address);
 
 // Listens on the first address that HOST:PORT resolves to, or fails with kUnavailable. An IPv6 host
-// is written in brackets, and port 0 picks a free port.
+// is written in brackets, and port 0 picks a free port. 0.0.0.0 is only IPv4. [::] is both, unless
+// the system is set up otherwise, and also works on a kernel without IPv6.
 Result<ListeningSocket> Listen(const std::string& address);
 
 // Listens on every address that the host resolves to, all with one port, and succeeds if any of

@@ -37,6 +37,12 @@ void Restrict(ssl::context& context) {
 void RequireClients(ssl::context& context) {
   error_code error;
   context.set_verify_mode(ssl::verify_peer | ssl::verify_fail_if_no_peer_cert, error);
+  // A client that has several certificates chooses by the names of the CAs.
+  auto* authorities = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(context.native_handle()));
+  for (int i = 0; i < sk_X509_num(authorities); ++i) {
+    SSL_CTX_add_client_CA(context.native_handle(), sk_X509_value(authorities, i));
+  }
+  sk_X509_pop_free(authorities, X509_free);
   // Sessions of TLS are not resumed, so that each handshake verifies.
   SSL_CTX_set_session_cache_mode(context.native_handle(), SSL_SESS_CACHE_OFF);
   SSL_CTX_set_options(context.native_handle(), SSL_OP_NO_TICKET);

@@ -283,7 +283,7 @@ bool IsAllowed(const AdminRequest& admin) {
       admin.RespondWithError(401, "send the secret of an access key: Authorization: Bearer SECRET");
       return false;
     }
-  } else if (!admin.exchange->from_this_machine()) {
+  } else if (!admin.exchange->client().is_local) {
     admin.RespondWithError(403,
                            "the admin API needs an access key for requests from other machines: "
                            "start the server with --access-key");

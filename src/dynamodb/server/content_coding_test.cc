@@ -11,6 +11,7 @@
 namespace holdfast::dynamodb_server {
 namespace {
 
+using http::DecompressError;
 using Outcome = std::variant<std::string, DecompressError>;
 
 constexpr std::size_t kPlenty = 1'000'000;

@@ -100,7 +100,7 @@ DecodedRequest DecodeRequest(http::HttpRequest& request, SignatureVerifier& sign
   if (std::optional<http::HttpResponse> http_response = HandleNonApiRequest(request)) {
     return std::move(*http_response);
   }
-  const std::optional<Coding> coding = ParseCoding(request.Field("content-encoding"));
+  const std::optional<Coding> coding = http::ParseCoding(request.Field("content-encoding"));
   const std::string_view target = request.Field("x-amz-target");
   const bool is_streams_api = target.starts_with(kStreamsTarget);
   const std::string_view api = is_streams_api ? kStreamsTarget : kTarget;
@@ -117,9 +117,9 @@ DecodedRequest DecodeRequest(http::HttpRequest& request, SignatureVerifier& sign
   if (coding != Coding::kNone) {
     auto plain = coding.has_value()
                      ? Decompress(request.body, *coding, http::RequestReader::kBodyMax)
-                     : DecompressError::kCorrupt;
-    if (const auto* failure = std::get_if<DecompressError>(&plain)) {
-      if (*failure == DecompressError::kTooLarge) {
+                     : http::DecompressError::kCorrupt;
+    if (const auto* failure = std::get_if<http::DecompressError>(&plain)) {
+      if (*failure == http::DecompressError::kTooLarge) {
         return PlainResponse(request, 413, "");  // An uncompressed body gets the same response.
       }
       // DynamoDB also responds with 500 to a corrupt body and to an unknown coding.

@@ -62,8 +62,9 @@ class RequestAcceptor final : public http::RequestHandler {
       return exchange->Respond(ready.ok() ? http::ReadinessResponse(ready)
                                           : ProblemOf(ready.error()));
     }
-    auth::Credentials credentials =
-        exchange->tls() == nullptr ? auth::Credentials() : auth::CertificateOf(exchange->tls());
+    auth::Credentials credentials = exchange->client().tls == nullptr
+                                        ? auth::Credentials()
+                                        : auth::CertificateOf(exchange->client().tls);
     credentials.authorization = request.Field("authorization");
     const auto caller = authenticator_.Authenticate(credentials);
     if (!caller.ok()) {

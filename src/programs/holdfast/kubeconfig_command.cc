@@ -49,16 +49,12 @@ Status AddFileEntry(const char* key, const char* flag, const std::string& path, 
 Result<std::string> ChooseServerUrl(const std::string& given,
                                     const client::ClientOptions& options) {
   const bool has_secrets = options.tls || !options.token.empty();
-  if (given.empty() && has_secrets) {
-    return InvalidArgument("URL", "https://HOST:PORT",
-                           "give the URL of the server's http_listen address: over TLS, the main "
-                           "address takes Kubernetes clients for gRPC clients");
-  }
   const std::string first = options.endpoints.front();
   const std::size_t scheme = first.find("://");
-  const std::string url =
-      given.empty() ? "http://" + first.substr(scheme == std::string::npos ? 0 : scheme + 3)
-                    : given;
+  const std::string url = given.empty()
+                              ? (options.tls ? "https://" : "http://") +
+                                    first.substr(scheme == std::string::npos ? 0 : scheme + 3)
+                              : given;
   const std::string_view host = std::string_view(url).substr(url.find("//") + 2);
   if ((!url.starts_with("https://") && !url.starts_with("http://")) || host.empty() ||
       host.front() == '/' || host.starts_with("unix:") ||
@@ -130,13 +126,12 @@ void AddKubeconfigCommand(CommandLine& line) {
                  "Write a kubeconfig with which Kubernetes clients use Holdfast's Lease API. It "
                  "contains the namespace, the token and the certificates of the options below. "
                  "The command does not contact the server.")
-      .Text("URL", flags->url,
-            "The server's HTTP address. Without TLS, the default is the first endpoint")
+      .Text("URL", flags->url, "The server's URL (the first endpoint)")
       .Path("--file", flags->file,
             "Create this file, which only you can read, instead of printing the kubeconfig")
       .Example("holdfast kubeconfig --file holdfast.kubeconfig")
       .Example(
-          "holdfast kubeconfig https://holdfast.example.com:7422 --namespace controllers "
+          "holdfast kubeconfig https://holdfast.example.com:7420 --namespace controllers "
           "--ca ca.pem --token-file east.token")
       .Exits({})
       .Run([flags](const Invocation& invocation) { return WriteKubeconfig(*flags, invocation); });

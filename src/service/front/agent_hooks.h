@@ -25,11 +25,7 @@ struct AcceptedConnection {
 class AgentHooks {
  public:
   virtual ~AgentHooks() = default;
-  // Returns the connection behind a descriptor that was handed to gRPC. gRPC identifies the peer of
-  // a call only by that descriptor.
-  virtual AcceptedConnection FindConnection(int descriptor) = 0;
-  // Reports that a connection has closed. Replies may be delivered inside this call. The gRPC front
-  // does not call it, because gRPC does not report closes.
+  // Reports that a connection has closed. Replies may be delivered inside this call.
   virtual void OnConnectionClosed(engine::ConnectionId connection) = 0;
   // Returns the hub with the events of a namespace that this sender may see. The caller must
   // subscribe at once, because a hub that stays without watchers is dropped.

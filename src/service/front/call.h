@@ -1,5 +1,5 @@
-// Call: one RPC that is open, or waits to be opened. It lives on the loop's thread and owns itself:
-// it is deleted when the completion queue owes it no event, the engine owes it no reply, and the
+// Call: one RPC that is open. It lives on the loop's thread and owns itself:
+// it is deleted when the front owes it no event, the engine owes it no reply, and the
 // loop has it in no list. So whoever starts something says so (Expect, Loop::Propose,
 // Loop::FlushLater), and nothing can be left behind or deleted early.
 #pragma once
@@ -19,13 +19,17 @@ using rpc::Completion;
 
 class Loop;
 
+// Metrics count gRPC apart from the protocol that a front is named for, although it shares the loop
+// of the HTTP front.
+enum class Traffic : std::uint8_t { kPrimary, kGrpc };
+
 // Ends a call whose token was revoked. The code is kUnavailable, because clients retry that with
 // the same request id. If the token was only replaced, they then use the new one and lose nothing.
 Error TokenRevokedError();
 
 class Call {
  public:
-  explicit Call(Loop& loop);
+  explicit Call(Loop& loop, Traffic traffic = Traffic::kPrimary);
   virtual ~Call();
   Call(const Call&) = delete;
   Call& operator=(const Call&) = delete;
@@ -56,9 +60,10 @@ class Call {
   // Where it subscribes to events of the namespace.
   engine::WatchHub& WatchesOf(const std::string& name_space) const;
   Loop& loop() const { return loop_; }
+  Traffic traffic() const { return traffic_; }
 
  protected:
-  // One event of the completion queue, handled by a member function.
+  // One event of the front, handled by a member function.
   template <typename Owner>
   class Step final : public Completion {
    public:
@@ -87,8 +92,9 @@ class Call {
   void Settle();
 
   Loop& loop_;
+  const Traffic traffic_;
   std::shared_ptr<const engine::Sender> sender_;
-  std::size_t owed_ = 0;      // events of the completion queue
+  std::size_t owed_ = 0;      // events of the front
   std::size_t requests_ = 0;  // replies of the engine
   std::uint64_t wake_key_ = 0;
   bool flushing_ = false;

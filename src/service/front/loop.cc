@@ -6,6 +6,7 @@
 #include "common/base/errors.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
+#include "common/net/connection_limiter.h"
 #include "service/api/alarms.h"
 #include "service/api/table.h"
 #include "service/front/backup_sender.h"
@@ -48,12 +49,9 @@ Error TokenRevokedError() {
       "and the same request id");
 }
 
-Call::Call(Loop& loop) : loop_(loop) {
-  ++loop_.existing_;
-}
+Call::Call(Loop& loop, Traffic traffic) : loop_(loop), traffic_(traffic) {}
 
 Call::~Call() {
-  --loop_.existing_;
   loop_.Forget(*this);
 }
 
@@ -78,13 +76,17 @@ Loop::Loop(engine::Runner& runner, Clock& clock, const api::Authenticator& authe
       options_(options),
       front_(runner.Attach(*this)) {
   if (options_.telemetry != nullptr) {
-    options_.telemetry->AddMeter(meter_);
+    for (const Usage& usage : usage_) {
+      options_.telemetry->AddMeter(usage.meter);
+    }
   }
 }
 
 Loop::~Loop() {
   if (options_.telemetry != nullptr) {
-    options_.telemetry->RemoveMeter(meter_);
+    for (const Usage& usage : usage_) {
+      options_.telemetry->RemoveMeter(usage.meter);
+    }
   }
   runner_.Detach(front_);
 }
@@ -98,8 +100,9 @@ void Loop::OnReplies(std::vector<engine::Reply>&& replies) {
   Flush();
 }
 
-observe::FrontCounters Loop::counters() const {
-  return {.calls = calls_, .streams = streams_, .watches = watches_, .requests = open_requests_};
+observe::FrontCounters Loop::counters(Traffic traffic) const {
+  const Usage& usage = usage_[static_cast<std::size_t>(traffic)];
+  return {usage.calls, usage.streams, usage.watches, usage.requests_at_turn_end};
 }
 
 void Loop::Begin() {
@@ -145,7 +148,9 @@ void Loop::EndTurn() {
   if (budget_.can_admit()) {
     mailbox_->RingAgain();
   }
-  open_requests_ = requests_.size();
+  for (Usage& usage : usage_) {
+    usage.requests_at_turn_end = usage.requests;
+  }
 }
 
 void Loop::AdvanceBudget() {
@@ -163,7 +168,7 @@ void Loop::AdvanceBudget() {
   }
   std::vector<engine::Reply> refusals;
   for (ResponseBudget::Owner owner : decisions.refused) {
-    meter_.RecordTurnedAway();
+    UsageOf(static_cast<Call*>(owner)->traffic_).meter.RecordTurnedAway();
     engine::Reply& refusal = refusals.emplace_back();
     refusal.tag = take(owner).tag;
     refusal.answer = OverloadedError(
@@ -222,8 +227,10 @@ void Loop::Deliver(std::vector<engine::Reply>&& replies) {
   const auto deliver = [this, now](engine::Reply& reply) {
     const auto request = requests_.Remove(reply.tag);
     if (request.has_value()) {
-      meter_.Record(request->verb, reply, now - request->arrived);
       Call& call = *request->call;
+      Usage& usage = UsageOf(call.traffic_);
+      usage.meter.Record(request->verb, reply, now - request->arrived);
+      --usage.requests;
       --call.requests_;
       call.OnReply(request->cookie, reply);
       call.Settle();
@@ -248,6 +255,9 @@ void Loop::Flush() {
     call->OnTurnEnd();
     call->Settle();
   }
+  if (options_.send_output) {
+    options_.send_output();
+  }
 }
 
 void Loop::Close() {
@@ -267,17 +277,28 @@ void Loop::Close() {
   runner_.Abandon(front_, std::exchange(abandoned_, {}));
 }
 
-Status Loop::Admit() {
+Status Loop::Admit(Traffic traffic) {
   if (stopping_) {
     return UnavailableError("the server is stopping");
   }
-  if (calls_ >= options_.max_calls) {
-    meter_.RecordTurnedAway();
+  if (CountCalls() >= options_.max_calls) {
+    UsageOf(traffic).meter.RecordTurnedAway();
     return OverloadedError("too many open calls, the limit is " +
                            std::to_string(options_.max_calls));
   }
-  ++calls_;
+  ++UsageOf(traffic).calls;
   return {};
+}
+
+Status Loop::AdmitLongCall(const Status& at_connection, Traffic traffic) {
+  const std::size_t room = net::LimitWithoutReserve(options_.max_calls);
+  if (at_connection.ok() && CountCalls() <= room) {
+    return {};
+  }
+  UsageOf(traffic).meter.RecordTurnedAway();
+  HF_RETURN_IF_ERROR(at_connection);
+  return OverloadedError("too many open calls to take another that waits, the limit for those is " +
+                         std::to_string(room));
 }
 
 std::uint64_t Loop::Propose(Call& call, std::uint32_t cookie, engine::Request&& request) {
@@ -287,6 +308,7 @@ std::uint64_t Loop::Propose(Call& call, std::uint32_t cookie, engine::Request&& 
   const std::uint64_t tag =
       requests_.Add({&call, cookie, observe::MeterVerbOf(request), proposing_since_});
   ++call.requests_;
+  ++UsageOf(call.traffic_).requests;
   auto authorizer = limited_admins_.empty() ? nullptr : AliasAuthorizerFor(request);
   proposals_.push_back(
       {tag, std::move(request), call.sender_, std::move(authorizer), identities_revision_});
@@ -338,6 +360,7 @@ void Loop::Abandon(std::uint64_t tag) {
     return;
   }
   --request->call->requests_;
+  --UsageOf(request->call->traffic_).requests;
   if (const auto list = deferred_.find(request->call);
       list != deferred_.end() && list->second.tag == tag) {
     ReleaseResponse(*request->call);
@@ -374,20 +397,21 @@ void Loop::Forget(Call& call) {
   }
 }
 
-api::Surroundings Loop::surroundings() {
-  return {
-      .runner = runner_,
-      .clock = clock_,
-      .telemetry = *options_.telemetry,
-      .quota = *options_.quota,
-      .members = options_.members,
-      .identities = authenticator_.directory(),
-      .is_agent = options_.agent_hooks != nullptr,
-      .has_audit_log = audit_ != nullptr,
-      .audit_denial =
-          [this](const api::Caller& caller, const char* verb, std::string_view name_space,
-                 const Error& error) { AuditDenial(caller.principal, verb, name_space, error); },
-      .audit_reason = [this](const observe::AdminReason& reason) { AuditReason(reason); }};
+api::Surroundings Loop::surroundings(Traffic traffic) {
+  return {.runner = runner_,
+          .clock = clock_,
+          .telemetry = *options_.telemetry,
+          .quota = *options_.quota,
+          .members = options_.members,
+          .identities = authenticator_.directory(),
+          .is_agent = options_.agent_hooks != nullptr,
+          .has_audit_log = audit_ != nullptr,
+          .audit_denial =
+              [this, traffic](const api::Caller& caller, const char* verb,
+                              std::string_view name_space, const Error& error) {
+                AuditDenial(caller.principal, verb, name_space, error, traffic);
+              },
+          .audit_reason = [this](const observe::AdminReason& reason) { AuditReason(reason); }};
 }
 
 // The server's log gets the reason too, because the audit log is optional.
@@ -400,7 +424,7 @@ void Loop::AuditReason(const observe::AdminReason& reason) {
 }
 
 Status Loop::Permit(const api::Caller& caller, api::Access access, const char* verb,
-                    const engine::Request& request) {
+                    const engine::Request& request, Traffic traffic) {
   if (options_.agent_hooks != nullptr && api::IsAboutNode(verb)) {
     return Error{ErrorCode::kUnsupported,
                  "an agent does not serve this request: send it to a Holdfast server",
@@ -422,7 +446,7 @@ Status Loop::Permit(const api::Caller& caller, api::Access access, const char* v
   }
   if (!status.ok()) {
     AuditDenial(caller.principal, api::AuditedMethodOf(request, verb).c_str(),
-                api::NamespaceOf(request).value_or(""), status.error());
+                api::NamespaceOf(request).value_or(""), status.error(), traffic);
   }
   return status;
 }
@@ -453,11 +477,11 @@ Result<std::unique_ptr<BackupDownload>> Loop::BeginBackup(const std::string& pri
 }
 
 void Loop::AuditDenial(std::string_view principal, const char* verb, std::string_view name_space,
-                       const Error& error) {
+                       const Error& error, Traffic traffic) {
   if (error.code == ErrorCode::kUnavailable) {
     return;  // This node could not check the credential, so it has denied nothing.
   }
-  meter_.RecordDenied();
+  UsageOf(traffic).meter.RecordDenied();
   if (audit_ != nullptr) {
     audit_->Denied(principal, verb, name_space, error);
   }

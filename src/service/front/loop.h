@@ -1,15 +1,16 @@
-// Loop: the part of the gRPC front that knows no gRPC. It gathers what one turn of the completion
-// queue brought, hands it to the engine as one vector, and gives replies to their calls.
+// Loop: the part of a front that knows no protocol. It gathers what one turn of the event
+// loop brought, hands it to the engine as one vector, and gives replies to their calls.
 //
 // A turn: the front handles all events that are ready (calls propose and abandon), then EndTurn
 // submits, once. A submit usually drives the engine on this very thread, so that the replies come
 // back inside it and are sent at once; replies from another thread come through the mailbox and
-// wake the queue. Nothing here can grow without bound: calls are admitted up to a limit, and each
+// wake the front. Nothing here can grow without bound: calls are admitted up to a limit, and each
 // call limits what it has in the engine. Large responses share a budget (response_budget.h).
 //
 // Everything is for the loop's thread, except where said.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -56,6 +57,10 @@ struct LoopOptions {
   api::MemberList members = {};
   AgentHooks* agent_hooks = nullptr;  // of an agent; outlives the loop
   BackupSender* backups = nullptr;    // An agent has none.
+  // The HTTP front sets these itself. The first sends what calls have written, and must touch no
+  // call. The second runs a task on the loop's thread after a delay.
+  std::function<void()> send_output = {};
+  std::function<void(Duration, std::function<void()>)> run_after = {};
 };
 
 class Loop : public engine::Front {
@@ -68,8 +73,10 @@ class Loop : public engine::Front {
 
   // Any thread.
   void OnReplies(std::vector<engine::Reply>&& replies) override;
-  observe::FrontCounters counters() const;
-  const observe::RequestMeter& meter() const { return meter_; }
+  observe::FrontCounters counters(Traffic traffic = Traffic::kPrimary) const;
+  const observe::RequestMeter& meter(Traffic traffic = Traffic::kPrimary) const {
+    return usage_[static_cast<std::size_t>(traffic)].meter;
+  }
 
   // Makes the calling thread the loop's.
   void Begin();
@@ -78,21 +85,23 @@ class Loop : public engine::Front {
   void EndTurn();
   // The mailbox asked for the end: the front calls Close.
   bool close_wanted() const { return close_wanted_; }
-  // From now on no operation may be started on the completion queue; calls end as their events come
-  // back.
+  // From now on no operation may be started; calls end as their events come back.
   void Close();
   bool closed() const { return closed_; }
-  // No call exists, not even one that waits to be opened.
-  bool empty() const { return existing_ == 0; }
   // A graceful stop has begun: nothing new is taken on.
   bool stopping() const { return stopping_; }
 
   // For calls: admission of a new one, and its end. kUnavailable when stopping, kOverloaded when
   // there are too many.
-  Status Admit();
-  void Leave() { --calls_; }
-  std::atomic<std::size_t>& streams() { return streams_; }
-  std::atomic<std::size_t>& watches() { return watches_; }
+  Status Admit(Traffic traffic = Traffic::kPrimary);
+  void Leave(Traffic traffic = Traffic::kPrimary) { --UsageOf(traffic).calls; }
+  // Decides whether an admitted call may wait or watch. `at_connection` is the decision of its
+  // connection. It fails with kOverloaded if the room is reserved for probes and renewals.
+  Status AdmitLongCall(const Status& at_connection, Traffic traffic = Traffic::kPrimary);
+  std::atomic<std::size_t>& streams(Traffic traffic) { return UsageOf(traffic).streams; }
+  std::atomic<std::size_t>& watches(Traffic traffic = Traffic::kPrimary) {
+    return UsageOf(traffic).watches;
+  }
 
   // Sends a request to the engine with this turn. The tag is for Abandon.
   std::uint64_t Propose(Call& call, std::uint32_t cookie, engine::Request&& request);
@@ -126,30 +135,47 @@ class Loop : public engine::Front {
   void AddWaiting(Call& call);
   // A function for WatchHub::Subscribe that leads to OnWake of this call as long as it lives.
   std::function<void()> AddWakeable(Call& call);
+  void RunAfter(Duration delay, const std::function<void()>& task) {
+    options_.run_after(delay, task);
+  }
 
   engine::Runner& runner() { return runner_; }
   Clock& clock() { return clock_; }
   const api::Authenticator& authenticator() const { return authenticator_; }
   const observe::Telemetry* telemetry() const { return options_.telemetry; }
-  api::Surroundings surroundings();
+  api::Surroundings surroundings(Traffic traffic = Traffic::kPrimary);
   AgentHooks* agent_hooks() const { return options_.agent_hooks; }
   // Decides whether the caller may make the request, and writes a denial to the audit log. Every
   // request of a client passes through here, whichever front or agent it came from.
-  Status Permit(const api::Caller& caller, const engine::Request& request) {
-    return Permit(caller, api::Access::kUser, "", request);
+  Status Permit(const api::Caller& caller, const engine::Request& request,
+                Traffic traffic = Traffic::kPrimary) {
+    return Permit(caller, api::Access::kUser, "", request, traffic);
   }
   // The same for a method of the API, which may need more than its request shows.
   Status Permit(const api::Caller& caller, api::Access access, const char* verb,
-                const engine::Request& request);
+                const engine::Request& request, Traffic traffic = Traffic::kPrimary);
   // Counts a denial and writes its audit line. Fronts call it for credentials that they refuse.
   void AuditDenial(std::string_view principal, const char* verb, std::string_view name_space,
-                   const Error& error);
+                   const Error& error, Traffic traffic = Traffic::kPrimary);
   // Audits and begins a backup that Permit has allowed. See BackupSender::Begin.
   Result<std::unique_ptr<BackupDownload>> BeginBackup(const std::string& principal,
                                                       std::function<void()> wake);
 
  private:
   friend class Call;
+
+  // The loop's thread writes these, and any thread reads them.
+  struct Usage {
+    observe::RequestMeter meter;
+    std::atomic<std::size_t> calls{0};
+    std::atomic<std::size_t> streams{0};
+    std::atomic<std::size_t> watches{0};
+    std::atomic<std::size_t> requests_at_turn_end{0};
+    std::size_t requests = 0;  // Only the loop's thread reads this.
+  };
+
+  Usage& UsageOf(Traffic traffic) { return usage_[static_cast<std::size_t>(traffic)]; }
+  std::size_t CountCalls() const { return usage_[0].calls + usage_[1].calls; }
   void Forget(Call& call);
   void AuditReason(const observe::AdminReason& reason);
   std::shared_ptr<const engine::AliasAuthorizer> AliasAuthorizerFor(
@@ -185,21 +211,14 @@ class Loop : public engine::Front {
   ResponseBudget budget_;
   // The lists that wait in the budget. They are in `requests_`, but the engine has not seen them.
   std::unordered_map<Call*, engine::Proposal> deferred_;
-  observe::RequestMeter meter_;
+  std::array<Usage, 2> usage_;
   std::vector<Call*> flushes_;
   std::unordered_set<Call*> waiting_;
   std::map<std::uint64_t, Call*> wakeables_;
   std::uint64_t next_wake_key_ = 1;
-  std::size_t existing_ = 0;  // calls
   bool stopping_ = false;
   bool close_wanted_ = false;
   bool closed_ = false;
-
-  // Written by the loop's thread, read by any.
-  std::atomic<std::size_t> calls_{0};
-  std::atomic<std::size_t> streams_{0};
-  std::atomic<std::size_t> watches_{0};
-  std::atomic<std::size_t> open_requests_{0};
 };
 
 }  // namespace holdfast::front

@@ -104,6 +104,7 @@ Status Server::Open() {
     return notes.error();
   }
   log::SetLevel(LogLevelOf(config_));
+  rpc::RedirectLibraryLog();
   for (const std::string& note : *notes) {
     log::Warning("{}", note);
   }
@@ -223,36 +224,11 @@ Status Server::StartRunner() {
 }
 
 Status Server::OpenFronts() {
-  grpc_front::GrpcFrontOptions options;
-  options.listen = config_.listen;
-  options.tls = {config_.tls_cert, config_.tls_key, config_.tls_client_ca};
-  options.keepalive_time = config_.keepalive_time;
-  options.keepalive_timeout = config_.keepalive_timeout;
-  options.auth_timeout = config_.auth_timeout;
-  options.max_streams = config_.max_streams;
-  options.max_connections = config_.max_connections;
-  options.loop.max_calls = config_.max_calls;
-  options.loop.telemetry = telemetry_.get();
-  options.loop.quota = &quota_;
-  options.loop.backups = backups_.get();
-  if (gossiper_ != nullptr) {
-    options.loop.members = std::bind_front(&gossip::Gossiper::List, gossiper_.get());
-  }
-  auto front = grpc_front::GrpcFront::Start(*runner_, queue_, clock_, access_->for_main(),
-                                            audit_.get(), options);
-  if (!front.ok()) {
-    return front.error();
-  }
-  front_ = std::move(*front);
-  address_ = net::WithPort(config_.listen, front_->port());
   if (const Status opened = config_.resp_listen.empty() ? Status() : OpenResp(); !opened.ok()) {
     return opened;
   }
   // The last one: its metrics show the others.
-  if (const Status opened = OpenHttp(options); !opened.ok()) {
-    return opened;
-  }
-  front_->StartAccepting(std::bind_front(&http::HttpFront::ServeShared, http_.get()));
+  HF_RETURN_IF_ERROR(OpenHttp());
   // The clients of a single server have nowhere else to go, and it still serves their reads.
   if (runner_->Replicated()) {
     heartbeat_ = process::StartHeartbeat([this] {
@@ -270,31 +246,39 @@ Status Server::OpenFronts() {
 
 void Server::DrainFronts() {
   front_->Drain();
-  http_->Drain();
   if (resp_ != nullptr) {
     resp_->Drain();
   }
 }
 
-Status Server::OpenHttp(const grpc_front::GrpcFrontOptions& grpc) {
+Status Server::OpenHttp() {
   http::HttpFrontOptions options;
-  options.listen = config_.http_listen;
-  options.tls = grpc.tls;
-  options.loop = grpc.loop;
+  options.listen = config_.listen;
+  options.http1_listen = config_.http_listen;
+  options.tls = {config_.tls_cert, config_.tls_key, config_.tls_client_ca};
+  options.loop.max_calls = config_.max_calls;
+  options.loop.telemetry = telemetry_.get();
+  options.loop.quota = &quota_;
+  options.loop.backups = backups_.get();
   options.calls.serves_console = true;
   options.calls.other_loads = [this] { return loads(); };
   if (gossiper_ != nullptr) {
+    options.loop.members = std::bind_front(&gossip::Gossiper::List, gossiper_.get());
     options.calls.more_metrics = std::bind_front(&gossip::Gossiper::Metrics, gossiper_.get());
   }
-  const auto rules_of = [](const api::Authenticator& authenticator, const std::string& listen) {
+  const auto rules_of = [](const api::Authenticator& authenticator, const std::string& listen,
+                           std::size_t max_watches) {
     return http::ListenerRules{.authenticator = &authenticator,
-                               .check_host = authenticator.IsOpen() && net::IsLoopback(listen)};
+                               .check_host = authenticator.IsOpen() && net::IsLoopback(listen),
+                               .max_watches = max_watches};
   };
-  options.calls.own_listener = rules_of(access_->for_http(), config_.http_listen);
-  options.calls.shared_listener = rules_of(access_->for_main(), config_.listen);
-  options.calls.own_listener.max_watches = config_.http_max_watches;
-  options.calls.shared_listener.max_watches = engine::WatchHub::kWatchersMax;  // As for gRPC.
-  options.limits = {.max_connections = config_.http_max_connections,
+  options.calls.listeners[http::kMainListener] =
+      rules_of(access_->for_main(), config_.listen, engine::WatchHub::kWatchersMax);
+  options.calls.listeners[http::kHttp1Listener] =
+      rules_of(access_->for_http(), config_.http_listen, config_.http_max_watches);
+  options.limits = {.max_connections = config_.max_connections,
+                    .max_http1_connections = config_.http_max_connections,
+                    .max_streams = config_.max_streams,
                     .header_bytes = config_.http_header_bytes,
                     .body_bytes = config_.http_body_bytes,
                     .idle_timeout = config_.http_idle_timeout,
@@ -302,14 +286,8 @@ Status Server::OpenHttp(const grpc_front::GrpcFrontOptions& grpc) {
                     .auth_timeout = config_.auth_timeout,
                     .keepalive_time = config_.keepalive_time,
                     .keepalive_timeout = config_.keepalive_timeout};
-  auto http = http::HttpFront::Start(*runner_, clock_, access_->for_http(), audit_.get(), options);
-  if (!http.ok()) {
-    return http.error();
-  }
-  http_ = std::move(*http);
-  if (!config_.http_listen.empty()) {
-    http_address_ = net::WithPort(config_.http_listen, http_->port());
-  }
+  HF_ASSIGN_OR_RETURN(
+      front_, http::HttpFront::Start(*runner_, clock_, access_->for_main(), audit_.get(), options));
   return {};
 }
 
@@ -342,7 +320,7 @@ Status Server::OpenResp() {
 }
 
 std::vector<observe::FrontLoad> Server::loads() const {
-  std::vector<observe::FrontLoad> loads{{"grpc", front_->counters(), &front_->meter()}};
+  std::vector<observe::FrontLoad> loads;
   if (resp_ != nullptr) {
     loads.push_back({resp_->name(), resp_->counters(), &resp_->meter()});
   }
@@ -361,9 +339,6 @@ void Server::Stop() {
   std::vector<std::thread> stops;
   if (resp_ != nullptr) {
     stops.emplace_back([this] { resp_->Stop(config_.stop_timeout); });
-  }
-  if (http_ != nullptr) {
-    stops.emplace_back([this] { http_->Stop(config_.stop_timeout); });
   }
   front_->Stop(config_.stop_timeout);
   for (std::thread& stop : stops) {
@@ -393,7 +368,6 @@ void Server::Refresh() {
   note(access_->Reload());
   note(RenewCertificate());
   note(front_->ReloadTls());
-  note(http_->ReloadTls());
   note(resp_tls_ != nullptr ? resp_tls_->Reload() : Status());
   note(peers_ != nullptr ? peers_->ReloadTls() : Status());
   note(peers_ != nullptr ? ReloadPeerNames(config_source_, *peers_) : Status());
@@ -439,7 +413,7 @@ Status RunServer(const Config& config, ConfigSource source) {
     return server.error();
   }
   const std::string& http = (*server)->http_address();
-  LogConsoleAddress(config, http.empty() ? (*server)->address() : http);
+  LogConsoleAddress(config, (*server)->address());
   log::Info("holdfast is ready listen={} http={} data_dir={}", (*server)->address(),
             http.empty() ? (*server)->address() : http, config.data_dir);
   (*server)->SetConfigSource(std::move(source));

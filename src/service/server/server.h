@@ -17,7 +17,6 @@
 #include "service/engine/runner.h"
 #include "service/front/backup_sender.h"
 #include "service/front/front_handle.h"
-#include "service/front/grpc/grpc_front.h"
 #include "service/front/http/http_front.h"
 #include "service/observe/audit.h"
 #include "service/observe/telemetry.h"
@@ -41,13 +40,15 @@ class Server {
   Server& operator=(const Server&) = delete;
 
   // HOST:PORT with the real port.
-  const std::string& address() const { return address_; }
+  const std::string& address() const { return front_->address(http::kMainListener); }
   engine::Runner& runner() { return *runner_; }
   // That of `http_listen`, or empty without it.
-  const std::string& http_address() const { return http_address_; }
-  // Of the gRPC front, and of the HTTP front.
-  observe::FrontCounters counters() const { return front_->counters(); }
-  observe::FrontCounters http_counters() const { return http_->counters(); }
+  const std::string& http_address() const { return front_->address(http::kHttp1Listener); }
+  // Of gRPC calls, and of other HTTP requests.
+  observe::FrontCounters counters() const { return front_->counters(front::Traffic::kGrpc); }
+  observe::FrontCounters http_counters() const {
+    return front_->counters(front::Traffic::kPrimary);
+  }
   // Of every front but HTTP.
   std::vector<observe::FrontLoad> loads() const;
 
@@ -66,7 +67,7 @@ class Server {
   Status Open();
   Status StartRunner();
   Status OpenFronts();
-  Status OpenHttp(const grpc_front::GrpcFrontOptions& grpc);
+  Status OpenHttp();
   Status OpenResp();
   Status StartGossip();
   void DrainFronts();
@@ -82,20 +83,17 @@ class Server {
   std::unique_ptr<observe::AuditLog> audit_;  // null without one
   std::unique_ptr<observe::Telemetry> telemetry_;
   quota::CoordinatorThread quota_;
-  rpc::Queue queue_;  // of the runner, its peers and the gRPC front, so it goes after them
+  rpc::Queue queue_;  // of the runner and its peers, so it goes after them
   std::unique_ptr<engine::Runner> runner_;
   std::unique_ptr<peers::PeerServer> peers_;    // null when embedded
   std::unique_ptr<gossip::Gossiper> gossiper_;  // null without gossip
   std::unique_ptr<front::BackupSender> backups_;
   std::jthread backup_schedule_;
-  std::unique_ptr<grpc_front::GrpcFront> front_;
   std::unique_ptr<tls::ServerSessionFactory> resp_tls_;  // It is null without resp_tls.
   std::unique_ptr<front::FrontHandle> resp_;             // null without one
-  std::unique_ptr<http::HttpFront> http_;
+  std::unique_ptr<http::HttpFront> front_;
   std::unique_ptr<DrainMonitor> drain_monitor_;  // It is null on a single server.
   std::jthread heartbeat_;                       // It runs only under a supervisor.
-  std::string address_;
-  std::string http_address_;
   ConfigSource config_source_;
   std::string refresh_problem_;
   bool stopped_ = false;

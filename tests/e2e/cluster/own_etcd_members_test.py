@@ -107,7 +107,7 @@ class Members(machines.TestCase):
 
     def test_rolling_restart_with_another_etcd_behind_one_address(self):
         cluster, facts = self.aged_cluster(options=("--alias", "127.0.0.1"))
-        nodes = [types.SimpleNamespace(name=f"node{number}", host=name, address=f"{name}:7420", http=f"{name}:7422")
+        nodes = [types.SimpleNamespace(name=f"node{number}", host=name, address=f"{name}:7420")
                  for number, name in enumerate(machines.HOSTS[:3], 1)]
         front = balancer.Balancer("tcp", types.SimpleNamespace(folder=self.folder, nodes=nodes,
                                                                ca=str(cluster.admin / "ca.pem")))

@@ -55,13 +55,13 @@ class Clients(machines.TestCase):
     def serve(self):
         server = harness.Daemon(self.path("server.log"))
         server.launch([harness.BINARY, "server", "--data-dir", self.path("data"), "--insecure", "--listen",
-                       "0.0.0.0:7420", "--http", "0.0.0.0:7422", "--set", f"tls.cert={self.files}/api.pem", "--set",
+                       "0.0.0.0:7420", "--set", f"tls.cert={self.files}/api.pem", "--set",
                        f"tls.key={self.files}/api.key"], "holdfast is ready")
         self.addCleanup(server.kill)
         return server
 
     def accepting_clients(self, host):
-        url = f"https://{host}:7422/v1/status"
+        url = f"https://{host}:7420/v1/status"
         commands = {"curl": ["curl", "-sf", "--cacert", self.ca, url], "go": ["./get", url],
                     "python": [sys.executable, "-c", PYTHON, url], "node": ["node", "-e", NODE, url],
                     "java": ["java", "-Djavax.net.ssl.trustStore=trust", "-Djavax.net.ssl.trustStorePassword=secret",

@@ -144,7 +144,7 @@ class Electors:
 
     def __init__(self, site):
         kubeconfig = site.case.path("kubeconfig")
-        written = harness.run("kubeconfig", "https://" + site.balancer.http_address, "--file", kubeconfig, env=site.env)
+        written = harness.run("kubeconfig", "https://" + site.balancer.address, "--file", kubeconfig, env=site.env)
         assert written.code == 0, written
         self.managers = []
         for name in ("elector-first", "elector-second"):
@@ -178,7 +178,7 @@ class Console:
 
     def _run(self):
         cluster = self._site.cluster
-        self._exit_code = browse(self._site, self._site.balancer.http_address, "/ui", wait_for_fault=self._wait,
+        self._exit_code = browse(self._site, self._site.balancer.address, "/ui", wait_for_fault=self._wait,
                                  leader=lambda: cluster.nodes[cluster.wait_leader()].name)
         self.is_open.set()
 

@@ -21,7 +21,7 @@ class Plans(agents.TestCase):
         self.site = deployment(self, "tcp")
         self.cluster = self.site.cluster
         self.leader = self.cluster.wait_leader()
-        self.admin = self.at(self.site.balancer.http_address, identity="admin")
+        self.admin = self.at(self.site.balancer.address, identity="admin")
         # The window has just begun, so it cannot end during the test.
         self.admin.manage("set", store_keys=True, spec={
             "tokens": 10 * TOKEN, "per_key": True, "window": "FIXED", "period_seconds": DAY,
@@ -36,7 +36,7 @@ class Plans(agents.TestCase):
     def ways_in(self, pool: str) -> list[Pool]:
         standby = self.cluster.nodes[(self.leader + 1) % len(self.cluster.nodes)]
         agent = self.agent(self.site.balancer.address, *self.site.agent_options, "--pools", pool, name=pool)
-        return [self.at(self.site.balancer.http_address, pool), self.at(standby.address, pool),
+        return [self.at(self.site.balancer.address, pool), self.at(standby.address, pool),
                 Pool(pool, lambda: agents.Http(agent.path))]
 
     def keep_calling(self, number: int, pool: Pool) -> None:
@@ -81,7 +81,7 @@ class Plans(agents.TestCase):
 
     def test_turns_stay_in_order_over_a_failover(self) -> None:
         self.deploy()
-        self.at(self.site.balancer.http_address, "hourly", "admin").manage(
+        self.at(self.site.balancer.address, "hourly", "admin").manage(
             "set", spec={"tokens": TOKEN, "period_seconds": 3600, "burst": TOKEN})
         ways_in = self.ways_in("hourly")
 
@@ -102,7 +102,7 @@ class Plans(agents.TestCase):
 
     def test_a_restore_returns_to_the_plans_and_the_usage_of_the_backup(self) -> None:
         self.deploy(fixture.AgedFixture)
-        app = self.at(self.site.balancer.http_address)
+        app = self.at(self.site.balancer.address)
         self.admin.set_plan(CUSTOMER, 100)
         self.assertEqual(app.allow(CUSTOMER, cost=60)[0], 200)
         self.site.fault_backup(self.cluster.nodes[self.leader])

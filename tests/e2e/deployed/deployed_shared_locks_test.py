@@ -80,7 +80,7 @@ class Failover(agents.TestCase):
     def test_the_limit_the_slots_and_the_generation_survive(self) -> None:
         cluster = self.site.cluster
         leader = cluster.wait_leader()
-        balancer = self.locks_at(self.site.balancer.http_address)
+        balancer = self.locks_at(self.site.balancer.address)
         standby = self.locks_at(cluster.nodes[(leader + 1) % len(cluster.nodes)].address)
         kept = [locks.share("kept", limit=LIMIT, ttl="600s") for locks in (balancer, standby)]
         balancer.release("kept", kept[0])

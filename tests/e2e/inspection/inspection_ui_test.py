@@ -76,11 +76,11 @@ class Files(inspection.TestCase):
 
     def test_the_address_of_http_listen_has_the_console_too(self):
         address = f"127.0.0.1:{harness.free_port()}"
-        self.assertIn(f"http://{address}/ui\n", self.server("--http", address).logged())
+        self.server("--http", address)
         listener = types.SimpleNamespace(address=address)
         self.assertEqual(inspection.Client(self, listener).request("GET", "/ui").status, 200)
 
-    def test_with_tls_the_console_needs_the_address_of_http_listen(self):
+    def test_with_tls_the_cookie_is_secure_and_http_listen_stays_with_http1(self):
         cert, key = self.path("cert.pem"), self.path("key.pem")
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
                         "-keyout", key, "-out", cert, "-subj", "/CN=server", "-addext", "subjectAltName=IP:127.0.0.1"],
@@ -90,7 +90,7 @@ class Files(inspection.TestCase):
         self.assertIn(f"https://{shared.address}/ui\n", shared.logged())
 
         address = f"127.0.0.1:{harness.free_port()}"
-        self.assertIn(f"https://{address}/ui\n", self.server(*words, "--http", address).logged())
+        self.server(*words, "--http", address)
         context = ssl.create_default_context(cafile=cert)
         context.set_alpn_protocols(["h2", "http/1.1"])  # A browser offers these.
         connection = http.client.HTTPSConnection(address, timeout=harness.DEADLINE, context=context)

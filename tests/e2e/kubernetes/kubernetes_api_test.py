@@ -335,12 +335,12 @@ class Restore(Case):
 class Kubeconfig(agents.TestCase):
     def test_it_refuses_what_would_not_work(self):
         token = self.write("token", "a-token-of-sufficient-length\n")
-        for words, cause in ((("--token-file", token), "http_listen"),
-                             (("http://127.0.0.1:7422", "--token-file", token), "without TLS"),
-                             (("127.0.0.1:7422",), "not the URL"),
+        for words, cause in ((("--token-file", token), "without TLS"),
+                             (("http://127.0.0.1:7420", "--token-file", token), "without TLS"),
+                             (("127.0.0.1:7420",), "not the URL"),
                              (("--namespace", "Team"), "capital letter"),
-                             (("https://127.0.0.1:7422", "--ca", self.path("missing")), "missing"),
-                             (("https://127.0.0.1:7422", "--ca", token), "PEM"),
+                             (("https://127.0.0.1:7420", "--ca", self.path("missing")), "missing"),
+                             (("https://127.0.0.1:7420", "--ca", token), "PEM"),
                              (("--endpoints", "unix:/run/agent.sock"), "not the URL"),
                              (("--file", token), "already exists")):
             with self.subTest(words=words):

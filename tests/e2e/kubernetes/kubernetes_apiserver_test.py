@@ -130,7 +130,7 @@ class BesideAnApiServer(inspection.TestCase):
         address = f"127.0.0.1:{harness.free_port()}"
         with open(os.path.join(harness.REPOSITORY, "examples/kubernetes/nginx.conf"), encoding="utf-8") as file:
             text = file.read()
-        for old, new in (("127.0.0.1:6444", address), ("holdfast.example.com:7422", holdfast),
+        for old, new in (("127.0.0.1:6444", address), ("holdfast.example.com:7420", holdfast),
                          ("kubernetes.default.svc:443", self.api.address), ("/etc/lease-proxy", self.folder),
                          ("holdfast.example.com", "server"), ("kubernetes.default.svc", "apiserver"),
                          ("/var/run/secrets/kubernetes.io/serviceaccount/ca.crt", self.api.ca),
@@ -148,12 +148,11 @@ class BesideAnApiServer(inspection.TestCase):
     def test_the_example_proxy_sends_only_the_election_to_holdfast(self):
         ca, key = kubernetes.make_certificate(self.folder, "server")
         proxy_ca, _ = kubernetes.make_certificate(self.folder, "proxy")
-        http = f"127.0.0.1:{harness.free_port()}"
-        service = self.server("--http", http, "--set", f"tls.cert={ca}", "--set", f"tls.key={key}",
+        service = self.server("--set", f"tls.cert={ca}", "--set", f"tls.key={key}",
                               *self.identities(east='role = "admin"'))
         east = ("--ca", ca, "--token-file", self.path("east.token"))
         service.json("namespace", "create", "global-election", *east)
-        address = self.proxy(http, ca)
+        address = self.proxy(service.address, ca)
         harness.run("kubeconfig", f"https://{address}", "--ca", proxy_ca, "--file", self.path("kubeconfig"),
                     "--token-file", self.write("cluster.token", self.api.token))
         manager = kubernetes.ControllerManager(self.path("manager.log"), self.path("kubeconfig"), "global-election")

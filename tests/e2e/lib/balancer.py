@@ -16,8 +16,8 @@ EXAMPLES = os.path.join(harness.REPOSITORY, "examples", "haproxy")
 
 
 class Balancer(harness.Daemon):
-    """`mode` is "tcp" or "proxy". Clients use `address`, or `http_address` if they offer HTTP/2 without speaking gRPC,
-    and trust `ca`. All nodes get traffic when the constructor returns."""
+    """`mode` is "tcp" or "proxy". Clients use `address` and trust `ca`. All nodes get traffic when the constructor
+    returns."""
 
     def __init__(self, mode, cluster):
         super().__init__(os.path.join(cluster.folder, "haproxy.log"))
@@ -27,17 +27,15 @@ class Balancer(harness.Daemon):
         self.address = f"127.0.0.1:{self.port}"
         env = {"LISTEN": self.address, "NODE_CA": cluster.ca, "ADMIN_SOCKET": self.socket}
         for node in cluster.nodes:
-            env.update({node.name.upper(): node.address, node.name.upper() + "_HTTP": node.http,
-                        node.name.upper() + "_NAME": getattr(node, "host", node.name)})
+            env.update({node.name.upper(): node.address, node.name.upper() + "_NAME": getattr(node, "host", node.name)})
         if mode == "tcp":
-            self.backends, self.ca, self.http_port = ("main", "http"), cluster.ca, harness.free_port()
+            self.backends, self.ca = ("main",), cluster.ca
         else:
             # Clients trust only the proxy's own certificate, so they cannot be talking to a node.
             self.ca, key = make_certificate(cluster.folder, "proxy")
             both = pathlib.Path(cluster.folder, "proxy-with-key.pem")
             both.write_text(pathlib.Path(self.ca).read_text() + pathlib.Path(key).read_text())
-            self.backends, self.http_port, env["CERTIFICATE_AND_KEY"] = ("main", "grpc"), self.port, str(both)
-        self.http_address = env["HTTP_LISTEN"] = f"127.0.0.1:{self.http_port}"
+            self.backends, env["CERTIFICATE_AND_KEY"] = ("main", "grpc"), str(both)
         program = shutil.which("haproxy", path=os.environ["PATH"] + ":/usr/sbin")
         assert program, "haproxy is missing: run ./dev deps"
         self.launch([program, "-db", "-f", os.path.join(EXAMPLES, mode + ".cfg")], None, env)
@@ -79,7 +77,7 @@ class Balancer(harness.Daemon):
 
     def nodes_by_process(self):
         """Maps process IDs to the nodes at which each has a connection, or at the proxy a pending request."""
-        sockets = subprocess.run(["ss", "-Htnp", f"dport = :{self.port} or dport = :{self.http_port}"],
+        sockets = subprocess.run(["ss", "-Htnp", f"dport = :{self.port}"],
                                  capture_output=True, text=True, check=True).stdout
         owners = dict(re.findall(r"127\.0\.0\.1\]?:(\d+) .*?pid=(\d+)", sockets))
         nodes = collections.defaultdict(set)

@@ -193,7 +193,7 @@ class Agents(agents.TestCase):
             probes = [value["httpGet"] for key, value in containers["agent"].items() if key.endswith("Probe")]
             self.assertTrue(probes, name)
             for probe in probes:
-                self.assertEqual(f"0.0.0.0:{ports[probe['port']]}", options["--http"])
+                self.assertEqual(f"[::]:{ports[probe['port']]}", options["--http"])
                 with urllib.request.urlopen(f"http://{own['--http']}{probe['path']}", timeout=30) as reply:
                     self.assertEqual(200, reply.status)
         self.assertIn("sessions", os.listdir(self.path("daemonset-state")))

@@ -52,7 +52,7 @@ class ReverseProxies(AgentTest):
         address = f"127.0.0.1:{harness.free_port()}"
         with open(os.path.join(EXAMPLES, name), encoding="utf-8") as file:
             text = file.read()
-        for old, new in (("127.0.0.1:7440", limiter), ("127.0.0.1:7422", limiter),
+        for old, new in (("127.0.0.1:7440", limiter), ("127.0.0.1:7420", limiter),
                          (":8080 {", f"http://{address} {{"),
                          ("listen 8080", f"listen {address}"),
                          ("127.0.0.1:9000", f"127.0.0.1:{self.application.server_port}")):

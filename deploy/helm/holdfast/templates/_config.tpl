@@ -11,18 +11,23 @@
 {{- toJson $flat -}}
 {{- end -}}
 
+{{/* The host that stands for IPv4 and IPv6. On a kernel without IPv6, releases up to 0.3.0 cannot listen on it. */}}
+{{- define "holdfast.anyHost" -}}
+{{- regexMatch "^v?0[.][1-3][.]" (toString .Values.image.tag) | ternary "0.0.0.0" "[::]" -}}
+{{- end -}}
+
 {{/* The configuration file of the servers. A JSON string, list of strings or boolean is also valid TOML. */}}
 {{- define "holdfast.config" -}}
 {{- $tls := include "holdfast.tlsSecret" . -}}
 data_dir = "/var/lib/holdfast/data"
 listen = "0.0.0.0:7420"
-http_listen = "0.0.0.0:7422"
+http_listen = "{{ include "holdfast.anyHost" . }}:7422"
 insecure = {{ .Values.insecure }}
 {{- if and .Values.insecure (not (or (include "holdfast.operator" .) .Values.auth.identities .Values.image.tag .Values.image.digest)) }}
 local_admin = true
 {{- end }}
 {{- if .Values.server.resp }}
-resp_listen = "0.0.0.0:7421"
+resp_listen = "{{ include "holdfast.anyHost" . }}:7421"
 resp_tls = {{ not (empty $tls) }}
 {{- end }}
 {{- if $tls }}

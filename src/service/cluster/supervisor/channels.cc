@@ -4,11 +4,11 @@
 #include <utility>
 
 #include <google/protobuf/message_lite.h>
+#include <grpcpp/generic/generic_stub.h>
 #include <grpcpp/grpcpp.h>
-#include <grpcpp/impl/codegen/client_unary_call.h>
 #include <grpcpp/impl/codegen/proto_utils.h>
-#include <grpcpp/impl/rpc_method.h>
 
+#include "common/base/check.h"
 #include "common/base/errors.h"
 #include "service/replication/etcd/channel.h"
 #include "service/replication/etcd/convert.h"
@@ -60,13 +60,20 @@ Status Channels::Call(const std::string& address, const char* method,
                       google::protobuf::MessageLite& response, Duration timeout) {
   using google::protobuf::MessageLite;
   const std::shared_ptr<grpc::Channel> channel = ChannelTo(address);
+  grpc::CompletionQueue queue;
   grpc::ClientContext context;
   context.set_deadline(std::chrono::system_clock::now() +
                        std::chrono::duration_cast<std::chrono::system_clock::duration>(timeout));
   const std::stop_callback cancel(stop_, [&context] { context.TryCancel(); });
-  const grpc::Status status = grpc::internal::BlockingUnaryCall<MessageLite, MessageLite>(
-      channel.get(), grpc::internal::RpcMethod(method, grpc::internal::RpcMethod::NORMAL_RPC),
-      &context, request, &response);
+  grpc::TemplatedGenericStub<MessageLite, MessageLite> stub(channel);
+  const std::string path = method;
+  const auto call = stub.PrepareUnaryCall(&context, path, request, &queue);
+  grpc::Status status;
+  void* tag = &status;
+  bool ok = false;
+  call->StartCall();
+  call->Finish(&response, &status, tag);
+  HF_CHECK(queue.Next(&tag, &ok), "a call ends by its deadline");
   if (status.ok()) {
     return {};
   }

@@ -1,18 +1,9 @@
 // Implements Check and Watch of the gRPC health service.
 #include "service/front/grpc/health_call.h"
 
-#include <algorithm>
-#include <array>
-#include <chrono>
-#include <string>
 #include <utility>
 
-#include <grpcpp/alarm.h>
-#include <grpcpp/grpcpp.h>
-
-#include "grpc/health/v1/health.grpc.pb.h"
-#include "service/front/call.h"
-#include "service/front/grpc/rpc.h"
+#include "grpc/health/v1/health.pb.h"
 
 namespace holdfast::grpc_front {
 namespace {
@@ -20,170 +11,68 @@ namespace {
 using HealthRequest = grpc::health::v1::HealthCheckRequest;
 using HealthResponse = grpc::health::v1::HealthCheckResponse;
 
-constexpr std::chrono::milliseconds kHealthPollInterval{500};
-constexpr std::array kServices = {"",
-                                  "holdfast.v1.Admin",
-                                  "holdfast.v1.CentralQuota",
-                                  "holdfast.v1.Elections",
-                                  "holdfast.v1.Gossip",
-                                  "holdfast.v1.Locks",
-                                  "holdfast.v1.Operations",
-                                  "holdfast.v1.Quota",
-                                  "holdfast.v1.Regions",
-                                  "holdfast.v1.Sessions",
-                                  "grpc.health.v1.Health"};
+constexpr Duration kHealthPollInterval = Millis(500);
 
-struct Service : grpc::health::v1::Health::AsyncService {
-  bool HasService(const std::string& name) const {
-    return std::find(kServices.begin(), kServices.end(), name) != kServices.end() ||
-           std::find(extra_services.begin(), extra_services.end(), name) != extra_services.end();
-  }
-  std::vector<std::string> extra_services;
-};
-
-HealthResponse::ServingStatus CurrentStatus(front::Loop& loop) {
-  return !loop.stopping() && loop.runner().Stats().accepting_writes ? HealthResponse::SERVING
-                                                                    : HealthResponse::NOT_SERVING;
-}
-
-class CheckCall final : public front::Call {
+class HealthCall final : public GrpcCall {
  public:
-  CheckCall(front::Loop& loop, Service& service, grpc::ServerCompletionQueue& queue)
-      : front::Call(loop), service_(service), queue_(queue), writer_(&context_) {
-    service_.RequestCheck(&context_, &request_, &writer_, &queue_, &queue_, Expect(start_step_));
-  }
-  void OnReply(std::uint32_t /*cookie*/, engine::Reply& /*reply*/) override {}
+  HealthCall(const ServiceNames& services, bool is_watch, front::Loop& loop, StreamPtr stream)
+      : GrpcCall(loop, std::move(stream)), services_(services), is_watch_(is_watch) {}
 
  private:
-  void OnStart(bool ok) {
-    if (!ok || loop().closed()) {
+  void OnInput() override {
+    HealthRequest request;
+    if (!ReadRequest(request)) {
       return;
     }
-    new CheckCall(loop(), service_, queue_);
-    if (!service_.HasService(request_.service())) {
-      writer_.FinishWithError(RpcStatusOf({ErrorCode::kNotFound,
-                                           "unknown service " + request_.service(), "service", ""}),
-                              Expect(finish_step_));
-      return;
+    has_service_ = request.service().empty() || services_.contains(request.service());
+    if (!is_watch_ && !has_service_) {
+      return Interrupt(
+          {ErrorCode::kNotFound, "unknown service " + request.service(), "service", ""});
     }
-    KeepConnection(loop(), context_);
-    HealthResponse response;
-    response.set_status(CurrentStatus(loop()));
-    writer_.Finish(response, grpc::Status::OK, Expect(finish_step_));
-  }
-  void OnFinish(bool /*ok*/) {}
-
-  Service& service_;
-  grpc::ServerCompletionQueue& queue_;
-  grpc::ServerContext context_;
-  HealthRequest request_;
-  grpc::ServerAsyncResponseWriter<HealthResponse> writer_;
-  Step<CheckCall> start_step_{*this, &CheckCall::OnStart};
-  Step<CheckCall> finish_step_{*this, &CheckCall::OnFinish};
-};
-
-// Polls the health of the server, and writes each change to the stream.
-class WatchHealthCall final : public front::Call {
- public:
-  WatchHealthCall(front::Loop& loop, Service& service, grpc::ServerCompletionQueue& queue)
-      : front::Call(loop), service_(service), queue_(queue), writer_(&context_) {
-    context_.AsyncNotifyWhenDone(done_step_.tag());
-    service_.RequestWatch(&context_, &request_, &writer_, &queue_, &queue_, Expect(start_step_));
-  }
-  void OnReply(std::uint32_t /*cookie*/, engine::Reply& /*reply*/) override {}
-  void OnStop() override {
-    stopping_ = true;
-    alarm_.Cancel();
-  }
-
- private:
-  void OnStart(bool ok) {
-    if (!ok) {
-      return;
-    }
-    Expect(done_step_);  // gRPC delivers this event only for calls that have started.
-    if (loop().closed()) {
-      return;
-    }
-    new WatchHealthCall(loop(), service_, queue_);
-    const Status admitted = loop().Admit();
-    if (!admitted.ok()) {
-      writer_.Finish(RpcStatusOf(admitted.error()), Expect(finish_step_));
-      return;
-    }
-    admitted_ = true;
-    KeepConnection(loop(), context_);
-    loop().AddWaiting(*this);
-    Poll();
-  }
-
-  void Poll() {
-    if (done_ || loop().closed()) {
-      return;
-    }
-    if (stopping_) {
-      writer_.Finish(grpc::Status(grpc::StatusCode::UNAVAILABLE, "the server is stopping"),
-                     Expect(finish_step_));
-      return;
-    }
-    const auto now = service_.HasService(request_.service()) ? CurrentStatus(loop())
-                                                             : HealthResponse::SERVICE_UNKNOWN;
-    if (now != last_sent_) {
-      last_sent_ = now;
-      HealthResponse response;
-      response.set_status(now);
-      writer_.Write(response, Expect(written_step_));
-      return;
-    }
-    alarm_.Set(&queue_, std::chrono::system_clock::now() + kHealthPollInterval, Expect(poll_step_));
-  }
-
-  void OnWritten(bool /*ok*/) { Poll(); }
-  void OnPoll(bool /*ok*/) { Poll(); }
-  void OnFinish(bool /*ok*/) {}
-  void OnDone(bool /*ok*/) {
-    done_ = true;
-    alarm_.Cancel();
-    if (std::exchange(admitted_, false)) {
-      loop().Leave();
+    stream().MarkAuthenticated();  // A health check needs no identity.
+    if (!is_watch_) {
+      WriteChange();
+      Finish({});
+    } else if (Admit() && BeginWaiting()) {
+      wake_ = loop().AddWakeable(*this);
+      OnWake();
     }
   }
 
-  Service& service_;
-  grpc::ServerCompletionQueue& queue_;
-  grpc::ServerContext context_;
-  HealthRequest request_;
-  grpc::ServerAsyncWriter<HealthResponse> writer_;
-  grpc::Alarm alarm_;
-  HealthResponse::ServingStatus last_sent_ = HealthResponse::UNKNOWN;
-  bool admitted_ = false;
-  bool stopping_ = false;
-  bool done_ = false;
-  Step<WatchHealthCall> start_step_{*this, &WatchHealthCall::OnStart};
-  Step<WatchHealthCall> written_step_{*this, &WatchHealthCall::OnWritten};
-  Step<WatchHealthCall> poll_step_{*this, &WatchHealthCall::OnPoll};
-  Step<WatchHealthCall> finish_step_{*this, &WatchHealthCall::OnFinish};
-  Step<WatchHealthCall> done_step_{*this, &WatchHealthCall::OnDone};
+  void OnWake() override {
+    WriteChange();
+    loop().RunAfter(kHealthPollInterval, wake_);
+  }
+
+  // A watch stays, so that it can report when the node serves again.
+  void OnDrain(const Error& /*why*/) override {}
+
+  void WriteChange() {
+    const bool serves = !loop().stopping() && loop().runner().Stats().accepting_writes;
+    const auto status = !has_service_ ? HealthResponse::SERVICE_UNKNOWN
+                        : serves      ? HealthResponse::SERVING
+                                      : HealthResponse::NOT_SERVING;
+    if (status != last_sent_.status() && CanWrite()) {
+      last_sent_.set_status(status);
+      Write(last_sent_);
+    }
+  }
+
+  const ServiceNames& services_;
+  const bool is_watch_;
+  bool has_service_ = false;
+  HealthResponse last_sent_;
+  std::function<void()> wake_;
 };
 
 }  // namespace
 
-struct HealthService::Impl {
-  Service service;
-};
-
-HealthService::HealthService() : impl_(std::make_unique<Impl>()) {}
-HealthService::~HealthService() = default;
-
-grpc::Service& HealthService::service() {
-  return impl_->service;
+void StartHealthCheck(const ServiceNames& services, front::Loop& loop, StreamPtr stream) {
+  new HealthCall(services, /*is_watch=*/false, loop, std::move(stream));
 }
 
-void HealthService::Listen(front::Loop& loop, grpc::ServerCompletionQueue& queue,
-                           std::vector<std::string> extra_services) {
-  impl_->service.extra_services = std::move(extra_services);
-  new CheckCall(loop, impl_->service, queue);
-  new WatchHealthCall(loop, impl_->service, queue);
+void StartHealthWatch(const ServiceNames& services, front::Loop& loop, StreamPtr stream) {
+  new HealthCall(services, /*is_watch=*/true, loop, std::move(stream));
 }
 
 }  // namespace holdfast::grpc_front

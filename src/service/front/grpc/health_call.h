@@ -2,36 +2,13 @@
 // reports SERVING when this server would accept a write.
 #pragma once
 
-#include <memory>
-#include <string>
-#include <vector>
-
-#include "service/front/loop.h"
-
-namespace grpc {
-class ServerCompletionQueue;
-class Service;
-}  // namespace grpc
+#include "service/front/grpc/grpc_call.h"
+#include "service/front/grpc/raw_call.h"
 
 namespace holdfast::grpc_front {
 
-class HealthService {
- public:
-  HealthService();
-  ~HealthService();
-  HealthService(const HealthService&) = delete;
-  HealthService& operator=(const HealthService&) = delete;
-
-  // Returns the service to register with the server builder.
-  grpc::Service& service();
-  // Accepts calls of Check and Watch for as long as the loop is open. `extra_services` names the
-  // services that exist in addition to those of a server.
-  void Listen(front::Loop& loop, grpc::ServerCompletionQueue& queue,
-              std::vector<std::string> extra_services);
-
- private:
-  struct Impl;
-  const std::unique_ptr<Impl> impl_;
-};
+// `services` must outlive the call.
+void StartHealthCheck(const ServiceNames& services, front::Loop& loop, StreamPtr stream);
+void StartHealthWatch(const ServiceNames& services, front::Loop& loop, StreamPtr stream);
 
 }  // namespace holdfast::grpc_front

@@ -3,36 +3,10 @@
 // timer.
 #pragma once
 
-#include <functional>
-
-#include "service/front/loop.h"
-
-namespace google::protobuf {
-class MethodDescriptor;
-}
-
-namespace grpc {
-class ServerCompletionQueue;
-class ServerContext;
-template <class W, class R>
-class ServerAsyncReaderWriter;
-}  // namespace grpc
-
-namespace holdfast::internal::v1 {
-class RelayFrame;
-}
+#include "service/front/grpc/grpc_call.h"
 
 namespace holdfast::grpc_front {
 
-// Returns the descriptor of Relay.Link.
-const google::protobuf::MethodDescriptor& RelayMethod();
-
-// Requests the next call of that method from gRPC.
-using AcceptRelay = std::function<void(
-    grpc::ServerContext*,
-    grpc::ServerAsyncReaderWriter<internal::v1::RelayFrame, internal::v1::RelayFrame>*, void* tag)>;
-
-// Accepts links until the server shuts down.
-void ListenForRelays(front::Loop& loop, grpc::ServerCompletionQueue& queue, AcceptRelay accept);
+void StartRelayCall(front::Loop& loop, StreamPtr stream);
 
 }  // namespace holdfast::grpc_front

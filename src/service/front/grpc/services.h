@@ -1,36 +1,38 @@
-// All services of the API on one completion queue: a table of the unary verbs, and the streaming
-// calls.
+// All gRPC services of a front: holdfast.v1, health, reflection, and either the links of agents or,
+// at an agent, its own methods.
 #pragma once
 
-#include <memory>
-#include <optional>
+#include <functional>
+#include <string>
+#include <unordered_map>
 
+#include "service/front/grpc/grpc_call.h"
 #include "service/front/grpc/raw_call.h"
-#include "service/front/loop.h"
-
-namespace grpc {
-class ServerBuilder;
-class ServerCompletionQueue;
-}  // namespace grpc
 
 namespace holdfast::grpc_front {
 
+// It belongs to the thread of the loop, and must outlive all calls.
 class Services {
  public:
-  // `others`: of an agent, which is no end of a relay.
-  explicit Services(std::optional<RawMethods> others);
-  ~Services();
+  Services(front::Loop& loop, http::HttpServer& server, RawMethods others);
   Services(const Services&) = delete;
   Services& operator=(const Services&) = delete;
 
-  // Before the server is built.
-  void Register(grpc::ServerBuilder& builder);
-  // Begins to accept calls. Once, after the server was built and before the queue is polled.
-  void Listen(front::Loop& loop, grpc::ServerCompletionQueue& queue);
+  // Starts the call of a stream whose request satisfies rpc::IsCall.
+  void Start(const StreamPtr& stream);
+  // Ends the calls that the loop does not know.
+  void Stop() { others_.Stop(); }
 
  private:
-  struct Async;  // the generated services
-  const std::unique_ptr<Async> async_;
+  using Starter = std::function<void(front::Loop&, StreamPtr)>;
+
+  // `method` is a full name, such as "holdfast.v1.Locks.Watch".
+  void Add(std::string method, Starter start);
+
+  front::Loop& loop_;
+  std::unordered_map<std::string, Starter> starters_;  // The key is the path of the method.
+  ServiceNames names_;
+  RawCalls others_;
 };
 
 }  // namespace holdfast::grpc_front

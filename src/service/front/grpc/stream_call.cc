@@ -7,15 +7,9 @@
 #include <vector>
 
 #include <google/protobuf/arena.h>
-#include <grpcpp/impl/codegen/proto_utils.h>
-#include <grpcpp/support/async_stream.h>
 
-#include "common/base/errors.h"
 #include "holdfast/v1/stream.pb.h"
 #include "service/front/abandoned_wait.h"
-#include "service/front/grpc/long_lived_call.h"
-#include "service/front/grpc/read_pace.h"
-#include "service/front/grpc/rpc.h"
 
 namespace holdfast::grpc_front {
 namespace {
@@ -51,12 +45,9 @@ struct Flight {
   const v1::Operation* operation = nullptr;
 };
 
-class StreamCall final : public LongLivedCall {
+class StreamCall final : public GrpcCall {
  public:
-  StreamCall(front::Loop& loop, std::shared_ptr<const AcceptStream> accept)
-      : LongLivedCall(loop, loop.streams()), accept_(std::move(accept)), stream_(&context()) {
-    (*accept_)(&context(), &stream_, StartTag());
-  }
+  using GrpcCall::GrpcCall;
 
   void OnReply(std::uint32_t cookie, engine::Reply& reply) override {
     v1::OperationResult& result = NewResult();
@@ -66,10 +57,7 @@ class StreamCall final : public LongLivedCall {
   }
 
   void OnTurnEnd() override { Advance(); }
-
-  void OnStop() override {
-    Interrupt(UnavailableError("the server is stopping; retry with the same request id"));
-  }
+  void OnPieceSent() override { Advance(); }
 
  private:
   void Interrupt(const Error& error) override {
@@ -84,36 +72,44 @@ class StreamCall final : public LongLivedCall {
     End(error);
   }
 
-  const char* Name() const override { return "Stream"; }
-  void AcceptNext() override { new StreamCall(loop(), accept_); }
-  void OnAdmitted() override { Advance(); }
+  // The stream carries renewals, so it may use the room that is reserved for those.
+  void OnInput() override {
+    if (!is_admitted()) {
+      if (!Authenticate("Stream")) {
+        return;
+      }
+      CountIn(loop().streams(traffic()));
+      loop().AddWaiting(*this);
+    }
+    while (MayRead() && ReadFrame()) {
+    }
+    paused_ = !MayRead();
+    Advance();
+  }
 
-  void OnRead(bool ok) {
-    reading_ = false;
-    if (!ok || broken_ || loop().closed()) {
-      input_over_ = true;
-    } else if (in_->frame->operations_size() > kFrameOperationsMax) {
+  bool MayRead() const { return !end_.has_value() && prompt_ + unsent_ < kStreamPromptMax; }
+
+  bool ReadFrame() {
+    if (in_ == nullptr) {
+      in_ = std::make_shared<InFrame>();
+    }
+    if (!Read(*in_->frame)) {
+      return false;
+    }
+    if (in_->frame->operations_size() > kFrameOperationsMax) {
       End(InvalidArgument(
           "operations", "at most 1024 operations",
           "a frame has " + std::to_string(in_->frame->operations_size()) + " operations"));
     } else {
-      pace_.OnFrame(in_->frame->operations_size(), prompt_ + unsent_);
       for (v1::Operation& operation : *in_->frame->mutable_operations()) {
         Take(operation);
       }
     }
     in_.reset();
-    Advance();
-  }
-
-  void OnWritten(bool ok) {
-    writing_ = false;
-    broken_ = broken_ || !ok;
-    Advance();
+    return true;
   }
 
   void OnDone() override {
-    broken_ = true;
     for (std::uint32_t cookie = 0; cookie < flights_.size(); ++cookie) {
       if (flights_[cookie].tag != 0) {
         loop().Abandon(flights_[cookie].tag);
@@ -124,9 +120,6 @@ class StreamCall final : public LongLivedCall {
   }
 
   void Take(v1::Operation& operation) {
-    if (end_.has_value()) {
-      return AddProblem(operation, *end_);
-    }
     const bool waits = api::MayWait(operation);
     if (waits && waits_ >= kStreamWaitsMax) {
       return AddProblem(
@@ -137,7 +130,7 @@ class StreamCall final : public LongLivedCall {
     if (!request.ok()) {
       return AddProblem(operation, request.error());
     }
-    const Status permitted = loop().Permit(caller(), *request);
+    const Status permitted = loop().Permit(caller(), *request, traffic());
     if (!permitted.ok()) {
       return AddProblem(operation, permitted.error());
     }
@@ -193,7 +186,7 @@ class StreamCall final : public LongLivedCall {
   }
 
   // Nothing more is read; what is in the engine is answered, then the stream ends with this error.
-  void End(const Error& error) override {
+  void End(const Error& error) {
     if (!end_.has_value()) {
       end_ = error;
       loop().FlushLater(*this);
@@ -202,38 +195,26 @@ class StreamCall final : public LongLivedCall {
 
   // Starts whatever can be started now: a write, a read, the end.
   void Advance() {
-    if (broken_ || finishing_ || loop().closed()) {
-      return;
-    }
-    if (!writing_ && !out_.empty()) {
+    while (CanWrite() && !out_.empty()) {
       WriteFrame();
     }
-    const bool may_read = !input_over_ && !end_.has_value() && admitted();
-    const bool later = pace_.AfterAnswer() && prompt_ + unsent_ > 0;
-    if (may_read && !reading_ && !later && prompt_ + unsent_ < kStreamPromptMax) {
-      reading_ = true;
-      in_ = std::make_shared<InFrame>();
-      stream_.Read(in_->frame, Expect(read_step_));
+    if (MayRead() && std::exchange(paused_, false)) {
+      stream().RepeatInputEvent();
     }
-    const bool answered = prompt_ == 0 && out_.empty() && !writing_;
-    if (answered && (end_.has_value() || (input_over_ && waits_ == 0))) {
-      finishing_ = true;
-      stream_.Finish(end_.has_value() ? RpcStatusOf(*end_) : grpc::Status::OK, FinishTag());
+    if (prompt_ == 0 && out_.empty() && (end_.has_value() || (is_input_over() && waits_ == 0))) {
+      Finish(end_.has_value() ? RpcStatusOf(*end_) : rpc::CallStatus());
     }
   }
 
   void WriteFrame() {
     std::unique_ptr<OutFrame> out = std::move(out_.front());
     out_.pop_front();
-    writing_ = true;
-    stream_.Write(*out->frame, Expect(written_step_));  // serialises at once
+    Write(*out->frame);
     unsent_ -= static_cast<std::size_t>(out->frame->results_size());
     out->Reset();
     spare_ = std::move(out);
   }
 
-  const std::shared_ptr<const AcceptStream> accept_;
-  grpc::ServerAsyncReaderWriter<v1::ResultFrame, v1::OperationFrame> stream_;
   std::shared_ptr<InFrame> in_;  // what is being read
   std::deque<std::unique_ptr<OutFrame>> out_;
   std::unique_ptr<OutFrame> spare_;
@@ -243,20 +224,13 @@ class StreamCall final : public LongLivedCall {
   std::size_t waits_ = 0;   // flights that do
   std::size_t unsent_ = 0;  // results in out_
   std::optional<Error> end_;
-  bool reading_ = false;
-  bool writing_ = false;
-  ReadPace pace_;
-  bool input_over_ = false;  // the client has closed its side
-  bool finishing_ = false;
-  bool broken_ = false;  // nobody reads any more
-  Step<StreamCall> read_step_{*this, &StreamCall::OnRead};
-  Step<StreamCall> written_step_{*this, &StreamCall::OnWritten};
+  bool paused_ = false;  // Input was left unread.
 };
 
 }  // namespace
 
-void ListenForStreams(front::Loop& loop, AcceptStream accept) {
-  new StreamCall(loop, std::make_shared<const AcceptStream>(std::move(accept)));
+void StartStreamCall(front::Loop& loop, StreamPtr stream) {
+  new StreamCall(loop, std::move(stream));
 }
 
 }  // namespace holdfast::grpc_front

@@ -3,7 +3,6 @@
 #include <utility>
 #include <variant>
 
-#include "common/auth/client_certificate.h"
 #include "common/base/errors.h"
 #include "common/http/monitoring.h"
 #include "common/net/connection_limiter.h"
@@ -51,6 +50,8 @@ class MetricsVerb final : public HttpVerb {
     }
     api::Complete(loop.surroundings(), caller, request_, response);
     std::vector<observe::FrontLoad> loads = options_.other_loads();
+    loads.insert(loads.begin(), {"grpc", loop.counters(front::Traffic::kGrpc),
+                                 &loop.meter(front::Traffic::kGrpc)});
     loads.push_back({"http", loop.counters(), &loop.meter()});
     const auto may_see_pool = [&caller](const std::string& name_space, const std::string& pool) {
       return api::MayUse(caller, name_space) &&
@@ -99,25 +100,16 @@ HttpCall::HttpCall(front::Loop& loop, const HttpCallOptions& options, WatchCount
     : front::Call(loop),
       options_(options),
       exchange_(std::move(exchange)),
-      rules_(exchange_->from_shared_listener() ? options.shared_listener : options.own_listener),
-      listener_watches_(exchange_->from_shared_listener() ? watches.shared_listener
-                                                          : watches.own_listener) {
+      rules_(options.listeners.at(exchange_->client().listener)),
+      listener_watches_(watches.at(exchange_->client().listener)),
+      client_(front::ContextOf(exchange_->client())) {
   loop.AddWaiting(*this);
   Expect(closed_step_);
   exchange_->SetObserver(*this);
-  if (exchange_->tls() != nullptr) {
-    certificate_ = auth::CertificateOf(exchange_->tls());
-  }
-  if (!certificate_.certificate_name.empty() || !certificate_.certificate_uris.empty()) {
-    exchange_->MarkAuthenticated();
-  }
 }
 
 HttpCall::~HttpCall() {
   Leave();
-  if (loop().agent_hooks() != nullptr) {
-    loop().NoteClosed(arrival_.connection);
-  }
 }
 
 void HttpCall::Answer(const HttpRequest& request) {
@@ -130,7 +122,7 @@ void HttpCall::Answer(const HttpRequest& request) {
   }
   // A proxy passes on the Host of its own client. The exception gives a web page nothing to read
   // but the RateLimit headers, since any page can send a GET to loopback anyway.
-  if (rules_.check_host && !arrival_.on_socket && !IsCheckPath(request.path()) &&
+  if (rules_.check_host && !client_.arrival.on_socket && !IsCheckPath(request.path()) &&
       !net::IsLoopbackHost(request.Field("host"))) {
     return Fail(InvalidArgument("host", "localhost or a loopback address",
                                 "this listener serves only local processes, so the Host header "
@@ -181,7 +173,7 @@ void HttpCall::AnswerConsole(const HttpRequest& request) {
     return Reply(console::LogOut(request));
   }
   const Status welcome = Welcome(request, "Login");
-  welcome.ok() ? Reply(console::LogIn(request, exchange_->tls() != nullptr))
+  welcome.ok() ? Reply(console::LogIn(request, exchange_->client().tls != nullptr))
                : Fail(welcome.error());
 }
 
@@ -214,7 +206,7 @@ HttpResponse HttpCall::Readiness() const {
 
 Result<std::shared_ptr<const api::Caller>> HttpCall::Authenticate(
     const HttpRequest& request) const {
-  api::Credentials credentials = certificate_;
+  api::Credentials credentials = client_.certificate;
   credentials.authorization = request.Field("authorization");
   const std::string from_login = options_.serves_console && credentials.authorization.empty()
                                      ? console::AuthorizationOfLogin(request)
@@ -256,8 +248,8 @@ Status HttpCall::NameSender(const HttpRequest& request) {
     // middle of a request or a response.
     exchange_->DisableTimeouts();
   }
-  ActFor(std::make_shared<const engine::Sender>(
-      engine::Sender{caller_->authorization, arrival_.connection, arrival_.on_socket, *linger}));
+  ActFor(std::make_shared<const engine::Sender>(engine::Sender{
+      caller_->authorization, client_.arrival.connection, client_.arrival.on_socket, *linger}));
   return {};
 }
 
@@ -336,7 +328,7 @@ void HttpCall::BeginKubernetes(const HttpRequest& request) {
   if (api.verb == kubernetes::ApiRequest::Verb::kWatch) {
     return BeginFeed(request, {}, [&] {
       return MakeKubernetesFeed(std::move(api), loop().clock(),
-                                [this](Duration delay) { options_.run_after(delay, Waker()); });
+                                [this](Duration delay) { loop().RunAfter(delay, Waker()); });
     });
   }
   kubernetes_ = std::make_unique<kubernetes::Operation>(std::move(api), caller_->principal);
@@ -359,6 +351,11 @@ void HttpCall::Ask(Result<api::EngineRequest>&& request) {
   const Status permitted = loop().Permit(*caller_, route_->access, route_->verb, *request);
   if (!permitted.ok()) {
     return Fail(permitted.error());
+  }
+  if (IsLongPoll()) {
+    if (const Status room = loop().AdmitLongCall(exchange_->AdmitLongRequest()); !room.ok()) {
+      return Fail(room.error());
+    }
   }
   if (verb_ != nullptr) {
     verb_->Prepare(loop(), *caller_, *request);

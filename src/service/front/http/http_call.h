@@ -1,7 +1,8 @@
-// HttpCall: one connection of the HTTP front as the loop sees it. It routes one request at a time,
-// asks the engine, and gives the response to the connection of the shared HTTP server.
+// HttpCall: one exchange of the HTTP front as the loop sees it. It routes one request at a time,
+// asks the engine, and gives the response to the shared HTTP server.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -13,6 +14,7 @@
 #include "common/http/http_server.h"
 #include "common/http/problem.h"
 #include "service/front/call.h"
+#include "service/front/client_context.h"
 #include "service/front/http/http_routes.h"
 #include "service/front/http/limit_request.h"
 #include "service/front/loop.h"
@@ -20,6 +22,10 @@
 #include "service/kubernetes/operation.h"
 
 namespace holdfast::http {
+
+// The main listener serves gRPC and both versions of HTTP. The other serves only HTTP/1.
+inline constexpr ListenerId kMainListener = 0;
+inline constexpr ListenerId kHttp1Listener = 1;
 
 // What differs between the addresses on which a front serves.
 struct ListenerRules {
@@ -33,12 +39,9 @@ struct ListenerRules {
 
 struct HttpCallOptions {
   observe::FrontLoads other_loads;  // of the other fronts, for the metrics
-  ListenerRules own_listener;
-  ListenerRules shared_listener;  // That of the server's main address, which gRPC uses too.
+  std::array<ListenerRules, 2> listeners;
   std::function<std::string()> more_metrics;  // may be empty
   bool serves_console = false;                // The pages and the login below /ui.
-  // Runs a task on the front's thread after a delay. The front sets this itself.
-  std::function<void(Duration, std::function<void()>)> run_after;
   // An agent's own handlers by their paths. They take precedence, and have no authentication.
   std::map<std::string, AsyncHandler, std::less<>> other_routes;
   // An agent's further conditions for /healthz and /readyz. Each may be empty.
@@ -47,22 +50,17 @@ struct HttpCallOptions {
 };
 
 // The number of open event streams on each listener of a front.
-struct WatchCounts {
-  std::size_t own_listener = 0;
-  std::size_t shared_listener = 0;
-};
+using WatchCounts = std::array<std::size_t, 2>;
 
-// It owns itself, and is deleted at the end of the turn in which its connection closes.
-class HttpCall final : public front::Call, public ConnectionObserver {
+// It owns itself, and is deleted at the end of the turn in which its exchange closes.
+class HttpCall final : public front::Call, public ExchangeObserver {
  public:
-  // Becomes the observer of the connection. `options` and `watches` must outlive the call.
+  // Becomes the observer of the exchange. `options` and `watches` must outlive the call.
   HttpCall(front::Loop& loop, const HttpCallOptions& options, WatchCounts& watches,
            std::shared_ptr<Exchange> exchange);
   ~HttpCall() override;
 
-  // At an agent, before the first request.
-  void ComesFrom(const front::AcceptedConnection& arrival) { arrival_ = arrival; }
-  // Handles the connection's current request. The response may be sent before this returns.
+  // Handles the exchange's current request. The response may be sent before this returns.
   void Answer(const HttpRequest& request);
 
   void OnReply(std::uint32_t cookie, engine::Reply& reply) override;
@@ -113,8 +111,7 @@ class HttpCall final : public front::Call, public ConnectionObserver {
   std::size_t& listener_watches_;
   // The loop keeps the call until this step has completed.
   Step<HttpCall> closed_step_{*this, &HttpCall::OnDisconnected};
-  api::Credentials certificate_;  // what the TLS handshake proved
-  front::AcceptedConnection arrival_;
+  const front::ClientContext& client_;
   const HttpRoute* route_ = nullptr;           // of the request that is being answered
   std::shared_ptr<const api::Caller> caller_;  // null: no request is admitted
   std::unique_ptr<HttpVerb> verb_;

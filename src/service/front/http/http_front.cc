@@ -6,20 +6,20 @@
 
 #include <pthread.h>
 
-#include "common/base/check.h"
+#include "common/auth/client_certificate.h"
+#include "common/base/status_macros.h"
 #include "common/http/http_server.h"
 #include "common/tls/tls_context.h"
+#include "service/front/grpc/services.h"
 #include "service/kubernetes/status.h"
 
 namespace holdfast::http {
 namespace {
 
 ServerOptions MakeServerOptions(const HttpLimits& limits) {
-  return {.priority = net::Priority::kHigh,
-          .max_connections = limits.max_connections,
-          .evict_idle = false,  // At an agent, an idle connection may hold locks.
-          .max_head_bytes = limits.header_bytes,
+  return {.max_head_bytes = limits.header_bytes,
           .max_body_bytes = limits.body_bytes,
+          .max_streams = limits.max_streams,
           .idle_timeout = limits.idle_timeout,
           .receive_timeout = limits.request_timeout,
           .receive_timeout_when_stopping = Seconds(1),
@@ -35,10 +35,36 @@ ServerOptions MakeServerOptions(const HttpLimits& limits) {
           .max_events_per_turn = 1024};
 }
 
-// Every open connection of this front is observed by its HttpCall.
-HttpCall& CallOf(const Exchange& exchange) {
-  HF_CHECK(exchange.observer() != nullptr, "an open connection has a call");
-  return static_cast<HttpCall&>(*exchange.observer());
+// At an agent, an idle connection may hold locks, so none is evicted. One with gRPC is never closed
+// there, and therefore cannot come from a reserve.
+std::vector<ListenerOptions> MakeListenerOptions(const HttpFrontOptions& options) {
+  std::vector<ListenerOptions> listeners(2);
+  listeners[kMainListener] = {.name = "grpc",
+                              .priority = net::Priority::kNormal,
+                              .max_connections = options.limits.max_connections,
+                              .evict_idle = false,
+                              .keeps_reserve = options.loop.agent_hooks == nullptr,
+                              .serves_http2 = true,
+                              .uses_all_addresses = true};
+  listeners[kHttp1Listener] = {.priority = net::Priority::kHigh,
+                               .max_connections = options.limits.max_http1_connections,
+                               .evict_idle = false,
+                               .keeps_reserve = true};
+  return listeners;
+}
+
+// An agent's gRPC port serves nothing else, unlike its socket.
+bool ExpectsGrpc(Exchange& exchange) {
+  const ClientInfo& client = exchange.client();
+  return client.listener == kMainListener &&
+         (rpc::IsForMethod(exchange.request()) ||
+          (client.is_adopted && !front::ContextOf(client).arrival.on_socket));
+}
+
+front::LoopOptions ConnectToServer(front::LoopOptions options, HttpServer& server) {
+  options.send_output = std::bind_front(&HttpServer::Flush, &server);
+  options.run_after = std::bind_front(&HttpServer::After, &server);
+  return options;
 }
 
 }  // namespace
@@ -50,10 +76,10 @@ class HttpFront::Impl final : public RequestHandler {
        observe::AuditLog* audit, const HttpFrontOptions& options)
       : options_(options),
         mailbox_(std::make_shared<front::Mailbox>([this] { Ring(); })),
-        server_(MakeServerOptions(options.limits)),
-        loop_(runner, clock, authenticator, audit, mailbox_, options.loop) {
-    options_.calls.run_after = std::bind_front(&HttpServer::After, &server_);
-  }
+        server_(MakeServerOptions(options.limits), MakeListenerOptions(options)),
+        loop_(runner, clock, authenticator, audit, mailbox_,
+              ConnectToServer(options.loop, server_)),
+        services_(loop_, server_, options.other_methods) {}
 
   Status Listen() {
     if (!options_.tls.certificate.empty()) {
@@ -63,9 +89,11 @@ class HttpFront::Impl final : public RequestHandler {
       }
       server_.UseTls(std::move(*context));
     }
-    const Status listening = options_.listen.empty() ? Status() : server_.Listen(options_.listen);
-    if (!listening.ok()) {
-      return listening;
+    if (!options_.listen.empty()) {
+      HF_RETURN_IF_ERROR(server_.Listen(options_.listen, kMainListener));
+    }
+    if (!options_.http1_listen.empty()) {
+      HF_RETURN_IF_ERROR(server_.Listen(options_.http1_listen, kHttp1Listener));
     }
     thread_ = std::thread([this] {
       pthread_setname_np(pthread_self(), "http front");
@@ -101,30 +129,50 @@ class HttpFront::Impl final : public RequestHandler {
     });
   }
 
-  void Adopt(const front::AcceptedConnection& arrival) {
-    server_.Post([this, arrival] {
-      if (const auto exchange = server_.Adopt(FileDescriptor(arrival.descriptor))) {
-        CallOf(*exchange).ComesFrom(arrival);
-      } else {
+  void Adopt(const front::AcceptedConnection& arrival, ListenerId listener) {
+    server_.Post([this, arrival, listener] {
+      if (!server_.Adopt(FileDescriptor(arrival.descriptor), listener,
+                         front::ClientContext{.arrival = arrival})) {
         loop_.NoteClosed(arrival.connection);
       }
     });
   }
 
-  void ServeShared(FileDescriptor connection) { server_.ServeShared(std::move(connection)); }
+  const HttpServer& server() const { return server_; }
+  const front::Loop& loop() const { return loop_; }
 
-  int port() const { return server_.port(); }
-  observe::FrontCounters counters() const { return loop_.counters(); }
-  const observe::RequestMeter& meter() const { return loop_.meter(); }
-
-  void OnConnection(const std::shared_ptr<Exchange>& exchange) override {
-    new HttpCall(loop_, options_.calls, watches_, exchange);  // It owns itself.
+  void OnConnection(ClientInfo& client) override {
+    if (!client.is_adopted) {
+      client.context = front::ClientContext{client.tls != nullptr ? auth::CertificateOf(client.tls)
+                                                                  : api::Credentials()};
+    }
+  }
+  void OnConnectionClosed(const ClientInfo& client) override {
+    if (client.is_adopted) {
+      loop_.NoteClosed(front::ContextOf(client).arrival.connection);
+    }
+  }
+  bool TakeStream(const std::shared_ptr<Http2Stream>& stream) override {
+    const bool is_call = rpc::IsCall(stream->request());
+    if (is_call) {
+      services_.Start(stream);
+    }
+    return is_call;
   }
   void OnRequest(std::shared_ptr<Exchange> exchange) override {
-    CallOf(*exchange).Answer(exchange->request());
+    if (ExpectsGrpc(*exchange)) {
+      return exchange->Respond(rpc::NotACallResponse());
+    }
+    if (exchange->observer() == nullptr) {
+      new HttpCall(loop_, options_.calls, watches_, exchange);  // It owns itself.
+    }
+    static_cast<HttpCall*>(exchange->observer())->Answer(exchange->request());
   }
   void OnTurnEnd() override { loop_.EndTurn(); }
-  void OnStop() override { mailbox_->PostStop(); }
+  void OnStop() override {
+    services_.Stop();
+    mailbox_->PostStop();
+  }
   HttpResponse UnreadableRequest(int status, const Error& error,
                                  std::string_view target) const override {
     return kubernetes::IsKubernetesPath(PathOf(target))
@@ -151,9 +199,10 @@ class HttpFront::Impl final : public RequestHandler {
 
   HttpFrontOptions options_;
   std::shared_ptr<front::Mailbox> mailbox_;
-  WatchCounts watches_;
+  WatchCounts watches_{};
   HttpServer server_;
   front::Loop loop_;
+  grpc_front::Services services_;
   std::thread thread_;
 };
 
@@ -183,24 +232,16 @@ void HttpFront::Drain() {
   impl_->Drain();
 }
 
-void HttpFront::Adopt(const front::AcceptedConnection& arrival) {
-  impl_->Adopt(arrival);
+void HttpFront::Adopt(const front::AcceptedConnection& arrival, ListenerId listener) {
+  impl_->Adopt(arrival, listener);
 }
 
-void HttpFront::ServeShared(FileDescriptor connection) {
-  impl_->ServeShared(std::move(connection));
+const std::string& HttpFront::address(ListenerId listener) const {
+  return impl_->server().address(listener);
 }
 
-int HttpFront::port() const {
-  return impl_->port();
-}
-
-observe::FrontCounters HttpFront::counters() const {
-  return impl_->counters();
-}
-
-const observe::RequestMeter& HttpFront::meter() const {
-  return impl_->meter();
+observe::FrontCounters HttpFront::counters(front::Traffic traffic) const {
+  return impl_->loop().counters(traffic);
 }
 
 void HttpFront::Stop(Duration grace) {

@@ -1,6 +1,6 @@
-// The HTTP front: the verbs of holdfast.v1 as JSON, watches as server-sent events, health and
-// metrics, with one thread (docs/reference/http.md). What its loop does is in
-// loop.h, what a connection does in http_call.h.
+// The HTTP front: holdfast.v1 as gRPC and as JSON, watches as server-sent events, the Kubernetes
+// API, the console, health and metrics, all with one thread. What its loop does is in loop.h, what
+// a request does in http_call.h, and what a gRPC call does in ../grpc.
 #pragma once
 
 #include <cstddef>
@@ -8,13 +8,13 @@
 #include <string>
 
 #include "common/base/clock.h"
-#include "common/base/file_descriptor.h"
 #include "common/base/time.h"
 #include "common/net/connection_limiter.h"
 #include "common/tls/tls_files.h"
 #include "holdfast/result.h"
 #include "service/api/auth.h"
 #include "service/engine/runner.h"
+#include "service/front/grpc/raw_call.h"
 #include "service/front/http/http_call.h"
 #include "service/front/loop.h"
 
@@ -25,24 +25,30 @@ class AuditLog;
 namespace holdfast::http {
 
 struct HttpLimits {
-  std::size_t max_connections = 1000;
+  std::size_t max_connections = 100'000;
+  std::size_t max_http1_connections = 1000;  // On kHttp1Listener.
+  std::size_t max_streams = 10'000;
   std::size_t header_bytes = std::size_t{16} * 1024;
   std::size_t body_bytes = std::size_t{64} * 1024;
   Duration idle_timeout = Seconds(60);     // of a connection without a request
   Duration request_timeout = Seconds(10);  // to send a whole request, and to take a piece of answer
   // Where identities are required, the time until the first authenticated request.
   Duration auth_timeout = net::kAuthenticationTimeout;
-  // A peer that is gone without a word is noticed by TCP probes.
+  // A peer that is gone without a word is noticed by TCP probes and pings. Zero turns them off.
   Duration keepalive_time = Seconds(10);
   Duration keepalive_timeout = Seconds(5);
 };
 
 struct HttpFrontOptions {
-  std::string listen;  // HOST:PORT; port 0 takes a free one. Empty: see Adopt and ServeShared
+  // HOST:PORT of kMainListener and of kHttp1Listener. Port 0 takes a free one. Without an address,
+  // a listener gets connections only through Adopt.
+  std::string listen;
+  std::string http1_listen;
   // An empty certificate means no TLS, an empty CA no client certificates.
   tls::TlsFiles tls;
   front::LoopOptions loop;
   HttpCallOptions calls;
+  grpc_front::RawMethods other_methods;  // An agent's own gRPC methods.
   HttpLimits limits;
 };
 
@@ -67,13 +73,10 @@ class HttpFront {
   void Drain();
 
   // Of an agent, before Stop.
-  void Adopt(const front::AcceptedConnection& arrival);
-  // Serves a connection of the server's main address.
-  void ServeShared(FileDescriptor connection);
+  void Adopt(const front::AcceptedConnection& arrival, ListenerId listener);
 
-  int port() const;
-  observe::FrontCounters counters() const;
-  const observe::RequestMeter& meter() const;  // lives as long as the front
+  const std::string& address(ListenerId listener) const;  // It has the real port.
+  observe::FrontCounters counters(front::Traffic traffic) const;
 
   // Takes no new connections and requests, answers those that wait that the server stops, and after
   // `grace` cuts off what is left. Returns when no connection is open. Idempotent; not from two

@@ -1,5 +1,5 @@
 // Tests how much of a call's time its handler gets. agent/quota/fronts_test.cc tests the waiting.
-#include "service/front/grpc/raw_handler_call.h"
+#include "service/front/grpc/raw_call.h"
 
 #include <gtest/gtest.h>
 

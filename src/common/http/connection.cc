@@ -1,0 +1,219 @@
+#include "common/http/connection.h"
+
+#include <cstring>
+#include <utility>
+
+#include <openssl/ssl.h>
+
+#include "common/base/check.h"
+#include "common/base/errors.h"
+#include "common/http/http2_session.h"
+
+namespace holdfast::http {
+namespace {
+
+// The input buffer has this much more room than the largest head needs.
+constexpr std::size_t kSpareInputBytes = std::size_t{16} << 10U;
+// A client that has connected or got a response within this time is likely to be sending a request.
+constexpr Duration kRecentActivity = Seconds(1);
+// A connection from the reserve has this long to begin its request.
+constexpr Duration kReservationTime = Seconds(2);
+
+}  // namespace
+
+Connection::Connection(ServerState& server, ListenerState& listener,
+                       std::unique_ptr<Transport> transport, ClientInfo client, bool is_reserved)
+    : server_(server),
+      listener_(listener),
+      transport_(std::move(transport)),
+      client_(std::make_shared<ClientInfo>(std::move(client))),
+      phase_began_(server.clock.Now()),
+      is_reserved_(is_reserved),
+      input_capacity_(server.options.max_head_bytes + kSpareInputBytes),
+      input_(new char[input_capacity_]) {
+  if (server.handler->requires_authentication()) {
+    authenticate_by_ = phase_began_ + server.options.auth_timeout;
+  }
+}
+
+void Connection::Start() {
+  server_.connections.insert(shared_from_this());
+  ++listener_.connections;
+  client_->tls = transport_->tls();
+  client_->tls != nullptr ? transport_->Handshake(shared_from_this()) : OnEstablished();
+}
+
+void Connection::OnEstablished() {
+  if (phase_ != Phase::kOpen) {
+    return;
+  }
+  if (client_->tls != nullptr && SSL_get0_peer_certificate(client_->tls) != nullptr) {
+    MarkAuthenticated();
+  }
+  server_.handler->OnConnection(*client_);
+  if (!listener_.options.serves_http2) {
+    session_ = MakeHttp1Session(*this);
+  }
+  Read();
+}
+
+// A client of HTTP/2 begins with this line, both in plain text and after TLS has selected it.
+void Connection::DetectVersion() {
+  constexpr std::string_view kPreface = "PRI * HTTP/2.0\r\n";
+  if (input().starts_with(kPreface)) {
+    session_ = std::make_unique<Http2Session>(*this);
+  } else if (!kPreface.starts_with(input())) {
+    session_ = MakeHttp1Session(*this);
+  }
+}
+
+void Connection::Read() {
+  if (phase_ != Phase::kClosed && !std::exchange(is_reading_, true)) {
+    transport_->Read({input_.get() + input_size_, input_capacity_ - input_size_},
+                     shared_from_this());
+  }
+}
+
+void Connection::OnRead(std::size_t bytes) {
+  is_reading_ = false;
+  if (phase_ != Phase::kOpen) {
+    lingered_bytes_ += bytes;
+    return lingered_bytes_ > server_.options.max_linger_bytes ? Close() : Read();
+  }
+  input_size_ += bytes;
+  if (session_ == nullptr) {
+    DetectVersion();
+  }
+  session_ == nullptr ? Read() : session_->OnInput();
+}
+
+void Connection::OnReadFailed(bool is_end_of_input) {
+  is_reading_ = false;
+  has_active_session() ? session_->OnReadFailed(is_end_of_input) : Close();
+}
+
+void Connection::Consume(std::size_t bytes) {
+  HF_CHECK(bytes <= input_size_, "only buffered input is consumed");
+  HF_CHECK(bytes == 0 || !is_reading_, "no read is pending while the input is moved");
+  input_size_ -= bytes;
+  std::memmove(input_.get(), input_.get() + bytes, input_size_);
+}
+
+void Connection::OnWritten() {
+  if (has_active_session()) {
+    session_->OnWritten();
+  }
+}
+
+void Connection::OnResumed() {
+  if (has_active_session()) {
+    session_->OnResumed();
+  }
+}
+
+void Connection::FlushLater() {
+  if (!std::exchange(wants_flush_, true)) {
+    server_.unflushed.push_back(shared_from_this());
+  }
+}
+
+// What the session adds to its output meanwhile is part of this flush.
+void Connection::Flush() {
+  if (has_active_session()) {
+    session_->Flush();
+  }
+  wants_flush_ = false;
+}
+
+Status Connection::AdmitLongRequest() const {
+  if (is_reserved_) {
+    return OverloadedError(
+        "this address has too many connections to take another request that waits; retry later");
+  }
+  return {};
+}
+
+// Timeouts are lifted for a connection whose close would release locks, so that one stays.
+void Connection::EndReservation() {
+  is_reserved_ = is_reserved_ && !timeouts_disabled_;
+  if (is_reserved_) {
+    session_->Drain();
+  }
+}
+
+std::optional<BootTime> Connection::idle_since() const {
+  if (phase_ != Phase::kOpen) {
+    return std::nullopt;
+  }
+  return session_ == nullptr ? phase_began_ : session_->idle_since();
+}
+
+void Connection::Drain() {
+  if (idle_since().value_or(BootTime::max()) < server_.clock.Now() - kRecentActivity) {
+    Close();
+  } else if (has_active_session()) {
+    session_->Drain();
+  }
+}
+
+void Connection::Stop() {
+  if (idle_since().has_value()) {
+    Close();
+  } else if (has_active_session()) {
+    session_->Stop();
+  }
+}
+
+void Connection::CheckTimeouts(BootTime now) {
+  const ServerOptions& options = server_.options;
+  const Duration age = now - phase_began_;
+  if (phase_ != Phase::kOpen) {
+    if (age > options.linger_timeout) {
+      Close();
+    }
+    return;
+  }
+  const Duration handshake_timeout =
+      listener_.options.serves_http2 ? options.auth_timeout : options.receive_timeout;
+  const bool may_finish_request =
+      options.auth_waits_for_body && session_ != nullptr &&
+      session_->receiving_since().value_or(BootTime::max()) <= authenticate_by_;
+  if (now > authenticate_by_ && !may_finish_request) {
+    RecordTimeout("authentication");
+    Close();
+  } else if (session_ != nullptr) {
+    session_->CheckTimeouts(now);
+  } else if (age > handshake_timeout) {
+    RecordTimeout("a request");
+    Close();
+  }
+  if (is_reserved_ && !timeouts_disabled_ && age > kReservationTime) {
+    Drain();
+  }
+}
+
+void Connection::Linger() {
+  HF_CHECK(phase_ == Phase::kOpen, "only an open connection lingers");
+  phase_ = Phase::kLingering;
+  phase_began_ = server_.clock.Now();
+  transport_->ShutDownSending();
+  input_size_ = 0;
+  Read();
+}
+
+void Connection::Close() {
+  if (std::exchange(phase_, Phase::kClosed) == Phase::kClosed) {
+    return;
+  }
+  const std::shared_ptr<Connection> self = shared_from_this();
+  server_.connections.erase(self);
+  --listener_.connections;
+  if (session_ != nullptr) {
+    session_->OnClosed();
+  }
+  transport_->Close();
+  client_->tls = nullptr;
+  server_.handler->OnConnectionClosed(*client_);
+}
+
+}  // namespace holdfast::http

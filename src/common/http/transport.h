@@ -1,0 +1,49 @@
+// The socket of a Connection, with or without TLS. It is all the I/O that a connection does, so
+// that tests can replace it. This header is internal to the server.
+#pragma once
+
+#include <memory>
+#include <span>
+#include <string_view>
+
+#include "common/net/acceptor.h"
+
+struct ssl_st;
+namespace boost::asio::ssl {
+class context;
+}
+
+namespace holdfast::http {
+
+class Connection;
+
+// An operation keeps its connection alive, and reports to it later. One read and one write may be
+// pending at a time. A failed handshake or write closes the connection.
+class Transport {
+ public:
+  using Owner = std::shared_ptr<Connection>;
+
+  virtual ~Transport() = default;
+
+  // The TLS session, which has the client's certificate. It is null for plain text.
+  virtual const ssl_st* tls() = 0;
+  // Leads to OnEstablished. Only TLS has a handshake.
+  virtual void Handshake(Owner owner) = 0;
+  // Leads to OnRead or OnReadFailed.
+  virtual void Read(std::span<char> space, Owner owner) = 0;
+  // Returns true if both parts were written at once. Otherwise they must stay valid until
+  // OnWritten.
+  virtual bool Write(std::string_view first, std::string_view second, Connection& owner) = 0;
+  // Leads to OnResumed, after the events that are ready now.
+  virtual void ResumeLater(Owner owner) = 0;
+  // Returns whether the socket was reset, or has failed a keepalive probe.
+  virtual bool IsBroken() = 0;
+  virtual void ShutDownSending() = 0;
+  virtual void Close() = 0;
+};
+
+// `tls_context` is null for plain text. With `offers_http2`, TLS selects HTTP/2 if the client does.
+std::unique_ptr<Transport> MakeTransport(net::TcpSocket&& socket,
+                                         boost::asio::ssl::context* tls_context, bool offers_http2);
+
+}  // namespace holdfast::http

@@ -1,0 +1,114 @@
+#include "service/front/grpc/grpc_call.h"
+
+#include <utility>
+
+#include "common/base/check.h"
+#include "common/base/errors.h"
+#include "common/base/status_macros.h"
+#include "service/front/client_context.h"
+
+namespace holdfast::grpc_front {
+
+rpc::CallStatus RpcStatusOf(const Error& error) {
+  return {api::RpcCode(error.code), error.message, api::RpcDetails(error)};
+}
+
+GrpcCall::GrpcCall(front::Loop& loop, StreamPtr stream)
+    : front::Call(loop, front::Traffic::kGrpc), ServerCall(std::move(stream), kRequestBytesMax) {
+  Expect(closed_step_);
+}
+
+GrpcCall::~GrpcCall() {
+  if (gauge_ != nullptr) {
+    --*gauge_;
+  }
+  if (is_admitted_) {
+    loop().Leave(traffic());
+  }
+}
+
+void GrpcCall::OnStop() {
+  Interrupt(UnavailableError("the server is stopping; retry with the same request id"));
+}
+
+void GrpcCall::OnRevocation() {
+  if (caller_ == nullptr) {
+    return;  // Health checks and reflection need no identity.
+  }
+  auto current = FindCaller();
+  if (!current.ok() || !(*current)->IsEquivalentTo(*caller_)) {
+    return Interrupt(front::TokenRevokedError());
+  }
+  caller_ = std::move(*current);
+}
+
+bool GrpcCall::Check(const Status& status) {
+  if (!status.ok()) {
+    Finish(RpcStatusOf(status.error()));
+  }
+  return status.ok();
+}
+
+bool GrpcCall::Admit() {
+  HF_CHECK(!is_admitted_, "a call is admitted once");
+  is_admitted_ = !is_finished() && Check(loop().Admit(traffic()));
+  return is_admitted_;
+}
+
+bool GrpcCall::Authenticate(const char* verb) {
+  if (!Admit()) {
+    return false;
+  }
+  auto found = FindCaller();
+  caller_ = found.ok() ? std::move(*found) : nullptr;
+  const Status status = found.ok() ? NameSender() : found.error();
+  if (status.ok()) {
+    stream().MarkAuthenticated();
+  } else {
+    loop().AuditDenial("", verb, "", status.error(), traffic());
+    loop().Leave(traffic());  // A stranger who does not read the refusal must take no room.
+    is_admitted_ = false;
+  }
+  return Check(status);
+}
+
+Result<std::shared_ptr<const api::Caller>> GrpcCall::FindCaller() const {
+  const http::ClientInfo& client = stream().client();
+  api::Credentials credentials = front::ContextOf(client).certificate;
+  credentials.authorization = stream().request().Field("authorization");
+  // Other loopback addresses do not count, because a service mesh forwards remote clients from one.
+  credentials.is_local = loop().authenticator().admits_local_admin() &&
+                         (client.address == "127.0.0.1" || client.address == "::1");
+  return loop().authenticator().Authenticate(credentials);
+}
+
+Status GrpcCall::NameSender() {
+  if (loop().agent_hooks() == nullptr) {
+    return {};
+  }
+  const front::AcceptedConnection& arrival = front::ContextOf(stream().client()).arrival;
+  engine::Sender from{caller_->authorization, arrival.connection, arrival.on_socket,
+                      Duration::zero()};
+  if (const std::string_view field = stream().request().Field("holdfast-linger"); !field.empty()) {
+    HF_ASSIGN_OR_RETURN(from.linger, front::ParseLinger(field));
+  }
+  ActFor(std::make_shared<const engine::Sender>(std::move(from)));
+  return {};
+}
+
+bool GrpcCall::Permit(api::Access access, const char* verb, const engine::Request& request) {
+  return Check(loop().Permit(*caller_, access, verb, request, traffic()));
+}
+
+bool GrpcCall::BeginWaiting() {
+  HF_CHECK(is_admitted_, "only an admitted call waits");
+  loop().AddWaiting(*this);
+  return Check(loop().AdmitLongCall(stream().AdmitLongRequest(), traffic()));
+}
+
+void GrpcCall::CountIn(std::atomic<std::size_t>& gauge) {
+  gauge_ = &gauge;
+  ++gauge;
+}
+
+}  // namespace holdfast::grpc_front

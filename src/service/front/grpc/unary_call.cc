@@ -1,0 +1,104 @@
+#include "service/front/grpc/unary_call.h"
+
+#include <array>
+#include <utility>
+
+#include <google/protobuf/arena.h>
+#include <google/protobuf/message.h>
+
+#include "service/front/abandoned_wait.h"
+
+namespace holdfast::grpc_front {
+namespace {
+
+// Request and response of most calls fit into this, so that they cost no allocation of their own.
+constexpr std::size_t kArenaBytes = 1536;
+
+// Tells the client where it had better go next time: to the leader, to the home of a domain, or, at
+// an agent, nowhere else.
+http::Trailers MakeRoutingTrailers(front::Loop& loop, const engine::Reply& reply) {
+  if (loop.agent_hooks() != nullptr) {
+    return {{"holdfast-agent", "1"}};
+  }
+  http::Trailers trailers;
+  if (reply.home != nullptr) {
+    trailers.emplace_back("holdfast-home", reply.home->domain + "@" + reply.home->region);
+  }
+  if (std::string leader = loop.runner().LeaderForClients(); !leader.empty()) {
+    trailers.emplace_back("holdfast-leader", std::move(leader));
+  }
+  return trailers;
+}
+
+class UnaryCall final : public GrpcCall {
+ public:
+  UnaryCall(const api::AnyVerb& verb, front::Loop& loop, StreamPtr stream)
+      : GrpcCall(loop, std::move(stream)),
+        verb_(verb),
+        arena_(block_.data(), block_.size()),
+        request_(*verb.request().New(&arena_)) {}
+
+ private:
+  void OnInput() override {
+    if (!ReadRequest(request_) || !Authenticate(verb_.name)) {
+      return;
+    }
+    auto request = verb_.read(request_, caller().principal);
+    if (!request.ok()) {
+      return Finish(RpcStatusOf(request.error()));
+    }
+    const bool may_wait = verb_.may_wait != nullptr && verb_.may_wait(request_);
+    if (!Permit(verb_.access, verb_.name, *request) || (may_wait && !BeginWaiting())) {
+      return;
+    }
+    if (verb_.prepare != nullptr) {
+      verb_.prepare(loop().surroundings(traffic()), caller(), request_, *request);
+    }
+    tag_ = loop().ProposeWithinBudget(*this, 0, caller(), std::move(*request));
+  }
+
+  void OnReply(std::uint32_t /*cookie*/, engine::Reply& reply) override {
+    tag_ = 0;
+    google::protobuf::Message& response = *verb_.response().New(&arena_);
+    if (!Check(verb_.write(request_, reply, response))) {
+      return;
+    }
+    if (verb_.complete != nullptr) {
+      verb_.complete(loop().surroundings(traffic()), caller(), request_, response);
+    }
+    Write(response);
+    Finish({}, MakeRoutingTrailers(loop(), reply));
+    // The arena keeps the message, beside its serialized copy.
+    loop().ChargeResponse(*this, 2 * static_cast<std::size_t>(response.GetCachedSize()));
+  }
+
+  void OnResponseStalled() override { stream().Drop(); }
+
+  void Interrupt(const Error& error) override {
+    if (tag_ != 0) {
+      loop().Abandon(std::exchange(tag_, 0));
+      GrpcCall::Interrupt(loop().stopping() ? error : front::AbandonedWaitError(error));
+    }
+  }
+
+  // Any other call counts as open until the engine has replied, even if it was cancelled.
+  void OnDone() override {
+    if (tag_ != 0 && verb_.may_wait != nullptr) {
+      loop().Abandon(std::exchange(tag_, 0));
+    }
+  }
+
+  const api::AnyVerb& verb_;
+  alignas(std::max_align_t) std::array<char, kArenaBytes> block_;
+  google::protobuf::Arena arena_;
+  google::protobuf::Message& request_;
+  std::uint64_t tag_ = 0;  // That of the request in the engine, if there is one.
+};
+
+}  // namespace
+
+void StartUnaryCall(const api::AnyVerb& verb, front::Loop& loop, StreamPtr stream) {
+  new UnaryCall(verb, loop, std::move(stream));
+}
+
+}  // namespace holdfast::grpc_front
