@@ -53,4 +53,5 @@ holdfast_pattern(HOLDFAST_SANITIZED_TESTS
   "(agent_limiter|agent_quota|client|client_shell|console|csv|envoy|gossip|gossip_transport|json|json_reader)[.]"
   "(kubernetes|limits|quota)[.]"
   "(orders_sim|guard|cluster|relay|items|front|grpc|grpc_front|http|http_front|resp_front|dynamodb_server|integration_server)[.]"
-  "e2e.(agent_resp|agent_sessions|dynamodb|guard_http|http|kubernetes_api|limiter|orders_api|orders_events|redis_commands|resp|resp_tls)$")
+  "e2e.(agent_resp|agent_sessions|dynamodb|guard_http|http|kubernetes_api|limiter|orders_api|orders_events|redis_commands|resp|resp_tls)$"
+  "e2e.(grpc_protocol|http2)$")

@@ -109,7 +109,7 @@ func loadTLS(config Config) (*tls.Config, *Error) {
 	if config.TLS != nil {
 		settings = config.TLS.Clone()
 	}
-	// The server speaks gRPC to a client that offers HTTP/2.
+	// The caller's settings may offer HTTP/2, which this library does not speak.
 	settings.NextProtos = []string{"http/1.1"}
 	if config.CAFile != "" {
 		text, err := readText(config.CAFile)

@@ -87,7 +87,7 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "The {{ $labels.front }} listener has reached max_calls and rejects new calls."
+          summary: "The {{ $labels.front }} listener is full and rejects new calls or waiters."
           description: >-
             Look for a client that leaks connections.
             See docs/operating/alerts.md#holdfastturnedaway

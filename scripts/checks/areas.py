@@ -87,9 +87,12 @@ AREAS = (
          "e2e.(.*_)?(access|identities|rights|security|rotation|revocation|tls)", EVERYTHING),
     Area("metrics and alerts", r"src/(service/observe|common/metrics)/|deploy/(prometheus|grafana)/|tests/alerts/",
          "e2e.(.*metrics|audit|alerts|manual_reference)", "locks"),
+    Area("HTTP and gRPC", r"src/(common/(http|grpc)|service/front/grpc)/",
+         "e2e.(grpc_protocol|http|reserve|one_address|cluster_drain|agent_envoy|orders_api) integration_server",
+         EVERYTHING),
     Area("the server", r"src/service/|proto/",
          "integration_s e2e.(http|openapi|bad_input|config|one_address|rights_paths|cluster$|exit|shortage_server) "
-         "e2e.(http2_clients|revocation|slow_readers|cluster_drain) e2e.deployed_(smoke|faults) "
+         "e2e.(reserve|revocation|slow_readers|cluster_drain) e2e.deployed_(smoke|faults) "
          "e2e.shared_fronts", EVERYTHING),
     Area("the command line", r"src/(programs/holdfast|common/(cmdline|settings)|tools/(verify|demo))/",
          "e2e.(verbs|lock|arguments|flag_convention|config|quota_.*cli|manual_reference|verify|demo)$ "

@@ -96,7 +96,7 @@ tests:
       - {eval_time: 40m, alertname: HoldfastOverloaded, exp_alerts: []}
       - eval_time: 20m
         alertname: HoldfastTurnedAway
-        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0, front: http}, exp_annotations: {summary: "The http listener has reached max_calls and rejects new calls.", description: "Look for a client that leaks connections. See docs/operating/alerts.md#holdfastturnedaway"}}]
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0, front: http}, exp_annotations: {summary: "The http listener is full and rejects new calls or waiters.", description: "Look for a client that leaks connections. See docs/operating/alerts.md#holdfastturnedaway"}}]
       - {eval_time: 40m, alertname: HoldfastTurnedAway, exp_alerts: []}
       - eval_time: 20m
         alertname: HoldfastQueueDeep

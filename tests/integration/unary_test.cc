@@ -13,6 +13,7 @@
 #include "holdfast/v1/elections.grpc.pb.h"
 #include "holdfast/v1/locks.grpc.pb.h"
 #include "holdfast/v1/sessions.grpc.pb.h"
+#include "service/front/grpc/grpc_call.h"
 #include "tests/integration/server_fixture.h"
 #include "tests/support/wait_until.h"
 
@@ -398,7 +399,7 @@ TEST_F(UnaryTest, AVanishedConnectionDetachesItsWaiter) {
 class FewCallsTest : public UnaryTest {
  protected:
   void SetUp() override {
-    config().max_calls = 2;
+    config().max_calls = 3;  // One of them is reserved for short calls.
     UnaryTest::SetUp();
   }
 };
@@ -409,10 +410,12 @@ TEST_F(FewCallsTest, TooManyOpenCallsAreRefused) {
   Waiter second(channel(), AcquireOf("a", "second", 50));
   ASSERT_TRUE(WaitUntil([this] { return server().counters().requests == 2; }));
   v1::AcquireResponse response;
-  const grpc::Status status = Call(*locks_, &v1::Locks::Stub::Acquire, AcquireOf("b"), response);
+  const grpc::Status status =
+      Call(*locks_, &v1::Locks::Stub::Acquire, AcquireOf("a", "third", 50), response);
   EXPECT_EQ(status.error_code(), grpc::StatusCode::RESOURCE_EXHAUSTED);
   EXPECT_EQ(ProblemOf(status).code(), v1::Problem::OVERLOADED);
   EXPECT_TRUE(ProblemOf(status).has_retry_after());
+  EXPECT_TRUE(Acquire("c").has_granted());
   first.Cancel();
   second.Cancel();
   first.Join();

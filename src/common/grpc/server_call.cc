@@ -84,9 +84,15 @@ std::optional<std::string_view> ServerCall::Decompress(std::string_view message)
 
 std::optional<std::string_view> ServerCall::ReadRequest() {
   const std::optional<std::string_view> request = has_request_ ? std::nullopt : Read();
-  has_request_ = has_request_ || request.has_value();
-  if (!has_request_ && is_input_over()) {
+  if (request.has_value()) {
+    has_request_ = true;
+    stream_->Retain(request->size());  // A call keeps its request, which may have been compressed.
+  } else if (!has_request_ && is_input_over()) {
     Abort({CallStatus::kInternal, "the call has no request message"});
+  }
+  if (is_finished()) {
+    std::string().swap(decompressed_);
+    return std::nullopt;
   }
   return request;
 }

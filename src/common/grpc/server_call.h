@@ -40,7 +40,7 @@ class ServerCall : public http::ExchangeObserver {
   bool Read(google::protobuf::MessageLite& message);
   // Returns whether the client has closed its side, and all its messages have been read.
   bool is_input_over() const { return stream_->has_input_ended() && stream_->input().empty(); }
-  // The same for a method that takes exactly one message. They succeed only once.
+  // These replace Read for a method that takes exactly one message. They succeed only once.
   std::optional<std::string_view> ReadRequest();
   bool ReadRequest(google::protobuf::MessageLite& message);
 
@@ -50,7 +50,7 @@ class ServerCall : public http::ExchangeObserver {
   void Write(const google::protobuf::MessageLite& message);
   // The status follows the messages that have been written.
   void Finish(const CallStatus& status, http::Trailers&& trailers = {});
-  // The same, but it does not wait for a client that has stopped reading.
+  // Finishes the call without waiting for a client that has stopped reading.
   void Abort(const CallStatus& status);
 
  private:

@@ -16,8 +16,9 @@ namespace {
 constexpr std::size_t kSpareInputBytes = std::size_t{16} << 10U;
 // A client that has connected or got a response within this time is likely to be sending a request.
 constexpr Duration kRecentActivity = Seconds(1);
-// A connection from the reserve has this long to begin its request.
+// A connection from the reserve has this long to begin its request, and this long in all.
 constexpr Duration kReservationTime = Seconds(2);
+constexpr Duration kReservationTimeMax = Seconds(10);
 
 }  // namespace
 
@@ -133,7 +134,7 @@ Status Connection::AdmitLongRequest() const {
   return {};
 }
 
-// Timeouts are lifted for a connection whose close would release locks, so that one stays.
+// A connection without timeouts becomes an ordinary one, because its close would release locks.
 void Connection::EndReservation() {
   is_reserved_ = is_reserved_ && !timeouts_disabled_;
   if (is_reserved_) {
@@ -187,7 +188,16 @@ void Connection::CheckTimeouts(BootTime now) {
     RecordTimeout("a request");
     Close();
   }
-  if (is_reserved_ && !timeouts_disabled_ && age > kReservationTime) {
+  if (is_reserved_ && !timeouts_disabled_) {
+    CheckReservation(age);
+  }
+}
+
+// A request that is still arriving may lift the timeouts, so its connection is not drained yet.
+void Connection::CheckReservation(Duration age) {
+  if (age > kReservationTimeMax) {
+    Close();
+  } else if (age > kReservationTime && !(session_ != nullptr && session_->receiving_since())) {
     Drain();
   }
 }

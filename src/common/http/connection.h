@@ -78,7 +78,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void Stop();
   // Closes the connection if it has exceeded a timeout, and reports quiet streams.
   void CheckTimeouts(BootTime now);
-  // Returns since when it has had no part of a request. A connection of HTTP/2 is never idle.
+  // Returns since when it has had no part of a request. HTTP/2 reports nothing here, because its
+  // session must send GOAWAY first.
   std::optional<BootTime> idle_since() const;
   // It may be called more than once.
   void Close();
@@ -119,6 +120,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   bool has_active_session() const { return session_ != nullptr && phase_ == Phase::kOpen; }
   // Creates the session once the input shows its version of HTTP.
   void DetectVersion();
+  void CheckReservation(Duration age);
 
   enum class Phase { kOpen, kLingering, kClosed };
 

@@ -1,5 +1,5 @@
-// Decides when an HTTP/2 client floods its connection with frames, and when it has vanished. These
-// are state machines without I/O.
+// The limits of an HTTP/2 connection, and two state machines without I/O that decide when a client
+// floods it with frames, and when it has vanished.
 #pragma once
 
 #include <algorithm>
@@ -11,6 +11,13 @@
 
 namespace holdfast::http {
 
+// These bound the buffers of all streams of one connection. A stream that exceeds one is reset.
+inline constexpr std::size_t kBufferedInputMax = std::size_t{32} << 20U;
+inline constexpr std::size_t kUnreadOutputMax = std::size_t{64} << 20U;
+inline constexpr std::size_t kUnreadOutputMaxWithoutIdentity = std::size_t{4} << 20U;
+// Each stream may buffer this much in any case, which is enough for a probe or a renewal.
+inline constexpr std::size_t kSmallBufferBytes = std::size_t{2} << 10U;
+
 // Every frame without data spends a credit: headers and their continuations, resets, settings,
 // pings, priorities and window updates. Responses and time earn credits, so a client that gets its
 // requests served never runs out. The capacity lets it open and cancel all its streams at once.
@@ -18,7 +25,8 @@ class FrameBudget {
  public:
   static constexpr std::int64_t kCreditsPerStream = 8;
   static constexpr std::int64_t kCreditsPerSecond = 2000;
-  // A client may ping once in this time, and so many more times while none of its streams advances.
+  // A ping is early if it follows the last one within kPingInterval. A client may send
+  // kEarlyPingsMax of those in a row while none of its streams advances.
   static constexpr Duration kPingInterval = Seconds(1);
   static constexpr int kEarlyPingsMax = 10;
 
@@ -43,14 +51,9 @@ class FrameBudget {
     Earn(ToMillis(now - std::exchange(refilled_at_, now)) * kCreditsPerSecond / 1000);
   }
 
-  // Returns the text for the GOAWAY frame, or null if the client is within its limits. gRPC clients
-  // know the text about pings, and then ping less often.
-  const char* FindViolation(std::size_t unsent_frames) const {
-    if (early_pings_ > kEarlyPingsMax) {
-      return "too_many_pings";
-    }
-    return credits_ < 0 || std::cmp_greater(unsent_frames, capacity_) ? "too_many_frames" : nullptr;
-  }
+  bool has_too_many_pings() const { return early_pings_ > kEarlyPingsMax; }
+  bool is_spent() const { return credits_ < 0; }
+  std::size_t capacity() const { return static_cast<std::size_t>(capacity_); }
 
  private:
   void Earn(std::int64_t credits) { credits_ = std::min(credits_ + credits, capacity_); }

@@ -60,7 +60,8 @@ struct Http2Session::Callbacks {
   }
 
   static int OnBeginHeaders(nghttp2_session* session, const nghttp2_frame* frame, void* self) {
-    if (frame->headers.cat == NGHTTP2_HCAT_REQUEST) {
+    // nghttp2 accepts streams until GOAWAY has left, although that declares them unprocessed.
+    if (frame->headers.cat == NGHTTP2_HCAT_REQUEST && !SelfOf(self).has_submitted_goaway_) {
       const std::int32_t id = frame->hd.stream_id;
       auto stream = std::make_shared<Http2Stream>(SelfOf(self), id);
       nghttp2_session_set_stream_user_data(session, id, stream.get());
@@ -171,8 +172,10 @@ Http2Session::Http2Session(Connection& connection)
       budget_(options().max_streams, Now()),
       keepalive_(options().keepalive_time, options().keepalive_timeout),
       last_active_(Now()) {
-  const std::array<nghttp2_settings_entry, 2> settings = {
+  const std::size_t head_bytes = std::max(options().max_head_bytes, Http2Head::kKeptBytesMin);
+  const std::array<nghttp2_settings_entry, 3> settings = {
       {{NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, static_cast<std::uint32_t>(options().max_streams)},
+       {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, static_cast<std::uint32_t>(head_bytes)},
        {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, kStreamWindowBytes}}};
   nghttp2_submit_settings(session_, NGHTTP2_FLAG_NONE, settings.data(), settings.size());
   nghttp2_session_set_local_window_size(session_, NGHTTP2_FLAG_NONE, 0, kConnectionWindowBytes);
@@ -190,7 +193,7 @@ void Http2Session::OnInput() {
   }
   connection_.Consume(input.size());
   keepalive_.RecordInput();
-  if (const char* why = budget_.FindViolation(nghttp2_session_get_outbound_queue_size(session_))) {
+  if (const char* why = FindViolation()) {
     if (static log::Throttle throttle; throttle.Allow()) {
       log::Warning("closed an HTTP/2 connection address={} reason={}",
                    connection_.client()->address, why);
@@ -200,6 +203,21 @@ void Http2Session::OnInput() {
   }
   Dispatch();
   connection_.Read();
+}
+
+const char* Http2Session::FindViolation() const {
+  if (budget_.has_too_many_pings()) {
+    return "too_many_pings";  // gRPC clients know this text, and then ping less often.
+  }
+  // A local process may cancel calls at any rate, because it would lose its locks with the close.
+  if (budget_.is_spent() && !connection_.client()->is_adopted) {
+    return "too_many_frames";
+  }
+  // A stream that has been reset keeps its memory until the reset can be sent.
+  const std::size_t input_max = 2 * kBufferedInputMax + options().max_streams * kSmallBufferBytes;
+  const std::size_t unsent_frames = nghttp2_session_get_outbound_queue_size(session_);
+  return unsent_frames > budget_.capacity() || buffers_.input > input_max ? "too_much_unread"
+                                                                          : nullptr;
 }
 
 void Http2Session::OnReadFailed(bool /*is_end_of_input*/) {
@@ -321,7 +339,9 @@ void Http2Session::CheckTimeouts(BootTime now) {
   if (now >= refuse_streams_at_.value_or(BootTime::max())) {
     SubmitGoaway(NGHTTP2_NO_ERROR);
   }
-  if (use_ == Use::kExchanges) {
+  if (closes_when_idle_ && streams_.empty() && connection_.has_timeouts()) {
+    connection_.Close();
+  } else if (use_ == Use::kExchanges) {
     if (!streams_.empty()) {
       last_active_ = now;
     } else if (now - last_active_ > options().idle_timeout && connection_.has_timeouts()) {
@@ -335,8 +355,11 @@ void Http2Session::CheckTimeouts(BootTime now) {
   }
 }
 
+// At an agent, a request that crosses GOAWAY could take a lock, which the close would then release.
 void Http2Session::Drain() {
-  if (!refuse_streams_at_.has_value()) {
+  if (connection_.client()->is_adopted) {
+    closes_when_idle_ = true;
+  } else if (!refuse_streams_at_.has_value()) {
     refuse_streams_at_ = Now() + kGoawayNoticeTime;
     nghttp2_submit_shutdown_notice(ForOutput());
   }

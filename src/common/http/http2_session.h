@@ -67,6 +67,8 @@ class Http2Session final : public Session {
 
   BootTime Now() const { return connection_.server().clock.Now(); }
   bool IsFinished() const;
+  // Returns the text for the GOAWAY frame, or null if the client is within its limits.
+  const char* FindViolation() const;
   void Dispatch();
   void CheckStreams(BootTime now);
   // Tells the client which streams were the last to be accepted.
@@ -86,6 +88,7 @@ class Http2Session final : public Session {
   BootTime next_stream_check_ = BootTime::max();
   // While the session drains, this is when it stops accepting streams.
   std::optional<BootTime> refuse_streams_at_;
+  bool closes_when_idle_ = false;
 
   std::string output_;
   bool is_writing_ = false;

@@ -12,16 +12,6 @@
 #include "common/http/http2_session.h"
 
 namespace holdfast::http {
-namespace {
-
-// These bound the buffers of all streams of one connection. A stream that exceeds one is reset.
-constexpr std::size_t kBufferedInputMax = std::size_t{32} << 20U;
-constexpr std::size_t kUnreadOutputMax = std::size_t{64} << 20U;
-constexpr std::size_t kUnreadOutputMaxWithoutIdentity = std::size_t{4} << 20U;
-// Each stream may buffer this much in any case, which is enough for a probe or a renewal.
-constexpr std::size_t kSmallBufferBytes = std::size_t{2} << 10U;
-
-}  // namespace
 
 Http2Stream::Http2Stream(Http2Session& session, std::int32_t id)
     : session_(&session),
@@ -43,10 +33,7 @@ void Http2Stream::OnFrameEnd(bool is_headers, bool ends_input) {
   if (is_headers && (std::exchange(has_head_, true) ? !ends_input : head_.IsMalformed())) {
     return Reset(NGHTTP2_PROTOCOL_ERROR);
   }
-  CountInput();
-  if (counted_input_ > kSmallBufferBytes && session_->buffers().input > kBufferedInputMax) {
-    return Reset(phase_ == Phase::kHead ? NGHTTP2_REFUSED_STREAM : NGHTTP2_CANCEL);
-  }
+  LimitInput();
   RepeatInputEvent();
 }
 
@@ -66,9 +53,22 @@ void Http2Stream::Consume(std::size_t bytes) {
   consumed_ += bytes;
 }
 
+void Http2Stream::Retain(std::size_t bytes) {
+  retained_ += bytes;
+  LimitInput();
+}
+
+void Http2Stream::LimitInput() {
+  CountInput();
+  if (can_send() && counted_input_ > kSmallBufferBytes &&
+      session_->buffers().input > kBufferedInputMax) {
+    Reset(phase_ == Phase::kHead ? NGHTTP2_REFUSED_STREAM : NGHTTP2_CANCEL);
+  }
+}
+
 void Http2Stream::CountInput() {
   if (session_ != nullptr) {
-    const std::size_t bytes = head_.kept_bytes() + request_.body.size();
+    const std::size_t bytes = head_.kept_bytes() + request_.body.size() + retained_;
     session_->buffers().input += bytes - std::exchange(counted_input_, bytes);
   }
 }
@@ -177,17 +177,17 @@ Status Http2Stream::AdmitLongRequest() {
     return {};
   }
   HF_RETURN_IF_ERROR(session_->connection().AdmitLongRequest());
-  const std::size_t room = net::LimitWithoutReserve(session_->options().max_streams);
-  if (session_->open_streams() <= room) {
+  if (session_->open_streams() <= net::LimitWithoutReserve(session_->options().max_streams) &&
+      session_->buffers().input <= net::LimitWithoutReserve(kBufferedInputMax)) {
     return {};
   }
   // After GOAWAY, a gRPC client or proxy keeps its open calls, and retries on a new connection.
   // Java's HTTP client would fail all its requests instead.
-  if (is_duplex_ && !client_->is_adopted) {
+  if (is_duplex_) {
     session_->Drain();
   }
-  return OverloadedError("this connection has " + std::to_string(room) +
-                         " open requests, and takes no more that wait; retry later");
+  return OverloadedError(
+      "this connection has too many open requests to take another that waits; retry later");
 }
 
 void Http2Stream::SetObserver(ExchangeObserver& new_observer) {

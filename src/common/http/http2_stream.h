@@ -44,6 +44,8 @@ class Http2Stream final : public Exchange, public std::enable_shared_from_this<H
   std::string_view input() const { return std::string_view(request_.body).substr(consumed_); }
   bool has_input_ended() const { return has_input_ended_; }
   void Consume(std::size_t bytes);
+  // Counts memory that the observer keeps until the close as input. That may reset the stream.
+  void Retain(std::size_t bytes);
   // Lets the client send a window's worth beyond what has arrived.
   void RequestInput();
   // Leads to OnInput, for an observer that has left input unread.
@@ -89,6 +91,8 @@ class Http2Stream final : public Exchange, public std::enable_shared_from_this<H
   void Reject(int status, const Error& error);
   void SendResponse(HttpResponse&& response, Framing framing);
   void Reset(std::uint32_t code);
+  // Resets the stream if its input does not fit beside that of the others.
+  void LimitInput();
   // These keep the session's totals up to date.
   void CountInput();
   void ReleaseOutput();
@@ -107,6 +111,7 @@ class Http2Stream final : public Exchange, public std::enable_shared_from_this<H
   Http2Head head_;
   std::size_t consumed_ = 0;        // These bytes at the front of the body have been read.
   std::size_t unacknowledged_ = 0;  // The client has not got these bytes of its window back.
+  std::size_t retained_ = 0;
   std::size_t counted_input_ = 0;
   bool has_head_ = false;
   bool has_new_input_ = false;

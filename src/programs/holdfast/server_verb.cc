@@ -116,7 +116,7 @@ void AddServerVerb(CommandLine& line) {
   add("--resp", "resp_listen", "HOST:PORT of the RESP (Redis protocol) listener (none)");
   add("--resp-tls", "resp_tls",
       "Require TLS on the RESP listener, with the certificate in tls.cert");
-  add("--http", "http_listen", "A second HOST:PORT that serves only HTTP (none)");
+  add("--http", "http_listen", "A second HOST:PORT that serves only HTTP/1 (none)");
   add("--etcd", "etcd.endpoints",
       "HOST:PORT,... of the etcd cluster that holds the log; makes this server a replicated node "
       "(none)");

@@ -304,7 +304,7 @@ void AddRequests(Families& families, const std::vector<FrontLoad>& fronts) {
   }
   families.Open(
       "holdfast_front_turned_away_total", MetricType::Counter,
-      "Calls, or RESP connections, that were rejected because the limit max_calls was reached.");
+      "Calls, or RESP connections, that were rejected at max_calls or to keep room for renewals.");
   for (const FrontLoad& load : fronts) {
     families.Add({{"front", load.front}}, static_cast<double>(load.meter->turned_away()));
   }

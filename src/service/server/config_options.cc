@@ -28,8 +28,8 @@ void AddGeneralSettings(SettingsTable& table, Config& config) {
       "tls.key and tls.client_ca. If it is false, RESP is not encrypted, even if tls.cert "
       "is set.");
   table.Text("http_listen", config.http_listen,
-             "A second HOST:PORT that serves only HTTP, with the same TLS files and identities. If "
-             "it is empty, HTTP is served only on the address of listen.");
+             "A second HOST:PORT that serves only HTTP/1, with the same TLS files and identities. "
+             "Here and in resp_listen, the host 0.0.0.0 is only IPv4, and [::] includes IPv6.");
   table.Boolean(
       "insecure", config.insecure,
       "Allows listeners that other machines can reach to run without TLS and without identities.");
@@ -65,8 +65,8 @@ void AddGeneralSettings(SettingsTable& table, Config& config) {
              "How long a graceful shutdown waits for open calls before it cancels them.");
   table.Time("auth_timeout", config.auth_timeout, Millis(100), Seconds(3600),
              "If identities are required, a connection that has neither authenticated nor made a "
-             "health check within this time is closed. It also limits the gRPC handshake and "
-             "the TLS handshake of a RESP client.");
+             "health check within this time is closed. It also limits the TLS handshake on listen "
+             "and resp_listen.");
   table.Time("resp_request_timeout", config.resp_request_timeout, Millis(100), Seconds(3600),
              "A RESP client that takes longer than this to send a command or to read its replies "
              "is disconnected.");
@@ -91,7 +91,7 @@ void AddCapacitySettings(SettingsTable& table, Config& config) {
   table.Count("max_connections", config.max_connections, 1, 10'000'000,
               "The number of gRPC and HTTP connections that can be open at once on listen.");
   table.Count("max_streams", config.max_streams, 1, 1'000'000,
-              "The number of calls that can be open at once on one connection.");
+              "The number of requests that can be open at once on one HTTP/2 connection.");
   table.Count("hot_resources", config.hot_resources, 0, 1024,
               "The number of busy resources that `holdfast top` tracks. 0 turns the tracking off.");
 }

@@ -44,12 +44,12 @@ class Server {
   engine::Runner& runner() { return *runner_; }
   // That of `http_listen`, or empty without it.
   const std::string& http_address() const { return front_->address(http::kHttp1Listener); }
-  // Of gRPC calls, and of other HTTP requests.
+  // These count the gRPC calls and the other HTTP requests.
   observe::FrontCounters counters() const { return front_->counters(front::Traffic::kGrpc); }
   observe::FrontCounters http_counters() const {
     return front_->counters(front::Traffic::kPrimary);
   }
-  // Of every front but HTTP.
+  // Returns the loads that the HTTP front does not know itself.
   std::vector<observe::FrontLoad> loads() const;
 
   // Takes nothing new, finishes what is queued, answers those that wait with UNAVAILABLE, and

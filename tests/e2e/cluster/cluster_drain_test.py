@@ -4,10 +4,9 @@ import contextlib
 import http.client
 import json
 
-from lib import harness, shortages
+from lib import harness, http2, shortages
 from lib.cluster import Cluster
 from lib.resp import Resp
-from locks import http2_clients_test as http2
 
 
 class Drain(harness.TestCase):
@@ -34,15 +33,16 @@ class Drain(harness.TestCase):
         resp = Resp(self.node.resp)
         self.addCleanup(resp.close)
         self.assertEqual(resp.call("PING"), "PONG")
-        grpc = http2.Http2(self, self.node.address)
-        grpc.begin_call("/holdfast.v1.Locks/Watch", b"\x0a\x07default")
-        self.assertEqual(grpc.outcome(), "a response")
+        grpc = http2.Connection(self, self.node.address)
+        call, events = grpc.begin_call("/holdfast.v1.Locks/Watch"), grpc.begin("/v1/locks/watch")
+        grpc.until(lambda: call.body and events.body)
 
         for number in (0, 1):
             cluster.etcd.kill(number)
-        frames = list(iter(grpc.next_frame, None))
-        self.assertIn(bytes(4), [body[4:8] for kind, _, body in frames if kind == http2.GOAWAY], "GOAWAY has no error")
-        self.assertTrue(any(kind == http2.HEADERS and b"cannot serve" in body for kind, _, body in frames), frames)
+        grpc.until()
+        self.assertEqual(grpc.goaways, [(2**31 - 1, http2.NO_ERROR, ""), (events.id, http2.NO_ERROR, "")])
+        self.assertIn("cannot serve", call.fields["grpc-message"])
+        self.assertIn(b"cannot serve", events.body)
         self.assertIn(b"this node cannot serve requests", watch.read())
         self.assertEqual(shortages.read_until_closed(idle.sock), b"")
         self.assertRaises(EOFError, resp.reply)
@@ -55,10 +55,6 @@ class Drain(harness.TestCase):
         cluster.etcd.start(0)
         harness.wait_until(lambda: self.status_of("/readyz") == 200, cluster.logged)
         harness.wait_until(lambda: self.node.run("acquire", "job").code == 0, cluster.logged)
-
-        peers = http2.Http2(self, self.node.words[self.node.words.index("--node-listen") + 1])
-        peers.begin("GET", "/readyz", {})
-        self.assertEqual(peers.outcome(), http2.HTTP_1_1_REQUIRED)
 
 
 if __name__ == "__main__":

@@ -18,13 +18,12 @@ class Case(inspection.TestCase):
     def setUp(self):
         super().setUp()
         self.ca, key = kubernetes.make_certificate(self.folder, "server")
-        self.http = f"127.0.0.1:{harness.free_port()}"
-        self.words = ("--http", self.http, "--set", f"tls.cert={self.ca}", "--set", f"tls.key={key}")
+        self.words = ("--set", f"tls.cert={self.ca}", "--set", f"tls.key={key}")
 
     def serve(self):
         self.service = self.server(*self.words, *self.identities(root='role = "admin"', east="", west=""))
         self.service.json("namespace", "create", "control", "--ca", self.ca, "--token-file", self.path("root.token"))
-        self.leases = Leases(self.http, "control", inspection.token_of("root"), self.ca)
+        self.leases = Leases(self.service.address, "control", inspection.token_of("root"), self.ca)
 
     def kubeconfig(self, name, *words):
         answer = harness.run("kubeconfig", "--file", self.path(name + ".kubeconfig"), *words)
@@ -32,7 +31,7 @@ class Case(inspection.TestCase):
         return self.path(name + ".kubeconfig")
 
     def kubeconfig_of(self, identity):
-        return self.kubeconfig(identity, "https://" + self.http, "--namespace", "control", "--ca", self.ca,
+        return self.kubeconfig(identity, "--endpoints", self.service.address, "--namespace", "control", "--ca", self.ca,
                                "--token-file", self.path(identity + ".token"))
 
     def kubectl(self, kubeconfig, *words, code=0):
@@ -100,7 +99,7 @@ class Kubectl(Case):
         certificate, key = kubernetes.make_certificate(self.folder, "north")
         mine = ("--ca", self.ca, "--cert", certificate, "--key", key)
         service = self.server(*self.words, "--set", f"tls.client_ca={certificate}")
-        self.kubectl(self.kubeconfig("north", "https://" + self.http, *mine), "create", "-f",
+        self.kubectl(self.kubeconfig("north", "https://" + service.address, *mine), "create", "-f",
                      self.write("new.json", json.dumps(lease("db", "pod-1"))))
         self.assertEqual(service.json("describe", "db", *mine)["holder"]["principal"], "north")
 

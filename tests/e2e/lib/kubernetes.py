@@ -129,7 +129,7 @@ def install(script: str, name: str) -> str:
 
 def program(name: str) -> str:
     """Returns the path of a Kubernetes program."""
-    return os.path.join(install("install_kubernetes.sh", "kubernetes"), "bin", name)
+    return os.path.join(install("install_conda_tools.sh", "kubernetes"), "bin", name)
 
 
 def make_certificate(folder: str, name: str) -> tuple[str, str]:

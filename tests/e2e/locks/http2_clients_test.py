@@ -1,139 +1,213 @@
-"""Tests that a client that speaks HTTP/2 but not gRPC never gets the 200 with which gRPC answers everything, and that
-every program answers HEAD."""
+"""Tests real clients with their default settings at the main address, directly and behind four proxies."""
 
-import contextlib
-import http.client
+import json
 import os
+import shutil
 import socket
 import subprocess
 
-from lib import agents, harness, shortages
+from lib import harness, http2, kubernetes, node
+from lib.rpc_classes import grpc
 from locks import security_test
+from locks.grpc_protocol_test import ACQUIRE, DESCRIBE, JOB, V1, WAITER, WATCH, padded
 
-DATA, HEADERS, RST_STREAM, SETTINGS, PING, GOAWAY = 0, 1, 3, 4, 6, 7
-END_STREAM, ACK, END_HEADERS = 1, 1, 4
-HTTP_1_1_REQUIRED = 13
-HEALTH = "/grpc.health.v1.Health/Check"
-# Firefox sends "TE: trailers" with every request, as gRPC clients do.
-PLAIN_REQUESTS = [("GET", "/readyz", {}), ("HEAD", "/healthz", {}), ("GET", "/v1/check?pool=api", {"te": "trailers"}),
-                  ("DELETE", "/", {}), ("POST", "/v1/allow", {"content-type": "application/json"}),
-                  ("POST", "/v1/allow", {"content-type": "application/json", "te": "trailers"})]
-
-
-class Http2(shortages.GrpcConnection):
-    def next_frame(self):
-        """Returns the type, stream and body of the next frame that needs no acknowledgement, or None at the end."""
-        while len(head := self.received.read(9)) == 9:
-            kind, flags, body = head[3], head[4], self.received.read(int.from_bytes(head[:3], "big"))
-            if kind not in (SETTINGS, PING):
-                return kind, int.from_bytes(head[5:], "big"), body
-            if not flags & ACK:
-                self.send(kind, ACK, 0, body if kind == PING else b"")
-        return None
-
-    def begin(self, method, path, headers, body=b""):
-        fields = {":method": method, ":scheme": "http", ":path": path, ":authority": "localhost", **headers}
-        self.stream += 2
-        self.send(HEADERS, END_HEADERS, self.stream, b"".join(
-            bytes((0, len(name))) + name.encode() + bytes((len(value),)) + value.encode()
-            for name, value in fields.items()))
-        self.send(DATA, END_STREAM, self.stream, body)
-
-    def begin_call(self, path, message=b""):
-        self.begin("POST", path, {"content-type": "application/grpc", "te": "trailers"},
-                   b"\0" + len(message).to_bytes(4, "big") + message)
-
-    def outcome(self):
-        """Returns the error code with which the last stream is reset, or "a response"."""
-        while frame := self.next_frame():
-            if frame[1] == self.stream and frame[0] in (HEADERS, RST_STREAM):
-                return int.from_bytes(frame[2], "big") if frame[0] == RST_STREAM else "a response"
-        return "the end of the connection"
-
-
-def assert_requires_http1(case, address):
-    connection = Http2(case, address)
-    for method, path, headers in PLAIN_REQUESTS:
-        connection.begin(method, path, headers, b"{}" if method == "POST" else b"")
-        case.assertEqual(connection.outcome(), HTTP_1_1_REQUIRED, (address, method, path, headers))
-        # A proxy may carry both kinds of request on one connection.
-        case.assertTrue(connection.call(HEALTH), address)
-    connection.begin_call("/holdfast.v1.Locks/OfALaterRelease")
-    case.assertEqual(connection.outcome(), "a response", "an unknown method gets a gRPC status")
+# These two post each further argument to the URL, and print the version and the status.
+GO = """package main
+import ("fmt"; "net/http"; "os"; "strings")
+func main() {
+    for _, body := range os.Args[2:] {
+        response, err := http.Post(os.Args[1], "application/json", strings.NewReader(body))
+        if err != nil { panic(err) }
+        response.Body.Close()
+        fmt.Println(response.ProtoMajor, response.StatusCode)
+    }
+}
+"""
+JAVA = """import java.net.http.*;
+class Post {
+    public static void main(String[] words) throws Exception {
+        var client = HttpClient.newHttpClient();
+        for (int i = 1; i < words.length; i++) {
+            var request = HttpRequest.newBuilder(java.net.URI.create(words[0]))
+                .header("Content-Type", "application/json").POST(HttpRequest.BodyPublishers.ofString(words[i]));
+            var response = client.send(request.build(), HttpResponse.BodyHandlers.ofString());
+            System.out.println(response.version().name().charAt(5) + " " + response.statusCode());
+        }
+    }
+}
+"""
+NODE = """const grpc = require("@grpc/grpc-js");
+const [, root, address] = process.argv;
+const files = require("@grpc/proto-loader").loadSync("holdfast/v1/locks.proto", {includeDirs: [root]});
+const locks = new (grpc.loadPackageDefinition(files).holdfast.v1.Locks)(address, grpc.credentials.createSsl());
+const code = (method, request, options = {}) =>
+    new Promise(resolve => locks[method](request, options, error => resolve(error?.code ?? 0)));
+(async () => {
+    const many = new Set();
+    for (let i = 0; i < 1500; i++) many.add(await code("describe", {}));
+    console.log(await code("acquire", {resource: "job"}), ...many,
+                await code("acquire", {resource: "job", wait: {seconds: 60}}, {deadline: Date.now() + 200}));
+})();
+"""
+ALLOW = '{"pool": "api"}'
 
 
-class PlainText(agents.TestCase):
-    def test_a_server(self):
-        assert_requires_http1(self, self.server().address)
-
-    def test_the_socket_and_the_grpc_port_of_an_agent_with_sessions(self):
-        address = f"127.0.0.1:{harness.free_port()}"
-        agent = self.agent(self.server().address, "--grpc", address)
-        assert_requires_http1(self, agent.path)
-        assert_requires_http1(self, address)
-
-    def test_an_agent_for_quota_only(self):
-        grpc, web = (f"127.0.0.1:{harness.free_port()}" for _ in range(2))
-        agent = harness.Daemon(self.path("agent.log"))
-        agent.launch([harness.BINARY, "agent", "--region", "eu", "--endpoints", self.server().address, "--grpc", grpc,
-                      "--http", web], "agent is ready")
-        self.addCleanup(agent.kill)
-        assert_requires_http1(self, grpc)
-        self.assert_answers_head(web, "/healthz", "/metrics")
-
-    def assert_answers_head(self, address, *paths):
-        for path in paths:
-            request = f"HEAD {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"
-            response = shortages.read_until_closed(shortages.connect(self, address, request.encode()))
-            self.assertTrue(response.startswith(b"HTTP/1.1 200 "), (path, response))
-            self.assertEqual(response.partition(b"\r\n\r\n")[2], b"", path)
-
-    def test_head_works_wherever_get_does(self):
-        server = self.server()
-        self.assert_answers_head(server.address, "/healthz", "/readyz", "/metrics", "/v1/status", "/v1/locks/watch")
-        self.assert_answers_head(self.agent(server.address).path, "/healthz", "/metrics")
-        with contextlib.closing(http.client.HTTPConnection(server.address, timeout=harness.DEADLINE)) as connection:
-            connection.request("HEAD", "/v1/locks/acquire")
-            self.assertEqual(connection.getresponse().status, 405)
+def tool(name):
+    return os.path.join(kubernetes.install("install_conda_tools.sh", "grpc-tools"), "bin", name)
 
 
-class Tls(security_test.WithCertificates):
+class Case(security_test.WithCertificates):
     def setUp(self):
         super().setUp()
-        self.ca = self.certificate("tls")[0]
+        self.ca, self.key = self.certificate("tls")
+        self.env = {"PATH": os.environ["PATH"] + ":/usr/sbin", "HOME": self.folder, "SSL_CERT_FILE": self.ca,
+                    "NODE_EXTRA_CA_CERTS": self.ca, "CGO_ENABLED": "0"}
         self.holdfast = self.server(*self.tls())
+        self.address = self.holdfast.address
+        self.admin("quota", "create", "api", "--mode", "central", "--rate", "1/h")
 
-    def test_curl_is_served(self):
-        def status(path, *words):
-            return subprocess.run(["curl", "-s", "--noproxy", "*", "--cacert", self.ca, "-o", os.devnull, "-w",
-                                   "%{http_code}", *words, f"https://{self.holdfast.address}{path}"],
-                                  capture_output=True, text=True, timeout=harness.DEADLINE, check=False).stdout
-        self.holdfast.json("quota", "create", "api", "--mode", "central", "--rate", "1/h", "--ca", self.ca)
-        allow = "/v1/allow", "-H", "Content-Type: application/json", "-d", '{"pool": "api"}'
-        self.assertEqual([status(*allow), status(*allow), status("/v1/check?pool=api"), status("/no-such-path"),
-                          status("/readyz")], ["200", "429", "429", "404", "200"])
+    def admin(self, *words):
+        return self.holdfast.json(*words, "--ca", self.ca)
 
-    def test_a_proxy_that_offers_both_versions_carries_grpc(self):
-        port = harness.free_port()
-        config = self.write("haproxy.cfg", f"""
-            listen grpc
-                mode http
-                timeout connect 30s
-                timeout client 30s
-                timeout server 30s
-                bind 127.0.0.1:{port} proto h2
-                server holdfast {self.holdfast.address} ssl verify required ca-file {self.ca} alpn h2,http/1.1
-            """.rstrip(" "))
-        proxy = harness.Daemon(self.path("haproxy.log"))
-        proxy.launch(["haproxy", "-db", "-f", config], None)
+    def output(self, *words, cwd=None):
+        done = subprocess.run(words, cwd=cwd or self.folder, env=self.env, capture_output=True, text=True, timeout=120,
+                              check=False)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return done.stdout
+
+    def curl(self, body):
+        return self.output("curl", "-sS", "--cacert", self.ca, "-o", os.devnull, "-w", "%{http_version} %{http_code}",
+                           "--json", body, f"https://{self.address}/v1/allow")
+
+    def check_python(self):
+        credentials = grpc.ssl_channel_credentials(self.read("tls.pem").encode())
+        channel = self.enterContext(grpc.secure_channel(self.address, credentials, [("grpc.enable_http_proxy", 0)]))
+        self.admin("namespace", "set", "default", "--detach-grace", "100ms")
+        events = channel.unary_stream(WATCH)(b"", timeout=harness.DEADLINE)
+        next(events)
+        granted = channel.unary_unary(ACQUIRE)(JOB, timeout=harness.DEADLINE)
+        self.assertTrue(V1["AcquireResponse"].FromString(granted).HasField("granted"))
+        self.assertIn(b"job", next(events))
+        for compression in grpc.Compression:
+            channel.unary_unary(DESCRIBE)(padded(900_000), compression=compression, timeout=harness.DEADLINE)
+        failed = channel.unary_unary(DESCRIBE).future(b"", timeout=harness.DEADLINE)
+        self.assertEqual(failed.code(), grpc.StatusCode.INVALID_ARGUMENT)
+        self.assertIn(b"holdfast.v1.Problem", dict(failed.trailing_metadata())["grpc-status-details-bin"])
+        waiter = channel.unary_unary(ACQUIRE).future(WAITER.SerializeToString())
+        harness.wait_until(lambda: self.admin("status")["waiters"] == 1, "a waiter")
+        waiter.cancel()
+        harness.wait_until(lambda: self.admin("status")["waiters"] == 0, "no waiter", 20)
+
+
+class Direct(Case):
+    def check_posts(self, *program):
+        self.assertEqual(self.output(*program, f"https://{self.address}/v1/allow", ALLOW, " " * 100_000, ALLOW),
+                         "2 200\n2 413\n2 429\n")
+        self.assertEqual(self.output(*program, f"http://{self.server(name='plain').address}/v1/status", "{}"), "1 200\n")
+
+    def test_curl(self):
+        self.assertEqual([self.curl(body) for body in (ALLOW, " " * 100_000, ALLOW)], ["2 200", "2 413", "2 429"])
+
+    def test_go(self):
+        self.output("go", "build", self.write("post.go", GO))
+        self.check_posts("./post")
+
+    def test_java(self):
+        self.output("keytool", "-importcert", "-noprompt", "-file", self.ca, "-keystore", "trust", "-storepass",
+                    "secret")
+        self.check_posts("java", "-Djavax.net.ssl.trustStore=trust", "-Djavax.net.ssl.trustStorePassword=secret",
+                         self.write("Post.java", JAVA))
+
+    def test_grpc_for_python(self):
+        self.check_python()
+
+    def test_grpc_for_node(self):
+        """Node closes a connection after 1,000 resets, so an early error must not cause one."""
+        folder = node.install(os.path.join(os.path.dirname(__file__), "grpc_js"))
+        self.assertEqual(self.output("node", "-e", NODE, os.path.join(harness.REPOSITORY, "proto"), self.address,
+                                     cwd=folder), "0 3 4\n")
+
+    def test_grpcurl_which_uses_grpc_for_go(self):
+        self.assertIn("rpc Acquire", self.output(tool("grpcurl"), self.address, "describe"))
+        self.assertIn("granted", json.loads(self.output(tool("grpcurl"), "-d", '{"resource": "job"}', self.address,
+                                                        "holdfast.v1.Locks/Acquire")))
+        self.assertEqual(json.loads(self.output(tool("grpcurl"), self.address, "grpc.health.v1.Health/Check")),
+                         {"status": "SERVING"})
+
+
+class Proxies(Case):
+    """Each proxy ends TLS, and forwards all requests over HTTP/2 to one backend."""
+
+    def setUp(self):
+        super().setUp()
+        self.port = harness.free_port()
+        self.address = f"127.0.0.1:{self.port}"
+
+    def check(self, program, *words):
+        proxy = harness.Daemon(self.path("proxy.log"))
+        proxy.launch([shutil.which(program, path=self.env["PATH"]), *words], None, self.env)
         self.addCleanup(proxy.kill)
 
-        def listens():
-            with socket.socket() as probe:
-                return probe.connect_ex(("127.0.0.1", port)) == 0
-        harness.wait_until(listens, proxy.logged)
-        answer = harness.run("acquire", "job", "--endpoints", f"127.0.0.1:{port}")
-        self.assertEqual(answer.code, 0, answer)
+        def serves():
+            try:
+                socket.create_connection(("127.0.0.1", self.port)).close()
+                return http2.Connection(self, self.address, self.ca).request("/readyz").status == 200
+            except OSError:
+                return False
+        harness.wait_until(serves, proxy.logged)
+        self.assertEqual([self.curl(ALLOW), self.curl(ALLOW)], ["2 200", "2 429"])
+        client = http2.Connection(self, self.address, self.ca)
+        events = client.begin("/v1/locks/watch")
+        client.until(lambda: events.body)
+        self.check_python()
+        self.assertTrue(client.until(lambda: b"job" in events.body))
+        self.output(harness.BINARY, "lock", "other", "--ca", self.ca, "--endpoints", self.address, "--", "true")
+        self.assertIn("holdfast.v1.Locks", self.output(tool("grpcurl"), self.address, "list"))
+
+    def test_haproxy(self):
+        both = self.write("both.pem", self.read("tls.pem") + self.read("tls.key"))
+        self.check("haproxy", "-db", "-f", self.write("haproxy.cfg", f"""
+            listen all
+                mode http
+                option abortonclose
+                timeout connect 60s
+                timeout client 60s
+                timeout server 60s
+                bind {self.address} ssl crt {both} alpn h2,http/1.1
+                server holdfast {self.holdfast.address} ssl verify required ca-file {self.ca} alpn h2,http/1.1\n"""))
+
+    def test_nginx(self):
+        folders = "".join(f"{kind}_temp_path {self.folder};"
+                          for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+        self.check("nginx", "-e", "stderr", "-c", self.write("nginx.conf", f"""
+            daemon off; master_process off; pid {self.folder}/nginx.pid; events {{}}
+            http {{
+                access_log off; {folders}
+                server {{
+                    listen {self.address} ssl http2; ssl_certificate {self.ca}; ssl_certificate_key {self.key};
+                    location / {{ grpc_pass grpcs://{self.holdfast.address}; }}
+                }}
+            }}"""))
+
+    def test_caddy(self):
+        self.check("caddy", "run", "--config", self.write("Caddyfile", f"""{{
+                admin off
+                auto_https off
+            }}
+            :{self.port} {{
+                bind 127.0.0.1
+                tls {self.ca} {self.key}
+                reverse_proxy https://{self.holdfast.address}
+            }}"""))
+
+    def test_traefik(self):
+        routes = self.write("routes.yaml", json.dumps({
+            "http": {"routers": {"all": {"rule": "PathPrefix(`/`)", "service": "holdfast", "tls": {}}},
+                     "services": {"holdfast": {"loadBalancer": {"servers": [
+                         {"url": "https://" + self.holdfast.address}]}}}},
+            "tls": {"stores": {"default": {"defaultCertificate": {"certFile": self.ca, "keyFile": self.key}}}}}))
+        self.check(tool("traefik"), "--global.checkNewVersion=false", f"--entryPoints.all.address={self.address}",
+                   f"--providers.file.filename={routes}")
 
 
 if __name__ == "__main__":

@@ -683,11 +683,12 @@ class Access(HttpCase):
 class Limits(HttpCase):
     def test_connections(self):
         self.start("--set", "http.max_connections=3")
-        idle = [self.raw() for _ in range(3)]
+        slow = [self.raw() for _ in range(3)]
+        slow[-1].sendall(b"GET ")  # Otherwise this one would soon have to leave the reserve.
         surplus = read_all(self.raw())
         self.assertTrue(surplus.startswith(b"HTTP/1.1 503 "), surplus)
         self.assertIn(b"the limit is 3", surplus)
-        idle[0].close()
+        slow[0].close()
         harness.wait_until(self.is_ready, "a free connection")
 
     def test_watches(self):

@@ -66,6 +66,19 @@ class PlainText(harness.TestCase):
         self.assertEqual(request(plain(f"127.0.0.1:{port}"), *create).status, 403)
         self.assertEqual(request(plain(server.address), *create).status, 200)
 
+    def test_only_the_wildcard_of_ipv6_opens_the_other_listeners_to_both_families(self):
+        try:
+            socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+        except OSError as error:
+            self.skipTest(f"there is no IPv6 loopback address: {error}")
+        for host, has_ipv6 in (("[::]", True), ("0.0.0.0", False)):
+            web, resp = harness.free_port(), harness.free_port()
+            self.server("--insecure", "--http", f"{host}:{web}", "--resp", f"{host}:{resp}", name=str(web))
+            for port in (web, resp):
+                with socket.socket() as v4, socket.socket(socket.AF_INET6) as v6:
+                    self.assertEqual(v4.connect_ex(("127.0.0.1", port)), 0)
+                    self.assertEqual(v6.connect_ex(("::1", port)) == 0, has_ipv6)
+
     def test_clients_of_the_main_address_leave_the_limits_of_the_second_one_alone(self):
         second = f"127.0.0.1:{harness.free_port()}"
         server = self.server("--http", second, "--set", "http.max_connections=2", "--set", "http.max_watches=1")
@@ -111,7 +124,7 @@ class Tls(security_test.WithCertificates):
         environment = {"HOLDFAST_CA": self.ca, "HOLDFAST_TOKEN_FILE": self.token}
         self.assertEqual(self.holdfast.json("describe", "a", env=environment)["state"], "FREE")
 
-    def test_a_client_that_offers_both_versions_gets_grpc(self):
+    def test_a_client_that_offers_both_versions_gets_http2(self):
         with contextlib.closing(self.connect("http/1.1", "h2")) as connection:
             connection.connect()
             self.assertEqual(connection.sock.selected_alpn_protocol(), "h2")

@@ -70,7 +70,7 @@ class Connections(harness.TestCase):
         request = b"GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n"
         grpc = shortages.GrpcConnection(self, server.address)
         self.assertTrue(grpc.call("/grpc.health.v1.Health/Check"))
-        self.assertIn(b" 200 ", shortages.connect(self, server.address, request).recv(100))
+        shortages.connect(self, server.address, request[:-1])
         self.assertEqual(shortages.first_reply(self, server.address, request), b"")
         self.assertIn(b" 200 ", shortages.first_reply(self, second, request))
         self.assertIn("too many connections, the limit is 2", server.logged())

@@ -348,6 +348,12 @@ class Rendering(unittest.TestCase):
         policy, = of_kind(helm.render(CHART, VARIANTS["agent"]), "NetworkPolicy")
         self.assertEqual((policy["spec"]["policyTypes"], policy["spec"]["ingress"]), (["Ingress"], None))
 
+    def test_every_port_accepts_ipv6_unless_the_image_is_older(self):
+        for image, host in (({}, "[::]"), ({"tag": "0.3.0"}, "0.0.0.0")):
+            text = json.dumps([helm.render(CHART, {**VARIANTS[name], "image": image}) for name in ("single", "agent")])
+            for port in (7421, 7422, 7440):
+                self.assertIn(f"{host}:{port}", text)
+
     def test_values_as_people_write_them(self):
         digest = "sha256:" + "0" * 64
         workload, = of_kind(helm.render(CHART, {

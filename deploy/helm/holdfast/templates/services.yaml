@@ -1,6 +1,6 @@
 {{- $server := include "holdfast.isServer" . }}
 {{- $plain := or (not $server) (not (include "holdfast.tlsSecret" .)) }}
-{{- /* A mesh would otherwise go by the names of the ports. The port called grpc also carries HTTP/1.1. */}}
+{{- /* A mesh would otherwise go by the names of the ports. The port called grpc also carries HTTP. */}}
 {{- $stream := $plain | ternary "tcp" "tls" }}
 {{- $http := $plain | ternary "http" "https" }}
 {{- if $server }}

@@ -66,7 +66,8 @@ bool GrpcCall::Authenticate(const char* verb) {
     stream().MarkAuthenticated();
   } else {
     loop().AuditDenial("", verb, "", status.error(), traffic());
-    loop().Leave(traffic());  // A stranger who does not read the refusal must take no room.
+    // An unauthenticated client must take no room, even if it does not read the refusal.
+    loop().Leave(traffic());
     is_admitted_ = false;
   }
   return Check(status);
@@ -100,10 +101,16 @@ bool GrpcCall::Permit(api::Access access, const char* verb, const engine::Reques
   return Check(loop().Permit(*caller_, access, verb, request, traffic()));
 }
 
-bool GrpcCall::BeginWaiting() {
+Status GrpcCall::BeginWaiting() {
   HF_CHECK(is_admitted_, "only an admitted call waits");
   loop().AddWaiting(*this);
-  return Check(loop().AdmitLongCall(stream().AdmitLongRequest(), traffic()));
+  return loop().AdmitLongCall(stream().AdmitLongRequest(), traffic());
+}
+
+void GrpcCall::KeepConnection() {
+  if (loop().agent_hooks() != nullptr) {
+    stream().DisableTimeouts();
+  }
 }
 
 void GrpcCall::CountIn(std::atomic<std::size_t>& gauge) {

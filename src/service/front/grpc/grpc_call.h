@@ -31,13 +31,16 @@ class GrpcCall : public front::Call, public rpc::ServerCall {
  protected:
   // Each of the following checks returns false if it has failed, and has then finished the call.
   bool Admit();
-  // Admits the call, and finds out whose it is. `verb` names it in the audit log.
+  // Admits the call, and authenticates the caller. `verb` names it in the audit log.
   bool Authenticate(const char* verb);
   bool Permit(api::Access access, const char* verb, const engine::Request& request);
-  // Lets an admitted call stay open for long, unless its room is needed for probes and renewals.
-  bool BeginWaiting();
   bool Check(const Status& status);
 
+  // Lets an admitted call stay open for long. Fails if its room is needed for probes and renewals.
+  Status BeginWaiting();
+  // This must precede each request that may take a lock or a session. An agent releases those when
+  // their connection closes, so it must keep that open.
+  void KeepConnection();
   // The gauge counts the call from now on.
   void CountIn(std::atomic<std::size_t>& gauge);
   bool is_admitted() const { return is_admitted_; }

@@ -33,7 +33,7 @@ class HealthCall final : public GrpcCall {
     if (!is_watch_) {
       WriteChange();
       Finish({});
-    } else if (Admit() && BeginWaiting()) {
+    } else if (Admit() && Check(BeginWaiting())) {
       wake_ = loop().AddWakeable(*this);
       OnWake();
     }

@@ -63,7 +63,7 @@ class ReflectionCall final : public GrpcCall {
 
  private:
   void OnInput() override {
-    if (!is_admitted() && !(Admit() && BeginWaiting())) {
+    if (!is_admitted() && !(Admit() && Check(BeginWaiting()))) {
       return;
     }
     for (reflection::ServerReflectionRequest request; CanWrite() && Read(request);) {

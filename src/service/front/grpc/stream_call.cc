@@ -17,6 +17,9 @@ namespace {
 constexpr std::size_t kResultFrameBytes = std::size_t{1}
                                           << 20U;  // well below a client's default limit of 4 MiB
 
+// A stream may carry renewals, so it can use a reserve for this long, or until its first waiter.
+constexpr Duration kReservedStreamTime = Seconds(1);
+
 // A frame that was read. Operations that are answered at once stay in it until they are.
 struct InFrame {
   google::protobuf::Arena arena;
@@ -72,20 +75,24 @@ class StreamCall final : public GrpcCall {
     End(error);
   }
 
-  // The stream carries renewals, so it may use the room that is reserved for those.
   void OnInput() override {
     if (!is_admitted()) {
       if (!Authenticate("Stream")) {
         return;
       }
       CountIn(loop().streams(traffic()));
-      loop().AddWaiting(*this);
+      room_ = BeginWaiting();
+      if (!room_.ok()) {
+        loop().RunAfter(kReservedStreamTime, loop().AddWakeable(*this));
+      }
     }
     while (MayRead() && ReadFrame()) {
     }
     paused_ = !MayRead();
     Advance();
   }
+
+  void OnWake() override { End(room_.error()); }
 
   bool MayRead() const { return !end_.has_value() && prompt_ + unsent_ < kStreamPromptMax; }
 
@@ -121,6 +128,10 @@ class StreamCall final : public GrpcCall {
 
   void Take(v1::Operation& operation) {
     const bool waits = api::MayWait(operation);
+    if (waits && !room_.ok()) {
+      End(room_.error());
+      return AddProblem(operation, room_.error());
+    }
     if (waits && waits_ >= kStreamWaitsMax) {
       return AddProblem(
           operation, {ErrorCode::kOverloaded,
@@ -147,6 +158,7 @@ class StreamCall final : public GrpcCall {
       flight.owner = in_;
     }
     ++(waits ? waits_ : prompt_);
+    KeepConnection();
     flight.tag = loop().Propose(*this, cookie, std::move(*request));
   }
 
@@ -224,6 +236,7 @@ class StreamCall final : public GrpcCall {
   std::size_t waits_ = 0;   // flights that do
   std::size_t unsent_ = 0;  // results in out_
   std::optional<Error> end_;
+  Status room_;          // This is an error if the stream was admitted from a reserve.
   bool paused_ = false;  // Input was left unread.
 };
 

@@ -14,8 +14,8 @@ namespace {
 // Request and response of most calls fit into this, so that they cost no allocation of their own.
 constexpr std::size_t kArenaBytes = 1536;
 
-// Tells the client where it had better go next time: to the leader, to the home of a domain, or, at
-// an agent, nowhere else.
+// Names the leader and the home of the domain, so that the client can call them directly. An agent
+// only marks its responses, because its clients must stay with it.
 http::Trailers MakeRoutingTrailers(front::Loop& loop, const engine::Reply& reply) {
   if (loop.agent_hooks() != nullptr) {
     return {{"holdfast-agent", "1"}};
@@ -48,12 +48,13 @@ class UnaryCall final : public GrpcCall {
       return Finish(RpcStatusOf(request.error()));
     }
     const bool may_wait = verb_.may_wait != nullptr && verb_.may_wait(request_);
-    if (!Permit(verb_.access, verb_.name, *request) || (may_wait && !BeginWaiting())) {
+    if (!Permit(verb_.access, verb_.name, *request) || (may_wait && !Check(BeginWaiting()))) {
       return;
     }
     if (verb_.prepare != nullptr) {
       verb_.prepare(loop().surroundings(traffic()), caller(), request_, *request);
     }
+    KeepConnection();
     tag_ = loop().ProposeWithinBudget(*this, 0, caller(), std::move(*request));
   }
 
@@ -81,7 +82,7 @@ class UnaryCall final : public GrpcCall {
     }
   }
 
-  // Any other call counts as open until the engine has replied, even if it was cancelled.
+  // A call that cannot wait counts as open until the engine has replied, even if it was cancelled.
   void OnDone() override {
     if (tag_ != 0 && verb_.may_wait != nullptr) {
       loop().Abandon(std::exchange(tag_, 0));
@@ -92,7 +93,7 @@ class UnaryCall final : public GrpcCall {
   alignas(std::max_align_t) std::array<char, kArenaBytes> block_;
   google::protobuf::Arena arena_;
   google::protobuf::Message& request_;
-  std::uint64_t tag_ = 0;  // That of the request in the engine, if there is one.
+  std::uint64_t tag_ = 0;  // This is 0 unless a request is in the engine.
 };
 
 }  // namespace

@@ -68,7 +68,7 @@ class FeedCall : public GrpcCall {
 
  private:
   void OnInput() final {
-    if (!ReadRequest(request_) || !Authenticate(Name()) || !BeginWaiting()) {
+    if (!ReadRequest(request_) || !Authenticate(Name()) || !Check(BeginWaiting())) {
       return;
     }
     CountIn(loop().watches(traffic()));
@@ -113,6 +113,7 @@ class WatchCall final : public FeedCall<v1::WatchRequest> {
       v1::WatchResponse response;
       response.set_started_at(started_at());
       Write(response);
+      Pump();  // A watch that resumes has events already.
     }
   }
 

@@ -35,19 +35,18 @@ ServerOptions MakeServerOptions(const HttpLimits& limits) {
           .max_events_per_turn = 1024};
 }
 
-// At an agent, an idle connection may hold locks, so none is evicted. One with gRPC is never closed
-// there, and therefore cannot come from a reserve.
-std::vector<ListenerOptions> MakeListenerOptions(const HttpFrontOptions& options) {
+// At an agent, an idle connection may hold locks, so none is evicted.
+std::vector<ListenerOptions> MakeListenerOptions(const HttpLimits& limits) {
   std::vector<ListenerOptions> listeners(2);
   listeners[kMainListener] = {.name = "grpc",
                               .priority = net::Priority::kNormal,
-                              .max_connections = options.limits.max_connections,
+                              .max_connections = limits.max_connections,
                               .evict_idle = false,
-                              .keeps_reserve = options.loop.agent_hooks == nullptr,
+                              .keeps_reserve = true,
                               .serves_http2 = true,
                               .uses_all_addresses = true};
   listeners[kHttp1Listener] = {.priority = net::Priority::kHigh,
-                               .max_connections = options.limits.max_http1_connections,
+                               .max_connections = limits.max_http1_connections,
                                .evict_idle = false,
                                .keeps_reserve = true};
   return listeners;
@@ -76,7 +75,7 @@ class HttpFront::Impl final : public RequestHandler {
        observe::AuditLog* audit, const HttpFrontOptions& options)
       : options_(options),
         mailbox_(std::make_shared<front::Mailbox>([this] { Ring(); })),
-        server_(MakeServerOptions(options.limits), MakeListenerOptions(options)),
+        server_(MakeServerOptions(options.limits), MakeListenerOptions(options.limits)),
         loop_(runner, clock, authenticator, audit, mailbox_,
               ConnectToServer(options.loop, server_)),
         services_(loop_, server_, options.other_methods) {}
