@@ -51,7 +51,6 @@ function connect(endpoint: Endpoint, options: ConnectionOptions, onread: net.OnR
   const patience = isPatient && { autoSelectFamilyAttemptTimeout: 2 ** 30 };
   const target = { host, port, onread, ...patience };
   const servername = net.isIP(host) === 0 ? host : undefined;
-  // The server would serve gRPC to a client that offers h2.
   const socket = secureContext
     ? tls.connect({ ...target, secureContext, servername, ALPNProtocols: ["http/1.1"] })
     : net.connect(target);

@@ -103,7 +103,8 @@ class Direct(Case):
     def check_posts(self, *program):
         self.assertEqual(self.output(*program, f"https://{self.address}/v1/allow", ALLOW, " " * 100_000, ALLOW),
                          "2 200\n2 413\n2 429\n")
-        self.assertEqual(self.output(*program, f"http://{self.server(name='plain').address}/v1/status", "{}"), "1 200\n")
+        plain = self.server(name="plain")
+        self.assertEqual(self.output(*program, f"http://{plain.address}/v1/status", "{}"), "1 200\n")
 
     def test_curl(self):
         self.assertEqual([self.curl(body) for body in (ALLOW, " " * 100_000, ALLOW)], ["2 200", "2 413", "2 429"])
