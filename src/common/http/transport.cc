@@ -6,6 +6,7 @@
 #include <utility>
 
 #include <boost/asio/buffer.hpp>
+#include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/ssl/stream.hpp>
@@ -40,6 +41,7 @@ class SocketTransport final : public Transport {
  public:
   SocketTransport(tcp::socket&& socket, asio::ssl::context* tls_context, bool offers_http2)
       : socket_(std::move(socket)),
+        executor_(*socket_.get_executor().target<asio::io_context::executor_type>()),
         tls_(tls_context == nullptr ? nullptr
                                     : std::make_unique<TlsStream>(socket_, *tls_context)) {
     error_code ignored;
@@ -97,8 +99,7 @@ class SocketTransport final : public Transport {
   }
 
   void ResumeLater(Owner owner) override {
-    asio::post(socket_.get_executor(),
-               [connection = std::move(owner)] { connection->OnResumed(); });
+    asio::post(executor_, [connection = std::move(owner)] { connection->OnResumed(); });
   }
 
   // Asio could wait for this, but then every read of the socket would need a call of epoll_ctl.
@@ -121,6 +122,8 @@ class SocketTransport final : public Transport {
   using TlsStream = asio::ssl::stream<tcp::socket&>;
 
   tcp::socket socket_;
+  // Posting to the socket's own executor, whose type is erased, costs several times as much.
+  const asio::io_context::executor_type executor_;
   const std::unique_ptr<TlsStream> tls_;  // It wraps the socket, and is null for plain text.
 };
 
