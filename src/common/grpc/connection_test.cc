@@ -149,6 +149,18 @@ TEST_F(Http2Connection, BoundsUnreadResponsesButNotSmallOnes) {
   EXPECT_THAT(Sent(NGHTTP2_RST_STREAM), SizeIs(81));
 }
 
+TEST_F(Http2Connection, NewLargeResponsesDoNotStarveASmallOne) {
+  server.Receive(Frame(NGHTTP2_SETTINGS, 0, 0,
+                       BigEndian(NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, 2) + BigEndian(INT32_MAX)));
+  server.Receive(Head("/login"));
+  server.Receive(Head("/", /*ends=*/false));
+  server.Receive(Frame(NGHTTP2_DATA, NGHTTP2_FLAG_END_STREAM, stream, "renewed"));
+  for (int i = 0; i < 20; ++i) {
+    server.Receive(Head("/login") + Frame(NGHTTP2_WINDOW_UPDATE, 0, 0, BigEndian(1U << 16U)));
+  }
+  EXPECT_THAT(Sent(NGHTTP2_DATA), testing::Contains("renewed"));
+}
+
 TEST_F(Http2Connection, BoundsUnreadRequestsButNotSmallOnes) {
   server.Receive(Frame(NGHTTP2_SETTINGS, NGHTTP2_FLAG_ACK, 0));
   for (int i = 0; i < 40; ++i) {

@@ -30,6 +30,14 @@ class Members(machines.TestCase):
             self.assertEqual((report.code, "SOUND" in report.out), (0, True), report)
         return check
 
+    def wait_for_renewal(self, cluster):
+        """A holder has time to get past one dead machine. It need not get past three within one TTL."""
+        def end_of_lease():
+            holder = cluster.json("describe", "held")["holder"]
+            return holder["held_for_ms"] + holder["lease_left_ms"]
+        before = end_of_lease()
+        harness.wait_until(lambda: end_of_lease() > before + 1000, cluster.logged)
+
     def test_every_machine_is_wiped_and_replaced_in_turn(self):
         """In the end, the aged data can only have come from snapshots of the old machines."""
         cluster, facts = self.aged_cluster()
@@ -43,6 +51,7 @@ class Members(machines.TestCase):
 
         # The command is interrupted once it has written the folder, and is repeated.
         cluster.make_leader("b.example")
+        self.wait_for_renewal(cluster)
         cluster["b"].wipe()
         first = self.in_background(cluster, "cluster", "replace", "b.example")
         self.assertIn("copy ", first.process.stderr.readline())
@@ -56,6 +65,7 @@ class Members(machines.TestCase):
         self.assertEqual(again.wait(machines.DEADLINE).code, 0, cluster.logged())
 
         cluster.make_standby("c.example")
+        self.wait_for_renewal(cluster)
         cluster["c"].wipe()
         cluster.json("cluster", "replace", "c.example", "--with", "f.example", "--no-wait")
         cluster.deploy("f")

@@ -16,6 +16,7 @@ RESOURCE_EXHAUSTED = 8
 class Reserve(agents.TestCase):
     def start(self, *settings):
         self.second = f"127.0.0.1:{harness.free_port()}"
+        settings += ("keepalive.time=600s",)  # The test's clients answer no ping while another one is used.
         self.holdfast = self.server("--http", self.second, *(f"--set={each}" for each in settings))
         self.renewal = {"resource": "job", "lease_id": self.holdfast.json("acquire", "job", "--ttl", "10m")["lease_id"]}
 

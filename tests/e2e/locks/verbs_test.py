@@ -247,8 +247,10 @@ class Watches(harness.TestCase):
         def gap(tries=iter(range(1000))):
             attempt = next(tries)
             watch.send(signal.SIGSTOP)
-            # Long enough to fill the buffers of both kernels, however slow the machine is.
-            holdfast.load("--mode", "shared", "--concurrency", "256", duration=f"{min(2 << attempt, 16)}s")
+            # Long enough to fill the buffers of both kernels, however slow the machine is. With long names those hold
+            # fewer events, all of which the watcher must print in time.
+            holdfast.load("--mode", "shared", "--concurrency", "256", "--prefix", "p" * 240,
+                          duration=f"{min(2 << attempt, 16)}s")
             watch.send(signal.SIGCONT)
             mark = f"mark/{attempt}"
             holdfast.json("acquire", mark)
