@@ -79,11 +79,6 @@ class Mailbox {
     const std::lock_guard<std::mutex> lock(mutex_);
     rung_ = false;
   }
-  // `ring` was called, and OnRung not yet.
-  bool rung() {
-    const std::lock_guard<std::mutex> lock(mutex_);
-    return rung_;
-  }
   // Later posts are dropped, and `ring` is not called any more.
   void Close() {
     const std::lock_guard<std::mutex> lock(mutex_);

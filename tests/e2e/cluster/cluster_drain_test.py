@@ -50,7 +50,7 @@ class Drain(harness.TestCase):
         self.assertEqual([self.status_of(path) for path in ("/healthz", "/readyz", "/metrics", "/v1/status")],
                          [200, 503, 200, 200])
         self.assertIn("etcd", self.node.run("status", "-o", "json").json["problem"])
-        self.assertTrue(shortages.GrpcConnection(self, self.node.address).call(http2.HEALTH))
+        self.assertTrue(http2.Connection(self, self.node.address).is_served(http2.HEALTH))
 
         cluster.etcd.start(0)
         harness.wait_until(lambda: self.status_of("/readyz") == 200, cluster.logged)

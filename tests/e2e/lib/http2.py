@@ -150,6 +150,12 @@ class Connection:
     def call(self, *arguments, **options):
         return self.finish(self.begin_call(*arguments, **options))
 
+    def is_served(self, path, token=None):
+        """Makes a call with an empty request, and returns whether a response message arrives."""
+        stream = self.begin_call(path, headers={"authorization": token and f"Bearer {token}"})
+        self.until(lambda: stream.messages or stream.is_over)
+        return bool(stream.messages)
+
     def finish(self, stream):
         self.until(lambda: stream.is_over)
         return stream

@@ -62,38 +62,6 @@ def first_reply(case: unittest.TestCase, address: str, request: bytes) -> bytes:
     return b""
 
 
-class GrpcConnection:
-    """One HTTP/2 connection. Unlike a gRPC client, it does not reconnect when it is closed."""
-
-    def __init__(self, case: unittest.TestCase, address: str) -> None:
-        self.socket = connect(case, address, HTTP2_HELLO)
-        self.received = case.enterContext(self.socket.makefile("rb"))
-        self.stream = -1
-
-    def send(self, kind: int, flags: int, stream: int, body: bytes) -> None:
-        self.socket.sendall(len(body).to_bytes(3, "big") + bytes((kind, flags)) + stream.to_bytes(4, "big") + body)
-
-    def call(self, method: str, token: str = "") -> bool:
-        """Sends an empty request, and returns whether a response message arrives."""
-        data, headers, settings, ping, end_stream, ack, end_headers = 0, 1, 4, 6, 1, 1, 4
-        fields = {":method": "POST", ":scheme": "http", ":path": method, ":authority": "localhost",
-                  "content-type": "application/grpc", "te": "trailers"}
-        if token:
-            fields["authorization"] = f"Bearer {token}"
-        self.stream += 2
-        self.send(headers, end_headers, self.stream, b"".join(
-            bytes((0, len(name))) + name.encode() + bytes((len(value),)) + value.encode()
-            for name, value in fields.items()))
-        self.send(data, end_stream, self.stream, bytes(5))
-        while len(head := self.received.read(9)) == 9:
-            kind, flags, body = head[3], head[4], self.received.read(int.from_bytes(head[:3], "big"))
-            if kind in (settings, ping) and not flags & ack:
-                self.send(kind, ack, 0, body if kind == ping else b"")
-            elif int.from_bytes(head[5:], "big") == self.stream and (kind == data or flags & end_stream):
-                return kind == data
-        return False
-
-
 def send_without_reading(connection: socket.socket, command: bytes) -> None:
     """Repeats the command until the other side has stopped reading."""
     connection.settimeout(1)

@@ -12,6 +12,7 @@ import subprocess
 from quota import agent_test
 from lib import cluster
 from lib import harness
+from lib import http2
 from lib.resp import Resp
 from lib import shortages
 from lib.shortages import connect, flood, read_until_closed
@@ -157,8 +158,8 @@ class SlowClients(Case):
             self.assertEqual(web[-1].call("GET", path, headers=headers).status, 200)
         checkers = []
         for method in ("Check", "Watch"):
-            checkers.append(shortages.GrpcConnection(self, self.node.address))
-            self.assertTrue(checkers[-1].call(HEALTH + method))
+            checkers.append(http2.Connection(self, self.node.address))
+            self.assertTrue(checkers[-1].is_served(HEALTH + method))
         resp = connect(self, self.resp, b"AUTH wrong\r\n")
         http = connect(self, self.http, b"GET /v1/status HTTP/1.1\r\n\r\n")
         grpc = [connect(self, self.node.address, hello) for hello in (shortages.HTTP2_HELLO, b"")]
@@ -171,8 +172,8 @@ class SlowClients(Case):
             self.assertEqual(peer.call("GET", "/healthz").status, 200)
             self.assertEqual(peer.call("GET", "/v1/status").status, 401)
         for checker in checkers:
-            self.assertTrue(checker.call(HEALTH + "Check"))
-            self.assertFalse(checker.call(GET_STATUS))
+            self.assertTrue(checker.is_served(HEALTH + "Check"))
+            self.assertFalse(checker.is_served(GET_STATUS))
         for listener in ("resp", "http", "grpc"):
             harness.wait_until(lambda name=listener: self.metric(f'timed_out_total{{listener="{name}"}}', TOKEN),
                                f"a timeout of {listener} is counted")
@@ -180,11 +181,11 @@ class SlowClients(Case):
     def check_authenticated_grpc_stays_open(self, listen: str, client: str) -> None:
         port = harness.free_port()
         self.start_with_identity("--insecure", "--set", f"listen={listen}:{port}")
-        authenticated = shortages.GrpcConnection(self, f"{client}:{port}")
-        self.assertTrue(authenticated.call(GET_STATUS, TOKEN))
+        authenticated = http2.Connection(self, f"{client}:{port}")
+        self.assertTrue(authenticated.is_served(GET_STATUS, TOKEN))
         # This connection is younger, so the timeout of the first has passed when it is closed.
         read_until_closed(connect(self, f"{client}:{port}", shortages.HTTP2_HELLO))
-        self.assertTrue(authenticated.call(GET_STATUS, TOKEN))
+        self.assertTrue(authenticated.is_served(GET_STATUS, TOKEN))
         self.node.kill()
 
     def test_an_authenticated_grpc_connection_stays_open_over_ipv4(self) -> None:

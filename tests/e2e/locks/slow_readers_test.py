@@ -7,7 +7,7 @@ import json
 import select
 import socket
 
-from lib import harness, shortages
+from lib import harness, http2, shortages
 from locks.security_test import Secured, bearer, token
 
 LEASES = "/apis/coordination.k8s.io/v1/namespaces/default/leases"
@@ -68,8 +68,8 @@ class Connections(harness.TestCase):
         second = f"127.0.0.1:{harness.free_port()}"
         server = self.server("--set", "max_connections=2", "--http", second)
         request = b"GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n"
-        grpc = shortages.GrpcConnection(self, server.address)
-        self.assertTrue(grpc.call("/grpc.health.v1.Health/Check"))
+        grpc = http2.Connection(self, server.address)
+        self.assertTrue(grpc.is_served("/grpc.health.v1.Health/Check"))
         shortages.connect(self, server.address, request[:-1])
         self.assertEqual(shortages.first_reply(self, server.address, request), b"")
         self.assertIn(b" 200 ", shortages.first_reply(self, second, request))

@@ -83,11 +83,13 @@ class RelayCall final : public GrpcCall {
     const BootTime now = loop().clock().Now();
     server_->Advance(now);
     SubmitToEngine();
-    for (internal::v1::RelayFrame frame; CanWrite(); Write(frame)) {
+    while (CanWrite()) {
+      internal::v1::RelayFrame frame;
       frame.set_body(server_->TakeFrame());
       if (frame.body().empty()) {
         break;
       }
+      Write(frame);
     }
     if (server_->CanReadMore() && std::exchange(is_paused_, false)) {
       stream().RepeatInputEvent();
