@@ -45,6 +45,8 @@ struct Failure {
   Error error;
   Duration retry_after{};    // when the service asks for a pause
   bool unreachable = false;  // No connection could be made.
+  // The pause after which the node advises to try it again, because another one would do no better.
+  std::optional<Duration> retry_here = std::nullopt;
 };
 
 // Returns whether later attempts should avoid the connection of this one. Behind a load balancer,

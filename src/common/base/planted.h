@@ -170,6 +170,7 @@ enum class Bug {
   kMoveRemovesFirst,           // a healthy member leaves before its successor votes
   kRevocationForgotten,        // a repeated declaration brings a revoked token back
   kLeaderTrustsStandby,  // the leader takes requests from a node whose identities are outdated
+  kReconnectStorm,       // all clients use one node, and discard their connections on any failure
 };
 
 #ifdef HOLDFAST_PLANTED_BUGS

@@ -45,8 +45,14 @@
 
 namespace holdfast::client {
 
+// The order in which a client tries its endpoints.
+enum class EndpointOrder {
+  kRandom,  // Each client has its own, so that clients spread over the nodes.
+  kListed,
+};
+
 struct ClientOptions {
-  std::vector<std::string> endpoints;  // HOST:PORT, tried in this order
+  std::vector<std::string> endpoints;  // HOST:PORT; see endpoint_order
   std::string namespace_name;          // of requests that name none; empty: "default"
   std::string token;                   // sent as `authorization: Bearer <token>`; empty: none
   bool tls = false;
@@ -57,6 +63,8 @@ struct ClientOptions {
       Seconds(10);  // of a whole call with its retries; an acquire's wait comes on top
   Duration attempt_timeout = Seconds(3);  // of one attempt, the connecting included
   std::shared_ptr<Metrics> metrics;       // told what happens; null: nobody is
+  // Unset: what HOLDFAST_ENDPOINT_ORDER says, and otherwise kRandom.
+  std::optional<EndpointOrder> endpoint_order = std::nullopt;
 };
 
 // 32 hexadecimal digits from the CSPRNG.
