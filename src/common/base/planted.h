@@ -157,6 +157,7 @@ enum class Bug {
   kOverrideIsStored,           // the limit of one request stays in force for its pool
   kOverageNotCounted,          // a pool in shadow mode stops counting at the limit
   kPreviousKeysTakeRoom,       // the keys of the previous window count against the key limit
+  kShareIgnored,               // a namespace creates on-demand pools beyond its share
   kLateRefundCreditsNow,       // a refund that names an earlier window credits the current one
   kTurnNotReserved,            // a request is given a turn, but its bucket does not pay
   kTurnPaidEarly,              // each bucket of a group pays as of its own turn, not the group's

@@ -53,7 +53,10 @@ inline constexpr Duration kPolicyDay = Seconds(86'400);
   VALUE(std::uint32_t, runs_per_tenant, 10'000, 0, 1'000'000, 6,                                   \
         "Maximum number of successful runs that are remembered per identity")                      \
   VALUE(std::uint32_t, holders_per_resource, 10'000, 1, 100'000, 6,                                \
-        "Maximum number of shared holds of one lock")
+        "Maximum number of shared holds of one lock")                                              \
+  VALUE(std::uint32_t, quota_share_percent, 100, 1, 100, 7,                                        \
+        "Percentage of the service's pools, keys, plans and quota agents that the namespace may "  \
+        "use. A namespace that is created at feature level 7 starts with 25")
 // clang-format on
 
 template <typename T>

@@ -97,6 +97,9 @@ Status WriteSetCentralPool(const v1::SetCentralPoolRequest& request, engine::Rep
     case SetResult::kPoolLimit:
       response.set_limit("central_pools=" + std::to_string(core::kCentralPoolsMax));
       break;
+    case SetResult::kOverShare:
+      response.set_limit(core::ShareLimitText("central pools"));
+      break;
     case SetResult::kLeased:
       return InvalidArgument("mode", "the mode with which the pool was created",
                              request.pool() +

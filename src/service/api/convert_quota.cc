@@ -214,7 +214,13 @@ Status WriteRenewQuota(const v1::RenewQuotaRequest& request, engine::Reply& repl
     return outcome.error();
   }
   if (const auto* refused = std::get_if<core::QuotaRefused>(*outcome)) {
-    response.set_refused(static_cast<v1::RenewQuotaResponse::Refusal>(refused->reason));
+    if (refused->reason == core::QuotaRefusal::kOverShare) {
+      // Released agents know this refusal, and try again later.
+      response.set_refused(v1::RenewQuotaResponse::AGENT_LIMIT);
+      response.set_cause(core::ShareLimitText("quota agents"));
+    } else {
+      response.set_refused(static_cast<v1::RenewQuotaResponse::Refusal>(refused->reason));
+    }
     return {};
   }
   const auto* renewed = std::get_if<core::QuotaRenewed>(*outcome);

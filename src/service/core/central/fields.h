@@ -8,6 +8,7 @@
 #include <string>
 
 #include "service/core/central/messages.h"
+#include "service/core/namespaces/policy.h"
 
 namespace holdfast::core {
 
@@ -149,6 +150,9 @@ void ArchiveAdded(A& a, TakeResult& r, std::uint32_t level) {
   if (level >= kPlansLevel) {
     a(r.pool_spec, r.turn_after, r.used, r.window);
   }
+  if (level >= kQuotaShareLevel) {
+    a(r.is_over_share);
+  }
 }
 template <typename S>
 void Show(S& s, const TakeResult& r) {
@@ -160,6 +164,7 @@ void Show(S& s, const TakeResult& r) {
   s.IfAny("retry_after", r.retry_after);
   s("reset_after", r.reset_after);
   s.IfAny("turn_after", r.turn_after);
+  s.IfAny("over_share", r.is_over_share);
 }
 
 template <typename A>

@@ -173,6 +173,8 @@ struct TakeResult {
   Duration turn_after{};  // When the turn comes that an admitted group has reserved (R13).
   MilliTokens used = 0;   // The count of the window, or what has not been refilled yet (R12).
   WindowSpan window{};
+  // Whether the namespace's quota_share_percent is the cause of kKeyLimit or kNoPool.
+  bool is_over_share = false;
 };
 
 }  // namespace holdfast::core

@@ -8,6 +8,7 @@
 #include "absl/container/flat_hash_set.h"
 #include "service/core/checks.h"
 #include "service/core/limits.h"
+#include "service/core/namespaces/policy.h"
 
 namespace holdfast::core {
 namespace {
@@ -40,12 +41,14 @@ Status CheckLineOptions(const TakeLine& line) {
 
 const char* KeyPlansSetName(KeyPlansSet::Result result) {
   constexpr std::array kNames{"SET",         "PLAN_LIMIT",     "NO_POOL",
-                              "NOT_PER_KEY", "POOL_ON_DEMAND", "PLAN_DOES_NOT_FIT"};
+                              "NOT_PER_KEY", "POOL_ON_DEMAND", "PLAN_DOES_NOT_FIT",
+                              "OVER_SHARE"};
   return kNames.at(static_cast<std::size_t>(result));
 }
 
 const char* CentralPoolSetName(CentralPoolSet::Result result) {
-  constexpr std::array kNames{"SET", "POOL_LIMIT", "POOL_IS_LEASED", "IMMUTABLE", "NOT_LOCAL"};
+  constexpr std::array kNames{"SET",       "POOL_LIMIT", "POOL_IS_LEASED",
+                              "IMMUTABLE", "NOT_LOCAL",  "OVER_SHARE"};
   return kNames.at(static_cast<std::size_t>(result));
 }
 
@@ -65,7 +68,17 @@ std::uint32_t TokensTaken::AddedFieldsLevel() const {
     return result.used > 0 || !result.window.empty() || result.pool_spec.has_value() ||
            result.turn_after != Duration{};
   };
+  if (std::ranges::any_of(results, [](const TakeResult& result) { return result.is_over_share; })) {
+    return kQuotaShareLevel;
+  }
   return std::any_of(results.begin(), results.end(), is_new) ? kPlansLevel : 0;
+}
+
+std::uint32_t CentralPoolView::AddedFieldsLevel() const {
+  if (bucket.has_value() && bucket->is_over_share) {
+    return kQuotaShareLevel;
+  }
+  return usage.has_value() || plans > 0 || store_keys ? kPlansLevel : 0;
 }
 
 std::uint32_t CentralPoolsView::AddedFieldsLevel() const {

@@ -117,14 +117,14 @@ struct TakeTokens {
 };
 
 struct CentralPoolSet {
-  enum class Result : std::uint8_t { kSet, kPoolLimit, kLeased, kImmutable, kNotLocal };
+  enum class Result : std::uint8_t { kSet, kPoolLimit, kLeased, kImmutable, kNotLocal, kOverShare };
   Result result = Result::kSet;
   std::string field{};  // For kImmutable, the field that cannot be changed.
 
   bool Succeeded() const { return result == Result::kSet; }
 };
 constexpr bool EnumInRange(CentralPoolSet::Result result) {
-  return result <= CentralPoolSet::Result::kNotLocal;
+  return result <= CentralPoolSet::Result::kOverShare;
 }
 const char* CentralPoolSetName(CentralPoolSet::Result result);
 
@@ -138,7 +138,15 @@ struct TokensTaken {
 };
 
 struct KeyPlansSet {
-  enum class Result : std::uint8_t { kSet, kPlanLimit, kNoPool, kNotPerKey, kOnDemand, kMisfit };
+  enum class Result : std::uint8_t {
+    kSet,
+    kPlanLimit,
+    kNoPool,
+    kNotPerKey,
+    kOnDemand,
+    kMisfit,
+    kOverShare
+  };
   Result result = Result::kSet;
   std::uint32_t added = 0;
   std::uint32_t changed = 0;
@@ -150,7 +158,7 @@ struct KeyPlansSet {
   bool Succeeded() const { return result == Result::kSet; }
 };
 constexpr bool EnumInRange(KeyPlansSet::Result result) {
-  return result <= KeyPlansSet::Result::kMisfit;
+  return result <= KeyPlansSet::Result::kOverShare;
 }
 const char* KeyPlansSetName(KeyPlansSet::Result result);
 
@@ -226,9 +234,7 @@ struct CentralPoolView {
   std::uint64_t plans = 0;
   bool store_keys = false;
 
-  std::uint32_t AddedFieldsLevel() const {
-    return usage.has_value() || plans > 0 || store_keys ? kPlansLevel : 0;
-  }
+  std::uint32_t AddedFieldsLevel() const;
 };
 
 struct CentralPoolsView {

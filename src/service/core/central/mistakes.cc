@@ -46,6 +46,7 @@ Status FindPlanMistake(const SetKeyPlans& command, const KeyPlansSet& set) {
   switch (set.result) {
     case KeyPlansSet::Result::kSet:
     case KeyPlansSet::Result::kPlanLimit:
+    case KeyPlansSet::Result::kOverShare:
       return {};
     case KeyPlansSet::Result::kNoPool:
       return NoCentralPoolError(command.pool);

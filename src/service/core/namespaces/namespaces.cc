@@ -13,12 +13,17 @@ bool IsInUse(const Namespace& entry) {
   return entry.holds > 0 || entry.waiters > 0 || entry.sessions > 0 || entry.others > 0;
 }
 
+Policy InitialPolicy(std::uint32_t feature_level) {
+  return feature_level >= kQuotaShareLevel ? Policy{.quota_share_percent = kNewQuotaSharePercent}
+                                           : Policy{};
+}
+
 }  // namespace
 
 Namespaces::Namespaces() {
   ChangeNamespace command;
   command.name = "default";
-  Create(command);
+  Create(command, Policy{});
 }
 
 NamespaceId Namespaces::Find(std::string_view name) const {
@@ -68,7 +73,8 @@ NamespaceChanged Namespaces::Run(Context& context, const Origin& /*from*/,
   }
   switch (command.verb) {
     case NamespaceVerb::kCreate:
-      return id != 0 ? NamespaceChanged{NamespaceResult::kExists, At(id).policy} : Create(command);
+      return id != 0 ? NamespaceChanged{NamespaceResult::kExists, At(id).policy}
+                     : Create(command, InitialPolicy(context.feature_level));
     case NamespaceVerb::kSet: {
       if (id == 0) {
         return NamespaceChanged{NamespaceResult::kNotFound, {}};
@@ -88,11 +94,11 @@ NamespaceChanged Namespaces::Run(Context& context, const Origin& /*from*/,
   return {};
 }
 
-NamespaceChanged Namespaces::Create(const ChangeNamespace& command) {
+NamespaceChanged Namespaces::Create(const ChangeNamespace& command, const Policy& initial) {
   if (aliases_.contains(command.name)) {
     return NamespaceChanged{NamespaceResult::kExists, {}};
   }
-  const Policy policy = Patched(Policy{}, command.patch);
+  const Policy policy = Patched(initial, command.patch);
   if (table_.size() >= kNamespacesMax || !ValidatePolicy(policy).ok()) {
     return NamespaceChanged{NamespaceResult::kLimit, {}};
   }

@@ -27,6 +27,20 @@ struct Tenure {
   bool draining = false;
 };
 
+// What a namespace has of the things that the quota parts limit for the whole service. These counts
+// are not stored, because the parts derive them while they load a snapshot.
+struct QuotaUse {
+  std::uint64_t on_demand_pools = 0;
+  std::uint64_t central_pools = 0;  // Those that an administrator has defined.
+  std::uint64_t keys = 0;
+  std::uint64_t previous_keys = 0;
+  std::uint64_t plans = 0;
+  std::uint64_t leased_pools = 0;
+  std::uint64_t agents = 0;
+
+  bool operator==(const QuotaUse&) const = default;
+};
+
 struct Namespace {
   std::string name;
   Policy policy;
@@ -38,6 +52,14 @@ struct Namespace {
   std::uint64_t delays = 0;     // resources whose lock-delay runs
   std::uint64_t others = 0;     // what else must be gone before it is deleted, such as pools
   std::uint64_t leftovers = 0;  // resources, remembered requests, clients, ended sessions
+  QuotaUse quota_use{};
+
+  // Returns whether `count` is more than the namespace may have of a service-wide limit. A share of
+  // 100% leaves the decision to that limit.
+  bool ExceedsShare(std::uint64_t count, std::uint64_t service_max) const {
+    return policy.quota_share_percent < 100 &&
+           count * 100 > service_max * policy.quota_share_percent;
+  }
 };
 
 struct Tenant {
@@ -130,7 +152,7 @@ class Namespaces final : public Part {
 
   // Refuses to close the namespace of this name, if there is one, while a lock-delay runs in it.
   Status AdmitClosing(const std::string& name) const;
-  NamespaceChanged Create(const ChangeNamespace& command);
+  NamespaceChanged Create(const ChangeNamespace& command, const Policy& initial);
   NamespaceChanged Delete(const Context& context, NamespaceId id);
   void Erase(NamespaceId id);
   Namespace* Entry(NamespaceId id) const {

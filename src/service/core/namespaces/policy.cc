@@ -6,6 +6,10 @@ const char* GuaranteeName(Guarantee guarantee) {
   return guarantee == Guarantee::kFenced ? "FENCED" : "ADVISORY";
 }
 
+std::string ShareLimitText(const char* things) {
+  return std::string("the namespace's share of ") + things + " (policy quota_share_percent)";
+}
+
 Policy Patched(Policy policy, const PolicyPatch& patch) {
   if (patch.protection.has_value() && *patch.protection != policy.protection) {
     policy.lock_delay = *patch.protection == Guarantee::kFenced ? Duration{} : Policy{}.lock_delay;

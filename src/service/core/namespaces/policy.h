@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <optional>
+#include <string>
 
 #include "common/base/policy_fields.h"
 #include "common/base/time.h"
@@ -28,6 +29,14 @@ struct Policy {
 
   bool operator==(const Policy&) const = default;
 };
+
+// From this feature level on, a new namespace starts with kNewQuotaSharePercent. The default of the
+// field remains 100, so that existing namespaces keep their behaviour and their stored form.
+inline constexpr std::uint32_t kQuotaShareLevel = 7;
+inline constexpr std::uint32_t kNewQuotaSharePercent = 25;
+
+// Names the limit behind a refusal. `things` is what the namespace has too many of, like "plans".
+std::string ShareLimitText(const char* things);
 
 // Fields to change; absent ones stay.
 struct PolicyPatch {

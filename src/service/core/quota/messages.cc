@@ -57,6 +57,8 @@ const char* QuotaRefusalName(QuotaRefusal refusal) {
       return "OVER";
     case QuotaRefusal::kOlderStart:
       return "OLDER_START";
+    case QuotaRefusal::kOverShare:
+      return "OVER_SHARE";
     case QuotaRefusal::kTooMany:
       break;
   }

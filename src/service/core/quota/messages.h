@@ -186,9 +186,10 @@ enum class QuotaRefusal : std::uint8_t {
   kOver = 1,        // The leases have ended; the agent must begin a new incarnation.
   kOlderStart = 2,  // Another process runs under this agent id.
   kTooMany = 3,     // The service has reached its limit of agents.
+  kOverShare = 4,   // The namespace has used up its share of that limit.
 };
 constexpr bool EnumInRange(QuotaRefusal refusal) {
-  return refusal >= QuotaRefusal::kOver && refusal <= QuotaRefusal::kTooMany;
+  return refusal >= QuotaRefusal::kOver && refusal <= QuotaRefusal::kOverShare;
 }
 // Returns the name that the API uses, such as "OVER".
 const char* QuotaRefusalName(QuotaRefusal refusal);

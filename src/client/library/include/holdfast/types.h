@@ -548,6 +548,7 @@ struct Policy {
   std::optional<bool> redis_endless_locks = std::nullopt;
   std::optional<std::uint32_t> runs_per_tenant = std::nullopt;       // From feature level 6.
   std::optional<std::uint32_t> holders_per_resource = std::nullopt;  // From feature level 6.
+  std::optional<std::uint32_t> quota_share_percent = std::nullopt;   // From feature level 7.
 };
 
 enum class NamespaceOutcome { kUnspecified, kOk, kNotFound, kExists, kNotEmpty, kLimit };
