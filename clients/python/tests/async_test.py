@@ -191,7 +191,7 @@ class AsyncApi(TestCase):
         self.server.hold_back("locks/acquire", 10)
         self.server.script("/healthz", Reply(drop=True))
         with mock.patch("holdfast._steps.MAX_SUSPENSION", 0.01):
-            async with holdfast.AsyncClient([self.server.address, other.address]) as client:
+            async with holdfast.AsyncClient([self.server.address, other.address], endpoint_order="listed") as client:
                 waiters = asyncio.gather(*[client.lock(f"a{number}", wait=600) for number in range(10)])
                 await self.received("locks/acquire", 10)
                 self.skip_time(6)

@@ -10,6 +10,7 @@ import json
 import logging
 import os
 import socket
+import ssl
 import tempfile
 import threading
 import time
@@ -73,7 +74,8 @@ def events(*items: tuple[str, Json, int]) -> Reply:
 
 
 class FakeServer:
-    def __init__(self, path: str = "") -> None:
+    def __init__(self, path: str = "", tls: ssl.SSLContext | None = None) -> None:
+        self._tls = tls
         self._listener = socket.socket(socket.AF_UNIX if path else socket.AF_INET)
         self._listener.bind(path or ("127.0.0.1", 0))
         self._listener.listen(256)
@@ -86,6 +88,7 @@ class FakeServer:
         self.provisional = False
         self._scripts: dict[str, collections.deque[Reply]] = collections.defaultdict(collections.deque)
         self._gates: list[threading.Event] = []
+        self._handshake_gates: dict[int, threading.Event] = {}
         threading.Thread(target=self._accept, daemon=True).start()
 
     def script(self, operation: str, *replies: Reply) -> None:
@@ -95,6 +98,11 @@ class FakeServer:
         """Delays the next responses until the returned event is set."""
         self._gates.append(threading.Event())
         self.script(operation, *[Reply(body, gate=self._gates[-1])] * count)
+        return self._gates[-1]
+
+    def hold_back_handshake(self, number: int) -> threading.Event:
+        """Delays the TLS handshake of the connection with this number until the returned event is set."""
+        self._gates.append(self._handshake_gates.setdefault(number, threading.Event()))
         return self._gates[-1]
 
     def requests(self, operation: str) -> list[Received]:
@@ -107,7 +115,7 @@ class FakeServer:
     def disconnect(self) -> None:
         for connection in self.connections:
             with contextlib.suppress(OSError):
-                connection.shutdown(socket.SHUT_RDWR)
+                socket.socket.shutdown(connection, socket.SHUT_RDWR)  # This leaves the TLS state to its thread.
 
     def close(self) -> None:
         for gate in self._gates:
@@ -124,6 +132,14 @@ class FakeServer:
                 threading.Thread(target=self._serve, args=(len(self.connections) - 1,), daemon=True).start()
 
     def _serve(self, number: int) -> None:
+        if self._tls is not None:
+            if number in self._handshake_gates:
+                self._handshake_gates[number].wait()
+            try:
+                self.connections[number] = self._tls.wrap_socket(self.connections[number], server_side=True)
+            except OSError:
+                self.ended.add(number)
+                return
         with self.connections[number] as connection, connection.makefile("rb") as file, contextlib.suppress(OSError):
             while request := self._read(file, number):
                 script = self._scripts[request.operation]
@@ -188,8 +204,8 @@ class TestCase(unittest.TestCase):
         self.folder = folder.name
         self.server = self.start_server()
 
-    def start_server(self, path: str = "") -> FakeServer:
-        server = FakeServer(path)
+    def start_server(self, path: str = "", tls: ssl.SSLContext | None = None) -> FakeServer:
+        server = FakeServer(path, tls)
         self.addCleanup(server.close)
         return server
 
@@ -201,6 +217,7 @@ class TestCase(unittest.TestCase):
         return f"127.0.0.1:{reserved.getsockname()[1]}"
 
     def client(self, endpoints: str | list[str] | None = None, **options: Any) -> holdfast.Client:
+        options.setdefault("endpoint_order", "listed")
         client = holdfast.Client(endpoints or self.server.address, **options)
         self.addCleanup(client.close)
         return client

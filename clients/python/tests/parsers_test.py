@@ -47,12 +47,13 @@ class Endpoints(unittest.TestCase):
 
     def test_failover_moves_one_step_and_avoids_a_failed_leader(self):
         a, b, c = endpoints = parse_endpoints("a b c")[0]
-        failover = Failover(endpoints)
+        failover = Failover(endpoints, "listed")
         failover.record_failure(a, 0)
         failover.record_failure(a, 0)
         self.assertEqual(failover.current, b)
         for leader, time, expected in (("a:7420", 29, b), ("other:1", 29, b), ("c:7420", 29, c), ("a:7420", 30, a)):
-            failover.record_response(b, leader, time)
+            for _ in range(16):
+                failover.record_response(b, leader, time)
             self.assertEqual(failover.current, expected)
 
 

@@ -33,13 +33,15 @@ class Calls(TestCase):
                          [("locks/acquire", dead, "UNAVAILABLE"), ("locks/acquire", self.server.address, "OK"),
                           ("locks/release", self.server.address, "OK")])
 
-    def test_the_client_follows_the_leader_and_reports_the_home(self):
+    def test_a_busy_client_follows_the_leader_and_reports_the_home(self):
         leader = self.start_server()
-        self.server.script("locks/describe", Reply(headers={"Holdfast-Leader": leader.address, "Holdfast-Home": "a@b"}))
+        reply = Reply(headers={"Holdfast-Leader": leader.address, "Holdfast-Home": "a@b"})
+        self.server.script("locks/describe", *[reply] * 16)
         client = self.client([self.server.address, leader.address])
-        client.describe("a")
-        client.describe("a")
-        self.assertEqual((len(self.server.received), len(leader.received), client.home), (1, 1, "a@b"))
+        with mock.patch("holdfast._time._read_clock", lambda: 0):
+            for _ in range(17):
+                client.describe("a")
+        self.assertEqual((len(self.server.received), len(leader.received), client.home), (16, 1, "a@b"))
 
     def test_a_long_poll_leaves_a_stalled_endpoint(self):
         other = self.start_server()

@@ -10,11 +10,13 @@ from typing import Any, Callable
 from ._acquire import LockOptions, acquire, open_session
 from ._async_locks import AsyncLock, AsyncSession, Pending, acquire_async
 from ._cancellation import Cancellation
-from ._config import Config, apply_profile, read_environment, select_endpoints, select_tls, select_tokens
+from ._config import (Config, apply_profile, read_environment, select_endpoint_order, select_endpoints, select_tls,
+                      select_tokens)
 from ._core import Core
 from ._credentials import Path
 from ._cursors import LeaderCursor, WatchCursor
 from ._decorator import F, Name, decorate
+from ._endpoints import EndpointOrder
 from ._errors import InvalidArgument, Refused
 from ._handles import Handle, OnLost
 from ._hold import SessionHold
@@ -36,7 +38,8 @@ class BaseClient:
                  token_file: Path | None = None, tls: bool | None = None, ca: Path | None = None,
                  cert: Path | None = None, key: Path | None = None, timeout: Seconds = 10,
                  attempt_timeout: Seconds = 3, on_attempt: Callable[[Attempt], object] | None = None,
-                 on_state_change: Callable[[StateChange], object] | None = None) -> None:
+                 on_state_change: Callable[[StateChange], object] | None = None,
+                 endpoint_order: EndpointOrder | None = None) -> None:
         """Creates a client, which connects when it is first used.
 
         Args:
@@ -57,6 +60,9 @@ class BaseClient:
             attempt_timeout: How long one attempt may take, in addition to its `wait`.
             on_attempt: This is called after each attempt of a request, on any thread. It must not block.
             on_state_change: This is called for each new state of a lease, on any thread. It must not block.
+            endpoint_order: With `random`, each client tries the endpoints in an order of its own, so that clients
+                spread over the nodes. With `listed`, or if one is a Unix socket, it keeps their order. The default is
+                `HOLDFAST_ENDPOINT_ORDER`, or else `random`.
         """
         environment, profile_uses_tls = apply_profile(profile, endpoints is not None, self._read_environment())
         if tls is None and profile_uses_tls:
@@ -64,6 +70,7 @@ class BaseClient:
         addresses, https, without_port = select_endpoints(endpoints, environment)
         self._current_core = self._make_core(Config(
             endpoints=addresses, endpoints_without_port=without_port,
+            endpoint_order=select_endpoint_order(endpoint_order, environment),
             namespace=namespace or environment.get("NAMESPACE") or "default", owner=owner,
             tokens=select_tokens(token, token_file, environment),
             tls=select_tls(tls, https, ca, cert, key, environment),

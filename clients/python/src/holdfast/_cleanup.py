@@ -10,6 +10,7 @@ from ._cancellation import Cancellation
 from ._core import Core
 from ._errors import HoldfastError, InvalidArgument, NotFound
 from ._hooks import logger
+from ._retry_here import RetryHere
 from ._steps import run_blocking
 from ._time import now
 from ._transport import Request
@@ -28,6 +29,7 @@ class Cleanup:
         self._give_up_at = give_up_at
         self._request = next(requests)
         self._failures = 0
+        self._retry_here = RetryHere(give_up_at)
 
     def start(self) -> None:
         # A forked child or an ending interpreter can close a suspended call, whose request is not theirs to withdraw.
@@ -42,7 +44,9 @@ class Cleanup:
         finished = True
         try:
             request = self._request
+            request.retry_here = self._retry_here
             response = run_blocking(self._core.transport.attempt(request, Cancellation()))
+            self._retry_here.reset()
             self._request = self._requests.send(response.body)
             if self._request is request:
                 finished = not self._retry("the service cannot record it", 0)
@@ -65,8 +69,11 @@ class Cleanup:
         if now() >= self._give_up_at():
             logger.warning("giving up on %s of %r: %s", self._request.operation, self._name, reason)
             return False
-        self._failures += 1
-        pause = max(self._core.transport.pause_after(self._failures), retry_after)
+        if self._retry_here.stays:
+            pause = self._retry_here.pause()
+        else:
+            self._failures += 1
+            pause = max(self._core.transport.pause_after(self._failures), retry_after)
         self._core.scheduler.call_at(now() + pause, self._submit)
         return True
 

@@ -6,10 +6,10 @@ import functools
 import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Callable
+from typing import Callable, cast
 
 from ._credentials import Path, TlsSource, TokenSource, check_token, read_token_file
-from ._endpoints import DEFAULT_PORT, Endpoint, Endpoints, parse_endpoints
+from ._endpoints import DEFAULT_PORT, Endpoint, EndpointOrder, Endpoints, parse_endpoints
 from ._errors import InvalidArgument
 from ._hooks import Attempt, StateChange
 from ._profile import read_profile
@@ -21,6 +21,7 @@ class Config:
 
     endpoints: list[Endpoint]
     endpoints_without_port: set[Endpoint]
+    endpoint_order: EndpointOrder
     namespace: str
     owner: str | None
     tokens: TokenSource | None
@@ -57,6 +58,15 @@ def select_endpoints(endpoints: str | Sequence[str] | None, environment: Mapping
     if endpoints is None:
         endpoints = environment.get("ENDPOINTS") or f"127.0.0.1:{DEFAULT_PORT}"
     return parse_endpoints(endpoints)
+
+
+def select_endpoint_order(option: EndpointOrder | None, environment: Mapping[str, str]) -> EndpointOrder:
+    order = environment.get("ENDPOINT_ORDER", "random") if option is None else option
+    if order not in ("random", "listed"):
+        source = "HOLDFAST_ENDPOINT_ORDER" if option is None else "endpoint_order"
+        raise InvalidArgument(f"{source} must be 'random' or 'listed', but is {order!r}", field="endpoint_order",
+                              limit="random or listed")
+    return cast(EndpointOrder, order)
 
 
 def select_tokens(token: str | Callable[[], str] | None, token_file: Path | None,

@@ -11,7 +11,7 @@ import os
 import socket
 import ssl
 import threading
-from typing import Any
+from typing import Any, cast
 
 from ._cancellation import Cancellation
 from ._credentials import TlsSource
@@ -36,6 +36,10 @@ _CONNECTING = (errno.EINPROGRESS, errno.EALREADY, errno.EWOULDBLOCK, errno.EINTR
 
 #: The address family of a socket, and the address in the form of that family.
 Address = tuple[int, Any]
+
+
+class SlowSetup(socket.timeout):
+    """The deadline has passed during the TCP or TLS handshake, which `Connection.finish_setup` can continue."""
 
 
 @functools.lru_cache(maxsize=64)
@@ -79,11 +83,18 @@ class Connection:
         self.is_suspect = False
         #: Whether its descriptor comes from the reserve, so that no waiter may occupy it.
         self.uses_spare = False
+        #: Whether it has not carried a request yet.
+        self.is_unused = True
+        #: When the socket began to connect.
+        self.setup_started = 0.0
         #: The time at which connecting, writing and reading fail.
         self.deadline = 0.0
         #: What has arrived of the response to the latest request.
         self.response = ResponseParser()
         self._socket: socket.socket | None = None
+        # What remains of the set-up: the address until it has accepted, and the TLS context until the handshake begins.
+        self._pending_address: Any = None
+        self._pending_context: ssl.SSLContext | None = None
         self._pid = os.getpid()
         # This keeps `interrupt` away from a descriptor that has been closed and reused.
         self._mutex = threading.RLock()
@@ -102,41 +113,57 @@ class Connection:
             try:
                 # No wait may happen in this block, because a blocked event loop would keep the reserve from refilling.
                 with reserve().make_room(priority):
-                    context = tls.get() if tls and not self.endpoint.path else None
-                    plain = self._socket = socket.socket(family, socket.SOCK_STREAM)
+                    self._pending_context = tls.get() if tls and not self.endpoint.path else None
+                    self._socket = socket.socket(family, socket.SOCK_STREAM)
                 self.uses_spare = not reserve().is_full
-                await self._connect_to(plain, address, now() + (self.deadline - now()) / (len(addresses) + 1), cancel)
+                self._pending_address, self.setup_started = address, now()
+                await self._connect_socket(now() + (self.deadline - now()) / (len(addresses) + 1), cancel)
                 break
             except OSError:
-                self.close()
                 if not addresses:
                     raise
-        if not self.endpoint.path:
-            plain.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-            for name, value in _TCP_OPTIONS.items():
-                with contextlib.suppress(AttributeError, OSError):  # Each system has only some of them.
-                    plain.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
-        if context is not None:
-            await self._shake_hands(context, plain, cancel)
+                self.close()
+        await self.finish_setup(cancel)
 
-    async def _connect_to(self, plain: socket.socket, address: Any, deadline: float, cancel: Cancellation) -> None:
+    async def finish_setup(self, cancel: Cancellation) -> None:
+        """Does what `connect` has left undone, until the deadline. The caller must close the connection on failure."""
+        if self._pending_address is not None:
+            await self._connect_socket(self.deadline, cancel)
+        if self._pending_context is not None:
+            context, self._pending_context = self._pending_context, None
+            self._socket = context.wrap_socket(self._get_socket(), server_hostname=self.endpoint.host,
+                                               do_handshake_on_connect=False)
+        if hasattr(self._socket, "do_handshake"):  # gevent and eventlet have TLS sockets of their own.
+            await self._shake_hands(cast(ssl.SSLSocket, self._socket), cancel)
+
+    def _get_socket(self) -> socket.socket:
+        if self._socket is None:
+            raise ConnectionError("the connection has been closed")
+        return self._socket
+
+    async def _connect_socket(self, deadline: float, cancel: Cancellation) -> None:
         cancel._check()
+        plain, address = self._get_socket(), self._pending_address
         plain.setblocking(False)
         if self.endpoint.path:
             plain.connect(address)  # A Unix socket connects or fails at once.
+            self._pending_address = None
             return
         code = plain.connect_ex(address)
         while code in _CONNECTING:
             is_late = await self._wait(True, deadline, cancel)
             code = plain.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) or plain.connect_ex(address)
             if is_late and code in _CONNECTING:
-                raise socket.timeout("timed out")
+                raise SlowSetup("timed out")
         if code not in (0, errno.EISCONN):
             raise OSError(code, os.strerror(code))
+        self._pending_address = None
+        plain.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+        for name, value in _TCP_OPTIONS.items():
+            with contextlib.suppress(AttributeError, OSError):  # Each system has only some of them.
+                plain.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
 
-    async def _shake_hands(self, context: ssl.SSLContext, plain: socket.socket, cancel: Cancellation) -> None:
-        secured = self._socket = context.wrap_socket(plain, server_hostname=self.endpoint.host,
-                                                     do_handshake_on_connect=False)
+    async def _shake_hands(self, secured: ssl.SSLSocket, cancel: Cancellation) -> None:
         cancel._check()
         is_late = False
         while True:
@@ -149,7 +176,7 @@ class Connection:
                     raise ConnectionError("the client uses TLS, but the server does not") from error
                 raise
             if is_late:
-                raise socket.timeout("timed out")
+                raise SlowSetup("timed out")
             is_late = await self._wait(writing, self.deadline, cancel)
 
     async def _wait(self, writing: bool, deadline: float, cancel: Cancellation) -> bool:
@@ -164,7 +191,7 @@ class Connection:
         return SocketWait(self._socket, writing, until, cancel, PINNED_POLL_INTERVAL if self.pinned else MAX_SLEEP)
 
     async def send(self, request: bytes, cancel: Cancellation) -> None:
-        self.response, self.awaits_response = ResponseParser(), True
+        self.response, self.awaits_response, self.is_unused = ResponseParser(), True, False
         is_late = False
         while request := request[self._write(request):]:
             if is_late:

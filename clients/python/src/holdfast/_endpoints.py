@@ -5,14 +5,21 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Sequence
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 from ._errors import InvalidArgument
 from ._gevent import shared_mutex
+from ._time import shuffled
+
+EndpointOrder = Literal["random", "listed"]
 
 DEFAULT_PORT = 7420
 # A leader that has failed is not preferred for this long, because the client may be unable to reach it.
 AVOID_FAILED_LEADER = 30.0
+# A client moves to the leader only after this many responses within the window have named one. Clients that only
+# renew therefore stay spread over the nodes, and do not all have to reconnect when the leader fails.
+BUSY_RESPONSES = 16
+BUSY_WINDOW = 1.0
 
 _WORD = re.compile(r"[^, \t\r\n;]+")
 _ADDRESS = re.compile(r"(?:(?:https?|grpc)://|dns:(?:///)?|ipv[46]:)?"
@@ -70,13 +77,18 @@ def _parse_endpoint(word: str) -> Endpoint:
 class Failover:
     """The endpoint that all calls of a client currently use."""
 
-    def __init__(self, endpoints: Sequence[Endpoint]) -> None:
-        self.endpoints = list(endpoints)
+    def __init__(self, endpoints: Sequence[Endpoint], order: EndpointOrder) -> None:
+        # A list with an agent states a preference, so it keeps its order.
+        keeps_order = order == "listed" or any(endpoint.path for endpoint in endpoints)
+        self.endpoints = list(endpoints) if keeps_order else shuffled(endpoints)
         self.current = self.endpoints[0]
         self._mutex = shared_mutex()
         self._by_address = {str(endpoint): endpoint for endpoint in endpoints}
         self._failed_at: dict[Endpoint, float] = {}
         self._responded_at: dict[Endpoint, float] = {}
+        self._window_ends = -math.inf
+        #: The responses that have named a leader in the current window.
+        self._leader_hints = 0
 
     def record_failure(self, endpoint: Endpoint, now: float) -> None:
         """Moves on to the next endpoint. Concurrent failures of one endpoint move only one step."""
@@ -86,11 +98,15 @@ class Failover:
                 self.current = self.endpoints[(self.endpoints.index(endpoint) + 1) % len(self.endpoints)]
 
     def record_response(self, endpoint: Endpoint, leader_address: str, now: float) -> None:
-        """Notes that `endpoint` is alive, and switches to the leader that it has named, if any."""
+        """Notes that `endpoint` is alive, and switches a busy client to the leader that it has named, if any."""
         self._responded_at[endpoint] = now
         if leader := self._by_address.get(leader_address):
             with self._mutex:
-                if now - self._failed_at.get(leader, -math.inf) >= AVOID_FAILED_LEADER:
+                if now >= self._window_ends:
+                    self._window_ends, self._leader_hints = now + BUSY_WINDOW, 0
+                self._leader_hints += 1
+                is_busy = self._leader_hints >= BUSY_RESPONSES
+                if is_busy and now - self._failed_at.get(leader, -math.inf) >= AVOID_FAILED_LEADER:
                     self.current = leader
 
     def last_response(self, endpoint: Endpoint) -> float:

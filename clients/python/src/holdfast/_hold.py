@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import logging
 import math
 import weakref
@@ -21,7 +22,7 @@ from ._responses import read_cause
 from ._steps import run_blocking
 from ._threads import Timer
 from ._time import backoff, now, parse_duration
-from ._transport import Request, Response
+from ._transport import RETRYABLE, Request, Response
 from ._turns import Queues, Turn
 
 
@@ -72,6 +73,8 @@ class Hold:
         self._reported: State | None = None
         self._timer: Timer | None = None
         self._failures = 0
+        #: The request of a renewal that has not succeeded yet.
+        self._renewal: Request | None = None
         self._release_started = False
         self._user: Callable[[], object] = lambda: None
 
@@ -240,33 +243,38 @@ class Hold:
             if not self.lease.advance(now()):
                 return
             revocations = self.lease.session.revocations if self.lease.session else 0
+            request = self._renewal = self._renewal or Request(self.renew_operation, self.identity)
         try:
             if self.core.runtime.is_hung(self.lease.ttl):
                 raise TimeoutError("the event loop has not run for a whole TTL")
             renewal = self._read_renewal(run_blocking(self.core.transport.attempt(
-                Request(self.renew_operation, self.identity), Cancellation(), self.lease.deadline,
-                renewal_timeout(self.lease.ttl))), revocations)
+                request, Cancellation(), self.lease.deadline, renewal_timeout(self.lease.ttl))), revocations)
         except Exception as error:  # Even after a malformed response, the next attempt may succeed (C9).
             logger.info("a renewal of the %s %r has failed: %s", self.kind, self.name, error)
             with self.core.mutex:
-                self._failures += 1
-                self.lease.record_failure(now() + self._pause_after(error))
+                self.lease.record_failure(now() + self._plan_retry(request, error))
         else:
             with self.core.mutex:
-                self._failures = 0
+                self._failures, self._renewal = 0, None
                 if renewal.refusal:
                     self.lease.record_refusal(renewal.refusal, renewal.promise, now())
                 else:
                     self.lease.record_renewal(renewal.promise, renewal.revocations, now(), self.core.jitter())
         self._after_renewal()
 
-    def _pause_after(self, error: Exception) -> float:
+    def _plan_retry(self, request: Request, error: Exception) -> float:
+        """Counts a failed attempt of a renewal, and returns the pause before the next one."""
         ttl = self.lease.ttl
-        pause = backoff(self._failures - max(len(self.core.config.endpoints) - 1, 1),
-                        first=min(max(ttl / 100, 0.005), 0.2), longest=min(max(ttl / 12, 0.02), 2.0))
-        retry_after = error.retry_after or 0 if isinstance(error, HoldfastError) else 0
-        # Obeying a long Retry-After to the letter would give up the lease without another attempt.
-        return max(pause, min(retry_after, (self.lease.deadline - now()) / 2))
+        growing_pause = functools.partial(backoff, first=min(max(ttl / 100, 0.005), 0.2),
+                                          longest=min(max(ttl / 12, 0.02), 2.0))
+        if request.retry_here is not None and request.stays and isinstance(error, RETRYABLE):
+            pause = request.retry_here.pause(growing_pause)
+        else:
+            self._failures += 1
+            retry_after = error.retry_after or 0 if isinstance(error, HoldfastError) else 0
+            pause = max(growing_pause(self._failures - len(self.core.config.endpoints) + 1), retry_after)
+        # A longer pause, even one that the service asks for, would leave too few attempts before the lease is lost.
+        return min(pause, (self.lease.deadline - now()) / 4)
 
     def _read_renewal(self, response: Response, revocations: int) -> Renewal:
         return read_renewal(response)._replace(revocations=revocations)

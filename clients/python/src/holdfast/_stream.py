@@ -16,6 +16,7 @@ from ._cursors import Cursor
 from ._endpoints import Endpoint, parse_endpoints
 from ._errors import Cancelled, ClientClosed, HoldfastError, InvalidArgument, Unauthenticated, Unavailable
 from ._hooks import logger
+from ._retry_here import RetryHere
 from ._sse import Event
 from ._steps import Step, run_blocking, sleep
 from ._time import backoff, now
@@ -95,10 +96,10 @@ class Stream(Generic[T]):
     async def _read(self, deadline: float) -> None:
         """Processes one event, and reconnects as often as that takes."""
         with self._reading:
-            retried_token = False
+            retried_token, retry_here = False, RetryHere(lambda: deadline)
             while True:
                 try:
-                    self._events = self._events or self._connect(deadline)
+                    self._events = self._events or self._connect(deadline, retry_here)
                     while isinstance(event := next(self._events), Step):
                         await event
                     self._items += self._cursor.accept(event)
@@ -112,7 +113,7 @@ class Stream(Generic[T]):
                     retried_token = True
                 except RETRYABLE as error:
                     self._disconnect()
-                    pause = self._plan_reconnection(error)
+                    pause = retry_here.pause() if retry_here.stays else self._plan_reconnection(error)
                     if now() + pause >= deadline:
                         raise Unavailable(str(error), field=error.field, limit=error.limit) from error
                     logger.info("reconnecting %s: %s", self._operation, error)
@@ -141,7 +142,7 @@ class Stream(Generic[T]):
         pause = backoff(self._failures) if was_redirected else self._core.transport.pause_after(self._failures)
         return max(pause, error.retry_after or 0)
 
-    def _connect(self, deadline: float) -> Generator[Event | Step, None, None]:
+    def _connect(self, deadline: float, retry_here: RetryHere) -> Generator[Event | Step, None, None]:
         try:
             query = urllib.parse.urlencode({**self._query, **self._cursor.reconnect()}, quote_via=urllib.parse.quote)
         except UnicodeError:
@@ -149,11 +150,11 @@ class Stream(Generic[T]):
         if len(query) > MAX_QUERY_BYTES:
             raise InvalidArgument("the name is too long", field="name", limit="1,024 bytes")
         endpoint = self._home or self._core.transport.failover.current
-        return _read_events(self._core, endpoint, self._operation, query, self._closed, deadline)
+        return _read_events(self._core, endpoint, self._operation, query, self._closed, deadline, retry_here)
 
 
 def _read_events(core: Core, endpoint: Endpoint, operation: str, query: str, closed: Cancellation,
-                 deadline: float) -> Generator[Event | Step, None, None]:
+                 deadline: float, retry_here: RetryHere) -> Generator[Event | Step, None, None]:
     """This is no method, because a stream that the application drops must close its connection at once."""
     with core.follow(closed) as cancel:
-        yield from core.transport.read_events(endpoint, operation, query, cancel, deadline)
+        yield from core.transport.read_events(endpoint, operation, query, cancel, deadline, retry_here)

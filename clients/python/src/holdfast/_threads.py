@@ -51,6 +51,11 @@ def _start_thread(name: str, target: Job) -> bool:
     return True
 
 
+def run_on_own_thread(name: str, job: Job) -> bool:
+    """Returns False if no thread can be started, in which case the job never runs."""
+    return _start_thread(name, lambda: _run(job))
+
+
 class Workers:
     """Runs jobs on at most `limit` threads. The last thread does not end while `keep_one` returns true."""
 

@@ -7,11 +7,13 @@ import math
 import random
 import sys
 import time
+from collections.abc import Sequence
 from datetime import datetime, timedelta, timezone
-from typing import Callable, Union
+from typing import Callable, TypeVar, Union
 
 from ._errors import InvalidArgument
 
+T = TypeVar("T")
 Seconds = Union[float, timedelta]
 
 # Timers do not count suspended time, so no wait lasts longer than this without a look at the clock (C2).
@@ -45,6 +47,11 @@ def now() -> float:
 def jitter() -> float:
     """Returns a random number from 0 up to 1."""
     return _RANDOM.random()
+
+
+def shuffled(items: Sequence[T]) -> list[T]:
+    """Returns the items in a random order, which `random.seed` does not affect."""
+    return _RANDOM.sample(items, len(items))
 
 
 def backoff(failures: int, first: float = 0.05, longest: float = 2.0) -> float:

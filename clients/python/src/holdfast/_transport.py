@@ -9,18 +9,19 @@ from collections.abc import Generator, Mapping
 from dataclasses import dataclass
 from typing import Any, Callable, TypeVar
 
-from . import _errors
+from . import _errors, _retry_here
 from ._cancellation import Cancellation
 from ._config import Config
-from ._connection import NETWORK_ERRORS, Connection
+from ._connection import NETWORK_ERRORS, Connection, SlowSetup
 from ._descriptors import Priority, is_shortage, reserve
 from ._endpoints import Endpoint, Failover
 from ._errors import HoldfastError, InvalidArgument, Unauthenticated, Unavailable, UnknownOutcome
 from ._hooks import Attempt, call_hook, logger
 from ._names import escape_name
+from ._retry_here import RetryHere, read_advice
 from ._runtime import Runtime
 from ._sse import Event, EventParser
-from ._steps import Pace, Step, call_off_loop, sleep
+from ._steps import Pace, Sleep, Step, call_off_loop, sleep
 from ._threads import Workers
 from ._time import MAX_SLEEP, backoff, jitter, now, parse_duration
 
@@ -70,6 +71,13 @@ class Request:
     may_have_arrived: bool = False
     #: The connection of a waiting attempt that a later one replaces. Closing it earlier would detach the waiter.
     parked: Connection | None = None
+    #: Unless the caller provides this, the first failure creates it, with the deadline that `send` was given.
+    retry_here: RetryHere | None = None
+
+    @property
+    def stays(self) -> bool:
+        """Whether the latest attempt has failed with an accepted advice to retry at the same endpoint."""
+        return self.retry_here is not None and self.retry_here.stays
 
     @property
     def priority(self) -> Priority:
@@ -139,6 +147,10 @@ def expect_success(response: Response) -> Response:
     return response
 
 
+def _read_advice(response: Response) -> float | None:
+    return read_advice(response.headers.get(_retry_here.HEADER, ""), response.body.get("reason"))
+
+
 def encode_body(body: Mapping[str, object]) -> bytes:
     try:
         encoded = _ENCODER.encode(body).encode()
@@ -158,7 +170,7 @@ class Transport:
     def __init__(self, config: Config, runtime: Runtime) -> None:
         self.config = config
         self.runtime = runtime
-        self.failover = Failover(config.endpoints)
+        self.failover = Failover(config.endpoints, config.endpoint_order)
         #: The last `Holdfast-Home` header.
         self.home: str | None = None
         #: The threads on which tasks look up host names and call the function that returns the token.
@@ -177,13 +189,16 @@ class Transport:
                 try:
                     return await self.attempt(request, cancel, deadline, attempt_timeout)
                 except _ResendDue:
-                    failures = 0
+                    failures, request.retry_here = 0, None
                 except HoldfastError as error:
                     cancel._check()
-                    failures += 1
                     if isinstance(error, OutOfDescriptors):
                         self._replace_parked(request, None)  # Its response would go unread, and it has a descriptor.
-                    pause = max(self.pause_after(failures), error.retry_after or 0)
+                    if request.retry_here is not None and request.stays:
+                        pause = request.retry_here.pause()
+                    else:
+                        failures += 1
+                        pause = max(self.pause_after(failures), error.retry_after or 0)
                     if isinstance(error, RETRYABLE) and now() + pause < deadline:
                         await sleep(pause, cancel)
                         continue
@@ -215,6 +230,7 @@ class Transport:
         token = await self._get_token(cancel) if self.config.tokens else ""
         body, had_arrived = encode_body(request.body), request.may_have_arrived
         started, result = now(), "CANCELLED"
+        response = None
         try:
             response = await self._exchange(request, body, token, endpoint, cancel, deadline, timeout)
             try:
@@ -233,7 +249,9 @@ class Transport:
             raise
         except HoldfastError as error:
             result = error.code
-            await self._prepare_retry(request.operation, endpoint, error, cancel)
+            request.retry_here = request.retry_here or RetryHere(lambda: deadline)
+            request.retry_here.record_failure(_read_advice(response) if response else None, started)
+            await self._prepare_retry(request.operation, endpoint, error, request.stays, cancel)
             raise
         finally:
             self._report_attempt(request.operation, endpoint, result, started)
@@ -242,9 +260,9 @@ class Transport:
                         deadline: float, timeout: float | None) -> Response:
         pinned = bool(endpoint.path) and request.operation in _OBTAIN_OR_EXTEND_LEASE
         message = _format_request(endpoint, f"/v1/{request.operation}", token, content, pinned)
-        written = False
+        written, reuse = False, request.parked is None or request.stays
         try:
-            with _Loan(self, endpoint, cancel, request.priority, pinned, reuse=request.parked is None) as loan:
+            with _Loan(self, endpoint, cancel, request.priority, pinned, reuse=reuse) as loan:
                 connection = await loan.connect(deadline, timeout)
                 written = request.may_have_arrived = request.operation not in _READ_ONLY
                 sent = now()
@@ -264,17 +282,25 @@ class Transport:
         self._record_headers(endpoint, head.headers)
         return Response(head.status, head.headers, body, sent)
 
-    def read_events(self, endpoint: Endpoint, operation: str, query: str, cancel: Cancellation,
-                    deadline: float) -> Generator[Event | Step, None, None]:
+    def read_events(self, endpoint: Endpoint, operation: str, query: str, cancel: Cancellation, deadline: float,
+                    retry_here: RetryHere) -> Generator[Event | Step, None, None]:
         """Yields the events of one connection and the steps to await between them, and then raises an error."""
         started, result = now(), "CANCELLED"
-        with _Loan(self, endpoint, cancel, Priority.WAIT, reuse=False) as loan:
+        with _Loan(self, endpoint, cancel, Priority.WAIT, reuse=retry_here.stays) as loan:
+            advice = None
             try:
                 connection = yield from self._open_stream(loan, f"/v1/{operation}?{query}", deadline).__await__()
+                head = connection.response.head
+                if head.status != 200:
+                    response = Response(head.status, head.headers, parse_object(connection.response.body), started)
+                    advice = _read_advice(response)
+                    expect_success(response)
+                retry_here.reset()
                 result = "OK"
             except HoldfastError as error:
                 result = error.code
-                yield from self._prepare_retry(operation, endpoint, error, cancel).__await__()
+                retry_here.record_failure(advice, started)
+                yield from self._prepare_retry(operation, endpoint, error, retry_here.stays, cancel).__await__()
                 raise
             finally:
                 self._report_attempt(operation, endpoint, result, started)
@@ -296,10 +322,7 @@ class Transport:
         except NETWORK_ERRORS as error:
             cancel._check()
             raise self._explain(endpoint, error, written=False) from error
-        head = response.head
-        self._record_headers(endpoint, head.headers)
-        if head.status != 200:
-            raise read_error(head.status, parse_object(response.body), head.headers.get("retry-after", ""))
+        self._record_headers(endpoint, response.head.headers)
         return connection
 
     def _follow_stream(self, connection: Connection, cancel: Cancellation) -> Generator[Event | Step, None, None]:
@@ -339,10 +362,12 @@ class Transport:
                         f"{endpoint._replace(port=443)})")
         return (UnknownOutcome if written else Unavailable)(message)
 
-    async def _prepare_retry(self, operation: str, endpoint: Endpoint, error: HoldfastError,
+    async def _prepare_retry(self, operation: str, endpoint: Endpoint, error: HoldfastError, stays: bool,
                              cancel: Cancellation) -> None:
         logger.debug("%s at %s has failed: %s", operation, endpoint, error)
-        if isinstance(error, RETRYABLE):
+        if stays:
+            self.runtime.pool.keep_surplus(_retry_here.LONGEST_STAY)
+        elif isinstance(error, RETRYABLE):
             self._record_failure(endpoint, error)
         elif isinstance(error, Unauthenticated) and self.config.tokens:
             await call_off_loop(self.helpers, self.config.tokens.refresh, cancel)
@@ -360,7 +385,8 @@ class Transport:
             self.runtime.for_each_pool(lambda pool: pool.retire(endpoint))
 
     def _record_headers(self, endpoint: Endpoint, headers: Mapping[str, str]) -> None:
-        self.failover.record_response(endpoint, headers.get("holdfast-leader", ""), now())
+        leader = "" if _retry_here.HEADER in headers else headers.get("holdfast-leader", "")
+        self.failover.record_response(endpoint, leader, now())
         self.home = headers.get("holdfast-home", self.home)
 
     def _replace_parked(self, request: Request, connection: Connection | None) -> None:
@@ -448,6 +474,8 @@ class _Loan:
         self._transport = transport
         self._priority = priority
         self._pool = transport.runtime.pool
+        self._reuse = reuse
+        self._is_slow = False
         self._connection = self._pool.take(endpoint, pinned, reuse, priority)
         self._subscription = None if pinned else cancel._subscribe(self._connection.interrupt)
 
@@ -461,11 +489,7 @@ class _Loan:
         time = now()
         connection.deadline = min(deadline, time + timeout)
         if not connection.is_open:
-            try:
-                await connection.connect(config.tls, self._priority, self._transport.helpers, self.cancel)
-            except BaseException:
-                connection.close()
-                raise
+            connection = await self._open(connection.deadline)
             time = now()
             if time >= connection.deadline:  # It has connected after its deadline, so the delay was not the server's.
                 connection.deadline = min(deadline, time + timeout)
@@ -473,10 +497,44 @@ class _Loan:
             raise socket.timeout("timed out")
         return connection
 
+    async def _open(self, deadline: float) -> Connection:
+        config = self._transport.config
+        # A single endpoint may be a load balancer, whose slow connection leads to a frozen node.
+        if len(config.endpoints) > 1:
+            await self._wait_for_running_setup(deadline)
+        connection = self._connection
+        connection.deadline = deadline
+        if not connection.is_open:
+            try:
+                await connection.connect(config.tls, self._priority, self._transport.helpers, self.cancel)
+            except SlowSetup:
+                self._is_slow = True
+                raise
+            except BaseException:
+                connection.close()
+                raise
+        return connection
+
+    async def _wait_for_running_setup(self, deadline: float) -> None:
+        """Waits for the connection that an earlier attempt has begun, and takes it unless another call is faster."""
+        while not self._connection.is_open and (setup := self._pool.running_setup(self.endpoint)):
+            while not setup.ended.cancelled:
+                if now() >= deadline:
+                    raise socket.timeout("timed out")
+                await Sleep(deadline, setup.ended, self.cancel)
+                self.cancel._check()
+            self.cancel._unsubscribe(self._subscription)
+            self._pool.put_back(self._connection)
+            self._connection = self._pool.take(self.endpoint, False, self._reuse, self._priority)
+            self._subscription = self.cancel._subscribe(self._connection.interrupt)
+
     def __enter__(self) -> _Loan:
         return self
 
     def __exit__(self, *exception: object) -> None:
         if self._subscription is not None and not self.cancel._unsubscribe(self._subscription):
             self._connection.close()
-        self._pool.put_back(self._connection)
+        if self._is_slow and self._connection.is_open:
+            self._pool.continue_setup(self._connection)
+        else:
+            self._pool.put_back(self._connection)

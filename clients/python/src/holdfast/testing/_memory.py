@@ -15,6 +15,7 @@ from .._core import Core, Held
 from .._endpoints import Endpoint
 from .._errors import InvalidArgument, NotFound, Unavailable, Unsupported
 from .._gevent import Job
+from .._retry_here import RetryHere
 from .._runtime import Runtime
 from .._sse import Event
 from .._steps import Sleep, Step
@@ -223,8 +224,8 @@ class _MemoryTransport(Transport):
             request.may_have_arrived = False
             return Response(503, {}, {"reason": error.code, "detail": str(error)}, now())
 
-    def read_events(self, endpoint: Endpoint, operation: str, query: str, cancel: Cancellation,
-                    deadline: float) -> Generator[Event | Step, None, None]:
+    def read_events(self, endpoint: Endpoint, operation: str, query: str, cancel: Cancellation, deadline: float,
+                    retry_here: RetryHere) -> Generator[Event | Step, None, None]:
         follow = self._model.watch if operation == "locks/watch" else self._model.observe
         try:
             yield from follow(dict(urllib.parse.parse_qsl(query, keep_blank_values=True)), cancel)
