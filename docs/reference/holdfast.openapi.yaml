@@ -3311,7 +3311,7 @@ components:
         pools: {type: object, additionalProperties: {$ref: "#/components/schemas/LimitSpec"}}
     TakeResult:
       type: object
-      required: [admitted, verdict, remaining, debt, capped, used, window_start, window_end]
+      required: [admitted, verdict, remaining, debt, capped, used, window_start, window_end, cause]
       properties:
         admitted: {type: boolean}
         verdict: {$ref: "#/components/schemas/TakeResultVerdict"}
@@ -3331,6 +3331,7 @@ components:
         window_start: {$ref: "#/components/schemas/Int64"}
         window_end: {$ref: "#/components/schemas/Int64"}
         limit: {$ref: "#/components/schemas/LimitSpec"}
+        cause: {type: string}
     TakeResultVerdict:
       type: string
       enum: [OK, EMPTY, KEY_LIMIT, ABOVE_LIMIT, NO_POOL, KEY_MISSING, KEY_UNEXPECTED, REFUND_FORBIDDEN, WAIT_FORBIDDEN]

@@ -26,6 +26,11 @@ static_assert(v1::TakeResult::Verdict_MAX == static_cast<int>(core::TakeVerdict:
 void WriteTakeResult(const core::TakeResult& result, v1::TakeResult& out) {
   out.set_admitted(result.admitted);
   out.set_verdict(static_cast<v1::TakeResult::Verdict>(result.verdict));
+  if (result.is_over_share) {
+    const bool lacks_pool = result.verdict == core::TakeVerdict::kNoPool;
+    out.set_cause("the request exceeds " +
+                  core::ShareLimitText(lacks_pool ? "on-demand pools" : "keys"));
+  }
   out.set_remaining(result.remaining);
   out.set_debt(result.debt);
   out.set_capped(result.capped);

@@ -217,7 +217,7 @@ Status WriteRenewQuota(const v1::RenewQuotaRequest& request, engine::Reply& repl
     if (refused->reason == core::QuotaRefusal::kOverShare) {
       // Released agents know this refusal, and try again later.
       response.set_refused(v1::RenewQuotaResponse::AGENT_LIMIT);
-      response.set_cause(core::ShareLimitText("quota agents"));
+      response.set_cause("the request exceeds " + core::ShareLimitText("quota agents"));
     } else {
       response.set_refused(static_cast<v1::RenewQuotaResponse::Refusal>(refused->reason));
     }

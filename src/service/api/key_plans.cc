@@ -74,6 +74,8 @@ Status WriteSetKeyPlans(const v1::SetKeyPlansRequest& request, engine::Reply& re
   }
   if ((*set)->result == core::KeyPlansSet::Result::kPlanLimit) {
     response.set_limit("plans=" + std::to_string(core::kPlansMax));
+  } else if ((*set)->result == core::KeyPlansSet::Result::kOverShare) {
+    response.set_limit(core::ShareLimitText("plans or keys"));
   } else if (!(*set)->Succeeded()) {
     return core::FindPlanMistake(CommandOf(request), **set);
   }

@@ -21,7 +21,7 @@ holdfast_module(core
           runs/messages.cc runs/runs.cc sessions/messages.cc sessions/sessions.cc
   DEPS base
   LIBS absl::btree absl::flat_hash_map absl::flat_hash_set
-  TESTS central/central_quota_test.cc central/key_plans_test.cc
+  TESTS central/central_quota_test.cc central/key_plans_test.cc central/quota_share_test.cc
         identities/identities_test.cc inspection/inspection_test.cc locks/shared_holds_test.cc
         domains/domains_test.cc grace_test.cc hash_test.cc machine_test.cc quota/quota_test.cc
         recovery/recovery_test.cc representation_test.cc requests_test.cc slab_test.cc slot_index_test.cc

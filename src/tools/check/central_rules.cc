@@ -38,6 +38,11 @@ std::string CentralRules::ObserveChange(const core::Command& command,
     for (auto& [name, model] : namespaces_) {
       model.SetUsageRules({has_plans_level_, has_plans_level_}, now_);
     }
+  } else if (const auto* changed = std::get_if<core::NamespaceChanged>(&outcome);
+             changed != nullptr && changed->Succeeded()) {
+    if (const auto* change = std::get_if<core::ChangeNamespace>(&command.body)) {
+      ModelOf(change->name).SetShare(changed->policy.quota_share_percent);
+    }
   } else if (const auto* set = std::get_if<core::CentralPoolSet>(&outcome);
              set != nullptr && set->Succeeded()) {
     const auto& body = std::get<core::SetCentralPool>(command.body);

@@ -50,6 +50,41 @@ bool Fits(const core::PlanChange& change, const core::LimitSpec& pool) {
 
 }  // namespace
 
+bool LimitSetModel::IsAboveShare(std::uint64_t count, std::uint64_t service_max) const {
+  return share_percent_ != 100 && count > service_max / 100 * share_percent_;
+}
+
+core::QuotaUse LimitSetModel::LargestUse() const {
+  core::QuotaUse use;
+  for (const auto& [name, limit] : limits_) {
+    use.on_demand_pools += limit.on_demand ? 1 : 0;
+    use.keys += limit.model.keys().size();
+    use.plans += limit.model.plans();
+  }
+  return use;
+}
+
+bool LimitSetModel::IsCertainlyOutOfPools(const Group& group) const {
+  if (!IsAboveShare(limits_.size() + 1, core::kOnDemandPoolsMax)) {
+    return false;
+  }
+  const auto existing = std::ranges::count_if(limits_, [&](const auto& entry) {
+    return entry.second.on_demand && entry.second.model.HasStateAt(group.now, group.wall);
+  });
+  return IsAboveShare(static_cast<std::uint64_t>(existing) + 1, core::kOnDemandPoolsMax);
+}
+
+std::string LimitSetModel::JudgeShareRefusal(const Group& group,
+                                             const core::TakeResult& result) const {
+  const core::QuotaUse use = LargestUse();
+  const bool is_justified =
+      result.verdict == TakeVerdict::kNoPool
+          ? IsAboveShare(use.on_demand_pools + 1, core::kOnDemandPoolsMax)
+          : result.verdict == TakeVerdict::kKeyLimit &&
+                IsAboveShare(use.keys + group.lines.size(), core::kServiceKeysMax);
+  return is_justified ? "" : "R14: a take is refused although its namespace is within its share";
+}
+
 LimitSetModel::Limit& LimitSetModel::Create(const std::string& name, const core::LimitSpec& spec,
                                             bool on_demand, Duration now) {
   Limit& limit =
@@ -93,12 +128,22 @@ std::string LimitSetModel::Judge(const core::SetKeyPlans& command, const core::K
       found != limits_.end() && !found->second.on_demand && found->second.model.spec().per_key &&
       std::all_of(command.changes.begin(), command.changes.end(),
                   [&](const auto& change) { return Fits(change, found->second.model.spec()); });
+  if (is_valid && outcome.result == core::KeyPlansSet::Result::kOverShare) {
+    const core::QuotaUse use = LargestUse();
+    return IsAboveShare(use.plans + command.changes.size(), core::kPlansMax) ||
+                   IsAboveShare(use.keys, core::kServiceKeysMax)
+               ? ""
+               : "R14: plans are refused although their namespace is within its share";
+  }
   if (outcome.Succeeded() != is_valid) {
     return "R10: plans are not accepted exactly if they fit their pool, in " + command.pool;
   }
   core::KeyPlansSet expected;
   for (std::size_t i = 0; is_valid && i < command.changes.size(); ++i) {
     found->second.model.ChangePlan(command.changes[i], now, command.stamp, expected);
+  }
+  if (expected.added > expected.removed && IsAboveShare(LargestUse().plans, core::kPlansMax)) {
+    return "R14: a namespace gets more plans than its share allows";
   }
   return outcome.added == expected.added && outcome.changed == expected.changed &&
                  outcome.removed == expected.removed
@@ -120,6 +165,11 @@ std::string LimitSetModel::Judge(const Group& group) {
     if (const std::string broken = FollowLimit(group, group.lines[i], group.results[i]);
         !broken.empty()) {
       return broken + ", in " + group.lines[i].pool;
+    }
+    if (group.results[i].is_over_share) {
+      if (std::string broken = JudgeShareRefusal(group, group.results[i]); !broken.empty()) {
+        return broken;
+      }
     }
   }
   const Buckets buckets = CollectBuckets(group);
@@ -155,6 +205,9 @@ std::string LimitSetModel::FollowLimit(const Group& group, const core::TakeLine&
   }
   if (!line.definition.has_value()) {
     return "R1: a take finds a limit that nobody has created";
+  }
+  if (IsCertainlyOutOfPools(group)) {
+    return "R14: a namespace gets more pools on demand than its share allows";
   }
   Create(line.pool, reported, /*on_demand=*/true, group.now)
       .model.shared()
@@ -251,7 +304,7 @@ std::string LimitSetModel::JudgeBuckets(const Group& group, const Buckets& bucke
       return "R7: more keys have state than max_keys allows, in " + name.first;
     }
     if (group.has_key_limit && bucket.second->verdict == TakeVerdict::kKeyLimit &&
-        !model.MayBeAtKeyLimit(buckets.size() - 1)) {
+        !bucket.second->is_over_share && !model.MayBeAtKeyLimit(buckets.size() - 1)) {
       return "R7: a new key is refused although there is room, in " + name.first;
     }
   }

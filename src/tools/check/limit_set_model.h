@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "service/core/central/messages.h"
+#include "service/core/namespaces/namespaces.h"
 #include "tools/check/pool_model.h"
 
 namespace holdfast::check {
@@ -37,6 +38,8 @@ class LimitSetModel {
   }
   void Drop(const std::string& name) { limits_.erase(name); }
   void SetUsageRules(UsageRules rules, Duration now);
+  // Follows the policy quota_share_percent of the namespace (R14).
+  void SetShare(std::uint32_t percent) { share_percent_ = percent; }
   // Each counted eviction allows one bucket to become full too early (L1).
   void AddEvictions(std::uint64_t count) { evictions_ += count; }
 
@@ -53,6 +56,12 @@ class LimitSetModel {
   using Buckets = std::map<std::pair<std::string, std::string>,
                            std::pair<BucketRequest, const core::TakeResult*>>;
 
+  // Returns whether `count` is more than the namespace's share of a limit of the service.
+  bool IsAboveShare(std::uint64_t count, std::uint64_t service_max) const;
+  // Only its plans are exact. The pools and keys include those that may have disappeared.
+  core::QuotaUse LargestUse() const;
+  bool IsCertainlyOutOfPools(const Group& group) const;
+  std::string JudgeShareRefusal(const Group& group, const core::TakeResult& result) const;
   Limit& Create(const std::string& name, const core::LimitSpec& spec, bool on_demand, Duration now);
   void ApplyUsageRules(Limit& limit, Duration now) const;
   // Checks that the result comes from the right definition, and moves the limit to the present.
@@ -66,6 +75,7 @@ class LimitSetModel {
 
   std::map<std::string, Limit> limits_;
   UsageRules rules_;
+  std::uint32_t share_percent_ = 100;
   std::uint64_t evictions_ = 0;  // The counted evictions that no result has shown yet.
 };
 

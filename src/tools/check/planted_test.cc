@@ -184,6 +184,21 @@ TEST_F(PlantedTest, SnapshotForgetsRequests) {
   });
 }
 
+TEST_F(PlantedTest, ShareIgnored) {
+  const core::LimitSpec slow{.tokens = kOneToken, .period = 3600, .burst = kOneToken};
+  ExpectCaught(Bug::kShareIgnored, "R14", [&] {
+    core::ChangeNamespace share{core::NamespaceVerb::kSet, "default", {}};
+    share.patch.quota_share_percent = 1;
+    Run({core::SetFeatureLevel{core::kQuotaShareLevel}, share});
+    std::vector<core::CommandBody> takes;
+    for (std::size_t i = 0; i <= core::kOnDemandPoolsMax / 100; ++i) {
+      takes.emplace_back(
+          core::TakeTokens{{{.pool = "auto/" + std::to_string(i), .definition = slow}}});
+    }
+    Run(std::move(takes));
+  });
+}
+
 constexpr core::SetFeatureLevel kWithSharedLocks{core::kSharedLocksLevel};
 
 TEST_F(PlantedTest, ReaderOvertakesWriter) {

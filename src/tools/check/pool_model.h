@@ -18,6 +18,9 @@ class PoolModel {
 
   const core::LimitSpec& spec() const { return shared_.spec(); }
   bool HasPlan(const std::string& key) const { return plans_.contains(key); }
+  std::size_t plans() const { return plans_.size(); }
+  // Returns whether a key without a plan is certain to have state at that time.
+  bool HasStateAt(Duration now, WallTime wall) const { return ModelAt({}, now, wall).HasState(); }
   // Returns the model of the keys without a plan, or the one that `key` belongs to.
   LimitModel& shared() { return shared_; }
   LimitModel& ModelOf(const std::string& key);

@@ -19,11 +19,37 @@ Duration SweepPause(const CentralPool& pool) {
 // Visiting a pool costs about as much as visiting this many keys.
 constexpr std::size_t kKeysPerPoolVisit = 16;
 
+std::uint64_t QuotaUse::*CountOfPools(bool on_demand) {
+  return on_demand ? &QuotaUse::on_demand_pools : &QuotaUse::central_pools;
+}
+
+std::uint64_t LimitOfPools(bool on_demand) {
+  return on_demand ? kOnDemandPoolsMax : kCentralPoolsMax;
+}
+
 }  // namespace
 
 bool CentralPools::HasRoom(bool on_demand) const {
-  return on_demand ? on_demand_pools_ < kOnDemandPoolsMax
-                   : pools_.size() - on_demand_pools_ < kCentralPoolsMax;
+  return total_.*CountOfPools(on_demand) < LimitOfPools(on_demand);
+}
+
+bool CentralPools::HasShareForPool(NamespaceId id, bool on_demand) const {
+  const Namespace& owner = namespaces_.At(id);
+  return !owner.ExceedsShare(owner.quota_use.*CountOfPools(on_demand) + 1, LimitOfPools(on_demand));
+}
+
+bool CentralPools::HasShareForKeys(NamespaceId id, std::uint64_t added) const {
+  const Namespace& owner = namespaces_.At(id);
+  return !owner.ExceedsShare(owner.quota_use.keys + added, kServiceKeysMax);
+}
+
+void CentralPools::Recount(const CentralPool& pool, std::uint64_t QuotaUse::*count,
+                           std::size_t before, std::size_t after) {
+  if (before != after) {
+    QuotaUse& of_namespace = namespaces_.At(pool.name_space).quota_use;
+    of_namespace.*count = of_namespace.*count - before + after;
+    total_.*count = total_.*count - before + after;
+  }
 }
 
 CentralPool* CentralPools::Find(NamespaceId id, std::string_view name) const {
@@ -34,10 +60,10 @@ CentralPool* CentralPools::Find(NamespaceId id, std::string_view name) const {
 CentralPool& CentralPools::Insert(std::unique_ptr<CentralPool> pool) {
   CentralPool& inserted = *pool;
   ++namespaces_.At(inserted.name_space).others;
-  on_demand_pools_ += inserted.on_demand ? 1 : 0;
-  keys_ += inserted.buckets.size();
-  previous_keys_ += inserted.previous.size();
-  plans_ += inserted.plans.size();
+  Recount(inserted, CountOfPools(inserted.on_demand), 0, 1);
+  Recount(inserted, &QuotaUse::keys, 0, inserted.buckets.size());
+  Recount(inserted, &QuotaUse::previous_keys, 0, inserted.previous.size());
+  Recount(inserted, &QuotaUse::plans, 0, inserted.plans.size());
   const bool is_new =
       pools_.try_emplace({inserted.name_space, inserted.name}, std::move(pool)).second;
   HF_CHECK(is_new, "a central pool is created twice");
@@ -63,8 +89,9 @@ CentralPool& CentralPools::Create(NamespaceId id, const std::string& name, const
 }
 
 void CentralPools::Change(CentralPool& pool, const LimitSpec& spec, bool on_demand, Timestamp now) {
-  on_demand_pools_ += on_demand ? 1 : 0;
-  on_demand_pools_ -= std::exchange(pool.on_demand, on_demand) ? 1 : 0;
+  Recount(pool, CountOfPools(pool.on_demand), 1, 0);
+  Recount(pool, CountOfPools(on_demand), 0, 1);
+  pool.on_demand = on_demand;
   pool.meter.SetSpec(spec, now);
   ScheduleSweep(pool, NextSweepTime(pool, now));
 }
@@ -79,13 +106,13 @@ void CentralPools::SetStoreKeys(CentralPool& pool, bool store_keys) {
 void CentralPools::Erase(CentralPool& pool) {
   ForgetBuckets(pool);
   ForgetPrevious(pool);
-  plans_ -= pool.plans.size();
+  Recount(pool, &QuotaUse::plans, pool.plans.size(), 0);
   if (pool.plans.size() > kKeysPerPoolVisit) {
     forgotten_plans_.push_back(std::move(pool.plans));
   }
   ScheduleSweep(pool, std::nullopt);
   --namespaces_.At(pool.name_space).others;
-  on_demand_pools_ -= pool.on_demand ? 1 : 0;
+  Recount(pool, CountOfPools(pool.on_demand), 1, 0);
   pools_.erase(pools_.find({pool.name_space, pool.name}));
 }
 
@@ -97,23 +124,25 @@ void CentralPools::Forget(BucketTable table) {
 }
 
 void CentralPools::ForgetBuckets(CentralPool& pool) {
-  keys_ -= pool.buckets.size();
+  Recount(pool, &QuotaUse::keys, pool.buckets.size(), 0);
   Forget(pool.buckets.TakeAll());
 }
 
 void CentralPools::ForgetPrevious(CentralPool& pool) {
-  previous_keys_ -= pool.previous.size();
+  Recount(pool, &QuotaUse::previous_keys, pool.previous.size(), 0);
   Forget(pool.previous.TakeAll());
 }
 
 void CentralPools::MoveBucketsToPrevious(CentralPool& pool) {
   ForgetPrevious(pool);
-  if (previous_keys_ + pool.buckets.size() > kPreviousKeysMax) {
+  const Namespace& owner = namespaces_.At(pool.name_space);
+  if (total_.previous_keys + pool.buckets.size() > kPreviousKeysMax ||
+      owner.ExceedsShare(owner.quota_use.previous_keys + pool.buckets.size(), kPreviousKeysMax)) {
     pool.history.ForgetPrevious();
     return ForgetBuckets(pool);
   }
-  keys_ -= pool.buckets.size();
-  previous_keys_ += pool.buckets.size();
+  Recount(pool, &QuotaUse::keys, pool.buckets.size(), 0);
+  Recount(pool, &QuotaUse::previous_keys, 0, pool.buckets.size());
   pool.previous = pool.buckets.TakeAll();
 }
 
@@ -177,8 +206,8 @@ void CentralPools::SetBucket(CentralPool& pool, const KeyDigest& digest, std::st
   } else if (previous_before > 0 && (is_full || pool.buckets.size() > size_before)) {
     pool.previous.Erase(digest);
   }
-  keys_ = keys_ - size_before + pool.buckets.size();
-  previous_keys_ = previous_keys_ - previous_before + pool.previous.size();
+  Recount(pool, &QuotaUse::keys, size_before, pool.buckets.size());
+  Recount(pool, &QuotaUse::previous_keys, previous_before, pool.previous.size());
   pool.changed_at = now;
   // Most takes only postpone the time at which a bucket is full, and leave the schedule alone.
   if (!pool.buckets.is_sweeping() && (size_before == 0 || pool.buckets.size() == 0 ||
@@ -193,7 +222,7 @@ void CentralPools::SetPlan(CentralPool& pool, const std::string& key,
   const KeyDigest digest = KeyDigest::Of(key);
   PlannedKey* planned = pool.FindPlan(digest);
   if (planned == nullptr) {
-    HF_CHECK(plan.has_value() && plans_ < kPlansMax, "there is a plan, and room for it");
+    HF_CHECK(plan.has_value() && plans() < kPlansMax, "there is a plan, and room for it");
     // The key begins as one whose plan changes nothing.
     const std::optional<BucketState> stored = pool.buckets.Find(digest);
     const BucketState state = stored.value_or(BucketState{0, pool.PreviousOnlyCount(digest)});
@@ -204,7 +233,7 @@ void CentralPools::SetPlan(CentralPool& pool, const std::string& key,
     added =
         std::make_unique<PlannedKey>(PlannedKey{key, {}, pool.meter.state(), pool.history, state});
     planned = added.get();
-    ++plans_;
+    Recount(pool, &QuotaUse::plans, 0, 1);
     if (Planted(Bug::kPlanForgetsUsage)) {
       planned->bucket = {};
     }
@@ -216,7 +245,7 @@ void CentralPools::SetPlan(CentralPool& pool, const std::string& key,
   const FineTokens spent = meter.Spent(planned->bucket.full_at);
   const BucketState state{pool.meter.counter() + spent, planned->bucket.previous};
   pool.plans.erase(digest);
-  --plans_;
+  Recount(pool, &QuotaUse::plans, 1, 0);
   if ((spent > 0 || state.previous > 0) && !Planted(Bug::kPlanRemovalForgetsUsage)) {
     SetBucket(pool, digest, key, state, now);
   }
@@ -224,7 +253,7 @@ void CentralPools::SetPlan(CentralPool& pool, const std::string& key,
 
 void CentralPools::EvictAnyBucket(CentralPool& pool) {
   pool.buckets.EraseAny();
-  --keys_;
+  Recount(pool, &QuotaUse::keys, 1, 0);
 }
 
 std::optional<Timestamp> CentralPools::NextSweepTime(const CentralPool& pool, Timestamp now) {
@@ -284,7 +313,7 @@ std::size_t CentralPools::SweepPool(CentralPool& pool, Timestamp now, std::size_
     if (pool.meter.spec().window == WindowKind::kNone) {
       const std::size_t size_before = pool.buckets.size();
       visited = pool.buckets.Sweep(pool.meter.CounterAt(now), keys_max);
-      keys_ -= size_before - pool.buckets.size();
+      Recount(pool, &QuotaUse::keys, size_before, pool.buckets.size());
     } else {
       EndIdleWindow(pool);
     }
@@ -320,23 +349,30 @@ void CentralPools::Load(ArchiveReader& reader) {
 }
 
 std::string CentralPools::FindInconsistency() const {
-  std::uint64_t keys = 0;
-  std::uint64_t previous_keys = 0;
-  std::uint64_t plans = 0;
-  std::size_t on_demand = 0;
+  QuotaUse total;
+  absl::btree_map<NamespaceId, QuotaUse> by_namespace;
   std::size_t scheduled = 0;
   for (const auto& [name, pool] : pools_) {
-    keys += pool->buckets.size();
-    previous_keys += pool->previous.size();
-    plans += pool->plans.size();
-    on_demand += pool->on_demand ? 1 : 0;
+    for (QuotaUse* use : {&total, &by_namespace[pool->name_space]}) {
+      ++(use->*CountOfPools(pool->on_demand));
+      use->keys += pool->buckets.size();
+      use->previous_keys += pool->previous.size();
+      use->plans += pool->plans.size();
+    }
     scheduled += pool->sweep_at.has_value() ? 1 : 0;
     if (std::string wrong = pool->FindInconsistency(); !wrong.empty()) {
       return wrong;
     }
   }
-  return keys == keys_ && previous_keys == previous_keys_ && plans == plans_ &&
-                 on_demand == on_demand_pools_ && scheduled == by_sweep_time_.size()
+  for (auto& [id, use] : by_namespace) {
+    const Namespace& owner = namespaces_.At(id);
+    use.leased_pools = owner.quota_use.leased_pools;
+    use.agents = owner.quota_use.agents;
+    if (use != owner.quota_use) {
+      return "the counts of the central pools of namespace " + owner.name + " are wrong";
+    }
+  }
+  return total == total_ && scheduled == by_sweep_time_.size()
              ? ""
              : "the counts of the central pools are wrong";
 }

@@ -30,10 +30,13 @@ class CentralPools {
 
   const ByName& by_name() const { return pools_; }
   // Returns the number of buckets that have state, in all pools.
-  std::uint64_t keys() const { return keys_; }
-  std::uint64_t plans() const { return plans_; }
+  std::uint64_t keys() const { return total_.keys; }
+  std::uint64_t plans() const { return total_.plans; }
   // Returns whether there is room for another pool of this kind.
   bool HasRoom(bool on_demand) const;
+  // These return whether the share of a namespace allows another pool, or more keys (R14).
+  bool HasShareForPool(NamespaceId id, bool on_demand) const;
+  bool HasShareForKeys(NamespaceId id, std::uint64_t added) const;
 
   // Returns null if there is no such pool.
   CentralPool* Find(NamespaceId id, std::string_view name) const;
@@ -73,6 +76,10 @@ class CentralPools {
   std::string FindInconsistency() const;
 
  private:
+  // Updates a count of the service and of the pool's namespace, after the pool's own part of it has
+  // changed from `before` to `after`.
+  void Recount(const CentralPool& pool, std::uint64_t QuotaUse::*count, std::size_t before,
+               std::size_t after);
   CentralPool& Insert(std::unique_ptr<CentralPool> pool);
   bool KeepsPreviousWindow(const CentralPool& pool) const;
   void Forget(BucketTable table);
@@ -90,10 +97,7 @@ class CentralPools {
   ByName pools_;
   absl::btree_map<std::pair<Timestamp, std::uint64_t>, CentralPool*> by_sweep_time_;
   std::uint64_t last_number_ = 0;
-  std::uint64_t keys_ = 0;
-  std::uint64_t previous_keys_ = 0;
-  std::uint64_t plans_ = 0;
-  std::size_t on_demand_pools_ = 0;
+  QuotaUse total_;  // Of all namespaces, without what belongs to leased pools.
   // The keys of deleted pools and of ended windows. Freeing millions at once would stall a batch.
   std::vector<BucketTable> forgotten_;
   std::vector<CentralPool::Plans> forgotten_plans_;

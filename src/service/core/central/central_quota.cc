@@ -44,6 +44,15 @@ KeyPlansSet CheckPlanChanges(const CentralPool* pool, const SetKeyPlans& command
   return plans + set.added > kPlansMax + set.removed ? KeyPlansSet{Result::kPlanLimit} : set;
 }
 
+// A key that loses its plan keeps its count without asking for room. So a namespace that has more
+// keys than its share gets no new plans, which it could turn into further keys.
+bool ExceedsShare(const Namespace& owner, const KeyPlansSet& set) {
+  const QuotaUse& use = owner.quota_use;
+  return (set.added > set.removed &&
+          owner.ExceedsShare(use.plans + set.added - set.removed, kPlansMax)) ||
+         (set.added > 0 && owner.ExceedsShare(use.keys, kServiceKeysMax));
+}
+
 }  // namespace
 
 Status CentralQuota::Admit(NamespaceId id, const SetCentralPool& /*command*/) const {
@@ -101,8 +110,12 @@ CentralPoolSet CentralQuota::Run(Context& context, const Origin& from,
     return {Result::kLeased};
   }
   CentralPool* pool = pools_.Find(from.name_space, command.pool);
-  if ((pool == nullptr || pool->on_demand) && !pools_.HasRoom(/*on_demand=*/false)) {
+  const bool needs_room = pool == nullptr || pool->on_demand;
+  if (needs_room && !pools_.HasRoom(/*on_demand=*/false)) {
     return {Result::kPoolLimit};
+  }
+  if (needs_room && !pools_.HasShareForPool(from.name_space, /*on_demand=*/false)) {
+    return {Result::kOverShare};
   }
   if (pool == nullptr) {
     pool = &pools_.Create(from.name_space, command.pool, command.spec, /*on_demand=*/false,
@@ -121,6 +134,9 @@ KeyPlansSet CentralQuota::Run(Context& context, const Origin& from, const SetKey
   const KeyPlansSet set = CheckPlanChanges(pool, command, pools_.plans());
   if (!set.Succeeded()) {
     return set;
+  }
+  if (ExceedsShare(namespaces_.At(from.name_space), set)) {
+    return {KeyPlansSet::Result::kOverShare};
   }
   pools_.Advance(*pool, context.now, command.stamp);
   // Removals come first, because the additions may need their room.
@@ -156,7 +172,9 @@ TokensTaken CentralQuota::Run(Context& context, const Origin& from, const TakeTo
     if (pool != nullptr) {
       pools_.Advance(*pool, context.now, command.stamp);
     }
-    group_.Add(*line, pool);
+    const bool is_over_share = pool == nullptr && line->definition.has_value() &&
+                               !pools_.HasShareForPool(from.name_space, /*on_demand=*/true);
+    group_.Add(*line, pool, is_over_share);
     if (line + 1 == command.lines.end() || line[1].group != line->group) {
       group_.Decide(context.now, command.stamp, taken.results);
     }
@@ -171,7 +189,9 @@ CentralPool* CentralQuota::FindOrDefine(const Context& context, NamespaceId id,
     return pool;
   }
   if (pool == nullptr) {
-    const bool may_create = pools_.HasRoom(/*on_demand=*/true) &&
+    const bool has_share =
+        pools_.HasShareForPool(id, /*on_demand=*/true) || Planted(Bug::kShareIgnored);
+    const bool may_create = has_share && pools_.HasRoom(/*on_demand=*/true) &&
                             namespaces_.At(id).tenure.epoch == 0 && !leased_.HasPool(id, line.pool);
     return may_create
                ? &pools_.Create(id, line.pool, *line.definition, /*on_demand=*/true, context.now)

@@ -71,11 +71,15 @@ CentralPoolView PoolReader::Describe(const std::string& key) const {
   BucketChange check;
   check.Add(TakeAction::kCheck, kOneToken);
   TakeVerdict verdict = read.meter.Decide(read.state.full_at, !key.empty(), check).verdict;
-  if (verdict == TakeVerdict::kOk && !key.empty() && !read.has_state &&
-      (view.keys >= view.spec.max_keys || pools_.keys() >= kServiceKeysMax)) {
+  const bool needs_room = verdict == TakeVerdict::kOk && !key.empty() && !read.has_state;
+  const bool is_pool_full = view.keys >= view.spec.max_keys;
+  const bool is_over_share =
+      needs_room && !is_pool_full && !pools_.HasShareForKeys(pool_.name_space, 1);
+  if (needs_room && (is_pool_full || is_over_share || pools_.keys() >= kServiceKeysMax)) {
     verdict = TakeVerdict::kKeyLimit;
   }
   view.bucket = pool_.Describe(read.meter, read.state.full_at, verdict, check, now_);
+  view.bucket->is_over_share = is_over_share;
   view.bucket->admitted =
       verdict == TakeVerdict::kOk || (view.spec.shadow && IsWaivedInShadowMode(verdict));
   if (key.empty() != view.spec.per_key) {

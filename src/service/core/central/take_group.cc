@@ -9,12 +9,12 @@
 
 namespace holdfast::core {
 
-void TakeGroup::Add(const TakeLine& line, CentralPool* pool) {
+void TakeGroup::Add(const TakeLine& line, CentralPool* pool, bool is_over_share) {
   const KeyDigest digest = KeyDigest::Of(line.key);
   const auto known = std::ranges::find_if(buckets_, [&](const Bucket& bucket) {
     return bucket.pool == pool && bucket.digest == digest;
   });
-  lines_.push_back({&line, static_cast<std::size_t>(known - buckets_.begin())});
+  lines_.push_back({&line, static_cast<std::size_t>(known - buckets_.begin()), is_over_share});
   Bucket& bucket = known == buckets_.end() ? buckets_.emplace_back(pool, digest, line.key) : *known;
   bucket.change.wait = line.wait;
   if (line.is_override && pool != nullptr &&
@@ -63,19 +63,25 @@ void TakeGroup::AddCost(const TakeLine& line, Bucket& bucket) {
 }
 
 // The keys that earlier buckets of the group would add count too.
-bool TakeGroup::HasRoomForKey(const Bucket& bucket) const {
+bool TakeGroup::FindRoomForKey(Bucket& bucket) const {
+  // A plain pool has one bucket, which a flood of keys in other pools must not take away.
+  if (bucket.key.empty()) {
+    return true;
+  }
   std::uint64_t in_pool = bucket.pool->buckets.size();
-  std::uint64_t in_service = pools_.keys();
+  std::uint64_t added = 1;
   if (Planted(Bug::kPreviousKeysTakeRoom)) {
     in_pool += bucket.pool->previous.size();
   }
   for (const Bucket& other : buckets_) {
-    in_service += other.is_new ? 1 : 0;
+    added += other.is_new ? 1 : 0;
     in_pool += other.is_new && other.pool == bucket.pool ? 1 : 0;
   }
-  // A plain pool has one bucket, which a flood of keys in other pools must not take away.
-  return bucket.key.empty() ||
-         (in_pool < bucket.pool->meter.spec().max_keys && in_service < kServiceKeysMax);
+  if (in_pool >= bucket.pool->meter.spec().max_keys) {
+    return false;
+  }
+  bucket.is_over_share = !pools_.HasShareForKeys(bucket.pool->name_space, added);
+  return !bucket.is_over_share && pools_.keys() + added <= kServiceKeysMax;
 }
 
 bool TakeGroup::MayWait() const {
@@ -104,7 +110,7 @@ bool TakeGroup::DecideBucket(Bucket& bucket, bool is_wait_forbidden) {
   // A check must fail for a key that the following take or charge could not store.
   const bool will_need_state =
       !bucket.has_state && bucket.change.check > 0 && bucket.decision.verdict == TakeVerdict::kOk;
-  if ((!needs_state && !will_need_state) || HasRoomForKey(bucket)) {
+  if ((!needs_state && !will_need_state) || FindRoomForKey(bucket)) {
     bucket.is_new = needs_state;
   } else if (Planted(Bug::kKeyEvictedAtLimit) && bucket.pool->buckets.size() > 0) {
     pools_.EvictAnyBucket(*bucket.pool);
@@ -165,6 +171,7 @@ void TakeGroup::Decide(Timestamp now, WallTime stamp, std::vector<TakeResult>& r
                                : bucket.pool->Describe(bucket.meter(), bucket.state.full_at,
                                                        verdict, bucket.change, now));
     result.admitted = admitted;
+    result.is_over_share = line.is_over_share || bucket.is_over_share;
     result.turn_after = admitted ? turn_after : Duration{};
     // Only the first line of a bucket reports it, so that the results can be added up.
     result.capped = admitted ? std::exchange(bucket.decision.capped, 0) : 0;

@@ -17,7 +17,8 @@ class TakeGroup {
 
   // Adds a line to the group. `pool` is null if there is no such pool, and must otherwise have been
   // advanced to the time of the take. The line must stay valid until Decide() has returned.
-  void Add(const TakeLine& line, CentralPool* pool);
+  // `is_over_share` says that the pool is missing because its namespace may not have another.
+  void Add(const TakeLine& line, CentralPool* pool, bool is_over_share);
   // Carries out the group if it is admitted, appends one result for each line, and starts the next
   // group.
   void Decide(Timestamp now, WallTime stamp, std::vector<TakeResult>& results);
@@ -39,18 +40,21 @@ class TakeGroup {
     PlannedKey* planned = nullptr;
     std::optional<LimitMeter> own_meter;  // It is set for a plan or an override.
     BucketState state{};
-    bool has_state = false;  // The key needs no room, because it has a bucket or a plan.
-    bool is_new = false;     // The group gives it state, which it did not have.
+    bool has_state = false;      // The key needs no room, because it has a bucket or a plan.
+    bool is_new = false;         // The group gives it state, which it did not have.
+    bool is_over_share = false;  // The key is refused because of its namespace's share.
     LimitMeter::Decision decision{};
   };
   struct Line {
     const TakeLine* line = nullptr;
     std::size_t bucket = 0;
+    bool is_over_share = false;
   };
 
   static void Load(Bucket& bucket, Timestamp now, WallTime stamp);
   static void AddCost(const TakeLine& line, Bucket& bucket);
-  bool HasRoomForKey(const Bucket& bucket) const;
+  // It records in the bucket whether the share is the cause of a refusal.
+  bool FindRoomForKey(Bucket& bucket) const;
   bool MayWait() const;
   // Returns whether the bucket lets the group pass.
   bool DecideBucket(Bucket& bucket, bool is_wait_forbidden);

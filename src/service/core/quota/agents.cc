@@ -51,13 +51,18 @@ Outcome Quota::Run(Context& context, const Origin& from, const RenewQuota& comma
     if (agent_by_id_.size() >= kQuotaAgentsMax) {
       return QuotaRefused{QuotaRefusal::kTooMany};
     }
+    Namespace& owner = namespaces_.At(from.name_space);
+    if (owner.ExceedsShare(owner.quota_use.agents + 1, kQuotaAgentsMax)) {
+      return QuotaRefused{QuotaRefusal::kOverShare};
+    }
     slot = agents_.Add();
     agents_[slot].number = ++last_agent_;
     agents_[slot].name_space = from.name_space;
     agents_[slot].id = command.agent;
     agent_by_id_.emplace(Key(from.name_space, command.agent), slot);
     agent_by_number_.emplace(agents_[slot].number, slot);
-    ++namespaces_.At(from.name_space).others;
+    ++owner.others;
+    ++owner.quota_use.agents;
   }
   Agent& agent = agents_[slot];
   if (command.start < agent.start || (!agent.owner.empty() && agent.owner != from.principal)) {
@@ -223,6 +228,7 @@ void Quota::EraseAgent(Context& context, Slot slot) {
   const Agent& agent = agents_[slot];
   context.timers.Cancel(agent.timer_at, kAgentTimer, agent.number);
   --namespaces_.At(agent.name_space).others;
+  --namespaces_.At(agent.name_space).quota_use.agents;
   agent_by_id_.erase(Key(agent.name_space, agent.id));
   agent_by_number_.erase(agent.number);
   recovery_.OnAgentGone(agent.number);

@@ -100,6 +100,10 @@ PoolSet Quota::Run(Context& context, const Origin& from, const SetPool& command)
     if (pool_by_name_.size() >= kPoolsMax) {
       return PoolSet{false, "pools=" + std::to_string(kPoolsMax), {}};
     }
+    Namespace& owner = namespaces_.At(from.name_space);
+    if (owner.ExceedsShare(owner.quota_use.leased_pools + 1, kPoolsMax)) {
+      return PoolSet{false, ShareLimitText("leased pools"), {}};
+    }
     slot = pools_.Add();
     Pool& created = pools_[slot];
     created.number = ++last_pool_;
@@ -107,7 +111,8 @@ PoolSet Quota::Run(Context& context, const Origin& from, const SetPool& command)
     created.name = command.pool;
     created.spec = command.spec;
     pool_by_name_.emplace(Key(from.name_space, command.pool), slot);
-    ++namespaces_.At(from.name_space).others;
+    ++owner.others;
+    ++owner.quota_use.leased_pools;
     // A pool gets its initial tokens only once (Q5). While a recovery blocks the namespace it gets
     // none, because the lost state may have had the same pool.
     AddToPot(created, IsBlocked(context, from.name_space) ? 0 : BurstLimit(created.spec));
@@ -217,6 +222,7 @@ void Quota::RemoveLease(Slot slot, Slot agent) {
   }
   if (pool.dropped && pool.leases.empty()) {
     --namespaces_.At(pool.name_space).others;
+    --namespaces_.At(pool.name_space).quota_use.leased_pools;
     pool_by_name_.erase(Key(pool.name_space, pool.name));
     pools_.Free(slot);
   }

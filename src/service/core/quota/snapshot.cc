@@ -72,6 +72,7 @@ void Quota::LoadAgent(ArchiveReader& reader, Timers& timers) {
     return;
   }
   ++namespaces_.At(agent.name_space).others;
+  ++namespaces_.At(agent.name_space).quota_use.agents;
   agent_by_id_.emplace(Key(agent.name_space, agent.id), slot);
   agent_by_number_.emplace(agent.number, slot);
   if (is_being_freed) {
@@ -91,6 +92,7 @@ void Quota::LoadPool(ArchiveReader& reader) {
     return;
   }
   ++namespaces_.At(pool.name_space).others;
+  ++namespaces_.At(pool.name_space).quota_use.leased_pools;
   pool_by_name_.emplace(Key(pool.name_space, pool.name), slot);
   for (std::uint64_t i = 0; i < leases && reader.ok(); ++i) {
     LoadLease(reader, slot);
