@@ -26,7 +26,9 @@ import { observe, watch } from "./watch.js";
 /** @internal */
 export function createScope(options: ClientOptions, env: NodeJS.ProcessEnv): Scope {
   const config = resolveConfig(options, env);
-  const rpc = new Rpc(config, new HttpTransport(config.certificates), clockMs);
+  const { certificates, endpoints } = config;
+  const transport = new HttpTransport({ certificates, hasOneEndpoint: endpoints.length === 1 });
+  const rpc = new Rpc(config, transport, clockMs);
   return new Scope(rpc, new RequestIds());
 }
 

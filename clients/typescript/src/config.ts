@@ -12,11 +12,13 @@ import {
 } from "./credentials.js";
 import { type Endpoint, parseEndpoints } from "./endpoints.js";
 import { InvalidArgumentError } from "./errors.js";
-import type { AttemptEvent, ClientOptions, StateEvent } from "./options.js";
+import type { AttemptEvent, ClientOptions, EndpointOrder, StateEvent } from "./options.js";
 import { readProfile } from "./profile.js";
 
 export interface Config {
+  /** Are in the listed order. */
   endpoints: Endpoint[];
+  endpointOrder: EndpointOrder;
   namespace: string;
   owner: string;
   tokens: TokenSource;
@@ -31,7 +33,7 @@ export interface Config {
 type Variables = (name: string) => string | undefined;
 
 const CLIENT_OPTIONS = [
-  ...["profile", "endpoints", "namespace", "owner", "token", "tokenFile", "tls"],
+  ...["profile", "endpoints", "endpointOrder", "namespace", "owner", "token", "tokenFile", "tls"],
   ...["timeoutMs", "attemptTimeoutMs", "onAttempt", "onStateChange"],
 ];
 
@@ -43,6 +45,7 @@ export function resolveConfig(options: ClientOptions, env: NodeJS.ProcessEnv): C
   const { endpoints, https } = parseEndpoints([list].flat().join(","));
   return {
     endpoints,
+    endpointOrder: resolveEndpointOrder(options, variable),
     namespace: options.namespace ?? variable("HOLDFAST_NAMESPACE") ?? "default",
     owner: options.owner ?? `${hostname().slice(0, 100)}:${process.pid}`,
     tokens: resolveTokens(options, variable),
@@ -78,6 +81,14 @@ function applyProfile(
       option !== "" && name in settings ? settings[name] : (inherited(name) ?? settings[name]),
     tls: profile.tls ? (tls ?? true) : tls,
   };
+}
+
+function resolveEndpointOrder(options: ClientOptions, variable: Variables): EndpointOrder {
+  const order = options.endpointOrder ?? variable("HOLDFAST_ENDPOINT_ORDER") ?? "random";
+  if (order === "random" || order === "listed") return order;
+  const source = options.endpointOrder === undefined ? "HOLDFAST_ENDPOINT_ORDER" : "endpointOrder";
+  const problem = `${source} is ${inspect(order)}`;
+  throw new InvalidArgumentError("endpointOrder", "random or listed", problem);
 }
 
 function resolveTokens({ token, tokenFile }: ClientOptions, variable: Variables): TokenSource {

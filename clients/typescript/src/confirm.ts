@@ -54,6 +54,7 @@ export async function confirm(lease: NewLease, now: Clock, signals: Signals): Pr
         signals,
         attemptTimeoutMs,
         persistent: true,
+        renewalTtlMs: terms.ttlMs,
         deadline: () => end,
       });
     } catch (cause) {

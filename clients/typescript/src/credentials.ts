@@ -1,6 +1,7 @@
 // Reads tokens and certificates, which may be replaced while the client runs (rule C18).
 import { readFileSync } from "node:fs";
 import { createSecureContext, type SecureContext } from "node:tls";
+import { isDeepStrictEqual } from "node:util";
 
 import { clockMs } from "./clock.js";
 import { InvalidArgumentError, messageOf, UnauthenticatedError } from "./errors.js";
@@ -97,21 +98,28 @@ export function certificateSource({ caFile, certFile, keyFile }: TlsOptions): ()
     if (text === undefined || text.includes("-----BEGIN ")) return text;
     throw new InvalidArgumentError(field, "a PEM file", `${String(path)} is not in PEM format`);
   };
-  const load = (): SecureContext => {
-    const ca = read(caFile, "tls.caFile");
-    const cert = read(certFile, "tls.certFile");
-    const key = read(keyFile, "tls.keyFile");
+  const readAll = () => ({
+    ca: read(caFile, "tls.caFile"),
+    cert: read(certFile, "tls.certFile"),
+    key: read(keyFile, "tls.keyFile"),
+  });
+  let contents = readAll();
+  const parse = (): SecureContext => {
     try {
-      return createSecureContext({ ca, cert, key });
+      return createSecureContext({ ...contents });
     } catch (cause) {
       const problem = `cannot use the TLS files: ${messageOf(cause)}`;
       throw new InvalidArgumentError("tls", "a certificate and its key", problem, { cause });
     }
   };
-  let context = load();
+  let context = parse();
   return () => {
     try {
-      context = load();
+      const latest = readAll();
+      // Parsing costs far more than reading, and many connections are opened just after a failure.
+      if (isDeepStrictEqual(latest, contents)) return context;
+      contents = latest;
+      context = parse();
     } catch {
       // A certificate and its key do not match while they are replaced one after the other.
     }

@@ -1,6 +1,7 @@
 // Converts the responses of /v1/allow to decisions.
 import type { ResponseOf } from "./operations.js";
-import { type Reply, retryAfterOf } from "./rpc.js";
+import { retryAfterOf } from "./retries.js";
+import type { Reply } from "./rpc.js";
 import type { ResponseHeaders } from "./transport.js";
 import type { BucketState, Decision } from "./types.js";
 import type * as wire from "./wire.js";

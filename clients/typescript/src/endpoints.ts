@@ -1,5 +1,8 @@
 // Parses endpoints, and chooses the one for the next attempt (rule C13).
+import { randomInt } from "node:crypto";
+
 import { InvalidArgumentError, messageOf } from "./errors.js";
+import type { EndpointOrder } from "./options.js";
 
 /** A server or an agent. `address` is `HOST:PORT` or `unix:PATH`. */
 export type Endpoint = Readonly<
@@ -11,6 +14,10 @@ const DEFAULT_PORT = 7420;
 const SCHEME = /^(?:https?:\/\/|grpc:\/\/|dns:(?:\/\/\/)?|ipv[46]:)/;
 const HOST_AND_PORT = /^(?:\[([\w:.%-]+)\]|([\p{L}\p{N}_.-]+))(?::(\d{1,5}))?\/*$/u;
 const FAILURE_MEMORY_MS = 30_000;
+// Only a client with this many responses in one window moves to the leader. If all clients did,
+// they would all have to reconnect when its machine dies.
+const BUSY_RESPONSES = 16;
+const BUSY_WINDOW_MS = 1000;
 
 /** Parses a list in the syntax of the command line. One `https://` turns on TLS for all. */
 export function parseEndpoints(text: string): { endpoints: Endpoint[]; https: boolean } {
@@ -51,11 +58,22 @@ function invalidEndpoints(problem: string): InvalidArgumentError {
   return new InvalidArgumentError("endpoints", "HOST:PORT,... or unix:PATH", problem);
 }
 
+/** Returns the endpoints in the order of failover. A list with an agent states a preference. */
+export function orderEndpoints(listed: readonly Endpoint[], order: EndpointOrder): Endpoint[] {
+  if (order === "listed" || listed.some((endpoint) => "socketPath" in endpoint)) return [...listed];
+  const shuffled: Endpoint[] = [];
+  for (const endpoint of listed) shuffled.splice(randomInt(shuffled.length + 1), 0, endpoint);
+  return shuffled;
+}
+
 /** The endpoints of a client. All of its requests use the current one, and fail over together. */
 export class Failover {
   readonly #endpoints: readonly Endpoint[];
   readonly #failedAt = new Map<Endpoint, number>();
   #current: Endpoint;
+  /** How many responses have named a leader since `#windowStart`. */
+  #leaderHints = 0;
+  #windowStart = -Infinity;
 
   constructor(endpoints: readonly Endpoint[]) {
     if (endpoints[0] === undefined) throw invalidEndpoints("the list of endpoints is empty");
@@ -79,8 +97,13 @@ export class Failover {
     this.#current = this.#endpoints[next] ?? endpoint;
   }
 
-  /** Moves to the leader that a standby has named, which saves a hop for each request. */
+  /** Moves a busy client to the leader that a standby has named, which saves each request a hop. */
   preferLeader(address: string, now: number): void {
+    if (now - this.#windowStart >= BUSY_WINDOW_MS) {
+      this.#windowStart = now;
+      this.#leaderHints = 0;
+    }
+    if (++this.#leaderHints < BUSY_RESPONSES) return;
     const leader = this.#endpoints.find((endpoint) => endpoint.address === address);
     if (leader === undefined) return;
     const failedAt = this.#failedAt.get(leader) ?? -Infinity;

@@ -1,9 +1,10 @@
 // Follows a stream of server-sent events across broken connections and regions (rule C16).
 import { clockMs } from "./clock.js";
-import { parseObject, toError } from "./convert.js";
+import { parseObject } from "./convert.js";
 import { describeFailure, type Endpoint, parseEndpoints } from "./endpoints.js";
 import { HoldfastError, UnauthenticatedError, UnavailableError } from "./errors.js";
-import { isTransient, retryAfterOf, type Rpc } from "./rpc.js";
+import { type Rejection, RetryInPlace, toRejection } from "./retries.js";
+import { isTransient, type Rpc } from "./rpc.js";
 import type { Scope } from "./scope.js";
 import { EventParser, type ServerSentEvent } from "./sse.js";
 import { checkResponseSize, type Stream, type StreamResponse } from "./transport.js";
@@ -26,10 +27,8 @@ export interface StreamRequest {
 }
 
 /** Why a connection of a stream has ended. */
-interface Ending {
-  error: HoldfastError;
+interface Ending extends Rejection {
   problem?: Problem;
-  retryAfterMs?: number | undefined;
 }
 
 // The server sends a comment every 15 s.
@@ -54,11 +53,16 @@ async function* reconnect(rpc: Rpc, request: StreamRequest, signals: Signals) {
   let redirects = 0;
   let failures = 0;
   let mayRefreshToken = true;
+  const inPlace = new RetryInPlace((count) => backoffMs(count, BACKOFF_MAX_MS));
   for (;;) {
     const endpoint = redirect ?? rpc.failover.current;
     const connection = new StreamConnection(rpc, endpoint, request, signals);
-    const { error, problem, retryAfterMs = 0 } = yield* connection.events();
-    if (connection.delivered) [failures, mayRefreshToken] = [0, true];
+    const sentAt = rpc.now();
+    const { error, problem, retryAfterMs = 0, retryHereMs } = yield* connection.events();
+    if (connection.delivered) {
+      [failures, mayRefreshToken] = [0, true];
+      inPlace.reset();
+    }
     if (
       error instanceof UnauthenticatedError &&
       mayRefreshToken &&
@@ -68,6 +72,11 @@ async function* reconnect(rpc: Rpc, request: StreamRequest, signals: Signals) {
       continue;
     }
     if (!isTransient(error)) throw error;
+    const stayMs = inPlace.recordFailure({ sentAt, failedAt: rpc.now(), retryHereMs }, Infinity);
+    if (stayMs !== undefined) {
+      await sleep(stayMs, { signals });
+      continue;
+    }
 
     const wasRedirected = redirect !== undefined;
     redirect = otherRegionOf(problem, redirects);
@@ -179,8 +188,7 @@ class StreamConnection {
 
   #endingOf(text: string, status: number, { headers }: StreamResponse): Ending {
     const problem: Problem = parseObject(text) ?? {};
-    const error = toError(problem, status, this.#endpoint.address);
-    return { error, problem, retryAfterMs: retryAfterOf(problem, headers) };
+    return { ...toRejection(problem, { status, headers }, this.#endpoint), problem };
   }
 
   async #within<T>(

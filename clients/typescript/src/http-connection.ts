@@ -3,6 +3,7 @@
 import net from "node:net";
 import tls from "node:tls";
 
+import { clockMs } from "./clock.js";
 import type { Endpoint } from "./endpoints.js";
 import { type ResponseHead, ResponseParser, type ResponseSink } from "./http-parser.js";
 import type { HttpRequest } from "./transport.js";
@@ -23,6 +24,8 @@ export interface ConnectionOptions {
   isPatient: boolean;
   /** Whether the connection ends with its first response. */
   isSingleUse: boolean;
+  /** Is called when the TCP connect and the TLS handshake have completed. */
+  onSetUp(connection: Connection): void;
   /** Is called when the connection can carry another request. */
   onIdle(connection: Connection): void;
   /** Is called when the connection has ended, with the socket's error if there was one. */
@@ -64,14 +67,17 @@ function idleTimeoutOf({ headers }: ResponseHead): number {
   return Math.min(Number(seconds) * 1000 - IDLE_MARGIN_MS, IDLE_TIMEOUT_MS);
 }
 
-/** It connects at once, and does not keep the process alive. */
+/** It connects at once. After its TCP connect, it does not keep the process alive. */
 export class Connection implements ResponseSink {
   readonly endpoint: Endpoint;
   readonly socket: net.Socket;
   /** An agent releases the locks of a closed connection, so this one stays open (rule C17). */
   readonly staysOpen: boolean;
+  readonly startedAt = clockMs();
   readonly #options: ConnectionOptions;
-  readonly #commonHeaders: string;
+  readonly #hostHeader: string;
+  #commonHeaders: string;
+  #isSetUp = false;
   #isReusable: boolean;
   #mayWrite = false;
   #isClosed = false;
@@ -87,7 +93,8 @@ export class Connection implements ResponseSink {
     this.endpoint = endpoint;
     this.staysOpen = "socketPath" in endpoint && !options.isSingleUse;
     this.#options = options;
-    this.#commonHeaders = `host: ${hostHeaderOf(endpoint, isSecure)}\r\n${closeHeader}`;
+    this.#hostHeader = `host: ${hostHeaderOf(endpoint, isSecure)}\r\n`;
+    this.#commonHeaders = this.#hostHeader + closeHeader;
     this.#isReusable = !options.isSingleUse;
     this.socket = connect(endpoint, options, {
       buffer: readBuffer,
@@ -98,7 +105,9 @@ export class Connection implements ResponseSink {
     });
     this.socket
       .unref()
-      .once(isSecure ? "secureConnect" : "connect", () => this.#onConnect())
+      // For each further address of a host, Node creates a handle that keeps the process alive.
+      .once("connect", () => this.socket.unref())
+      .once(isSecure ? "secureConnect" : "connect", () => this.#onSetUp())
       .on("timeout", () => this.#receiver ?? this.close())
       .on("error", (error) => this.close(error))
       .on("end", () => this.#onEndOfInput())
@@ -108,6 +117,19 @@ export class Connection implements ResponseSink {
   /** Whether the connection can carry a request now. */
   get isIdle(): boolean {
     return this.#isReusable && this.#receiver === undefined && this.socket.writable;
+  }
+
+  /** Whether the TCP connect or the TLS handshake is still going on. */
+  get isSettingUp(): boolean {
+    return !this.#isSetUp && !this.#isClosed;
+  }
+
+  get hasRequest(): boolean {
+    return this.#receiver !== undefined;
+  }
+
+  get isSingleUse(): boolean {
+    return this.#options.isSingleUse;
   }
 
   /** The caller must have checked the path and the headers, which are sent as they are. */
@@ -120,6 +142,14 @@ export class Connection implements ResponseSink {
     this.#parser = new ResponseParser(this);
     if (this.#mayWrite) this.#write(text);
     else this.#unsent = text;
+  }
+
+  /** Drops the request that waits for the set-up, and makes the connection fit for any other. */
+  withdrawRequest(): void {
+    this.#detach();
+    this.#unsent = "";
+    this.#commonHeaders = this.#hostHeader;
+    this.#isReusable = true;
   }
 
   /** Lets the current request finish, and carries no further one. */
@@ -145,12 +175,8 @@ export class Connection implements ResponseSink {
 
   onHead(head: ResponseHead): void {
     const idleTimeoutMs = idleTimeoutOf(head);
-    if (!head.keepsAlive || idleTimeoutMs <= 0) {
-      this.#isReusable = false;
-    } else if (idleTimeoutMs !== this.#idleTimeoutMs && !this.staysOpen) {
-      this.#idleTimeoutMs = idleTimeoutMs;
-      this.socket.setTimeout(idleTimeoutMs);
-    }
+    if (!head.keepsAlive || idleTimeoutMs <= 0) this.#isReusable = false;
+    else this.#setIdleTimeout(idleTimeoutMs);
     this.#receiver?.onHead(head);
   }
 
@@ -158,10 +184,17 @@ export class Connection implements ResponseSink {
     this.#receiver?.onBody(bytes);
   }
 
-  #onConnect(): void {
-    // For each further address of a host, Node creates a handle that keeps the process alive.
-    this.socket.unref();
+  #onSetUp(): void {
+    this.#isSetUp = true;
     this.#resumeWriting();
+    if (this.#receiver === undefined) this.#setIdleTimeout(IDLE_TIMEOUT_MS);
+    this.#options.onSetUp(this);
+  }
+
+  #setIdleTimeout(timeoutMs: number): void {
+    if (timeoutMs === this.#idleTimeoutMs || this.staysOpen) return;
+    this.#idleTimeoutMs = timeoutMs;
+    this.socket.setTimeout(timeoutMs);
   }
 
   /**

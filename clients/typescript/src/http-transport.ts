@@ -1,10 +1,10 @@
 // Sends single HTTP requests on pooled connections. It knows nothing about retries.
 import type { Socket } from "node:net";
 import { Readable } from "node:stream";
-import type { SecureContext } from "node:tls";
 
-import { ConnectionPool } from "./connection-pool.js";
+import { ConnectionPool, ConnectionReplacedError, type PoolOptions } from "./connection-pool.js";
 import { lacksDescriptor, NoDescriptorError, reserve, SPARES_TO_LEAVE } from "./descriptors.js";
+import type { Endpoint } from "./endpoints.js";
 import type { Connection, Receiver } from "./http-connection.js";
 import type { ResponseHead } from "./http-parser.js";
 import {
@@ -31,6 +31,8 @@ class HttpExchange implements Exchange, Receiver {
   #resolve!: (response: HttpResponse) => void;
   #reject!: (error: Error) => void;
   #isSettled = false;
+  /** Whether the connection has a descriptor of the reserve, which it must give back soon. */
+  #hasBorrowed = false;
   #head!: ResponseHead;
   #body = "";
 
@@ -46,10 +48,11 @@ class HttpExchange implements Exchange, Receiver {
   }
 
   abandon(why: string): void {
-    if (this.#isSettled) return;
-    this.#fail(new Error(why));
-    // At an agent, the request runs on, and its connection returns to the pool after the response.
-    if (!(this.written && this.#connection?.staysOpen === true)) this.#connection?.close();
+    this.#stop(why, false);
+  }
+
+  timeOut(why: string): void {
+    this.#stop(why, !this.#hasBorrowed);
   }
 
   discardConnection(): void {
@@ -78,9 +81,10 @@ class HttpExchange implements Exchange, Receiver {
 
   onError(error: NodeJS.ErrnoException): void {
     if (this.#isSettled) return;
-    if (!this.written && lacksDescriptor(error)) {
-      if (reserve.lend(this.#sparesToLeave, () => this.#send())) return;
-      this.#fail(new NoDescriptorError({ cause: error }));
+    if (error instanceof ConnectionReplacedError) {
+      this.#send();
+    } else if (!this.written && lacksDescriptor(error)) {
+      if (!this.#sendAtDescriptorLimit()) this.#fail(new NoDescriptorError({ cause: error }));
     } else {
       if (REJECTED_CERTIFICATE.test(error.code ?? "")) this.written = false;
       this.#fail(error);
@@ -95,6 +99,24 @@ class HttpExchange implements Exchange, Receiver {
     this.#connection = connection;
     connection.send(this.#request, this);
     return connection.socket;
+  }
+
+  /** Returns false if there is no descriptor that this request may have. */
+  #sendAtDescriptorLimit(): boolean {
+    if (this.#request.isRenewal === true && this.#pool.freeDescriptor()) {
+      this.#send();
+      return true;
+    }
+    this.#hasBorrowed = reserve.lend(this.#sparesToLeave, () => this.#send());
+    return this.#hasBorrowed;
+  }
+
+  #stop(why: string, mayFinishSetup: boolean): void {
+    const connection = this.#connection;
+    if (this.#isSettled || connection === undefined) return;
+    this.#fail(new Error(why));
+    // At an agent, the request runs on, and its connection returns to the pool after the response.
+    if (!(this.written && connection.staysOpen)) this.#pool.abandon(connection, mayFinishSetup);
   }
 
   #fail(error: Error): void {
@@ -114,6 +136,7 @@ function refuse(error: Error): Exchange {
     response: Promise.reject(error),
     written: false,
     abandon: ignore,
+    timeOut: ignore,
     discardConnection: ignore,
   };
 }
@@ -144,8 +167,8 @@ export class HttpTransport implements Transport {
   /** The number of long polls for each lock. */
   readonly #waiters = new Map<string, number>();
 
-  constructor(certificates: (() => SecureContext) | undefined) {
-    this.#pool = new ConnectionPool(certificates);
+  constructor(options: PoolOptions) {
+    this.#pool = new ConnectionPool(options);
     reserve.addUser();
   }
 
@@ -169,8 +192,12 @@ export class HttpTransport implements Transport {
     return exchange;
   }
 
-  retireConnections(): void {
-    this.#pool.retire();
+  retireConnections(endpoint: Endpoint): void {
+    this.#pool.retire(endpoint);
+  }
+
+  allowExit(): void {
+    this.#pool.allowExit();
   }
 
   openStream(request: HttpRequest): Stream {

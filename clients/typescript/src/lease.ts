@@ -142,6 +142,7 @@ export abstract class Lease {
         deadline: () => (this.#stopped ? -Infinity : this.state.deadline),
         attemptTimeoutMs: renewalTimeoutMs(this.state.ttlMs),
         persistent: true,
+        renewalTtlMs: this.state.ttlMs,
         background: true,
         onFailure: (error) => (this.#lastFailure = error),
       });

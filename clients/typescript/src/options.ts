@@ -41,6 +41,9 @@ export interface Hooks {
   onStateChange?: ((event: StateEvent) => unknown) | undefined;
 }
 
+/** The order in which a client tries its endpoints. */
+export type EndpointOrder = "random" | "listed";
+
 /** The settings of a client. An option overrides its environment variable. */
 export interface ClientOptions extends Hooks {
   /**
@@ -54,6 +57,11 @@ export interface ClientOptions extends Hooks {
    * else `127.0.0.1:7420`.
    */
   endpoints?: string | readonly string[] | undefined;
+  /**
+   * With `random`, the client shuffles its endpoints once, so that clients spread over the nodes. A
+   * list with an agent keeps its order. The default is `HOLDFAST_ENDPOINT_ORDER`, or else `random`.
+   */
+  endpointOrder?: EndpointOrder | undefined;
   /** The default is `HOLDFAST_NAMESPACE`, or else `default`. */
   namespace?: string | undefined;
   /** The name under which others see this client's locks. The default is `HOSTNAME:PID`. */

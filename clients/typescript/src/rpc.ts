@@ -1,9 +1,9 @@
 // Carries out requests with retries and failover (rules C13 to C15, and C26).
 import type { Clock } from "./clock.js";
 import type { Config } from "./config.js";
-import { parseDuration, parseObject, toError } from "./convert.js";
+import { parseObject } from "./convert.js";
 import { NoDescriptorError } from "./descriptors.js";
-import { describeFailure, type Endpoint, Failover } from "./endpoints.js";
+import { describeFailure, type Endpoint, Failover, orderEndpoints } from "./endpoints.js";
 import {
   type HoldfastError,
   InvalidArgumentError,
@@ -13,6 +13,13 @@ import {
 } from "./errors.js";
 import { escapeName } from "./names.js";
 import { type Operation, OPERATIONS, type RequestOf, type ResponseOf } from "./operations.js";
+import {
+  callBackoffMs,
+  type Rejection,
+  retryHereOf,
+  RetryInPlace,
+  toRejection,
+} from "./retries.js";
 import type {
   Exchange,
   HttpRequest,
@@ -22,7 +29,6 @@ import type {
   Transport,
 } from "./transport.js";
 import {
-  backoffMs,
   letEventLoopPoll,
   Semaphore,
   sleep,
@@ -42,6 +48,8 @@ export interface CallOptions extends WaitOptions {
   waitMs?: number;
   /** Repeats the request until the deadline, whatever the error is. */
   persistent?: boolean;
+  /** For a renewal, the TTL of its lease, which determines the pauses between attempts. */
+  renewalTtlMs?: number;
   /**
    * Is called after each failed attempt, and ends the call if it throws. An `UnknownOutcomeError`
    * may have had an effect.
@@ -59,9 +67,9 @@ export interface Reply<Body> {
   repeated: boolean;
 }
 
-interface Failure {
-  error: HoldfastError;
-  retryAfterMs?: number | undefined;
+interface Failure extends Rejection {
+  /** The pause before a retry at the same endpoint, if the call follows that endpoint's advice. */
+  stayMs?: number | undefined;
   /** Whether the request was written to a connection. */
   written?: boolean;
 }
@@ -81,26 +89,20 @@ interface Call {
   options: CallOptions;
   deadline: () => number;
   attemptTimeoutMs: number;
+  /** Is created at the first failure. */
+  inPlace?: RetryInPlace;
 }
 
 // A larger body would make an agent close the connection and release its locks.
 const BODY_BYTES_MAX = 64 << 10;
 // A burst of requests must not use up the server's connections.
 const CONCURRENT_REQUESTS_MAX = 64;
-const BACKOFF_MAX_MS = 1000;
 // A waiter that is sent again this often reaches a new leader within the default `detach_grace`.
 const RESEND_INTERVAL_MS = 5000;
 
 /** Returns whether another attempt, perhaps at another endpoint, could succeed. */
 export function isTransient(error: unknown): boolean {
   return error instanceof UnavailableError || error instanceof UnknownOutcomeError;
-}
-
-/** Returns the delay that a response asks for. The body is more precise than the header. */
-export function retryAfterOf(problem: Problem, headers: ResponseHeaders): number | undefined {
-  if (problem.retry_after !== undefined) return parseDuration(problem.retry_after);
-  const seconds = headers["retry-after"] ?? "";
-  return /^\d+$/.test(seconds) ? Number(seconds) * 1000 : undefined;
 }
 
 export class Rpc {
@@ -118,12 +120,14 @@ export class Rpc {
     unlimited: new Semaphore(Infinity),
   };
   readonly #probes = new Map<Endpoint, { at: number; responsive: Promise<boolean> }>();
+  /** How many calls are keeping the process alive. */
+  #foregroundCalls = 0;
 
   constructor(config: Config, transport: Transport, now: Clock) {
     this.config = config;
     this.transport = transport;
     this.now = now;
-    this.failover = new Failover(config.endpoints);
+    this.failover = new Failover(orderEndpoints(config.endpoints, config.endpointOrder));
     const addresses = config.endpoints.map(({ address }) => address).sort();
     this.serviceKey = [...addresses, config.namespace].join(" ");
   }
@@ -139,26 +143,34 @@ export class Rpc {
     let mayHaveEffect = false;
     let mayRefreshToken = true;
     let error: HoldfastError | undefined;
-    for (let failures = 1; ; failures++) {
-      const outcome = await this.#attemptInLane(call);
-      if (outcome === undefined) break;
-      if ("body" in outcome) {
-        outcome.repeated = mayHaveEffect;
-        return outcome;
+    const isForeground = options.background !== true;
+    if (isForeground) this.#foregroundCalls++;
+    try {
+      for (let failures = 0; ;) {
+        const outcome = await this.#attemptInLane(call);
+        if (outcome === undefined) break;
+        if ("body" in outcome) {
+          outcome.repeated = mayHaveEffect;
+          return outcome;
+        }
+        error = outcome.error;
+        if (outcome.stayMs === undefined) failures++;
+        mayHaveEffect ||= error instanceof UnknownOutcomeError && effect !== "none";
+        options.onFailure?.(error);
+        const tokenMayChange =
+          error instanceof UnauthenticatedError && this.config.tokens.invalidate();
+        if (tokenMayChange && mayRefreshToken) {
+          mayRefreshToken = false;
+          continue;
+        }
+        const mayRecover = isTransient(error) && !this.transport.isDown;
+        if (!mayRecover && options.persistent !== true) break;
+        if (effect === "spends" && (outcome.written || failures >= this.failover.count)) break;
+        if (!(await this.#pause(call, failures, outcome))) break;
       }
-      error = outcome.error;
-      mayHaveEffect ||= error instanceof UnknownOutcomeError && effect !== "none";
-      options.onFailure?.(error);
-      const tokenMayChange =
-        error instanceof UnauthenticatedError && this.config.tokens.invalidate();
-      if (tokenMayChange && mayRefreshToken) {
-        mayRefreshToken = false;
-        continue;
-      }
-      const mayRecover = isTransient(error) && !this.transport.isDown;
-      if (!mayRecover && options.persistent !== true) break;
-      if (effect === "spends" && (outcome.written || failures >= this.failover.count)) break;
-      if (!(await this.#pause(call, failures, outcome.retryAfterMs ?? 0))) break;
+    } finally {
+      if (isForeground) this.#foregroundCalls--;
+      if (this.#foregroundCalls === 0) this.transport.allowExit();
     }
     throw finalError(operation, error, mayHaveEffect);
   }
@@ -185,7 +197,7 @@ export class Rpc {
     if (error?.cause instanceof NoDescriptorError) return;
     this.failover.recordFailure(endpoint, this.now());
     if ("host" in endpoint && isTransient(error) && error?.code !== "OVERLOADED") {
-      this.transport.retireConnections();
+      this.transport.retireConnections(endpoint);
     }
   }
 
@@ -211,16 +223,40 @@ export class Rpc {
   }
 
   /** Waits before the next attempt. Returns false if there is no time left for one. */
-  async #pause({ options, deadline }: Call, failures: number, retryAfterMs: number) {
-    // A renewal has little time, so it gets an immediate retry even with a single endpoint.
-    const immediate = Math.max(this.failover.count - 1, options.persistent === true ? 1 : 0);
-    if (failures <= immediate && (retryAfterMs === 0 || this.failover.count > 1)) return true;
+  async #pause({ options, deadline }: Call, failures: number, failure: Failure) {
+    const { retryAfterMs = 0 } = failure;
+    const { renewalTtlMs, persistent = false } = options;
+    let pauseMs = failure.stayMs;
+    if (pauseMs === undefined) {
+      // A renewal has little time, so it gets an immediate retry even with a single endpoint.
+      const immediate = Math.max(this.failover.count - 1, persistent ? 1 : 0);
+      if (failures <= immediate && (retryAfterMs === 0 || this.failover.count > 1)) return true;
+      pauseMs = Math.max(callBackoffMs(failures - immediate, renewalTtlMs), retryAfterMs);
+    }
     const leftMs = deadline() - this.now();
-    let pauseMs = Math.max(backoffMs(failures - immediate, BACKOFF_MAX_MS), retryAfterMs);
-    if (options.persistent === true) pauseMs = Math.min(pauseMs, Math.max(leftMs / 2, 10));
+    if (renewalTtlMs !== undefined) pauseMs = Math.min(pauseMs, leftMs / 4);
+    else if (persistent) pauseMs = Math.min(pauseMs, Math.max(leftMs / 2, 10));
     else if (pauseMs >= leftMs) return false;
     await sleep(pauseMs, options);
     return true;
+  }
+
+  /** Returns the pause before a retry in place, or undefined after an ordinary failure. */
+  #handleFailure(call: Call, endpoint: Endpoint, sentAt: number, failure: Failure) {
+    const { error, retryHereMs } = failure;
+    const { persistent, renewalTtlMs } = call.options;
+    call.inPlace ??= new RetryInPlace((failures) => callBackoffMs(failures, renewalTtlMs));
+    const attempt = { sentAt, failedAt: this.now(), retryHereMs };
+    const stayMs = call.inPlace.recordFailure(attempt, call.deadline());
+    if (stayMs === undefined && (isTransient(error) || persistent === true)) {
+      this.recordFailure(endpoint, error);
+    }
+    return stayMs;
+  }
+
+  #timeOut(exchange: Exchange, why: string): void {
+    exchange.timeOut(why);
+    if (this.#foregroundCalls === 0) this.transport.allowExit();
   }
 
   /** Returns undefined if the deadline passes before the attempt can start. */
@@ -290,13 +326,14 @@ export class Rpc {
       this.recordRouting(response.headers);
       const problem: Problem = body ?? {};
       if (body !== undefined && isDecision(operation, response.status, problem)) {
-        if (response.status === 503) this.recordFailure(endpoint);
+        if (response.status === 503 && retryHereOf(problem, response.headers) === undefined) {
+          this.recordFailure(endpoint);
+        }
         report("OK");
         const { status } = response;
         return { body, status, repeated: false, headers: response.headers, sentAt };
       }
-      const error = toError(problem, response.status, endpoint.address);
-      failure = { error, retryAfterMs: retryAfterOf(problem, response.headers) };
+      failure = toRejection(problem, response, endpoint);
     } catch (cause) {
       const Kind = exchange.written ? UnknownOutcomeError : UnavailableError;
       failure = { error: new Kind(describeFailure(endpoint, cause, exchange.written), { cause }) };
@@ -306,11 +343,9 @@ export class Rpc {
         throwIfAborted(options.signals);
       }
     }
-    if (isTransient(failure.error) || options.persistent === true) {
-      this.recordFailure(endpoint, failure.error);
-    }
+    const stayMs = this.#handleFailure(call, endpoint, sentAt, failure);
     report(failure.error.code, failure.error);
-    return { ...failure, written: exchange.written };
+    return { ...failure, stayMs, written: exchange.written };
   }
 
   async #awaitResponse(call: Call, endpoint: Endpoint, exchange: Exchange): Promise<HttpResponse> {
@@ -327,7 +362,7 @@ export class Rpc {
       const response = await awaitExchange(exchange, limitMs, call);
       if (response !== undefined) return response;
       const waitedMs = exchange.written ? limitMs : Math.min(limitMs, call.attemptTimeoutMs);
-      exchange.abandon(`no response within ${Math.ceil(waitedMs)} ms`);
+      this.#timeOut(exchange, `no response within ${Math.ceil(waitedMs)} ms`);
       return await exchange.response;
     } catch (error) {
       exchange.abandon("the request has been cancelled");
@@ -361,7 +396,10 @@ export class Rpc {
           continue;
         }
         if (response !== undefined) return response;
-        if (isLast || !latest.written) throw new Error("no response in time");
+        if (isLast || !latest.written) {
+          this.#timeOut(latest, "no response in time");
+          return await latest.response;
+        }
         const headers = {
           ...request.headers,
           ...(await this.authorize(attemptTimeoutMs, options)),
@@ -389,7 +427,7 @@ export class Rpc {
     const responsive = awaitExchange(exchange, limitMs, { attemptTimeoutMs: limitMs, options: {} })
       .then((response) => response !== undefined)
       .catch((error: unknown) => error instanceof NoDescriptorError);
-    void responsive.then((is) => is || exchange.abandon("the probe has failed"));
+    void responsive.then((is) => is || this.#timeOut(exchange, "the probe has failed"));
     this.#probes.set(endpoint, { at: this.now(), responsive });
     return responsive;
   }

@@ -11,6 +11,7 @@ export const HEADER_NAMES = [
   ...([
     "holdfast-home",
     "holdfast-leader",
+    "holdfast-retry-here",
     "ratelimit",
     "ratelimit-policy",
     "retry-after",
@@ -52,6 +53,8 @@ export interface Exchange {
   readonly written: boolean;
   /** Stops waiting for the response, unless the exchange has already failed. */
   abandon(why: string): void;
+  /** Is like `abandon`, but lets a connection that is still being set up finish for later use. */
+  timeOut(why: string): void;
   /** Sends no further request on the connection that has carried the response. */
   discardConnection(): void;
 }
@@ -74,7 +77,9 @@ export interface Transport {
   send(request: HttpRequest): Exchange;
   /** Starts a request on a connection of its own, which ends with the response. */
   openStream(request: HttpRequest): Stream;
-  /** Closes the idle TCP connections now, and those that are in use after their responses. */
-  retireConnections(): void;
+  /** Closes an endpoint's idle TCP connections now, and those in use after their responses. */
+  retireConnections(endpoint: Endpoint): void;
+  /** Closes the connections that `timeOut` has kept, if they would keep the process alive. */
+  allowExit(): void;
   close(): void;
 }

@@ -126,9 +126,9 @@ export async function letEventLoopPoll(): Promise<void> {
   await new Promise((resolve) => setImmediate(resolve));
 }
 
-/** Returns a random delay that doubles with each failure, from at most 50 ms up to `maxMs`. */
-export function backoffMs(failures: number, maxMs: number): number {
-  return Math.min(50 * 2 ** (failures - 1), maxMs) * (0.5 + Math.random() / 2);
+/** Returns a random delay that doubles with each failure, from at most `firstMs` up to `maxMs`. */
+export function backoffMs(failures: number, maxMs: number, firstMs = 50): number {
+  return Math.min(firstMs * 2 ** (failures - 1), maxMs) * (0.5 + Math.random() / 2);
 }
 
 /** Limits how many operations run at once. The others wait in order. */

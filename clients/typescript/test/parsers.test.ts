@@ -48,7 +48,7 @@ test("requests fail over together, and prefer a leader that has not failed latel
   const first = failover.current;
   failover.recordFailure(first, 0);
   failover.recordFailure(first, 0);
-  failover.preferLeader("a:7420", 29_999);
+  for (let hint = 0; hint < 16; hint++) failover.preferLeader("a:7420", 29_999);
   failover.preferLeader("unknown:7420", 29_999);
   assert.equal(failover.current.address, "b:7420");
   failover.preferLeader("a:7420", 30_000);

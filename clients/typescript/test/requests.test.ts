@@ -129,14 +129,17 @@ test("a redirect is not followed, and failing hooks do no harm", async (t) => {
   ]);
 });
 
-test("the client moves to the leader, and remembers the home region", async (t) => {
+test("a busy client moves to the leader, and remembers the home region", async (t) => {
   const [standby, leader] = [await MockServer.start(t), await MockServer.start(t)];
   const headers = { "holdfast-leader": leader.address, "holdfast-home": "shop@eu" };
   standby.on("locks/describe", ({ reply }) => reply({}, 200, headers));
   const client = standby.client({ endpoints: [standby.address, leader.address] });
   await client.describe("a");
   await client.describe("a");
-  assert.deepEqual([standby.requests.length, leader.requests.length], [1, 1]);
+  assert.deepEqual([standby.requests.length, leader.requests.length], [2, 0]);
+  while (leader.requests.length === 0 && standby.requests.length < 1000) await client.describe("a");
+  assert.ok(standby.requests.length >= 16);
+  assert.equal(leader.requests.length, 1);
   assert.equal(client.home, "shop@eu");
 });
 

@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import http from "node:http";
 import https from "node:https";
-import type { Socket } from "node:net";
+import type { Server, Socket } from "node:net";
 import os from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
@@ -61,7 +61,7 @@ const DEFAULT_HANDLERS: Record<string, Handler> = {
 };
 
 /** Returns the endpoint. The port is below those of the end-to-end tests and of clients. */
-async function listen(server: http.Server, path: string | undefined): Promise<string> {
+export async function listen(server: Server, path?: string): Promise<string> {
   for (;;) {
     const port = randomInt(10_000, 18_000);
     try {
@@ -114,10 +114,15 @@ export class MockServer {
     this.#scripts.set(operation, handlers);
   }
 
-  /** The timeouts are long, so that a busy machine causes no extra attempts. */
+  /** Its endpoints keep their order. Long timeouts keep a busy machine from causing attempts. */
   client(options: ClientOptions = {}): Client {
     const timeouts = { timeoutMs: 60_000, attemptTimeoutMs: 30_000 };
-    const client = new Client({ endpoints: this.address, ...timeouts, ...options });
+    const client = new Client({
+      endpoints: this.address,
+      endpointOrder: "listed",
+      ...timeouts,
+      ...options,
+    });
     this.#clients.push(client);
     return client;
   }

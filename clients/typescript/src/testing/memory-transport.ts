@@ -93,7 +93,13 @@ export class MemoryTransport implements Transport {
       });
     });
     this.requests++;
-    return { response, written: true, abandon, discardConnection: () => undefined };
+    return {
+      response,
+      written: true,
+      abandon,
+      timeOut: abandon,
+      discardConnection: () => undefined,
+    };
   }
 
   openStream({ path }: HttpRequest): Stream {
@@ -124,6 +130,10 @@ export class MemoryTransport implements Transport {
 
   retireConnections(): void {
     // There are no connections.
+  }
+
+  allowExit(): void {
+    // Nothing here keeps the process alive.
   }
 
   close(): void {
