@@ -49,10 +49,12 @@ type call struct {
 	wait       time.Duration // How long the server may keep each attempt waiting.
 	timeout    time.Duration // The limit of an attempt beyond wait. The default is attemptTimeout.
 	persistent bool          // Every error is retried, up to the last moment (rule C9).
+	ttl        time.Duration // The TTL of the lease that a renewal extends.
 
 	sent      time.Duration // When the latest attempt was sent.
 	arrived   bool          // An attempt may have reached a server.
 	uncertain bool          // An attempt may have taken effect without a response that says so.
+	inPlace   inPlaceRetries
 }
 
 // newCall returns a call that has the client's timeout, and decodes its response into *result.
@@ -71,7 +73,7 @@ func (c *Client) send(ctx context.Context, call *call) *Error {
 	reauthenticated := false
 	for failures := 0; ; {
 		if err := contextError(ctx); err != nil {
-			if failures > 0 {
+			if last != nil {
 				err.Message += "; before that, " + last.Message
 			}
 			return call.interrupted(err)
@@ -103,6 +105,9 @@ func (c *Client) send(ctx context.Context, call *call) *Error {
 			continue
 		case call.givesUpAfter(err):
 			return call.failed(err)
+		case call.inPlace.accepted:
+			sleep(ctx, call.pauseInPlace(err.advice, c.now()))
+			continue
 		}
 		failures++
 		if call.repetition == onlyOnce && failures >= len(c.endpoints.all) && !err.noDescriptor {
@@ -141,15 +146,35 @@ func (call *call) pause(failures int, retryAfter, left time.Duration) time.Durat
 	if failures < 1 {
 		return 0
 	}
-	limit := time.Second
-	if call.timeout != 0 {
+	return call.capPause(longer(call.backoff(failures), retryAfter), left)
+}
+
+// pauseInPlace returns the time until the next attempt after the call has accepted a node's advice.
+func (call *call) pauseInPlace(advice retryAdvice, now time.Duration) time.Duration {
+	pause := call.inPlace.pause(advice, call.backoff(call.inPlace.failures), now)
+	return call.capPause(pause, call.limit()-now)
+}
+
+// backoff returns the growing pause after a number of failures. That of a renewal is in proportion
+// to the TTL, so that a fleet with long leases does not hurry a service that is recovering.
+func (call *call) backoff(failures int) time.Duration {
+	first, limit := 25*time.Millisecond, time.Second
+	if call.renews {
+		first = clamp(call.ttl/100, 5*time.Millisecond, 200*time.Millisecond)
+		limit = clamp(call.ttl/12, 20*time.Millisecond, 2*time.Second)
+	} else if call.timeout != 0 {
 		limit = shorter(limit, call.timeout/2)
 	}
-	pause := longer(backoff(failures, 25*time.Millisecond, limit), retryAfter)
-	if call.persistent {
-		return shorter(pause, longer(left/2, 10*time.Millisecond))
+	return backoff(failures, first, limit)
+}
+
+// capPause leaves a persistent call time for further attempts. The lower bound prevents a busy loop
+// in the last moments.
+func (call *call) capPause(pause, left time.Duration) time.Duration {
+	if !call.persistent {
+		return pause
 	}
-	return pause
+	return shorter(pause, longer(left/4, time.Millisecond))
 }
 
 // failed returns the error of a call whose last attempt failed with err (rule C14).
@@ -173,6 +198,7 @@ func (call *call) interrupted(err *Error) *Error {
 
 // attempt sends the request once, to the current endpoint. It counts as sent at the given time.
 func (c *Client) attempt(ctx context.Context, call *call, sent time.Duration) *Error {
+	call.inPlace.accepted = false
 	body, jsonErr := json.Marshal(call.body())
 	if jsonErr != nil {
 		return invalidArgument("body", "", "cannot encode the request: %v", jsonErr)
@@ -215,9 +241,11 @@ func (c *Client) attempt(ctx context.Context, call *call, sent time.Duration) *E
 		err = contextError(ctx)
 	}
 	if err != nil && err.transient() {
-		c.recordFailure(r, err)
+		if call.inPlace.consider(err.advice, sent, c.now(), call.limit()); !call.inPlace.accepted {
+			c.recordFailure(r, err)
+		}
 	}
-	if ioErr == nil {
+	if ioErr == nil && !call.inPlace.accepted {
 		c.recordRouting(response.header)
 	}
 	c.reportAttempt(call.operation, r.endpoint, err, sent)
@@ -240,7 +268,8 @@ func (c *Client) exchange(ctx context.Context, cancel func(), call *call, r *req
 	return c.transport.receive(ctx, r)
 }
 
-// recordFailure moves later attempts to the next endpoint, and to new connections (rule C13).
+// recordFailure moves later attempts to the next endpoint, and replaces the connections to this one
+// (rule C13).
 func (c *Client) recordFailure(r *request, err *Error) {
 	if err.noDescriptor {
 		return
@@ -346,6 +375,7 @@ func responseError(r *response) *Error {
 	if seconds, parseErr := strconv.ParseUint(r.header.Get("Retry-After"), 10, 31); parseErr == nil && err.RetryAfter == 0 {
 		err.RetryAfter = time.Duration(seconds) * time.Second
 	}
+	err.advice = parseRetryAdvice(r.header.Get(retryHereHeader))
 	return err
 }
 

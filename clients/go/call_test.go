@@ -36,14 +36,15 @@ func TestLeaderHintAndHome(t *testing.T) {
 	})
 	leader.on("locks/describe", unavailable, replying("{}"))
 	client := leader.client(Config{Endpoints: []string{standby.address, leader.address}})
-	for i := 0; i < 3; i++ {
+	for i := 0; i < hintsToFollow+2; i++ {
 		must(t, describe(client))
 	}
 	equal(t, client.Home(), "shop@west")
 	equal(t, leader.count("locks/describe"), 1)
 	leader.advance(failureMemory)
-	must(t, describe(client))
-	must(t, describe(client))
+	for i := 0; i < hintsToFollow+1; i++ {
+		must(t, describe(client))
+	}
 	equal(t, leader.count("locks/describe"), 2)
 }
 
@@ -95,7 +96,7 @@ func TestOneUnknownAttemptMakesTheOutcomeUnknown(t *testing.T) {
 func TestPauses(t *testing.T) {
 	equal(t, (&call{}).pause(0, time.Minute, time.Hour), 0)
 	equal(t, (&call{}).pause(1, time.Minute, time.Hour), time.Minute)
-	equal(t, (&call{persistent: true}).pause(1, time.Minute, 2*second), second)
+	equal(t, (&call{persistent: true}).pause(1, time.Minute, 4*second), second)
 	if pause := (&call{}).pause(1000, 0, time.Hour); pause < second/2 || pause > second {
 		t.Errorf("the longest pause is %v", pause)
 	}

@@ -16,6 +16,8 @@ type Client struct {
 	owner     string
 	timeout   time.Duration
 	now       func() time.Duration
+	// clockWatch watches the clock that now reads.
+	clockWatch *clockWatch
 
 	endpoints *endpointRing
 	transport *transport
@@ -52,7 +54,11 @@ type Client struct {
 // New returns a client. It checks the settings and reads their files, but does not connect yet.
 func New(config Config) (*Client, error) {
 	client, err := newClient(config, os.Getenv, Now)
-	return client, err.orNil()
+	if err != nil {
+		return nil, err
+	}
+	client.clockWatch = systemClockWatch
+	return client, nil
 }
 
 func newClient(config Config, getenv func(string) string, now func() time.Duration) (*Client, *Error) {
@@ -75,13 +81,14 @@ func newClient(config Config, getenv func(string) string, now func() time.Durati
 		return nil, err
 	}
 	useTLS := endpoints.https || config.TLS != nil || config.CAFile != "" || config.CertFile != ""
+	ring := newEndpointRing(endpoints, config.EndpointOrder)
 	c := &Client{
 		namespace: config.Namespace,
 		owner:     config.Owner,
 		timeout:   config.Timeout,
 		now:       now,
-		endpoints: newEndpointRing(endpoints),
-		transport: newTransport(config, useTLS),
+		endpoints: ring,
+		transport: newTransport(config, useTLS, len(ring.all)),
 		tokens:    tokens,
 		watermark: newWatermark(),
 		hooks:     hookQueue{hooks: config.Hooks},
@@ -90,6 +97,7 @@ func newClient(config Config, getenv func(string) string, now func() time.Durati
 		locks:     map[*lockState]struct{}{},
 		sessions:  map[*sessionState]struct{}{},
 	}
+	c.clockWatch = newClockWatch(now)
 	c.waitMax.Store(int64(defaultWaitMax))
 	c.background, c.stopBackground = context.WithCancel(context.Background())
 	return c, nil
@@ -145,6 +153,7 @@ func (c *Client) beginClose() {
 		session.lose(now, causeClientClosed)
 		session.beginClose(now)
 	}
+	c.stopTimer()
 	// The holders come first, so that context.Cause of a lock's context is always the loss.
 	c.calls.cancelAll(c, errClientClosed())
 	go func() {

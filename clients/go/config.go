@@ -9,6 +9,16 @@ import (
 	"time"
 )
 
+// EndpointOrder says in which order a client tries its endpoints.
+type EndpointOrder string
+
+const (
+	// RandomOrder gives each client an order of its own, so that clients spread over the nodes.
+	RandomOrder EndpointOrder = "random"
+	// ListedOrder starts with the first endpoint. A list with a unix: endpoint always has this order.
+	ListedOrder EndpointOrder = "listed"
+)
+
 // Config holds the settings of a [Client]. An empty field takes its value from the environment
 // variable that its comment names, so the zero Config behaves like the holdfast command.
 type Config struct {
@@ -20,6 +30,9 @@ type Config struct {
 	// Endpoints lists the servers as HOST:PORT, or names one agent as unix:PATH. The prefix
 	// https:// enables TLS. The default is HOLDFAST_ENDPOINTS, or else 127.0.0.1:7420.
 	Endpoints []string
+	// EndpointOrder is the order in which the endpoints are tried. The default is
+	// HOLDFAST_ENDPOINT_ORDER, or else [RandomOrder].
+	EndpointOrder EndpointOrder
 	// Namespace is the namespace of all requests. The default is HOLDFAST_NAMESPACE, or else the
 	// namespace "default".
 	Namespace string
@@ -60,6 +73,7 @@ func (c Config) withEnvironment(getenv func(string) string) (Config, *Error) {
 		}
 	}
 	fromEnv(&c.Namespace, "HOLDFAST_NAMESPACE")
+	fromEnv((*string)(&c.EndpointOrder), "HOLDFAST_ENDPOINT_ORDER")
 	if c.TLS == nil {
 		fromEnv(&c.CertFile, "HOLDFAST_CERT")
 		fromEnv(&c.KeyFile, "HOLDFAST_KEY")
@@ -97,8 +111,14 @@ func (c Config) withDefaults(getenv func(string) string) (Config, *Error) {
 	if c.Timeout == 0 {
 		c.Timeout = 10 * time.Second
 	}
+	if c.EndpointOrder == "" {
+		c.EndpointOrder = RandomOrder
+	}
 
 	switch {
+	case c.EndpointOrder != RandomOrder && c.EndpointOrder != ListedOrder:
+		return c, invalidArgument("endpoint_order", "random or listed",
+			`EndpointOrder (HOLDFAST_ENDPOINT_ORDER) must be "random" or "listed", not %q`, c.EndpointOrder)
 	case c.Timeout < time.Millisecond:
 		return c, errTooShort("timeout", c.Timeout)
 	case c.Token != "" && c.TokenFile != "", c.TokenFunc != nil && c.Token+c.TokenFile != "":

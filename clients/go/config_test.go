@@ -61,7 +61,12 @@ func TestParseEndpointsWithRandomInput(t *testing.T) {
 }
 
 func TestExplicitSettingsWinOverTheEnvironment(t *testing.T) {
-	getenv := func(name string) string { return strings.ToLower(strings.TrimPrefix(name, "HOLDFAST_")) }
+	getenv := func(name string) string {
+		if name == "HOLDFAST_ENDPOINT_ORDER" {
+			return "listed"
+		}
+		return strings.ToLower(strings.TrimPrefix(name, "HOLDFAST_"))
+	}
 	show := func(config Config) string {
 		c, err := config.withDefaults(getenv)
 		must(t, err.orNil())
@@ -83,6 +88,7 @@ func TestInvalidSettingsNameTheirField(t *testing.T) {
 		config Config
 	}{
 		{"endpoints", Config{Endpoints: []string{"a:b"}}},
+		{"endpoint_order", Config{EndpointOrder: "sorted"}},
 		{"timeout", Config{Timeout: -1}},
 		{"timeout", Config{Timeout: 10}},
 		{"token", Config{Token: "secret\n"}},

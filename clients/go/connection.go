@@ -35,6 +35,7 @@ type connection struct {
 	// The pool sets these fields.
 	generation uint64
 	idleSince  time.Time
+	unused     bool // Its set-up has outlasted its attempt, and no request has taken it since.
 
 	// These fields belong to the current request.
 	ctx          context.Context // While it is nil, a read ends after watchDelay.
@@ -149,6 +150,11 @@ func (c *connection) endRequest() bool {
 // isUsable reports whether an idle connection is still open and silent. A request that is written
 // to a closed one has an unknown outcome, so this is checked before each reuse (rule C15).
 func (c *connection) isUsable() bool {
+	if c.unused && c.stream != c.socket {
+		// The server may have sent session tickets after the handshake. Only TLS can tell them from
+		// other input, and it reads the socket only before its deadline.
+		return c.hasNoTLSInputBy(time.Now().Add(time.Millisecond))
+	}
 	hasData, hasEnded := pollIdleSocket(c.socket, c.idleSince)
 	c.ended = hasEnded
 	return !hasData && !hasEnded && !c.discarded.Load() && !c.hasBufferedTLSInput()
@@ -156,12 +162,13 @@ func (c *connection) isUsable() bool {
 
 // hasBufferedTLSInput reports whether TLS has taken more from the socket than the last response.
 func (c *connection) hasBufferedTLSInput() bool {
-	if c.stream == c.socket {
-		return false
-	}
-	c.socket.SetReadDeadline(processStart)
+	return c.stream != c.socket && !c.hasNoTLSInputBy(processStart)
+}
+
+func (c *connection) hasNoTLSInputBy(deadline time.Time) bool {
+	c.socket.SetReadDeadline(deadline)
 	_, err := c.stream.Read(make([]byte, 1))
-	return !errors.Is(err, os.ErrDeadlineExceeded)
+	return errors.Is(err, os.ErrDeadlineExceeded)
 }
 
 // discard ends the current request, and keeps further ones off the connection. It leaves open a

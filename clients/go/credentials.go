@@ -3,7 +3,6 @@ package holdfast
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"os"
 	"strings"
 	"sync"
@@ -116,13 +115,12 @@ func loadTLS(config Config) (*tls.Config, *Error) {
 		if err != nil {
 			return nil, invalidArgument("ca", "a readable file", "cannot read the CA file: %v", err)
 		}
-		settings.RootCAs = x509.NewCertPool()
-		if !settings.RootCAs.AppendCertsFromPEM([]byte(text)) {
+		if settings.RootCAs, err = parseAuthorities(text); err != nil {
 			return nil, invalidArgument("ca", "a PEM file", "%s contains no certificate", config.CAFile)
 		}
 	}
 	if config.CertFile != "" {
-		certificate, err := tls.LoadX509KeyPair(config.CertFile, config.KeyFile)
+		certificate, err := loadKeyPair(config.CertFile, config.KeyFile)
 		if err != nil {
 			return nil, invalidArgument("cert", "a certificate and its key",
 				"cannot load the client certificate from %s and %s: %v", config.CertFile, config.KeyFile, err)

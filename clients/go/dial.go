@@ -14,6 +14,7 @@ type dialer struct {
 	useTLS bool // It applies only to TCP.
 }
 
+// dial returns a connection that has completed its TLS handshake. Only ctx limits its time.
 func (d dialer) dial(ctx context.Context, route route) (*connection, error) {
 	network, address := "tcp", string(route.endpoint)
 	if path, ok := route.endpoint.socketPath(); ok {
@@ -31,9 +32,7 @@ func (d dialer) dial(ctx context.Context, route route) (*connection, error) {
 		}
 	}
 
-	// The timeout includes the TLS handshake. Go sets TCP_NODELAY by default.
-	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
-	defer cancel()
+	// Go sets TCP_NODELAY by default.
 	sockets := net.Dialer{KeepAlive: 5 * time.Second}
 	if !route.reserved {
 		sockets.Control = rejectReservedDescriptor

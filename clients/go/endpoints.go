@@ -12,6 +12,10 @@ const (
 	defaultPort = "7420"
 	// The client does not follow a hint to a leader that has failed this recently.
 	failureMemory = 30 * time.Second
+	// A client follows the leader only after this many hints within hintWindow. Others stay where they
+	// are, so that the death of the leader does not displace all of them at once.
+	hintsToFollow = 16
+	hintWindow    = time.Second
 )
 
 // endpoint is the address of a server or an agent, in the form HOST:PORT or unix:PATH.
@@ -113,16 +117,24 @@ type endpointRing struct {
 	mu       sync.Mutex
 	index    int
 	failedAt map[endpoint]time.Duration
+	// hints counts the responses that have named a leader since firstHintAt.
+	hints       int
+	firstHintAt time.Duration
 }
 
-func newEndpointRing(list endpointList) *endpointRing {
+func newEndpointRing(list endpointList, order EndpointOrder) *endpointRing {
 	ring := &endpointRing{portless: list.portless, failedAt: map[endpoint]time.Duration{}}
-	seen := map[endpoint]bool{}
+	seen, hasSocket := map[endpoint]bool{}, false
 	for _, e := range list.all {
 		if !seen[e] {
 			seen[e] = true
 			ring.all = append(ring.all, e)
 		}
+		hasSocket = hasSocket || e.isSocket()
+	}
+	// A list with an agent states a preference: the other endpoints are for when the agent is down.
+	if order == RandomOrder && !hasSocket {
+		shuffle(ring.all)
 	}
 	return ring
 }
@@ -143,10 +155,16 @@ func (r *endpointRing) markFailed(e endpoint, now time.Duration) {
 	}
 }
 
-// prefer moves to the leader that a standby has named.
+// prefer moves to the leader that a standby has named, if the client is busy.
 func (r *endpointRing) prefer(leader endpoint, now time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.hints == 0 || now-r.firstHintAt >= hintWindow {
+		r.hints, r.firstHintAt = 0, now
+	}
+	if r.hints++; r.hints < hintsToFollow {
+		return
+	}
 	if failedAt, ok := r.failedAt[leader]; ok && now-failedAt < failureMemory {
 		return
 	}

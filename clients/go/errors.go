@@ -114,6 +114,7 @@ type Error struct {
 	refusal      bool
 	noDescriptor bool // The process could not open a connection, which says nothing about the endpoint.
 	wrapped      error
+	advice       retryAdvice
 }
 
 // Error returns the code and the message.

@@ -8,9 +8,6 @@ import (
 	"time"
 )
 
-// Timers do not count suspended time, so a keeper looks at the clock at least this often (rule C2).
-const tickInterval = 250 * time.Millisecond
-
 const (
 	kindLock       = "lock"
 	kindLeadership = "leadership"
@@ -58,7 +55,8 @@ type keeper struct {
 	contexts contextSet
 
 	// The client's schedule sets these fields.
-	tickAt    time.Time
+	hasTick   bool
+	tickAt    time.Duration
 	tickIndex int
 }
 
@@ -138,13 +136,14 @@ func (k *keeper) lose(now time.Duration, cause string) {
 	k.refresh(now)
 }
 
-// tick starts a renewal if one is due, and schedules the next tick.
+// tick starts a renewal if one is due, and schedules the next tick. Whatever brings a renewal or a
+// deadline forward has to call it.
 func (k *keeper) tick(now time.Duration) {
 	k.refresh(now)
 	if k.lease.ended() {
 		return
 	}
-	next := shorter(k.lease.end(), now+tickInterval)
+	next := k.lease.end()
 	if k.onTick != nil {
 		next = shorter(next, k.onTick(now))
 	}
@@ -156,7 +155,7 @@ func (k *keeper) tick(now time.Duration) {
 	default:
 		next = shorter(next, k.lease.renewAt)
 	}
-	k.client.scheduleTick(k, next-now)
+	k.client.scheduleTick(k, next)
 }
 
 // renew renews the lease, with retries until its deadline. It then records the result, and calls
@@ -196,7 +195,7 @@ func (k *keeper) renew(next func(now time.Duration)) {
 // happens before the call ends.
 func (k *keeper) sendRenewal(ctx context.Context, call *call, ttl, until time.Duration) *Error {
 	call.ownsLease, call.renews, call.persistent = true, true, true
-	call.timeout, call.until = renewalTimeout(ttl), until
+	call.ttl, call.timeout, call.until = ttl, renewalTimeout(ttl), until
 	call.onFailure = func(err *Error) {
 		k.client.mu.Lock()
 		defer k.client.unlock()

@@ -221,6 +221,9 @@ func (m *mock) client(config Config) *Client {
 	if config.Endpoints == nil {
 		config.Endpoints = []string{m.address}
 	}
+	if config.EndpointOrder == "" {
+		config.EndpointOrder = ListedOrder
+	}
 	client, err := newClient(config, func(string) string { return "" }, m.now)
 	must(m.t, err.orNil())
 	m.t.Cleanup(func() {

@@ -29,35 +29,60 @@ type route struct {
 // pool keeps connections between their requests.
 type pool struct {
 	dialer dialer
+	// mayBeBalanced is set if the client has a single endpoint, which may be a load balancer.
+	mayBeBalanced bool
+	// connectTimeout limits the time for which a request waits for a connection.
+	connectTimeout time.Duration
 
 	mu     sync.Mutex
 	idle   map[route][]*connection // The most recently used connection is the last.
 	owning map[*connection]struct{}
-	// generation counts the calls of retire. Only connections of the current one are used again.
-	generation uint64
-	expiry     *time.Timer // It runs while any connection is idle.
-	closed     bool
+	slow   map[endpoint]*setup // These set-ups go on although their attempts have ended.
+	// generations counts the calls of retire. Only connections of the current one are used again.
+	generations map[endpoint]uint64
+	expiry      *time.Timer // It runs while any connection is idle.
+	closed      bool
 }
 
-func newPool(dialer dialer) *pool {
-	return &pool{dialer: dialer, idle: map[route][]*connection{}, owning: map[*connection]struct{}{}}
+func newPool(dialer dialer, endpoints int) *pool {
+	return &pool{
+		dialer:         dialer,
+		mayBeBalanced:  endpoints == 1,
+		connectTimeout: attemptTimeout,
+		idle:           map[route][]*connection{},
+		owning:         map[*connection]struct{}{},
+		slow:           map[endpoint]*setup{},
+		generations:    map[endpoint]uint64{},
+	}
 }
 
-func (p *pool) currentGeneration() uint64 {
+func (p *pool) currentGeneration(e endpoint) uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.generation
+	return p.generations[e]
 }
 
 // get returns an idle connection or a new one. The caller passes it to put or drop afterwards.
 func (p *pool) get(ctx context.Context, route route) (*connection, error) {
+	if conn := p.takeIdle(route); conn != nil {
+		return conn, nil
+	}
+	if !route.allowsSlowSetup() {
+		return p.dial(ctx, route)
+	}
+	return p.awaitConnection(ctx, route)
+}
+
+// takeIdle returns nil if no idle connection is usable.
+func (p *pool) takeIdle(route route) *connection {
 	for conn := p.popIdle(route); conn != nil; conn = p.popIdle(route) {
 		if conn.isUsable() {
-			return conn, nil
+			conn.unused = false
+			return conn
 		}
 		p.drop(conn)
 	}
-	return p.dial(ctx, route)
+	return nil
 }
 
 func (p *pool) popIdle(route route) *connection {
@@ -70,12 +95,18 @@ func (p *pool) popIdle(route route) *connection {
 	}
 	conn := idle[last]
 	idle[last], p.idle[route] = nil, idle[:last]
+	conn.generation = p.generations[route.endpoint] // An unused connection outlives its generation.
 	return conn
 }
 
 // dial is like get, but always returns a new connection.
 func (p *pool) dial(ctx context.Context, route route) (*connection, error) {
-	generation := p.currentGeneration()
+	ctx, cancel := context.WithTimeout(ctx, p.connectTimeout)
+	defer cancel()
+	if route.allowsSlowSetup() {
+		return p.awaitSetup(ctx, p.startSetup(route), nil)
+	}
+	generation := p.currentGeneration(route.endpoint)
 	conn, err := p.dialer.dial(ctx, route)
 	if err != nil {
 		return nil, err
@@ -96,24 +127,31 @@ func (p *pool) dial(ctx context.Context, route route) (*connection, error) {
 
 // put keeps a connection for another request, or closes it if it is not wanted.
 func (p *pool) put(conn *connection) {
+	p.mu.Lock()
+	isWanted := p.addIdle(conn)
+	p.mu.Unlock()
+	if !isWanted {
+		conn.stream.Close()
+	}
+}
+
+// addIdle reports whether the pool has taken the connection. The caller holds p.mu.
+func (p *pool) addIdle(conn *connection) bool {
 	limit := maxIdle
 	if conn.route.reserved {
 		limit = maxIdleReserved
 	}
-	conn.idleSince = time.Now()
-	p.mu.Lock()
 	idle := p.idle[conn.route]
-	isWanted := !p.closed && (conn.route.owning || conn.generation == p.generation && len(idle) < limit)
+	isCurrent := conn.generation == p.generations[conn.route.endpoint]
+	isWanted := !p.closed && (conn.route.owning || isCurrent && len(idle) < limit)
 	if isWanted {
+		conn.idleSince = time.Now()
 		p.idle[conn.route] = append(idle, conn)
 		if p.expiry == nil {
 			p.expiry = time.AfterFunc(idleTimeout, func() { p.closeIdle(time.Now().Add(-idleTimeout)) })
 		}
 	}
-	p.mu.Unlock()
-	if !isWanted {
-		conn.stream.Close()
-	}
+	return isWanted
 }
 
 // drop gives up a connection that cannot carry another request.
@@ -127,14 +165,24 @@ func (p *pool) drop(conn *connection) {
 	conn.socket.Close()
 }
 
-// retire replaces all connections of a generation, apart from the owning ones. Those that are in use
-// close after their responses.
-func (p *pool) retire(generation uint64) {
+// retire replaces a generation of connections to a TCP endpoint. Those that are in use close after
+// their responses. It spares the result of a slow set-up, which the failure has just paid for.
+func (p *pool) retire(e endpoint, generation uint64) {
 	p.mu.Lock()
 	var retired []*connection
-	if generation == p.generation {
-		p.generation++
-		retired = p.removeIdle(time.Now())
+	if generation == p.generations[e] {
+		p.generations[e]++
+		for _, route := range []route{{endpoint: e}, {endpoint: e, reserved: true}} {
+			var kept []*connection
+			for _, conn := range p.idle[route] {
+				if conn.unused {
+					kept = append(kept, conn)
+				} else {
+					retired = append(retired, conn)
+				}
+			}
+			p.idle[route] = kept
+		}
 	}
 	p.mu.Unlock()
 	closeAll(retired)
@@ -179,10 +227,13 @@ func (p *pool) removeIdle(usedBy time.Time) (removed []*connection) {
 	return removed
 }
 
-// close closes the idle connections, and all connections that may own a lease.
+// close ends the slow set-ups, and closes the idle connections and all connections that may own a lease.
 func (p *pool) close() {
 	p.mu.Lock()
 	p.closed = true
+	for _, slow := range p.slow {
+		slow.cancel()
+	}
 	conns := p.removeIdle(time.Now())
 	for conn := range p.owning {
 		conns = append(conns, conn)

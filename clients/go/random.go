@@ -14,12 +14,20 @@ func randomID() string {
 	return hex.EncodeToString(id[:])
 }
 
-// jitter returns a random number from 0 to 1. It avoids math/rand, which gives all processes the
-// same sequence before Go 1.20.
+// jitter returns a random number from 0 to below 1. It avoids math/rand, which gives all processes
+// the same sequence before Go 1.20.
 func jitter() float64 {
 	var bits [4]byte
 	fillRandom(bits[:])
 	return float64(binary.LittleEndian.Uint32(bits[:])) / (1 << 32)
+}
+
+// shuffle puts the items into a random order.
+func shuffle[T any](items []T) {
+	for last := len(items) - 1; last > 0; last-- {
+		chosen := int(jitter() * float64(last+1))
+		items[last], items[chosen] = items[chosen], items[last]
+	}
 }
 
 func fillRandom(buffer []byte) {

@@ -23,7 +23,7 @@ type request struct {
 	newConnection bool
 
 	// The transport sets these fields.
-	generation uint64      // The pool's generation when the request was sent.
+	generation uint64      // The generation of the endpoint's connections when the request was sent.
 	conn       *connection // It is nil in memory.
 	borrows    bool        // The request counts against maxBorrows.
 	connected  atomic.Bool // The request has a connection, and may have been written to it.

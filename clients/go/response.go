@@ -33,7 +33,9 @@ func (r *response) closeConnection() {
 var errNotHTTP = errors.New("malformed HTTP response")
 
 // keptHeaders lists the headers that the library reads. A response has no others in its map.
-var keptHeaders = []string{"Holdfast-Home", "Holdfast-Leader", "RateLimit", "RateLimit-Policy", "Retry-After"}
+var keptHeaders = []string{
+	"Holdfast-Home", "Holdfast-Leader", retryHereHeader, "RateLimit", "RateLimit-Policy", "Retry-After",
+}
 
 // parseHead reads a response of HTTP/1 up to its body. It is like http.ReadResponse, which would
 // take a tenth of the client's CPU time, mostly to store headers that nobody reads.

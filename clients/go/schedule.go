@@ -12,58 +12,71 @@ import (
 type schedule struct {
 	queue   tickQueue
 	timer   *time.Timer
-	firesAt time.Time // It is zero while the timer is not running.
+	running bool          // The timer is set.
+	firesAt time.Duration // The reading of the client's clock for which it is set.
 }
 
 // scheduleTick replaces the keeper's next tick.
-func (c *Client) scheduleTick(k *keeper, delay time.Duration) {
+func (c *Client) scheduleTick(k *keeper, at time.Duration) {
 	c.cancelTick(k)
-	k.tickAt = time.Now().Add(delay)
+	k.tickAt = at
 	heap.Push(&c.schedule.queue, k)
-	c.setTimer()
+	if s := &c.schedule; !s.running || at < s.firesAt {
+		c.setTimer()
+	}
 }
 
 func (c *Client) cancelTick(k *keeper) {
-	if !k.tickAt.IsZero() {
+	if k.hasTick {
 		heap.Remove(&c.schedule.queue, k.tickIndex)
 	}
 }
 
-// setTimer makes the timer fire no later than the first tick is due.
+// setTimer makes the timer fire when the first tick is due.
 func (c *Client) setTimer() {
-	s := &c.schedule
-	if len(s.queue) == 0 || !s.firesAt.IsZero() && !s.firesAt.After(s.queue[0].tickAt) {
-		return
-	}
-	s.firesAt = s.queue[0].tickAt
+	s, now := &c.schedule, c.now()
+	s.running, s.firesAt = true, s.queue[0].tickAt
+	c.clockWatch.add(c, now)
 	if s.timer == nil {
-		s.timer = time.AfterFunc(time.Until(s.firesAt), c.runDueTicks)
+		s.timer = time.AfterFunc(s.firesAt-now, c.runDueTicks)
 	} else {
-		s.timer.Reset(time.Until(s.firesAt))
+		s.timer.Reset(s.firesAt - now)
 	}
 }
 
+func (c *Client) stopTimer() {
+	if s := &c.schedule; s.running {
+		s.running = false
+		s.timer.Stop()
+		c.clockWatch.remove(c)
+	}
+}
+
+// runDueTicks also sets the timer again, so it may be called at any time.
 func (c *Client) runDueTicks() {
 	c.mu.Lock()
 	defer c.unlock()
 	s := &c.schedule
 	var due []*keeper
-	for now := time.Now(); len(s.queue) > 0 && !s.queue[0].tickAt.After(now); {
+	for now := c.now(); len(s.queue) > 0 && s.queue[0].tickAt <= now; {
 		due = append(due, heap.Pop(&s.queue).(*keeper))
 	}
 	for _, k := range due {
 		k.tick(c.now())
 	}
-	s.firesAt = time.Time{}
-	c.setTimer()
+	if len(s.queue) > 0 {
+		c.setTimer()
+	} else {
+		c.stopTimer()
+	}
 }
 
-// tickQueue implements heap.Interface. A keeper's tickAt is zero unless it is in the queue.
+// tickQueue implements heap.Interface.
 type tickQueue []*keeper
 
 func (q tickQueue) Len() int { return len(q) }
 
-func (q tickQueue) Less(i, j int) bool { return q[i].tickAt.Before(q[j].tickAt) }
+func (q tickQueue) Less(i, j int) bool { return q[i].tickAt < q[j].tickAt }
 
 func (q tickQueue) Swap(i, j int) {
 	q[i], q[j] = q[j], q[i]
@@ -72,7 +85,7 @@ func (q tickQueue) Swap(i, j int) {
 
 func (q *tickQueue) Push(element any) {
 	k := element.(*keeper)
-	k.tickIndex = len(*q)
+	k.hasTick, k.tickIndex = true, len(*q)
 	*q = append(*q, k)
 }
 
@@ -80,6 +93,6 @@ func (q *tickQueue) Pop() any {
 	last := len(*q) - 1
 	k := (*q)[last]
 	(*q)[last], *q = nil, (*q)[:last]
-	k.tickAt = time.Time{}
+	k.hasTick = false
 	return k
 }

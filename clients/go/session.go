@@ -286,7 +286,10 @@ func (s *sessionState) checkLocks() {
 		s.unchecked = s.unchecked[1:]
 		lock.onRenewal = func(time.Duration, renewal) { lock.revocations = revocations }
 		c.unlock()
-		lock.renew(func(now time.Duration) { s.extendLock(now, lock) })
+		lock.renew(func(now time.Duration) {
+			s.extendLock(now, lock)
+			s.tick(now)
+		})
 	}
 }
 

@@ -38,7 +38,7 @@ func TestOneKeepaliveRenewsAllLocksWithoutGoroutines(t *testing.T) {
 	eventually(t, "the keepalive", func() bool { return locks[0].Remaining() == 28500*time.Millisecond })
 	for _, lock := range locks {
 		equal(t, lock.Remaining(), 28500*time.Millisecond)
-		equal(t, lock.tickAt.IsZero(), true)
+		equal(t, lock.hasTick, false)
 	}
 	must(t, session.Close(ctx))
 	equal(t, m.count("sessions/keep-alive"), 1)

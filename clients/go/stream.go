@@ -35,6 +35,7 @@ type stream struct {
 	redirects       int
 	worked          bool // The latest connection has delivered an event.
 	failures        int
+	inPlace         inPlaceRetries
 	reauthenticated bool
 	err             *Error // It is set when the stream has ended.
 }
@@ -60,14 +61,16 @@ func (s *stream) next(until time.Duration) (serverEvent, *Error) {
 			}
 			break
 		}
+		started := s.client.now()
 		event, err := s.read()
 		if err == nil {
 			s.worked, s.reauthenticated, s.silence = true, false, silenceLimit
+			s.inPlace = inPlaceRetries{}
 			return event, nil
 		}
 		s.hangUp()
 		if s.ctx.Err() == nil {
-			s.err = s.prepareRetry(err, until)
+			s.err = s.prepareRetry(err, started, until)
 		}
 	}
 	s.hangUp()
@@ -138,7 +141,7 @@ func (s *stream) hangUp() {
 }
 
 // prepareRetry chooses the next endpoint and waits for it. It returns an error if the stream ends.
-func (s *stream) prepareRetry(err *Error, until time.Duration) *Error {
+func (s *stream) prepareRetry(err *Error, started, until time.Duration) *Error {
 	c := s.client
 	if err.Code == codeUnauthenticated && c.tokens.invalidate() && !s.reauthenticated {
 		s.reauthenticated = true
@@ -153,6 +156,10 @@ func (s *stream) prepareRetry(err *Error, until time.Duration) *Error {
 		return nil
 	}
 	if !wasRedirected {
+		if s.inPlace.consider(err.advice, started, c.now(), until); s.inPlace.accepted {
+			sleep(s.ctx, s.inPlace.pause(err.advice, streamBackoff(s.inPlace.failures), c.now()))
+			return nil
+		}
 		c.recordFailure(s.request, err)
 	}
 	var pause time.Duration
@@ -161,7 +168,7 @@ func (s *stream) prepareRetry(err *Error, until time.Duration) *Error {
 		// The short pause limits the rate if every connection fails after its first event.
 		s.worked, s.failures, pause = false, 0, backoff(1, streamPause, streamPause)
 	} else if repeated := s.failures - len(c.endpoints.all) + 1; repeated > 0 {
-		pause = longer(backoff(repeated, streamPause, 2*time.Second), err.RetryAfter)
+		pause = longer(streamBackoff(repeated), err.RetryAfter)
 	}
 	if c.now()+pause >= until || until != never && isSimulatedOutage(err) {
 		return err.withCode(codeUnavailable)
@@ -169,6 +176,8 @@ func (s *stream) prepareRetry(err *Error, until time.Duration) *Error {
 	sleep(s.ctx, pause)
 	return nil
 }
+
+func streamBackoff(failures int) time.Duration { return backoff(failures, streamPause, 2*time.Second) }
 
 // redirect returns one of the endpoints of another region that err names, or "".
 func (s *stream) redirect(err *Error) endpoint {

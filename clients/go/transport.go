@@ -14,12 +14,12 @@ type transport struct {
 	pool   *pool
 	memory http.RoundTripper // If it is set, it takes the place of the pool.
 
-	spare   spareDescriptor
+	spare   spareClaim
 	borrows chan struct{} // It counts the requests other than renewals on reserved connections.
 }
 
-func newTransport(config Config, useTLS bool) *transport {
-	return &transport{pool: newPool(dialer{config, useTLS}), borrows: make(chan struct{}, maxBorrows)}
+func newTransport(config Config, useTLS bool, endpoints int) *transport {
+	return &transport{pool: newPool(dialer{config, useTLS}, endpoints), borrows: make(chan struct{}, maxBorrows)}
 }
 
 // exchange sends a request and reads its whole response.
@@ -36,9 +36,9 @@ func (t *transport) send(ctx context.Context, r *request) (err error) {
 		return err
 	}
 	if r.ownsLease {
-		t.spare.keep()
+		spares.keep(&t.spare)
 	}
-	r.generation = t.pool.currentGeneration()
+	r.generation = t.pool.currentGeneration(r.endpoint)
 	if r.conn, err = t.connect(ctx, r); err == nil {
 		r.connected.Store(true)
 		if err = r.conn.write(ctx, r); err != nil {
@@ -63,7 +63,7 @@ func (t *transport) connect(ctx context.Context, r *request) (*connection, error
 	}
 	route.reserved = true
 	if r.renews {
-		if conn, err = t.pool.get(ctx, route); lacksDescriptor(err) && t.spare.release() {
+		if conn, err = t.pool.get(ctx, route); lacksDescriptor(err) && spares.release() {
 			return t.pool.get(ctx, route)
 		}
 		return conn, err
@@ -172,16 +172,16 @@ func (t *transport) release(conn *connection, keepAlive bool) {
 	}
 }
 
-// retire replaces the connections that existed when a failed TCP request was sent, because behind a
-// load balancer all of them may lead to the same node.
+// retire replaces the connections that its endpoint had when a failed TCP request was sent, because
+// behind a load balancer all of them may lead to the same node.
 func (t *transport) retire(r *request) {
 	if !r.endpoint.isSocket() {
-		t.pool.retire(r.generation)
+		t.pool.retire(r.endpoint, r.generation)
 	}
 }
 
 // close closes the idle connections, and all connections that may own a lease.
 func (t *transport) close() {
 	t.pool.close()
-	t.spare.close()
+	spares.leave(&t.spare)
 }
