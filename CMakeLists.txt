@@ -54,8 +54,8 @@ endfunction()
 # What the program `holdfast` needs.
 add_subdirectory(proto)
 add_subdirectory(src/guard)
-add_folders(common base storage auth plot net tls grpc metrics http json json/reader settings cmdline process csv
-            compression)
+add_folders(common base storage auth plot net tls/session tls grpc metrics http json json/reader settings cmdline
+            process csv compression)
 add_folders(gossip protocol transport)
 add_folders(client bucket library exec connect)
 add_folders(service core codec journal engine replication replication/etcd replication/peers rights region quota

@@ -31,25 +31,24 @@ Connection::Connection(ServerState& server, ListenerState& listener,
       phase_began_(server.clock.Now()),
       is_reserved_(is_reserved),
       input_capacity_(server.options.max_head_bytes + kSpareInputBytes),
-      input_(new char[input_capacity_]) {
-  if (server.handler->requires_authentication()) {
-    authenticate_by_ = phase_began_ + server.options.auth_timeout;
-  }
-}
+      input_(new char[input_capacity_]) {}
 
 void Connection::Start() {
   server_.connections.insert(shared_from_this());
   ++listener_.connections;
   client_->tls = transport_->tls();
-  client_->tls != nullptr ? transport_->Handshake(shared_from_this()) : OnEstablished();
+  transport_->Handshake(shared_from_this());
 }
 
 void Connection::OnEstablished() {
   if (phase_ != Phase::kOpen) {
     return;
   }
-  if (client_->tls != nullptr && SSL_get0_peer_certificate(client_->tls) != nullptr) {
-    MarkAuthenticated();
+  // The handshake has its own timeout, because its duration depends on the server's load.
+  phase_began_ = server_.clock.Now();
+  if (server_.handler->requires_authentication() &&
+      (client_->tls == nullptr || SSL_get0_peer_certificate(client_->tls) == nullptr)) {
+    authenticate_by_ = phase_began_ + server_.options.auth_timeout;
   }
   server_.handler->OnConnection(*client_);
   if (!listener_.options.serves_http2) {
@@ -175,7 +174,9 @@ void Connection::CheckTimeouts(BootTime now) {
     return;
   }
   const Duration handshake_timeout =
-      listener_.options.serves_http2 ? options.auth_timeout : options.receive_timeout;
+      listener_.options.serves_http2 || server_.handler->requires_authentication()
+          ? options.auth_timeout
+          : options.receive_timeout;
   const bool may_finish_request =
       options.auth_waits_for_body && session_ != nullptr &&
       session_->receiving_since().value_or(BootTime::max()) <= authenticate_by_;

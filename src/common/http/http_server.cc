@@ -18,6 +18,7 @@
 #include "common/base/errors.h"
 #include "common/base/status_macros.h"
 #include "common/http/connection.h"
+#include "common/http/handshake_pool.h"
 #include "common/http/problem.h"
 #include "common/net/acceptor.h"
 #include "common/net/event_loop.h"
@@ -168,7 +169,11 @@ class HttpServer::Impl {
     return {state_.connections.begin(), state_.connections.end()};
   }
 
-  void UseTls(std::shared_ptr<asio::ssl::context> tls) { tls_ = std::move(tls); }
+  void UseTls(std::shared_ptr<asio::ssl::context> tls) {
+    PrepareTlsContext(*tls);
+    tls_ = std::move(tls);
+  }
+
   net::EventLoop& loop() { return loop_; }
   const Listener& listener_at(ListenerId id) const { return listeners_.at(id); }
   std::size_t connections() const { return state_.connections.size(); }
@@ -182,6 +187,7 @@ class HttpServer::Impl {
             .count_open = [this, id] { return listeners_[id].state.connections; },
             .close_idle = [this, options] { return options.evict_idle && CloseOldestIdle(); },
             .expects_room = std::bind_front(&Impl::ExpectsRoom, this, id),
+            .is_busy = [this] { return handshakes_.is_full(); },
             .refusal = std::bind_front(&Impl::SerializeRefusal, this, id)};
   }
 
@@ -205,8 +211,10 @@ class HttpServer::Impl {
     ListenerState& listener = listeners_[client.listener].state;
     const bool is_reserved =
         listener.options.keeps_reserve && listener.limiter.NeedsReserve(socket.native_handle());
-    auto transport = MakeTransport(std::move(socket), client.is_adopted ? nullptr : tls_.get(),
-                                   listener.options.serves_http2);
+    auto transport =
+        client.is_adopted || tls_ == nullptr
+            ? MakeTransport(std::move(socket))
+            : MakeTlsTransport(std::move(socket), tls_, handshakes_, listener.options.serves_http2);
     std::make_shared<Connection>(state_, listener, std::move(transport), std::move(client),
                                  is_reserved)
         ->Start();
@@ -253,6 +261,8 @@ class HttpServer::Impl {
   ServerState state_;
   std::shared_ptr<asio::ssl::context> tls_;
   bool grace_is_over_ = false;
+  // This is declared last, because its threads use the connections and the loop.
+  HandshakePool handshakes_{loop_};
 };
 
 HttpServer::HttpServer(const ServerOptions& options, const std::vector<ListenerOptions>& listeners)
@@ -307,8 +317,10 @@ void HttpServer::CloseConnections() {
   }
 }
 
-void HttpServer::DrainConnections() {
-  for (const auto& connection : impl_->CopyConnections()) {
+void HttpServer::DrainConnections(std::size_t count) {
+  std::vector<std::shared_ptr<Connection>> connections = impl_->CopyConnections();
+  connections.resize(std::min(count, connections.size()));
+  for (const auto& connection : connections) {
     connection->Drain();
   }
 }

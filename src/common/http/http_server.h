@@ -1,10 +1,11 @@
 // The HTTP server of all programs: the lock server, the agent, the order service and the
 // DynamoDB store. A program implements RequestHandler and calls HttpServer::Run.
 //
-// The server has no thread of its own, and runs in turns. A turn passes every request that is ready
-// to the handler and then calls OnTurnEnd, so that the handler can finish them as one batch. An
-// HTTP/1 connection has one request in flight, which keeps pipelined responses in order.
-// The handler sees HEAD as GET, and the server leaves the body of the response out.
+// The server runs in turns, and has threads of its own only for TLS handshakes. A turn passes every
+// request that is ready to the handler and then calls OnTurnEnd, so that the handler can finish
+// them as one batch. An HTTP/1 connection has one request in flight, which keeps pipelined
+// responses in order. The handler sees HEAD as GET, and the server leaves the body of the response
+// out.
 //
 // Everything here belongs to the thread that calls Run, unless its comment says otherwise.
 #pragma once
@@ -102,9 +103,9 @@ class HttpServer {
   void StopOnSignals();
   // Closes every connection at once, and tells the observers.
   void CloseConnections();
-  // Closes the connections that have been idle for a second. The other open ones close after their
-  // next response, or after GOAWAY. New connections are served as before.
-  void DrainConnections();
+  // Drains up to `count` connections. Those that have been idle for a second close at once, and the
+  // others after their next response, or after GOAWAY. New connections are served as before.
+  void DrainConnections(std::size_t count);
   // Returns kUnavailable once the server is stopping.
   Status CheckReady() const;
 

@@ -3,21 +3,29 @@
 #include "common/http/http_server.h"
 
 #include <array>
+#include <atomic>
 #include <cerrno>
 #include <condition_variable>
+#include <csignal>
 #include <cstdint>
 #include <deque>
 #include <future>
 #include <list>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <thread>
 #include <utility>
+#include <vector>
 
+#include <boost/asio/ssl/context.hpp>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <netinet/in.h>
+#include <openssl/ssl.h>
 #include <sys/socket.h>
+
+#include "common/tls/certificates.h"
 
 namespace holdfast::http {
 namespace {
@@ -43,7 +51,20 @@ class Client {
     setsockopt(socket_.get(), SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
   }
 
+  // Returns whether the handshake has succeeded. All later bytes are encrypted.
+  bool StartTls() {
+    static boost::asio::ssl::context context(boost::asio::ssl::context::tls_client);
+    tls_.reset(SSL_new(context.native_handle()));
+    SSL_set_fd(tls_.get(), socket_.get());
+    return SSL_connect(tls_.get()) == 1;
+  }
+
   Client& Send(const std::string& bytes) {
+    if (tls_ != nullptr) {
+      EXPECT_EQ(SSL_write(tls_.get(), bytes.data(), static_cast<int>(bytes.size())),
+                std::ssize(bytes));
+      return *this;
+    }
     EXPECT_EQ(send(socket_.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL), std::ssize(bytes));
     return *this;
   }
@@ -60,7 +81,9 @@ class Client {
     }
     return std::exchange(unread_, {});
   }
-  void ShutDownSending() { shutdown(socket_.get(), SHUT_WR); }
+  void ShutDownSending() {
+    tls_ != nullptr ? SSL_shutdown(tls_.get()) : shutdown(socket_.get(), SHUT_WR);
+  }
   void Close() { socket_.Close(); }
   void Reset() {
     const linger at_once{1, 0};
@@ -71,13 +94,16 @@ class Client {
  private:
   bool Receive() {
     std::array<char, std::size_t{64} << 10U> piece{};
-    const ssize_t received = recv(socket_.get(), piece.data(), piece.size(), 0);
+    const ssize_t received =
+        tls_ != nullptr ? SSL_read(tls_.get(), piece.data(), static_cast<int>(piece.size()))
+                        : recv(socket_.get(), piece.data(), piece.size(), 0);
     EXPECT_FALSE(received < 0 && errno == EAGAIN) << "the server is silent";
     unread_.append(piece.data(), received > 0 ? static_cast<std::size_t>(received) : 0);
     return received > 0;
   }
 
   FileDescriptor socket_;
+  std::unique_ptr<SSL, decltype(&SSL_free)> tls_{nullptr, SSL_free};
   std::string unread_;
 };
 
@@ -391,6 +417,159 @@ TEST_F(HttpServerTest, AStopWaitsNoLongerThanItsGrace) {
   EXPECT_EQ(handler.events.Next(), "stop");
   EXPECT_EQ(handler.events.Next(), "closed");
   EXPECT_EQ(busy.ReadUntilClosed(), "");
+}
+
+// The test can hold the server's handshakes at their first step.
+class TlsServerTest : public HttpServerTest {
+ protected:
+  ~TlsServerTest() override {
+    ResumeHandshakes();
+    server->Stop(Duration::zero());
+    thread.join();
+    handler.held.reset();
+    server.reset();  // Its threads use the members of this class.
+  }
+
+  void StartWithTls(const ServerOptions& options = {}) {
+    ASSERT_NE(std::signal(SIGPIPE, SIG_IGN), SIG_ERR);  // The client's OpenSSL uses write().
+    const std::string key = *tls::CreatePrivateKey();
+    const std::string certificate = *tls::CreateAuthorityCertificate("test", key, Seconds(3600));
+    auto context = std::make_shared<boost::asio::ssl::context>(boost::asio::ssl::context::tls);
+    context->use_certificate_chain(boost::asio::buffer(certificate));
+    context->use_private_key(boost::asio::buffer(key), boost::asio::ssl::context::pem);
+    SSL_CTX_set_client_hello_cb(context->native_handle(), OnClientHello, this);
+    Start(options);
+    RunOnServer([&] { server->UseTls(context); });
+  }
+
+  Client ConnectWithTls() {
+    Client client = Connect();
+    EXPECT_TRUE(client.StartTls());
+    return client;
+  }
+
+  void HoldHandshakes() { holds_handshakes = true; }
+  void ResumeHandshakes() {
+    holds_handshakes = false;
+    holds_handshakes.notify_all();
+  }
+
+  // Returns the first bytes that a client sends.
+  static std::string ClientHello() {
+    boost::asio::ssl::context context(boost::asio::ssl::context::tls_client);
+    const std::unique_ptr<SSL, decltype(&SSL_free)> tls(SSL_new(context.native_handle()), SSL_free);
+    SSL_set_bio(tls.get(), BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
+    SSL_connect(tls.get());
+    std::string hello(BIO_ctrl_pending(SSL_get_wbio(tls.get())), '\0');
+    BIO_read(SSL_get_wbio(tls.get()), hello.data(), static_cast<int>(hello.size()));
+    return hello;
+  }
+
+  static int OnClientHello(SSL* /*tls*/, int* /*alert*/, void* argument) {
+    auto& test = *static_cast<TlsServerTest*>(argument);
+    ++test.hellos;
+    if (test.holds_handshakes) {
+      test.handler.events.Push("handshake held");
+      test.holds_handshakes.wait(true);
+    }
+    return SSL_CLIENT_HELLO_SUCCESS;
+  }
+
+  std::atomic<bool> holds_handshakes = false;
+  std::atomic<int> hellos = 0;
+};
+
+TEST_F(TlsServerTest, LargeAndPipelinedMessagesArriveWhole) {
+  StartWithTls();
+  Client client = ConnectWithTls();
+  std::string body;
+  for (int i = 0; body.size() < 300'000; ++i) {
+    body += std::to_string(i) + ",";
+  }
+  client.Send("PUT /a HTTP/1.1\r\nContent-Length: " + std::to_string(body.size()) + "\r\n\r\n" +
+              body + Get("/large") + Get("/b"));
+  EXPECT_TRUE(client.ReadUntil(">").ends_with("</a" + body + ">"));
+  EXPECT_TRUE(
+      client.ReadUntil(">").ends_with("\r\n" + std::string(kLargeBodyBytes, 'x') + "</large>"));
+  EXPECT_THAT(client.ReadUntil(">"), AllOf(StartsWith("HTTP/1.1 200 "), EndsWith("</b>")));
+}
+
+TEST_F(TlsServerTest, AClientThatEndsItsInputStillGetsItsResponse) {
+  StartWithTls();
+  Client client = ConnectWithTls();
+  client.Send(Get("/hold")).ShutDownSending();
+  EXPECT_EQ(handler.events.Next(), "held");
+  RespondToHeld();
+  EXPECT_THAT(client.ReadUntilClosed(), EndsWith("<late>"));
+}
+
+TEST_F(TlsServerTest, APlainRequestEndsItsConnection) {
+  StartWithTls();
+  EXPECT_EQ(Connect().Send(Get("/a")).ReadUntilClosed(), "");
+}
+
+TEST_F(TlsServerTest, AnEstablishedConnectionIsServedDuringAHandshake) {
+  StartWithTls();
+  Client established = ConnectWithTls();
+  EXPECT_THAT(established.Send(Get("/a")).ReadUntil(">"), EndsWith("</a>"));
+  HoldHandshakes();
+  std::future<Client> later = std::async(std::launch::async, [this] { return ConnectWithTls(); });
+  EXPECT_EQ(handler.events.Next(), "handshake held");
+  EXPECT_THAT(established.Send(Get("/b")).ReadUntil(">"), EndsWith("</b>"));
+  ResumeHandshakes();
+  EXPECT_THAT(later.get().Send(Get("/c")).ReadUntil(">"), EndsWith("</c>"));
+}
+
+TEST_F(TlsServerTest, AClientThatLeftTheBacklogCostsNoHandshake) {
+  StartWithTls();
+  RunOnServer([this] { Connect().Send(ClientHello()).Close(); });
+  EXPECT_THAT(ConnectWithTls().Send(Get("/a")).ReadUntil(">"), EndsWith("</a>"));
+  EXPECT_EQ(hellos, 1);
+}
+
+TEST_F(TlsServerTest, AConnectionCanTimeOutWhileItsHandshakeIsComputed) {
+  StartWithTls({.receive_timeout = Millis(500)});
+  HoldHandshakes();
+  Client client = Connect();
+  client.Send(ClientHello());
+  EXPECT_EQ(client.ReadUntilClosed(), "");
+  ResumeHandshakes();
+}
+
+TEST_F(TlsServerTest, NewConnectionsWaitInTheBacklogWhileHandshakesAreBehind) {
+  constexpr std::size_t kClients = 400;
+  StartWithTls();
+  Client established = ConnectWithTls();
+  EXPECT_THAT(established.Send(Get("/a")).ReadUntil(">"), EndsWith("</a>"));
+  HoldHandshakes();
+  const std::string hello = ClientHello();
+  std::vector<Client> clients;
+  RunOnServer([&] {
+    for (std::size_t i = 0; i < kClients; ++i) {
+      clients.emplace_back(Connect()).Send(hello);
+    }
+  });
+  // The server can accept at least one connection for each of these requests.
+  for (std::size_t i = 0; i < kClients; ++i) {
+    ASSERT_THAT(established.Send(Get("/a")).ReadUntil(">"), EndsWith("</a>"));
+  }
+  RunOnServer([this] { EXPECT_LT(server->connections(), 300U); });
+  ResumeHandshakes();
+  for (Client& client : clients) {
+    ASSERT_EQ(client.ReadUntil("\x16"), "\x16") << "the first byte of the server's hello";
+  }
+}
+
+TEST_F(HttpServerTest, ADrainTakesNoMoreConnectionsThanItMay) {
+  Start();
+  std::array<Client, 3> clients = {ConnectAndGet("/a"), ConnectAndGet("/a"), ConnectAndGet("/a")};
+  RunOnServer([this] { server->DrainConnections(2); });
+  int kept = 0;
+  for (Client& client : clients) {
+    const std::string response = client.Send(Get("/b")).ReadUntil(">");
+    kept += !response.empty() && response.find("Connection: close") == std::string::npos ? 1 : 0;
+  }
+  EXPECT_EQ(kept, 1);
 }
 
 }  // namespace

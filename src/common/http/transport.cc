@@ -1,20 +1,24 @@
-// Implements Transport with Asio's socket and TLS stream.
+// Implements Transport with Asio's socket, and TLS with tls::ServerSession. Asio's own TLS stream
+// would keep 68 KiB of buffers for each connection, and compute its handshake on the loop.
 #include "common/http/transport.h"
 
 #include <algorithm>
 #include <array>
+#include <string>
 #include <utility>
 
 #include <boost/asio/buffer.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/post.hpp>
-#include <boost/asio/ssl/stream.hpp>
+#include <boost/asio/ssl/context.hpp>
 #include <boost/asio/write.hpp>
 #include <nghttp2/nghttp2.h>
 #include <poll.h>
 
 #include "common/http/connection.h"
+#include "common/http/handshake_pool.h"
+#include "common/tls/session/server_session.h"
 
 namespace holdfast::http {
 namespace {
@@ -22,6 +26,12 @@ namespace {
 namespace asio = boost::asio;
 using asio::ip::tcp;
 using boost::system::error_code;
+using TlsState = tls::ServerSession::State;
+
+// One read takes a usual flight of a handshake.
+constexpr std::size_t kHandshakeReadBytes = 4096;
+// A large response is encrypted in pieces of this size, so that it is never in memory twice.
+constexpr std::size_t kEncryptBytesMax = std::size_t{64} << 10U;
 
 // All listeners share one TLS context, so a session that may use HTTP/2 is marked in this slot.
 int Http2MarkIndex() {
@@ -37,76 +47,35 @@ int SelectProtocol(SSL* session, const unsigned char** selected, unsigned char* 
   return is_selected ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
 }
 
-class SocketTransport final : public Transport {
+class SocketTransport : public Transport {
  public:
-  SocketTransport(tcp::socket&& socket, asio::ssl::context* tls_context, bool offers_http2)
+  explicit SocketTransport(tcp::socket&& socket)
       : socket_(std::move(socket)),
-        executor_(*socket_.get_executor().target<asio::io_context::executor_type>()),
-        tls_(tls_context == nullptr ? nullptr
-                                    : std::make_unique<TlsStream>(socket_, *tls_context)) {
+        executor_(*socket_.get_executor().target<asio::io_context::executor_type>()) {
     error_code ignored;
     socket_.non_blocking(true, ignored);
-    if (tls_context != nullptr && offers_http2) {
-      SSL_CTX_set_alpn_select_cb(tls_context->native_handle(), SelectProtocol, nullptr);
-      SSL_set_ex_data(tls_->native_handle(), Http2MarkIndex(), this);
-    }
   }
 
-  const ssl_st* tls() override { return tls_ == nullptr ? nullptr : tls_->native_handle(); }
-
-  void Handshake(Owner owner) override {
-    tls_->async_handshake(asio::ssl::stream_base::server,
-                          [connection = std::move(owner)](const error_code& error) {
-                            error ? connection->Close() : connection->OnEstablished();
-                          });
-  }
+  const ssl_st* tls() override { return nullptr; }
+  void Handshake(Owner owner) override { owner->OnEstablished(); }
 
   void Read(std::span<char> space, Owner owner) override {
-    const asio::mutable_buffer buffer(space.data(), space.size());
-    auto on_read = [connection = std::move(owner)](const error_code& error, std::size_t bytes) {
+    ReadSocket(space, [connection = std::move(owner)](const error_code& error, std::size_t bytes) {
       error ? connection->OnReadFailed(error == asio::error::eof) : connection->OnRead(bytes);
-    };
-    if (tls_ != nullptr) {
-      return tls_->async_read_some(buffer, std::move(on_read));
-    }
-    socket_.async_read_some(buffer, std::move(on_read));
+    });
   }
 
   bool Write(std::string_view first, std::string_view second, Connection& owner) override {
-    std::array<asio::const_buffer, 2> parts = {asio::const_buffer(first.data(), first.size()),
-                                               asio::const_buffer(second.data(), second.size())};
-    if (tls_ == nullptr) {
-      // Most responses fit into the socket's buffer, and need no asynchronous operation. After an
-      // error, that operation fails too, and reports it.
-      error_code ignored;
-      const std::size_t sent = socket_.write_some(parts, ignored);
-      if (sent == first.size() + second.size()) {
-        return true;
-      }
-      const std::size_t of_first = std::min(sent, first.size());
-      parts = {parts[0] + of_first, parts[1] + (sent - of_first)};
-    }
-    auto on_written = [connection = owner.shared_from_this()](const error_code& error,
-                                                              std::size_t /*bytes*/) {
-      error ? connection->Close() : connection->OnWritten();
-    };
-    if (tls_ != nullptr) {
-      asio::async_write(*tls_, parts, std::move(on_written));
-    } else {
-      asio::async_write(socket_, parts, std::move(on_written));
-    }
-    return false;
+    return WriteSocket(first, second, owner,
+                       [](const Owner& connection) { connection->OnWritten(); });
   }
 
   void ResumeLater(Owner owner) override {
-    asio::post(executor_, [connection = std::move(owner)] { connection->OnResumed(); });
+    Post([connection = std::move(owner)] { connection->OnResumed(); });
   }
 
   // Asio could wait for this, but then every read of the socket would need a call of epoll_ctl.
-  bool IsBroken() override {
-    pollfd state{socket_.native_handle(), 0, 0};
-    return poll(&state, 1, 0) > 0;
-  }
+  bool IsBroken() override { return HasEvent(0); }
 
   void ShutDownSending() override {
     error_code ignored;
@@ -118,20 +87,187 @@ class SocketTransport final : public Transport {
     socket_.close(ignored);
   }
 
+ protected:
+  template <typename Handler>
+  void ReadSocket(std::span<char> space, Handler on_read) {
+    socket_.async_read_some(asio::mutable_buffer(space.data(), space.size()), std::move(on_read));
+  }
+
+  // Returns true if both parts were written at once. Otherwise it calls `on_written` later, or
+  // closes the connection.
+  template <typename Handler>
+  bool WriteSocket(std::string_view first, std::string_view second, Connection& owner,
+                   Handler on_written) {
+    // Most responses fit into the socket's buffer, and need no asynchronous operation. After an
+    // error, that operation fails too, and reports it.
+    const std::size_t sent = TryWrite(first, second);
+    if (sent == first.size() + second.size()) {
+      return true;
+    }
+    const std::size_t of_first = std::min(sent, first.size());
+    asio::async_write(socket_, BuffersOf(first.substr(of_first), second.substr(sent - of_first)),
+                      [connection = owner.shared_from_this(), on_written](const error_code& error,
+                                                                          std::size_t /*bytes*/) {
+                        error ? connection->Close() : on_written(connection);
+                      });
+    return false;
+  }
+
+  std::size_t TryWrite(std::string_view first, std::string_view second) {
+    error_code ignored;
+    return socket_.write_some(BuffersOf(first, second), ignored);
+  }
+
+  template <typename Task>
+  void Post(Task task) {
+    asio::post(executor_, std::move(task));
+  }
+
+  // Returns whether the socket has failed, or has one of these events of poll().
+  bool HasEvent(short events) {
+    pollfd state{socket_.native_handle(), events, 0};
+    return poll(&state, 1, 0) > 0;
+  }
+
  private:
-  using TlsStream = asio::ssl::stream<tcp::socket&>;
+  static std::array<asio::const_buffer, 2> BuffersOf(std::string_view first,
+                                                     std::string_view second) {
+    return {asio::const_buffer(first.data(), first.size()),
+            asio::const_buffer(second.data(), second.size())};
+  }
 
   tcp::socket socket_;
   // Posting to the socket's own executor, whose type is erased, costs several times as much.
   const asio::io_context::executor_type executor_;
-  const std::unique_ptr<TlsStream> tls_;  // It wraps the socket, and is null for plain text.
+};
+
+// It keeps no buffer while it is idle.
+class TlsTransport final : public SocketTransport {
+ public:
+  TlsTransport(tcp::socket&& socket, std::shared_ptr<asio::ssl::context> context,
+               HandshakePool& pool, bool offers_http2)
+      : SocketTransport(std::move(socket)), session_(std::move(context)), pool_(pool) {
+    SSL_set_ex_data(session_.connection(), Http2MarkIndex(), offers_http2 ? this : nullptr);
+  }
+
+  const ssl_st* tls() override { return session_.connection(); }
+
+  void Handshake(Owner owner) override {
+    if (session_.is_established()) {
+      return owner->OnEstablished();
+    }
+    unread_.resize(kHandshakeReadBytes);
+    ReadSocket(unread_,
+               [this, connection = std::move(owner)](const error_code& error, std::size_t bytes) {
+                 // A client that gave up while it waited in the backlog is not worth a handshake.
+                 if (error || (!std::exchange(has_begun_, true) && HasEvent(POLLRDHUP))) {
+                   return connection->Close();
+                 }
+                 pool_.Run([this, bytes] { unread_.resize(session_.Decrypt(unread_, 0, bytes)); },
+                           [this, connection] { SendFlight(connection); });
+               });
+  }
+
+  void Read(std::span<char> space, Owner owner) override {
+    if (!unread_.empty() || session_.state() != TlsState::kOpen) {
+      return Post([this, space, connection = std::move(owner)] {
+        Deliver(std::exchange(unread_, {}), space, connection);
+      });
+    }
+    ReadSocket(space, [this, space, connection = std::move(owner)](const error_code& error,
+                                                                   std::size_t bytes) {
+      if (error) {
+        return connection->OnReadFailed(false);  // Only close_notify ends the input of TLS.
+      }
+      thread_local std::string buffer;
+      buffer.assign(space.data(), bytes);
+      const std::size_t size = session_.Decrypt(buffer, 0, bytes);
+      Deliver(std::string_view(buffer).substr(0, size), space, connection);
+    });
+  }
+
+  bool Write(std::string_view first, std::string_view second, Connection& owner) override {
+    unsent_ = {first, second};
+    return SendUnsent(owner);
+  }
+
+ private:
+  void SendFlight(const Owner& owner) {
+    sending_ = std::exchange(session_.outgoing(), {});
+    if (!session_.is_established() && session_.state() != TlsState::kHandshake) {
+      TryWrite(sending_, {});  // The alert tells the client why.
+      return owner->Close();
+    }
+    const auto on_sent = [this](const Owner& connection) {
+      std::string().swap(sending_);
+      Handshake(connection);
+    };
+    if (WriteSocket(sending_, {}, *owner, on_sent)) {
+      on_sent(owner);
+    }
+  }
+
+  // Completes a read. A record that began in an earlier read can make `plaintext` too large for it.
+  void Deliver(std::string_view plaintext, std::span<char> space, const Owner& owner) {
+    const std::size_t size = plaintext.copy(space.data(), space.size());
+    std::string(plaintext.substr(size)).swap(unread_);
+    if (!plaintext.empty()) {
+      owner->OnRead(size);
+    } else if (session_.state() == TlsState::kOpen) {
+      Read(space, owner);
+    } else {
+      owner->OnReadFailed(session_.state() == TlsState::kClosedByClient);
+    }
+  }
+
+  // Returns true if all of `unsent_` was written at once.
+  bool SendUnsent(Connection& owner) {
+    while (!unsent_[0].empty() || !unsent_[1].empty()) {
+      // A head and its body are joined, so that they share a record.
+      thread_local std::string piece;
+      piece.clear();
+      for (std::string_view& part : unsent_) {
+        const std::string_view taken = part.substr(0, kEncryptBytesMax - piece.size());
+        piece.append(taken);
+        part.remove_prefix(taken.size());
+      }
+      session_.Encrypt(piece);
+      sending_ = std::exchange(session_.outgoing(), {});
+      if (!WriteSocket(sending_, {}, owner, [this](const Owner& connection) {
+            if (SendUnsent(*connection)) {
+              connection->OnWritten();
+            }
+          })) {
+        return false;
+      }
+    }
+    std::string().swap(sending_);
+    return true;
+  }
+
+  // During a step of the handshake, the session and `unread_` belong to a thread of the pool.
+  tls::ServerSession session_;
+  HandshakePool& pool_;
+  bool has_begun_ = false;
+  std::string unread_;                      // Plaintext that no read has taken yet.
+  std::array<std::string_view, 2> unsent_;  // Plaintext of the current write.
+  std::string sending_;                     // The ciphertext that the socket is writing.
 };
 
 }  // namespace
 
-std::unique_ptr<Transport> MakeTransport(tcp::socket&& socket, asio::ssl::context* tls_context,
-                                         bool offers_http2) {
-  return std::make_unique<SocketTransport>(std::move(socket), tls_context, offers_http2);
+void PrepareTlsContext(asio::ssl::context& context) {
+  SSL_CTX_set_alpn_select_cb(context.native_handle(), SelectProtocol, nullptr);
+}
+
+std::unique_ptr<Transport> MakeTransport(tcp::socket&& socket) {
+  return std::make_unique<SocketTransport>(std::move(socket));
+}
+
+std::unique_ptr<Transport> MakeTlsTransport(tcp::socket&& socket,
+                                            std::shared_ptr<asio::ssl::context> context,
+                                            HandshakePool& pool, bool offers_http2) {
+  return std::make_unique<TlsTransport>(std::move(socket), std::move(context), pool, offers_http2);
 }
 
 }  // namespace holdfast::http

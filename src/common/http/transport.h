@@ -16,6 +16,7 @@ class context;
 namespace holdfast::http {
 
 class Connection;
+class HandshakePool;
 
 // An operation keeps its connection alive, and reports to it later. One read and one write may be
 // pending at a time. A failed handshake or write closes the connection.
@@ -42,8 +43,13 @@ class Transport {
   virtual void Close() = 0;
 };
 
-// `tls_context` is null for plain text. With `offers_http2`, TLS selects HTTP/2 if the client does.
-std::unique_ptr<Transport> MakeTransport(net::TcpSocket&& socket,
-                                         boost::asio::ssl::context* tls_context, bool offers_http2);
+std::unique_ptr<Transport> MakeTransport(net::TcpSocket&& socket);
+
+// This must be called before the first transport uses the context.
+void PrepareTlsContext(boost::asio::ssl::context& context);
+// With `offers_http2`, TLS selects HTTP/2 if the client does.
+std::unique_ptr<Transport> MakeTlsTransport(net::TcpSocket&& socket,
+                                            std::shared_ptr<boost::asio::ssl::context> context,
+                                            HandshakePool& pool, bool offers_http2);
 
 }  // namespace holdfast::http

@@ -43,6 +43,7 @@ bool MoveBelow(int ceiling, int& descriptor) {
 }  // namespace
 
 struct ConnectionLimiter::Counters {
+  std::atomic<std::uint64_t> accepted{0};
   std::atomic<std::uint64_t> over_limit{0};
   std::atomic<std::uint64_t> out_of_descriptors{0};
   std::atomic<std::uint64_t> timed_out{0};
@@ -74,7 +75,8 @@ ConnectionLimiter::ConnectionLimiter(Options options)
 }
 
 ConnectionLimiter::Accepted ConnectionLimiter::Accept(int listening_socket) const {
-  if (IsFull() && options_.expects_room && options_.expects_room()) {
+  if ((IsFull() && options_.expects_room && options_.expects_room()) ||
+      (options_.is_busy && options_.is_busy())) {
     return {.retry_later = true};
   }
   const int descriptor = accept4(listening_socket, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
@@ -101,6 +103,7 @@ int ConnectionLimiter::Admit(int descriptor) const {
   }
   const int ceiling = DescriptorCeiling(options_.priority);
   if (MoveBelow(ceiling, descriptor) || (CloseIdle() && MoveBelow(ceiling, descriptor))) {
+    ++counters_.accepted;
     return descriptor;
   }
   ++counters_.out_of_descriptors;
@@ -171,6 +174,9 @@ void ConnectionLimiter::SendRefusal(int descriptor, const std::string& reason) c
 std::string ConnectionLimiter::Metrics(std::string_view prefix) {
   const std::string refused = fmt::format("{}connections_refused_total", prefix);
   const std::string timed_out = fmt::format("{}connections_timed_out_total", prefix);
+  const std::string accepted = fmt::format("{}connections_accepted_total", prefix);
+  std::string acceptances =
+      fmt::format("# HELP {0} Connections accepted.\n# TYPE {0} counter\n", accepted);
   std::string refusals = fmt::format(
       "# HELP {0} Connections refused at a configured limit or for lack of descriptors.\n"
       "# TYPE {0} counter\n",
@@ -182,6 +188,8 @@ std::string ConnectionLimiter::Metrics(std::string_view prefix) {
   Registry& registry = Registry::Get();
   const std::lock_guard lock(registry.mutex);
   for (const auto& [listener, counters] : registry.by_listener) {
+    acceptances +=
+        fmt::format("{}{{listener=\"{}\"}} {}\n", accepted, listener, counters.accepted.load());
     refusals += fmt::format(
         "{0}{{listener=\"{1}\",reason=\"limit\"}} {2}\n"
         "{0}{{listener=\"{1}\",reason=\"descriptors\"}} {3}\n",
@@ -189,7 +197,7 @@ std::string ConnectionLimiter::Metrics(std::string_view prefix) {
     timeouts +=
         fmt::format("{}{{listener=\"{}\"}} {}\n", timed_out, listener, counters.timed_out.load());
   }
-  return refusals + timeouts;
+  return acceptances + refusals + timeouts;
 }
 
 }  // namespace holdfast::net

@@ -57,6 +57,9 @@ class ConnectionLimiter {
     std::function<bool()> close_idle = {};
     // Returns whether a full listener will soon have room, so that Accept should wait. Optional.
     std::function<bool()> expects_room = {};
+    // Returns whether the listener is behind with earlier connections, so that Accept should wait.
+    // Optional.
+    std::function<bool()> is_busy = {};
     // Returns the bytes that give a refused client the reason. Optional.
     std::function<std::string(const std::string& reason)> refusal = {};
   };

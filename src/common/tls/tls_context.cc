@@ -9,6 +9,7 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 
+#include "common/base/check.h"
 #include "common/base/clock.h"
 #include "common/base/status_macros.h"
 #include "common/base/text_file.h"
@@ -184,6 +185,22 @@ std::string WhyUntrusted(const std::string& endpoint, const std::string& ca_path
   ERR_clear_error();
   const long result = SSL_get_verify_result(session);
   return result == X509_V_OK ? "" : X509_verify_cert_error_string(result);
+}
+
+Status ServerSessionFactory::Reload() {
+  Result<TlsContext> context = MakeTlsContext(files_);
+  if (!context.ok()) {
+    return context.error();
+  }
+  const std::lock_guard lock(mutex_);
+  context_ = std::move(*context);
+  return {};
+}
+
+std::unique_ptr<ServerSession> ServerSessionFactory::CreateSession() const {
+  const std::lock_guard lock(mutex_);
+  HF_CHECK(context_ != nullptr, "the certificate is loaded before the first session");
+  return std::make_unique<ServerSession>(context_);
 }
 
 }  // namespace holdfast::tls

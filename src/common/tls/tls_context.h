@@ -3,17 +3,17 @@
 #pragma once
 
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "common/base/time.h"
 #include "common/tls/server_credentials.h"
+#include "common/tls/session/server_session.h"
 #include "common/tls/tls_files.h"
 #include "holdfast/result.h"
 
-namespace boost::asio::ssl {
-class context;
-}
 namespace holdfast::tls {
 
 struct TlsContextDeleter {
@@ -35,5 +35,21 @@ std::optional<Duration> LifeLeft(const std::string& certificate_path);
 // Connects to HOST:PORT, and returns OpenSSL's reason for refusing its certificate, which gRPC does
 // not pass on. It is empty if there is none. Without a CA file, the system's CAs are trusted.
 std::string WhyUntrusted(const std::string& endpoint, const std::string& ca_path);
+
+// Creates the sessions of a listener with its current certificate. Thread-safe.
+class ServerSessionFactory {
+ public:
+  explicit ServerSessionFactory(TlsFiles files) : files_(std::move(files)) {}
+
+  // Reads the files for all later sessions. If they cannot be used, the previous ones stay in use.
+  Status Reload();
+  // Reload must have succeeded once.
+  std::unique_ptr<ServerSession> CreateSession() const;
+
+ private:
+  const TlsFiles files_;
+  mutable std::mutex mutex_;
+  std::shared_ptr<boost::asio::ssl::context> context_;
+};
 
 }  // namespace holdfast::tls

@@ -10,7 +10,7 @@
 #include "common/base/clock.h"
 #include "common/grpc/queue.h"
 #include "common/storage/file_system.h"
-#include "common/tls/server_session.h"
+#include "common/tls/tls_context.h"
 #include "gossip/transport/gossiper.h"
 #include "holdfast/result.h"
 #include "service/engine/embedded_runner.h"

@@ -12,7 +12,7 @@
 #include <string_view>
 #include <vector>
 
-#include "common/tls/server_session.h"
+#include "common/tls/session/server_session.h"
 #include "service/front/resp/poller.h"
 #include "service/front/resp/resp_parser.h"
 #include "service/front/resp/resp_timeouts.h"

@@ -6,7 +6,7 @@
 #include <memory>
 #include <string>
 
-#include "common/tls/server_session.h"
+#include "common/tls/tls_context.h"
 #include "holdfast/result.h"
 #include "service/front/front_handle.h"
 #include "service/front/resp/command_extension.h"

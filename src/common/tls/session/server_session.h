@@ -5,15 +5,13 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <string_view>
-#include <utility>
-
-#include "common/tls/tls_context.h"
-#include "holdfast/result.h"
 
 struct ssl_st;
+namespace boost::asio::ssl {
+class context;
+}
 
 namespace holdfast::tls {
 
@@ -55,6 +53,7 @@ class ServerSession {
   const std::string& error() const { return error_; }
   // Returns the connection of OpenSSL, from which the client's certificate can be read.
   const ssl_st* connection() const { return connection_; }
+  ssl_st* connection() { return connection_; }
 
  private:
   bool CanSend() const;
@@ -72,22 +71,6 @@ class ServerSession {
   bool shut_down_ = false;
   std::string outgoing_;
   std::string error_;
-};
-
-// Creates the sessions of a listener with its current certificate. Thread-safe.
-class ServerSessionFactory {
- public:
-  explicit ServerSessionFactory(TlsFiles files) : files_(std::move(files)) {}
-
-  // Reads the files for all later sessions. If they cannot be used, the previous ones stay in use.
-  Status Reload();
-  // Reload must have succeeded once.
-  std::unique_ptr<ServerSession> CreateSession() const;
-
- private:
-  const TlsFiles files_;
-  mutable std::mutex mutex_;
-  std::shared_ptr<boost::asio::ssl::context> context_;
 };
 
 }  // namespace holdfast::tls

@@ -1,6 +1,8 @@
 // Runs OpenSSL between two memory buffers. Writing to memory never blocks, so the only reason for
 // which a call has to be repeated is that it needs more input.
-#include "common/tls/server_session.h"
+#include "common/tls/session/server_session.h"
+
+#include <utility>
 
 #include <boost/asio/ssl/context.hpp>
 #include <openssl/err.h>
@@ -150,22 +152,6 @@ void ServerSession::CollectOutgoing() {
     BIO_read_ex(to_send, &outgoing_[offset], size, &copied);
     HF_CHECK(copied == size, "a memory buffer returns all that it holds");
   }
-}
-
-Status ServerSessionFactory::Reload() {
-  Result<TlsContext> context = MakeTlsContext(files_);
-  if (!context.ok()) {
-    return context.error();
-  }
-  const std::lock_guard lock(mutex_);
-  context_ = std::move(*context);
-  return {};
-}
-
-std::unique_ptr<ServerSession> ServerSessionFactory::CreateSession() const {
-  const std::lock_guard lock(mutex_);
-  HF_CHECK(context_ != nullptr, "the certificate is loaded before the first session");
-  return std::make_unique<ServerSession>(context_);
 }
 
 }  // namespace holdfast::tls
