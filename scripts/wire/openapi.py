@@ -33,7 +33,10 @@ SCALAR_SCHEMAS = {
 STREAM_EVENTS = {"Locks.Watch": ("started", "change", "gap"), "Elections.Observe": ("leader",)}
 
 HEADERS = {
-    "Holdfast-Leader": "The leader's address, if a standby forwarded the request. Calling the leader saves a hop.",
+    "Holdfast-Leader": "The leader's address, if a standby forwarded a request other than a renewal. Calling the "
+                       "leader saves a hop.",
+    "Holdfast-Retry-Here": "The number of milliseconds after which to retry on the same connection. A node sends it if "
+                           "the other nodes would give the same error.",
     "Holdfast-Home": "`DOMAIN@REGION`, which names the region that served a namespace of a domain.",
     "RateLimit-Policy": 'The limit, if it is known. `"rate";q=6;w=60, "burst";q=5;w=50` is a bucket that gains 6 '
                         "tokens in 60 seconds and holds 5. With several prices, each pool has one item of its name.",
@@ -44,6 +47,7 @@ HEADERS = {
     "WWW-Authenticate": "The authentication scheme, which is `Bearer`.",
     "Allow": "The methods of the path, if the status is 405.",
 }
+RETRY_HEADERS = ("Retry-After", "Holdfast-Retry-Here")
 RATE_LIMIT_HEADERS = ("RateLimit-Policy", "RateLimit")
 ADMISSION_HEADERS = (*RATE_LIMIT_HEADERS, "Holdfast-Uncounted")
 POOL_OPTIONS = "`NAME;hash_key` gets a hash of the key, and `NAME;no_key` gets no key."
@@ -55,9 +59,10 @@ ERRORS = (
     ("403", "PermissionDenied", "The identity lacks the right.", ()),
     ("404", "NotFound", "The namespace or the pool does not exist.", ()),
     ("409", "FailedPrecondition", "The service lacks a feature, for example at a low feature level.", ()),
-    ("429", "Overloaded", "The server is overloaded. Nothing was changed, so retry later.", ("Retry-After",)),
-    ("500", "UnknownOutcome", "The request may have taken effect, as after a broken connection.", ()),
-    ("503", "Unavailable", "Nothing was changed. Retry later, or at another endpoint.", ("Retry-After",)),
+    ("429", "Overloaded", "The server is overloaded. Nothing was changed, so retry later.", RETRY_HEADERS),
+    ("500", "UnknownOutcome", "The request may have taken effect, as after a broken connection.",
+     ("Holdfast-Retry-Here",)),
+    ("503", "Unavailable", "Nothing was changed. Retry later, or at another endpoint.", RETRY_HEADERS),
     ("default", "OtherError", "Another error. docs/reference/http.md lists the statuses.", ("Allow",)),
 )
 

@@ -3,5 +3,6 @@ holdfast_module(front
   DEPS api base core engine grpc http journal net observe rights storage
   LIBS fmt::fmt
   TESTS backup_sender_test.cc leader_feed_test.cc loop_parts_test.cc response_budget_test.cc
+        retry_advice_test.cc
   TEST_DEPS storage_testing
   TEST_LABELS unit threaded)

@@ -41,6 +41,12 @@ std::size_t ReservationFor(const engine::Request& request) {
   return is_one_of(core::Joined<Pages, core::InspectionMessages::Queries>{}) ? kPageBytes : 0;
 }
 
+bool IsRenewed(const engine::Reply& reply) {
+  const auto* outcome = std::get_if<core::Outcome>(&reply.answer);
+  return outcome != nullptr && (std::holds_alternative<core::Renewed>(*outcome) ||
+                                std::holds_alternative<core::SessionKept>(*outcome));
+}
+
 }  // namespace
 
 Error TokenRevokedError() {
@@ -208,6 +214,7 @@ void Loop::HandleLetters(Mailbox::Letters&& letters) {
     FollowIdentities();
   }
   if (letters.drain) {
+    retry_advice_.Withdraw(clock_.Now());
     const Error why = UnavailableError(
         "this node cannot serve requests; reconnect, and retry with the same request id");
     ForEachWaiting([&why](Call& call) { call.OnDrain(why); });
@@ -367,6 +374,29 @@ void Loop::Abandon(std::uint64_t tag) {
   } else {
     abandoned_.push_back(tag);
   }
+}
+
+Routing Loop::RoutingOf(const engine::Reply& reply) {
+  Routing routing;
+  if (options_.agent_hooks != nullptr) {
+    return routing;
+  }
+  if (const auto* error = std::get_if<Error>(&reply.answer)) {
+    const bool may_advise = runner_.Replicated() && !stopping_;
+    if (const auto pause = may_advise ? retry_advice_.Advise(*error, clock_.Now()) : std::nullopt) {
+      routing.emplace_back("Holdfast-Retry-Here", std::to_string(ToMillis(*pause)));
+    }
+    return routing;
+  }
+  if (reply.home != nullptr) {
+    routing.emplace_back("Holdfast-Home", reply.home->domain + "@" + reply.home->region);
+  }
+  // Clients up to 0.3.0 follow this name at once. After a failover, every holder would then connect
+  // a second time.
+  if (std::string leader = IsRenewed(reply) ? "" : runner_.LeaderForClients(); !leader.empty()) {
+    routing.emplace_back("Holdfast-Leader", std::move(leader));
+  }
+  return routing;
 }
 
 void Loop::FlushLater(Call& call) {

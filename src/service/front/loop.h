@@ -16,10 +16,12 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <thread>
 #include <unordered_map>
 #include <unordered_set>
+#include <utility>
 #include <vector>
 
 #include "common/base/clock.h"
@@ -33,6 +35,7 @@
 #include "service/front/mailbox.h"
 #include "service/front/request_table.h"
 #include "service/front/response_budget.h"
+#include "service/front/retry_advice.h"
 #include "service/observe/front_load.h"
 
 namespace holdfast::observe {
@@ -48,6 +51,9 @@ namespace holdfast::front {
 
 class BackupDownload;
 class BackupSender;
+
+// Headers of HTTP, or trailers of gRPC. The names are literals.
+using Routing = std::vector<std::pair<std::string_view, std::string>>;
 
 struct LoopOptions {
   std::size_t max_calls = 100'000;
@@ -131,6 +137,10 @@ class Loop : public engine::Front {
   // Tells the agent hooks at the end of the turn.
   void NoteClosed(engine::ConnectionId connection) { closed_connections_.push_back(connection); }
 
+  // Returns the fields that tell a client where to send its next request. They are empty at an
+  // agent, whose clients must stay with it.
+  Routing RoutingOf(const engine::Reply& reply);
+
   void FlushLater(Call& call);
   void AddWaiting(Call& call);
   // A function for WatchHub::Subscribe that leads to OnWake of this call as long as it lives.
@@ -209,6 +219,7 @@ class Loop : public engine::Front {
   std::map<std::string, api::Caller> limited_admins_;
   RequestTable requests_;
   ResponseBudget budget_;
+  RetryAdvice retry_advice_;
   // The lists that wait in the budget. They are in `requests_`, but the engine has not seen them.
   std::unordered_map<Call*, engine::Proposal> deferred_;
   std::array<Usage, 2> usage_;

@@ -7,6 +7,7 @@ import json
 from lib import harness, http2, shortages
 from lib.cluster import Cluster
 from lib.resp import Resp
+from locks.grpc_protocol_test import DESCRIBE, JOB
 
 
 class Drain(harness.TestCase):
@@ -39,6 +40,11 @@ class Drain(harness.TestCase):
 
         for number in (0, 1):
             cluster.etcd.kill(number)
+        # At first the node takes this for a failover, and asks its clients to stay.
+        early = http2.Connection(self, self.node.address)
+        refused = [early.begin("/v1/locks/acquire", {"resource": "early"}), early.begin_call(DESCRIBE, JOB)]
+        early.until(lambda: all(stream.is_over for stream in refused))
+        self.assertEqual([stream.fields.get("holdfast-retry-here") for stream in refused], ["10", "10"])
         grpc.until()
         self.assertEqual(grpc.goaways, [(2**31 - 1, http2.NO_ERROR, ""), (events.id, http2.NO_ERROR, "")])
         self.assertIn("cannot serve", call.fields["grpc-message"])
@@ -46,6 +52,9 @@ class Drain(harness.TestCase):
         self.assertIn(b"this node cannot serve requests", watch.read())
         self.assertEqual(shortages.read_until_closed(idle.sock), b"")
         self.assertRaises(EOFError, resp.reply)
+
+        late = self.request("/v1/locks/acquire", {"resource": "late"}).getresponse()
+        self.assertEqual((late.status, late.getheader("Holdfast-Retry-Here")), (503, None))
 
         self.assertEqual([self.status_of(path) for path in ("/healthz", "/readyz", "/metrics", "/v1/status")],
                          [200, 503, 200, 200])

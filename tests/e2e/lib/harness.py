@@ -26,6 +26,9 @@ REPOSITORY = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", "..",
 BINARY = os.environ.get("HOLDFAST_BINARY", "")
 # `./dev test` has temporary folders in memory, and names a disk here, as GoogleTest reads it.
 DISK = os.environ.get("TEST_TMPDIR") or tempfile.gettempdir()
+# Tests put a client at a chosen node by listing that first. Those of the random order override this.
+LISTED_ORDER = {"HOLDFAST_ENDPOINT_ORDER": "listed"}
+os.environ.update(LISTED_ORDER)
 CLAIMS = collections.deque()  # descriptors, of the newest ports
 CLAIMS_MAX = 256
 # ctest ends a test after 900 s (cmake/HoldfastTests.cmake), and cannot say where it was.
@@ -138,7 +141,8 @@ class Answer:
 
 
 def clean_environment():
-    return {key: value for key, value in os.environ.items() if not key.startswith("HOLDFAST_")}
+    kept = {key: value for key, value in os.environ.items() if not key.startswith("HOLDFAST_")}
+    return {**kept, **LISTED_ORDER}
 
 
 def with_options(words, *options):

@@ -98,8 +98,9 @@ class Server(agents.TestCase):
         granted = client.request("/v1/locks/acquire", {"resource": "job", "ttl": "60s"})
         for stream in (granted, client.call(DESCRIBE, JOB)):
             self.assertEqual(stream.fields["holdfast-leader"], leader.address)
-        leader.kill()
         renewal = {"resource": "job", "lease_id": granted.json["granted"]["lease_id"]}
+        self.assertNotIn("holdfast-leader", client.request("/v1/locks/renew", renewal).fields)
+        leader.kill()
 
         def renews():
             nonlocal client

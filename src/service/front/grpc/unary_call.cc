@@ -14,22 +14,6 @@ namespace {
 // Request and response of most calls fit into this, so that they cost no allocation of their own.
 constexpr std::size_t kArenaBytes = 1536;
 
-// Names the leader and the home of the domain, so that the client can call them directly. An agent
-// only marks its responses, because its clients must stay with it.
-http::Trailers MakeRoutingTrailers(front::Loop& loop, const engine::Reply& reply) {
-  if (loop.agent_hooks() != nullptr) {
-    return {{"holdfast-agent", "1"}};
-  }
-  http::Trailers trailers;
-  if (reply.home != nullptr) {
-    trailers.emplace_back("holdfast-home", reply.home->domain + "@" + reply.home->region);
-  }
-  if (std::string leader = loop.runner().LeaderForClients(); !leader.empty()) {
-    trailers.emplace_back("holdfast-leader", std::move(leader));
-  }
-  return trailers;
-}
-
 class UnaryCall final : public GrpcCall {
  public:
   UnaryCall(const api::AnyVerb& verb, front::Loop& loop, StreamPtr stream)
@@ -61,14 +45,18 @@ class UnaryCall final : public GrpcCall {
   void OnReply(std::uint32_t /*cookie*/, engine::Reply& reply) override {
     tag_ = 0;
     google::protobuf::Message& response = *verb_.response().New(&arena_);
-    if (!Check(verb_.write(request_, reply, response))) {
-      return;
+    front::Routing routing = loop().RoutingOf(reply);
+    if (const Status written = verb_.write(request_, reply, response); !written.ok()) {
+      return Finish(RpcStatusOf(written.error()), std::move(routing));
+    }
+    if (loop().agent_hooks() != nullptr) {
+      routing.emplace_back("holdfast-agent", "1");
     }
     if (verb_.complete != nullptr) {
       verb_.complete(loop().surroundings(traffic()), caller(), request_, response);
     }
     Write(response);
-    Finish({}, MakeRoutingTrailers(loop(), reply));
+    Finish({}, std::move(routing));
     // The arena keeps the message, beside its serialized copy.
     loop().ChargeResponse(*this, 2 * static_cast<std::size_t>(response.GetCachedSize()));
   }

@@ -73,16 +73,9 @@ class MetricsVerb final : public HttpVerb {
   v1::GetStatusRequest request_;
 };
 
-// Names the region that served the request, and the leader if this node has forwarded it.
-HttpResponse WithRouting(HttpResponse response, front::Loop& loop, const engine::Reply& reply) {
-  if (loop.agent_hooks() != nullptr) {
-    return response;
-  }
-  if (reply.home != nullptr) {
-    response.AddField("Holdfast-Home", reply.home->domain + "@" + reply.home->region);
-  }
-  if (const std::string leader = loop.runner().LeaderForClients(); !leader.empty()) {
-    response.AddField("Holdfast-Leader", leader);
+HttpResponse WithRouting(HttpResponse response, const front::Routing& routing) {
+  for (const auto& [name, value] : routing) {
+    response.AddField(name, value);
   }
   return response;
 }
@@ -338,7 +331,7 @@ void HttpCall::BeginKubernetes(const HttpRequest& request) {
 void HttpCall::ContinueKubernetes(engine::Reply& reply) {
   kubernetes::Operation::Step step = kubernetes_->OnReply(reply, loop().clock().Wall());
   if (auto* response = std::get_if<HttpResponse>(&step)) {
-    Reply(WithRouting(std::move(*response), loop(), reply));
+    Reply(WithRouting(std::move(*response), loop().RoutingOf(reply)));
   } else {
     Ask(std::move(std::get<engine::Request>(step)));
   }
@@ -374,15 +367,18 @@ void HttpCall::OnReply(std::uint32_t /*cookie*/, engine::Reply& reply) {
     return ContinueKubernetes(reply);
   }
   if (limit_.has_value()) {
-    return Reply(MakeLimitResponse(*limit_, ReadTakeReply(*limit_, reply)));
+    const front::Routing advice =
+        std::holds_alternative<Error>(reply.answer) ? loop().RoutingOf(reply) : front::Routing();
+    return Reply(WithRouting(MakeLimitResponse(*limit_, ReadTakeReply(*limit_, reply)), advice));
   }
+  const front::Routing routing = loop().RoutingOf(reply);
   auto body = verb_->Write(loop(), *caller_, reply);
   if (!body.ok()) {
-    return Fail(body.error());
+    return Reply(WithRouting(ProblemResponse(body.error()), routing));
   }
   Reply(route_->kind == HttpRoute::Kind::kMetrics
             ? MetricsResponse(std::move(*body))
-            : WithRouting(JsonResponse(std::move(*body)), loop(), reply));
+            : WithRouting(JsonResponse(std::move(*body)), routing));
 }
 
 void HttpCall::OnWake() {

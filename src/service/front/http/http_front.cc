@@ -1,5 +1,6 @@
 #include "service/front/http/http_front.h"
 
+#include <algorithm>
 #include <functional>
 #include <thread>
 #include <utility>
@@ -15,6 +16,10 @@
 
 namespace holdfast::http {
 namespace {
+
+constexpr Duration kDrainRepeatedWithin = Seconds(2);
+constexpr std::size_t kDrainCountMin = 64;
+constexpr std::size_t kDrainCountMax = std::size_t{1} << 20U;
 
 ServerOptions MakeServerOptions(const HttpLimits& limits) {
   return {.max_head_bytes = limits.header_bytes,
@@ -123,7 +128,12 @@ class HttpFront::Impl final : public RequestHandler {
 
   void Drain() {
     server_.Post([this] {
-      server_.DrainConnections();
+      // The node may be only in a slow failover, and each closed connection then costs a handshake.
+      // So a drain begins with a few, and takes twice as many each time that it is repeated.
+      const BootTime now = loop_.clock().Now();
+      const bool is_repeated = now < std::exchange(last_drain_, now) + kDrainRepeatedWithin;
+      drain_count_ = is_repeated ? std::min(2 * drain_count_, kDrainCountMax) : kDrainCountMin;
+      server_.DrainConnections(drain_count_);
       mailbox_->PostDrain();
     });
   }
@@ -202,6 +212,8 @@ class HttpFront::Impl final : public RequestHandler {
   HttpServer server_;
   front::Loop loop_;
   grpc_front::Services services_;
+  BootTime last_drain_{};
+  std::size_t drain_count_ = kDrainCountMin;
   std::thread thread_;
 };
 
