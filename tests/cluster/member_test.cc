@@ -96,6 +96,46 @@ TEST(Member, AReadIsAnsweredByABatchThatWasSealedAfterIt) {
   EXPECT_GT(cluster.applied(), before);
 }
 
+TEST(Member, TheRenewalsOfAFleetShareBatchesAndDelayNoAcquire) {
+  constexpr std::uint64_t kHolders = 1000;
+  sim::Cluster cluster(32, 1);
+  StartAll(cluster, 1);
+  std::vector<core::Command> renewals;
+  for (std::uint64_t i = 0; i < kHolders; ++i) {
+    const std::string name = "r" + std::to_string(i);
+    const core::Granted granted = GrantOf(cluster, i, name, name, Seconds(600));
+    renewals.push_back({"", "default", core::Renew{name, granted.lease_id}});
+  }
+  cluster.RunFor(Seconds(4));
+  int batches = 0;
+  cluster.on_applied = [&](const core::Batch& /*batch*/, const core::Applied& /*applied*/) {
+    ++batches;
+  };
+  for (std::uint64_t i = 0; i < kHolders; ++i) {
+    ASSERT_TRUE(cluster.Propose(i, core::Command(renewals[i])));
+    cluster.RunFor(Millis(1));
+  }
+  EXPECT_LE(batches, 22) << "in one second";
+  cluster.RunFor(Millis(70));
+  for (std::uint64_t i = 0; i < kHolders; ++i) {
+    const std::optional<Reply> reply = cluster.TakeReply(i);
+    ASSERT_TRUE(reply.has_value());
+    EXPECT_TRUE(std::holds_alternative<core::Renewed>(std::get<core::Outcome>(reply->answer)));
+  }
+
+  // An acquire ends the wait, and so does the renewal of a lease that has little time left.
+  const core::Granted brief = GrantOf(cluster, 1, "brief", "brief", Seconds(3));
+  for (const core::Command& urgent :
+       {AcquireOf("new", "new"),
+        core::Command{"", "default", core::Renew{"brief", brief.lease_id}}}) {
+    ASSERT_TRUE(cluster.Propose(0, core::Command(renewals[0])));
+    ASSERT_TRUE(cluster.Propose(1, core::Command(urgent)));
+    EXPECT_TRUE(cluster.RunUntil([&] { return cluster.TakeReply(1).has_value(); }, Millis(25)));
+    EXPECT_TRUE(cluster.TakeReply(0).has_value());
+  }
+  EXPECT_EQ(cluster.violation(), "");
+}
+
 // Each client asks again 2 ms after its answer, which is less than a commit takes. Half of them
 // begin while the others' batch is on its way, and would take turns with them for ever.
 TEST(Member, CrowdsOfClientsThatTakeTurnsAreUnitedInOneBatch) {

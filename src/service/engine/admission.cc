@@ -1,9 +1,9 @@
 #include "service/engine/admission.h"
 
 #include <algorithm>
-#include <iterator>
 #include <utility>
 
+#include "common/base/check.h"
 #include "service/codec/batch_codec.h"
 
 namespace holdfast::engine {
@@ -21,24 +21,64 @@ std::size_t TakeLinesOf(const core::Command& command) {
 
 }  // namespace
 
-bool Admission::Add(QueuedCommand&& queued) {
-  if (const std::size_t lines = TakeLinesOf(queued.command); lines > 0) {
-    if (take_lines_ + lines > limits_.take_lines_max) {
-      return false;
-    }
-    take_lines_ += lines;
-    takes_.push_back(std::move(queued));
-    return true;
+bool LaneRoom::Reserve(const std::string& tenant, std::size_t size) {
+  if (!first_tenant_.has_value()) {
+    first_tenant_ = tenant;
   }
-  const bool renewal = IsRenewal(queued.command);
-  std::deque<QueuedCommand>& lane = renewal ? renewals_ : others_;
-  if (queued.to.front != 0 &&
-      lane.size() >= (renewal ? limits_.renewals_max : limits_.others_max)) {
+  is_shared_ = is_shared_ || tenant != *first_tenant_;
+  if (used_ + size > limit_) {
     return false;
   }
-  lane.push_back(std::move(queued));
-  in_order_ += renewal ? 0 : 1;
+  // A tenant's first command always fits into its share, however many lines it has.
+  std::size_t& own = used_by_[tenant];
+  if (is_shared_ && own > 0 && own + size > limit_ / 4) {
+    return false;
+  }
+  own += size;
+  used_ += size;
   return true;
+}
+
+void LaneRoom::Release(const std::string& tenant, std::size_t size) {
+  const auto own = used_by_.find(tenant);
+  HF_CHECK(own != used_by_.end() && own->second >= size, "only reserved room is released");
+  used_ -= size;
+  own->second -= size;
+  if (own->second == 0) {
+    used_by_.erase(own);
+  }
+}
+
+bool Admission::Add(QueuedCommand&& queued) {
+  const bool is_own = queued.to.front == 0;
+  if (const std::size_t lines = TakeLinesOf(queued.command); lines > 0) {
+    if (!takes_room_.Reserve(queued.command.principal, lines)) {
+      return false;
+    }
+    takes_.push_back(std::move(queued));
+  } else if (IsRenewal(queued.command)) {
+    if (!is_own && renewals_.size() >= limits_.renewals_max) {
+      return false;
+    }
+    renewals_.push_back(std::move(queued));
+  } else {
+    if (!is_own && !others_room_.Reserve(queued.command.principal, 1)) {
+      return false;
+    }
+    others_.push_back(std::move(queued));
+    ++in_order_;
+  }
+  return true;
+}
+
+void Admission::MoveFirst(std::deque<QueuedCommand>& lane, std::vector<QueuedCommand>& taken) {
+  const QueuedCommand& first = taken.emplace_back(std::move(lane.front()));
+  lane.pop_front();
+  if (&lane == &takes_) {
+    takes_room_.Release(first.command.principal, TakeLinesOf(first.command));
+  } else if (&lane == &others_ && first.to.front != 0) {
+    others_room_.Release(first.command.principal, 1);
+  }
 }
 
 std::vector<ReplyTo> Admission::Of(FrontId front) const {
@@ -56,10 +96,10 @@ std::vector<ReplyTo> Admission::Of(FrontId front) const {
 std::vector<QueuedCommand> Admission::TakeAll() {
   std::vector<QueuedCommand> all;
   for (std::deque<QueuedCommand>* lane : {&renewals_, &others_, &takes_}) {
-    std::move(lane->begin(), lane->end(), std::back_inserter(all));
-    lane->clear();
+    while (!lane->empty()) {
+      MoveFirst(*lane, all);
+    }
   }
-  take_lines_ = 0;
   return all;
 }
 
@@ -91,11 +131,8 @@ std::vector<QueuedCommand> Admission::Take(
       if (bytes > bytes_max && !taken.empty()) {
         return taken;
       }
-      const std::size_t its_lines = TakeLinesOf(lane->front().command);
-      lines += its_lines;
-      take_lines_ -= its_lines;
-      taken.push_back(std::move(lane->front()));
-      lane->pop_front();
+      lines += TakeLinesOf(lane->front().command);
+      MoveFirst(*lane, taken);
     }
   }
   return taken;

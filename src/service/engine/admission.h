@@ -5,15 +5,20 @@
 // part of a batch, so that a flood of them does not delay locks.
 //
 // Why nothing here grows without bound: every front has a limit of open requests, every lane has a
-// limit, and what does not fit is refused at once with OVERLOADED, before anything was done.
+// limit, and what does not fit is refused at once with OVERLOADED, before anything was done. One
+// tenant may fill only a part of the last two lanes, so its flood neither shuts the others out nor
+// makes them wait for long.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <optional>
+#include <string>
 #include <vector>
 
+#include "absl/container/flat_hash_map.h"
 #include "common/base/time.h"
 #include "service/core/command.h"
 
@@ -45,13 +50,31 @@ struct AdmissionLimits {
   std::size_t take_lines_per_batch = 1024;
 };
 
+// Divides the room of a lane among the tenants. A tenant can have all of it until a second one
+// appears, and a quarter from then on.
+class LaneRoom {
+ public:
+  explicit LaneRoom(std::size_t limit) : limit_(limit) {}
+
+  // Returns false, and takes nothing, if the lane or the tenant's share has no room for `size`.
+  bool Reserve(const std::string& tenant, std::size_t size);
+  void Release(const std::string& tenant, std::size_t size);
+
+ private:
+  std::size_t limit_;
+  std::size_t used_ = 0;
+  absl::flat_hash_map<std::string, std::size_t> used_by_;  // It has no entry that is zero.
+  std::optional<std::string> first_tenant_;
+  bool is_shared_ = false;
+};
+
 // Pure; not thread-safe.
 class Admission {
  public:
   explicit Admission(const AdmissionLimits& limits) : limits_(limits) {}
 
-  // False when the command's lane is full: nothing was taken. The engine's own commands always fit:
-  // they are bounded by what they are about.
+  // False when the command's lane has no room for it: nothing was taken. The engine's own commands
+  // always fit: they are bounded by what they are about.
   bool Add(QueuedCommand&& queued);
 
   // Moves out what the next batch takes: at most `commands_max` commands and about `bytes_max`
@@ -72,11 +95,15 @@ class Admission {
   std::uint64_t taken_in_order() const { return in_order_ - others_.size(); }
 
  private:
+  // Moves the first command of a lane to `taken`, and frees its room.
+  void MoveFirst(std::deque<QueuedCommand>& lane, std::vector<QueuedCommand>& taken);
+
   AdmissionLimits limits_;
   std::deque<QueuedCommand> renewals_;
   std::deque<QueuedCommand> others_;
   std::deque<QueuedCommand> takes_;
-  std::size_t take_lines_ = 0;  // Of all commands in `takes_`.
+  LaneRoom others_room_{limits_.others_max};
+  LaneRoom takes_room_{limits_.take_lines_max};
   std::uint64_t in_order_ = 0;
 };
 

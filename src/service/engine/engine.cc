@@ -14,6 +14,12 @@
 namespace holdfast::engine {
 namespace {
 
+// With fewer leases, a commit for each renewal costs little.
+constexpr std::uint64_t kFleetLeases = 1000;
+constexpr std::uint64_t kFleetCheckBatches = 16;
+// A provisional grant has less time left, and its caller waits for the renewal that confirms it.
+constexpr Duration kRoutineTimeLeft = Seconds(6);
+
 // The randomness that a command needs: ids of leases and sessions are capabilities, so they come
 // from the CSPRNG, here and not in the core.
 void DrawIds(core::Command& command, Clock& clock) {
@@ -153,7 +159,10 @@ void Engine::ProposeAboveLevel(const ReplyTo& to, core::Command&& command, Error
 }
 
 bool Engine::Enqueue(const ReplyTo& to, core::Command&& command, EngineOutput& output) {
+  const bool is_routine = has_fleet_ && core::IsRenewalLane(core::FactsOf(command).lane) &&
+                          machine_->TimeLeft(command) >= kRoutineTimeLeft;
   if (admission_.Add(QueuedCommand{to, std::move(command)})) {
+    routine_renewals_ += is_routine ? 1 : 0;
     return true;
   }
   ++stats_.overloaded;
@@ -190,6 +199,7 @@ void Engine::ForgetAbandoned() {
 const std::vector<journal::Entry>& Engine::Seal(Clock& clock) {
   HF_CHECK(!in_flight_, "one batch is in flight at a time");
   in_flight_ = true;
+  routine_renewals_ = 0;
   batch_.commands.clear();
   reply_to_.clear();
   std::move(reads_.begin(), reads_.end(), std::back_inserter(sealed_reads_));
@@ -279,6 +289,11 @@ void Engine::Committed() {
           "open this data command={} principal={}",
           rise_.level, rise_.command, rise_.principal);
     }
+  }
+  if (stats_.batches % kFleetCheckBatches == 0) {
+    const auto counts =
+        std::get<core::CountsView>(machine_->Answer(core::GetCounts{}, machine_->now()));
+    has_fleet_ = counts.holds + counts.sessions >= kFleetLeases;
   }
   ++stats_.batches;
   stats_.commands += batch_.commands.size();
@@ -396,6 +411,7 @@ void Engine::RefuseQueued(const Error& error, EngineOutput& output) {
 }
 
 void Engine::RefuseCommands(const Error& error, EngineOutput& output) {
+  routine_renewals_ = 0;
   for (QueuedCommand& queued : admission_.TakeAll()) {
     if (std::holds_alternative<core::Detach>(queued.command.body)) {
       admission_.Add(std::move(queued));  // its client will not ask again

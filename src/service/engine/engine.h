@@ -86,6 +86,9 @@ class Engine {
 
   // Whether a batch is worth appending before the next tick.
   bool WantsBatch() const { return epoch_pending_ || admission_.size() > 0; }
+  // The queued renewals that can wait for a fuller batch: they are part of a large fleet's, nobody
+  // waits for their responses, and their leases have seconds left.
+  std::size_t routine_renewals() const { return routine_renewals_; }
   // Whether the next batch raises the feature level. It takes no queued command, because a new
   // level applies only from the batch after the one that sets it.
   bool RaisesLevelNext() const { return rise_.level > machine_->feature_level(); }
@@ -180,6 +183,8 @@ class Engine {
   std::optional<BootTime> early_stamp_;  // only of a planted bug
 
   Admission admission_;
+  std::size_t routine_renewals_ = 0;
+  bool has_fleet_ = false;
   Waiting waiting_;
   std::vector<QueuedRead> reads_;
   std::vector<QueuedRead> sealed_reads_;  // arrived before the batch in flight was sealed

@@ -1,4 +1,5 @@
-// Tests that the takes of central pools cannot crowd out or delay other commands.
+// Tests that neither the takes of central pools nor one tenant can crowd out other commands.
+#include <string>
 #include <vector>
 
 #include <gtest/gtest.h>
@@ -28,6 +29,34 @@ TEST(TakeLane, HasItsOwnRoomAndGoesLast) {
   EXPECT_FALSE(admission.Add(QueuedTake(1)));
   EXPECT_EQ(admission.TakeAll().size(), 8U);
   EXPECT_TRUE(admission.Add(QueuedTake(100)));
+}
+
+// Returns how many commands with this body the tenant can add.
+std::size_t Flood(Admission& admission, const std::string& tenant,
+                  const decltype(core::Command::body)& body) {
+  std::size_t added = 0;
+  while (admission.Add({{1, 1}, {tenant, "default", body}})) {
+    ++added;
+  }
+  return added;
+}
+
+TEST(LaneRoom, ATenantLeavesRoomForOthersOnceThereAreAny) {
+  Admission admission({.others_max = 100, .take_lines_max = 400});
+  const core::TakeTokens take{std::vector<core::TakeLine>(10, {"p"})};
+  EXPECT_EQ(Flood(admission, "busy", core::Acquire{}), 100U);
+  EXPECT_EQ(Flood(admission, "busy", take), 40U);
+  EXPECT_EQ(Flood(admission, "quiet", core::Acquire{}), 0U);
+  EXPECT_EQ(Flood(admission, "quiet", take), 0U);
+  for (int round = 0; round < 2; ++round) {
+    admission.TakeAll();
+    for (const char* tenant : {"busy", "quiet"}) {
+      EXPECT_EQ(Flood(admission, tenant, core::Acquire{}), 25U);
+      EXPECT_EQ(Flood(admission, tenant, take), 10U);
+    }
+    EXPECT_TRUE(admission.Add({{1, 1}, {"busy", "default", core::Renew{}}}));
+    EXPECT_TRUE(admission.Add({ReplyTo{}, {"", "", core::Detach{}}}));
+  }
 }
 
 }  // namespace

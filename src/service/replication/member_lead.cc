@@ -77,6 +77,7 @@ void Member::DriveLeader() {
   }
   if (ShouldSeal()) {
     rhythm_.first_queued_at = BootTime{};
+    rhythm_.routine_renewals = leading_->engine.routine_renewals();
     leading_->batch.emplace(BatchInFlight{&leading_->engine.Seal(clock_), follower_});
     leading_->last_batch_at = now_;
     leading_->last_batch_bytes = 0;
@@ -98,15 +99,22 @@ bool Member::ShouldSeal() {
     rhythm_.first_queued_at = BootTime{};
     return false;
   }
+  const std::size_t queued = leading_->engine.queued();
+  if (const BootTime due = leading_->last_batch_at + options_.renewal_interval;
+      now_ < due && queued == leading_->engine.routine_renewals() && queued > 0 &&
+      queued < kLargeBatch && !leading_->stepping_down) {
+    WakeAt(due);
+    return false;
+  }
   if (rhythm_.first_queued_at == BootTime{}) {
     rhythm_.first_queued_at = now_;
   }
   const auto [requests, hold] = WorthWaitingFor();
-  if (leading_->engine.queued() >= requests || now_ - rhythm_.first_queued_at >= hold) {
+  if (queued >= requests || now_ - rhythm_.first_queued_at >= hold) {
     return true;
   }
   WakeAt(rhythm_.first_queued_at + hold);
-  rhythm_.missing = requests - leading_->engine.queued();
+  rhythm_.missing = requests - queued;
   return false;
 }
 
@@ -217,7 +225,8 @@ void Member::OnAppend(const etcd::Answer& answer) {
   const std::size_t before = output_.replies.size();
   leading_->engine.Answer(output_);
   leading_->engine.AnswerSealedReads(now_, output_);
-  rhythm_.last_answered = output_.replies.size() - before;
+  const std::size_t answered = output_.replies.size() - before;
+  rhythm_.last_answered = answered - std::min(answered, rhythm_.routine_renewals);
   rhythm_.counts_queued = true;  // Advance seals the next one, when it has all that came meanwhile
 }
 

@@ -83,7 +83,7 @@ void AddCapacitySettings(SettingsTable& table, Config& config) {
               "next append.");
   table.Count("queue_max", config.queue_max, 64, 10'000'000,
               "The number of operations that can wait for the journal. Further requests are "
-              "rejected with OVERLOADED.");
+              "rejected with OVERLOADED. One of several identities gets a quarter.");
   table.Count(
       "max_calls", config.max_calls, 1, 10'000'000,
       "The number of calls that can be open at once, including waiting acquires, watches and "
