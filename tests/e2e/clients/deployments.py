@@ -352,6 +352,30 @@ class OverEtcd(Deployment):
         self.cluster.nodes[self.cluster.wait_leader()].kill()
 
 
+class CountingLinks(Links):
+    """Counts the connections that it accepts."""
+
+    count = 0
+
+    def _start(self, listener, reader, writer):
+        self.count += 1
+        super()._start(listener, reader, writer)
+
+
+class AtAStandby(OverEtcd):
+    """The leader is the client's last endpoint. The verb `connection` counts the client's connections to all nodes."""
+
+    def __init__(self, case):
+        super().__init__(case)
+        self.links = CountingLinks()
+        case.addCleanup(self.links.close)
+        addresses = reversed(self.env["HOLDFAST_ENDPOINTS"].split(","))
+        self.env["HOLDFAST_ENDPOINTS"] = ",".join(self.links.add(address).address for address in addresses)
+
+    def count(self, verb):
+        return self.links.count if verb == "connection" else super().count(verb)
+
+
 class AtFeatureLevel5(OverEtcd):
     """Unlike a single server, a cluster does not raise its level when a request needs that."""
 
@@ -380,4 +404,5 @@ class TwoRegions(Deployment):
 BY_NAME = {"server": OneServer, "dead-endpoints": DeadEndpoints, "shifted-wall-clock": ShiftedWallClock,
            "after-suspend": AfterSuspend, "secured": Secured, "agent": BehindAgent, "cluster": OverEtcd,
            "regions": TwoRegions, "foreign-responses": ForeignResponses, "few-descriptors": FewDescriptors,
-           "feature-level-5": AtFeatureLevel5, "without-shared-locks": WithoutSharedLocks, "profile": FromProfile}
+           "feature-level-5": AtFeatureLevel5, "without-shared-locks": WithoutSharedLocks, "profile": FromProfile,
+           "standby": AtAStandby}
