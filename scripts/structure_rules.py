@@ -23,12 +23,12 @@ ARROWS: dict[str, str] = {
     "tools/sim": "common/storage common/cmdline gossip/protocol client/library client/bucket service/core "
                  "service/codec service/journal service/engine service/replication service/region service/quota "
                  "service/redis_locks service/relay service/limits agent/limiter agent/sessions tools/check "
-                 "tools/scheduler tools/quota_sim common/auth service/rights",
+                 "tools/scheduler tools/quota_sim common/auth service/rights service/front",
     "tools/orders_sim": "common/cmdline common/json dynamodb/values dynamodb/keyspace orders/core orders/store "
                         "tools/scheduler",
     "tools/quota_sim": "common/csv common/plot client/bucket service/core service/quota tools/scheduler",
     "tools/load": "common/process",
-    "tools/bench": "common proto service/cluster tools/load",
+    "tools/bench": "common proto client/library service/cluster tools/load",
     "tools/orders_bench": "common tools/load tools/demo/orders",
     "tools/demo": "common client",
     "tools/demo/orders": "common orders tools/demo tools/load",

@@ -14,6 +14,7 @@
 #include "programs/holdfast/verbs.h"
 #include "tools/bench/built_in_etcd_cluster.h"
 #include "tools/bench/capacity_bench.h"
+#include "tools/bench/fleet_bench.h"
 #include "tools/bench/locks_bench.h"
 #include "tools/bench/peers_bench.h"
 
@@ -146,7 +147,8 @@ void AddLocksBench(CommandLine& line) {
           "(p50, p95, p99, p99.9). The load is a closed loop unless --rate is given.")
       .Choice("--mode", options->mode, {"stream", "unary", "shared", "http"},
               "With stream, unary or http, each concurrent operation has its own connection. With "
-              "shared, all of them use one gRPC stream. Only http supports TLS and tokens, and it "
+              "shared, all of them use one gRPC stream. With unary, there is no TLS and no token. "
+              "With http, it "
               "runs only a closed loop of uncontended pairs (stream)")
       .Number("--concurrency", options->concurrency, "Number of operations in flight (64)")
       .Time("--warm-up", options->warm_up, "Time under load before the measurement starts (2s)")
@@ -304,13 +306,52 @@ struct CapacityOptions {
   std::optional<std::string> protocol;
   bool no_fault = false;
   bool quiet = false;
+  std::string server;
+  bench::FleetOptions fleet;
+  std::optional<std::uint64_t> holders;
+  std::optional<std::uint64_t> extra_clients;
+  std::optional<std::uint64_t> times;
+  std::optional<Duration> ttl;
+  std::vector<std::string> trials;
 };
+
+// Returns whether an option was given that only a fleet has.
+bool HasFleetOptions(const CapacityOptions& options) {
+  return options.holders || options.extra_clients || options.times || options.ttl ||
+         !options.trials.empty() || !options.fleet.generator.empty() || options.fleet.balancer ||
+         options.fleet.etcd_peer;
+}
+
+int RunFleet(const Invocation& invocation, const CapacityOptions& options,
+             const bench::CapacityOptions& servers) {
+  bench::FleetOptions fleet = options.fleet;
+  fleet.holdfast = servers.holdfast;
+  fleet.etcd = servers.etcd;
+  fleet.work_dir = servers.work_dir;
+  fleet.holders = IntOr(options.holders, 0);
+  fleet.extra_clients = IntOr(options.extra_clients, fleet.extra_clients);
+  fleet.times = IntOr(options.times, fleet.times);
+  fleet.ramp_rate = options.rate.value_or(fleet.ramp_rate);
+  fleet.ttl = options.ttl.value_or(fleet.ttl);
+  fleet.overload_duration = options.duration.value_or(fleet.overload_duration);
+  if (!options.trials.empty() || options.no_fault) {
+    fleet.trials = options.trials;
+  }
+  fleet.progress = options.quiet ? nullptr : stderr;
+  const Result<bench::FleetReport> report = bench::RunFleetBench(fleet);
+  const int code = Finish(invocation, report, options.json);
+  return code == kDone && !report->passed() ? static_cast<int>(kFailed) : code;
+}
 
 int RunCapacity(const Invocation& invocation, const CapacityOptions& options) {
   bench::CapacityOptions bench = options.bench;
-  bench.holdfast = HoldfastProgram();
-  if (bench.built_in_etcd && bench.etcd == bench::CapacityOptions().etcd) {
+  bench.holdfast = options.server.empty() ? HoldfastProgram() : options.server;
+  const bool is_fleet = HasFleetOptions(options);
+  if ((bench.built_in_etcd || is_fleet) && bench.etcd == bench::CapacityOptions().etcd) {
     bench.etcd = bench::DefaultBuiltInEtcd();
+  }
+  if (is_fleet) {
+    return RunFleet(invocation, options, bench);
   }
   bench.rate = options.rate.value_or(bench.rate);
   bench.resources = options.resources.value_or(bench.resources);
@@ -367,10 +408,28 @@ void AddCapacityBench(CommandLine& line) {
       .Flag("--cold-cache", options->bench.cold_cache,
             "Drop etcd's database files from the page cache every 3s, as a memory limit would")
       .Flag("--no-fault", options->no_fault, "Do not kill etcd's leader")
+      .Path("--server", options->server, "The holdfast executable to test (this one)")
+      .Number(
+          "--fleet", options->holders,
+          "Instead of that load, run this many clients that each hold a lock over their own "
+          "TLS connection to a cluster from `holdfast cluster init`. --rate is then the clients "
+          "that start each second (400), and --duration that of an overload (1m)")
+      .Names("--trials", options->trials,
+             "What the fleet goes through: kill, freeze, restart, redeploy, queue, overload (kill)")
+      .Number("--times", options->times, "How many times in a row each trial runs (1)")
+      .Number("--extra-clients", options->extra_clients,
+              "Number of sessions in the trial redeploy, and of waiters in the trial queue (5000)")
+      .Time("--ttl", options->ttl, "TTL of the fleet's locks and sessions (30s)")
+      .Flag("--balancer", options->fleet.balancer, "Connect the fleet through HAProxy in TCP mode")
+      .Path("--generator", options->fleet.generator,
+            "Program that runs the fleet's holders, such as one with a real client library")
+      .Flag("--etcd-peer", options->fleet.etcd_peer,
+            "Make --generator hold its locks in the cluster's etcd, for comparison")
       .Path("--json", options->json, "Write the report to this file as JSON")
       .Path("--plot", options->plot, "Write latency over time to this file as SVG")
       .Flag("--quiet", options->quiet, "Do not print progress to standard error")
       .Example("holdfast bench capacity --json capacity.json --plot capacity.svg")
+      .Example("holdfast bench capacity --fleet 8000 --trials kill,freeze,restart --times 3")
       .Exits({kFailed})
       .Run([options](const Invocation& invocation) { return RunCapacity(invocation, *options); });
 }

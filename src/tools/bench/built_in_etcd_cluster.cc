@@ -14,9 +14,11 @@
 #include <signal.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 
 #include "common/base/check.h"
 #include "common/base/errors.h"
+#include "common/base/id.h"
 #include "common/base/status_macros.h"
 #include "common/process/free_port.h"
 #include "common/process/program_path.h"
@@ -111,6 +113,10 @@ std::string BuiltInEtcdCluster::PathOf(int machine, const char* file) const {
   return AbsolutePath(std::filesystem::path(directory()) / machines_[Index(machine)].name / file);
 }
 
+std::string BuiltInEtcdCluster::AdminFile(const std::string& name) const {
+  return AbsolutePath(std::filesystem::path(directory()) / "admin" / name);
+}
+
 Status BuiltInEtcdCluster::ChoosePorts() {
   for (int i = 0; i < kSize; ++i) {
     const Result<std::vector<int>> free = FreePorts(4);
@@ -138,12 +144,28 @@ Status BuiltInEtcdCluster::WriteFolders() const {
   init.log_file = directory() + "/init.log";
   init.command = {options().holdfast,        "cluster", "init",
                   AbsolutePath(directory()), "--nodes", cluster::FormatMachines(machines_)};
+  init.command.insert(init.command.end(), {"--alias", "127.0.0.1"});  // For a load balancer.
   HF_RETURN_IF_ERROR(RunToEnd(std::move(init)));
   const std::string gate = fmt::format(
       kGateScript, absl::StrReplaceAll(LocateProgram(options().etcd), {{"'", "'\\''"}}));
   for (int machine = 0; machine < kSize; ++machine) {
-    HF_RETURN_IF_ERROR(AllowPlainClients(PathOf(machine, kMachineConfigName)));
+    if (options().tenants.empty()) {
+      HF_RETURN_IF_ERROR(AllowPlainClients(PathOf(machine, kMachineConfigName)));
+    }
     HF_RETURN_IF_ERROR(WriteWithMode(PathOf(machine, kGateName), gate, 0700));
+  }
+  return AddTenants();
+}
+
+// They are in the configuration, because earlier releases have no identities in the log.
+Status BuiltInEtcdCluster::AddTenants() const {
+  for (const std::string& tenant : options().tenants) {
+    HF_RETURN_IF_ERROR(WriteWithMode(TokenFile(tenant), ToHex(RandomId()), 0600));
+    for (int machine = 0; machine < kSize; ++machine) {
+      std::ofstream(PathOf(machine, kMachineConfigName), std::ios::app) << fmt::format(
+          "[[identity]]\nname = '{0}'\nnamespaces = ['{0}']\ntoken_file = '../admin/{0}.token'\n",
+          tenant);
+    }
   }
   return {};
 }
@@ -162,7 +184,7 @@ Status BuiltInEtcdCluster::StartAll() {
     for (int machine = 0; machine < kSize; ++machine) {
       HF_RETURN_IF_ERROR(StartSupervisor(machine));
     }
-    return {};
+    return options().tenants.empty() ? Status() : AwaitHealthy();
   };
   Status status = start();
   for (int member = 0; member < kSize; ++member) {
@@ -177,18 +199,21 @@ Status BuiltInEtcdCluster::StartSupervisor(int machine) {
   start.name = fmt::format("supervisor {}", machine);
   start.log_file = PathOf(machine, "holdfast.log");
   start.command = {options().holdfast, "server", "--config", PathOf(machine, kMachineConfigName)};
-  for (const std::string& setting :
-       {"cluster.etcd_program=" + PathOf(machine, kGateName),
-        "cluster.etcd_metrics_listen=" + LoopbackAddress(own.etcd_http_port),
-        "http_listen=" + LoopbackAddress(own.node_http_port),
-        "resp_listen=" + LoopbackAddress(own.resp_port),
-        "snapshot_bytes=" + options().snapshot_bytes}) {
+  std::vector<std::string> settings = {
+      "cluster.etcd_program=" + PathOf(machine, kGateName),
+      "cluster.etcd_metrics_listen=" + LoopbackAddress(own.etcd_http_port)};
+  if (options().tenants.empty()) {
+    settings.insert(settings.end(), {"http_listen=" + LoopbackAddress(own.node_http_port),
+                                     "resp_listen=" + LoopbackAddress(own.resp_port),
+                                     "snapshot_bytes=" + options().snapshot_bytes});
+  }
+  for (const std::string& setting : settings) {
     start.command.insert(start.command.end(), {"--set", setting});
   }
   // Its children die with it. In an orderly stop, etcd's leader may wait seconds for a successor.
   start.stop_signal = SIGKILL;
   // The cluster is founded only when all supervisors run.
-  if (machine < kSize - 1) {
+  if (machine < kSize - 1 || !options().tenants.empty()) {
     const std::string address = machines_[Index(machine)].Address(cluster::Port::kSupervisor);
     start.ready = [address, channel = MakeChannel(address, 0, EtcdClientFiles())] {
       return WaitConnected(*channel, address, LoadClock::now() + Millis(200)).ok();
@@ -203,6 +228,41 @@ Status BuiltInEtcdCluster::StartSupervisor(int machine) {
   }
   supervisors_[Index(machine)].emplace(std::move(*started));
   return {};
+}
+
+void BuiltInEtcdCluster::SignalMachine(int machine, int signal) const {
+  for (const pid_t pid : {SupervisorPid(machine), NodePid(machine), FindEtcd(machine)}) {
+    if (pid != 0) {
+      kill(pid, signal);
+    }
+  }
+}
+
+Status BuiltInEtcdCluster::RestartMachine(int machine) {
+  const pid_t pid = SupervisorPid(machine);
+  HF_CHECK(pid != 0, "the machine has been started");
+  kill(pid, SIGTERM);
+  const auto has_ended = [pid] {
+    siginfo_t info{};
+    return waitid(P_PID, static_cast<id_t>(pid), &info, WEXITED | WNOHANG | WNOWAIT) != 0 ||
+           info.si_pid != 0;
+  };
+  HF_RETURN_IF_ERROR(WaitUntil(has_ended, fmt::format("supervisor {} did not stop", machine)));
+  supervisors_[Index(machine)].reset();
+  HF_RETURN_IF_ERROR(StartSupervisor(machine));
+  HF_RETURN_IF_ERROR(AwaitHealthy());
+  etcd_pids_[Index(machine)] = FindEtcd(machine);
+  return {};
+}
+
+Status BuiltInEtcdCluster::AwaitHealthy() const {
+  LocalServer::Options status;
+  status.name = "cluster status";
+  status.log_file = directory() + "/status.log";
+  status.command = {options().holdfast, "cluster", "status", "--profile",
+                    AdminFile(""),      "--wait",  "2m"};
+  status.start_timeout = Seconds(150);
+  return RunToEnd(std::move(status));
 }
 
 bool BuiltInEtcdCluster::IsComplete() const {

@@ -1,6 +1,6 @@
 // A cluster whose machines run their own etcd. `holdfast cluster init` writes their folders, and a
-// supervisor runs the node and the member of each, with mutual TLS. Only the nodes' clients need
-// neither TLS nor a token.
+// supervisor runs the node and the member of each, with mutual TLS. Unless it has tenants, the
+// nodes' clients need neither TLS nor a token.
 #pragma once
 
 #include <array>
@@ -26,15 +26,26 @@ class BuiltInEtcdCluster final : public ClusterServers {
   void KillEtcd(int member) override;
   Status StartEtcd(int member) override;
 
+  // Searches all processes, which is too slow to repeat for each sample.
+  pid_t FindEtcd(int member) const;
+  // Sends the signal to the machine's supervisor, node and member.
+  void SignalMachine(int machine, int signal) const;
+  // Stops the supervisor with SIGTERM unless it is dead, starts it again, and calls AwaitHealthy.
+  Status RestartMachine(int machine);
+  // Returns once `holdfast cluster status` succeeds.
+  Status AwaitHealthy() const;
+  // Returns the absolute path of a file in the administrator's folder.
+  std::string AdminFile(const std::string& name) const;
+  std::string TokenFile(const std::string& tenant) const { return AdminFile(tenant + ".token"); }
+
  private:
   Status StartAll() override;
   Status ChoosePorts();
   Status WriteFolders() const;
+  Status AddTenants() const;
   Status StartSupervisor(int machine);
   // Returns whether all members vote, all nodes respond, and both have a leader.
   bool IsComplete() const;
-  // Searches all processes, which is too slow to repeat for each sample.
-  pid_t FindEtcd(int member) const;
   // Returns the absolute path of a file in the machine's folder.
   std::string PathOf(int machine, const char* file) const;
 

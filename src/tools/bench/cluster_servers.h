@@ -29,6 +29,9 @@ class ClusterServers {
     std::string work_dir = ".";  // on a disk
     std::string snapshot_bytes;  // of log between two snapshots, as the server's option wants it
     bool built_in_etcd = false;  // Supervisors run the nodes and the members of etcd.
+    // With tenants, a cluster with the built-in etcd keeps TLS, tokens and all its settings, so
+    // NodeMetrics and Leader do not work. Each is an identity for the namespace of its name.
+    std::vector<std::string> tenants = {};
   };
 
   // Returns when somebody leads in both. All processes die with the calling thread, which has to be
@@ -65,6 +68,9 @@ class ClusterServers {
   // Returns when it answers.
   virtual Status StartEtcd(int member) = 0;
 
+  // Polls the condition. Fails with kUnavailable and `failure` if it does not become true in time.
+  static Status WaitUntil(const std::function<bool()>& condition, const std::string& failure);
+
  protected:
   // Where one node and the member with the same number are. The ports are on 127.0.0.1.
   struct Site {
@@ -83,8 +89,6 @@ class ClusterServers {
 
   static std::size_t Index(int number) { return static_cast<std::size_t>(number); }
   static std::string LoopbackAddress(int port);
-  // Polls the condition. Fails with kUnavailable and `failure` if it does not become true in time.
-  static Status WaitUntil(const std::function<bool()>& condition, const std::string& failure);
 
   const Options& options() const { return options_; }
   const std::string& directory() const { return directory_.path(); }

@@ -8,6 +8,7 @@
 #include <memory>
 #include <string>
 
+#include "common/tls/tls_files.h"
 #include "holdfast/result.h"
 #include "tools/load/recorder.h"
 
@@ -50,6 +51,8 @@ class Link {
   virtual void Open() = 0;
   // Queues; dropped between OnLost and OnReopened.
   virtual void Send(std::uint64_t tag) = 0;
+  // As Send, but the operation may overtake those that are queued.
+  virtual void SendFirst(std::uint64_t tag) { Send(tag); }
   virtual void Flush() = 0;
   // Gives up what is in flight, silently.
   virtual void Close() = 0;
@@ -64,6 +67,9 @@ struct LinkTarget {
   int number = 0;
   grpc::CompletionQueue* queue = nullptr;
   LinkOwner* owner = nullptr;
+  // Only a stream uses these two.
+  tls::TlsFiles tls = {};
+  std::string token = {};
 };
 std::unique_ptr<Link> MakeStreamLink(const LinkTarget& target);
 // Carries acquire, renew and release, one at a time.

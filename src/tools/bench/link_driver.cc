@@ -50,7 +50,9 @@ class LibraryDriver final : public LinkDriver {
     const LinkTarget target{.endpoint = NextEndpoint(options_, links_),
                             .number = static_cast<int>(links_.size()),
                             .queue = &queue_,
-                            .owner = &owner};
+                            .owner = &owner,
+                            .tls = options_.tls.value_or(tls::TlsFiles()),
+                            .token = options_.token};
     const bool unary = use == LinkUse::kPairs && options_.mode == LoadMode::kUnary;
     return links_.emplace_back(unary ? MakeUnaryLink(target) : MakeStreamLink(target)).get();
   }

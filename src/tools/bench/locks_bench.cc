@@ -50,9 +50,12 @@ Status ValidateMode(const LocksBenchOptions& options) {
     return {};
   }
   if (options.mode != LoadMode::kHttp) {
-    if (options.tls.has_value() || !options.token.empty()) {
-      return InvalidArgument("tls", "a server without TLS and identities, or the mode http",
-                             "the benchmark supports TLS and bearer tokens only over HTTP");
+    if (!streams && (options.tls.has_value() || !options.token.empty())) {
+      return InvalidArgument("tls", "a mode other than unary",
+                             "the benchmark's unary calls support neither TLS nor bearer tokens");
+    }
+    if (options.tls.has_value() && options.tls->ca.empty()) {
+      return InvalidArgument("ca", "a PEM file", "the benchmark's streams need a CA for TLS");
     }
     return {};
   }

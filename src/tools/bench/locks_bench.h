@@ -45,7 +45,7 @@ struct LocksBenchOptions {
   // Speaks the protocol by hand on a SocketLoop, which is much cheaper than the gRPC library. It
   // supports neither unary calls, nor TLS, nor a token.
   bool plain_sockets = false;
-  // Only LoadMode::kHttp supports TLS and a bearer token.
+  // Unary calls support neither TLS nor a bearer token, and TLS for streams needs a CA.
   std::optional<tls::TlsFiles> tls = {};
   std::string token = {};
   int concurrency = 64;
@@ -58,6 +58,9 @@ struct LocksBenchOptions {
   // In an open loop over streams, a pair that finds no free worker gets a new one, which shares the
   // stream of another.
   bool unbounded = false;
+  // Each pair behaves like a client of its own: it gives up if its acquire meets an overload, and
+  // its release does not wait behind the acquires that its stream has not sent yet.
+  bool independent_pairs = false;
   std::uint64_t resources = 0;  // 0: one for each worker
   ResourceChoice choice = ResourceChoice::kOwn;
   std::string prefix = "bench";  // resources are named PREFIX/NUMBER

@@ -256,7 +256,9 @@ TEST(LocksBench, NamesTheOptionThatIsWrong) {
 TEST(LocksBench, RefusesWhatItsModeDoesNotSupport) {
   LocksBenchOptions options;
   options.endpoints = {"127.0.0.1:1"};
-  options.token = "secret";
+  options.tls.emplace();
+  EXPECT_EQ(RunLocksBench(options).error().field, "ca");
+  options.mode = LoadMode::kUnary;
   EXPECT_EQ(RunLocksBench(options).error().field, "tls");
   options.mode = LoadMode::kHttp;
   options.holds = 1;

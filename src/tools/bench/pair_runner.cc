@@ -48,7 +48,7 @@ void PairRunner::Turn(LoadTime now) {
     Worker& worker = workers_[pausing_.top().second];
     pausing_.pop();
     worker.state = State::kInFlight;
-    worker.link->Send(worker.number);
+    Resume(worker);
     worker.link->Flush();
   }
   CancelImpatient(now);
@@ -151,7 +151,15 @@ void PairRunner::Begin(Worker& worker, LoadTime now) {
 void PairRunner::Next(Worker& worker, Verb verb, LoadTime now) {
   worker.verb = verb;
   worker.from = now;
-  worker.link->Send(worker.number);
+  Resume(worker);
+}
+
+void PairRunner::Resume(Worker& worker) {
+  if (options_.independent_pairs) {
+    worker.link->SendFirst(worker.number);
+  } else {
+    worker.link->Send(worker.number);
+  }
 }
 
 // Closed loop: begins again at once, so that operations that came back in one frame leave in one
@@ -289,6 +297,12 @@ void PairRunner::OnProblem(Worker& worker, const v1::Problem& problem, LoadTime 
   recorder_->Failed(ErrorCodeName(error.code), now);
   if (!IsTransient(error.code)) {
     fatal_ = error;
+    return;
+  }
+  if (options_.independent_pairs && worker.verb == Verb::kAcquire &&
+      error.code == ErrorCode::kOverloaded) {
+    worker.ids->Answered(worker.sequence);
+    GoIdle(worker, now);
     return;
   }
   worker.state = State::kPausing;

@@ -89,6 +89,8 @@ class PairRunner final : public LinkOwner {
   std::uint64_t TakeFreeResource();
   void Begin(Worker& worker, LoadTime now);
   void Next(Worker& worker, Verb verb, LoadTime now);
+  // Sends the next or repeated operation of a pair that has begun.
+  void Resume(Worker& worker);
   void GoIdle(Worker& worker, LoadTime now);
   void Leave(Worker& worker, LoadTime now);
   void CancelImpatient(LoadTime now);

@@ -1,9 +1,9 @@
 // One bidirectional stream. gRPC allows one Write and one Read at a time: operations that become
 // ready while a Write is out wait and leave together in the next frame.
 #include <chrono>
+#include <deque>
 #include <optional>
 #include <utility>
-#include <vector>
 
 #include <grpcpp/alarm.h>
 #include <grpcpp/grpcpp.h>
@@ -23,9 +23,10 @@ class StreamLink final : public Link {
  public:
   explicit StreamLink(const LinkTarget& target)
       : endpoint_(target.endpoint),
+        token_(target.token),
         queue_(target.queue),
         owner_(target.owner),
-        channel_(MakeChannel(target.endpoint, target.number)),
+        channel_(MakeChannel(target.endpoint, target.number, target.tls)),
         stub_(v1::Operations::NewStub(channel_)) {}
 
   Status Connect(LoadTime deadline) override {
@@ -34,6 +35,9 @@ class StreamLink final : public Link {
 
   void Open() override {
     context_.emplace();
+    if (!token_.empty()) {
+      context_->AddMetadata("authorization", "Bearer " + token_);
+    }
     stream_ = stub_->PrepareAsyncStream(&*context_, queue_);
     state_ = State::kOpening;
     stream_->StartCall(&on_started_);
@@ -42,6 +46,12 @@ class StreamLink final : public Link {
   void Send(std::uint64_t tag) override {
     if (state_ == State::kOpening || state_ == State::kOpen) {
       outbox_.push_back(tag);
+    }
+  }
+
+  void SendFirst(std::uint64_t tag) override {
+    if (state_ == State::kOpening || state_ == State::kOpen) {
+      outbox_.push_front(tag);
     }
   }
 
@@ -140,6 +150,7 @@ class StreamLink final : public Link {
   }
 
   const std::string endpoint_;
+  const std::string token_;
   grpc::CompletionQueue* const queue_;
   LinkOwner* const owner_;
   const std::shared_ptr<grpc::Channel> channel_;
@@ -149,7 +160,7 @@ class StreamLink final : public Link {
   bool closing_ = false;
   bool writing_ = false;
   bool broken_ = false;
-  std::vector<std::uint64_t> outbox_;
+  std::deque<std::uint64_t> outbox_;
   v1::OperationFrame out_;
   v1::ResultFrame in_;
   std::optional<grpc::ClientContext> context_;
