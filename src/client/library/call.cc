@@ -59,8 +59,7 @@ std::optional<AttemptOrder> Call::Poll(BootTime now) {
 }
 
 bool Call::WaitsForBudget() const {
-  const bool hurries =
-      options_.on_outage != OnOutage::kRetry && failures_ < shared_.endpoints.count();
+  const bool hurries = options_.on_outage != OnOutage::kRetry && moves_ < shared_.endpoints.count();
   return options_.waits_for_budget && !options_.urgent && !hurries;
 }
 
@@ -75,7 +74,7 @@ bool Call::PassOutage(BootTime now) {
   return is_probe_;
 }
 
-bool Call::RecordForOutage(const Failure& failure, BootTime now) {
+bool Call::RecordForOutage(const Failure& failure, bool stays, BootTime now) {
   absent_at_.reset();
   if (options_.on_outage == OnOutage::kRetry) {
     return false;
@@ -90,6 +89,10 @@ bool Call::RecordForOutage(const Failure& failure, BootTime now) {
   const Duration allowed = std::min(options_.attempt_timeout, options_.deadline - sent);
   if (failure.kind == FailureKind::kUnknown && now - sent < allowed - allowed / 10) {
     return false;
+  }
+  if (stays) {
+    // The node has said that the others would fail too, which completes the round.
+    return is_probe_ || options_.on_outage == OnOutage::kFailAfterOneRound;
   }
   absent_at_ = now;
   shared_.outage.RecordFailure(endpoint_, failure.unreachable, now);
@@ -161,18 +164,41 @@ void Call::OnFailure(AttemptId attempt, const Failure& failure, BootTime now) {
   last_failure_ = failure.error;
   may_have_been_done_ |= failure.kind == FailureKind::kUnknown && options_.repeat != Repeat::kRead;
   const bool cannot_repeat = options_.repeat == Repeat::kOnce && may_have_been_done_;
-  const bool gives_up = RecordForOutage(failure, now);
+  const std::optional<Duration> advised_pause = FollowAdvice(failure, now);
+  const bool gives_up = RecordForOutage(failure, advised_pause.has_value(), now);
   if (failure.kind == FailureKind::kFinal || cannot_repeat || gives_up) {
     Finish(failure.error);
     return;
   }
-  shared_.endpoints.Failed(endpoint_, now);
+  if (advised_pause.has_value()) {
+    ScheduleRetry(now + *advised_pause);
+  } else {
+    ++moves_;
+    shared_.endpoints.Failed(endpoint_, now);
+    ScheduleRetry(now + std::max(LimitPause(Pause(), now), failure.retry_after));
+  }
   if (!WaitsForBudget()) {
     shared_.budget.Spend(now);
   }
-  const Duration pause =
-      options_.urgent ? std::min<Duration>(Pause(), (options_.deadline - now) / 4) : Pause();
-  ScheduleRetry(now + std::max(pause, failure.retry_after));
+}
+
+std::optional<Duration> Call::FollowAdvice(const Failure& failure, BootTime now) {
+  if (now - sent_.back().at > AdviceWindow::kLengthMax) {
+    // A waiter was served in between, so this is another failover.
+    advice_ = {};
+    stays_ = 0;
+  }
+  if (!failure.retry_here.has_value()) {
+    return std::nullopt;
+  }
+  if (!advice_.Accepts(now, options_.deadline)) {
+    shared_.advice_declined = sent_.back().id;
+    return std::nullopt;
+  }
+  const Duration advised =
+      DrawBetween(shared_.random, *failure.retry_here, 2 * *failure.retry_here);
+  const Duration pause = std::max(advised, DrawBackoff(stays_++));
+  return std::min(LimitPause(pause, now), advice_.end() - now);
 }
 
 void Call::ScheduleRetry(BootTime at) {
@@ -190,13 +216,18 @@ void Call::ScheduleRetry(BootTime at) {
 Duration Call::Pause() {
   const std::size_t quick =
       std::max<std::size_t>(shared_.endpoints.count() - 1, options_.urgent ? 1 : 0);
-  if (failures_ <= quick) {
-    return {};
-  }
-  const std::size_t doublings = std::min<std::size_t>(failures_ - quick - 1, 20);
-  const Duration pause =
-      std::min(options_.backoff_max, options_.backoff_first * (std::int64_t{1} << doublings));
+  return moves_ <= quick ? Duration::zero() : DrawBackoff(moves_ - quick - 1);
+}
+
+Duration Call::DrawBackoff(std::size_t doublings) {
+  const std::int64_t factor = std::int64_t{1} << std::min<std::size_t>(doublings, 20);
+  const Duration pause = std::min(options_.backoff_max, options_.backoff_first * factor);
   return DrawBetween(shared_.random, pause / 2, pause);
+}
+
+// A renewal leaves most of its time for further attempts.
+Duration Call::LimitPause(Duration pause, BootTime now) const {
+  return options_.urgent ? std::min<Duration>(pause, (options_.deadline - now) / 4) : pause;
 }
 
 void Call::Finish(const Error& why) {

@@ -50,7 +50,8 @@ struct Failure {
 };
 
 // Returns whether later attempts should avoid the connection of this one. Behind a load balancer,
-// only a new connection leads to another node.
+// only a new connection leads to another node. This ignores `retry_here`; see
+// CallShared::StaysAfter.
 bool NeedsNewConnection(const Failure& failure);
 
 // What a second attempt can do after a first one whose end is unknown.
@@ -76,6 +77,13 @@ struct CallShared {
         outage(endpoint_count),
         identity(random_source.Draw()) {}
 
+  // Returns whether the client follows the advice of a failure, and so keeps its connection
+  // whatever NeedsNewConnection says. Ask this right after the state machine has been given the
+  // failure.
+  bool StaysAfter(AttemptId attempt, const Failure& failure) const {
+    return failure.retry_here.has_value() && attempt != advice_declined;
+  }
+
   RandomSource& random;
   EndpointSet endpoints;
   OutageDetector outage;
@@ -85,6 +93,7 @@ struct CallShared {
   // How often a request that waits in a queue is sent again while it has no response, or zero for
   // never. Behind a proxy, nothing else shows that the node which has the request is frozen.
   Duration wait_resend_interval{};
+  AttemptId advice_declined{};  // The latest attempt whose `retry_here` was not followed.
 };
 
 struct CallOptions {
@@ -149,11 +158,15 @@ class Call {
   // Returns false, and ends the call, if it may not be sent because of an outage.
   bool PassOutage(BootTime now);
   // Tells the detector of a failure. Returns whether the call should give up.
-  bool RecordForOutage(const Failure& failure, BootTime now);
+  bool RecordForOutage(const Failure& failure, bool stays, BootTime now);
+  // Returns the pause before a retry at the same node, or nothing if the call does not stay there.
+  std::optional<Duration> FollowAdvice(const Failure& failure, BootTime now);
   void EndProbe();
   BootTime ResendTime() const;
   Duration AttemptTimeout(BootTime now) const;
   Duration Pause();
+  Duration DrawBackoff(std::size_t doublings);
+  Duration LimitPause(Duration pause, BootTime now) const;
   // Ends the call with its last failure if `at` is too close to the deadline.
   void ScheduleRetry(BootTime at);
   void Finish(const Error& why);
@@ -166,6 +179,9 @@ class Call {
   bool outstanding_ = false;
   BootTime next_send_;
   std::size_t failures_ = 0;
+  std::size_t moves_ = 0;  // The failures after which the call went to the next endpoint.
+  AdviceWindow advice_;
+  std::size_t stays_ = 0;  // The failures whose advice it has followed in this window.
   bool may_have_been_done_ = false;
   bool answered_ = false;
   bool is_probe_ = false;

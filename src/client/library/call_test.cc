@@ -1,5 +1,7 @@
 #include "client/library/call.h"
 
+#include <map>
+
 #include <gtest/gtest.h>
 
 #include "client/library/test_stage.h"
@@ -89,17 +91,116 @@ TEST_F(CallTest, EveryEndpointGetsOneQuickTryThenPausesGrowAndJitter) {
   EXPECT_NE(pauses[4], pauses[5]);
 }
 
+void NameLeader(EndpointSet& endpoints, std::size_t leader, BootTime now,
+                int times = EndpointSet::kBusyResponses) {
+  for (int i = 0; i < times; ++i) {
+    endpoints.Prefer(leader, now);
+  }
+}
+
 TEST(EndpointSet, TheLeaderIsPreferredUnlessItHasJustFailed) {
   EndpointSet endpoints(3);
   const BootTime begin{Seconds(100)};
-  endpoints.Prefer(2, begin);
+  NameLeader(endpoints, 2, begin);
   EXPECT_EQ(endpoints.current(), 2U);
   endpoints.Failed(2, begin);
   EXPECT_EQ(endpoints.current(), 0U);
-  endpoints.Prefer(2, begin + EndpointSet::kAvoided - Millis(1));
+  NameLeader(endpoints, 2, begin + EndpointSet::kAvoided - Millis(1));
   EXPECT_EQ(endpoints.current(), 0U);
-  endpoints.Prefer(2, begin + EndpointSet::kAvoided);
+  NameLeader(endpoints, 2, begin + EndpointSet::kAvoided);
   EXPECT_EQ(endpoints.current(), 2U);
+}
+
+TEST(EndpointSet, OnlyABusyClientFollowsTheLeader) {
+  EndpointSet endpoints(3);
+  NameLeader(endpoints, 2, kStart, 15);
+  NameLeader(endpoints, 2, kStart + Seconds(1), 15);
+  EXPECT_EQ(endpoints.current(), 0U);
+  NameLeader(endpoints, 2, kStart + Millis(1999), 1);
+  EXPECT_EQ(endpoints.current(), 2U);
+}
+
+TEST(ShuffleEndpoints, DrawsEveryOrderUnlessThereIsAnAgent) {
+  SeededRandom random(1);
+  std::map<std::vector<std::string>, int> orders;
+  for (int i = 0; i < 600; ++i) {
+    std::vector<std::string> nodes = {"a:1", "b:1", "c:1"};
+    ShuffleEndpoints(nodes, random);
+    ++orders[nodes];
+    const std::vector<std::string> listed = {"a:1", "unix:/agent", "c:1"};
+    nodes = listed;
+    ShuffleEndpoints(nodes, random);
+    ASSERT_EQ(nodes, listed);
+  }
+  EXPECT_EQ(orders.size(), 6U);
+  for (const auto& [order, count] : orders) {
+    EXPECT_NEAR(count, 100, 35);
+  }
+}
+
+struct RetryHereTest : CallTest {
+  // Fails the next attempt after `silence`, with the advice to retry after `pause`. Returns whether
+  // the client stays at its node.
+  bool Advise(Call& call, Duration pause, Duration silence = {}, Failure failure = NothingDone()) {
+    now = std::max(now, call.NextWake());
+    const AttemptOrder order = call.Poll(now).value();
+    now += silence;
+    failure.retry_here = pause;
+    call.OnFailure(order.id, failure, now);
+    const bool stays = shared.StaysAfter(order.id, failure);
+    EXPECT_EQ(shared.endpoints.current() == order.endpoint, stays);
+    return stays;
+  }
+
+  BootTime now = kStart;
+};
+
+TEST_F(RetryHereTest, ThePauseReplacesRetryAfterAndGivesWayToALongerBackoff) {
+  Call call = Make({.backoff_first = Millis(100), .deadline = kStart + Seconds(60)});
+  ASSERT_TRUE(Advise(call, Millis(300), {}, NothingDone(Seconds(7))));
+  EXPECT_GE(call.NextWake() - now, Millis(300));
+  EXPECT_LE(call.NextWake() - now, Millis(600));
+  for (const Duration backoff : {Millis(200), Millis(400), Millis(800)}) {
+    ASSERT_TRUE(Advise(call, Millis(1)));
+    EXPECT_GE(call.NextWake() - now, backoff / 2);
+    EXPECT_LE(call.NextWake() - now, backoff);
+  }
+}
+
+TEST_F(RetryHereTest, ItIsFollowedForAThirdOfTheTimeLeftAndAtMostFiveSeconds) {
+  for (const auto& [timeout, window] : {std::pair(9, 3), std::pair(60, 5)}) {
+    now = kStart;
+    Call call = Make({.deadline = kStart + Seconds(timeout)});
+    ASSERT_TRUE(Advise(call, Seconds(5)));
+    EXPECT_EQ(call.NextWake(), kStart + Seconds(window));
+    // Each of the other endpoints still gets its immediate attempt.
+    for (int other = 0; other < 2; ++other) {
+      EXPECT_FALSE(Advise(call, Seconds(5)));
+      EXPECT_EQ(call.NextWake(), now);
+    }
+  }
+}
+
+TEST_F(RetryHereTest, ARenewalPausesForAtMostAQuarterOfItsTime) {
+  Call call = Make({.urgent = true, .deadline = kStart + Seconds(4)});
+  ASSERT_TRUE(Advise(call, Seconds(2)));
+  EXPECT_EQ(call.NextWake(), kStart + Seconds(1));
+}
+
+TEST_F(RetryHereTest, AWaiterFollowsItAgainInASecondFailover) {
+  Call call = Make({.attempt_timeout = Seconds(600), .deadline = kStart + Seconds(600)});
+  ASSERT_TRUE(Advise(call, Millis(10)));
+  EXPECT_FALSE(Advise(call, Millis(10), Seconds(5)));
+  EXPECT_TRUE(Advise(call, Millis(10), Seconds(6)));
+}
+
+TEST_F(RetryHereTest, ATakeKeepsItsNodeWithoutBeingSentAgain) {
+  Call unknown = Make({.repeat = Repeat::kOnce});
+  EXPECT_TRUE(Advise(unknown, Millis(10), {}, Unknown()));
+  EXPECT_EQ(unknown.error().value().code, ErrorCode::kUnknownOutcome);
+  Call hurried = Make({.repeat = Repeat::kOnce, .on_outage = OnOutage::kFailAfterOneRound});
+  EXPECT_TRUE(Advise(hurried, Millis(10)));
+  EXPECT_EQ(hurried.error().value().code, ErrorCode::kUnavailable);
 }
 
 TEST_F(CallTest, TheServiceMayAskForAPause) {

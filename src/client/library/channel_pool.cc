@@ -26,8 +26,10 @@ grpc::ChannelArguments MakeArguments(const std::string& address, Duration connec
   arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 100);
   // Despite its name, this limits the handshakes. If it is shorter than their round trips, a
   // distant or busy service can never be reached.
-  arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, static_cast<int>(std::clamp<std::int64_t>(
-                                                          ToMillis(connect_timeout), 100, 60'000)));
+  arguments.SetInt(
+      GRPC_ARG_MIN_RECONNECT_BACKOFF_MS,
+      static_cast<int>(std::clamp<std::int64_t>(ToMillis(connect_timeout),
+                                                ToMillis(ChannelPool::kHandshakeTimeout), 60'000)));
   arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, 1000);
   // Pings detect a frozen node while a wait or a watch is silent. Both times together are below the
   // default detach_grace of 10 s, so a waiter reaches the next leader while it still has its place.
@@ -65,6 +67,13 @@ std::size_t ChannelPool::Learn(const std::string& address) {
 }
 
 ChannelPool::Channel ChannelPool::Get(std::size_t endpoint, BootTime now) {
+  // gRPC would keep dialing a channel that could not connect, even if the client has moved on. It
+  // would also pause before it tries again, but the caller has already paused between its attempts.
+  for (Slot& any : slots_) {
+    if (IsInState(any.current, GRPC_CHANNEL_TRANSIENT_FAILURE)) {
+      any.current.reset();
+    }
+  }
   Slot& slot = slots_[endpoint];
   if (std::exchange(slot.has_failed, false) && now - slot.created_at >= kConnectionAgeMin &&
       !pinned_.contains(slot.current)) {
@@ -77,9 +86,7 @@ ChannelPool::Channel ChannelPool::Get(std::size_t endpoint, BootTime now) {
     }
     slot.connecting.reset();
   }
-  // A channel that could not connect would pause before it tries again, but the caller has already
-  // paused between its attempts.
-  if (slot.current == nullptr || IsInState(slot.current, GRPC_CHANNEL_TRANSIENT_FAILURE)) {
+  if (slot.current == nullptr) {
     slot.current = Create(slot.address);
     slot.created_at = now;
   }
@@ -93,7 +100,7 @@ void ChannelPool::Replace(std::size_t endpoint, const Channel& channel) {
 
 void ChannelPool::ReplaceConnecting(std::size_t endpoint, const Channel& channel) {
   Slot& slot = slots_[endpoint];
-  if (slot.current != channel || pinned_.contains(channel)) {
+  if (configured_ > 1 || slot.current != channel || pinned_.contains(channel)) {
     return;
   }
   if (slot.connecting == nullptr) {

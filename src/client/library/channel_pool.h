@@ -26,6 +26,9 @@ class ChannelPool {
  public:
   using Channel = std::shared_ptr<grpc::Channel>;
 
+  // A handshake may take this long, even if the attempt that began it has timed out.
+  static constexpr Duration kHandshakeTimeout = Seconds(10);
+
   // Without `tls`, the connections are in plain text.
   ChannelPool(const std::vector<std::string>& endpoints, std::optional<TlsCredentials> tls,
               Duration connect_timeout);
@@ -39,8 +42,10 @@ class ChannelPool {
   // Gives the next call a new channel, unless that has happened already. A channel that is still
   // very new gets that call too, and stays if it does not fail again.
   void Replace(std::size_t endpoint, const Channel& channel);
-  // Does the same for a channel that has not connected in time. The service may only be far away,
-  // so the old channel is used after all if it connects first.
+  // Reports a channel that has not connected in time. Its handshake continues, because the node may
+  // only be busy. With several endpoints, the next call waits for it. A single one may be a load
+  // balancer in front of a frozen node, so the next call gets a new channel unless this one is
+  // ready.
   void ReplaceConnecting(std::size_t endpoint, const Channel& channel);
   // Keeps a channel open that has turned out to lead to an agent.
   void Pin(const Channel& channel) { pinned_.insert(channel); }

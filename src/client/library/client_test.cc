@@ -9,9 +9,11 @@
 #include <arpa/inet.h>
 #include <grpcpp/grpcpp.h>
 #include <gtest/gtest.h>
+#include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "client/library/connect.h"
 #include "common/base/clock.h"
 #include "holdfast/v1/admin.grpc.pb.h"
 #include "holdfast/v1/elections.grpc.pb.h"
@@ -51,6 +53,14 @@ class BoundSocket {
 
   // Connections succeed and nobody ever answers.
   void ListenSilently() { EXPECT_EQ(listen(fd_, 16), 0); }
+  // Takes the connections that were made so far, also those that are closed again.
+  int CountConnections() {
+    int count = 0;
+    for (pollfd waiting{fd_, POLLIN, 0}; poll(&waiting, 1, 0) > 0; ++count) {
+      close(accept4(fd_, nullptr, nullptr, SOCK_CLOEXEC));
+    }
+    return count;
+  }
   void Close() {
     if (fd_ >= 0) {
       close(fd_);
@@ -208,6 +218,7 @@ struct ClientTest : ::testing::Test {
       options.endpoints = {endpoint};
     }
     options.namespace_name = "ns";
+    options.endpoint_order = EndpointOrder::kListed;
     auto client = Client::Create(options);
     EXPECT_TRUE(client.ok());
     return std::move(*client);
@@ -333,6 +344,74 @@ TEST_F(ClientTest, LeavesAConnectionThatIsUnavailableUnlessItLeadsToAnAgent) {
   const std::string second = Copy(notes).back();
   EXPECT_FALSE(client->Acquire(request).ok());
   EXPECT_EQ(Copy(notes).back(), second);
+}
+
+TEST_F(ClientTest, KeepsItsConnectionForAsLongAsItFollowsTheAdviceToRetryHere) {
+  locks.acquire = [&](grpc::ServerContext& context, const v1::AcquireRequest&,
+                      v1::AcquireResponse& answer) {
+    Note(notes, std::string(context.peer()));
+    if (context.peer() != Copy(notes).front()) {
+      FillGrant(*answer.mutable_granted());
+      return grpc::Status::OK;
+    }
+    context.AddTrailingMetadata("holdfast-retry-here", "5000");
+    return ProblemStatus(grpc::StatusCode::UNAVAILABLE, v1::Problem::UNAVAILABLE);
+  };
+  Serve();
+  ClientOptions options;
+  options.timeout = Seconds(2);
+  ASSERT_TRUE(Connect(options)->Acquire(Wanted()).ok());
+  // The one pause takes all the time for which the client follows the advice.
+  const auto peers = Copy(notes);
+  ASSERT_EQ(peers.size(), 3U);
+  EXPECT_EQ(peers[1], peers[0]);
+}
+
+TEST(Classify, TakesOnlyAPlainNumberAsAdviceToRetryHere) {
+  const auto advice = [](const char* trailer, v1::Problem::Code code = v1::Problem::UNAVAILABLE) {
+    const grpc::Status status = ProblemStatus(grpc::StatusCode::UNAVAILABLE, code);
+    return Classify({true, status.error_code(), "", status.error_details(), trailer}).retry_here;
+  };
+  EXPECT_EQ(advice("250"), Millis(250));
+  EXPECT_EQ(advice("0", v1::Problem::OVERLOADED), Millis(0));
+  EXPECT_EQ(advice("99999999999999999999999", v1::Problem::UNKNOWN_OUTCOME), Seconds(5));
+  EXPECT_EQ(advice("250", v1::Problem::NOT_FOUND), std::nullopt);
+  for (const char* malformed : {"", "-1", "+1", "1.5", "250ms", " 1"}) {
+    EXPECT_EQ(advice(malformed), std::nullopt) << malformed;
+  }
+}
+
+TEST(ClientOptions, TheOrderOfEndpointsComesFromTheOptionOrTheEnvironment) {
+  ClientOptions options;
+  for (int port = 1; port <= 20; ++port) {
+    options.endpoints.push_back("127.0.0.1:" + std::to_string(port));
+  }
+  const auto connect = [&](const char* variable) {
+    setenv("HOLDFAST_ENDPOINT_ORDER", variable, 1);  // NOLINT(concurrency-mt-unsafe)
+    return Connect(options);
+  };
+  EXPECT_NE(connect("")->options.endpoints, options.endpoints);
+  EXPECT_NE(connect("random")->options.endpoints, options.endpoints);
+  EXPECT_EQ(connect("nearest").error().limit, "random or listed");
+  EXPECT_EQ(connect("listed")->options.endpoints, options.endpoints);
+  options.endpoint_order = EndpointOrder::kRandom;
+  EXPECT_NE(connect("listed")->options.endpoints, options.endpoints);
+  options.endpoint_order = EndpointOrder::kListed;
+  EXPECT_EQ(connect("")->options.endpoints, options.endpoints);
+}
+
+TEST_F(ClientTest, AHandshakeOutlastsItsAttemptAndIsNotRepeated) {
+  BoundSocket first;
+  BoundSocket second;
+  first.ListenSilently();
+  second.ListenSilently();
+  ClientOptions options;
+  options.endpoints = {first.endpoint(), second.endpoint()};
+  options.timeout = Seconds(1);
+  options.attempt_timeout = Millis(100);
+  EXPECT_EQ(Connect(options)->Acquire(Wanted()).error().code, ErrorCode::kUnavailable);
+  EXPECT_EQ(first.CountConnections(), 1);
+  EXPECT_EQ(second.CountConnections(), 1);
 }
 
 TEST_F(ClientTest, AnAcquireThatLostItsPlaceQueuesAgain) {

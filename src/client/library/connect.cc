@@ -1,15 +1,34 @@
 #include "client/library/connect.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <string>
+#include <string_view>
 #include <utility>
 
+#include "client/library/retry.h"
+#include "client/library/runner.h"
 #include "common/base/endpoints.h"
+#include "common/base/status_macros.h"
 
 namespace holdfast::client {
 namespace {
 
 constexpr int kDefaultPort = 7420;
+
+Result<EndpointOrder> EndpointOrderOf(const ClientOptions& options) {
+  if (options.endpoint_order.has_value()) {
+    return *options.endpoint_order;
+  }
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): the library never changes the environment
+  const char* variable = std::getenv("HOLDFAST_ENDPOINT_ORDER");
+  const std::string_view value = variable == nullptr ? "" : variable;
+  if (!value.empty() && value != "random" && value != "listed") {
+    return InvalidArgument("endpoint_order", "random or listed",
+                           "HOLDFAST_ENDPOINT_ORDER must be random or listed");
+  }
+  return value == "listed" ? EndpointOrder::kListed : EndpointOrder::kRandom;
+}
 
 }  // namespace
 
@@ -46,6 +65,10 @@ Result<Connection> Connect(const ClientOptions& options) {
   }
   if (options.timeout <= Duration::zero() || options.attempt_timeout <= Duration::zero()) {
     return bad("timeout", "above 0");
+  }
+  HF_ASSIGN_OR_RETURN(const EndpointOrder order, EndpointOrderOf(options));
+  if (SystemRandom random; order == EndpointOrder::kRandom) {
+    ShuffleEndpoints(clean.endpoints, random);
   }
   auto transport = Transport::Create(TransportOptions{.endpoints = clean.endpoints,
                                                       .token = options.token,

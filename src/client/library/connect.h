@@ -11,7 +11,8 @@
 namespace holdfast::client {
 
 struct Connection {
-  ClientOptions options;  // The given options, with each endpoint as a complete, separate address.
+  // The given options, with each endpoint as a complete, separate address, in the order of use.
+  ClientOptions options;
   std::unique_ptr<Transport> transport;
 };
 

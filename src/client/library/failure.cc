@@ -1,4 +1,7 @@
 #include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <string>
 
 #include "client/library/wire.h"
 #include "holdfast/v1/types.pb.h"
@@ -68,12 +71,28 @@ Failure FromProblem(const v1::Problem& problem) {
   }
 }
 
+// Accepts only a plain number of milliseconds.
+std::optional<Duration> ParseRetryHere(const std::string& text) {
+  if (text.empty() || text.find_first_not_of("0123456789") != std::string::npos) {
+    return std::nullopt;
+  }
+  std::int64_t millis = 0;
+  for (const char digit : text) {
+    millis = std::min(millis * 10 + (digit - '0'), ToMillis(AdviceWindow::kLengthMax));
+  }
+  return Millis(millis);
+}
+
 }  // namespace
 
 Failure Classify(const WireFailure& failure) {
   v1::Problem problem;
   if (FindProblem(failure.details, problem)) {
-    return FromProblem(problem);
+    Failure classified = FromProblem(problem);
+    if (classified.kind != FailureKind::kFinal) {
+      classified.retry_here = ParseRetryHere(failure.retry_here);
+    }
+    return classified;
   }
   if (!failure.sent) {
     return Failure{.kind = FailureKind::kNothingDone,

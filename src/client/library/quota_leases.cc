@@ -219,6 +219,7 @@ void QuotaLeases::OnReply(client::AttemptId attempt, const client::Reply& reply,
   }
   const Sent sent = found->second;
   sent_.erase(found);
+  advice_ = {};
   renewals_answered_.fetch_add(1, std::memory_order_relaxed);
   const Result<bucket::RenewResponse> response =
       Decode(agent_info_, sent.start, sent.seq, std::get<client::RawReply>(reply).body);
@@ -290,7 +291,10 @@ void QuotaLeases::OnFailure(client::AttemptId attempt, const client::Failure& fa
     return;
   }
   renewals_failed_.fetch_add(1, std::memory_order_relaxed);
-  shared_.endpoints.Failed(found->second.endpoint, now);
+  if (!failure.retry_here.has_value() || !advice_.Accepts(now, client::kNever)) {
+    shared_.advice_declined = attempt;
+    shared_.endpoints.Failed(found->second.endpoint, now);
+  }
   sent_.erase(found);
   ReportFailure(failure.error);
 }

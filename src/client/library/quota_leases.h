@@ -151,8 +151,9 @@ class QuotaLeases final : public client::Machine {
   const QuotaAgentInfo agent_info_;
   QuotaLeaseListener& listener_;
   std::map<client::AttemptId, Sent> sent_;
-  BootTime begun_at_{};  // When this incarnation began.
-  BootTime begin_at_{};  // After expiry, when to try to begin the next incarnation.
+  client::AdviceWindow advice_;  // It starts again after each response.
+  BootTime begun_at_{};          // When this incarnation began.
+  BootTime begin_at_{};          // After expiry, when to try to begin the next incarnation.
   std::atomic<std::uint64_t> renewals_answered_{0};
   std::atomic<std::uint64_t> renewals_failed_{0};
   std::string last_error_code_;  // The error code reported last, or empty while renewals succeed.

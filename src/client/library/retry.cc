@@ -1,6 +1,9 @@
 #include "client/library/retry.h"
 
 #include <algorithm>
+#include <utility>
+
+#include "common/base/planted.h"
 
 namespace holdfast::client {
 namespace {
@@ -8,6 +11,35 @@ namespace {
 constexpr std::int64_t kNanosPerSecond = 1'000'000'000;
 
 }  // namespace
+
+void ShuffleEndpoints(std::vector<std::string>& endpoints, RandomSource& random) {
+  const auto is_agent = [](const std::string& endpoint) { return endpoint.starts_with("unix:"); };
+  if (std::any_of(endpoints.begin(), endpoints.end(), is_agent) || Planted(Bug::kReconnectStorm)) {
+    return;
+  }
+  // std::shuffle would give the simulator different orders with different standard libraries.
+  for (std::size_t left = endpoints.size(); left > 1; --left) {
+    std::swap(endpoints[left - 1], endpoints[DrawBelow(random, left)]);
+  }
+}
+
+void EndpointSet::Prefer(std::size_t endpoint, BootTime now) {
+  if (now >= counts_until_) {
+    counts_until_ = now + Seconds(1);
+    leaders_named_ = 0;
+  }
+  const bool is_busy = ++leaders_named_ >= kBusyResponses || Planted(Bug::kReconnectStorm);
+  if (is_busy && now >= avoid_until_[endpoint]) {
+    current_ = endpoint;
+  }
+}
+
+bool AdviceWindow::Accepts(BootTime now, BootTime deadline) {
+  if (!end_.has_value()) {
+    end_ = now + std::min(kLengthMax, (deadline - now) / 3);
+  }
+  return now < *end_ && !Planted(Bug::kReconnectStorm);
+}
 
 bool RetryBudget::TryTake(BootTime now) {
   Refill(now);

@@ -5,19 +5,28 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
+#include <string>
 #include <vector>
 
+#include "client/library/random.h"
 #include "common/base/time.h"
 
 namespace holdfast::client {
 
+// Gives a client its own order, so that clients spread over the nodes, and those of a dead node
+// over the others. A list with the socket of an agent keeps its order.
+void ShuffleEndpoints(std::vector<std::string>& endpoints, RandomSource& random);
+
 // Which endpoint to use next. One failure moves all later attempts of the client, so that an outage
 // of one endpoint is noticed once and not by every call. A node that does not lead says which one
-// does, and the client goes there: one hop less.
+// does, and a busy client goes there: one hop less.
 class EndpointSet {
  public:
   // After a failure: the leader of the cluster may be one that this client cannot reach.
   static constexpr Duration kAvoided = Seconds(30);
+  // A client is busy if this many responses within one second name a leader.
+  static constexpr int kBusyResponses = 16;
 
   // `count` is at least 1.
   explicit EndpointSet(std::size_t count) : avoid_until_(count) {}
@@ -30,15 +39,29 @@ class EndpointSet {
       current_ = (current_ + 1) % count();
     }
   }
-  void Prefer(std::size_t endpoint, BootTime now) {
-    if (now >= avoid_until_[endpoint]) {
-      current_ = endpoint;
-    }
-  }
+  // Records a response that names `endpoint` as the leader.
+  void Prefer(std::size_t endpoint, BootTime now);
 
  private:
   std::size_t current_ = 0;
   std::vector<BootTime> avoid_until_;
+  BootTime counts_until_ = BootTime::min();
+  int leaders_named_ = 0;  // In the second before counts_until_.
+};
+
+// Limits how long a caller follows a node's advice to retry there, because the node may be wrong.
+class AdviceWindow {
+ public:
+  static constexpr Duration kLengthMax = Seconds(5);
+
+  // Returns whether to follow the advice that came with a failure. The first one opens the window,
+  // for at most a third of the time until `deadline`.
+  bool Accepts(BootTime now, BootTime deadline);
+  // Requires an earlier call of Accepts.
+  BootTime end() const { return end_.value(); }
+
+ private:
+  std::optional<BootTime> end_;
 };
 
 // Retries are paid for: each call that succeeds earns a fifth of one, and five a second come by

@@ -146,7 +146,11 @@ void Runner::Deliver(Transport::Event event) {
       Fail(event.id, sent, Failure{.kind = FailureKind::kUnknown, .error = reply.error()});
     }
   } else {
-    Fail(event.id, sent, Classify(event.failure));
+    const Failure failure = Classify(event.failure);
+    Fail(event.id, sent, failure);
+    if (event.replace_connection && !shared_.StaysAfter(event.id, failure)) {
+      event.replace_connection();
+    }
   }
   Turn(*sent.machine);
 }

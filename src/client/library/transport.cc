@@ -63,6 +63,13 @@ std::string ToString(const grpc::ByteBuffer& buffer) {
   return bytes;
 }
 
+// Returns an empty string if the call has no such trailer.
+std::string TrailerOf(const grpc::ClientContext& context, const char* name) {
+  const auto& trailers = context.GetServerTrailingMetadata();
+  const auto found = trailers.find(name);
+  return found == trailers.end() ? "" : std::string(found->second.data(), found->second.size());
+}
+
 // The cause, where gRPC's sentence buries it.
 std::string InWords(const std::string& message) {
   // gRPC does not say which it is.
@@ -291,18 +298,26 @@ class Transport::Impl {
     Outcome Fail(WireFailure failure) {
       return Outcome{Event{Event::Kind::kFailure, id_, {}, std::move(failure), {}}, true, id_};
     }
-    Outcome FailWithStatus() {
+    Outcome FailWithStatus(std::string retry_here = {}) {
       if (timed_out_ && status_.error_code() == grpc::StatusCode::CANCELLED) {
         status_ = {grpc::StatusCode::DEADLINE_EXCEEDED, "Deadline Exceeded"};
       }
       WireFailure failure{.sent = true,
                           .grpc_code = status_.error_code(),
                           .message = endpoint_name() + ": " + status_.error_message(),
-                          .details = status_.error_details()};
-      if (!cancelled_ && NeedsNewConnection(Classify(failure))) {
-        channels_.Replace(endpoint_, channel_);
+                          .details = status_.error_details(),
+                          .retry_here = std::move(retry_here)};
+      const Failure classified = Classify(failure);
+      Event event{Event::Kind::kFailure, id_, {}, std::move(failure), {}};
+      if (!cancelled_ && NeedsNewConnection(classified)) {
+        if (classified.retry_here.has_value()) {
+          event.replace_connection =
+              std::bind_front(&ChannelPool::Replace, &channels_, endpoint_, channel_);
+        } else {
+          channels_.Replace(endpoint_, channel_);
+        }
       }
-      return Fail(std::move(failure));
+      return Outcome{std::move(event), true, id_};
     }
     const std::string& endpoint_name() const { return channels_.address(endpoint_); }
     void NoteAgent() { channels_.Pin(channel_); }
@@ -380,8 +395,7 @@ class Transport::Impl {
       call_->Finish(&reply_, &status_, this);
     }
     Outcome OnProgress(bool) override {
-      const auto& trailer = context_.GetServerTrailingMetadata();
-      if (trailer.count("holdfast-agent") > 0) {
+      if (context_.GetServerTrailingMetadata().count("holdfast-agent") > 0) {
         NoteAgent();
       }
       Event event{Event::Kind::kReply, id_, ToString(reply_), {}, {}};
@@ -389,14 +403,10 @@ class Transport::Impl {
         status_ = {grpc::StatusCode::UNKNOWN, "the response belongs to another request"};
       }
       if (!status_.ok()) {
-        return FailWithStatus();
+        return FailWithStatus(TrailerOf(context_, "holdfast-retry-here"));
       }
-      if (const auto leader = trailer.find("holdfast-leader"); leader != trailer.end()) {
-        event.leader.assign(leader->second.data(), leader->second.size());
-      }
-      if (const auto home = trailer.find("holdfast-home"); home != trailer.end()) {
-        event.home.assign(home->second.data(), home->second.size());
-      }
+      event.leader = TrailerOf(context_, "holdfast-leader");
+      event.home = TrailerOf(context_, "holdfast-home");
       return Outcome{std::move(event), true, id_};
     }
 

@@ -46,6 +46,9 @@ class Transport {
     WireFailure failure;
     std::string leader;     // with kReply: the endpoint of the node that leads, if another one does
     std::string home = {};  // with kReply: DOMAIN@REGION, of an answer about a domain
+    // It is set if the connection was kept only because the node advised to retry there. Call it if
+    // that advice is declined.
+    std::function<void()> replace_connection = {};
   };
 
   // Reads the certificate files, as each new connection does again; connects to nobody yet.

@@ -103,6 +103,7 @@ struct WireFailure {
   int grpc_code = 0;  // of the gRPC status
   std::string message;
   std::string details;  // the status' details: a serialized holdfast.v1.RpcStatus, or nothing
+  std::string retry_here = {};  // The value of the trailer holdfast-retry-here.
 };
 
 // What it means: the service's own word, if it sent a Problem; else nothing was done only if
