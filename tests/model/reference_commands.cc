@@ -459,9 +459,8 @@ core::Outcome Reference::Change(const core::ChangeNamespace& c) {
     if (found != policies_.end()) {
       return core::NamespaceChanged{core::NamespaceResult::kExists, found->second};
     }
-    const core::Policy initial{.quota_share_percent = level_ >= 7 ? 25U : 100U};
     return core::NamespaceChanged{core::NamespaceResult::kOk,
-                                  policies_[c.name] = core::Patched(initial, c.patch)};
+                                  policies_[c.name] = core::Patched(core::Policy{}, c.patch)};
   }
   found->second = core::Patched(found->second, c.patch);
   return core::NamespaceChanged{core::NamespaceResult::kOk, found->second};

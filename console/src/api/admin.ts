@@ -122,6 +122,8 @@ export interface Policy {
   runs_per_tenant: number;
   /** A node of an older release omits it. */
   holders_per_resource?: number;
+  /** It is absent if the namespace may use all of the service's pools, keys and plans. */
+  quota_share_percent?: number;
 }
 
 export interface Namespace {

@@ -44,6 +44,7 @@ function PolicyCard({ namespace: { name, policy } }: { namespace: Namespace }) {
     "Locks of each tenant": formatCount(policy.holds_per_tenant),
     "Sessions of each tenant": formatCount(policy.sessions_per_tenant),
     "Remembered runs of each tenant": formatCount(policy.runs_per_tenant),
+    "Share of pools, keys and plans": `${formatCount(policy.quota_share_percent ?? 100)}%`,
     "Request IDs are kept for": formatDuration(policy.request_memory),
     "Request IDs of each tenant": formatBytes(Number(policy.request_bytes_per_tenant)),
   };
