@@ -1777,7 +1777,13 @@ components:
       schema: {type: string}
   headers:
     Holdfast-Leader:
-      description: "The leader's address, if a standby forwarded the request. Calling the leader saves a hop."
+      description: >-
+        The leader's address, if a standby forwarded a request other than a renewal. Calling the leader saves a hop.
+      schema: {type: string}
+    Holdfast-Retry-Here:
+      description: >-
+        The number of milliseconds after which to retry on the same connection. A node sends it if the other nodes would
+        give the same error.
       schema: {type: string}
     Holdfast-Home:
       description: "`DOMAIN@REGION`, which names the region that served a namespace of a domain."
@@ -1816,14 +1822,19 @@ components:
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     Overloaded:
       description: "The server is overloaded. Nothing was changed, so retry later."
-      headers: {Retry-After: {$ref: "#/components/headers/Retry-After"}}
+      headers:
+        Retry-After: {$ref: "#/components/headers/Retry-After"}
+        Holdfast-Retry-Here: {$ref: "#/components/headers/Holdfast-Retry-Here"}
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     UnknownOutcome:
       description: "The request may have taken effect, as after a broken connection."
+      headers: {Holdfast-Retry-Here: {$ref: "#/components/headers/Holdfast-Retry-Here"}}
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     Unavailable:
       description: "Nothing was changed. Retry later, or at another endpoint."
-      headers: {Retry-After: {$ref: "#/components/headers/Retry-After"}}
+      headers:
+        Retry-After: {$ref: "#/components/headers/Retry-After"}
+        Holdfast-Retry-Here: {$ref: "#/components/headers/Holdfast-Retry-Here"}
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     OtherError:
       description: Another error. docs/reference/http.md lists the statuses.
