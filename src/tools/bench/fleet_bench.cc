@@ -157,7 +157,9 @@ class FleetRun {
   // Returns the CPU seconds of each kind of process. One that has ended keeps its last sample.
   std::map<std::string, double> SampleCpuSeconds() {
     cpu_["generator"].try_emplace(getpid());
-    cpu_["balancer"].try_emplace(cluster_.BalancerPid());
+    if (options_.balancer) {
+      cpu_["balancer"].try_emplace(cluster_.BalancerPid());
+    }
     for (int machine = 0; machine < FleetCluster::kSize; ++machine) {
       cpu_["nodes"].try_emplace(cluster_.servers().NodePid(machine));
       cpu_["etcd"].try_emplace(cluster_.servers().FindEtcd(machine));

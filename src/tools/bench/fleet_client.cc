@@ -37,6 +37,9 @@ FleetLoop::FleetLoop(std::vector<std::string> endpoints, std::string token, int 
       context_(SSL_CTX_new(TLS_client_method())),
       random_(std::hash<std::string>()(ToHex(RandomId()))) {
   HF_CHECK(context_ != nullptr, "OpenSSL has memory");
+  // Go and a default OpenSSL offer X25519 first. A host's configuration may prefer P-384, which
+  // makes a handshake several times as expensive for both sides.
+  SSL_CTX_set1_groups_list(context_.get(), "X25519:P-256:P-384");
   SSL_CTX_set_mode(context_.get(), SSL_MODE_RELEASE_BUFFERS);
   SSL_CTX_set_read_ahead(context_.get(), 1);
   epoll_event event{.events = EPOLLIN, .data = {.ptr = nullptr}};
