@@ -81,6 +81,7 @@ Result<PairLoadResult> RunPairLoad(const PairLoadOptions& options, Dialect& dial
       std::string key = fmt::format("{}/{}", options.prefix, i * options.outstanding + j);
       loop.AddClient(std::make_unique<PairClient>(std::move(key), endpoint, dialect));
     }
+    HF_RETURN_IF_ERROR(loop.KeepConnectionsOpen());
   }
   HF_ASSIGN_OR_RETURN(LoadResult load, loop.Measure(options.recorder, ClosedLoop::Ending::kDrain));
   return PairLoadResult{std::move(load), loop.unanswered()};

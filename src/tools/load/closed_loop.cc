@@ -8,6 +8,11 @@
 #include "common/base/status_macros.h"
 
 namespace holdfast::bench {
+namespace {
+
+constexpr Duration kConnectionIdleMax = Seconds(10);
+
+}  // namespace
 
 class ClosedLoop::Connection final : public LoadConnection {
  public:
@@ -16,7 +21,10 @@ class ClosedLoop::Connection final : public LoadConnection {
 
   void AddClient(std::unique_ptr<LoadClient> client) { clients_.push_back(std::move(client)); }
 
+  bool IsLongIdle(LoadTime now) const { return now >= idle_until_; }
+
   Status BeginOperations(LoadTime now) {
+    idle_until_ = now + kConnectionIdleMax;
     for (const std::unique_ptr<LoadClient>& client : clients_) {
       BeginOperation(*client, now);
     }
@@ -85,6 +93,7 @@ class ClosedLoop::Connection final : public LoadConnection {
   std::deque<LoadClient*> waiting_;  // The clients that await a response, in order.
   std::string plain_in_;
   std::string plain_out_;
+  LoadTime idle_until_;
 };
 
 ClosedLoop::ClosedLoop() = default;
@@ -98,6 +107,24 @@ void ClosedLoop::AddConnection(ClientSocket socket) {
 void ClosedLoop::AddClient(std::unique_ptr<LoadClient> client) {
   HF_CHECK(!connections_.empty(), "a client has a connection");
   connections_.back()->AddClient(std::move(client));
+}
+
+Status ClosedLoop::KeepConnectionsOpen() {
+  const LoadTime now = LoadClock::now();
+  if (now < next_keep_open_) {
+    return {};
+  }
+  for (const std::unique_ptr<Connection>& connection : connections_) {
+    if (connection->IsLongIdle(now)) {
+      HF_RETURN_IF_ERROR(connection->BeginOperations(now));
+      HF_RETURN_IF_ERROR(loop_.Flush(*connection));
+    }
+  }
+  const std::uint64_t operations_left = std::exchange(operations_left_, 0);
+  HF_RETURN_IF_ERROR(Drain());
+  operations_left_ = operations_left;
+  next_keep_open_ = LoadClock::now() + kKeepOpenInterval;
+  return unanswered_ == 0 ? Status() : UnavailableError("the server did not respond within 5 s");
 }
 
 Result<LoadResult> ClosedLoop::Measure(Recorder::Options options, Ending ending) {

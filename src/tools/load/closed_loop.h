@@ -60,6 +60,10 @@ class ClosedLoop {
   void AddConnection(ClientSocket socket);
   // Adds a client to the latest connection. The requests of its clients are pipelined.
   void AddClient(std::unique_ptr<LoadClient> client);
+  // A server closes a connection that stays silent, and thousands of TLS handshakes take longer
+  // than it waits. So call this after each connection has got its clients. From time to time, it
+  // runs an unrecorded operation on the connections that are new or have long been idle.
+  Status KeepConnectionsOpen();
 
   // Runs the warm-up and the measurement from now on, regardless of `options.begin`.
   Result<LoadResult> Measure(Recorder::Options options, Ending ending);
@@ -73,6 +77,8 @@ class ClosedLoop {
  private:
   class Connection;
 
+  static constexpr Duration kKeepOpenInterval = Millis(100);
+
   Status BeginOperations(LoadTime now);
 
   LoadLoop loop_;
@@ -82,6 +88,8 @@ class ClosedLoop {
   LoadTime end_ = LoadTime::max();
   std::uint64_t operations_left_ = std::numeric_limits<std::uint64_t>::max();
   std::uint64_t unanswered_ = 0;
+  // A load that connects quickly needs no such operations.
+  LoadTime next_keep_open_ = LoadClock::now() + kKeepOpenInterval;
 };
 
 }  // namespace holdfast::bench
