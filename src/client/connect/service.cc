@@ -120,10 +120,13 @@ std::function<std::string()> TokenSourceOf(const Connection& connection) {
   return TokenFileSource(connection.token_file);
 }
 
-Result<std::unique_ptr<client::Client>> Connect(const Connection& connection) {
-  const auto options = OptionsOf(connection);
+Result<std::unique_ptr<client::Client>> Connect(const Connection& connection, Purpose purpose) {
+  auto options = OptionsOf(connection);
   if (!options.ok()) {
     return options.error();
+  }
+  if (purpose == Purpose::kQuery) {
+    options->endpoint_order = client::EndpointOrder::kListed;
   }
   // What went wrong is in our own words. There is one thread yet.
   setenv("GRPC_VERBOSITY", "NONE", 0);  // NOLINT(concurrency-mt-unsafe)

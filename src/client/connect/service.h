@@ -20,8 +20,15 @@ Result<client::ClientOptions> OptionsOf(const Connection& connection);
 // For Client::SetTokenSource: reads the token file again. Null without one.
 std::function<std::string()> TokenSourceOf(const Connection& connection);
 
+// What a subcommand connects for, which decides the order of its endpoints.
+enum class Purpose {
+  kQuery,  // It uses the listed order, because its output may depend on the node.
+  kLease,  // It holds or waits for a lease, as thousands may, so it uses the library's order.
+};
+
 // Reads the token file and the certificates; connects only when it is first needed.
-Result<std::unique_ptr<client::Client>> Connect(const Connection& connection);
+Result<std::unique_ptr<client::Client>> Connect(const Connection& connection,
+                                                Purpose purpose = Purpose::kQuery);
 
 // The name of this machine: who asks, unless the caller says it. Two machines that use one request
 // id by mistake are two then.
@@ -59,9 +66,13 @@ int Fail(const Invocation& invocation, const Error& error, const Repetition& rep
 
 // Connects and runs `ask(client)`, which gives the exit code.
 template <typename Ask>
-int WithClient(const Invocation& invocation, const Ask& ask) {
-  const auto client = Connect(invocation.connection);
+int WithClient(const Invocation& invocation, Purpose purpose, const Ask& ask) {
+  const auto client = Connect(invocation.connection, purpose);
   return client.ok() ? ask(**client) : Fail(invocation, client.error());
+}
+template <typename Ask>
+int WithClient(const Invocation& invocation, const Ask& ask) {
+  return WithClient(invocation, Purpose::kQuery, ask);
 }
 
 }  // namespace holdfast::cli

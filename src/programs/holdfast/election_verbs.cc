@@ -184,7 +184,7 @@ int Elect(const Invocation& invocation, const ElectOptions& options) {
                                    .command = options.command});
   }
   SignalWatch signals;
-  const int code = WithClient(invocation, [&](client::Client& client) {
+  const int code = WithClient(invocation, Purpose::kLease, [&](client::Client& client) {
     Duration wait = options.wait.value_or(Duration::zero());
     if (!options.wait.has_value()) {
       // Without an end: as long as one campaign may wait, then again.

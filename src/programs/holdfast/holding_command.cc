@@ -432,7 +432,7 @@ int RunSupervised(const Invocation& invocation, const HoldingCommand& holding, i
   if (!wrapper.ok()) {
     return SayError(invocation, wrapper.error());
   }
-  const auto client = Connect(invocation.connection);
+  const auto client = Connect(invocation.connection, Purpose::kLease);
   const auto run = holding.redlock.has_value() ? RunByRedlock : Run;
   return client.ok() ? run(invocation, holding, **wrapper, **client, typed_signal)
                      : SayError(invocation, client.error());

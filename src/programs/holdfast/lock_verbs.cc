@@ -181,7 +181,7 @@ int Acquire(const Invocation& invocation, const AcquireOptions& options) {
     return Fail(invocation, valid.error());
   }
   SignalWatch signals;  // before the client, whose threads must not take the signals
-  const int code = WithClient(invocation, [&](client::Client& client) {
+  const int code = WithClient(invocation, Purpose::kLease, [&](client::Client& client) {
     LevelNotice level_notice(invocation, client, LevelOfLock(request));
     auto result = options.request_id.empty()
                       ? AcquireWithinWait(invocation, client, signals, request)
