@@ -14,6 +14,7 @@
 #include "common/net/listen.h"
 #include "common/tls/certificate_metrics.h"
 #include "service/core/checks.h"
+#include "service/core/hash.h"
 
 namespace holdfast::agent_daemon {
 namespace {
@@ -236,6 +237,7 @@ Status Daemon::StartSessions(AgentSocket socket) {
   options.proxy.session_ttl = settings_.session_ttl.value_or(options.proxy.session_ttl);
   options.proxy.grace = settings_.grace.value_or(options.proxy.grace);
   options.proxy.caches_leaders = settings_.cache_leaders;
+  options.proxy.seed = core::Hash64(ToHex(RandomId()));
   options.proxy.has_tls = service.tls;
   options.proxy.has_credential = !service.token.empty() || !service.tls_cert_file.empty();
   options.credential = {service.tls,

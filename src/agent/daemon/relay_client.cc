@@ -6,6 +6,7 @@
 
 #include <grpcpp/grpcpp.h>
 
+#include "common/base/clock.h"
 #include "common/base/errors.h"
 #include "common/base/grpc_target.h"
 #include "holdfast/internal/v1/relay.grpc.pb.h"
@@ -14,6 +15,9 @@ namespace holdfast::agent_daemon {
 namespace {
 
 namespace pb = internal::v1;
+
+// gRPC gives a handshake up after this time.
+constexpr Duration kSlowConnectionAgeMax = Seconds(20);
 
 Error ErrorOf(const grpc::Status& status) {
   if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED) {
@@ -63,9 +67,23 @@ RelayClient::RelayClient(rpc::Queue& queue, Credential credential, Hooks hooks)
 
 RelayClient::~RelayClient() {
   for (const auto& [id, link] : std::exchange(links_, {})) {
-    link->Close();
+    link.stream->Close();
   }
   open_.WaitForNone();
+}
+
+RelayClient::Connection RelayClient::Connect(const sessions::Dial& dial) {
+  if (const auto slow = slow_connections_.find(dial.address); slow != slow_connections_.end()) {
+    const grpc_connectivity_state state = slow->second.channel->GetState(/*try_to_connect=*/false);
+    if (state == GRPC_CHANNEL_READY ||
+        (state == GRPC_CHANNEL_CONNECTING && dial.has_alternatives)) {
+      return slow_connections_.extract(slow).mapped();
+    }
+  }
+  return {dial.address,
+          grpc::CreateCustomChannel(GrpcTargetOf(dial.address), channel_credentials_,
+                                    MakeChannelArguments()),
+          BootNow()};
 }
 
 void RelayClient::Dial(const sessions::Dial& dial) {
@@ -75,10 +93,11 @@ void RelayClient::Dial(const sessions::Dial& dial) {
       !token.empty()) {
     authorization = "Bearer " + token;
   }
-  const std::shared_ptr<pb::Relay::Stub> stub = pb::Relay::NewStub(grpc::CreateCustomChannel(
-      GrpcTargetOf(dial.address), channel_credentials_, MakeChannelArguments()));
   const sessions::LinkId id = dial.link;
-  links_[id] = std::make_shared<Link>(
+  OpenLink& link = links_[id];
+  link.connection = Connect(dial);
+  const std::shared_ptr<pb::Relay::Stub> stub = pb::Relay::NewStub(link.connection.channel);
+  link.stream = std::make_shared<Link>(
       open_,
       [this, stub, authorization](grpc::ClientContext& context) {
         AddAuthorization(context, authorization);
@@ -89,18 +108,25 @@ void RelayClient::Dial(const sessions::Dial& dial) {
           .on_broken = {},
           .on_finished =
               [this, id](const grpc::Status& status) { hooks_.on_broken(id, ErrorOf(status)); }});
-  links_[id]->Start();
+  link.stream->Start();
 }
 
 void RelayClient::Send(sessions::LinkId link, std::string frame) {
   if (const auto found = links_.find(link); found != links_.end()) {
-    found->second->Send(std::move(frame));
+    found->second.stream->Send(std::move(frame));
   }
+  std::erase_if(slow_connections_, [](const auto& slow) {
+    return BootNow() - slow.second.dialed_at > kSlowConnectionAgeMax;
+  });
 }
 
 void RelayClient::HangUp(sessions::LinkId link) {
   if (const auto found = links_.find(link); found != links_.end()) {
-    found->second->Close();
+    const auto& [stream, connection] = found->second;
+    if (connection.channel->GetState(/*try_to_connect=*/false) == GRPC_CHANNEL_CONNECTING) {
+      slow_connections_.try_emplace(connection.address, connection);
+    }
+    stream->Close();
     links_.erase(found);
   }
 }

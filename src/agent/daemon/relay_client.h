@@ -8,11 +8,16 @@
 #include <string>
 
 #include "agent/sessions/output.h"
+#include "common/base/time.h"
 #include "common/grpc/frame_link.h"
 #include "common/grpc/open_calls.h"
 #include "common/grpc/queue.h"
 #include "common/tls/tls_files.h"
 #include "holdfast/result.h"
+
+namespace grpc {
+class Channel;
+}  // namespace grpc
 
 namespace holdfast::internal::v1 {
 class RelayFrame;
@@ -52,12 +57,26 @@ class RelayClient {
  private:
   // Its send queue stays bounded, because the session proxy drops a link that does not respond.
   using Link = rpc::FrameLink<internal::v1::RelayFrame>;
+  struct Connection {
+    std::string address;
+    std::shared_ptr<grpc::Channel> channel;
+    BootTime dialed_at{};
+  };
+  struct OpenLink {
+    std::shared_ptr<Link> stream;
+    Connection connection;
+  };
+
+  Connection Connect(const sessions::Dial& dial);
 
   rpc::Queue& queue_;
   const Credential credential_;
   const Hooks hooks_;
   const std::shared_ptr<grpc::ChannelCredentials> channel_credentials_;
-  std::map<sessions::LinkId, std::shared_ptr<Link>> links_;
+  std::map<sessions::LinkId, OpenLink> links_;
+  // By address, the oldest connection whose link was closed during the handshake. The node may only
+  // be busy, so the handshake continues, and the next link to that address uses it.
+  std::map<std::string, Connection> slow_connections_;
   rpc::OpenCalls open_;
 };
 

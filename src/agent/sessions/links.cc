@@ -8,16 +8,22 @@
 
 #include "common/base/check.h"
 #include "common/base/errors.h"
+#include "service/core/hash.h"
 
 namespace holdfast::sessions {
 namespace {
 
 constexpr Duration kIdentityIdleTimeout = Seconds(120);
-// The agent leaves a node that has returned only errors for longer than a failover takes.
-constexpr Duration kFailingNodeTimeout = Seconds(2);
-// The pause before the next round of dials, once every node has been tried.
-constexpr Duration kRedialDelay = Millis(200);
+constexpr Duration kBackoffFirst = Millis(200);
+constexpr Duration kBackoffMax = Seconds(1);
 constexpr Duration kRedialDelayAfterRejection = Seconds(1);
+
+// The agent leaves a node that has returned only errors for this long. During a failover all nodes
+// do, and a new link would only cost a handshake. A session keeps three fifths of its TTL in
+// reserve, of which this spends a third.
+Duration FailingNodeTimeout(Duration session_ttl) {
+  return std::clamp<Duration>(session_ttl / 5, Seconds(2), Seconds(5));
+}
 
 bool Contains(const std::vector<std::string>& addresses, const std::string& address) {
   return std::find(addresses.begin(), addresses.end(), address) != addresses.end();
@@ -205,7 +211,7 @@ Status Links::OnResponse(Identity& identity, relay::ResponseMessage& message, Bo
                                            error->code == ErrorCode::kUnknownOutcome);
   // A single address may be that of a load balancer, where a new link reaches another node.
   const bool leaves_node = failed && identity.failing_since != kNever &&
-                           now - identity.failing_since > kFailingNodeTimeout;
+                           now - identity.failing_since > FailingNodeTimeout(options_.session_ttl);
   identity.failing_since = failed ? std::min(identity.failing_since, now) : kNever;
   const Status link_status = leaves_node ? Status(*error) : Status();
   const Duration held = std::clamp(message.held, Duration{}, now - request.sent);
@@ -226,8 +232,9 @@ void Links::Disconnect(Identity& identity, Error why, BootTime now) {
   if (!identity.error.has_value() || identity.error->code != why.code) {
     out_.warnings.push_back(why.message);
   }
-  if (identity.up && now - identity.dial_time > 2 * kFailingNodeTimeout) {
+  if (identity.up && now - identity.dial_time > 2 * FailingNodeTimeout(options_.session_ttl)) {
     identity.tried = {identity.address};
+    identity.failed_rounds = 0;
   }
   out_.hangups.push_back(std::exchange(identity.link, 0));
   out_.refresh_routes = out_.refresh_routes || identity.up;
@@ -239,11 +246,19 @@ void Links::Disconnect(Identity& identity, Error why, BootTime now) {
   const std::vector<std::string> candidates = ListCandidates(identity);
   const bool all_tried = std::all_of(candidates.begin(), candidates.end(),
                                      [&](const auto& one) { return identity.tried.contains(one); });
-  identity.dial_time = now + (identity.IsRejected() ? kRedialDelayAfterRejection
-                              : all_tried           ? kRedialDelay
-                                                    : Duration{});
+  identity.dial_time =
+      now + (identity.IsRejected() ? kRedialDelayAfterRejection
+             : all_tried           ? DrawBackoff(identity.failed_rounds++, options_.session_ttl)
+                                   : Duration{});
   FailRequests(identity, now);
   hooks_.on_change(identity);
+}
+
+Duration Links::DrawBackoff(std::size_t failures, Duration ttl) {
+  const Duration limit = std::clamp(ttl / 12, kBackoffFirst, kBackoffMax);
+  const Duration pause = std::min(limit, kBackoffFirst * (1 << std::min<std::size_t>(failures, 8)));
+  const std::uint64_t per_mille = 500 + core::Mix64(options_.seed + ++draws_) % 501;
+  return pause * static_cast<std::int64_t>(per_mille) / 1000;
 }
 
 // A callback may abandon other requests of the same link, so this takes them out one at a time.
@@ -308,7 +323,8 @@ void Links::DialNext(Identity& identity, BootTime now) {
   identity.link = ++last_link_;
   identity.dial_time = now;
   identity.unsent.hello = {.level = options_.level};
-  out_.dials.push_back({identity.link, identity.address, identity.authorization});
+  out_.dials.push_back(
+      {identity.link, identity.address, identity.authorization, candidates.size() > 1});
 }
 
 // Returns when the link is dropped unless the node sends something first.

@@ -58,8 +58,9 @@ struct Identity {
   LinkId link = 0;  // 0 while there is no link.
   std::string address;
   bool address_is_from_gossip = false;
-  std::set<std::string> tried;  // The addresses dialed since a link last stayed up for a while.
-  BootTime dial_time{};         // When the link was dialed. Without a link, when to dial next.
+  std::set<std::string> tried;    // The addresses dialed since a link last stayed up for a while.
+  std::size_t failed_rounds = 0;  // How often all addresses have been tried since then.
+  BootTime dial_time{};           // When the link was dialed. Without a link, when to dial next.
   BootTime down_since{};
   BootTime used_at{};
   BootTime last_frame_at{};
@@ -88,7 +89,9 @@ class Links {
     std::vector<std::string> endpoints;  // There must be at least one.
     std::uint32_t level = 0;             // The highest feature level that the agent knows.
     bool has_tls = false;
-    bool has_credential = false;  // Whether the agent has a credential of its own.
+    bool has_credential = false;         // Whether the agent has a credential of its own.
+    Duration session_ttl = Seconds(45);  // It limits how long the agent waits and pauses.
+    std::uint64_t seed = 0;              // For the jitter of pauses.
   };
 
   // `out` must outlive this object.
@@ -123,6 +126,10 @@ class Links {
   void Flush();
   // Returns when Advance next has work to do.
   BootTime NextWake() const;
+
+  // Returns the pause after `failures` earlier ones. It grows within what a session with this TTL
+  // allows, and is random so that agents do not retry together.
+  Duration DrawBackoff(std::size_t failures, Duration ttl);
 
   // The id of the cluster at the configured endpoints. It is empty until one of them was reached.
   const std::string& cluster() const { return cluster_; }
@@ -164,6 +171,7 @@ class Links {
   InFlightMap in_flight_;
   MessageId last_message_ = 0;
   LinkId last_link_ = 0;
+  std::uint64_t draws_ = 0;
   BootTime awake_since_{};
 };
 

@@ -63,7 +63,7 @@ TEST_F(LinksTest, ProbesASilentNodeOnlyWhileAnAcquireWaits) {
   EXPECT_EQ(links_.NextWake(), kNever);
 }
 
-TEST(Links, DialsItsOnlyAddressAgainIfTheNodeKeepsFailing) {
+TEST(Links, KeepsItsLinkThroughAFailoverButNotIfTheNodeKeepsFailing) {
   Output out;
   Links links({.endpoints = {"balancer"}}, {.on_change = [](Identity&) {}, .on_events = {}}, out);
   BootTime now = kTestStart;
@@ -72,7 +72,8 @@ TEST(Links, DialsItsOnlyAddressAgainIfTheNodeKeepsFailing) {
   relay::NodeFrame welcome;
   welcome.welcome = {"app", "cluster"};
   links.OnFrame(identity.link, relay::Encode(welcome), now);
-  for (int second = 0; second <= 3; ++second, now += Seconds(1)) {
+  for (int second = 0; second <= 6; ++second, now += Seconds(1)) {
+    ASSERT_TRUE(identity.up) << second;
     const MessageId id = links.Send(
         identity, core::Query(core::GetCounts{}), {}, [](Response& /*response*/) {}, now);
     relay::NodeFrame frame;
@@ -80,7 +81,36 @@ TEST(Links, DialsItsOnlyAddressAgainIfTheNodeKeepsFailing) {
     links.OnFrame(identity.link, relay::Encode(frame), now);
   }
   links.Advance(now);
-  EXPECT_EQ(out.dials.size(), 2U);
+  ASSERT_EQ(out.dials.size(), 2U);
+  EXPECT_FALSE(out.dials.back().has_alternatives);
+}
+
+// Returns the pauses of an agent between its dials to two nodes that are down.
+std::vector<Duration> RedialPauses(std::uint64_t seed, Duration session_ttl) {
+  Output out;
+  Links links({.endpoints = {"a", "b"}, .session_ttl = session_ttl, .seed = seed},
+              {.on_change = [](Identity&) {}, .on_events = {}}, out);
+  BootTime now = kTestStart;
+  const Identity& identity = *links.Use("", now);
+  std::vector<Duration> pauses;
+  while (pauses.size() < 10) {
+    links.Advance(now);
+    links.OnBroken(identity.link, UnavailableError("refused"), now);
+    pauses.push_back(links.NextWake() - now);
+    now += pauses.back();
+  }
+  return pauses;
+}
+
+TEST(Links, BacksOffAfterEachRoundWithJitterAndWithinTheSessionTtl) {
+  const std::vector<Duration> pauses = RedialPauses(1, Seconds(45));
+  const std::vector<int> limits = {0, 200, 0, 400, 0, 800, 0, 1000, 0, 1000};
+  for (std::size_t i = 0; i < limits.size(); ++i) {
+    EXPECT_GE(pauses[i], Millis(limits[i] / 2)) << i;
+    EXPECT_LE(pauses[i], Millis(limits[i])) << i;
+  }
+  EXPECT_NE(RedialPauses(1000, Seconds(45)), pauses);
+  EXPECT_LE(RedialPauses(1, Seconds(3)).back(), Millis(250));
 }
 
 TEST_F(LinksTest, AFrameThatDoesNotDecodeOnlyDropsTheLink) {

@@ -22,6 +22,8 @@ struct Dial {
   LinkId link = 0;
   std::string address;
   std::string authorization;  // If this is empty, the link uses the agent's own credential.
+  // Whether there are other addresses. If not, this one may be that of a load balancer.
+  bool has_alternatives = false;
 };
 
 // Reports that a session to the service has entered a new state.

@@ -46,6 +46,7 @@ struct Options {
   // Whether the agent has a credential of its own. Only processes on its Unix socket may use that.
   bool has_credential = false;
   std::uint32_t level = core::kFeatureLevelMax;  // The highest feature level that the agent knows.
+  std::uint64_t seed = 0;                        // For jitter. Each agent needs its own.
 };
 
 struct Stats {

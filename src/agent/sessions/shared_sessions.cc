@@ -10,7 +10,6 @@ namespace holdfast::sessions {
 namespace {
 
 constexpr Duration kSessionIdleTimeout = Seconds(60);
-constexpr Duration kSessionRetryDelay = Millis(200);
 // After the service has refused to open a session, the agent does not try again for this long.
 constexpr Duration kRefusalBackoff = Seconds(1);
 
@@ -153,11 +152,14 @@ void SharedSessions::OnOpenResponse(const std::shared_ptr<SharedSession>& shared
   if (opened != nullptr && shared->policy_cache.policy().has_value()) {
     shared->session_id = opened->session_id;
     shared->ttl = opened->ttl;
+    shared->failures = 0;
     shared->lease.Extend(response.timing, opened->remaining);
     out_.saves.emplace_back(shared->key, EncodeRecord(*shared));
   } else if (!shared->policy_cache.Update(response)) {
     shared->refused = !IsTransientError(response.reply);
-    shared->send_after = timers_.now() + (shared->refused ? kRefusalBackoff : kSessionRetryDelay);
+    shared->send_after =
+        timers_.now() +
+        (shared->refused ? kRefusalBackoff : links_.DrawBackoff(shared->failures++, options_.ttl));
     if (shared->refused) {
       timers_.RetryDeferred();
     }
@@ -190,6 +192,7 @@ void SharedSessions::OnKeepAliveResponse(SharedSession& shared, const Response& 
   const auto* kept = relay::OutcomeAs<core::SessionKept>(response.reply);
   if (kept != nullptr && kept->alive) {
     shared.lease.Extend(response.timing, kept->remaining);
+    shared.failures = 0;
     shared.revocations = std::max(shared.revocations, kept->revocations);
     // This bounds the rate of keepalives, however fast the responses come.
     shared.send_after = timers_.now() + shared.ttl / 100;
@@ -200,7 +203,7 @@ void SharedSessions::OnKeepAliveResponse(SharedSession& shared, const Response& 
     shared.lease.Expire();
   } else {
     shared.keepalive_is_urgent = true;
-    shared.send_after = timers_.now() + kSessionRetryDelay;
+    shared.send_after = timers_.now() + links_.DrawBackoff(shared.failures++, shared.ttl);
   }
 }
 

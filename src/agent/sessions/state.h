@@ -51,6 +51,7 @@ struct SharedSession {
   std::uint64_t revocations = 0;     // How many of its locks the service has revoked.
   MessageId in_flight = 0;           // The first policy query, the open, or a keepalive.
   BootTime send_after{};             // The next of those requests is not sent before this time.
+  std::size_t failures = 0;          // How many of them have failed in a row.
   bool keepalive_is_urgent = false;  // The node should not hold the next keepalive.
   // The service refused to open it. Until `send_after`, requests are forwarded unchanged.
   bool refused = false;

@@ -1,13 +1,17 @@
 """Tests `holdfast agent --sessions` with real processes: every front, processes that exit or are paused, restarts,
 identities, quota on the same listeners, and the socket."""
 
+import contextlib
 import os
+import select
 import shutil
 import signal
 import socket
+import socketserver
 import stat
 import subprocess
 import sys
+import threading
 import unittest
 from typing import Any
 
@@ -41,6 +45,32 @@ class Case(agents.TestCase):
         before = self.host.metric("holdfast_agent_processes")
         connection.close()
         harness.wait_until(lambda: self.host.metric("holdfast_agent_processes") < before, "its close")
+
+
+class SlowHandshake(agents.TestCase):
+    def test_a_connection_that_outlasts_its_link_is_used_by_a_later_one(self) -> None:
+        host, port = self.server().address.split(":")
+        ended = threading.Event()
+
+        class BusyNode(socketserver.BaseRequestHandler):
+            """Serves each connection only after the agent's timeout of 3 s has passed."""
+
+            def handle(self) -> None:
+                if ended.wait(4):
+                    return
+                with socket.create_connection((host, int(port))) as node, contextlib.suppress(ConnectionError):
+                    while not ended.is_set():
+                        for source in select.select([self.request, node], [], [], 0.1)[0]:
+                            if not (data := source.recv(65536)):
+                                return
+                            (self.request if source is node else node).sendall(data)
+
+        listener = socketserver.ThreadingTCPServer(("127.0.0.1", harness.free_port()), BusyNode)
+        threading.Thread(target=listener.serve_forever).start()
+        for cleanup in (listener.server_close, listener.shutdown, ended.set):
+            self.addCleanup(cleanup)
+        agent = self.agent(f"127.0.0.1:{listener.server_address[1]}")
+        harness.wait_until(lambda: agent.metric("holdfast_agent_links") == 1, "a link", 30)
 
 
 class Fronts(Case):
