@@ -144,7 +144,8 @@ Result<bucket::RenewResponse> Decode(const QuotaAgentInfo& agent_info, std::uint
                      ", using a copy of its state directory");
   }
   if (from.refused() == v1::RenewQuotaResponse::AGENT_LIMIT) {
-    return OverloadedError("the service has reached its limit of agents");
+    return OverloadedError(from.cause().empty() ? "the service has reached its limit of agents"
+                                                : from.cause());
   }
   return InternalError("the service refused the renewal for an unknown reason");
 }

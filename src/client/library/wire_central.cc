@@ -127,12 +127,14 @@ KeyUsage ReadKeyUsage(const v1::KeyUsage& from) {
 }
 
 // Returns an error if the verdict is a mistake of the caller.
-Status CheckVerdict(v1::TakeResult::Verdict verdict, const Price& price) {
+Status CheckVerdict(const v1::TakeResult& result, const Price& price) {
   const std::string pool = "the pool " + price.pool;
-  switch (static_cast<int>(verdict)) {
+  switch (static_cast<int>(result.verdict())) {
     case v1::TakeResult::NO_POOL:
-      return Error{ErrorCode::kNotFound, "there is no central pool " + price.pool, "pool",
-                   "an existing central pool"};
+      return Error{ErrorCode::kNotFound,
+                   "there is no central pool " + price.pool +
+                       (result.cause().empty() ? "" : ": " + result.cause()),
+                   "pool", "an existing central pool"};
     case v1::TakeResult::KEY_MISSING:
       return InvalidArgument("key", "at least one byte",
                              pool + " is per key, but the request has no key");
@@ -371,8 +373,7 @@ Result<TakeResult> DecodeTake(std::string_view body, const std::vector<Price>& p
   for (const v1::TakeResult& result : from.results()) {
     const Price& price = prices[buckets.size()];
     // A pool in shadow mode admits even a cost that exceeds its limit.
-    if (const Status valid = CheckVerdict(result.verdict(), price);
-        !valid.ok() && !from.admitted()) {
+    if (const Status valid = CheckVerdict(result, price); !valid.ok() && !from.admitted()) {
       return valid.error();
     }
     const auto pool = from.pools().find(price.pool);

@@ -93,7 +93,8 @@ std::string WhyRefused(const client::CentralPool& pool) {
                               "new keys are refused, because all {} keys that --max-keys "
                               "allows are in use",
                               pool.spec.max_keys)
-                        : "new keys are refused, because the service has no room for more keys";
+                        : "new keys are refused, because the service has no room for more keys, or "
+                          "the namespace has used up its policy quota_share_percent";
   }
   if (!pool.bucket.has_value()) {
     return "each key has its own bucket: name a key to see whether it is refused";

@@ -206,6 +206,20 @@ TEST(AuthTest, AuthorizesByRoleAndNamespace) {
   EXPECT_TRUE(Authorize(admin, Access::kAdmin, level).ok());
 }
 
+TEST(AuthTest, OnlyAnAdministratorOfAllNamespacesSetsAShare) {
+  const Caller local_admin{"la", Role::kAdmin, {"billing"}, {}};
+  const Caller admin{"a", Role::kAdmin, {}, {}};
+  for (const auto verb : {core::NamespaceVerb::kCreate, core::NamespaceVerb::kSet}) {
+    core::ChangeNamespace change{verb, "billing", {}};
+    change.patch.strict = true;
+    EXPECT_TRUE(Authorize(local_admin, Access::kAdmin, core::Command{"x", "", change}).ok());
+    change.patch.quota_share_percent = 100;
+    EXPECT_EQ(CodeOf(Authorize(local_admin, Access::kAdmin, core::Command{"x", "", change})),
+              ErrorCode::kPermissionDenied);
+    EXPECT_TRUE(Authorize(admin, Access::kAdmin, core::Command{"x", "", change}).ok());
+  }
+}
+
 bool May(const Caller& caller, const std::variant<core::Command, core::Query>& request) {
   return Authorize(caller, Access::kUser, request).ok();
 }

@@ -76,6 +76,13 @@ Status CheckRights(const Caller& caller, const core::Command& command) {
     }
     return {};
   }
+  // The share protects the other namespaces, so the namespace's own administrator cannot lift it.
+  if (const auto* change = std::get_if<core::ChangeNamespace>(&command.body);
+      change != nullptr && change->patch.quota_share_percent.has_value() &&
+      !caller.namespaces.empty()) {
+    return DenialFor(caller, "is an administrator of only some namespaces, and may not set a share",
+                     "quota_share_percent");
+  }
   if (std::holds_alternative<core::KeepScript>(command.body)) {
     return CheckScripts(caller);
   }

@@ -241,7 +241,10 @@ Problem ProblemOfRefusal(const LimitRequest& request, Decisions decisions, std::
     return ReducedCapacity("the service has not decided the request in time");
   }
   if (reason == Reason::kKeyLimit) {
-    return {.status = 429, .detail = "the key is new, and the pool has no room for more keys"};
+    return {.status = 429,
+            .detail =
+                "the key is new, and the pool has no room for more keys within its max_keys, its "
+                "namespace's policy quota_share_percent and the service's limit"};
   }
   if (reason == Reason::kOverloaded) {
     return {.status = 429, .detail = "too many requests are waiting for the service"};
