@@ -17,7 +17,8 @@ SCENARIOS_AT_ONCE = 5
 ATTEMPTS = 3
 COUNT_INTERVAL_SECONDS = 0.2
 # These deployments need their own server, several regions, an older feature level, or traffic without TLS.
-UNSUPPORTED_DEPLOYMENTS = ("profile", "regions", "feature-level-5", "foreign-responses", "without-shared-locks")
+UNSUPPORTED_DEPLOYMENTS = ("profile", "regions", "feature-level-5", "foreign-responses", "without-shared-locks",
+                           "standby")
 
 
 class Balanced(fixture.BehindBalancer):
