@@ -21,6 +21,7 @@ simulation_test(mixed holdfast-sim --mixed --seeds 100)
 # A transfer of the snapshot that a recovery wrote resumes from another node.
 simulation_test(mixed_resumed_transfer holdfast-sim --mixed --seed 506442639008)
 simulation_test(mixed_101 holdfast-sim --mixed --first 101 --seeds 400)
+simulation_test(fleet holdfast-sim --fleet --seeds 100)
 simulation_test(orders holdfast-orders-sim --seeds 300)
 # A delayed write moves the time back before which events have been removed, unless it has a condition.
 simulation_test(orders_late_seal_write holdfast-orders-sim --seed 815519270023)
@@ -32,6 +33,10 @@ simulation_test(orders_301 holdfast-orders-sim --first 301 --seeds 700)
 if(HOLDFAST_PLANTED_BUGS)
   simulation_test(first_planted holdfast-sim --planted token-per-resource)
   simulation_test(first_orders_planted holdfast-orders-sim --planted new-key)
+  # The storm must cost locks, and not only connections.
+  holdfast_command_test(sim.first_fleet_planted
+    COMMAND bash -o pipefail -c "\"$<TARGET_FILE:holdfast-sim>\" --planted reconnect-storm | grep 'is LOST'"
+    NEEDS holdfast-sim)
   simulation_test(planted holdfast-sim --planted all)
   # One of these runs replaces the disk of a node that could not load its snapshot.
   simulation_test(planted_failed_start holdfast-sim --planted snapshot-forgets-requests --rounds 5)
@@ -55,6 +60,7 @@ trace_test(traces traces.txt 12 holdfast-sim)
 trace_test(regions_traces traces_regions.txt 20 holdfast-sim --regions)
 trace_test(agents_traces traces_agents.txt 20 holdfast-sim --agents)
 trace_test(mixed_traces traces_mixed.txt 20 holdfast-sim --mixed)
+trace_test(fleet_traces traces_fleet.txt 10 holdfast-sim --fleet)
 trace_test(orders_traces traces_orders.txt 40 holdfast-orders-sim)
 
 # The fourth seed is the first that simulates a single server.
@@ -62,4 +68,5 @@ trace_test(first_cluster traces.txt 4 holdfast-sim)
 trace_test(first_regions traces_regions.txt 3 holdfast-sim --regions)
 trace_test(first_agents traces_agents.txt 3 holdfast-sim --agents)
 trace_test(first_mixed traces_mixed.txt 3 holdfast-sim --mixed)
+trace_test(first_fleet traces_fleet.txt 2 holdfast-sim --fleet)
 trace_test(first_orders traces_orders.txt 3 holdfast-orders-sim)

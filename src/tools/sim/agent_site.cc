@@ -36,6 +36,7 @@ AgentSite::AgentSite(Cluster& cluster, engine::WatchHub& hub, const std::string&
       cluster_(cluster),
       hub_(hub),
       options_(std::move(options)) {
+  options_.seed = seed;
   const auto first = static_cast<int>(dice_.Below(static_cast<std::uint64_t>(cluster.size())));
   for (int i = 0; i < cluster.size(); ++i) {
     options_.endpoints.push_back(std::to_string((first + i) % cluster.size()));

@@ -14,6 +14,7 @@
 #include "common/base/log.h"
 #include "tools/scheduler/seed_runner.h"
 #include "tools/sim/agents_run.h"
+#include "tools/sim/fleet_run.h"
 #include "tools/sim/gossip_run.h"
 #include "tools/sim/mixed_run.h"
 #include "tools/sim/planted_bugs.h"
@@ -26,7 +27,7 @@ namespace {
 using Json = nlohmann::ordered_json;
 
 constexpr std::size_t kTimelineLines = 120;
-constexpr std::array kFlags{"", " --regions", " --agents", " --mixed"};  // by RunKind
+constexpr std::array kFlags{"", " --regions", " --agents", " --mixed", " --fleet"};  // by RunKind
 
 // The flags that only this simulator has.
 struct Flags {
@@ -36,6 +37,7 @@ struct Flags {
   bool regions = false;
   bool agents = false;
   bool mixed = false;
+  bool fleet = false;
   bool ignore_rare_events = false;
 };
 
@@ -197,6 +199,7 @@ int Report(const Options& options, const Total& total, double seconds) {
   for (const std::string& event : options.kind == RunKind::kRegions  ? RareEventsOfRegions()
                                   : options.kind == RunKind::kAgents ? RareEventsOfAgents()
                                   : options.kind == RunKind::kMixed  ? RareEventsOfMixedRuns()
+                                  : options.kind == RunKind::kFleet  ? RareEventsOfFleets()
                                                                      : RareEvents()) {
     // A single seed is a replay, which cannot contain every rare event.
     if (total.seeds > 1 && !options.ignore_rare_events && !total.counts.contains(event)) {
@@ -230,7 +233,8 @@ int RunProgram(const Flags& flags, const SeedOptions& seed_options) {
       return cli::kUsage;
     }
   }
-  const RunKind kind = flags.mixed     ? RunKind::kMixed
+  const RunKind kind = flags.fleet     ? RunKind::kFleet
+                       : flags.mixed   ? RunKind::kMixed
                        : flags.agents  ? RunKind::kAgents
                        : flags.regions ? RunKind::kRegions
                                        : RunKind::kClusters;
@@ -269,6 +273,8 @@ int Main(std::vector<const char*> arguments) {
         .Flag("--agents", flags.agents, "Simulate processes behind agents, and gossip")
         .Flag("--mixed", flags.mixed,
               "Combine features with restores, failovers, upgrades and policy changes")
+        .Flag("--fleet", flags.fleet,
+              "Simulate many holders whose handshakes queue after a failover")
         .Flag("--ignore-rare-events", flags.ignore_rare_events,
               "Do not fail if an expected rare event occurs in none of the seeds")
         .Number("--members", flags.members, "Only measure the gossip of this many members")

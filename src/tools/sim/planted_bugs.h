@@ -113,6 +113,7 @@ inline constexpr auto kPlantedBugs = std::to_array<PlantedBug>({
     {"restored-lease-renews", Bug::kRestoredLeaseRenews, RunKind::kMixed},
     {"restored-reader-renews", Bug::kRestoredReaderRenews, RunKind::kMixed},
     {"restore-keeps-generation", Bug::kRestoreKeepsGeneration, RunKind::kMixed},
+    {"reconnect-storm", Bug::kReconnectStorm, RunKind::kFleet},
 });
 
 }  // namespace holdfast::sim

@@ -14,6 +14,7 @@
 #include "tools/sim/copy_checker.h"
 #include "tools/sim/disaster.h"
 #include "tools/sim/faults.h"
+#include "tools/sim/fleet_run.h"
 #include "tools/sim/load.h"
 #include "tools/sim/mixed_run.h"
 #include "tools/sim/regions_run.h"
@@ -264,6 +265,7 @@ RunResult Run(const RunOptions& options) {
     return options.kind == RunKind::kRegions  ? RunRegions(options)
            : options.kind == RunKind::kAgents ? RunAgents(options)
            : options.kind == RunKind::kMixed  ? RunMixed(options)
+           : options.kind == RunKind::kFleet  ? RunFleet(options)
                                               : Life(options).Run();
   } catch (const std::exception& error) {
     RunResult result;

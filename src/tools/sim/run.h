@@ -16,8 +16,9 @@
 namespace holdfast::sim {
 
 // What a run simulates: a cluster or a single server (run.cc), several regions (regions_run.h),
-// processes behind agents (agents_life.h), or a mix of features (mixed_run.h).
-enum class RunKind { kClusters, kRegions, kAgents, kMixed };
+// processes behind agents (agents_life.h), a mix of features (mixed_run.h), or a fleet of holders
+// (fleet_run.h).
+enum class RunKind { kClusters, kRegions, kAgents, kMixed, kFleet };
 
 struct RunOptions {
   std::uint64_t seed = 1;
