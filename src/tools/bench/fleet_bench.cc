@@ -426,11 +426,15 @@ class FleetRun {
     HF_RETURN_IF_ERROR(BeginMeasurement());
     HF_ASSIGN_OR_RETURN(const BenchReport open, RunLocksBench(load));
     HF_RETURN_IF_ERROR(EndMeasurement());
-    const auto refusals = static_cast<double>(Total(open.load.refusals) + Total(open.load.errors));
     Record("best_pairs_per_s", best);
     Record("pairs_per_s", open.load.pairs_per_s);
     Record("share_of_best", open.load.pairs_per_s / best);
-    Record("refusals_per_s", refusals / open.load.seconds);
+    Record("grants_per_s", static_cast<double>(open.load.acquire.count) / open.load.seconds);
+    for (const auto& counts : {open.load.refusals, open.load.errors}) {
+      for (const auto& [kind, count] : counts) {
+        Record(kind + "_per_s", static_cast<double>(count) / open.load.seconds);
+      }
+    }
     Record("unanswered", static_cast<double>(open.unanswered + open.backlog));
     Require(open.load.pairs_per_s >= kOverloadedThroughputMin * best, "the throughput collapsed");
     HF_ASSIGN_OR_RETURN(GroupReport during, RecordLatencies("probe_during", probe));

@@ -36,7 +36,7 @@ struct FleetOptions {
 
 struct FleetTrial {
   std::string name;
-  // docs/reference/benchmarks.md explains the names.
+  // The name of a figure ends with its unit, unless it is a count or a ratio.
   std::vector<std::pair<std::string, double>> figures = {};
   std::vector<std::string> shortcomings = {};
 };

@@ -34,6 +34,7 @@ struct GeneratorState {
   Duration ttl{};
   int failed = 0;
   int lost = 0;
+  BootTime mark{};
   Duration least_left{};
   Histogram latency = {};
 };
@@ -146,7 +147,7 @@ class RoleClient final : public FleetClient {
 };
 
 void PrintGeneratorReport(const std::deque<RoleClient>& clients, const GeneratorState& state,
-                          BootTime mark, std::uint64_t connections) {
+                          std::uint64_t connections) {
   int running = 0;
   int held = 0;
   int stale = 0;
@@ -154,7 +155,7 @@ void PrintGeneratorReport(const std::deque<RoleClient>& clients, const Generator
     running += each.is_running() ? 1 : 0;
     if (const std::optional<BootTime> deadline = each.deadline()) {
       ++held;
-      stale += *deadline - client::UsableOf(state.ttl) < mark ? 1 : 0;
+      stale += *deadline - client::UsableOf(state.ttl) < state.mark ? 1 : 0;
     }
   }
   const LatencySummary latency = Summarize(state.latency);
@@ -164,6 +165,36 @@ void PrintGeneratorReport(const std::deque<RoleClient>& clients, const Generator
       running, held, stale, state.failed, state.lost, connections, ToMillis(state.least_left),
       latency.p50_ms, latency.p99_ms, latency.max_ms);
   std::fflush(stdout);
+}
+
+Status ExecuteGeneratorCommand(const std::string& line, FleetLoop& loop, GeneratorState& state,
+                               std::deque<RoleClient>& clients) {
+  std::string command;
+  std::size_t count = 0;
+  double rate = 1;
+  std::istringstream(line) >> command >> count >> rate;
+  const auto time_of = [now = BootNow(), rate](std::size_t turn) {
+    return now + Duration(static_cast<std::int64_t>(1e9 * static_cast<double>(turn) / rate));
+  };
+  if (command == "report") {
+    PrintGeneratorReport(clients, state, loop.connections());
+  } else if (command == "mark") {
+    state.mark = BootNow();
+  } else if (command == "reset") {
+    state.least_left = state.ttl;
+    state.latency.Clear();
+  } else if (command == "close") {
+    for (std::size_t i = 0; i < std::min(count, clients.size()); ++i) {
+      clients[clients.size() - 1 - i].CloseAt(time_of(i));
+    }
+  } else {
+    HF_RETURN_IF_ERROR(net::RequireDescriptors(2 * count));
+    for (std::size_t i = 0; i < count; ++i) {
+      clients.emplace_back(loop, state, command, fmt::format("{}/{}", getpid(), clients.size()),
+                           time_of(i));
+    }
+  }
+  return {};
 }
 
 }  // namespace
@@ -178,35 +209,10 @@ Status RunFleetGenerator(const std::vector<std::string>& arguments) {
   FleetLoop loop(absl::StrSplit(arguments[1], ','), std::move(token), STDIN_FILENO);
   GeneratorState state{.name_space = arguments[2], .ttl = Millis(ttl_ms)};
   std::deque<RoleClient> clients;
-  BootTime mark{};
   const FileDescriptor control(STDIN_FILENO);
   for (std::string in; !loop.Poll() || Receive(control, in).ok();) {
     for (std::size_t end = 0; (end = in.find('\n')) != in.npos; in.erase(0, end + 1)) {
-      std::string command;
-      std::size_t count = 0;
-      double rate = 1;
-      std::istringstream(in.substr(0, end)) >> command >> count >> rate;
-      const auto time_of = [now = BootNow(), rate](std::size_t turn) {
-        return now + Duration(static_cast<std::int64_t>(1e9 * static_cast<double>(turn) / rate));
-      };
-      if (command == "report") {
-        PrintGeneratorReport(clients, state, mark, loop.connections());
-      } else if (command == "mark") {
-        mark = BootNow();
-      } else if (command == "reset") {
-        state.least_left = state.ttl;
-        state.latency.Clear();
-      } else if (command == "close") {
-        for (std::size_t i = 0; i < std::min(count, clients.size()); ++i) {
-          clients[clients.size() - 1 - i].CloseAt(time_of(i));
-        }
-      } else {
-        HF_RETURN_IF_ERROR(net::RequireDescriptors(2 * count));
-        for (std::size_t i = 0; i < count; ++i) {
-          clients.emplace_back(loop, state, command, fmt::format("{}/{}", getpid(), clients.size()),
-                               time_of(i));
-        }
-      }
+      HF_RETURN_IF_ERROR(ExecuteGeneratorCommand(in.substr(0, end), loop, state, clients));
     }
   }
   return {};
