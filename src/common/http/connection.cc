@@ -1,6 +1,8 @@
 #include "common/http/connection.h"
 
+#include <algorithm>
 #include <cstring>
+#include <span>
 #include <utility>
 
 #include <openssl/ssl.h>
@@ -12,7 +14,9 @@
 namespace holdfast::http {
 namespace {
 
-// The input buffer has this much more room than the largest head needs.
+// A usual request fits into this.
+constexpr std::size_t kFirstInputBytes = 1024;
+// The input buffer can grow to this much more room than the largest head needs.
 constexpr std::size_t kSpareInputBytes = std::size_t{16} << 10U;
 // A client that has connected or got a response within this time is likely to be sending a request.
 constexpr Duration kRecentActivity = Seconds(1);
@@ -30,8 +34,7 @@ Connection::Connection(ServerState& server, ListenerState& listener,
       client_(std::make_shared<ClientInfo>(std::move(client))),
       phase_began_(server.clock.Now()),
       is_reserved_(is_reserved),
-      input_capacity_(server.options.max_head_bytes + kSpareInputBytes),
-      input_(new char[input_capacity_]) {}
+      input_(kFirstInputBytes) {}
 
 void Connection::Start() {
   server_.connections.insert(shared_from_this());
@@ -67,10 +70,16 @@ void Connection::DetectVersion() {
   }
 }
 
+std::size_t Connection::MaxInputBytes() const {
+  return server_.options.max_head_bytes + kSpareInputBytes;
+}
+
 void Connection::Read() {
   if (phase_ != Phase::kClosed && !std::exchange(is_reading_, true)) {
-    transport_->Read({input_.get() + input_size_, input_capacity_ - input_size_},
-                     shared_from_this());
+    if (std::exchange(needs_more_input_space_, false)) {
+      input_.resize(std::min(4 * input_.size(), MaxInputBytes()));
+    }
+    transport_->Read(std::span(input_).subspan(input_size_), shared_from_this());
   }
 }
 
@@ -81,6 +90,7 @@ void Connection::OnRead(std::size_t bytes) {
     return lingered_bytes_ > server_.options.max_linger_bytes ? Close() : Read();
   }
   input_size_ += bytes;
+  needs_more_input_space_ = input_size_ == input_.size();
   if (session_ == nullptr) {
     DetectVersion();
   }
@@ -96,7 +106,7 @@ void Connection::Consume(std::size_t bytes) {
   HF_CHECK(bytes <= input_size_, "only buffered input is consumed");
   HF_CHECK(bytes == 0 || !is_reading_, "no read is pending while the input is moved");
   input_size_ -= bytes;
-  std::memmove(input_.get(), input_.get() + bytes, input_size_);
+  std::memmove(input_.data(), input_.data() + bytes, input_size_);
 }
 
 void Connection::OnWritten() {

@@ -94,8 +94,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
   // The session calls the remaining methods. Read does nothing while a read is pending.
   void Read();
   bool is_reading() const { return is_reading_; }
-  std::string_view input() const { return {input_.get(), input_size_}; }
-  bool is_input_full() const { return input_size_ == input_capacity_; }
+  std::string_view input() const { return {input_.data(), input_size_}; }
+  bool is_input_full() const { return input_size_ == MaxInputBytes(); }
   void Consume(std::size_t bytes);
   void FlushLater();
   // Stops sending, and discards input until the client closes (ServerOptions::linger_timeout).
@@ -121,6 +121,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   // Creates the session once the input shows its version of HTTP.
   void DetectVersion();
   void CheckReservation(Duration age);
+  std::size_t MaxInputBytes() const;
 
   enum class Phase { kOpen, kLingering, kClosed };
 
@@ -137,11 +138,11 @@ class Connection : public std::enable_shared_from_this<Connection> {
   bool is_reserved_;
   bool wants_flush_ = false;
 
-  // The buffer is not initialized, so that only the pages that are used take memory. Its first
-  // `input_size_` bytes are not parsed yet. They are never moved while a read is pending.
-  const std::size_t input_capacity_;
-  const std::unique_ptr<char[]> input_;
+  // The buffer is small until a read has filled it. Its first `input_size_` bytes are not parsed
+  // yet. They are never moved while a read is pending.
+  std::vector<char> input_;
   std::size_t input_size_ = 0;
+  bool needs_more_input_space_ = false;
   std::size_t lingered_bytes_ = 0;
   bool is_reading_ = false;
 };

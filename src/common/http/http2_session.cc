@@ -23,6 +23,8 @@ constexpr std::int32_t kConnectionWindowBytes = 16 << 20;
 constexpr std::size_t kWriteBytes = std::size_t{64} << 10U;
 // An idle connection keeps no larger buffer for its output.
 constexpr std::size_t kKeptOutputBytes = std::size_t{4} << 10U;
+// This holds the fields that every response repeats. A larger table would fill with old dates.
+constexpr std::size_t kResponseTableBytes = 512;
 // Requests that cross the first GOAWAY of a drain are still accepted for this long.
 constexpr Duration kGoawayNoticeTime = Seconds(1);
 
@@ -153,6 +155,7 @@ struct Http2Session::Callbacks {
     nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, OnStreamClosed);
     nghttp2_option_set_no_auto_window_update(option, 1);
     nghttp2_option_set_no_closed_streams(option, 1);
+    nghttp2_option_set_max_deflate_dynamic_table_size(option, kResponseTableBytes);
     nghttp2_option_set_no_http_messaging(option, 1);  // Http2Head validates the fields.
     // FrameBudget limits resets. nghttp2's default would drop a client that cancels 1,000 waiters.
     constexpr std::uint32_t kUnlimited = std::numeric_limits<std::uint32_t>::max();

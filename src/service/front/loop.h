@@ -105,6 +105,8 @@ class Loop : public engine::Front {
   // connection. It fails with kOverloaded if the room is reserved for probes and renewals.
   Status AdmitLongCall(const Status& at_connection, Traffic traffic = Traffic::kPrimary);
   std::atomic<std::size_t>& streams(Traffic traffic) { return UsageOf(traffic).streams; }
+  // The operations of all gRPC streams that are in the engine, and do not wait for a lock.
+  std::size_t& stream_operations() { return stream_operations_; }
   std::atomic<std::size_t>& watches(Traffic traffic = Traffic::kPrimary) {
     return UsageOf(traffic).watches;
   }
@@ -223,6 +225,7 @@ class Loop : public engine::Front {
   // The lists that wait in the budget. They are in `requests_`, but the engine has not seen them.
   std::unordered_map<Call*, engine::Proposal> deferred_;
   std::array<Usage, 2> usage_;
+  std::size_t stream_operations_ = 0;
   std::vector<Call*> flushes_;
   std::unordered_set<Call*> waiting_;
   std::map<std::uint64_t, Call*> wakeables_;

@@ -55,11 +55,18 @@ std::size_t ServerSession::Decrypt(std::string& buffer, std::size_t offset, std:
   std::size_t copied = 0;
   BIO_write_ex(SSL_get_rbio(connection_), received.data(), received.size(), &copied);
   HF_CHECK(copied == received.size(), "memory for the input of a TLS session");
+  const bool was_established = established_;
   if (state_ == State::kHandshake) {
     Handshake();
   }
   const std::size_t decrypted = ReadRecords(buffer, offset);
   CollectOutgoing();
+  if (!was_established && established_) {
+    // A memory buffer never shrinks, and this one has held the certificates.
+    BIO* smaller = BIO_new(BIO_s_mem());
+    HF_CHECK(smaller != nullptr, "memory for a TLS session");
+    SSL_set0_wbio(connection_, smaller);
+  }
   return decrypted;
 }
 

@@ -17,6 +17,11 @@ namespace {
 constexpr std::size_t kResultFrameBytes = std::size_t{1}
                                           << 20U;  // well below a client's default limit of 4 MiB
 
+// While all streams together have this many operations in the engine, one is read only if it has
+// few of them. Its own results wake a stream that has stopped.
+constexpr std::size_t kAllStreamsPromptMax = 4096;
+constexpr std::size_t kBusyStreamPrompt = 128;
+
 // A stream may carry renewals, so it can use a reserve for this long, or until its first waiter.
 constexpr Duration kReservedStreamTime = Seconds(1);
 
@@ -94,7 +99,13 @@ class StreamCall final : public GrpcCall {
 
   void OnWake() override { End(room_.error()); }
 
-  bool MayRead() const { return !end_.has_value() && prompt_ + unsent_ < kStreamPromptMax; }
+  // A stream that is not read costs nothing, whereas refusing an operation costs almost as much as
+  // carrying it out. So under overload the busy streams wait, and the engine's queue stays short.
+  bool MayRead() const {
+    const bool must_yield =
+        prompt_ >= kBusyStreamPrompt && loop().stream_operations() >= kAllStreamsPromptMax;
+    return !end_.has_value() && prompt_ + unsent_ < kStreamPromptMax && !must_yield;
+  }
 
   bool ReadFrame() {
     if (in_ == nullptr) {
@@ -158,6 +169,7 @@ class StreamCall final : public GrpcCall {
       flight.owner = in_;
     }
     ++(waits ? waits_ : prompt_);
+    loop().stream_operations() += waits ? 0 : 1;
     KeepConnection();
     flight.tag = loop().Propose(*this, cookie, std::move(*request));
   }
@@ -174,6 +186,7 @@ class StreamCall final : public GrpcCall {
 
   void Land(std::uint32_t cookie) {
     --(flights_[cookie].waits ? waits_ : prompt_);
+    loop().stream_operations() -= flights_[cookie].waits ? 0 : 1;
     flights_[cookie] = {};
     free_flights_.push_back(cookie);
   }
