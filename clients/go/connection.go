@@ -17,6 +17,9 @@ import (
 // A cancellation can therefore take this long to be noticed, but a deadline is exact.
 const watchDelay = 10 * time.Millisecond
 
+// The server closes a connection that has sent no request after 10 s.
+const unusedTimeout = 8 * time.Second
+
 // maxHeadBytes limits the status line and the headers of a response.
 const maxHeadBytes = 1 << 20
 
@@ -150,6 +153,9 @@ func (c *connection) endRequest() bool {
 // isUsable reports whether an idle connection is still open and silent. A request that is written
 // to a closed one has an unknown outcome, so this is checked before each reuse (rule C15).
 func (c *connection) isUsable() bool {
+	if c.unused && time.Since(c.idleSince) > unusedTimeout {
+		return false
+	}
 	if c.unused && c.stream != c.socket {
 		// The server may have sent session tickets after the handshake. Only TLS can tell them from
 		// other input, and it reads the socket only before its deadline.

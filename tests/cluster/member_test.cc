@@ -96,6 +96,24 @@ TEST(Member, AReadIsAnsweredByABatchThatWasSealedAfterIt) {
   EXPECT_GT(cluster.applied(), before);
 }
 
+core::Outcome OutcomeOf(sim::Cluster& cluster, core::Command command) {
+  EXPECT_TRUE(cluster.Propose(1, std::move(command)));
+  cluster.RunFor(Millis(100));
+  return std::get<core::Outcome>(cluster.TakeReply(1).value().answer);
+}
+
+core::Granted GrantOnSession(sim::Cluster& cluster, const std::string& name) {
+  core::OpenSession open;
+  open.request_id = "session";
+  open.ttl = Seconds(60);
+  const auto opened = std::get<core::SessionOpened>(OutcomeOf(cluster, {"p", "default", open}));
+  core::Command command = AcquireOf(name, name);
+  auto& acquire = std::get<core::Acquire>(command.body);
+  acquire.ttl = {};
+  acquire.session = opened.session_id;
+  return std::get<core::Granted>(OutcomeOf(cluster, command));
+}
+
 TEST(Member, TheRenewalsOfAFleetShareBatchesAndDelayNoAcquire) {
   constexpr std::uint64_t kHolders = 1000;
   sim::Cluster cluster(32, 1);
@@ -123,11 +141,13 @@ TEST(Member, TheRenewalsOfAFleetShareBatchesAndDelayNoAcquire) {
     EXPECT_TRUE(std::holds_alternative<core::Renewed>(std::get<core::Outcome>(reply->answer)));
   }
 
-  // An acquire ends the wait, and so does the renewal of a lease that has little time left.
+  // An acquire ends the wait, and so does the renewal of a lease that has little time left or is on
+  // a session.
   const core::Granted brief = GrantOf(cluster, 1, "brief", "brief", Seconds(3));
+  const core::Granted attached = GrantOnSession(cluster, "attached");
   for (const core::Command& urgent :
-       {AcquireOf("new", "new"),
-        core::Command{"", "default", core::Renew{"brief", brief.lease_id}}}) {
+       {AcquireOf("new", "new"), core::Command{"", "default", core::Renew{"brief", brief.lease_id}},
+        core::Command{"", "default", core::Renew{"attached", attached.lease_id}}}) {
     ASSERT_TRUE(cluster.Propose(0, core::Command(renewals[0])));
     ASSERT_TRUE(cluster.Propose(1, core::Command(urgent)));
     EXPECT_TRUE(cluster.RunUntil([&] { return cluster.TakeReply(1).has_value(); }, Millis(25)));

@@ -317,11 +317,8 @@ void Dispatcher::OnFailure(client::AttemptId attempt, const client::Failure& fai
 void Dispatcher::OnReleaseCheckFailed(SentTake take, const client::Failure& failure, BootTime now) {
   if (failure.kind == client::FailureKind::kUnknown) {
     // The lines have not been sent, so they can have spent nothing.
-    OnCommandFailed(take,
-                    {.kind = client::FailureKind::kNothingDone,
-                     .error = UnavailableError(failure.error.message),
-                     .retry_here = failure.retry_here},
-                    now);
+    OnCommandFailed(
+        take, {client::FailureKind::kNothingDone, UnavailableError(failure.error.message)}, now);
   } else if (failure.kind == client::FailureKind::kNothingDone) {
     OnCommandFailed(take, failure, now);
   } else if (failure.error.code == ErrorCode::kUnsupported && failure.error.field.empty()) {
@@ -350,8 +347,7 @@ void Dispatcher::OnCommandFailed(const SentTake& take, const client::Failure& fa
   if (failure.kind == client::FailureKind::kUnknown) {
     error.code = ErrorCode::kUnknownOutcome;
   }
-  if ((error.code == ErrorCode::kUnavailable || error.code == ErrorCode::kUnknownOutcome) &&
-      !failure.retry_here.has_value()) {
+  if (error.code == ErrorCode::kUnavailable || error.code == ErrorCode::kUnknownOutcome) {
     runner_.shared().endpoints.Failed(take.endpoint, now);
   }
   waiting_.takes().OnFailure(command.id, error, now);

@@ -210,8 +210,10 @@ Status Links::OnResponse(Identity& identity, relay::ResponseMessage& message, Bo
   const bool failed = error != nullptr && (error->code == ErrorCode::kUnavailable ||
                                            error->code == ErrorCode::kUnknownOutcome);
   // A single address may be that of a load balancer, where a new link reaches another node.
-  const bool leaves_node = failed && identity.failing_since != kNever &&
-                           now - identity.failing_since > FailingNodeTimeout(options_.session_ttl);
+  const bool leaves_node =
+      failed && identity.failing_since != kNever &&
+      now - identity.failing_since >
+          FailingNodeTimeout(std::min(options_.session_ttl, identity.shortest_ttl));
   identity.failing_since = failed ? std::min(identity.failing_since, now) : kNever;
   const Status link_status = leaves_node ? Status(*error) : Status();
   const Duration held = std::clamp(message.held, Duration{}, now - request.sent);

@@ -61,6 +61,7 @@ struct Identity {
   std::set<std::string> tried;    // The addresses dialed since a link last stayed up for a while.
   std::size_t failed_rounds = 0;  // How often all addresses have been tried since then.
   BootTime dial_time{};           // When the link was dialed. Without a link, when to dial next.
+  Duration shortest_ttl = Duration::max();  // Of its sessions, which a policy may have shortened.
   BootTime down_since{};
   BootTime used_at{};
   BootTime last_frame_at{};

@@ -169,6 +169,7 @@ void SharedSessions::OnOpenResponse(const std::shared_ptr<SharedSession>& shared
 
 void SharedSessions::SendKeepAlive(const std::shared_ptr<SharedSession>& shared,
                                    Identity& identity) {
+  identity.shortest_ttl = std::min(identity.shortest_ttl, shared->ttl);
   // The node holds the keepalive for a third of the ttl, or less if the session would otherwise
   // fall below three fifths of its ttl. That reserve is what bridges an outage of the service.
   const Duration spare = shared->lease.deadline() - timers_.now() - shared->ttl * 3 / 5;

@@ -43,6 +43,9 @@ void HandshakePool::Run(std::function<void()> step, std::function<void()> on_don
     threads_ = std::make_unique<Threads>();
   }
   ++pending_;
+  if (is_full()) {
+    last_full_ = BootNow();
+  }
   boost::asio::post(threads_->steps,
                     [this, work = std::move(step), done = std::move(on_done)]() mutable {
                       work();

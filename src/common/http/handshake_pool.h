@@ -9,6 +9,7 @@
 #include <functional>
 #include <memory>
 
+#include "common/base/clock.h"
 #include "common/net/event_loop.h"
 
 namespace holdfast::http {
@@ -26,11 +27,19 @@ class HandshakePool {
   // objects of the loop, because `step` is destroyed on the other thread.
   void Run(std::function<void()> step, std::function<void()> on_done);
 
-  // While this is true, new connections should wait in the listener's backlog. They cost nothing
-  // there, and their timeouts do not run. A handshake that has begun thus finishes soon.
+  // While this is true, new connections should wait in the listener's backlog, where they cost
+  // nothing. A handshake that has begun thus finishes soon.
   bool is_full() const { return pending_ >= kPendingMax; }
 
+  // Returns whether to refuse a client whose first bytes have waited this long. Under a lasting
+  // overload, every handshake would otherwise end after its client has turned to another node.
+  bool IsTooLate(Duration waited) const {
+    return waited > kWaitMax && BootNow() < last_full_ + kWaitMax;
+  }
+
  private:
+  // This is half of the time that the client libraries give an attempt.
+  static constexpr Duration kWaitMax = Millis(1500);
   // This is enough work for the time until a listener looks again (net::kAcceptRetryDelay).
   static constexpr std::size_t kPendingMax = 256;
 
@@ -38,6 +47,7 @@ class HandshakePool {
 
   net::EventLoop& loop_;
   std::size_t pending_ = 0;
+  BootTime last_full_{};
   std::unique_ptr<Threads> threads_;  // They start with the first handshake.
 };
 

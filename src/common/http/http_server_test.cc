@@ -25,6 +25,7 @@
 #include <openssl/ssl.h>
 #include <sys/socket.h>
 
+#include "common/http/handshake_pool.h"
 #include "common/tls/certificates.h"
 
 namespace holdfast::http {
@@ -558,6 +559,22 @@ TEST_F(TlsServerTest, NewConnectionsWaitInTheBacklogWhileHandshakesAreBehind) {
   for (Client& client : clients) {
     ASSERT_EQ(client.ReadUntil("\x16"), "\x16") << "the first byte of the server's hello";
   }
+}
+
+TEST(HandshakePool, RefusesALateClientOnlyWhileItIsBehind) {
+  net::EventLoop loop;
+  HandshakePool pool(loop);
+  EXPECT_FALSE(pool.IsTooLate(Seconds(5))) << "the process was only paused";
+  int pending = 0;
+  for (; !pool.is_full(); ++pending) {
+    pool.Run([] {}, [&pending] { --pending; });
+  }
+  EXPECT_TRUE(pool.IsTooLate(Seconds(2)));
+  EXPECT_FALSE(pool.IsTooLate(Seconds(1)));
+  while (pending > 0) {
+    loop.RunTurn(1);
+  }
+  EXPECT_FALSE(pool.is_full());
 }
 
 TEST_F(HttpServerTest, ADrainTakesNoMoreConnectionsThanItMay) {

@@ -13,6 +13,7 @@
 #include <boost/asio/post.hpp>
 #include <boost/asio/ssl/context.hpp>
 #include <boost/asio/write.hpp>
+#include <netinet/tcp.h>
 #include <nghttp2/nghttp2.h>
 #include <poll.h>
 
@@ -129,6 +130,14 @@ class SocketTransport : public Transport {
     return poll(&state, 1, 0) > 0;
   }
 
+  // Returns how long ago the kernel last received data, even if that was before the accept.
+  Duration TimeSinceInput() {
+    tcp_info state{};
+    socklen_t size = sizeof(state);
+    getsockopt(socket_.native_handle(), IPPROTO_TCP, TCP_INFO, &state, &size);
+    return Millis(state.tcpi_last_data_recv);
+  }
+
  private:
   static std::array<asio::const_buffer, 2> BuffersOf(std::string_view first,
                                                      std::string_view second) {
@@ -157,15 +166,14 @@ class TlsTransport final : public SocketTransport {
       return owner->OnEstablished();
     }
     unread_.resize(kHandshakeReadBytes);
-    ReadSocket(unread_,
-               [this, connection = std::move(owner)](const error_code& error, std::size_t bytes) {
-                 // A client that gave up while it waited in the backlog is not worth a handshake.
-                 if (error || (!std::exchange(has_begun_, true) && HasEvent(POLLRDHUP))) {
-                   return connection->Close();
-                 }
-                 pool_.Run([this, bytes] { unread_.resize(session_.Decrypt(unread_, 0, bytes)); },
-                           [this, connection] { SendFlight(connection); });
-               });
+    ReadSocket(
+        unread_, [this, connection = std::move(owner)](const error_code& error, std::size_t bytes) {
+          if (error || (!std::exchange(has_begun_, true) && !IsWorthHandshake(*connection))) {
+            return connection->Close();
+          }
+          pool_.Run([this, bytes] { unread_.resize(session_.Decrypt(unread_, 0, bytes)); },
+                    [this, connection] { SendFlight(connection); });
+        });
   }
 
   void Read(std::span<char> space, Owner owner) override {
@@ -182,6 +190,11 @@ class TlsTransport final : public SocketTransport {
       thread_local std::string buffer;
       buffer.assign(space.data(), bytes);
       const std::size_t size = session_.Decrypt(buffer, 0, bytes);
+      // Reading produces only alerts, such as the refusal to renegotiate. Its client would wait for
+      // that alert until the next response.
+      if (!session_.outgoing().empty()) {
+        return connection->OnReadFailed(false);
+      }
       Deliver(std::string_view(buffer).substr(0, size), space, connection);
     });
   }
@@ -192,6 +205,15 @@ class TlsTransport final : public SocketTransport {
   }
 
  private:
+  // The client may have given up while it waited in the backlog, or be about to.
+  bool IsWorthHandshake(Connection& owner) {
+    if (pool_.IsTooLate(TimeSinceInput())) {
+      owner.RecordTimeout("the server to begin its handshake");
+      return false;
+    }
+    return !HasEvent(POLLRDHUP);
+  }
+
   void SendFlight(const Owner& owner) {
     sending_ = std::exchange(session_.outgoing(), {});
     if (!session_.is_established() && session_.state() != TlsState::kHandshake) {

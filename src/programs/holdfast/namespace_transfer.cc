@@ -133,7 +133,15 @@ int Export(const Invocation& invocation, const TransferOptions& options) {
 
 // Updates the namespace, or creates it. Fields that the file does not name stay as they are.
 Result<const char*> Put(client::Client& client, const Named& named) {
-  auto result = client.SetNamespace(named.name, named.policy);
+  // The namespace's own administrator may not set its share, but can import an unchanged one.
+  client::Policy changes = named.policy;
+  if (changes.quota_share_percent.has_value()) {
+    const auto found = client.GetNamespace(named.name);
+    if (found.ok() && found->policy.quota_share_percent == changes.quota_share_percent) {
+      changes.quota_share_percent.reset();
+    }
+  }
+  auto result = client.SetNamespace(named.name, changes);
   const bool missing = result.ok() ? result->outcome == client::NamespaceOutcome::kNotFound
                                    : result.error().code == ErrorCode::kNotFound;
   if (missing) {

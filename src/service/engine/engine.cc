@@ -17,8 +17,9 @@ namespace {
 // With fewer leases, a commit for each renewal costs little.
 constexpr std::uint64_t kFleetLeases = 1000;
 constexpr std::uint64_t kFleetCheckBatches = 16;
-// A provisional grant has less time left, and its caller waits for the renewal that confirms it.
-constexpr Duration kRoutineTimeLeft = Seconds(6);
+// A renewal with the default TTL is due when 20 s are left. With much less, it confirms a grant, or
+// its client has fallen behind, perhaps because it renews many leases one after another.
+constexpr Duration kRoutineTimeLeft = Seconds(15);
 
 // The randomness that a command needs: ids of leases and sessions are capabilities, so they come
 // from the CSPRNG, here and not in the core.

@@ -41,12 +41,6 @@ std::size_t ReservationFor(const engine::Request& request) {
   return is_one_of(core::Joined<Pages, core::InspectionMessages::Queries>{}) ? kPageBytes : 0;
 }
 
-bool IsRenewed(const engine::Reply& reply) {
-  const auto* outcome = std::get_if<core::Outcome>(&reply.answer);
-  return outcome != nullptr && (std::holds_alternative<core::Renewed>(*outcome) ||
-                                std::holds_alternative<core::SessionKept>(*outcome));
-}
-
 }  // namespace
 
 Error TokenRevokedError() {
@@ -376,13 +370,16 @@ void Loop::Abandon(std::uint64_t tag) {
   }
 }
 
-Routing Loop::RoutingOf(const engine::Reply& reply) {
+Routing Loop::RoutingOf(const engine::Reply& reply, std::string_view verb) {
   Routing routing;
   if (options_.agent_hooks != nullptr) {
     return routing;
   }
   if (const auto* error = std::get_if<Error>(&reply.answer)) {
-    const bool may_advise = runner_.Replicated() && !stopping_;
+    // A take cannot wait for a failover, so its client should try another node in case this one
+    // is cut off.
+    const bool can_wait = verb != "Take" || error->code == ErrorCode::kOverloaded;
+    const bool may_advise = can_wait && runner_.Replicated() && !stopping_;
     if (const auto pause = may_advise ? retry_advice_.Advise(*error, clock_.Now()) : std::nullopt) {
       routing.emplace_back("Holdfast-Retry-Here", std::to_string(ToMillis(*pause)));
     }
@@ -393,7 +390,8 @@ Routing Loop::RoutingOf(const engine::Reply& reply) {
   }
   // Clients up to 0.3.0 follow this name at once. After a failover, every holder would then connect
   // a second time.
-  if (std::string leader = IsRenewed(reply) ? "" : runner_.LeaderForClients(); !leader.empty()) {
+  const bool is_renewal = verb == "Renew" || verb == "KeepAlive";
+  if (std::string leader = is_renewal ? "" : runner_.LeaderForClients(); !leader.empty()) {
     routing.emplace_back("Holdfast-Leader", std::move(leader));
   }
   return routing;

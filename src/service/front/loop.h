@@ -140,8 +140,8 @@ class Loop : public engine::Front {
   void NoteClosed(engine::ConnectionId connection) { closed_connections_.push_back(connection); }
 
   // Returns the fields that tell a client where to send its next request. They are empty at an
-  // agent, whose clients must stay with it.
-  Routing RoutingOf(const engine::Reply& reply);
+  // agent, whose clients must stay with it. `verb` is the name of the API's method.
+  Routing RoutingOf(const engine::Reply& reply, std::string_view verb);
 
   void FlushLater(Call& call);
   void AddWaiting(Call& call);

@@ -40,6 +40,9 @@ FleetLoop::FleetLoop(std::vector<std::string> endpoints, std::string token, int 
   // Go and a default OpenSSL offer X25519 first. A host's configuration may prefer P-384, which
   // makes a handshake several times as expensive for both sides.
   SSL_CTX_set1_groups_list(context_.get(), "X25519:P-256:P-384");
+  // OpenSSL would build the chain even though it ignores the result.
+  SSL_CTX_set_cert_verify_callback(
+      context_.get(), [](X509_STORE_CTX* /*chain*/, void* /*unused*/) { return 1; }, nullptr);
   SSL_CTX_set_mode(context_.get(), SSL_MODE_RELEASE_BUFFERS);
   SSL_CTX_set_read_ahead(context_.get(), 1);
   epoll_event event{.events = EPOLLIN, .data = {.ptr = nullptr}};

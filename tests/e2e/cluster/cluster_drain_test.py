@@ -40,11 +40,12 @@ class Drain(harness.TestCase):
 
         for number in (0, 1):
             cluster.etcd.kill(number)
-        # At first the node takes this for a failover, and asks its clients to stay.
+        # At first the node takes this for a failover, and asks those clients to stay that can wait for one.
         early = http2.Connection(self, self.node.address)
-        refused = [early.begin("/v1/locks/acquire", {"resource": "early"}), early.begin_call(DESCRIBE, JOB)]
+        refused = [early.begin("/v1/locks/acquire", {"resource": "early"}), early.begin_call(DESCRIBE, JOB),
+                   early.begin("/v1/allow", {"pool": "api"})]
         early.until(lambda: all(stream.is_over for stream in refused))
-        self.assertEqual([stream.fields.get("holdfast-retry-here") for stream in refused], ["10", "10"])
+        self.assertEqual([stream.fields.get("holdfast-retry-here") for stream in refused], ["10", "10", None])
         grpc.until()
         self.assertEqual(grpc.goaways, [(2**31 - 1, http2.NO_ERROR, ""), (events.id, http2.NO_ERROR, "")])
         self.assertIn("cannot serve", call.fields["grpc-message"])

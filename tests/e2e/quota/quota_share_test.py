@@ -1,5 +1,6 @@
 """Tests that a tenant cannot use up the pools, plans and quota agents that other namespaces need."""
 
+import json
 from typing import Any
 
 from lib import harness
@@ -86,6 +87,15 @@ class Shares(harness.TestCase):
                                code=75)
         self.assertEqual(refused["outcome"], "PLAN_LIMIT")
         self.assertIn("share of plans or keys (policy quota_share_percent)", refused["limit"])
+
+    def test_the_administrator_of_a_namespace_can_import_its_share_but_not_change_it(self) -> None:
+        self.start("latest")
+        for percent, code in ((25, 0), (50, 77)):
+            with open(self.path("import.json"), "w", encoding="utf-8") as file:
+                json.dump({"namespaces": [{"name": "busy", "policy": {"quota_share_percent": percent}}]}, file)
+            answer = self.holdfast.run("namespace", "import", file.name,
+                                       env={"HOLDFAST_TOKEN_FILE": self.path("busy-admin")})
+            self.assertEqual(answer.code, code, answer)
 
     def test_quota_agents_are_refused_beyond_the_share(self) -> None:
         def start_agent(tenant: str, number: int) -> Any:

@@ -180,9 +180,14 @@ void Locks::AddPromises(Promises& promises) const {
 Duration Locks::TimeLeft(const Look& look, const Renew& command) const {
   const Slot slot = resources_.Find(look.name_space, command.resource);
   const Slot lease = slot == kNoSlot ? kNoSlot : holds_.Find(slot, command.lease_id);
-  return lease == kNoSlot
-             ? Duration{}
-             : std::max(holds_.EndOf(look.floors, holds_[lease]).at - look.as_of, Duration{});
+  if (lease == kNoSlot) {
+    return {};
+  }
+  const Duration left =
+      std::max(holds_.EndOf(look.floors, holds_[lease]).at - look.as_of, Duration{});
+  // A lock on a session is renewed only to confirm it. Its client counts no keepalive for it until
+  // then, and may have thousands of them to confirm.
+  return holds_[lease].session == kNoSlot ? left : std::min(left, Seconds(5));
 }
 
 }  // namespace holdfast::core

@@ -45,7 +45,7 @@ class UnaryCall final : public GrpcCall {
   void OnReply(std::uint32_t /*cookie*/, engine::Reply& reply) override {
     tag_ = 0;
     google::protobuf::Message& response = *verb_.response().New(&arena_);
-    front::Routing routing = loop().RoutingOf(reply);
+    front::Routing routing = loop().RoutingOf(reply, verb_.name);
     if (const Status written = verb_.write(request_, reply, response); !written.ok()) {
       return Finish(RpcStatusOf(written.error()), std::move(routing));
     }

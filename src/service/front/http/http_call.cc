@@ -331,7 +331,7 @@ void HttpCall::BeginKubernetes(const HttpRequest& request) {
 void HttpCall::ContinueKubernetes(engine::Reply& reply) {
   kubernetes::Operation::Step step = kubernetes_->OnReply(reply, loop().clock().Wall());
   if (auto* response = std::get_if<HttpResponse>(&step)) {
-    Reply(WithRouting(std::move(*response), loop().RoutingOf(reply)));
+    Reply(WithRouting(std::move(*response), loop().RoutingOf(reply, route_->verb)));
   } else {
     Ask(std::move(std::get<engine::Request>(step)));
   }
@@ -367,11 +367,12 @@ void HttpCall::OnReply(std::uint32_t /*cookie*/, engine::Reply& reply) {
     return ContinueKubernetes(reply);
   }
   if (limit_.has_value()) {
-    const front::Routing advice =
-        std::holds_alternative<Error>(reply.answer) ? loop().RoutingOf(reply) : front::Routing();
+    const front::Routing advice = std::holds_alternative<Error>(reply.answer)
+                                      ? loop().RoutingOf(reply, route_->verb)
+                                      : front::Routing();
     return Reply(WithRouting(MakeLimitResponse(*limit_, ReadTakeReply(*limit_, reply)), advice));
   }
-  const front::Routing routing = loop().RoutingOf(reply);
+  const front::Routing routing = loop().RoutingOf(reply, route_->verb);
   auto body = verb_->Write(loop(), *caller_, reply);
   if (!body.ok()) {
     return Reply(WithRouting(ProblemResponse(body.error()), routing));
