@@ -32,6 +32,8 @@ void Restrict(ssl::context& context) {
                           ssl::context::no_sslv3 | ssl::context::no_tlsv1 |
                           ssl::context::no_tlsv1_1,
                       error);
+  // Each ticket adds to the cost of every handshake, and most clients never resume a session.
+  SSL_CTX_set_num_tickets(context.native_handle(), 1);
 }
 
 // Whoever connects must have a certificate of this CA.

@@ -2,7 +2,7 @@ holdfast_module(bench
   SOURCES built_in_etcd_cluster.cc capacity_bench.cc capacity_load.cc capacity_meter.cc capacity_plot.cc
           capacity_report.cc capacity_verdict.cc channel.cc client_ids.cc cluster_servers.cc
           dialer.cc etcd_load.cc etcd_probe.cc external_etcd_cluster.cc
-          fleet_bench.cc fleet_client.cc fleet_cluster.cc fleet_generator.cc fleet_wire.cc
+          fleet_bench.cc fleet_client.cc fleet_cluster.cc fleet_generator.cc fleet_tls.cc fleet_wire.cc
           grpc_status.cc grpc_wire.cc hold_keeper.cc http_link.cc http_load.cc http_operations.cc
           http_wire.cc link_driver.cc locks_bench.cc locks_report.cc loopback_certificate.cc metrics_text.cc
           pacer.cc page_cache.cc pair_load.cc pair_runner.cc peer_row.cc peer_servers.cc peers_bench.cc

@@ -284,13 +284,12 @@ class FleetRun {
   Status Restart() {
     HF_ASSIGN_OR_RETURN(const int leader, cluster_.AwaitLeader());
     HF_RETURN_IF_ERROR(BeginMeasurement());
-    // The leader is last, as the manual advises.
+    // As the manual advises, the leader is last, and each machine's clients get time to move.
     for (int i = 1; i <= FleetCluster::kSize; ++i) {
       SampleCpuSeconds();
       HF_RETURN_IF_ERROR(cluster_.servers().RestartMachine((leader + i) % FleetCluster::kSize));
+      HF_RETURN_IF_ERROR(AwaitRenewals());
     }
-    Record("restart_s", SecondsSince(start_));
-    HF_RETURN_IF_ERROR(AwaitRenewals());
     HF_RETURN_IF_ERROR(EndMeasurement());
     return {};
   }

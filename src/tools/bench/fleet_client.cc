@@ -2,15 +2,13 @@
 
 #include <algorithm>
 #include <array>
+#include <cerrno>
 #include <span>
 
 #include <arpa/inet.h>
 #include <netinet/tcp.h>
-#include <openssl/err.h>
-#include <openssl/ssl.h>
 #include <sys/epoll.h>
 
-#include "common/base/check.h"
 #include "common/base/clock.h"
 #include "tools/bench/fleet_wire.h"
 
@@ -21,30 +19,13 @@ namespace {
 constexpr Duration kSetUpTimeout = Seconds(10);
 constexpr Duration kWaitResendInterval = Seconds(5);
 
-// Returns whether the result of an OpenSSL call only means that the socket is not ready.
-bool WouldBlock(SSL* session, int result) {
-  const int error = SSL_get_error(session, result);
-  ERR_clear_error();
-  return error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE;
-}
-
 }  // namespace
 
 FleetLoop::FleetLoop(std::vector<std::string> endpoints, std::string token, int control)
     : endpoints_(std::move(endpoints)),
       token_(std::move(token)),
       epoll_(epoll_create1(EPOLL_CLOEXEC)),
-      context_(SSL_CTX_new(TLS_client_method())),
       random_(std::hash<std::string>()(ToHex(RandomId()))) {
-  HF_CHECK(context_ != nullptr, "OpenSSL has memory");
-  // Go and a default OpenSSL offer X25519 first. A host's configuration may prefer P-384, which
-  // makes a handshake several times as expensive for both sides.
-  SSL_CTX_set1_groups_list(context_.get(), "X25519:P-256:P-384");
-  // OpenSSL would build the chain even though it ignores the result.
-  SSL_CTX_set_cert_verify_callback(
-      context_.get(), [](X509_STORE_CTX* /*chain*/, void* /*unused*/) { return 1; }, nullptr);
-  SSL_CTX_set_mode(context_.get(), SSL_MODE_RELEASE_BUFFERS);
-  SSL_CTX_set_read_ahead(context_.get(), 1);
   epoll_event event{.events = EPOLLIN, .data = {.ptr = nullptr}};
   epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, control, &event);
 }
@@ -135,29 +116,33 @@ void FleetClient::Turn(bool has_events) {
 }
 
 void FleetClient::Serve(Connection& connection, BootTime now) {
-  SSL* session = connection.tls.get();
-  if (!connection.is_ready()) {
-    const int result = SSL_connect(session);
-    if (!connection.is_counted && BIO_number_written(SSL_get_wbio(session)) > 0) {
-      connection.is_counted = true;
-      ++loop_.connections_;
-    }
-    if (result != 1) {
-      connection.is_closed = !WouldBlock(session, result) || now >= connection.set_up_until;
-      if (connection.is_closed && FindUnused(connection.endpoint, /*ready=*/false) == nullptr) {
-        FailUnsent(connection.endpoint, client::kNever, now);
-      }
-      return;
-    }
-    connection.set_up_until = client::kNever;
-  }
   std::array<char, 4096> buffer;
-  int size = 0;
-  while ((size = SSL_read(session, buffer.data(), buffer.size())) > 0) {
-    connection.in.append(buffer.data(), static_cast<std::size_t>(size));
+  ssize_t size = 0;
+  while (!connection.is_closed &&
+         (size = recv(connection.socket.get(), buffer.data(), buffer.size(), 0)) > 0) {
+    const std::string_view bytes(buffer.data(), static_cast<std::size_t>(size));
+    connection.is_closed = !connection.tls.Receive(bytes, connection.in);
   }
-  connection.is_closed = !WouldBlock(session, size);
-  Deliver(connection, now);
+  connection.is_closed |= size == 0 || (size < 0 && errno != EAGAIN);
+  Flush(connection);
+  if (connection.tls.is_established()) {
+    connection.set_up_until = client::kNever;
+    return Deliver(connection, now);
+  }
+  connection.is_closed |= now >= connection.set_up_until;
+  if (connection.is_closed && FindUnused(connection.endpoint, /*ready=*/false) == nullptr) {
+    FailUnsent(connection.endpoint, client::kNever, now);
+  }
+}
+
+// The output always fits into the socket's empty buffer. After a failure, the next read fails too.
+void FleetClient::Flush(Connection& connection) {
+  std::string& output = connection.tls.outgoing();
+  if (!output.empty() &&
+      send(connection.socket.get(), output.data(), output.size(), MSG_NOSIGNAL) > 0) {
+    output.clear();
+    loop_.connections_ += std::exchange(connection.is_counted, true) ? 0 : 1;
+  }
 }
 
 void FleetClient::Deliver(Connection& connection, BootTime now) {
@@ -236,13 +221,9 @@ bool FleetClient::TrySend(const Attempt& attempt) {
     return false;
   }
   connection->attempt = attempt;
-  const std::string request =
-      EncodeFleetRequest(attempt.outgoing.request, endpoints_[connection->endpoint], loop_.token_);
-  // A request always fits into the socket's empty buffer. After a failure, the next read fails too.
-  if (SSL_write(connection->tls.get(), request.data(), static_cast<int>(request.size())) <= 0) {
-    ERR_clear_error();
-    shutdown(connection->socket.get(), SHUT_RDWR);
-  }
+  connection->tls.Send(
+      EncodeFleetRequest(attempt.outgoing.request, endpoints_[connection->endpoint], loop_.token_));
+  Flush(*connection);
   return true;
 }
 
@@ -264,9 +245,6 @@ void FleetClient::Dial(std::size_t endpoint, BootTime now) {
   connection.endpoint = endpoint;
   connection.set_up_until = now + kSetUpTimeout;
   connection.socket = FileDescriptor(descriptor);
-  connection.tls.reset(SSL_new(loop_.context_.get()));
-  HF_CHECK(connection.tls != nullptr, "OpenSSL has memory");
-  SSL_set_fd(connection.tls.get(), descriptor);
 }
 
 }  // namespace holdfast::bench

@@ -1,7 +1,6 @@
 // Thousands of independent clients on one thread. Each runs the client library's state machines
 // over its own HTTPS connections, which it opens and replaces by the libraries' rules
-// (docs/internals/protocols/clients.md). It does not verify the server's certificate, because real
-// clients do that on their own machines.
+// (docs/internals/protocols/clients.md).
 #pragma once
 
 #include <cstdint>
@@ -15,7 +14,7 @@
 #include "client/library/machine.h"
 #include "client/library/seeded_random.h"
 #include "common/base/file_descriptor.h"
-#include "tools/bench/dialer.h"
+#include "tools/bench/fleet_tls.h"
 
 namespace holdfast::bench {
 
@@ -38,7 +37,6 @@ class FleetLoop {
   const std::vector<std::string> endpoints_;
   const std::string token_;
   const FileDescriptor epoll_;
-  const std::unique_ptr<ssl_ctx_st, OpenSslDeleter> context_;
   client::SeededRandom random_;
   std::set<std::pair<BootTime, FleetClient*>> wakes_;
   std::uint64_t connections_ = 0;
@@ -73,7 +71,7 @@ class FleetClient {
     std::size_t endpoint = 0;
     BootTime set_up_until{};  // It is kNever once the handshake is complete.
     FileDescriptor socket;
-    std::unique_ptr<ssl_st, OpenSslDeleter> tls;
+    FleetTls tls;
     bool is_counted = false;
     bool is_closed = false;
     std::optional<Attempt> attempt = {};
@@ -84,6 +82,8 @@ class FleetClient {
 
   void Turn(bool has_events);
   void Serve(Connection& connection, BootTime now);
+  // Sends the output of TLS, unless the socket is still connecting.
+  void Flush(Connection& connection);
   void Deliver(Connection& connection, BootTime now);
   void Fail(const Attempt& attempt, const client::Failure& failure, BootTime now);
   // Fails the unsent attempts for this endpoint whose deadline is `deadline` or earlier.

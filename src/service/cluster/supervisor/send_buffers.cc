@@ -47,7 +47,8 @@ bool DescribesFullBuffer(std::string_view message) {
   return false;
 }
 
-void AddFullBuffers(std::uint8_t family, int port, SendQueues& found) {
+// Returns whether the port has any connection of this family.
+bool AddFullBuffers(std::uint8_t family, int port, SendQueues& found) {
   struct {
     nlmsghdr header;
     inet_diag_req_v2 filter;
@@ -60,8 +61,9 @@ void AddFullBuffers(std::uint8_t family, int port, SendQueues& found) {
   request.filter.id.idiag_sport = htons(static_cast<std::uint16_t>(port));
   const FileDescriptor kernel(socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC, NETLINK_SOCK_DIAG));
   if (send(kernel.get(), &request, sizeof(request), 0) < 0) {
-    return;
+    return false;
   }
+  bool has_connection = false;
   // The kernel queues each part of its response before the previous call returns.
   std::string buffer(std::size_t{32} << 10U, '\0');
   for (ssize_t size = 0;
@@ -70,8 +72,9 @@ void AddFullBuffers(std::uint8_t family, int port, SendQueues& found) {
     for (std::size_t at = 0; at < part.size();) {
       const auto header = ReadStruct<nlmsghdr>(part, at);
       if (header.nlmsg_type != SOCK_DIAG_BY_FAMILY || header.nlmsg_len < sizeof(nlmsghdr)) {
-        return;
+        return has_connection;
       }
+      has_connection = true;
       if (const std::string_view message = part.substr(at, header.nlmsg_len);
           DescribesFullBuffer(message)) {
         const auto socket = ReadStruct<inet_diag_msg>(message, sizeof(nlmsghdr));
@@ -81,14 +84,18 @@ void AddFullBuffers(std::uint8_t family, int port, SendQueues& found) {
       at += Padded(header.nlmsg_len);
     }
   }
+  return has_connection;
 }
 
 }  // namespace
 
 SendQueues FindFullSendBuffers(int port) {
   SendQueues found;
-  AddFullBuffers(AF_INET, port, found);
-  AddFullBuffers(AF_INET6, port, found);
+  // Each query walks all sockets of the machine, of which a fleet has many. The port has one
+  // listener, and so one family.
+  if (!AddFullBuffers(AF_INET, port, found)) {
+    AddFullBuffers(AF_INET6, port, found);
+  }
   return found;
 }
 
