@@ -8,7 +8,7 @@ from reference.programs import GeneratorError
 
 FIELDS = "src/common/base/policy_fields.h"
 # A row has the type, the name, the default, the lowest and the highest value, the feature level and the help text.
-ROW = rf"^  (?:TIME|VALUE)\(([\w:]+), (\w+), ([^,]+), ([^,]+), ([^,]+), (\d+),[\s\\]*({sources.STRING})\)"
+ROW = rf"^  (?:TIME|VALUE)\(([\w:]+), (\w+), ([^,]+), ([^,]+), ([^,]+), (\d+),((?:[\s\\]*{sources.STRING})+)\)"
 # The units in which values are shown, the largest first. Durations count in milliseconds.
 TIME_UNITS = {"day": 86_400_000, "h": 3_600_000, "min": 60_000, "s": 1000, "ms": 1}
 BYTE_UNITS = {"GiB": 1 << 30, "MiB": 1 << 20, "KiB": 1 << 10, "bytes": 1}
