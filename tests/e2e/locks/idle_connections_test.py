@@ -16,7 +16,7 @@ class IdleConnections(security_test.WithCertificates):
     def setUp(self):
         super().setUp()
         self.context = ssl.create_default_context(cafile=self.certificate("tls")[0])
-        self.context.set_ecdh_curve("X25519")  # A host may prefer a curve that is much slower.
+        self.context.set_ecdh_curve("prime256v1")  # A host may prefer a curve that is much slower.
         self.holdfast = self.serve(self.identity("app"), words=self.tls())
 
     def resident_bytes(self):

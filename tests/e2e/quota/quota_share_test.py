@@ -92,7 +92,7 @@ class Shares(harness.TestCase):
         self.start("latest")
         for percent, code in ((25, 0), (50, 77)):
             with open(self.path("import.json"), "w", encoding="utf-8") as file:
-                json.dump({"namespaces": [{"name": "busy", "policy": {"quota_share_percent": percent}}]}, file)
+                json.dump({"namespaces": [{"namespace": "busy", "quota_share_percent": percent}]}, file)
             answer = self.holdfast.run("namespace", "import", file.name,
                                        env={"HOLDFAST_TOKEN_FILE": self.path("busy-admin")})
             self.assertEqual(answer.code, code, answer)
