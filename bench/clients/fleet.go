@@ -1,4 +1,4 @@
-// A generator for `holdfast bench capacity --fleet`, whose holders are real clients of the Go library
+// A generator for `holdfast bench capacity --fleet`, whose holders and waiters are real clients of the Go library
 // or of etcd. bench/fleet.py builds it, and src/tools/bench/fleet_generator.h describes its protocol.
 package main
 
@@ -18,6 +18,7 @@ import (
 	"example.com/holdfast"
 	"go.etcd.io/etcd/clientv3"
 	"go.etcd.io/etcd/clientv3/concurrency"
+	"go.etcd.io/etcd/pkg/logutil"
 )
 
 // lease is the lock of one client.
@@ -30,6 +31,8 @@ type lease struct {
 // system creates clients of one lock service.
 type system struct {
 	acquire func(name string) (*lease, error)
+	// queue waits for the lock that all waiters want, and holds it, until ctx ends. It is nil for etcd.
+	queue func(ctx context.Context, owner string) error
 	// usable is the time from a renewal until the deadline that it gives.
 	usable time.Duration
 }
@@ -41,9 +44,20 @@ func must(err error) {
 }
 
 func holdfastSystem(endpoints []string, namespace string, ttl time.Duration, ca, token string) system {
+	config := holdfast.Config{Endpoints: endpoints, Namespace: namespace, CAFile: ca, TokenFile: token}
+	queue := func(ctx context.Context, owner string) error {
+		client, err := holdfast.New(config)
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		if _, err = client.Lock(ctx, "queue", holdfast.TTL(ttl), holdfast.Owner(owner)); err == nil {
+			<-ctx.Done()
+		}
+		return err
+	}
 	acquire := func(name string) (*lease, error) {
-		client, err := holdfast.New(holdfast.Config{
-			Endpoints: endpoints, Namespace: namespace, CAFile: ca, TokenFile: token})
+		client, err := holdfast.New(config)
 		if err != nil {
 			return nil, err
 		}
@@ -53,7 +67,7 @@ func holdfastSystem(endpoints []string, namespace string, ttl time.Duration, ca,
 		}
 		return &lease{deadline: func() time.Time { return time.Now().Add(lock.Remaining()) }, lost: lock.Done()}, nil
 	}
-	return system{acquire: acquire, usable: ttl - ttl/20}
+	return system{acquire: acquire, queue: queue, usable: ttl - ttl/20}
 }
 
 // etcdSystem gives each client a session and a mutex. etcd's client counts a lease from the response
@@ -68,9 +82,12 @@ func etcdSystem(endpoints []string, prefix string, ttl time.Duration, ca, cert, 
 	for i, endpoint := range endpoints {
 		endpoints[i] = "https://" + endpoint
 	}
+	// Each client would log every retry.
+	quiet := logutil.DefaultZapLoggerConfig
+	quiet.OutputPaths = nil
 	acquire := func(name string) (*lease, error) {
 		client, err := clientv3.New(clientv3.Config{
-			Endpoints: endpoints, TLS: &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: roots}})
+			Endpoints: endpoints, LogConfig: &quiet, TLS: &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: roots}})
 		if err != nil {
 			return nil, err
 		}
@@ -125,6 +142,7 @@ type fleet struct {
 	stale                 int
 	mark                  time.Time
 	leastLeft             time.Duration
+	endWaits              []func() // The latest waiter is last.
 }
 
 func (f *fleet) hold(name string) {
@@ -132,9 +150,7 @@ func (f *fleet) hold(name string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err != nil {
-		if f.failed++; f.failed == 1 {
-			log.Print("the first client that got no lock: ", err)
-		}
+		f.recordFailure(err)
 	} else {
 		f.held[lease] = struct{}{}
 		f.mu.Unlock()
@@ -147,11 +163,42 @@ func (f *fleet) hold(name string) {
 	f.running--
 }
 
-func (f *fleet) start(count int, rate float64) {
+func (f *fleet) wait(owner string) {
+	ctx, cancel := context.WithCancel(context.Background())
+	f.mu.Lock()
+	f.endWaits = append(f.endWaits, cancel)
+	f.mu.Unlock()
+	err := f.system.queue(ctx, owner)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if ctx.Err() == nil {
+		f.recordFailure(err)
+	}
+	f.running--
+}
+
+func (f *fleet) endLatestWait(string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if last := len(f.endWaits) - 1; last >= 0 {
+		f.endWaits[last]()
+		f.endWaits = f.endWaits[:last]
+	}
+}
+
+// recordFailure expects the caller to hold f.mu.
+func (f *fleet) recordFailure(err error) {
+	if f.failed++; f.failed == 1 {
+		log.Print("the first client that got no lock: ", err)
+	}
+}
+
+// pace starts a function this many times, each with a name of its own.
+func pace(count int, rate float64, run func(name string)) {
 	begin := time.Now()
 	for i := 0; i < count; i++ {
 		time.Sleep(time.Until(begin.Add(time.Duration(float64(i) / rate * float64(time.Second)))))
-		go f.hold(fmt.Sprint(os.Getpid(), "/", i))
+		go run(fmt.Sprint(os.Getpid(), "/", i))
 	}
 }
 
@@ -181,7 +228,12 @@ func (f *fleet) execute(line string) {
 	switch {
 	case command == "hold" && fields == 3:
 		f.running += count
-		go f.start(count, rate)
+		go pace(count, rate, f.hold)
+	case command == "wait" && fields == 3:
+		f.running += count
+		go pace(count, rate, f.wait)
+	case command == "close" && fields == 3:
+		go pace(count, rate, f.endLatestWait)
 	case command == "reset":
 		f.leastLeft = f.system.usable
 	case command == "mark":

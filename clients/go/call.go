@@ -196,7 +196,7 @@ func (call *call) interrupted(err *Error) *Error {
 	return err
 }
 
-// attempt sends the request once, to the current endpoint. It counts as sent at the given time.
+// attempt sends the request once. It counts as sent at the given time.
 func (c *Client) attempt(ctx context.Context, call *call, sent time.Duration) *Error {
 	call.inPlace.accepted = false
 	body, jsonErr := json.Marshal(call.body())
@@ -213,6 +213,11 @@ func (c *Client) attempt(ctx context.Context, call *call, sent time.Duration) *E
 	timeout := call.timeout
 	if timeout == 0 {
 		timeout = attemptTimeout
+	}
+	// A renewal must still have time for two attempts if the first endpoint does not respond.
+	returns := call.renews && call.until-sent >= 3*timeout && c.endpoints.beginReturn(sent)
+	if returns {
+		r.endpoint = c.endpoints.all[0]
 	}
 	attemptCtx, cancel := withAttemptTimeout(ctx, shorter(call.wait+timeout, call.until-sent))
 	defer cancel()
@@ -244,6 +249,9 @@ func (c *Client) attempt(ctx context.Context, call *call, sent time.Duration) *E
 		if call.inPlace.consider(err.advice, sent, c.now(), call.limit()); !call.inPlace.accepted {
 			c.recordFailure(r, err)
 		}
+	}
+	if returns && err == nil {
+		c.endpoints.completeReturn()
 	}
 	if ioErr == nil && !call.inPlace.accepted {
 		c.recordRouting(response.header)

@@ -16,6 +16,10 @@ const (
 	// are, so that the death of the leader does not displace all of them at once.
 	hintsToFollow = 16
 	hintWindow    = time.Second
+	// A holder returns to its first endpoint after once to twice the first delay. Otherwise each restart
+	// would gather more clients on the remaining nodes, until one failure displaced nearly all of them.
+	returnDelayFirst = 15 * time.Second
+	returnDelayMax   = 5 * time.Minute
 )
 
 // endpoint is the address of a server or an agent, in the form HOST:PORT or unix:PATH.
@@ -109,10 +113,11 @@ func cutPrefix(text, prefix string) (rest string, found bool) {
 	return strings.TrimPrefix(text, prefix), strings.HasPrefix(text, prefix)
 }
 
-// endpointRing chooses the endpoint for all attempts of a client (rule C13).
+// endpointRing chooses the endpoint for all attempts of a client (rules C13 and C34).
 type endpointRing struct {
 	all      []endpoint
 	portless map[endpoint]bool
+	hasAgent bool
 
 	mu       sync.Mutex
 	index    int
@@ -120,20 +125,22 @@ type endpointRing struct {
 	// hints counts the responses that have named a leader since firstHintAt.
 	hints       int
 	firstHintAt time.Duration
+	// These plan the next return while index is not 0.
+	returnAt, returnDelay time.Duration
 }
 
 func newEndpointRing(list endpointList, order EndpointOrder) *endpointRing {
 	ring := &endpointRing{portless: list.portless, failedAt: map[endpoint]time.Duration{}}
-	seen, hasSocket := map[endpoint]bool{}, false
+	seen := map[endpoint]bool{}
 	for _, e := range list.all {
 		if !seen[e] {
 			seen[e] = true
 			ring.all = append(ring.all, e)
 		}
-		hasSocket = hasSocket || e.isSocket()
+		ring.hasAgent = ring.hasAgent || e.isSocket()
 	}
 	// A list with an agent states a preference: the other endpoints are for when the agent is down.
-	if order == RandomOrder && !hasSocket {
+	if order == RandomOrder && !ring.hasAgent {
 		shuffle(ring.all)
 	}
 	return ring
@@ -151,7 +158,7 @@ func (r *endpointRing) markFailed(e endpoint, now time.Duration) {
 	defer r.mu.Unlock()
 	r.failedAt[e] = now
 	if r.all[r.index] == e {
-		r.index = (r.index + 1) % len(r.all)
+		r.moveTo((r.index+1)%len(r.all), now)
 	}
 }
 
@@ -170,7 +177,36 @@ func (r *endpointRing) prefer(leader endpoint, now time.Duration) {
 	}
 	for i, e := range r.all {
 		if e == leader {
-			r.index = i
+			r.moveTo(i, now)
 		}
 	}
+}
+
+// moveTo expects the caller to hold r.mu.
+func (r *endpointRing) moveTo(index int, now time.Duration) {
+	if r.index == 0 {
+		r.returnDelay = time.Duration((1 + jitter()) * float64(returnDelayFirst))
+		r.returnAt = now + r.returnDelay
+	}
+	r.index = index
+}
+
+// beginReturn reports whether a renewal should try the first endpoint now. Other calls stay where
+// they are until it has succeeded, so that an endpoint which is still down delays none of them. A
+// client of an agent never returns, because no server knows the agent's leases.
+func (r *endpointRing) beginReturn(now time.Duration) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.index == 0 || now < r.returnAt || r.hasAgent {
+		return false
+	}
+	r.returnDelay = shorter(2*r.returnDelay, returnDelayMax)
+	r.returnAt = now + r.returnDelay
+	return true
+}
+
+func (r *endpointRing) completeReturn() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.index = 0
 }

@@ -1,6 +1,7 @@
 package holdfast
 
 import (
+	"context"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -55,6 +56,49 @@ func TestOnlyABusyClientFollowsTheLeader(t *testing.T) {
 	equal(t, hint(15, time.Hour), "standby:1")
 	equal(t, hint(15, time.Hour+second), "standby:1")
 	equal(t, hint(1, time.Hour+2*second-1), "leader:1")
+}
+
+func TestReturnsBecomeRarerWhileTheFirstEndpointIsDown(t *testing.T) {
+	ring := newEndpointRing(endpointList{all: []endpoint{"a:1", "b:1", "c:1"}}, ListedOrder)
+	equal(t, ring.beginReturn(time.Hour), false)
+	ring.markFailed("a:1", 0)
+	ring.markFailed("b:1", 14*second) // A second move does not put the return off.
+	var tries []time.Duration
+	for now := time.Duration(0); now < time.Hour; now += second {
+		if ring.beginReturn(now) {
+			tries = append(tries, now)
+		}
+	}
+	equal(t, tries[0] >= 15*second && tries[0] <= 30*second, true)
+	equal(t, tries[1]-tries[0] >= 2*tries[0]-2*second, true)
+	equal(t, tries[len(tries)-1]-tries[len(tries)-2], 5*time.Minute)
+
+	ring = newEndpointRing(endpointList{all: []endpoint{"a:1", "unix:agent"}}, ListedOrder)
+	ring.markFailed("a:1", 0)
+	equal(t, ring.beginReturn(time.Hour), false)
+}
+
+func TestOnlyASuccessfulRenewalReturnsToTheFirstEndpoint(t *testing.T) {
+	first, other := newMock(t), newMock(t)
+	first.on("locks/describe", unavailable, replying("{}"))
+	first.on("locks/renew", unavailable, replying("{}"))
+	other.on("locks/describe", replying("{}"))
+	other.on("locks/renew", replying("{}"))
+	client := first.client(Config{Endpoints: []string{first.address, other.address}})
+	// This returns the number of renewals and other calls that the first endpoint has had.
+	renewAfterAnHour := func(timeLeft time.Duration) string {
+		first.advance(time.Hour)
+		var result struct{}
+		renewal := newCall(client, "locks/renew", result, &result)
+		renewal.renews, renewal.until = true, first.now()+timeLeft
+		must(t, client.send(context.Background(), renewal).orNil())
+		must(t, describe(client))
+		return fmt.Sprint(first.count("locks/renew"), first.count("locks/describe"))
+	}
+	must(t, describe(client))
+	equal(t, renewAfterAnHour(3*attemptTimeout-1), "0 1")
+	equal(t, renewAfterAnHour(3*attemptTimeout), "1 1")
+	equal(t, renewAfterAnHour(3*attemptTimeout), "2 2")
 }
 
 func TestFailureLeavesTheConnectionsToOtherEndpoints(t *testing.T) {

@@ -1,6 +1,7 @@
 """Tests the rules that keep a failover cheap: the order of endpoints, retries in place, and slow connections."""
 
 import asyncio
+import contextlib
 import errno
 import itertools
 import os
@@ -17,8 +18,10 @@ from unittest import mock
 
 import holdfast
 from fake_server import DEADLINE, Reply, TestCase, events, in_event_loop, problem, wait_until
+from holdfast._cancellation import Cancellation
 from holdfast._endpoints import Failover, parse_endpoints
 from holdfast._retry_here import RetryHere, read_advice
+from holdfast._steps import run_blocking
 from holdfast._transport import Request
 
 
@@ -88,6 +91,39 @@ class FollowingTheLeader(unittest.TestCase):
         self.assertFalse(self.follows_after([0] + [0.9] * 14 + [1] * 15))
         self.assertTrue(self.follows_after([0] + [1] * 16))
         self.assertFalse(self.follows_after([number / 10 for number in range(1000)]))
+
+
+class Returning(TestCase):
+    def test_returns_become_rarer_while_the_first_endpoint_is_down(self):
+        failover = Failover(parse_endpoints("a b c").addresses, "random")
+        self.assertFalse(failover.begin_return(3600))
+        with mock.patch("holdfast._endpoints.jitter", return_value=1):
+            failover.record_failure(failover.current, 0)
+            failover.record_failure(failover.current, 14)
+        self.assertEqual([time for time in range(1100) if failover.begin_return(time)], [30, 90, 210, 450, 750, 1050])
+
+    def test_a_client_of_an_agent_does_not_return(self):
+        failover = Failover(parse_endpoints("a unix:/agent").addresses, "random")
+        failover.record_failure(failover.current, 0)
+        self.assertFalse(failover.begin_return(3600))
+
+    def test_only_a_successful_renewal_moves_the_other_calls(self):
+        other = self.start_server()
+        client = self.client([self.server.address, other.address])
+        failover = client._core.transport.failover
+        self.server.script("locks/describe", problem(503, "UNAVAILABLE"))
+        client.describe("a")
+        self.server.script("locks/renew", problem(503, "UNAVAILABLE"), Reply({"outcome": "RENEWED"}))
+        other.script("locks/renew", Reply({"outcome": "RENEWED"}))
+
+        def returns_with(time_left):
+            self.skipped_time += 3600
+            with contextlib.suppress(holdfast.Unavailable):
+                run_blocking(client._core.transport.attempt(Request("locks/renew", {}), Cancellation(),
+                                                            holdfast.now() + time_left, 100))
+            return len(self.server.received) - 1, failover.current == failover.endpoints[0]
+
+        self.assertEqual([returns_with(299), returns_with(400), returns_with(400)], [(0, False), (1, False), (2, True)])
 
 
 class Advice(unittest.TestCase):

@@ -1,4 +1,4 @@
-// Parses endpoints, and chooses the one for the next attempt (rule C13).
+// Parses endpoints, and chooses the one for the next attempt (rules C13 and C34).
 import { randomInt } from "node:crypto";
 
 import { InvalidArgumentError, messageOf } from "./errors.js";
@@ -18,6 +18,10 @@ const FAILURE_MEMORY_MS = 30_000;
 // they would all have to reconnect when its machine dies.
 const BUSY_RESPONSES = 16;
 const BUSY_WINDOW_MS = 1000;
+// A holder returns to its first endpoint after once to twice the first delay. Otherwise each restart
+// would gather more clients on the remaining nodes, until one failure displaced nearly all of them.
+const RETURN_DELAY_FIRST_MS = 15_000;
+const RETURN_DELAY_MAX_MS = 300_000;
 
 /** Parses a list in the syntax of the command line. One `https://` turns on TLS for all. */
 export function parseEndpoints(text: string): { endpoints: Endpoint[]; https: boolean } {
@@ -58,9 +62,13 @@ function invalidEndpoints(problem: string): InvalidArgumentError {
   return new InvalidArgumentError("endpoints", "HOST:PORT,... or unix:PATH", problem);
 }
 
+function hasAgent(endpoints: readonly Endpoint[]): boolean {
+  return endpoints.some((endpoint) => "socketPath" in endpoint);
+}
+
 /** Returns the endpoints in the order of failover. A list with an agent states a preference. */
 export function orderEndpoints(listed: readonly Endpoint[], order: EndpointOrder): Endpoint[] {
-  if (order === "listed" || listed.some((endpoint) => "socketPath" in endpoint)) return [...listed];
+  if (order === "listed" || hasAgent(listed)) return [...listed];
   const shuffled: Endpoint[] = [];
   for (const endpoint of listed) shuffled.splice(randomInt(shuffled.length + 1), 0, endpoint);
   return shuffled;
@@ -68,17 +76,20 @@ export function orderEndpoints(listed: readonly Endpoint[], order: EndpointOrder
 
 /** The endpoints of a client. All of its requests use the current one, and fail over together. */
 export class Failover {
+  readonly first: Endpoint;
   readonly #endpoints: readonly Endpoint[];
   readonly #failedAt = new Map<Endpoint, number>();
   #current: Endpoint;
   /** How many responses have named a leader since `#windowStart`. */
   #leaderHints = 0;
   #windowStart = -Infinity;
+  #returnAt = Infinity;
+  #returnDelayMs = 0;
 
   constructor(endpoints: readonly Endpoint[]) {
     if (endpoints[0] === undefined) throw invalidEndpoints("the list of endpoints is empty");
     this.#endpoints = endpoints;
-    this.#current = endpoints[0];
+    this.first = this.#current = endpoints[0];
   }
 
   get current(): Endpoint {
@@ -94,7 +105,7 @@ export class Failover {
     this.#failedAt.set(endpoint, now);
     if (endpoint !== this.#current) return;
     const next = (this.#endpoints.indexOf(endpoint) + 1) % this.count;
-    this.#current = this.#endpoints[next] ?? endpoint;
+    this.#moveTo(this.#endpoints[next] ?? endpoint, now);
   }
 
   /** Moves a busy client to the leader that a standby has named, which saves each request a hop. */
@@ -107,6 +118,30 @@ export class Failover {
     const leader = this.#endpoints.find((endpoint) => endpoint.address === address);
     if (leader === undefined) return;
     const failedAt = this.#failedAt.get(leader) ?? -Infinity;
-    if (now - failedAt >= FAILURE_MEMORY_MS) this.#current = leader;
+    if (now - failedAt >= FAILURE_MEMORY_MS) this.#moveTo(leader, now);
+  }
+
+  /**
+   * Returns whether a renewal should try the first endpoint now. Other calls stay where they are
+   * until it has succeeded, so that an endpoint which is still down delays none of them.
+   */
+  beginReturn(now: number): boolean {
+    if (this.#current === this.first || now < this.#returnAt) return false;
+    this.#returnDelayMs = Math.min(2 * this.#returnDelayMs, RETURN_DELAY_MAX_MS);
+    this.#returnAt = now + this.#returnDelayMs;
+    return true;
+  }
+
+  completeReturn(): void {
+    this.#current = this.first;
+  }
+
+  #moveTo(endpoint: Endpoint, now: number): void {
+    // A client of an agent never returns, because no server knows the agent's leases.
+    if (this.#current === this.first && !hasAgent(this.#endpoints)) {
+      this.#returnDelayMs = randomInt(RETURN_DELAY_FIRST_MS, 2 * RETURN_DELAY_FIRST_MS);
+      this.#returnAt = now + this.#returnDelayMs;
+    }
+    this.#current = endpoint;
   }
 }

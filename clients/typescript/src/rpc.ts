@@ -289,7 +289,12 @@ export class Rpc {
 
   async #attempt(call: Call, headers: RequestHeaders, sentAt: number): Promise<Outcome> {
     const { operation, options } = call;
-    const endpoint = this.failover.current;
+    // A renewal must still have time for two attempts if the first endpoint does not respond.
+    const returns =
+      options.renewalTtlMs !== undefined &&
+      call.deadline() - sentAt >= 3 * call.attemptTimeoutMs &&
+      this.failover.beginReturn(sentAt);
+    const endpoint = returns ? this.failover.first : this.failover.current;
     headers["content-type"] = "application/json";
     if ("socketPath" in endpoint && OPERATIONS[operation].effect === "leases") {
       headers["holdfast-linger"] = "0";
@@ -329,6 +334,7 @@ export class Rpc {
         if (response.status === 503 && retryHereOf(problem, response.headers) === undefined) {
           this.recordFailure(endpoint);
         }
+        if (returns) this.failover.completeReturn();
         report("OK");
         const { status } = response;
         return { body, status, repeated: false, headers: response.headers, sentAt };

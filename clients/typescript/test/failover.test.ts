@@ -75,6 +75,41 @@ test("a client follows the leader only after 16 responses within a second", () =
   assert.equal(failover.current.address, "b:1");
 });
 
+test("returns become rarer while the first endpoint is down, and never leave an agent", () => {
+  const triesOf = (list: string) => {
+    const failover = new Failover(parseEndpoints(list).endpoints);
+    assert.ok(!failover.beginReturn(Infinity));
+    failover.recordFailure(failover.current, 0);
+    failover.recordFailure(failover.current, 14_000);
+    const seconds = Array.from({ length: 3600 }, (_, second) => second);
+    return seconds.filter((second) => failover.beginReturn(1000 * second));
+  };
+  const [first = 0, second = 0, ...later] = triesOf("a:1,b:1,c:1");
+  assert.ok(first >= 15 && first <= 30 && second - first >= 2 * first - 2);
+  assert.equal((later.at(-1) ?? 0) - (later.at(-2) ?? 0), 300);
+  assert.deepEqual(triesOf("a:1,b:1,unix:agent"), []);
+});
+
+test("only a successful renewal with time to spare returns to the first endpoint", async (t) => {
+  const [first, second] = [await MockServer.start(t), await MockServer.start(t)];
+  const endpoints = [first.address, second.address];
+  const { rpc } = createScope({ endpoints, endpointOrder: "listed" }, {});
+  t.after(() => rpc.transport.close());
+  first.on("locks/renew", problem(503, "UNAVAILABLE"), () => ({}));
+  second.on("locks/renew", () => ({}));
+  rpc.recordFailure(rpc.failover.first);
+  const renewAfterAnHour = async (leftMs: number) => {
+    skipSeconds(3600);
+    const end = rpc.now() + leftMs;
+    const options = { renewalTtlMs: 30_000, attemptTimeoutMs: 100_000, deadline: () => end };
+    await rpc.call("locks/renew", { resource: "a" }, options);
+    return [first.requests.length, rpc.failover.current.address];
+  };
+  assert.deepEqual(await renewAfterAnHour(299_000), [0, second.address]);
+  assert.deepEqual(await renewAfterAnHour(400_000), [1, second.address]);
+  assert.deepEqual(await renewAfterAnHour(400_000), [2, first.address]);
+});
+
 test("advice counts only as a plain integer on a transient error, and has a limit", () => {
   const parse = (value: string, reason = "UNAVAILABLE") =>
     retryHereOf({ reason }, { "holdfast-retry-here": value });

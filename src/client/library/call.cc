@@ -52,7 +52,10 @@ std::optional<AttemptOrder> Call::Poll(BootTime now) {
     sent_.erase(sent_.begin());
   }
   sent_.push_back(attempt);
-  endpoint_ = shared_.endpoints.current();
+  // A renewal must still have time for two attempts if the first endpoint does not respond.
+  is_returning_ = options_.urgent && options_.deadline - now >= 3 * options_.attempt_timeout &&
+                  shared_.endpoints.BeginReturn(now);
+  endpoint_ = is_returning_ ? 0 : shared_.endpoints.current();
   outstanding_ = true;
   return AttemptOrder{attempt.id, endpoint_,
                       std::min(options_.deadline, now + AttemptTimeout(now))};
@@ -149,6 +152,9 @@ ReplyTiming Call::OnReply(AttemptId attempt, BootTime now) {
   answered_ = true;
   error_.reset();
   outstanding_ = false;
+  if (is_returning_ && IsLatest(attempt)) {
+    shared_.endpoints.CompleteReturn();
+  }
   shared_.budget.Succeeded();
   shared_.outage.RecordResponse();
   EndProbe();

@@ -177,6 +177,7 @@ class Call {
   BootTime first_sent_{};
   std::size_t endpoint_ = 0;  // of the outstanding attempt
   bool outstanding_ = false;
+  bool is_returning_ = false;  // The latest attempt tries to return to the first endpoint.
   BootTime next_send_;
   std::size_t failures_ = 0;
   std::size_t moves_ = 0;  // The failures after which the call went to the next endpoint.

@@ -120,6 +120,52 @@ TEST(EndpointSet, OnlyABusyClientFollowsTheLeader) {
   EXPECT_EQ(endpoints.current(), 2U);
 }
 
+TEST(EndpointSet, ReturnsBecomeRarerWhileTheFirstEndpointIsDown) {
+  SeededRandom random(1);
+  EndpointSet endpoints(3);
+  EndpointSet of_agent(3);
+  endpoints.AllowReturn(random);
+  EXPECT_FALSE(endpoints.BeginReturn(kStart));
+  endpoints.Failed(0, kStart);
+  endpoints.Failed(1, kStart + Seconds(14));
+  of_agent.Failed(0, kStart);
+  std::vector<int> tries;
+  for (int second = 0; second < 3600; ++second) {
+    if (endpoints.BeginReturn(kStart + Seconds(second))) {
+      tries.push_back(second);
+    }
+    ASSERT_FALSE(of_agent.BeginReturn(kStart + Seconds(second)));
+  }
+  ASSERT_GT(tries.size(), 2U);
+  EXPECT_TRUE(tries[0] >= 15 && tries[0] <= 30) << tries[0];
+  EXPECT_GE(tries[1] - tries[0], 2 * tries[0] - 2);
+  EXPECT_EQ(tries.back() - tries[tries.size() - 2], 300);
+}
+
+TEST_F(CallTest, OnlyASuccessfulRenewalWithTimeToSpareReturnsToTheFirstEndpoint) {
+  shared.endpoints.AllowReturn(random);
+  BootTime now = kStart;
+  NameLeader(shared.endpoints, 2, now);
+  // This returns the endpoint of a call's first attempt, and then that of all other calls.
+  const auto call_after_an_hour = [&](bool renews, Duration left, bool succeeds) {
+    now += Seconds(3600);
+    Call call(shared, {.urgent = renews, .deadline = now + left}, now);
+    const AttemptOrder order = call.Poll(now).value();
+    EXPECT_EQ(shared.endpoints.current(), 2U);
+    if (succeeds) {
+      call.OnReply(order.id, now);
+    } else {
+      call.OnFailure(order.id, NothingDone(), now);
+    }
+    return std::vector{order.endpoint, shared.endpoints.current()};
+  };
+  using Endpoints = std::vector<std::size_t>;
+  EXPECT_EQ(call_after_an_hour(false, Seconds(9), true), (Endpoints{2, 2}));
+  EXPECT_EQ(call_after_an_hour(true, Millis(8999), true), (Endpoints{2, 2}));
+  EXPECT_EQ(call_after_an_hour(true, Seconds(9), false), (Endpoints{0, 2}));
+  EXPECT_EQ(call_after_an_hour(true, Seconds(9), true), (Endpoints{0, 0}));
+}
+
 TEST(ShuffleEndpoints, DrawsEveryOrderUnlessThereIsAnAgent) {
   SeededRandom random(1);
   std::map<std::vector<std::string>, int> orders;

@@ -12,14 +12,25 @@ constexpr std::int64_t kNanosPerSecond = 1'000'000'000;
 
 }  // namespace
 
+bool HasAgentSocket(const std::vector<std::string>& endpoints) {
+  return std::any_of(endpoints.begin(), endpoints.end(),
+                     [](const std::string& endpoint) { return endpoint.starts_with("unix:"); });
+}
+
 void ShuffleEndpoints(std::vector<std::string>& endpoints, RandomSource& random) {
-  const auto is_agent = [](const std::string& endpoint) { return endpoint.starts_with("unix:"); };
-  if (std::any_of(endpoints.begin(), endpoints.end(), is_agent) || Planted(Bug::kReconnectStorm)) {
+  if (HasAgentSocket(endpoints) || Planted(Bug::kReconnectStorm)) {
     return;
   }
   // std::shuffle would give the simulator different orders with different standard libraries.
   for (std::size_t left = endpoints.size(); left > 1; --left) {
     std::swap(endpoints[left - 1], endpoints[DrawBelow(random, left)]);
+  }
+}
+
+void EndpointSet::Failed(std::size_t endpoint, BootTime now) {
+  avoid_until_[endpoint] = now + kAvoided;
+  if (endpoint == current_) {
+    MoveTo((current_ + 1) % count(), now);
   }
 }
 
@@ -30,8 +41,28 @@ void EndpointSet::Prefer(std::size_t endpoint, BootTime now) {
   }
   const bool is_busy = ++leaders_named_ >= kBusyResponses || Planted(Bug::kReconnectStorm);
   if (is_busy && now >= avoid_until_[endpoint]) {
-    current_ = endpoint;
+    MoveTo(endpoint, now);
   }
+}
+
+void EndpointSet::MoveTo(std::size_t endpoint, BootTime now) {
+  if (std::exchange(current_, endpoint) == 0 && first_return_delay_.has_value()) {
+    return_delay_ = *first_return_delay_;
+    return_at_ = now + return_delay_;
+  }
+}
+
+void EndpointSet::AllowReturn(RandomSource& random) {
+  first_return_delay_ = DrawBetween(random, kReturnDelayMin, 2 * kReturnDelayMin);
+}
+
+bool EndpointSet::BeginReturn(BootTime now) {
+  if (current_ == 0 || now < return_at_ || Planted(Bug::kNeverReturns)) {
+    return false;
+  }
+  return_delay_ = std::min(2 * return_delay_, kReturnDelayMax);
+  return_at_ = now + return_delay_;
+  return true;
 }
 
 bool AdviceWindow::Accepts(BootTime now, BootTime deadline) {

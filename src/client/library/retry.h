@@ -14,6 +14,8 @@
 
 namespace holdfast::client {
 
+bool HasAgentSocket(const std::vector<std::string>& endpoints);
+
 // Gives a client its own order, so that clients spread over the nodes, and those of a dead node
 // over the others. A list with the socket of an agent keeps its order.
 void ShuffleEndpoints(std::vector<std::string>& endpoints, RandomSource& random);
@@ -21,32 +23,45 @@ void ShuffleEndpoints(std::vector<std::string>& endpoints, RandomSource& random)
 // Which endpoint to use next. One failure moves all later attempts of the client, so that an outage
 // of one endpoint is noticed once and not by every call. A node that does not lead says which one
 // does, and a busy client goes there: one hop less.
+//
+// A holder later returns to its first endpoint. Otherwise each restart would gather more clients on
+// the remaining nodes, until one failure displaced nearly all of them (rule C34).
 class EndpointSet {
  public:
   // After a failure: the leader of the cluster may be one that this client cannot reach.
   static constexpr Duration kAvoided = Seconds(30);
   // A client is busy if this many responses within one second name a leader.
   static constexpr int kBusyResponses = 16;
+  static constexpr Duration kReturnDelayMin = Seconds(15);
+  static constexpr Duration kReturnDelayMax = Seconds(300);
 
   // `count` is at least 1.
   explicit EndpointSet(std::size_t count) : avoid_until_(count) {}
 
   std::size_t current() const { return current_; }
   std::size_t count() const { return avoid_until_.size(); }
-  void Failed(std::size_t endpoint, BootTime now) {
-    avoid_until_[endpoint] = now + kAvoided;
-    if (endpoint == current_) {
-      current_ = (current_ + 1) % count();
-    }
-  }
+  void Failed(std::size_t endpoint, BootTime now);
   // Records a response that names `endpoint` as the leader.
   void Prefer(std::size_t endpoint, BootTime now);
 
+  // Without this call, the client never returns. It needs that if an endpoint is an agent, whose
+  // leases no server knows.
+  void AllowReturn(RandomSource& random);
+  // Returns whether a renewal should try the first endpoint now. Other calls stay where they are
+  // until it has succeeded, so that an endpoint which is still down delays none of them.
+  bool BeginReturn(BootTime now);
+  void CompleteReturn() { current_ = 0; }
+
  private:
+  void MoveTo(std::size_t endpoint, BootTime now);
+
   std::size_t current_ = 0;
   std::vector<BootTime> avoid_until_;
   BootTime counts_until_ = BootTime::min();
   int leaders_named_ = 0;  // In the second before counts_until_.
+  std::optional<Duration> first_return_delay_;
+  Duration return_delay_{};
+  BootTime return_at_ = BootTime::max();
 };
 
 // Limits how long a caller follows a node's advice to retry there, because the node may be wrong.

@@ -11,8 +11,9 @@ constexpr Duration kWaitResendInterval = Seconds(5);
 // A single TCP address may be that of a proxy.
 CallShared MakeCallShared(RandomSource& random, const std::vector<std::string>& endpoints) {
   CallShared shared(random, endpoints.size());
-  if (endpoints.size() == 1 && !endpoints.front().starts_with("unix:")) {
-    shared.wait_resend_interval = kWaitResendInterval;
+  if (!HasAgentSocket(endpoints)) {
+    shared.wait_resend_interval = endpoints.size() == 1 ? kWaitResendInterval : Duration{};
+    shared.endpoints.AllowReturn(random);
   }
   return shared;
 }

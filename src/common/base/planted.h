@@ -172,6 +172,7 @@ enum class Bug {
   kRevocationForgotten,        // a repeated declaration brings a revoked token back
   kLeaderTrustsStandby,  // the leader takes requests from a node whose identities are outdated
   kReconnectStorm,       // all clients use one node, and discard their connections on any failure
+  kNeverReturns,         // a displaced holder stays on the node to which it has moved
 };
 
 #ifdef HOLDFAST_PLANTED_BUGS

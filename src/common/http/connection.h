@@ -30,6 +30,8 @@ struct ServerState {
   std::string date = {};
   // Empty until the server begins to stop.
   std::optional<BootTime> stopping_since = {};
+  // The planned time between the last two checks of the timeouts, without any stall of the server.
+  Duration check_interval = options.timeout_check_interval;
 };
 
 // The part of a listener that its connections use.

@@ -350,7 +350,8 @@ void Http2Session::CheckTimeouts(BootTime now) {
     } else if (now - last_active_ > options().idle_timeout && connection_.has_timeouts()) {
       connection_.Close();
     }
-  } else if (const Keepalive::Action action = keepalive_.Advance(options().timeout_check_interval);
+  } else if (const Keepalive::Action action =
+                 keepalive_.Advance(connection_.server().check_interval);
              action == Keepalive::Action::kPing) {
     nghttp2_submit_ping(ForOutput(), NGHTTP2_FLAG_NONE, nullptr);
   } else if (action == Keepalive::Action::kClose) {

@@ -34,6 +34,10 @@ using boost::system::error_code;
 // While a listener is full, new connections wait in its backlog, because those from the reserve end
 // soon. They are refused only if no place has become free for this long.
 constexpr Duration kFullListenerWaitMax = Seconds(5);
+// A check of the timeouts misses the processor's cache for each connection. So each connection adds
+// this much to the time between checks, which keeps their share of the thread below 1%.
+constexpr Duration kCheckSpacingPerConnection = std::chrono::microseconds(100);
+constexpr Duration kCheckSpacingMax = Seconds(1);
 
 // An IPv4 client of an IPv6 socket gets its IPv4 address. The result is empty for a Unix socket,
 // whose address Asio would misread as IPv6, and if the client has already gone.
@@ -223,9 +227,14 @@ class HttpServer::Impl {
   // Runs periodically. One timer for all connections is cheaper than a timer for each request.
   void CheckTimeouts() {
     state_.date = HttpDate(WallNow());
-    const BootTime now = BootNow();
-    for (const auto& connection : CopyConnections()) {
-      connection->CheckTimeouts(now);
+    unchecked_for_ += state_.options.timeout_check_interval;
+    if (unchecked_for_ >=
+        std::min(kCheckSpacingPerConnection * std::ssize(state_.connections), kCheckSpacingMax)) {
+      state_.check_interval = std::exchange(unchecked_for_, {});
+      const BootTime now = BootNow();
+      for (const auto& connection : CopyConnections()) {
+        connection->CheckTimeouts(now);
+      }
     }
     loop_.After(state_.options.timeout_check_interval, [this] { CheckTimeouts(); });
   }
@@ -261,6 +270,7 @@ class HttpServer::Impl {
   ServerState state_;
   std::shared_ptr<asio::ssl::context> tls_;
   bool grace_is_over_ = false;
+  Duration unchecked_for_{};
   // This is declared last, because its threads use the connections and the loop.
   HandshakePool handshakes_{loop_};
 };

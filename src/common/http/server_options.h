@@ -52,7 +52,7 @@ struct ServerOptions {
   bool auth_waits_for_body = true;
   // The quiet time after which the observer of a stream is told to send a heartbeat.
   Duration stream_idle_time = Seconds(15);
-  // How often timeouts are checked. A connection may outlive its timeout by this much.
+  // How late a timeout may be noticed. With thousands of connections, it grows to a second.
   Duration timeout_check_interval = Seconds(1);
 
   // Closing a socket that has unread input resets it, and the client may then lose the response.

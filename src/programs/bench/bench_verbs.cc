@@ -422,7 +422,8 @@ void AddCapacityBench(CommandLine& line) {
       .Time("--ttl", options->ttl, "TTL of the fleet's locks and sessions (30s)")
       .Flag("--balancer", options->fleet.balancer, "Connect the fleet through HAProxy in TCP mode")
       .Path("--generator", options->fleet.generator,
-            "Program that runs the fleet's holders, such as one with a real client library")
+            "Program that runs the fleet's holders and waiters, such as one with a real client "
+            "library")
       .Flag("--etcd-peer", options->fleet.etcd_peer,
             "Make --generator hold its locks in the cluster's etcd, for comparison")
       .Path("--json", options->json, "Write the report to this file as JSON")

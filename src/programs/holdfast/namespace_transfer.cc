@@ -131,6 +131,17 @@ int Export(const Invocation& invocation, const TransferOptions& options) {
   });
 }
 
+// An export names every field of the first release, but leaves out a share that is off.
+bool IsExportWithoutShare(const client::Policy& policy) {
+  bool is_export = true;
+  ForEachPolicyField(
+      [&](const auto& field, const auto& value) {
+        is_export = is_export && (field.level > 0 || value.has_value());
+      },
+      policy);
+  return is_export && !policy.quota_share_percent.has_value();
+}
+
 // Updates the namespace, or creates it. Fields that the file does not name stay as they are.
 Result<const char*> Put(client::Client& client, const Named& named) {
   // The namespace's own administrator may not set its share, but can import an unchanged one.
@@ -146,6 +157,12 @@ Result<const char*> Put(client::Client& client, const Named& named) {
                                    : result.error().code == ErrorCode::kNotFound;
   if (missing) {
     result = client.CreateNamespace(named.name, named.policy);
+    // From feature level 7, a new namespace gets a share that the exported one did not have.
+    if (result.ok() && result->policy.quota_share_percent.has_value() &&
+        IsExportWithoutShare(named.policy)) {
+      changes.quota_share_percent = core::Policy{}.quota_share_percent;
+      result = client.SetNamespace(named.name, changes);
+    }
   }
   if (!result.ok()) {
     return result.error();

@@ -1,6 +1,7 @@
 // Samples the readiness of a node, and drains its connections while it stays unready.
 #include "service/server/drain_monitor.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <pthread.h>
@@ -9,17 +10,20 @@
 
 namespace holdfast::server {
 
-bool DrainPolicy::ShouldDrain(bool is_ready, BootTime now) {
+std::size_t DrainPolicy::CountToDrain(bool is_ready, BootTime now) {
   if (is_ready) {
-    unready_since_.reset();
-    return false;
+    *this = {};
+    return 0;
   }
   unready_since_ = unready_since_.value_or(now);
-  return now - *unready_since_ >= kUnreadyMax;
+  if (now - *unready_since_ >= kUnreadyMax) {
+    count_ = std::clamp(2 * count_, kCountMin, kCountMax);
+  }
+  return count_;
 }
 
 DrainMonitor::DrainMonitor(Clock& clock, std::function<bool()> is_ready,
-                           std::function<void()> drain)
+                           std::function<void(std::size_t count)> drain)
     : clock_(clock),
       is_ready_(std::move(is_ready)),
       drain_(std::move(drain)),
@@ -40,12 +44,13 @@ void DrainMonitor::Run() {
   bool was_draining = false;
   std::unique_lock lock(mutex_);
   while (!stop_requested_.wait_for(lock, kInterval, [this] { return stopping_; })) {
-    const bool drains = policy.ShouldDrain(is_ready_(), clock_.Now());
+    const std::size_t count = policy.CountToDrain(is_ready_(), clock_.Now());
+    const bool drains = count > 0;
     if (drains && !was_draining) {
       log::Warning("this node is not ready, and closes client connections until it is");
     }
     if (drains) {
-      drain_();
+      drain_(count);
     }
     was_draining = drains;
   }

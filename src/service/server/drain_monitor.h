@@ -4,6 +4,7 @@
 #pragma once
 
 #include <condition_variable>
+#include <cstddef>
 #include <functional>
 #include <mutex>
 #include <optional>
@@ -20,11 +21,16 @@ class DrainPolicy {
   // This outlasts an ordinary failover, and leaves most of the default TTL for a new connection.
   static constexpr Duration kUnreadyMax = Seconds(3);
 
-  // Returns whether the connections must be drained now. That stays true while the node is unready,
-  // because a balancer that has not noticed yet can send a client back to it.
-  bool ShouldDrain(bool is_ready, BootTime now);
+  // Returns how many connections to drain now. The node may be only in a slow failover, and each
+  // closed connection then costs a handshake, so the number begins small and doubles. It goes on
+  // while the node is unready, because a balancer that has not noticed can send a client back.
+  std::size_t CountToDrain(bool is_ready, BootTime now);
 
  private:
+  static constexpr std::size_t kCountMin = 64;
+  static constexpr std::size_t kCountMax = std::size_t{1} << 20U;
+
+  std::size_t count_ = 0;
   std::optional<BootTime> unready_since_;
 };
 
@@ -33,7 +39,8 @@ class DrainMonitor {
  public:
   static constexpr Duration kInterval = Millis(500);
 
-  DrainMonitor(Clock& clock, std::function<bool()> is_ready, std::function<void()> drain);
+  DrainMonitor(Clock& clock, std::function<bool()> is_ready,
+               std::function<void(std::size_t count)> drain);
   ~DrainMonitor();
   DrainMonitor(const DrainMonitor&) = delete;
   DrainMonitor& operator=(const DrainMonitor&) = delete;
@@ -43,7 +50,7 @@ class DrainMonitor {
 
   Clock& clock_;
   const std::function<bool()> is_ready_;
-  const std::function<void()> drain_;
+  const std::function<void(std::size_t count)> drain_;
   std::mutex mutex_;
   std::condition_variable stop_requested_;
   bool stopping_ = false;

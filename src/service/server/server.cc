@@ -239,13 +239,14 @@ Status Server::OpenFronts() {
       return stats.accepting_writes ? process::kHeartbeatReady : process::kHeartbeatNotReady;
     });
     drain_monitor_ = std::make_unique<DrainMonitor>(
-        clock_, [this] { return runner_->Stats().accepting_writes; }, [this] { DrainFronts(); });
+        clock_, [this] { return runner_->Stats().accepting_writes; },
+        [this](std::size_t count) { DrainFronts(count); });
   }
   return {};
 }
 
-void Server::DrainFronts() {
-  front_->Drain();
+void Server::DrainFronts(std::size_t count) {
+  front_->Drain(count);
   if (resp_ != nullptr) {
     resp_->Drain();
   }

@@ -70,7 +70,7 @@ class Server {
   Status OpenHttp();
   Status OpenResp();
   Status StartGossip();
-  void DrainFronts();
+  void DrainFronts(std::size_t count);
   Status OpenAuditLog();
   Status RenewCertificate() const;
   void CheckMachine();

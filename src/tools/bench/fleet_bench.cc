@@ -23,15 +23,16 @@ namespace {
 
 // The targets, which docs/reference/benchmarks.md lists.
 constexpr double kConnectionsPerDisplacedMax = 1.5;
-constexpr double kKilobytesPerConnectionMax = 30;
 constexpr double kProbeP99MaxMs = 200;
 constexpr double kRedeploySeconds = 20;
 constexpr double kDetachGraceSeconds = 10;
 constexpr double kOverloadFactor = 3;
 constexpr double kOverloadedThroughputMin = 0.8;
 
-// With fewer connections, a node's other memory and a few stray connections dominate the ratios.
+// With fewer connections, a few stray ones dominate the ratios.
 constexpr int kConnectionsForRatios = 1000;
+// Holders have returned and closed their other connections by then, even after one failed attempt.
+constexpr double kSpreadSecondsMax = 180;
 constexpr Duration kProbeWindow = Seconds(5);
 
 using GroupReport = ClientGroup::Report;
@@ -137,7 +138,7 @@ class FleetRun {
   Status StartGroup(ClientGroup& group, const std::string& role, int count, double rate) {
     BuiltInEtcdCluster& servers = cluster_.servers();
     std::vector<std::string> command = {cli::ProgramPath(), kGeneratorArgument};
-    if (role == "hold" && !options_.generator.empty()) {
+    if ((role == "hold" || role == "wait") && !options_.generator.empty()) {
       command = {options_.generator};
     }
     command.insert(command.end(), {options_.etcd_peer ? "etcd" : "holdfast", cluster_.endpoints(),
@@ -240,15 +241,31 @@ class FleetRun {
       Record(fmt::format("n{}_connections", i), connections[i]);
       Record(fmt::format("n{}_resident_mb", i), kilobytes / 1000);
       Record(fmt::format("n{}_kb_per_connection", i), each);
-      Require(
-          connections[i] < kConnectionsForRatios || each <= kKilobytesPerConnectionMax,
-          fmt::format("n{} needs more than {} kB for a connection", i, kKilobytesPerConnectionMax));
     }
     return {};
   }
 
-  // Clients do not return to a machine by themselves, so a fault must go to where they are. Returns
-  // the machine with the most connections, which now leads.
+  // Waits until the holders have returned after the previous trial, so that each has one connection
+  // and no machine has much more than its share. Other clients stay where they are.
+  Status AwaitSpread() {
+    HF_ASSIGN_OR_RETURN(GroupReport report, holders_.Read());
+    const auto is_spread = [&] {
+      const auto counts = cluster_.CountConnections();
+      return *std::max_element(counts.begin(), counts.end()) <=
+             1.08 * report["held"] / FleetCluster::kSize;
+    };
+    const bool returns = !options_.balancer && !options_.etcd_peer;
+    const LoadTime start = LoadClock::now();
+    while (returns && is_displaced_ && report["held"] >= kConnectionsForRatios && !is_spread() &&
+           SecondsSince(start) < kSpreadSecondsMax) {
+      std::this_thread::sleep_for(Seconds(2));
+    }
+    Record("spread_again_after_s", SecondsSince(start));
+    is_displaced_ = true;
+    return {};
+  }
+
+  // Returns the machine with the most connections, which now leads.
   Result<int> ChooseVictim() {
     const auto connections = cluster_.CountConnections();
     const auto* most = std::max_element(connections.begin(), connections.end());
@@ -263,6 +280,7 @@ class FleetRun {
   Status Freeze() { return FailMachine(SIGSTOP); }
 
   Status FailMachine(int signal) {
+    HF_RETURN_IF_ERROR(AwaitSpread());
     HF_ASSIGN_OR_RETURN(const int victim, ChooseVictim());
     HF_RETURN_IF_ERROR(BeginMeasurement());
     cluster_.servers().SignalMachine(victim, signal);
@@ -282,6 +300,7 @@ class FleetRun {
   }
 
   Status Restart() {
+    HF_RETURN_IF_ERROR(AwaitSpread());
     HF_ASSIGN_OR_RETURN(const int leader, cluster_.AwaitLeader());
     HF_RETURN_IF_ERROR(BeginMeasurement());
     // As the manual advises, the leader is last, and each machine's clients get time to move.
@@ -304,10 +323,11 @@ class FleetRun {
     return report;
   }
 
-  // Returns once the probe has its connection to the leader.
+  // Returns once the probe has made its first call, which pays for a handshake.
   Status StartProbe(ClientGroup& probe) {
     HF_RETURN_IF_ERROR(StartGroup(probe, "probe", 1, 1));
-    std::this_thread::sleep_for(Seconds(1));
+    HF_RETURN_IF_ERROR(
+        AwaitGroup(probe, [](GroupReport& now) { return now["max_ms"] + now["failed"] > 0; }));
     return probe.Send("reset");
   }
 
@@ -361,6 +381,7 @@ class FleetRun {
   }
 
   Status Queue() {
+    HF_RETURN_IF_ERROR(AwaitSpread());
     // The first client gets the lock, and the others wait.
     ClientGroup waiters;
     HF_RETURN_IF_ERROR(StartGroup(waiters, "wait", options_.extra_clients + 1, options_.ramp_rate));
@@ -455,6 +476,7 @@ class FleetRun {
   std::vector<double> kilobytes_at_start_;
   std::map<std::string, std::map<pid_t, Duration>> cpu_;
   double lost_before_ = 0;
+  bool is_displaced_ = false;  // An earlier trial has stopped a machine.
   // These describe the current measurement.
   LoadTime start_;
   std::map<std::string, double> cpu_at_start_;

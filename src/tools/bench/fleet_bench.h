@@ -19,7 +19,8 @@ struct FleetOptions {
   std::string holdfast;        // The server's program.
   std::string etcd;            // etcd's program.
   std::string work_dir = ".";  // It must be on a disk.
-  // The program that runs the holders instead of the built-in generator. See fleet_generator.h.
+  // The program that runs the holders and waiters instead of the built-in one. See
+  // fleet_generator.h.
   std::string generator = {};
   bool etcd_peer =
       false;  // The holders are clients of the cluster's etcd, which needs a generator.

@@ -15,8 +15,9 @@
 namespace holdfast::bench {
 namespace {
 
-// These two have the values of the client libraries.
+// These have the values of the client libraries.
 constexpr Duration kSetUpTimeout = Seconds(10);
+constexpr Duration kIdleTimeout = Seconds(45);
 constexpr Duration kWaitResendInterval = Seconds(5);
 
 }  // namespace
@@ -55,6 +56,7 @@ bool FleetLoop::Poll() {
 FleetClient::FleetClient(FleetLoop& loop)
     : loop_(loop), endpoints_(loop.endpoints_), shared_(loop.random_, endpoints_.size()) {
   client::ShuffleEndpoints(endpoints_, loop.random_);
+  shared_.endpoints.AllowReturn(loop.random_);
   if (endpoints_.size() == 1) {
     shared_.wait_resend_interval = kWaitResendInterval;
   }
@@ -77,6 +79,8 @@ void FleetClient::Turn(bool has_events) {
         (has_events || connection.attempt.has_value() || !connection.is_ready())) {
       Serve(connection, now);
     }
+    connection.is_closed |=
+        !connection.attempt.has_value() && now >= connection.used_at + kIdleTimeout;
   }
   for (std::size_t endpoint = 0; endpoint < endpoints_.size(); ++endpoint) {
     FailUnsent(endpoint, now, now);
@@ -158,6 +162,7 @@ void FleetClient::Deliver(Connection& connection, BootTime now) {
   }
   const Attempt attempt = std::move(*connection.attempt);
   connection.attempt.reset();
+  connection.used_at = now;
   connection.in.clear();
   if (!response.has_value()) {
     Fail(attempt, {.error = UnknownOutcomeError("the connection broke or timed out")}, now);
@@ -244,6 +249,7 @@ void FleetClient::Dial(std::size_t endpoint, BootTime now) {
   Connection& connection = connections_.emplace_back();
   connection.endpoint = endpoint;
   connection.set_up_until = now + kSetUpTimeout;
+  connection.used_at = now;
   connection.socket = FileDescriptor(descriptor);
 }
 

@@ -70,6 +70,7 @@ class FleetClient {
   struct Connection {
     std::size_t endpoint = 0;
     BootTime set_up_until{};  // It is kNever once the handshake is complete.
+    BootTime used_at{};
     FileDescriptor socket;
     FleetTls tls;
     bool is_counted = false;

@@ -17,7 +17,8 @@
 // A report counts the clients that are `running`, `held` and `stale`, and since the start those
 // that `failed` or `lost` their lock, and the `connections`. `least_left_ms` is the closest that a
 // holder came to its deadline. `p50_ms`, `p99_ms` and `max_ms` are the time until a client had its
-// lock. An external generator needs only `hold`, and may leave out the latencies and `connections`.
+// lock. An external generator needs only `hold`, and for the trial `queue` also `wait` and `close`.
+// It may leave out the latencies and `connections`.
 #pragma once
 
 #include <deque>

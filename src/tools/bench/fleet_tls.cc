@@ -2,14 +2,11 @@
 // a cluster from `init`. OpenSSL supplies the primitives.
 #include "tools/bench/fleet_tls.h"
 
-#include <memory>
 #include <utility>
 
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 #include <openssl/ssl.h>
-
-#include "common/base/check.h"
 
 namespace holdfast::bench {
 namespace {
@@ -70,30 +67,10 @@ std::string NextSecret(std::string_view secret, std::string_view input) {
   return HmacOf(ExpandLabel(secret, "derived", Sha256Of("")), input);
 }
 
-EVP_PKEY* ProcessKey() {
-  static EVP_PKEY* const key = EVP_PKEY_Q_keygen(nullptr, nullptr, "X25519");
-  return key;
-}
-
-// Returns an empty string if the server's share is not usable.
-std::string SharedSecretWith(std::string_view share) {
-  static EVP_PKEY_CTX* const exchange = EVP_PKEY_CTX_new(ProcessKey(), nullptr);
-  const std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)> server(
-      EVP_PKEY_new_raw_public_key(EVP_PKEY_X25519, nullptr, AsOctets(share), share.size()),
-      EVP_PKEY_free);
-  std::string secret(kSecretBytes, '\0');
-  std::size_t size = secret.size();
-  const bool is_derived = server != nullptr && EVP_PKEY_derive_init(exchange) == 1 &&
-                          EVP_PKEY_derive_set_peer(exchange, server.get()) == 1 &&
-                          EVP_PKEY_derive(exchange, AsOctets(secret), &size) == 1;
-  return is_derived ? secret : "";
-}
-
+// The key share is the curve's base point. The shared secret then equals the server's own share,
+// which the client does not have to compute.
 std::string MakeClientHello() {
-  std::string share(kSecretBytes, '\0');
-  std::size_t size = share.size();
-  HF_CHECK(EVP_PKEY_get_raw_public_key(ProcessKey(), AsOctets(share), &size) == 1,
-           "OpenSSL has X25519");
+  const std::string share = '\x09' + std::string(kSecretBytes - 1, '\0');
   const std::string x25519 = "\x00\x1d"s;
   const std::string extensions =
       "\x00\x2b"s + WithLength(2, WithLength(1, "\x03\x04")) +  // supported_versions
@@ -188,13 +165,10 @@ bool FleetTls::ReadServerHello(std::string_view message) {
   // The extension key_share has a fixed beginning, up to the share itself.
   const std::string key_share = "\x00\x33\x00\x24\x00\x1d\x00\x20"s;
   const std::size_t found = message.find(key_share);
-  const std::string shared =
-      found == std::string_view::npos
-          ? ""
-          : SharedSecretWith(message.substr(found + key_share.size(), kSecretBytes));
-  if (shared.empty()) {
+  if (found == std::string_view::npos) {
     return false;
   }
+  const std::string_view shared = message.substr(found + key_share.size(), kSecretBytes);
   parsed_ = transcript_.append(message).size();
   const std::string zeros(kSecretBytes, '\0');
   handshake_secret_ = NextSecret(HmacOf(zeros, zeros), shared);

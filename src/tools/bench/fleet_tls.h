@@ -1,10 +1,9 @@
 // The client's side of TLS 1.3 (RFC 8446), reduced to what a load generator needs.
 //
-// It offers no security: it does not look at the server's certificate, and all connections of a
-// process share one key. The server does the same work as for any client. OpenSSL's own client
-// needs more than twice the server's CPU time for a handshake, half of it to parse certificates, so
-// on a shared machine it would measure itself. This class does no I/O, and all its
-// objects belong to one thread.
+// It offers no security: it does not look at the server's certificate, and its key exchange has no
+// secret. The server does the same work as for any client. OpenSSL's own client needs more than
+// twice the server's CPU time for a handshake, half of it to parse certificates, so on a shared
+// machine it would measure itself. This class does no I/O, and all objects belong to one thread.
 #pragma once
 
 #include <cstdint>

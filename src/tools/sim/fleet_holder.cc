@@ -30,6 +30,7 @@ FleetHolder::FleetHolder(Cluster& cluster, std::vector<FleetFront>& fronts, std:
   std::generate(endpoints.begin(), endpoints.end(),
                 [node = 0]() mutable { return std::to_string(node++); });
   client::ShuffleEndpoints(endpoints, dice_);
+  shared_.endpoints.AllowReturn(dice_);
   for (const std::string& endpoint : endpoints) {
     nodes_.push_back(std::stoi(endpoint));
   }

@@ -38,6 +38,7 @@ class FleetHolder {
   bool IsHolding() const { return lock_.has_value() && lock_->EnsureHeld(cluster_.now()); }
   // Returns the node that gets the next attempt.
   int node() const { return nodes_[shared_.endpoints.current()]; }
+  bool is_displaced() const { return shared_.endpoints.current() != 0; }
 
  private:
   using Outcome = std::variant<client::Reply, client::Failure>;

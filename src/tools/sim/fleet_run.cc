@@ -1,4 +1,5 @@
-// Starts a fleet of holders, fails the leader's machine, and counts what the recovery costs.
+// Starts a fleet of holders, fails the leader's machine, and counts what the recovery costs. The
+// machine then comes back, and must get its holders back.
 #include "tools/sim/fleet_run.h"
 
 #include <algorithm>
@@ -22,6 +23,8 @@ constexpr Duration kHandshakeTimeMin = Millis(200);
 constexpr Duration kHandshakeTimeMax = Millis(300);
 // Every lease that was not renewed after the fault has ended by then.
 constexpr Duration kFleetObservedFor = Seconds(35);
+// This allows for two returns that fail while the machine is away, and one that is too slow.
+constexpr Duration kFleetReturnsWithin = Seconds(480);
 
 class FleetRun {
  public:
@@ -38,7 +41,9 @@ class FleetRun {
     }
     const BootTime begun = cluster_.now();
     if (StartFleet()) {
-      FailLeader();
+      const int leader = cluster_.Leader();
+      FailLeader(leader);
+      AwaitReturn(leader);
     } else {
       cluster_.Violated("liveness: the fleet does not get its locks");
     }
@@ -71,8 +76,7 @@ class FleetRun {
                                             [](const auto& holder) { return holder.IsHolding(); });
   }
 
-  void FailLeader() {
-    const int leader = cluster_.Leader();
+  void FailLeader(int leader) {
     const auto displaced = static_cast<std::uint64_t>(
         std::count_if(holders_.begin(), holders_.end(),
                       [&](const auto& holder) { return holder.node() == leader; }));
@@ -100,6 +104,21 @@ class FleetRun {
     if (2 * connections > 3 * displaced) {
       cluster_.Violated(fmt::format("fleet: {} new connections for {} displaced clients",
                                     connections, displaced));
+    }
+  }
+
+  void AwaitReturn(int failed) {
+    if (!cluster_.IsUp(failed)) {
+      cluster_.Start(failed);
+    }
+    const auto is_over = [this] {
+      return !cluster_.violation().empty() ||
+             std::none_of(holders_.begin(), holders_.end(),
+                          [](const auto& holder) { return holder.is_displaced(); });
+    };
+    cluster_.RunUntil(is_over, kFleetReturnsWithin);
+    if (!is_over()) {
+      cluster_.Violated("fleet: some holders do not return to their first node");
     }
   }
 

@@ -114,6 +114,7 @@ inline constexpr auto kPlantedBugs = std::to_array<PlantedBug>({
     {"restored-reader-renews", Bug::kRestoredReaderRenews, RunKind::kMixed},
     {"restore-keeps-generation", Bug::kRestoreKeepsGeneration, RunKind::kMixed},
     {"reconnect-storm", Bug::kReconnectStorm, RunKind::kFleet},
+    {"never-returns", Bug::kNeverReturns, RunKind::kFleet},
 });
 
 }  // namespace holdfast::sim

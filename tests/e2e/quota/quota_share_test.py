@@ -97,6 +97,19 @@ class Shares(harness.TestCase):
                                        env={"HOLDFAST_TOKEN_FILE": self.path("busy-admin")})
             self.assertEqual(answer.code, code, answer)
 
+    def test_an_exported_namespace_without_a_share_does_not_get_one_from_its_import(self) -> None:
+        self.start("latest")
+        self.set_share(100)
+        self.command("root", "namespace", "export", self.path("all.json"))
+        with open(self.path("all.json"), encoding="utf-8") as exported:
+            busy = next(each for each in json.load(exported)["namespaces"] if each["namespace"] == "busy")
+        with open(self.path("import.json"), "w", encoding="utf-8") as file:
+            json.dump({"namespaces": [{**busy, "namespace": "copy"}, {"namespace": "by-hand"}]}, file)
+        self.command("root", "namespace", "import", file.name)
+        shares = [self.command("root", "namespace", "get", name)["policy"].get("quota_share_percent")
+                  for name in ("copy", "by-hand")]
+        self.assertEqual(shares, [None, 25])
+
     def test_quota_agents_are_refused_beyond_the_share(self) -> None:
         def start_agent(tenant: str, number: int) -> Any:
             return self.post(tenant, "/v1/quota/renew", {"namespace": tenant, "agent": f"agent-{number}",

@@ -1,4 +1,4 @@
-"""Parses the list of endpoints, and chooses the one for the next attempt (C13)."""
+"""Parses the list of endpoints, and chooses the one for the next attempt (C13 and C34)."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import Literal, NamedTuple
 
 from ._errors import InvalidArgument
 from ._gevent import shared_mutex
-from ._time import shuffled
+from ._time import jitter, shuffled
 
 EndpointOrder = Literal["random", "listed"]
 
@@ -20,6 +20,10 @@ AVOID_FAILED_LEADER = 30.0
 # renew therefore stay spread over the nodes, and do not all have to reconnect when the leader fails.
 BUSY_RESPONSES = 16
 BUSY_WINDOW = 1.0
+# A holder returns to its first endpoint after once to twice the first delay. Otherwise each restart would gather more
+# clients on the remaining nodes, until one failure displaced nearly all of them.
+FIRST_RETURN_DELAY = 15.0
+LONGEST_RETURN_DELAY = 300.0
 
 _WORD = re.compile(r"[^, \t\r\n;]+")
 _ADDRESS = re.compile(r"(?:(?:https?|grpc)://|dns:(?:///)?|ipv[46]:)?"
@@ -79,8 +83,8 @@ class Failover:
 
     def __init__(self, endpoints: Sequence[Endpoint], order: EndpointOrder) -> None:
         # A list with an agent states a preference, so it keeps its order.
-        keeps_order = order == "listed" or any(endpoint.path for endpoint in endpoints)
-        self.endpoints = list(endpoints) if keeps_order else shuffled(endpoints)
+        self._has_agent = any(endpoint.path for endpoint in endpoints)
+        self.endpoints = list(endpoints) if order == "listed" or self._has_agent else shuffled(endpoints)
         self.current = self.endpoints[0]
         self._mutex = shared_mutex()
         self._by_address = {str(endpoint): endpoint for endpoint in endpoints}
@@ -89,13 +93,14 @@ class Failover:
         self._window_ends = -math.inf
         #: The responses that have named a leader in the current window.
         self._leader_hints = 0
+        self._return_at = self._return_delay = math.inf
 
     def record_failure(self, endpoint: Endpoint, now: float) -> None:
         """Moves on to the next endpoint. Concurrent failures of one endpoint move only one step."""
         with self._mutex:
             self._failed_at[endpoint] = now
             if endpoint == self.current:
-                self.current = self.endpoints[(self.endpoints.index(endpoint) + 1) % len(self.endpoints)]
+                self._move_to(self.endpoints[(self.endpoints.index(endpoint) + 1) % len(self.endpoints)], now)
 
     def record_response(self, endpoint: Endpoint, leader_address: str, now: float) -> None:
         """Notes that `endpoint` is alive, and switches a busy client to the leader that it has named, if any."""
@@ -107,7 +112,30 @@ class Failover:
                 self._leader_hints += 1
                 is_busy = self._leader_hints >= BUSY_RESPONSES
                 if is_busy and now - self._failed_at.get(leader, -math.inf) >= AVOID_FAILED_LEADER:
-                    self.current = leader
+                    self._move_to(leader, now)
+
+    def _move_to(self, endpoint: Endpoint, now: float) -> None:
+        # A client of an agent never returns, because no server knows the agent's leases.
+        if self.current == self.endpoints[0] and not self._has_agent:
+            self._return_delay = FIRST_RETURN_DELAY * (1 + jitter())
+            self._return_at = now + self._return_delay
+        self.current = endpoint
+
+    def begin_return(self, now: float) -> bool:
+        """Returns whether a renewal should try the first endpoint now.
+
+        Other calls stay where they are until it has succeeded, so that an endpoint which is still down delays none.
+        """
+        with self._mutex:
+            if self.current == self.endpoints[0] or now < self._return_at:
+                return False
+            self._return_delay = min(2 * self._return_delay, LONGEST_RETURN_DELAY)
+            self._return_at = now + self._return_delay
+            return True
+
+    def complete_return(self) -> None:
+        with self._mutex:
+            self.current = self.endpoints[0]
 
     def last_response(self, endpoint: Endpoint) -> float:
         return self._responded_at.get(endpoint, -math.inf)

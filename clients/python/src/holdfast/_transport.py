@@ -215,9 +215,16 @@ class Transport:
 
     async def attempt(self, request: Request, cancel: Cancellation, deadline: float = math.inf,
                       timeout: float | None = None) -> Response:
-        """Sends a request to the current endpoint, and once more if it has rejected a token that is out of date."""
+        """Sends a request, and once more if the endpoint has rejected a token that is out of date."""
         token = await self._get_token(cancel) if self.config.tokens else ""
         try:
+            # A renewal must still have time for two attempts if the first endpoint does not respond.
+            if (timeout and request.operation in _EXTEND_LEASE and deadline - now() >= 3 * timeout
+                    and self.failover.begin_return(now())):
+                first = self.failover.endpoints[0]
+                response = await self.send(request, first, expect_success, cancel, deadline, timeout)
+                self.failover.complete_return()
+                return response
             return await self.send(request, self.failover.current, expect_success, cancel, deadline, timeout)
         except Unauthenticated:
             if await self._get_token(cancel) == token:

@@ -17,10 +17,6 @@
 namespace holdfast::http {
 namespace {
 
-constexpr Duration kDrainRepeatedWithin = Seconds(2);
-constexpr std::size_t kDrainCountMin = 64;
-constexpr std::size_t kDrainCountMax = std::size_t{1} << 20U;
-
 ServerOptions MakeServerOptions(const HttpLimits& limits) {
   return {.max_head_bytes = limits.header_bytes,
           .max_body_bytes = limits.body_bytes,
@@ -126,14 +122,9 @@ class HttpFront::Impl final : public RequestHandler {
     }
   }
 
-  void Drain() {
-    server_.Post([this] {
-      // The node may be only in a slow failover, and each closed connection then costs a handshake.
-      // So a drain begins with a few, and takes twice as many each time that it is repeated.
-      const BootTime now = loop_.clock().Now();
-      const bool is_repeated = now < std::exchange(last_drain_, now) + kDrainRepeatedWithin;
-      drain_count_ = is_repeated ? std::min(2 * drain_count_, kDrainCountMax) : kDrainCountMin;
-      server_.DrainConnections(drain_count_);
+  void Drain(std::size_t count) {
+    server_.Post([this, count] {
+      server_.DrainConnections(count);
       mailbox_->PostDrain();
     });
   }
@@ -212,8 +203,6 @@ class HttpFront::Impl final : public RequestHandler {
   HttpServer server_;
   front::Loop loop_;
   grpc_front::Services services_;
-  BootTime last_drain_{};
-  std::size_t drain_count_ = kDrainCountMin;
   std::thread thread_;
 };
 
@@ -239,8 +228,8 @@ Status HttpFront::ReloadTls() {
   return impl_->ReloadTls();
 }
 
-void HttpFront::Drain() {
-  impl_->Drain();
+void HttpFront::Drain(std::size_t count) {
+  impl_->Drain(count);
 }
 
 void HttpFront::Adopt(const front::AcceptedConnection& arrival, ListenerId listener) {

@@ -68,9 +68,9 @@ class HttpFront {
   // Reads the TLS files again, for connections from now on. After an error it goes on as before.
   Status ReloadTls();
 
-  // Ends the streams and the waiting requests, and closes each open connection after its response.
-  // New connections are still served.
-  void Drain();
+  // Ends the streams and the waiting requests, and closes up to `count` connections after their
+  // responses. New connections are still served.
+  void Drain(std::size_t count);
 
   // Of an agent, before Stop.
   void Adopt(const front::AcceptedConnection& arrival, ListenerId listener);
