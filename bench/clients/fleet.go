@@ -51,10 +51,12 @@ func holdfastSystem(endpoints []string, namespace string, ttl time.Duration, ca,
 			return err
 		}
 		defer client.Close()
-		if _, err = client.Lock(ctx, "queue", holdfast.TTL(ttl), holdfast.Owner(owner)); err == nil {
-			<-ctx.Done()
+		lock, err := client.Lock(ctx, "queue", holdfast.TTL(ttl), holdfast.Owner(owner))
+		if err != nil {
+			return err
 		}
-		return err
+		<-ctx.Done()
+		return lock.Release(context.Background())
 	}
 	acquire := func(name string) (*lease, error) {
 		client, err := holdfast.New(config)

@@ -156,6 +156,39 @@ TEST(Member, TheRenewalsOfAFleetShareBatchesAndDelayNoAcquire) {
   EXPECT_EQ(cluster.violation(), "");
 }
 
+TEST(Member, NewClientsShareBatchesOnlyWhileManyArrive) {
+  sim::Cluster cluster(33, 1);
+  StartAll(cluster, 1);
+  int batches = 0;
+  cluster.on_applied = [&](const core::Batch& /*batch*/, const core::Applied& /*applied*/) {
+    ++batches;
+  };
+  std::uint64_t clients = 0;
+  // Returns the number of batches.
+  const auto arrive = [&](int count, Duration spacing) {
+    batches = 0;
+    for (int i = 0; i < count; ++i) {
+      const std::string name = "r" + std::to_string(++clients);
+      core::Command command = AcquireOf(name, name);
+      std::get<core::Acquire>(command.body).client = {.client_id = name, .sequence = 1};
+      EXPECT_TRUE(cluster.Propose(clients, std::move(command)));
+      cluster.RunFor(spacing);
+    }
+    return batches;
+  };
+  EXPECT_GT(arrive(500, Millis(2)), 40) << "without a fleet";
+  arrive(1000, Millis(2));
+  EXPECT_LE(arrive(500, Millis(2)), 22) << "in one second";
+  arrive(100, Millis(25));
+  EXPECT_GE(arrive(40, Millis(25)), 39);
+  cluster.RunFor(Millis(70));
+  for (std::uint64_t client = 1; client <= clients; ++client) {
+    const Reply reply = cluster.TakeReply(client).value();
+    ASSERT_TRUE(std::holds_alternative<core::Granted>(std::get<core::Outcome>(reply.answer)));
+  }
+  EXPECT_EQ(cluster.violation(), "");
+}
+
 // Each client asks again 2 ms after its answer, which is less than a commit takes. Half of them
 // begin while the others' batch is on its way, and would take turns with them for ever.
 TEST(Member, CrowdsOfClientsThatTakeTurnsAreUnitedInOneBatch) {

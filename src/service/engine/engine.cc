@@ -20,6 +20,15 @@ constexpr std::uint64_t kFleetCheckBatches = 16;
 // A renewal with the default TTL is due when 20 s are left. With much less, it confirms a grant, or
 // its client has fallen behind, perhaps because it renews many leases one after another.
 constexpr Duration kRoutineTimeLeft = Seconds(15);
+// Clients that arrive faster than this need the processors for their handshakes.
+constexpr Duration kNewClientSpacing = Millis(10);
+
+bool IsFirstOfClient(const core::Command& command) {
+  const auto* acquire = std::get_if<core::Acquire>(&command.body);
+  const auto* open = std::get_if<core::OpenSession>(&command.body);
+  return (acquire != nullptr && acquire->client.sequence == 1) ||
+         (open != nullptr && open->client.sequence == 1);
+}
 
 // The randomness that a command needs: ids of leases and sessions are capabilities, so they come
 // from the CSPRNG, here and not in the core.
@@ -162,8 +171,10 @@ void Engine::ProposeAboveLevel(const ReplyTo& to, core::Command&& command, Error
 bool Engine::Enqueue(const ReplyTo& to, core::Command&& command, EngineOutput& output) {
   const bool is_routine = has_fleet_ && core::IsRenewalLane(core::FactsOf(command).lane) &&
                           machine_->TimeLeft(command) >= kRoutineTimeLeft;
+  const bool is_new_client = IsFirstOfClient(command);
   if (admission_.Add(QueuedCommand{to, std::move(command)})) {
-    routine_renewals_ += is_routine ? 1 : 0;
+    new_clients_ += is_new_client ? 1 : 0;
+    deferrable_ += is_routine || (is_new_client && has_many_new_clients_) ? 1 : 0;
     return true;
   }
   ++stats_.overloaded;
@@ -172,6 +183,15 @@ bool Engine::Enqueue(const ReplyTo& to, core::Command&& command, EngineOutput& o
       Error{ErrorCode::kOverloaded, "the server's request queue is full; nothing was done", {}, {}},
       output);
   return false;
+}
+
+void Engine::MeasureFleet() {
+  const Timestamp now = machine_->now();
+  const auto counts = std::get<core::CountsView>(machine_->Answer(core::GetCounts{}, now));
+  const Duration elapsed = now - std::exchange(fleet_measured_at_, now);
+  has_fleet_ = counts.holds + counts.sessions >= kFleetLeases;
+  has_many_new_clients_ = has_fleet_ && new_clients_ * kNewClientSpacing > elapsed;
+  new_clients_ = 0;
 }
 
 void Engine::Abandon(const ReplyTo& to) {
@@ -200,7 +220,7 @@ void Engine::ForgetAbandoned() {
 const std::vector<journal::Entry>& Engine::Seal(Clock& clock) {
   HF_CHECK(!in_flight_, "one batch is in flight at a time");
   in_flight_ = true;
-  routine_renewals_ = 0;
+  deferrable_ = 0;
   batch_.commands.clear();
   reply_to_.clear();
   std::move(reads_.begin(), reads_.end(), std::back_inserter(sealed_reads_));
@@ -292,9 +312,7 @@ void Engine::Committed() {
     }
   }
   if (stats_.batches % kFleetCheckBatches == 0) {
-    const auto counts =
-        std::get<core::CountsView>(machine_->Answer(core::GetCounts{}, machine_->now()));
-    has_fleet_ = counts.holds + counts.sessions >= kFleetLeases;
+    MeasureFleet();
   }
   ++stats_.batches;
   stats_.commands += batch_.commands.size();
@@ -412,7 +430,7 @@ void Engine::RefuseQueued(const Error& error, EngineOutput& output) {
 }
 
 void Engine::RefuseCommands(const Error& error, EngineOutput& output) {
-  routine_renewals_ = 0;
+  deferrable_ = 0;
   for (QueuedCommand& queued : admission_.TakeAll()) {
     if (std::holds_alternative<core::Detach>(queued.command.body)) {
       admission_.Add(std::move(queued));  // its client will not ask again

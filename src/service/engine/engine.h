@@ -86,9 +86,9 @@ class Engine {
 
   // Whether a batch is worth appending before the next tick.
   bool WantsBatch() const { return epoch_pending_ || admission_.size() > 0; }
-  // The queued renewals that can wait for a fuller batch: they are part of a large fleet's, nobody
-  // waits for their responses, and their leases have seconds left.
-  std::size_t routine_renewals() const { return routine_renewals_; }
+  // The queued commands that can wait for a fuller batch. These are the renewals of a large fleet
+  // whose leases have seconds left, and the first requests of clients that arrive in great numbers.
+  std::size_t deferrable() const { return deferrable_; }
   // Whether the next batch raises the feature level. It takes no queued command, because a new
   // level applies only from the batch after the one that sets it.
   bool RaisesLevelNext() const { return rise_.level > machine_->feature_level(); }
@@ -160,6 +160,7 @@ class Engine {
   void ProposeAboveLevel(const ReplyTo& to, core::Command&& command, Error refusal,
                          EngineOutput& output);
   bool Enqueue(const ReplyTo& to, core::Command&& command, EngineOutput& output);
+  void MeasureFleet();
   void Propose(FrontId front, Proposal&& proposal, EngineOutput& output);
   void Abandon(const ReplyTo& to);
   void Reply(const ReplyTo& to, core::Outcome&& outcome, EngineOutput& output);
@@ -183,8 +184,11 @@ class Engine {
   std::optional<BootTime> early_stamp_;  // only of a planted bug
 
   Admission admission_;
-  std::size_t routine_renewals_ = 0;
+  std::size_t deferrable_ = 0;
   bool has_fleet_ = false;
+  bool has_many_new_clients_ = false;
+  std::int64_t new_clients_ = 0;  // Since the last call of MeasureFleet.
+  Timestamp fleet_measured_at_{};
   Waiting waiting_;
   std::vector<QueuedRead> reads_;
   std::vector<QueuedRead> sealed_reads_;  // arrived before the batch in flight was sealed

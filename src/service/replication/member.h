@@ -57,9 +57,9 @@ struct MemberOptions {
   Duration tick = Millis(200);
   Duration hold_max = Millis(2);         // a batch waits for requests that are about to come
   Duration crowd_hold_max = Millis(10);  // the same, if many clients work in step
-  // The time between batches that have only routine renewals. A commit costs etcd far more than a
-  // renewal costs a node, so a fleet's renewals would otherwise keep etcd busy all the time.
-  Duration renewal_interval = Millis(50);
+  // The time between batches that have only deferrable commands. A commit costs etcd far more than
+  // a command costs a node, so a fleet would otherwise keep etcd busy all the time.
+  Duration deferred_interval = Millis(50);
   // Of the first try of any call but an append; then it goes to the next endpoint, with more time
   // now and then. Short, because a member of etcd may sit on a request for as long as an election
   // takes. An append gets the maximum, and pings find out whether it was lost.

@@ -77,7 +77,7 @@ void Member::DriveLeader() {
   }
   if (ShouldSeal()) {
     rhythm_.first_queued_at = BootTime{};
-    rhythm_.routine_renewals = leading_->engine.routine_renewals();
+    rhythm_.deferrable = leading_->engine.deferrable();
     leading_->batch.emplace(BatchInFlight{&leading_->engine.Seal(clock_), follower_});
     leading_->last_batch_at = now_;
     leading_->last_batch_bytes = 0;
@@ -100,9 +100,9 @@ bool Member::ShouldSeal() {
     return false;
   }
   const std::size_t queued = leading_->engine.queued();
-  if (const BootTime due = leading_->last_batch_at + options_.renewal_interval;
-      now_ < due && queued == leading_->engine.routine_renewals() && queued > 0 &&
-      queued < kLargeBatch && !leading_->stepping_down) {
+  if (const BootTime due = leading_->last_batch_at + options_.deferred_interval;
+      now_ < due && queued == leading_->engine.deferrable() && queued > 0 && queued < kLargeBatch &&
+      !leading_->stepping_down) {
     WakeAt(due);
     return false;
   }
@@ -226,7 +226,7 @@ void Member::OnAppend(const etcd::Answer& answer) {
   leading_->engine.Answer(output_);
   leading_->engine.AnswerSealedReads(now_, output_);
   const std::size_t answered = output_.replies.size() - before;
-  rhythm_.last_answered = answered - std::min(answered, rhythm_.routine_renewals);
+  rhythm_.last_answered = answered - std::min(answered, rhythm_.deferrable);
   rhythm_.counts_queued = true;  // Advance seals the next one, when it has all that came meanwhile
 }
 

@@ -106,9 +106,9 @@ struct Leading {
 // the same etcd. The values are only hints: a stale one costs milliseconds.
 struct Rhythm {
   std::size_t last_answered = 0;  // The requests that the last batch answered.
-  // The routine renewals in that batch do not count, because their clients will not send again
+  // The deferrable commands in that batch do not count, because their clients will not send again
   // soon.
-  std::size_t routine_renewals = 0;
+  std::size_t deferrable = 0;
   bool counts_queued = false;
   // The requests that arrived while that batch was in flight.
   std::size_t queued_when_answered = 0;
