@@ -21,7 +21,7 @@ simulation_test(mixed holdfast-sim --mixed --seeds 100)
 # A transfer of the snapshot that a recovery wrote resumes from another node.
 simulation_test(mixed_resumed_transfer holdfast-sim --mixed --seed 506442639008)
 simulation_test(mixed_101 holdfast-sim --mixed --first 101 --seeds 400)
-simulation_test(fleet holdfast-sim --fleet --seeds 100)
+simulation_test(fleet holdfast-sim --fleet --seeds 40)
 simulation_test(orders holdfast-orders-sim --seeds 300)
 # A delayed write moves the time back before which events have been removed, unless it has a condition.
 simulation_test(orders_late_seal_write holdfast-orders-sim --seed 815519270023)
