@@ -37,6 +37,7 @@ type call struct {
 	repetition repetition
 	ownsLease  bool
 	renews     bool
+	mayReturn  bool // It is a renewal for which no caller waits (rule C34).
 	// body returns the message of the next attempt.
 	body func() any
 	// read interprets the response of an attempt. It returns a refusal or an error, or nil.
@@ -54,6 +55,7 @@ type call struct {
 	sent      time.Duration // When the latest attempt was sent.
 	arrived   bool          // An attempt may have reached a server.
 	uncertain bool          // An attempt may have taken effect without a response that says so.
+	returns   bool          // The latest attempt has tried to return to the first endpoint.
 	inPlace   inPlaceRetries
 }
 
@@ -98,6 +100,8 @@ func (c *Client) send(ctx context.Context, call *call) *Error {
 		}
 		tokenCanChange := err.Code == codeUnauthenticated && c.tokens.invalidate()
 		switch {
+		case call.returns:
+			continue // Whatever the first endpoint advises, the next attempt goes to one that works.
 		case call.repetition == onlyOnce && call.arrived:
 			return call.failed(err)
 		case tokenCanChange && !reauthenticated:
@@ -198,7 +202,7 @@ func (call *call) interrupted(err *Error) *Error {
 
 // attempt sends the request once. It counts as sent at the given time.
 func (c *Client) attempt(ctx context.Context, call *call, sent time.Duration) *Error {
-	call.inPlace.accepted = false
+	call.inPlace.accepted, call.returns = false, false
 	body, jsonErr := json.Marshal(call.body())
 	if jsonErr != nil {
 		return invalidArgument("body", "", "cannot encode the request: %v", jsonErr)
@@ -215,8 +219,8 @@ func (c *Client) attempt(ctx context.Context, call *call, sent time.Duration) *E
 		timeout = attemptTimeout
 	}
 	// A renewal must still have time for two attempts if the first endpoint does not respond.
-	returns := call.renews && call.until-sent >= 3*timeout && c.endpoints.beginReturn(sent)
-	if returns {
+	call.returns = call.mayReturn && call.until-sent >= 3*timeout && c.endpoints.beginReturn(sent)
+	if call.returns {
 		r.endpoint = c.endpoints.all[0]
 	}
 	attemptCtx, cancel := withAttemptTimeout(ctx, shorter(call.wait+timeout, call.until-sent))
@@ -250,7 +254,7 @@ func (c *Client) attempt(ctx context.Context, call *call, sent time.Duration) *E
 			c.recordFailure(r, err)
 		}
 	}
-	if returns && err == nil {
+	if call.returns && err == nil {
 		c.endpoints.completeReturn()
 	}
 	if ioErr == nil && !call.inPlace.accepted {

@@ -20,6 +20,8 @@ const (
 	// would gather more clients on the remaining nodes, until one failure displaced nearly all of them.
 	returnDelayFirst = 15 * time.Second
 	returnDelayMax   = 5 * time.Minute
+	// A client that has followed the leader waits longer, since it may still be busy.
+	returnDelayBusy = 150 * time.Second
 )
 
 // endpoint is the address of a server or an agent, in the form HOST:PORT or unix:PATH.
@@ -158,7 +160,7 @@ func (r *endpointRing) markFailed(e endpoint, now time.Duration) {
 	defer r.mu.Unlock()
 	r.failedAt[e] = now
 	if r.all[r.index] == e {
-		r.moveTo((r.index+1)%len(r.all), now)
+		r.moveTo((r.index+1)%len(r.all), returnDelayFirst, now)
 	}
 }
 
@@ -177,15 +179,15 @@ func (r *endpointRing) prefer(leader endpoint, now time.Duration) {
 	}
 	for i, e := range r.all {
 		if e == leader {
-			r.moveTo(i, now)
+			r.moveTo(i, returnDelayBusy, now)
 		}
 	}
 }
 
 // moveTo expects the caller to hold r.mu.
-func (r *endpointRing) moveTo(index int, now time.Duration) {
+func (r *endpointRing) moveTo(index int, returnDelay, now time.Duration) {
 	if r.index == 0 {
-		r.returnDelay = time.Duration((1 + jitter()) * float64(returnDelayFirst))
+		r.returnDelay = time.Duration((1 + jitter()) * float64(returnDelay))
 		r.returnAt = now + r.returnDelay
 	}
 	r.index = index

@@ -56,6 +56,8 @@ func TestOnlyABusyClientFollowsTheLeader(t *testing.T) {
 	equal(t, hint(15, time.Hour), "standby:1")
 	equal(t, hint(15, time.Hour+second), "standby:1")
 	equal(t, hint(1, time.Hour+2*second-1), "leader:1")
+	equal(t, ring.beginReturn(time.Hour+150*second), false)
+	equal(t, ring.beginReturn(time.Hour+302*second), true)
 }
 
 func TestReturnsBecomeRarerWhileTheFirstEndpointIsDown(t *testing.T) {
@@ -81,7 +83,8 @@ func TestReturnsBecomeRarerWhileTheFirstEndpointIsDown(t *testing.T) {
 func TestOnlyASuccessfulRenewalReturnsToTheFirstEndpoint(t *testing.T) {
 	first, other := newMock(t), newMock(t)
 	first.on("locks/describe", unavailable, replying("{}"))
-	first.on("locks/renew", unavailable, replying("{}"))
+	postpone := func(e *exchange) { e.fail(503, `{"reason": "UNAVAILABLE", "retry_after": "3600s"}`) }
+	first.on("locks/renew", postpone, replying("{}"))
 	other.on("locks/describe", replying("{}"))
 	other.on("locks/renew", replying("{}"))
 	client := first.client(Config{Endpoints: []string{first.address, other.address}})
@@ -90,7 +93,7 @@ func TestOnlyASuccessfulRenewalReturnsToTheFirstEndpoint(t *testing.T) {
 		first.advance(time.Hour)
 		var result struct{}
 		renewal := newCall(client, "locks/renew", result, &result)
-		renewal.renews, renewal.until = true, first.now()+timeLeft
+		renewal.mayReturn, renewal.until = true, first.now()+timeLeft
 		must(t, client.send(context.Background(), renewal).orNil())
 		must(t, describe(client))
 		return fmt.Sprint(first.count("locks/renew"), first.count("locks/describe"))

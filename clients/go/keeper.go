@@ -196,6 +196,9 @@ func (k *keeper) renew(next func(now time.Duration)) {
 func (k *keeper) sendRenewal(ctx context.Context, call *call, ttl, until time.Duration) *Error {
 	call.ownsLease, call.renews, call.persistent = true, true, true
 	call.ttl, call.timeout, call.until = ttl, renewalTimeout(ttl), until
+	k.client.mu.Lock()
+	call.mayReturn = k.renewing // It is false during a confirmation.
+	k.client.unlock()
 	call.onFailure = func(err *Error) {
 		k.client.mu.Lock()
 		defer k.client.unlock()

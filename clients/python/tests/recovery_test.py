@@ -1,7 +1,6 @@
 """Tests the rules that keep a failover cheap: the order of endpoints, retries in place, and slow connections."""
 
 import asyncio
-import contextlib
 import errno
 import itertools
 import os
@@ -18,7 +17,6 @@ from unittest import mock
 
 import holdfast
 from fake_server import DEADLINE, Reply, TestCase, events, in_event_loop, problem, wait_until
-from holdfast._cancellation import Cancellation
 from holdfast._endpoints import Failover, parse_endpoints
 from holdfast._retry_here import RetryHere, read_advice
 from holdfast._steps import run_blocking
@@ -102,6 +100,12 @@ class Returning(TestCase):
             failover.record_failure(failover.current, 14)
         self.assertEqual([time for time in range(1100) if failover.begin_return(time)], [30, 90, 210, 450, 750, 1050])
 
+    def test_a_client_that_has_followed_the_leader_waits_longer(self):
+        failover = Failover(parse_endpoints("a b").addresses, "listed")
+        for _ in range(16):
+            failover.record_response(failover.current, "b:7420", 0)
+        self.assertEqual([failover.begin_return(149), failover.begin_return(300)], [False, True])
+
     def test_a_client_of_an_agent_does_not_return(self):
         failover = Failover(parse_endpoints("a unix:/agent").addresses, "random")
         failover.record_failure(failover.current, 0)
@@ -114,13 +118,12 @@ class Returning(TestCase):
         self.server.script("locks/describe", problem(503, "UNAVAILABLE"))
         client.describe("a")
         self.server.script("locks/renew", problem(503, "UNAVAILABLE"), Reply({"outcome": "RENEWED"}))
-        other.script("locks/renew", Reply({"outcome": "RENEWED"}))
+        other.script("locks/renew", *[Reply({"outcome": "RENEWED"})] * 2)
 
         def returns_with(time_left):
             self.skipped_time += 3600
-            with contextlib.suppress(holdfast.Unavailable):
-                run_blocking(client._core.transport.attempt(Request("locks/renew", {}), Cancellation(),
-                                                            holdfast.now() + time_left, 100))
+            renewal = Request("locks/renew", {})
+            run_blocking(client._core.transport.attempt_renewal(renewal, holdfast.now() + time_left, 100))
             return len(self.server.received) - 1, failover.current == failover.endpoints[0]
 
         self.assertEqual([returns_with(299), returns_with(400), returns_with(400)], [(0, False), (1, False), (2, True)])

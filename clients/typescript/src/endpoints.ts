@@ -22,6 +22,8 @@ const BUSY_WINDOW_MS = 1000;
 // would gather more clients on the remaining nodes, until one failure displaced nearly all of them.
 const RETURN_DELAY_FIRST_MS = 15_000;
 const RETURN_DELAY_MAX_MS = 300_000;
+// A client that has followed the leader waits longer, since it may still be busy.
+const RETURN_DELAY_BUSY_MS = 150_000;
 
 /** Parses a list in the syntax of the command line. One `https://` turns on TLS for all. */
 export function parseEndpoints(text: string): { endpoints: Endpoint[]; https: boolean } {
@@ -105,7 +107,7 @@ export class Failover {
     this.#failedAt.set(endpoint, now);
     if (endpoint !== this.#current) return;
     const next = (this.#endpoints.indexOf(endpoint) + 1) % this.count;
-    this.#moveTo(this.#endpoints[next] ?? endpoint, now);
+    this.#moveTo(this.#endpoints[next] ?? endpoint, RETURN_DELAY_FIRST_MS, now);
   }
 
   /** Moves a busy client to the leader that a standby has named, which saves each request a hop. */
@@ -118,7 +120,7 @@ export class Failover {
     const leader = this.#endpoints.find((endpoint) => endpoint.address === address);
     if (leader === undefined) return;
     const failedAt = this.#failedAt.get(leader) ?? -Infinity;
-    if (now - failedAt >= FAILURE_MEMORY_MS) this.#moveTo(leader, now);
+    if (now - failedAt >= FAILURE_MEMORY_MS) this.#moveTo(leader, RETURN_DELAY_BUSY_MS, now);
   }
 
   /**
@@ -136,10 +138,10 @@ export class Failover {
     this.#current = this.first;
   }
 
-  #moveTo(endpoint: Endpoint, now: number): void {
+  #moveTo(endpoint: Endpoint, returnDelayMs: number, now: number): void {
     // A client of an agent never returns, because no server knows the agent's leases.
     if (this.#current === this.first && !hasAgent(this.#endpoints)) {
-      this.#returnDelayMs = randomInt(RETURN_DELAY_FIRST_MS, 2 * RETURN_DELAY_FIRST_MS);
+      this.#returnDelayMs = randomInt(returnDelayMs, 2 * returnDelayMs);
       this.#returnAt = now + this.#returnDelayMs;
     }
     this.#current = endpoint;

@@ -292,6 +292,7 @@ export class Rpc {
     // A renewal must still have time for two attempts if the first endpoint does not respond.
     const returns =
       options.renewalTtlMs !== undefined &&
+      options.background === true &&
       call.deadline() - sentAt >= 3 * call.attemptTimeoutMs &&
       this.failover.beginReturn(sentAt);
     const endpoint = returns ? this.failover.first : this.failover.current;
@@ -351,7 +352,8 @@ export class Rpc {
     }
     const stayMs = this.#handleFailure(call, endpoint, sentAt, failure);
     report(failure.error.code, failure.error);
-    return { ...failure, stayMs, written: exchange.written };
+    // Whatever the first endpoint advises, the next attempt goes at once to one that works.
+    return { ...failure, stayMs: returns ? 0 : stayMs, written: exchange.written };
   }
 
   async #awaitResponse(call: Call, endpoint: Endpoint, exchange: Exchange): Promise<HttpResponse> {

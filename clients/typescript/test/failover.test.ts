@@ -73,6 +73,7 @@ test("a client follows the leader only after 16 responses within a second", () =
   assert.equal(failover.current.address, "a:1");
   failover.preferLeader("b:1", 21_999);
   assert.equal(failover.current.address, "b:1");
+  assert.deepEqual([failover.beginReturn(171_000), failover.beginReturn(322_000)], [false, true]);
 });
 
 test("returns become rarer while the first endpoint is down, and never leave an agent", () => {
@@ -95,14 +96,14 @@ test("only a successful renewal with time to spare returns to the first endpoint
   const endpoints = [first.address, second.address];
   const { rpc } = createScope({ endpoints, endpointOrder: "listed" }, {});
   t.after(() => rpc.transport.close());
-  first.on("locks/renew", problem(503, "UNAVAILABLE"), () => ({}));
+  first.on("locks/renew", advise(503, "UNAVAILABLE", "5000"), () => ({}));
   second.on("locks/renew", () => ({}));
   rpc.recordFailure(rpc.failover.first);
   const renewAfterAnHour = async (leftMs: number) => {
     skipSeconds(3600);
     const end = rpc.now() + leftMs;
     const options = { renewalTtlMs: 30_000, attemptTimeoutMs: 100_000, deadline: () => end };
-    await rpc.call("locks/renew", { resource: "a" }, options);
+    await rpc.call("locks/renew", { resource: "a" }, { ...options, background: true });
     return [first.requests.length, rpc.failover.current.address];
   };
   assert.deepEqual(await renewAfterAnHour(299_000), [0, second.address]);

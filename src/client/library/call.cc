@@ -53,7 +53,7 @@ std::optional<AttemptOrder> Call::Poll(BootTime now) {
   }
   sent_.push_back(attempt);
   // A renewal must still have time for two attempts if the first endpoint does not respond.
-  is_returning_ = options_.urgent && options_.deadline - now >= 3 * options_.attempt_timeout &&
+  is_returning_ = options_.may_return && options_.deadline - now >= 3 * options_.attempt_timeout &&
                   shared_.endpoints.BeginReturn(now);
   endpoint_ = is_returning_ ? 0 : shared_.endpoints.current();
   outstanding_ = true;
@@ -169,6 +169,11 @@ void Call::OnFailure(AttemptId attempt, const Failure& failure, BootTime now) {
   ++failures_;
   last_failure_ = failure.error;
   may_have_been_done_ |= failure.kind == FailureKind::kUnknown && options_.repeat != Repeat::kRead;
+  if (is_returning_) {
+    // Whatever the first endpoint advises, the next attempt goes to one that works.
+    shared_.endpoints.Failed(endpoint_, now);
+    return ScheduleRetry(now);
+  }
   const bool cannot_repeat = options_.repeat == Repeat::kOnce && may_have_been_done_;
   const std::optional<Duration> advised_pause = FollowAdvice(failure, now);
   const bool gives_up = RecordForOutage(failure, advised_pause.has_value(), now);

@@ -101,7 +101,8 @@ struct CallOptions {
   Duration attempt_timeout = Seconds(3);
   Duration backoff_first = Millis(50);
   Duration backoff_max = Seconds(2);
-  bool urgent = false;  // renewals: the first retry is immediate, and none waits for the budget
+  bool urgent = false;      // renewals: the first retry is immediate, and none waits for the budget
+  bool may_return = false;  // It is a renewal for which no caller waits (rule C34).
   // False where a late retry does harm. A wait would lose its place in the queue. A lock or session
   // that is being released or closed would block others until it expires.
   bool waits_for_budget = true;

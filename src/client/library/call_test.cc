@@ -146,16 +146,20 @@ TEST_F(CallTest, OnlyASuccessfulRenewalWithTimeToSpareReturnsToTheFirstEndpoint)
   shared.endpoints.AllowReturn(random);
   BootTime now = kStart;
   NameLeader(shared.endpoints, 2, now);
+  EXPECT_FALSE(shared.endpoints.BeginReturn(now + Seconds(149))) << "it may still be busy";
   // This returns the endpoint of a call's first attempt, and then that of all other calls.
   const auto call_after_an_hour = [&](bool renews, Duration left, bool succeeds) {
     now += Seconds(3600);
-    Call call(shared, {.urgent = renews, .deadline = now + left}, now);
+    Call call(shared, {.urgent = true, .may_return = renews, .deadline = now + left}, now);
     const AttemptOrder order = call.Poll(now).value();
     EXPECT_EQ(shared.endpoints.current(), 2U);
     if (succeeds) {
       call.OnReply(order.id, now);
     } else {
-      call.OnFailure(order.id, NothingDone(), now);
+      Failure failure = NothingDone();
+      failure.retry_here = failure.retry_after = Seconds(1);
+      call.OnFailure(order.id, failure, now);
+      EXPECT_EQ(call.Poll(now).value().endpoint, 2U);
     }
     return std::vector{order.endpoint, shared.endpoints.current()};
   };

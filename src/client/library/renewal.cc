@@ -28,10 +28,12 @@ void Renewal::Succeeded(BootTime sent, const LeasePromise& promise) {
   const Duration third = std::min(promise.ttl, promise.until - sent) / 3;
   // Earlier by up to a tenth, so that leases that were granted together do not stay together.
   due_ = sent + DrawBetween(shared_.random, third - third / 10, third);
+  is_routine_ = true;
 }
 
 void Renewal::Now(BootTime now) {
   due_ = now;
+  is_routine_ = false;
 }
 
 void Renewal::Stop() {
@@ -53,6 +55,7 @@ std::optional<AttemptOrder> Renewal::Poll(BootTime now, BootTime limit) {
                     .backoff_first = std::clamp<Duration>(ttl_ / 100, Millis(5), Millis(200)),
                     .backoff_max = std::clamp<Duration>(ttl_ / 12, Millis(20), Seconds(2)),
                     .urgent = true,
+                    .may_return = is_routine_,
                     .deadline = limit},
         now);
   }

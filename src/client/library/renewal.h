@@ -48,6 +48,7 @@ class Renewal {
   CallShared& shared_;
   Duration ttl_;
   BootTime due_ = kNever;
+  bool is_routine_ = false;  // The renewal that is due follows a success by the usual time.
   std::optional<Call> call_;
   std::vector<Sent> recent_;
   BootTime newest_{};  // sending of the newest attempt that succeeded

@@ -30,7 +30,7 @@ void ShuffleEndpoints(std::vector<std::string>& endpoints, RandomSource& random)
 void EndpointSet::Failed(std::size_t endpoint, BootTime now) {
   avoid_until_[endpoint] = now + kAvoided;
   if (endpoint == current_) {
-    MoveTo((current_ + 1) % count(), now);
+    MoveTo((current_ + 1) % count(), 1, now);
   }
 }
 
@@ -41,13 +41,13 @@ void EndpointSet::Prefer(std::size_t endpoint, BootTime now) {
   }
   const bool is_busy = ++leaders_named_ >= kBusyResponses || Planted(Bug::kReconnectStorm);
   if (is_busy && now >= avoid_until_[endpoint]) {
-    MoveTo(endpoint, now);
+    MoveTo(endpoint, kBusyReturnFactor, now);
   }
 }
 
-void EndpointSet::MoveTo(std::size_t endpoint, BootTime now) {
+void EndpointSet::MoveTo(std::size_t endpoint, int delay_factor, BootTime now) {
   if (std::exchange(current_, endpoint) == 0 && first_return_delay_.has_value()) {
-    return_delay_ = *first_return_delay_;
+    return_delay_ = *first_return_delay_ * delay_factor;
     return_at_ = now + return_delay_;
   }
 }

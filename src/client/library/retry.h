@@ -34,6 +34,9 @@ class EndpointSet {
   static constexpr int kBusyResponses = 16;
   static constexpr Duration kReturnDelayMin = Seconds(15);
   static constexpr Duration kReturnDelayMax = Seconds(300);
+  // A client that has followed the leader waits this many times as long, since it may still be
+  // busy.
+  static constexpr int kBusyReturnFactor = 10;
 
   // `count` is at least 1.
   explicit EndpointSet(std::size_t count) : avoid_until_(count) {}
@@ -44,7 +47,7 @@ class EndpointSet {
   // Records a response that names `endpoint` as the leader.
   void Prefer(std::size_t endpoint, BootTime now);
 
-  // Without this call, the client never returns. It needs that if an endpoint is an agent, whose
+  // Without this call, the client never returns. Do not call it if an endpoint is an agent, whose
   // leases no server knows.
   void AllowReturn(RandomSource& random);
   // Returns whether a renewal should try the first endpoint now. Other calls stay where they are
@@ -53,7 +56,7 @@ class EndpointSet {
   void CompleteReturn() { current_ = 0; }
 
  private:
-  void MoveTo(std::size_t endpoint, BootTime now);
+  void MoveTo(std::size_t endpoint, int delay_factor, BootTime now);
 
   std::size_t current_ = 0;
   std::vector<BootTime> avoid_until_;

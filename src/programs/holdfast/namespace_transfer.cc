@@ -156,13 +156,11 @@ Result<const char*> Put(client::Client& client, const Named& named) {
   const bool missing = result.ok() ? result->outcome == client::NamespaceOutcome::kNotFound
                                    : result.error().code == ErrorCode::kNotFound;
   if (missing) {
-    result = client.CreateNamespace(named.name, named.policy);
-    // From feature level 7, a new namespace gets a share that the exported one did not have.
-    if (result.ok() && result->policy.quota_share_percent.has_value() &&
-        IsExportWithoutShare(named.policy)) {
+    // From feature level 7, a new namespace would get a share that the exported one did not have.
+    if (IsExportWithoutShare(named.policy)) {
       changes.quota_share_percent = core::Policy{}.quota_share_percent;
-      result = client.SetNamespace(named.name, changes);
     }
+    result = client.CreateNamespace(named.name, changes);
   }
   if (!result.ok()) {
     return result.error();

@@ -24,6 +24,8 @@ BUSY_WINDOW = 1.0
 # clients on the remaining nodes, until one failure displaced nearly all of them.
 FIRST_RETURN_DELAY = 15.0
 LONGEST_RETURN_DELAY = 300.0
+# A client that has followed the leader waits longer, since it may still be busy.
+BUSY_RETURN_DELAY = 150.0
 
 _WORD = re.compile(r"[^, \t\r\n;]+")
 _ADDRESS = re.compile(r"(?:(?:https?|grpc)://|dns:(?:///)?|ipv[46]:)?"
@@ -100,7 +102,8 @@ class Failover:
         with self._mutex:
             self._failed_at[endpoint] = now
             if endpoint == self.current:
-                self._move_to(self.endpoints[(self.endpoints.index(endpoint) + 1) % len(self.endpoints)], now)
+                following = self.endpoints[(self.endpoints.index(endpoint) + 1) % len(self.endpoints)]
+                self._move_to(following, FIRST_RETURN_DELAY, now)
 
     def record_response(self, endpoint: Endpoint, leader_address: str, now: float) -> None:
         """Notes that `endpoint` is alive, and switches a busy client to the leader that it has named, if any."""
@@ -112,12 +115,12 @@ class Failover:
                 self._leader_hints += 1
                 is_busy = self._leader_hints >= BUSY_RESPONSES
                 if is_busy and now - self._failed_at.get(leader, -math.inf) >= AVOID_FAILED_LEADER:
-                    self._move_to(leader, now)
+                    self._move_to(leader, BUSY_RETURN_DELAY, now)
 
-    def _move_to(self, endpoint: Endpoint, now: float) -> None:
+    def _move_to(self, endpoint: Endpoint, return_delay: float, now: float) -> None:
         # A client of an agent never returns, because no server knows the agent's leases.
         if self.current == self.endpoints[0] and not self._has_agent:
-            self._return_delay = FIRST_RETURN_DELAY * (1 + jitter())
+            self._return_delay = return_delay * (1 + jitter())
             self._return_at = now + self._return_delay
         self.current = endpoint
 

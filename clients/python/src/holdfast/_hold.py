@@ -247,8 +247,8 @@ class Hold:
         try:
             if self.core.runtime.is_hung(self.lease.ttl):
                 raise TimeoutError("the event loop has not run for a whole TTL")
-            renewal = self._read_renewal(run_blocking(self.core.transport.attempt(
-                request, Cancellation(), self.lease.deadline, renewal_timeout(self.lease.ttl))), revocations)
+            renewal = self._read_renewal(run_blocking(self.core.transport.attempt_renewal(
+                request, self.lease.deadline, renewal_timeout(self.lease.ttl))), revocations)
         except Exception as error:  # Even after a malformed response, the next attempt may succeed (C9).
             logger.info("a renewal of the %s %r has failed: %s", self.kind, self.name, error)
             with self.core.mutex:

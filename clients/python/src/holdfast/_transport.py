@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import math
 import socket
@@ -215,21 +216,27 @@ class Transport:
 
     async def attempt(self, request: Request, cancel: Cancellation, deadline: float = math.inf,
                       timeout: float | None = None) -> Response:
-        """Sends a request, and once more if the endpoint has rejected a token that is out of date."""
+        """Sends a request to the current endpoint, and once more if it has rejected a token that is out of date."""
         token = await self._get_token(cancel) if self.config.tokens else ""
         try:
-            # A renewal must still have time for two attempts if the first endpoint does not respond.
-            if (timeout and request.operation in _EXTEND_LEASE and deadline - now() >= 3 * timeout
-                    and self.failover.begin_return(now())):
-                first = self.failover.endpoints[0]
-                response = await self.send(request, first, expect_success, cancel, deadline, timeout)
-                self.failover.complete_return()
-                return response
             return await self.send(request, self.failover.current, expect_success, cancel, deadline, timeout)
         except Unauthenticated:
             if await self._get_token(cancel) == token:
                 raise
         return await self.send(request, self.failover.current, expect_success, cancel, deadline, timeout)
+
+    async def attempt_renewal(self, request: Request, deadline: float, timeout: float) -> Response:
+        """Is like `attempt`, for a renewal that no caller waits for. It may first try the first endpoint (C34)."""
+        cancel, left = Cancellation(), self.failover.current
+        # There must still be time for two attempts if the first endpoint does not respond.
+        if deadline - now() >= 3 * timeout and self.failover.begin_return(now()):
+            with contextlib.suppress(HoldfastError):
+                first = self.failover.endpoints[0]
+                response = await self.send(request, first, expect_success, cancel, deadline, timeout)
+                self.failover.complete_return()
+                self.runtime.for_each_pool(lambda pool: pool.retire(left))  # This frees their descriptors.
+                return response
+        return await self.attempt(request, cancel, deadline, timeout)
 
     async def send(self, request: Request, endpoint: Endpoint, read: Callable[[Response], T], cancel: Cancellation,
                    deadline: float = math.inf, timeout: float | None = None) -> T:
