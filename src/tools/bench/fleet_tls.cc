@@ -8,6 +8,8 @@
 #include <openssl/hmac.h>
 #include <openssl/ssl.h>
 
+#include "common/base/check.h"
+
 namespace holdfast::bench {
 namespace {
 
