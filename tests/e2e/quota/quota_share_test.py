@@ -97,18 +97,26 @@ class Shares(harness.TestCase):
                                        env={"HOLDFAST_TOKEN_FILE": self.path("busy-admin")})
             self.assertEqual(answer.code, code, answer)
 
-    def test_an_exported_namespace_without_a_share_does_not_get_one_from_its_import(self) -> None:
-        self.start("latest")
-        self.set_share(100)
+    def import_a_copy_and_a_new_namespace(self) -> list[int | None]:
+        """Imports the export of `busy` under another name, and a namespace without fields. Returns their shares."""
         self.command("root", "namespace", "export", self.path("all.json"))
         with open(self.path("all.json"), encoding="utf-8") as exported:
             busy = next(each for each in json.load(exported)["namespaces"] if each["namespace"] == "busy")
         with open(self.path("import.json"), "w", encoding="utf-8") as file:
             json.dump({"namespaces": [{**busy, "namespace": "copy"}, {"namespace": "by-hand"}]}, file)
         self.command("root", "namespace", "import", file.name)
-        shares = [self.command("root", "namespace", "get", name)["policy"].get("quota_share_percent")
-                  for name in ("copy", "by-hand")]
-        self.assertEqual(shares, [None, 25])
+        return [self.command("root", "namespace", "get", name)["policy"].get("quota_share_percent")
+                for name in ("copy", "by-hand")]
+
+    def test_an_exported_namespace_without_a_share_does_not_get_one_from_its_import(self) -> None:
+        self.start("latest")
+        self.set_share(100)
+        self.assertEqual(self.import_a_copy_and_a_new_namespace(), [None, 25])
+
+    def test_an_import_does_not_raise_the_feature_level(self) -> None:
+        self.start("6")
+        self.assertEqual(self.import_a_copy_and_a_new_namespace(), [None, None])
+        self.assertEqual(self.command("root", "status")["feature_level"], 6)
 
     def test_quota_agents_are_refused_beyond_the_share(self) -> None:
         def start_agent(tenant: str, number: int) -> Any:
