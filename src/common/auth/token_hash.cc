@@ -2,10 +2,9 @@
 
 #include <algorithm>
 
-#include <openssl/sha.h>
-
 #include "common/base/hex.h"
 #include "common/base/id.h"
+#include "common/base/sha256.h"
 
 namespace holdfast::auth {
 namespace {
@@ -24,9 +23,7 @@ bool IsToken(std::string_view text) {
 }
 
 TokenHash HashOfToken(std::string_view token) {
-  TokenHash hash{};
-  SHA256(reinterpret_cast<const unsigned char*>(token.data()), token.size(), hash.data());
-  return hash;
+  return Sha256(token);
 }
 
 std::optional<TokenHash> ParseTokenHash(std::string_view digits) {

@@ -31,7 +31,16 @@ bool IsUnsafeToPrint(std::uint32_t code) {
 std::string EscapeUnsafe(std::string_view text, bool is_document) {
   std::string escaped;
   escaped.reserve(text.size());
-  while (!text.empty()) {
+  for (;;) {
+    // Nearly all text is printable ASCII, which is copied in runs.
+    const auto plain = static_cast<std::size_t>(
+        std::find_if(text.begin(), text.end(), [](char c) { return c < ' ' || c > '~'; }) -
+        text.begin());
+    escaped.append(text.substr(0, plain));
+    text.remove_prefix(plain);
+    if (text.empty()) {
+      return escaped;
+    }
     const std::size_t length = Utf8Length(text);
     const std::string_view character = text.substr(0, std::max<std::size_t>(length, 1));
     text.remove_prefix(character.size());
@@ -45,7 +54,6 @@ std::string EscapeUnsafe(std::string_view text, bool is_document) {
       escaped += fmt::format("\\x{:02x}", static_cast<unsigned char>(character.front()));
     }
   }
-  return escaped;
 }
 
 }  // namespace

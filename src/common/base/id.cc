@@ -1,11 +1,10 @@
 #include "common/base/id.h"
 
-#include <openssl/evp.h>
-#include <openssl/sha.h>
 #include <sys/random.h>
 
 #include "common/base/check.h"
 #include "common/base/hex.h"
+#include "common/base/sha256.h"
 
 namespace holdfast {
 namespace {
@@ -18,20 +17,6 @@ std::string HexOf(const std::array<std::uint8_t, N>& bytes, std::size_t count) {
   std::string text(2 * count, '0');
   EncodeHex(std::span(bytes).first(count), text.data());
   return text;
-}
-
-std::array<std::uint8_t, SHA256_DIGEST_LENGTH> Sha256(std::string_view bytes) {
-  std::array<std::uint8_t, SHA256_DIGEST_LENGTH> digest{};
-#if OPENSSL_VERSION_NUMBER >= 0x30000000L
-  // SHA256() looks for it by name each time, which takes longer than to hash a small batch.
-  static const EVP_MD* const algorithm = EVP_MD_fetch(nullptr, "SHA256", nullptr);
-#else
-  const EVP_MD* const algorithm = EVP_sha256();
-#endif
-  const int done =
-      EVP_Digest(bytes.data(), bytes.size(), digest.data(), nullptr, algorithm, nullptr);
-  HF_CHECK(done == 1, "OpenSSL has SHA-256");
-  return digest;
 }
 
 }  // namespace

@@ -4,11 +4,10 @@
 #include <array>
 #include <utility>
 
-#include <openssl/sha.h>
-
 #include "common/base/check.h"
 #include "common/base/hex.h"
 #include "common/base/percent_decode.h"
+#include "common/base/sha256.h"
 #include "common/base/utf8.h"
 
 namespace holdfast {
@@ -167,12 +166,8 @@ std::string FenceNameOfKey(std::string_view key) {
 }
 
 std::string DigestNameOfKey(std::string_view key) {
-  std::array<unsigned char, SHA256_DIGEST_LENGTH> digest{};
-  const unsigned char* hashed =
-      SHA256(reinterpret_cast<const unsigned char*>(key.data()), key.size(), digest.data());
-  HF_CHECK(hashed != nullptr, "OpenSSL has SHA-256");
   std::string name = "sha256:";
-  for (const unsigned char byte : digest) {
+  for (const unsigned char byte : Sha256(key)) {
     AppendHex(name, byte);
   }
   return name;

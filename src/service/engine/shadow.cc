@@ -3,11 +3,10 @@
 #include <algorithm>
 
 #include <pthread.h>
-#include <sys/resource.h>
-#include <unistd.h>
 
 #include "common/base/check.h"
 #include "common/base/log.h"
+#include "common/base/priority.h"
 #include "service/core/limits.h"
 #include "service/engine/snapshots.h"
 #include "service/journal/layout.h"
@@ -18,8 +17,6 @@ namespace {
 constexpr std::size_t kReadBytes = std::size_t{1} << 20U;
 // The shadow has no hurry: it looks for work this often, so that following costs few wake-ups.
 constexpr auto kInterval = std::chrono::milliseconds(20);
-// A snapshot keeps a core busy for a while: the engine and the fronts go first.
-constexpr int kNiceness = 10;
 constexpr std::uint64_t kYieldingLagMax = 256;  // entries
 constexpr Duration kChoresAgain = Seconds(30);  // after a failure, such as for want of space
 
@@ -34,8 +31,7 @@ Shadow::Shadow(storage::FileSystem& files, journal::FileJournal& journal, Clock&
   next_index_ = start.index + 1;
   thread_ = std::thread([this] {
     pthread_setname_np(pthread_self(), "shadow");
-    // On Linux, of this thread alone.
-    setpriority(PRIO_PROCESS, static_cast<id_t>(gettid()), kNiceness);
+    LowerThreadPriority();  // A snapshot keeps a core busy for a while.
     Run();
   });
 }

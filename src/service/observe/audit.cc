@@ -6,10 +6,13 @@
 #include <optional>
 #include <utility>
 
+#include <pthread.h>
+
 #include "common/base/errors.h"
 #include "common/base/escape.h"
 #include "common/base/log.h"
 #include "common/base/periodic.h"
+#include "common/base/priority.h"
 #include "common/base/status_macros.h"
 #include "common/base/time_text.h"
 #include "common/json/writer.h"
@@ -20,9 +23,12 @@
 namespace holdfast::observe {
 namespace {
 
-void WriteIfAny(json::JsonWriter& out, const char* key, std::string_view text) {
+// Most lines are shorter than this.
+constexpr std::size_t kLineBytes = 320;
+
+void WriteIfAny(json::JsonWriter& out, std::string_view key, std::string_view text) {
   if (!text.empty()) {
-    out.Name(key);
+    out.EscapedName(key);
     out.String(text);
   }
 }
@@ -35,16 +41,23 @@ void WriteIfSet(json::JsonWriter& out, const char* key, std::optional<std::uint3
 }
 
 json::JsonWriter BeginLine(WallTime at, const char* kind) {
+  // All records of a batch have the same time, and formatting it costs as much as the rest of a
+  // line.
+  thread_local std::pair<WallTime, std::string> last_time;
+  if (last_time.second.empty() || last_time.first != at) {
+    last_time = {at, FormatRfc3339(at)};
+  }
   json::JsonWriter out(json::ShortEscapes::kNone);
+  out.Reserve(kLineBytes);
   out.BeginObject();
-  WriteIfAny(out, "time", FormatRfc3339(at));
+  WriteIfAny(out, "time", last_time.second);
   WriteIfAny(out, "kind", kind);
   return out;
 }
 
 std::string EndLine(json::JsonWriter& out) {
   out.EndObject();
-  return EscapeDocument(out.Take()) + "\n";
+  return EscapeDocument(out.Take() + "\n");
 }
 
 std::string GapLine(WallTime at, std::uint64_t dropped) {
@@ -297,9 +310,13 @@ AuditLog::AuditLog(Clock& clock, AuditOptions options, AuditFile file)
       options_(std::move(options)),
       file_(std::move(file)),
       unwritten_(file_.is_torn() ? 1 : 0),
-      writer_([this] { WriteLoop(); }) {
+      writer_([this] {
+        pthread_setname_np(pthread_self(), "audit");
+        WriteLoop();
+      }) {
   if (options_.rotation.file_bytes > 0) {
     tidier_ = RunPeriodically(Seconds(1), [this, has_failed = false](const auto& stop) mutable {
+      LowerThreadPriority();  // Compressing a file keeps a core busy for a while.
       LogFailure(TidyAuditFiles(options_.path, options_.rotation, clock_.Wall(), stop), has_failed);
     });
   }
@@ -316,6 +333,7 @@ AuditLog::~AuditLog() {
 
 void AuditLog::OnApplied(const core::Batch& batch, const core::Applied& applied) {
   std::vector<AuditRecord> records;
+  records.reserve(batch.commands.size());
   SharedChanges shared(applied.events);
   for (std::size_t i = 0; i < batch.commands.size(); ++i) {
     const core::Command& command = batch.commands[i];
@@ -434,6 +452,7 @@ void AuditLog::WriteRecords(const std::vector<AuditRecord>& records, std::uint64
                             bool is_last) {
   const WallTime now = clock_.Wall();
   std::string text = unwritten_ > 0 ? GapLine(now, unwritten_) : "";
+  text.reserve(records.size() * kLineBytes);
   for (const AuditRecord& record : records) {
     text += AuditLine(record);
   }
