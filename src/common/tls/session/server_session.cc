@@ -1,5 +1,5 @@
-// Runs OpenSSL between two memory buffers. Writing to memory never blocks, so the only reason for
-// which a call has to be repeated is that it needs more input.
+// Runs OpenSSL over the session's own buffers. Writing to memory never blocks, so the only reason
+// for which a call has to be repeated is that it needs more input.
 #include "common/tls/session/server_session.h"
 
 #include <utility>
@@ -16,6 +16,20 @@ namespace {
 // Decrypt enlarges a buffer that it has filled by this much.
 constexpr std::size_t kBufferGrowthBytes = std::size_t{4} << 10U;
 
+// OpenSSL's own memory BIO would copy and clear each byte once more, and never shrink.
+BIO_METHOD* MakeBioMethod(int (*read)(BIO*, char*, std::size_t, std::size_t*),
+                          int (*write)(BIO*, const char*, std::size_t, std::size_t*)) {
+  BIO_METHOD* method = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "session");
+  HF_CHECK(method != nullptr, "memory for a TLS session");
+  BIO_meth_set_read_ex(method, read);
+  BIO_meth_set_write_ex(method, write);
+  // NOLINTNEXTLINE(google-runtime-int): These are OpenSSL's types.
+  BIO_meth_set_ctrl(method, [](BIO* /*bio*/, int command, long /*number*/, void* /*pointer*/) {
+    return command == BIO_CTRL_FLUSH ? 1L : 0L;
+  });
+  return method;
+}
+
 }  // namespace
 
 bool StartsHandshake(std::string_view bytes) {
@@ -25,15 +39,30 @@ bool StartsHandshake(std::string_view bytes) {
 
 ServerSession::ServerSession(std::shared_ptr<boost::asio::ssl::context> context)
     : context_(std::move(context)), connection_(SSL_new(context_->native_handle())) {
-  BIO* received = BIO_new(BIO_s_mem());
-  BIO* to_send = BIO_new(BIO_s_mem());
-  HF_CHECK(connection_ != nullptr && received != nullptr && to_send != nullptr,
-           "memory for a TLS session");
-  BIO_set_mem_eof_return(received, -1);  // An empty buffer is not the end of the input.
-  SSL_set_bio(connection_, received, to_send);
+  static const BIO_METHOD* const method = MakeBioMethod(
+      [](BIO* bio, char* space, std::size_t size, std::size_t* copied) {
+        std::string_view& received = static_cast<ServerSession*>(BIO_get_data(bio))->received_;
+        *copied = received.copy(space, size);
+        received.remove_prefix(*copied);
+        // An empty buffer is not the end of the input.
+        *copied == 0 ? BIO_set_retry_read(bio) : BIO_clear_retry_flags(bio);
+        return *copied == 0 ? 0 : 1;
+      },
+      [](BIO* bio, const char* bytes, std::size_t size, std::size_t* copied) {
+        static_cast<ServerSession*>(BIO_get_data(bio))->outgoing_.append(bytes, size);
+        *copied = size;
+        return 1;
+      });
+  BIO* buffers = BIO_new(method);
+  HF_CHECK(connection_ != nullptr && buffers != nullptr, "memory for a TLS session");
+  BIO_set_data(buffers, this);
+  BIO_set_init(buffers, 1);
+  SSL_set_bio(connection_, buffers, buffers);
   SSL_set_accept_state(connection_);
   // With a renegotiation, a write could need input, and a client could change its certificate.
   SSL_set_options(connection_, SSL_OP_NO_RENEGOTIATION);
+  // Encrypt writes all of its records in one call, whatever the context says.
+  SSL_clear_mode(connection_, SSL_MODE_ENABLE_PARTIAL_WRITE);
   // An idle connection then keeps no record buffers.
   SSL_set_mode(connection_, SSL_MODE_AUTO_RETRY | SSL_MODE_RELEASE_BUFFERS);
 }
@@ -52,21 +81,14 @@ std::size_t ServerSession::Decrypt(std::string& buffer, std::size_t offset, std:
     state_ = State::kNotTls;
     return 0;
   }
-  std::size_t copied = 0;
-  BIO_write_ex(SSL_get_rbio(connection_), received.data(), received.size(), &copied);
-  HF_CHECK(copied == received.size(), "memory for the input of a TLS session");
-  const bool was_established = established_;
+  // The plaintext of a record that began earlier would overwrite bytes that are not read yet.
+  thread_local std::string ciphertext;
+  received_ = ciphertext.assign(received);
   if (state_ == State::kHandshake) {
     Handshake();
   }
   const std::size_t decrypted = ReadRecords(buffer, offset);
-  CollectOutgoing();
-  if (!was_established && established_) {
-    // A memory buffer never shrinks, and this one has held the certificates.
-    BIO* smaller = BIO_new(BIO_s_mem());
-    HF_CHECK(smaller != nullptr, "memory for a TLS session");
-    SSL_set0_wbio(connection_, smaller);
-  }
+  received_ = {};
   return decrypted;
 }
 
@@ -82,7 +104,7 @@ void ServerSession::Handshake() {
 
 std::size_t ServerSession::ReadRecords(std::string& buffer, std::size_t offset) {
   std::size_t end = offset;
-  while (state_ == State::kOpen) {
+  while (state_ == State::kOpen && (!received_.empty() || SSL_pending(connection_) > 0)) {
     if (end == buffer.size()) {
       buffer.resize(end + kBufferGrowthBytes);
     }
@@ -99,18 +121,15 @@ std::size_t ServerSession::ReadRecords(std::string& buffer, std::size_t offset) 
 }
 
 void ServerSession::Encrypt(std::string_view plaintext) {
-  // Writing one record at a time keeps the memory buffer small, which never shrinks.
-  while (!plaintext.empty() && CanSend()) {
-    const std::string_view record = plaintext.substr(0, SSL3_RT_MAX_PLAIN_LENGTH);
-    std::size_t written = 0;
-    ERR_clear_error();
-    if (const int result = SSL_write_ex(connection_, record.data(), record.size(), &written);
-        result != 1) {
-      HandleFailure(result);
-      state_ = State::kFailed;
-    }
-    plaintext.remove_prefix(written);
-    CollectOutgoing();
+  if (plaintext.empty() || !CanSend()) {
+    return;
+  }
+  std::size_t written = 0;
+  ERR_clear_error();
+  if (const int result = SSL_write_ex(connection_, plaintext.data(), plaintext.size(), &written);
+      result != 1) {
+    HandleFailure(result);
+    state_ = State::kFailed;
   }
 }
 
@@ -118,7 +137,6 @@ void ServerSession::Shutdown() {
   if (CanSend()) {
     shut_down_ = true;
     SSL_shutdown(connection_);
-    CollectOutgoing();
   }
 }
 
@@ -148,17 +166,6 @@ void ServerSession::HandleFailure(int result) {
     error_.append(": ").append(X509_verify_cert_error_string(verified));
   }
   ERR_clear_error();
-}
-
-void ServerSession::CollectOutgoing() {
-  BIO* to_send = SSL_get_wbio(connection_);
-  if (const std::size_t size = BIO_ctrl_pending(to_send); size > 0) {
-    const std::size_t offset = outgoing_.size();
-    outgoing_.resize(offset + size);
-    std::size_t copied = 0;
-    BIO_read_ex(to_send, &outgoing_[offset], size, &copied);
-    HF_CHECK(copied == size, "a memory buffer returns all that it holds");
-  }
 }
 
 }  // namespace holdfast::tls

@@ -61,7 +61,6 @@ class ServerSession {
   std::size_t ReadRecords(std::string& buffer, std::size_t offset);
   // Updates the state after a call of OpenSSL has returned `result`, which is not a success.
   void HandleFailure(int result);
-  void CollectOutgoing();
 
   const std::shared_ptr<boost::asio::ssl::context> context_;
   ssl_st* const connection_;
@@ -69,6 +68,7 @@ class ServerSession {
   bool received_any_ = false;
   bool established_ = false;
   bool shut_down_ = false;
+  std::string_view received_;  // What OpenSSL has not read yet of the input of Decrypt.
   std::string outgoing_;
   std::string error_;
 };
