@@ -19,7 +19,7 @@ AREAS = (
     Area("the testing guide", r"docs/guides/testing", "e2e.client_testing_guide"),
     Area("the manual", r"docs/|(?!clients/|examples/).*\.md$",
          "e2e.(manual_reference|pages|reference_pages|when_not_to)"),
-    Area("the benchmarks", r"bench/|src/(programs/bench|tools/(bench|load|orders_bench))/",
+    Area("the benchmarks", r"bench/|scripts/train_profile|src/(programs/bench|tools/(bench|load|orders_bench))/",
          "benchmarks e2e.bench bench"),
     Area("the fuzzers", r"tests/fuzz/|.*_fuzz\.cc$", "fuzz"),
     Area("the integration tests", r"tests/integration/", "integration_"),
@@ -88,11 +88,12 @@ AREAS = (
     Area("metrics and alerts", r"src/(service/observe|common/metrics)/|deploy/(prometheus|grafana)/|tests/alerts/",
          "e2e.(.*metrics|audit|alerts|manual_reference)", "locks"),
     Area("HTTP and gRPC", r"src/(common/(http|grpc)|service/front/grpc)/",
-         "e2e.(grpc_protocol|http|reserve|one_address|cluster_drain|agent_envoy|orders_api) integration_server",
+         "e2e.(grpc_protocol|http|reserve|one_address|front_threads|cluster_drain|agent_envoy|orders_api) "
+         "integration_server",
          EVERYTHING),
     Area("the server", r"src/service/|proto/",
          "integration_s e2e.(http|openapi|bad_input|config|one_address|rights_paths|cluster$|exit|shortage_server) "
-         "e2e.(reserve|revocation|slow_readers|cluster_drain) e2e.deployed_(smoke|faults) "
+         "e2e.(reserve|revocation|slow_readers|cluster_drain|front_threads) e2e.deployed_(smoke|faults) "
          "e2e.shared_fronts", EVERYTHING),
     Area("the command line", r"src/(programs/holdfast|common/(cmdline|settings)|tools/(verify|demo))/",
          "e2e.(verbs|lock|arguments|flag_convention|config|quota_.*cli|manual_reference|verify|demo)$ "

@@ -22,6 +22,7 @@ ServerFixture::ServerFixture()
   std::filesystem::create_directories(folder_);
   config_.data_dir = folder_ + "/data";
   config_.listen = "127.0.0.1:0";
+  config_.front_threads = 3;  // Most end-to-end tests have one.
   config_.log_level = "warning";
   config_.segment_bytes = std::uint64_t{1} << 20U;
 }

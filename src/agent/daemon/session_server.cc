@@ -108,7 +108,6 @@ Status SessionServer::StartFronts(SessionServerOptions& options) {
                .members = options.members,
                .agent_hooks = this};
   http.other_methods = std::move(options.extra_methods);
-  http.calls.other_loads = [] { return std::vector<observe::FrontLoad>(); };
   for (const std::string_view path :
        {http::kMetricsPath, http::kAllowPath, http::kCheckPath, http::kCheckHeadersPath}) {
     http.calls.other_routes.emplace(path, agent::MakeHttpHandler(options.http_api));

@@ -38,7 +38,6 @@ Connection::Connection(ServerState& server, ListenerState& listener,
 
 void Connection::Start() {
   server_.connections.insert(shared_from_this());
-  ++listener_.connections;
   client_->tls = transport_->tls();
   transport_->Handshake(shared_from_this());
 }

@@ -3,6 +3,7 @@
 // the protocol. This header is internal to the server.
 #pragma once
 
+#include <atomic>
 #include <memory>
 #include <optional>
 #include <string>
@@ -38,7 +39,8 @@ struct ServerState {
 struct ListenerState {
   const ListenerOptions options;
   const net::ConnectionLimiter limiter;
-  std::size_t connections = 0;
+  // The thread that accepts a connection counts it, and the connection's own takes it off.
+  std::atomic<std::size_t> connections = 0;
 };
 
 // The state machine of one version of HTTP. The events are those of Transport, and the other

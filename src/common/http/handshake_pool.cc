@@ -30,27 +30,26 @@ struct HandshakePool::Threads {
   std::vector<std::jthread> threads;
 };
 
-HandshakePool::HandshakePool(net::EventLoop& loop) : loop_(loop) {}
+HandshakePool::HandshakePool(net::EventLoop& loop)
+    : loop_(loop), shared_(std::make_shared<Shared>()) {}
 
 HandshakePool::~HandshakePool() {
-  if (threads_ != nullptr) {
-    threads_->steps.stop();
+  if (const std::unique_ptr<Threads> threads = std::move(shared_->threads)) {
+    threads->steps.stop();
   }
 }
 
 void HandshakePool::Run(std::function<void()> step, std::function<void()> on_done) {
-  if (threads_ == nullptr) {
-    threads_ = std::make_unique<Threads>();
-  }
-  ++pending_;
+  std::call_once(shared_->started, [this] { shared_->threads = std::make_unique<Threads>(); });
+  ++shared_->pending;
   if (is_full()) {
     last_full_ = BootNow();
   }
-  boost::asio::post(threads_->steps,
+  boost::asio::post(shared_->threads->steps,
                     [this, work = std::move(step), done = std::move(on_done)]() mutable {
                       work();
                       loop_.Post([this, finish = std::exchange(done, nullptr)] {
-                        --pending_;
+                        --shared_->pending;
                         finish();
                       });
                     });

@@ -5,9 +5,11 @@
 // are already connected. This header is internal to the server.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <functional>
 #include <memory>
+#include <mutex>
 
 #include "common/base/clock.h"
 #include "common/net/event_loop.h"
@@ -23,13 +25,17 @@ class HandshakePool {
   HandshakePool(const HandshakePool&) = delete;
   HandshakePool& operator=(const HandshakePool&) = delete;
 
+  // Makes this pool use the threads of another one, and the same limit on pending steps. Call it
+  // before the first Run. Destroying either pool then ends both.
+  void ShareThreadsOf(const HandshakePool& other) { shared_ = other.shared_; }
+
   // Runs `step` on one of the threads, and then `on_done` on the loop. Only `on_done` may own
   // objects of the loop, because `step` is destroyed on the other thread.
   void Run(std::function<void()> step, std::function<void()> on_done);
 
   // While this is true, new connections should wait in the listener's backlog, where they cost
   // nothing. A handshake that has begun thus finishes soon.
-  bool is_full() const { return pending_ >= kPendingMax; }
+  bool is_full() const { return shared_->pending >= kPendingMax; }
 
   // Returns whether to refuse a client whose first bytes have waited this long. Under a lasting
   // overload, every handshake would otherwise end after its client has turned to another node.
@@ -44,11 +50,15 @@ class HandshakePool {
   static constexpr std::size_t kPendingMax = 256;
 
   struct Threads;
+  struct Shared {
+    std::atomic<std::size_t> pending = 0;
+    std::once_flag started;
+    std::unique_ptr<Threads> threads;  // They start with the first handshake.
+  };
 
   net::EventLoop& loop_;
-  std::size_t pending_ = 0;
+  std::shared_ptr<Shared> shared_;
   BootTime last_full_{};
-  std::unique_ptr<Threads> threads_;  // They start with the first handshake.
 };
 
 }  // namespace holdfast::http

@@ -24,6 +24,7 @@ class Http1Session final : public Session, public Exchange {
   // Goes on to the next request, or to the next piece of the stream.
   void OnResumed() override;
   void OnClosed() override;
+  void Flush() override { Write(); }
   void Drain() override { is_draining_ = true; }
   void CheckTimeouts(BootTime now) override;
   std::optional<BootTime> receiving_since() const override { return Since(Phase::kReceiving); }
@@ -242,7 +243,8 @@ void Http1Session::Respond(HttpResponse&& response) {
   output_[0] = SerializeHead(response, server_.date);
   output_[1] = is_head_ ? std::string() : std::move(response.body);
   Enter(Phase::kSending);
-  Write();
+  // The last response of a connection does not wait, because a flush must not close it.
+  server_.options.collects_responses && !close_after_output_ ? connection_.FlushLater() : Write();
 }
 
 void Http1Session::BeginStream(HttpResponse&& response) {

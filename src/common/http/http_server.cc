@@ -5,6 +5,7 @@
 #include <csignal>
 #include <cstdint>
 #include <deque>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -117,21 +118,25 @@ class HttpServer::Impl {
     if (descriptor < 0) {
       return false;
     }
-    // Asio reads the address family from the socket, so this also works for IPv6 and Unix sockets.
-    tcp::socket socket(loop_.io());
-    error_code error;
-    socket.assign(tcp::v4(), descriptor, error);
-    if (error) {
-      limiter.Refuse(descriptor, error.message());
+    std::optional<tcp::socket> socket = Attach(descriptor, id);
+    if (!socket.has_value()) {
       return false;
     }
-    const std::optional<asio::ip::address> peer = PeerAddressOf(socket);
-    StartConnection(std::move(socket), {.listener = id,
-                                        .address = peer.has_value() ? peer->to_string() : "",
-                                        .is_local = true,
-                                        .is_adopted = true,
-                                        .context = std::move(context)});
+    const std::optional<asio::ip::address> peer = PeerAddressOf(*socket);
+    const bool is_reserved = CountConnection(*this, id, descriptor);
+    StartConnection(MakeTransport(std::move(*socket)),
+                    {.listener = id,
+                     .address = peer.has_value() ? peer->to_string() : "",
+                     .is_local = true,
+                     .is_adopted = true,
+                     .context = std::move(context)},
+                    is_reserved);
     return true;
+  }
+
+  void ShareConnectionsWith(Impl& other) {
+    group_.push_back(&other);
+    other.handshakes_.ShareThreadsOf(handshakes_);
   }
 
   void Run(RequestHandler& handler) {
@@ -162,6 +167,10 @@ class HttpServer::Impl {
     for (Listener& listener : listeners_) {
       listener.acceptor.Close();
     }
+    // The others stop only after they have taken every connection that was handed to them.
+    for (Impl* other : std::span(group_).subspan(1)) {
+      other->loop_.Post([other, grace] { other->BeginStop(grace); });
+    }
     state_.handler->OnStop();
     for (const auto& connection : CopyConnections()) {
       connection->Stop();
@@ -184,11 +193,18 @@ class HttpServer::Impl {
   bool is_stopping() const { return state_.stopping_since.has_value(); }
 
  private:
+  // What the listening server has decided about a new connection.
+  struct Accepted {
+    ClientInfo client;
+    std::shared_ptr<asio::ssl::context> tls;
+    bool is_reserved = false;
+  };
+
   net::ConnectionLimiter::Options LimiterOptions(ListenerId id, const ListenerOptions& options) {
     return {.listener = options.name,
             .priority = options.priority,
             .max_connections = options.max_connections,
-            .count_open = [this, id] { return listeners_[id].state.connections; },
+            .count_open = std::bind_front(&Impl::CountOpen, this, id),
             .close_idle = [this, options] { return options.evict_idle && CloseOldestIdle(); },
             .expects_room = std::bind_front(&Impl::ExpectsRoom, this, id),
             .is_busy = [this] { return handshakes_.is_full(); },
@@ -200,25 +216,72 @@ class HttpServer::Impl {
            clock_.Now() < listeners_[id].last_admitted + kFullListenerWaitMax;
   }
 
-  void OnAccepted(ListenerId id, tcp::socket&& socket) {
-    if (const std::optional<asio::ip::address> peer = PeerAddressOf(socket)) {
-      SetSocketOptions(socket.native_handle(), state_.options);
-      StartConnection(
-          std::move(socket),
-          {.listener = id, .address = peer->to_string(), .is_local = peer->is_loopback()});
+  std::size_t CountOpen(ListenerId id) const {
+    std::size_t open = 0;
+    for (const Impl* server : group_) {
+      open += server->listeners_[id].state.connections;
     }
+    return open;
   }
 
-  void StartConnection(tcp::socket&& socket, ClientInfo client) {
-    HF_CHECK(state_.handler != nullptr, "connections arrive only after Run has begun");
-    listeners_[client.listener].last_admitted = clock_.Now();
-    ListenerState& listener = listeners_[client.listener].state;
+  // Counts a new connection as one of `server`, and returns whether it comes from the reserve.
+  bool CountConnection(Impl& server, ListenerId id, int descriptor) {
+    listeners_[id].last_admitted = clock_.Now();
+    const ListenerState& listener = listeners_[id].state;
     const bool is_reserved =
-        listener.options.keeps_reserve && listener.limiter.NeedsReserve(socket.native_handle());
-    auto transport =
-        client.is_adopted || tls_ == nullptr
-            ? MakeTransport(std::move(socket))
-            : MakeTlsTransport(std::move(socket), tls_, handshakes_, listener.options.serves_http2);
+        listener.options.keeps_reserve && listener.limiter.NeedsReserve(descriptor);
+    ++server.listeners_[id].state.connections;
+    return is_reserved;
+  }
+
+  // Registers a connection with this server's loop, or refuses it.
+  std::optional<tcp::socket> Attach(int descriptor, ListenerId id) {
+    // Asio reads the address family from the socket, so this also works for IPv6 and Unix sockets.
+    tcp::socket socket(loop_.io());
+    error_code error;
+    socket.assign(tcp::v4(), descriptor, error);
+    if (error) {
+      listeners_[id].state.limiter.Refuse(descriptor, error.message());
+      return std::nullopt;
+    }
+    return socket;
+  }
+
+  void OnAccepted(ListenerId id, tcp::socket&& socket) {
+    const std::optional<asio::ip::address> peer = PeerAddressOf(socket);
+    if (!peer.has_value()) {
+      return;
+    }
+    SetSocketOptions(socket.native_handle(), state_.options);
+    Impl& server = **std::ranges::min_element(group_, {}, [id](const Impl* each) {
+      return each->listeners_[id].state.connections.load();
+    });
+    const Accepted accepted{
+        {.listener = id, .address = peer->to_string(), .is_local = peer->is_loopback()},
+        tls_,
+        CountConnection(server, id, socket.native_handle())};
+    if (&server == this) {
+      return Serve(std::move(socket), accepted);
+    }
+    server.loop_.Post([&server, accepted, id, descriptor = socket.release()] {
+      if (std::optional<tcp::socket> own = server.Attach(descriptor, id)) {
+        return server.Serve(std::move(*own), accepted);
+      }
+      --server.listeners_[id].state.connections;
+    });
+  }
+
+  void Serve(tcp::socket&& socket, const Accepted& accepted) {
+    const bool offers_http2 = listeners_[accepted.client.listener].state.options.serves_http2;
+    StartConnection(accepted.tls == nullptr ? MakeTransport(std::move(socket))
+                                            : MakeTlsTransport(std::move(socket), accepted.tls,
+                                                               handshakes_, offers_http2),
+                    accepted.client, accepted.is_reserved);
+  }
+
+  void StartConnection(std::unique_ptr<Transport> transport, ClientInfo client, bool is_reserved) {
+    HF_CHECK(state_.handler != nullptr, "connections arrive only after Run has begun");
+    ListenerState& listener = listeners_[client.listener].state;
     std::make_shared<Connection>(state_, listener, std::move(transport), std::move(client),
                                  is_reserved)
         ->Start();
@@ -267,6 +330,7 @@ class HttpServer::Impl {
   net::EventLoop loop_;
   SystemClock clock_;
   std::deque<Listener> listeners_;
+  std::vector<Impl*> group_{this};  // The servers that get the connections which this one accepts.
   ServerState state_;
   std::shared_ptr<asio::ssl::context> tls_;
   bool grace_is_over_ = false;
@@ -293,6 +357,10 @@ int HttpServer::port(ListenerId listener) const {
 
 void HttpServer::UseTls(std::shared_ptr<asio::ssl::context> tls) {
   impl_->UseTls(std::move(tls));
+}
+
+void HttpServer::ShareConnectionsWith(HttpServer& other) {
+  impl_->ShareConnectionsWith(*other.impl_);
 }
 
 bool HttpServer::Adopt(FileDescriptor descriptor, ListenerId listener, std::any context) {

@@ -84,6 +84,12 @@ class HttpServer {
   // Serves new connections over TLS with this context. Open ones keep the context that they have.
   void UseTls(std::shared_ptr<boost::asio::ssl::context> tls);
 
+  // Gives each connection that this server accepts to whichever has the fewest: itself or one of
+  // the others, which run on their own threads and have the same listeners. The limits on
+  // connections count those of all. Call it before any of them runs. Stopping this server
+  // stops the others, and none may be destroyed before all have stopped.
+  void ShareConnectionsWith(HttpServer& other);
+
   // Serves a local connection, TCP or Unix, that was accepted elsewhere, in plain text. Returns
   // false if it is refused. `context` becomes that of its ClientInfo. Run must have begun.
   bool Adopt(FileDescriptor descriptor, ListenerId listener = 0, std::any context = {});
@@ -92,8 +98,8 @@ class HttpServer {
   void Run(RequestHandler& handler);
   // Runs one turn without OnTurnEnd, for tasks and timers that are needed before or after Run.
   void Turn();
-  // Sends what HTTP/2 connections have collected, which otherwise happens after OnTurnEnd. It calls
-  // neither the handler nor an observer.
+  // Sends the output that connections have collected, which otherwise happens after OnTurnEnd. It
+  // calls neither the handler nor an observer.
   void Flush();
 
   // Closes the listeners and the idle connections. The others close after their current response.

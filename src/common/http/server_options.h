@@ -69,6 +69,10 @@ struct ServerOptions {
 
   // Bounds a turn, so that a flood of events cannot delay the work at its end.
   int max_events_per_turn = 4096;
+  // Makes responses of HTTP/1 wait for HttpServer::Flush, as those of HTTP/2 always do. The handler
+  // must then flush before it blocks. Building many responses and then sending them is a tenth
+  // faster than alternating, presumably because each half stays in the processor's cache.
+  bool collects_responses = false;
 };
 
 }  // namespace holdfast::http

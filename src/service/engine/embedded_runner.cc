@@ -12,9 +12,6 @@
 namespace holdfast::engine {
 namespace {
 
-// A front that drives for others gives the wheel to the ticker after so many rounds, and goes back
-// to its own loop.
-constexpr int kRoundsMax = 8;
 constexpr Duration kTellFailureAgain = Seconds(60);
 
 }  // namespace
@@ -140,28 +137,20 @@ void EmbeddedRunner::AddObserver(Observer& observer) {
 }
 
 // Whoever cannot take the wheel may leave: the driver looks into the inbox once more after it has
-// let go of it.
+// let go of it. A front drives for one batch only, because it has responses to send. The ticker
+// goes on with what is left, and so commits one front's requests while the others read and write.
 void EmbeddedRunner::Drive() {
-  for (int round = 0; round < kRoundsMax;) {
-    bool left_over = false;
-    bool has_backlog = false;
-    {
-      const std::unique_lock lock(drive_mutex_, std::try_to_lock);
-      if (!lock.owns_lock()) {
-        return;
-      }
-      while (round < kRoundsMax && DriveOnce()) {
-        ++round;
-      }
-      left_over = accepting_writes_ && engine_->WantsBatch();
-      has_backlog = accepting_writes_ && engine_->HasBacklog();
-    }
-    if (has_backlog) {
-      break;  // The ticker goes on with it, so that this thread can send its responses.
-    }
-    if (inbox_size_ == 0 && !left_over) {
+  bool left_over = false;
+  {
+    const std::unique_lock lock(drive_mutex_, std::try_to_lock);
+    if (!lock.owns_lock()) {
       return;
     }
+    DriveOnce();
+    left_over = accepting_writes_ && (engine_->WantsBatch() || engine_->HasBacklog());
+  }
+  if (inbox_size_ == 0 && !left_over) {
+    return;
   }
   const std::lock_guard lock(tick_mutex_);
   tick_wanted_ = true;

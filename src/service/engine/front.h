@@ -71,7 +71,7 @@ class Front {
   virtual ~Front() = default;
   // Called by whichever thread drives the engine at the moment: the front's own, inside Submit, or
   // another one. It must not block and must not call Submit or Abandon from inside; it moves the
-  // replies to its own loop where that is another thread.
+  // replies to its own loop, because the engine waits meanwhile.
   virtual void OnReplies(std::vector<Reply>&& replies) = 0;
 };
 

@@ -92,12 +92,8 @@ Loop::~Loop() {
 }
 
 void Loop::OnReplies(std::vector<engine::Reply>&& replies) {
-  if (std::this_thread::get_id() != thread_) {
-    mailbox_->PostReplies(std::move(replies));
-    return;
-  }
-  Deliver(std::move(replies));
-  Flush();
+  // Even the loop's own thread sends nothing here, because it would hold up the engine meanwhile.
+  mailbox_->PostReplies(std::move(replies));
 }
 
 observe::FrontCounters Loop::counters(Traffic traffic) const {
@@ -106,7 +102,6 @@ observe::FrontCounters Loop::counters(Traffic traffic) const {
 }
 
 void Loop::Begin() {
-  thread_ = std::this_thread::get_id();
   mailbox_->SetReader();
   if (!authenticator_.IsOpen() && options_.agent_hooks == nullptr) {
     authenticator_.directory().Subscribe([mailbox = mailbox_] { mailbox->PostRevocation(); });
@@ -134,7 +129,7 @@ void Loop::EndTurn() {
     // First the proposals: one of them may have been abandoned in the same turn, and its waiter
     // must be found.
     if (!proposals_.empty()) {
-      submitting_.swap(proposals_);  // replies come inside Submit, and calls propose the next
+      submitting_.swap(proposals_);  // Both vectors keep their memory.
       runner_.Submit(front_, std::move(submitting_));
       submitting_.clear();  // its memory stays, if the runner has left it
     }
@@ -282,18 +277,24 @@ Status Loop::Admit(Traffic traffic) {
   if (stopping_) {
     return UnavailableError("the server is stopping");
   }
-  if (CountCalls() >= options_.max_calls) {
+  if (*options_.open_calls >= options_.max_calls) {
     UsageOf(traffic).meter.RecordTurnedAway();
     return OverloadedError("too many open calls, the limit is " +
                            std::to_string(options_.max_calls));
   }
+  ++*options_.open_calls;
   ++UsageOf(traffic).calls;
   return {};
 }
 
+void Loop::Leave(Traffic traffic) {
+  --*options_.open_calls;
+  --UsageOf(traffic).calls;
+}
+
 Status Loop::AdmitLongCall(const Status& at_connection, Traffic traffic) {
   const std::size_t room = net::LimitWithoutReserve(options_.max_calls);
-  if (at_connection.ok() && CountCalls() <= room) {
+  if (at_connection.ok() && *options_.open_calls <= room) {
     return {};
   }
   UsageOf(traffic).meter.RecordTurnedAway();

@@ -2,9 +2,9 @@
 // loop brought, hands it to the engine as one vector, and gives replies to their calls.
 //
 // A turn: the front handles all events that are ready (calls propose and abandon), then EndTurn
-// submits, once. A submit usually drives the engine on this very thread, so that the replies come
-// back inside it and are sent at once; replies from another thread come through the mailbox and
-// wake the front. Nothing here can grow without bound: calls are admitted up to a limit, and each
+// submits, once. Replies come through the mailbox. A submit usually drives the engine on this very
+// thread, so that they are there when it returns; those from another thread wake the front.
+// Nothing here can grow without bound: calls are admitted up to a limit, and each
 // call limits what it has in the engine. Large responses share a budget (response_budget.h).
 //
 // Everything is for the loop's thread, except where said.
@@ -18,7 +18,6 @@
 #include <memory>
 #include <string>
 #include <string_view>
-#include <thread>
 #include <unordered_map>
 #include <unordered_set>
 #include <utility>
@@ -57,6 +56,9 @@ using Routing = std::vector<std::pair<std::string_view, std::string>>;
 
 struct LoopOptions {
   std::size_t max_calls = 100'000;
+  // The calls that count against that limit. The loops of a front with several threads share it.
+  std::shared_ptr<std::atomic<std::size_t>> open_calls =
+      std::make_shared<std::atomic<std::size_t>>();
   // Of the whole server; both outlive the loop.
   observe::Telemetry* telemetry = nullptr;
   quota::CoordinatorThread* quota = nullptr;
@@ -100,7 +102,7 @@ class Loop : public engine::Front {
   // For calls: admission of a new one, and its end. kUnavailable when stopping, kOverloaded when
   // there are too many.
   Status Admit(Traffic traffic = Traffic::kPrimary);
-  void Leave(Traffic traffic = Traffic::kPrimary) { --UsageOf(traffic).calls; }
+  void Leave(Traffic traffic = Traffic::kPrimary);
   // Decides whether an admitted call may wait or watch. `at_connection` is the decision of its
   // connection. It fails with kOverloaded if the room is reserved for probes and renewals.
   Status AdmitLongCall(const Status& at_connection, Traffic traffic = Traffic::kPrimary);
@@ -187,7 +189,6 @@ class Loop : public engine::Front {
   };
 
   Usage& UsageOf(Traffic traffic) { return usage_[static_cast<std::size_t>(traffic)]; }
-  std::size_t CountCalls() const { return usage_[0].calls + usage_[1].calls; }
   void Forget(Call& call);
   void AuditReason(const observe::AdminReason& reason);
   std::shared_ptr<const engine::AliasAuthorizer> AliasAuthorizerFor(
@@ -207,7 +208,6 @@ class Loop : public engine::Front {
   const std::shared_ptr<Mailbox> mailbox_;
   const LoopOptions options_;
   engine::FrontId front_ = 0;
-  std::thread::id thread_;
   // The values of the directory against which all open calls have been authenticated.
   std::uint64_t identities_revision_ = engine::kAnyIdentities;
   std::uint64_t revocations_ = 0;

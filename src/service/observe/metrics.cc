@@ -248,13 +248,25 @@ void AddState(Families& families, const v1::GetStatusResponse& status,
   families.Add({{"version", status.version()}}, 1);
 }
 
+// A front with several threads has a load for each, and those are next to each other.
+template <typename Count>
+void AddByFront(Families& families, const std::vector<FrontLoad>& fronts, Count count) {
+  for (auto load = fronts.begin(); load != fronts.end();) {
+    const std::string_view front = load->front;
+    double sum = 0;
+    for (; load != fronts.end() && load->front == front; ++load) {
+      sum += static_cast<double>(count(*load));
+    }
+    families.Add({{"front", std::string(front)}}, sum);
+  }
+}
+
 void AddFronts(Families& families, std::size_t watchers, const std::vector<FrontLoad>& fronts) {
   const auto by_front = [&](const char* name, const char* help,
                             std::size_t FrontCounters::*counter) {
     families.Open(name, MetricType::Gauge, help);
-    for (const FrontLoad& load : fronts) {
-      families.Add({{"front", load.front}}, static_cast<double>(load.counters.*counter));
-    }
+    AddByFront(families, fronts,
+               [counter](const FrontLoad& load) { return load.counters.*counter; });
   };
   families.Gauge("holdfast_watchers", "Open subscriptions to changes, summed over all fronts.",
                  watchers);
@@ -299,15 +311,11 @@ void AddRequests(Families& families, const std::vector<FrontLoad>& fronts) {
   }
   families.Open("holdfast_front_denied_total", MetricType::Counter,
                 "Calls that were rejected as unauthenticated or not permitted.");
-  for (const FrontLoad& load : fronts) {
-    families.Add({{"front", load.front}}, static_cast<double>(load.meter->denied()));
-  }
+  AddByFront(families, fronts, [](const FrontLoad& load) { return load.meter->denied(); });
   families.Open(
       "holdfast_front_turned_away_total", MetricType::Counter,
       "Calls, or RESP connections, that were rejected at max_calls or to keep room for renewals.");
-  for (const FrontLoad& load : fronts) {
-    families.Add({{"front", load.front}}, static_cast<double>(load.meter->turned_away()));
-  }
+  AddByFront(families, fronts, [](const FrontLoad& load) { return load.meter->turned_away(); });
 }
 
 void AddLeases(Families& families, const Telemetry& telemetry) {

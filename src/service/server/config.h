@@ -47,6 +47,7 @@ struct Config {
   std::uint64_t snapshot_bytes = std::uint64_t{256} << 20U;
   std::uint64_t batch_bytes = std::uint64_t{1} << 20U;
   std::uint64_t queue_max = 65'536;
+  std::uint64_t front_threads = 1;
   std::uint64_t max_calls = 100'000;
   std::uint64_t max_connections = 100'000;
   std::uint64_t max_streams = 10'000;

@@ -84,6 +84,9 @@ void AddCapacitySettings(SettingsTable& table, Config& config) {
   table.Count("queue_max", config.queue_max, 64, 10'000'000,
               "The number of operations that can wait for the journal. Further requests are "
               "rejected with OVERLOADED. One of several identities gets a quarter.");
+  table.Count("front_threads", config.front_threads, 1, 16,
+              "The number of threads that serve HTTP and gRPC. Raise it only if the thread `http "
+              "front` is always busy and other cores are idle.");
   table.Count(
       "max_calls", config.max_calls, 1, 10'000'000,
       "The number of calls that can be open at once, including waiting acquires, watches and "

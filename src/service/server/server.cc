@@ -257,12 +257,13 @@ Status Server::OpenHttp() {
   options.listen = config_.listen;
   options.http1_listen = config_.http_listen;
   options.tls = {config_.tls_cert, config_.tls_key, config_.tls_client_ca};
+  options.threads = config_.front_threads;
   options.loop.max_calls = config_.max_calls;
   options.loop.telemetry = telemetry_.get();
   options.loop.quota = &quota_;
   options.loop.backups = backups_.get();
   options.calls.serves_console = true;
-  options.calls.other_loads = [this] { return loads(); };
+  options.other_loads = [this] { return loads(); };
   if (gossiper_ != nullptr) {
     options.loop.members = std::bind_front(&gossip::Gossiper::List, gossiper_.get());
     options.calls.more_metrics = std::bind_front(&gossip::Gossiper::Metrics, gossiper_.get());

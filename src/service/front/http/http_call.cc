@@ -49,10 +49,7 @@ class MetricsVerb final : public HttpVerb {
       return status.error();
     }
     api::Complete(loop.surroundings(), caller, request_, response);
-    std::vector<observe::FrontLoad> loads = options_.other_loads();
-    loads.insert(loads.begin(), {"grpc", loop.counters(front::Traffic::kGrpc),
-                                 &loop.meter(front::Traffic::kGrpc)});
-    loads.push_back({"http", loop.counters(), &loop.meter()});
+    const std::vector<observe::FrontLoad> loads = options_.loads();
     const auto may_see_pool = [&caller](const std::string& name_space, const std::string& pool) {
       return api::MayUse(caller, name_space) &&
              api::CheckResource(caller, pool, /*changes=*/false).ok();

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <array>
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -38,7 +39,7 @@ struct ListenerRules {
 };
 
 struct HttpCallOptions {
-  observe::FrontLoads other_loads;  // of the other fronts, for the metrics
+  observe::FrontLoads loads;  // Of all fronts, for the metrics. HttpFront sets it.
   std::array<ListenerRules, 2> listeners;
   std::function<std::string()> more_metrics;  // may be empty
   bool serves_console = false;                // The pages and the login below /ui.
@@ -50,7 +51,7 @@ struct HttpCallOptions {
 };
 
 // The number of open event streams on each listener of a front.
-using WatchCounts = std::array<std::size_t, 2>;
+using WatchCounts = std::array<std::atomic<std::size_t>, 2>;
 
 // It owns itself, and is deleted at the end of the turn in which its exchange closes.
 class HttpCall final : public front::Call, public ExchangeObserver {
@@ -108,7 +109,7 @@ class HttpCall final : public front::Call, public ExchangeObserver {
   const HttpCallOptions& options_;
   const std::shared_ptr<Exchange> exchange_;
   const ListenerRules& rules_;
-  std::size_t& listener_watches_;
+  std::atomic<std::size_t>& listener_watches_;
   // The loop keeps the call until this step has completed.
   Step<HttpCall> closed_step_{*this, &HttpCall::OnDisconnected};
   const front::ClientContext& client_;

@@ -2,12 +2,14 @@
 
 #include <algorithm>
 #include <functional>
+#include <span>
 #include <thread>
 #include <utility>
 
 #include <pthread.h>
 
 #include "common/auth/client_certificate.h"
+#include "common/base/check.h"
 #include "common/base/status_macros.h"
 #include "common/http/http_server.h"
 #include "common/tls/tls_context.h"
@@ -33,7 +35,8 @@ ServerOptions MakeServerOptions(const HttpLimits& limits) {
           .max_linger_bytes = std::size_t{1} << 20U,
           .keepalive_time = limits.keepalive_time,
           .keepalive_timeout = limits.keepalive_timeout,
-          .max_events_per_turn = 1024};
+          .max_events_per_turn = 1024,
+          .collects_responses = true};
 }
 
 // At an agent, an idle connection may hold locks, so none is evicted.
@@ -70,54 +73,27 @@ front::LoopOptions ConnectToServer(front::LoopOptions options, HttpServer& serve
 }  // namespace
 
 // The server and the loop share one thread: each turn of the server ends with one of the loop.
-class HttpFront::Impl final : public RequestHandler {
+class HttpFront::Worker final : public RequestHandler {
  public:
-  Impl(engine::Runner& runner, Clock& clock, const api::Authenticator& authenticator,
-       observe::AuditLog* audit, const HttpFrontOptions& options)
+  Worker(engine::Runner& runner, Clock& clock, const api::Authenticator& authenticator,
+         observe::AuditLog* audit, const HttpFrontOptions& options, WatchCounts& watches)
       : options_(options),
+        watches_(watches),
         mailbox_(std::make_shared<front::Mailbox>([this] { Ring(); })),
         server_(MakeServerOptions(options.limits), MakeListenerOptions(options.limits)),
         loop_(runner, clock, authenticator, audit, mailbox_,
               ConnectToServer(options.loop, server_)),
         services_(loop_, server_, options.other_methods) {}
 
-  Status Listen() {
-    if (!options_.tls.certificate.empty()) {
-      Result<tls::TlsContext> context = tls::MakeTlsContext(options_.tls);
-      if (!context.ok()) {
-        return context.error();
-      }
-      server_.UseTls(std::move(*context));
-    }
-    if (!options_.listen.empty()) {
-      HF_RETURN_IF_ERROR(server_.Listen(options_.listen, kMainListener));
-    }
-    if (!options_.http1_listen.empty()) {
-      HF_RETURN_IF_ERROR(server_.Listen(options_.http1_listen, kHttp1Listener));
-    }
+  void Start() {
     thread_ = std::thread([this] {
       pthread_setname_np(pthread_self(), "http front");
       Run();
     });
-    return {};
   }
 
-  Status ReloadTls() {
-    if (options_.tls.certificate.empty()) {
-      return {};
-    }
-    Result<tls::TlsContext> context = tls::MakeTlsContext(options_.tls);
-    if (!context.ok()) {
-      return context.error();
-    }
-    const std::shared_ptr<boost::asio::ssl::context> fresh = std::move(*context);
-    server_.Post([this, fresh] { server_.UseTls(fresh); });
-    return {};
-  }
-
-  void Stop(Duration grace) {
+  void Join() {
     if (thread_.joinable()) {
-      server_.Stop(grace);
       thread_.join();
     }
   }
@@ -138,7 +114,7 @@ class HttpFront::Impl final : public RequestHandler {
     });
   }
 
-  const HttpServer& server() const { return server_; }
+  HttpServer& server() { return server_; }
   const front::Loop& loop() const { return loop_; }
 
   void OnConnection(ClientInfo& client) override {
@@ -197,9 +173,9 @@ class HttpFront::Impl final : public RequestHandler {
     loop_.EndTurn();  // This deletes the calls.
   }
 
-  HttpFrontOptions options_;
+  const HttpFrontOptions& options_;
+  WatchCounts& watches_;
   std::shared_ptr<front::Mailbox> mailbox_;
-  WatchCounts watches_{};
   HttpServer server_;
   front::Loop loop_;
   grpc_front::Services services_;
@@ -210,42 +186,97 @@ Result<std::unique_ptr<HttpFront>> HttpFront::Start(engine::Runner& runner, Cloc
                                                     const api::Authenticator& authenticator,
                                                     observe::AuditLog* audit,
                                                     const HttpFrontOptions& options) {
-  auto impl = std::make_unique<Impl>(runner, clock, authenticator, audit, options);
-  const Status status = impl->Listen();
-  if (!status.ok()) {
-    return status.error();
+  HF_CHECK(options.threads >= 1, "a front has a thread");
+  std::unique_ptr<HttpFront> front(new HttpFront(options));
+  for (std::size_t i = 0; i < options.threads; ++i) {
+    front->workers_.push_back(std::make_unique<Worker>(runner, clock, authenticator, audit,
+                                                       front->options_, front->watches_));
   }
-  return std::unique_ptr<HttpFront>(new HttpFront(std::move(impl)));
+  HF_RETURN_IF_ERROR(front->Listen());
+  for (const auto& worker : front->workers_) {
+    worker->Start();
+  }
+  return front;
 }
 
-HttpFront::HttpFront(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+HttpFront::HttpFront(HttpFrontOptions options) : options_(std::move(options)) {
+  options_.calls.loads = std::bind_front(&HttpFront::Loads, this);
+}
 
 HttpFront::~HttpFront() {
   Stop(Duration::zero());
 }
 
+Status HttpFront::Listen() {
+  HttpServer& server = workers_.front()->server();
+  for (const auto& worker : std::span(workers_).subspan(1)) {
+    server.ShareConnectionsWith(worker->server());
+  }
+  if (!options_.tls.certificate.empty()) {
+    HF_ASSIGN_OR_RETURN(tls::TlsContext context, tls::MakeTlsContext(options_.tls));
+    server.UseTls(std::move(context));
+  }
+  if (!options_.listen.empty()) {
+    HF_RETURN_IF_ERROR(server.Listen(options_.listen, kMainListener));
+  }
+  return options_.http1_listen.empty() ? Status()
+                                       : server.Listen(options_.http1_listen, kHttp1Listener);
+}
+
 Status HttpFront::ReloadTls() {
-  return impl_->ReloadTls();
+  if (options_.tls.certificate.empty()) {
+    return {};
+  }
+  HF_ASSIGN_OR_RETURN(std::shared_ptr<boost::asio::ssl::context> fresh,
+                      tls::MakeTlsContext(options_.tls));
+  HttpServer& server = workers_.front()->server();
+  server.Post([&server, fresh] { server.UseTls(fresh); });
+  return {};
 }
 
 void HttpFront::Drain(std::size_t count) {
-  impl_->Drain(count);
+  for (const auto& worker : workers_) {
+    worker->Drain(count / workers_.size() + (count % workers_.size() > 0 ? 1 : 0));
+  }
 }
 
 void HttpFront::Adopt(const front::AcceptedConnection& arrival, ListenerId listener) {
-  impl_->Adopt(arrival, listener);
+  workers_.front()->Adopt(arrival, listener);
 }
 
 const std::string& HttpFront::address(ListenerId listener) const {
-  return impl_->server().address(listener);
+  return workers_.front()->server().address(listener);
 }
 
 observe::FrontCounters HttpFront::counters(front::Traffic traffic) const {
-  return impl_->loop().counters(traffic);
+  observe::FrontCounters sum;
+  for (const auto& worker : workers_) {
+    const observe::FrontCounters own = worker->loop().counters(traffic);
+    sum = {sum.calls + own.calls, sum.streams + own.streams, sum.watches + own.watches,
+           sum.requests + own.requests};
+  }
+  return sum;
+}
+
+std::vector<observe::FrontLoad> HttpFront::Loads() const {
+  std::vector<observe::FrontLoad> loads;
+  if (options_.other_loads) {
+    loads = options_.other_loads();
+  }
+  for (const auto& worker : workers_) {
+    const front::Loop& loop = worker->loop();
+    loads.insert(loads.begin(), {"grpc", loop.counters(front::Traffic::kGrpc),
+                                 &loop.meter(front::Traffic::kGrpc)});
+    loads.push_back({"http", loop.counters(), &loop.meter()});
+  }
+  return loads;
 }
 
 void HttpFront::Stop(Duration grace) {
-  impl_->Stop(grace);
+  workers_.front()->server().Stop(grace);
+  for (const auto& worker : workers_) {
+    worker->Join();
+  }
 }
 
 }  // namespace holdfast::http

@@ -1,11 +1,12 @@
 // The HTTP front: holdfast.v1 as gRPC and as JSON, watches as server-sent events, the Kubernetes
-// API, the console, health and metrics, all with one thread. What its loop does is in loop.h, what
-// a request does in http_call.h, and what a gRPC call does in ../grpc.
+// API, the console, health and metrics. Each of its threads has a loop (loop.h) and a share of the
+// connections. What a request does is in http_call.h, and what a gRPC call does in ../grpc.
 #pragma once
 
 #include <cstddef>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "common/base/clock.h"
 #include "common/base/time.h"
@@ -46,7 +47,9 @@ struct HttpFrontOptions {
   std::string http1_listen;
   // An empty certificate means no TLS, an empty CA no client certificates.
   tls::TlsFiles tls;
+  std::size_t threads = 1;
   front::LoopOptions loop;
+  observe::FrontLoads other_loads;  // Of the other fronts, for the metrics. It may be empty.
   HttpCallOptions calls;
   grpc_front::RawMethods other_methods;  // An agent's own gRPC methods.
   HttpLimits limits;
@@ -84,9 +87,14 @@ class HttpFront {
   void Stop(Duration grace);
 
  private:
-  class Impl;
-  explicit HttpFront(std::unique_ptr<Impl> impl);
-  const std::unique_ptr<Impl> impl_;
+  class Worker;
+  explicit HttpFront(HttpFrontOptions options);
+  Status Listen();
+  std::vector<observe::FrontLoad> Loads() const;
+
+  HttpFrontOptions options_;
+  WatchCounts watches_{};
+  std::vector<std::unique_ptr<Worker>> workers_;  // The first one listens, for all of them.
 };
 
 }  // namespace holdfast::http
