@@ -49,9 +49,14 @@ holdfast_program(lock_targets
   DEPS bench core
   LIBS absl::synchronization CLI11::CLI11 fmt::fmt)
 
+holdfast_program(etcd_locks
+  SOURCES etcd_locks.cc
+  DEPS bench
+  LIBS CLI11::CLI11 fmt::fmt)
+
 holdfast_program(echo_server
   SOURCES echo_server.cc
-  DEPS bench grpc http storage
+  DEPS bench etcd_stubs grpc http storage tls tls_session
   LIBS CLI11::CLI11)
 add_dependencies(lock_targets echo_server)
 

@@ -14,7 +14,7 @@ of its process, minus that of a run which ends after the warm-up.
 Python is compared with the locks of redis-py and python-etcd3, TypeScript with node-redlock on one server and npm's
 etcd3, and Go with `SET NX` through go-redis and etcd's `concurrency.Mutex`. Only the last reuses its etcd lease, and
 the other clients of etcd create one for each lock. Holdfast's hand-over includes the renewal that confirms the grant,
-so it needs two commits.
+so it needs two commits. The load echo is the Python library at echo_server.cc, which leaves only the library's own cost.
 
 The load holdfast-waiters runs once. It makes COUNT calls wait in one asyncio process, and prints a JSON object with the
 fields `threads`, `megabytes` and `seconds`. Each call has up to two connections, so the hard limit on open files should
@@ -67,14 +67,15 @@ def build_go(folder: str) -> list[str]:
 
 
 LANGUAGES: dict[str, tuple[Callable[[str], list[str]], list[str]]] = {
-    "python": (build_python, ["holdfast", "redis", "holdfast-async", "redis-async", "etcd", "holdfast-hand-over",
-                              WAITERS]),
+    "python": (build_python, ["holdfast", "redis", "echo", "holdfast-async", "redis-async", "etcd",
+                              "holdfast-hand-over", WAITERS]),
     "typescript": (build_typescript, ["holdfast", "redis", "etcd", "holdfast-hand-over"]),
     "go": (build_go, ["holdfast", "redis", "etcd", "holdfast-hand-over", "etcd-hand-over"]),
 }
 
 # The loads to which each load of Holdfast is compared. Python's client of etcd has no asyncio form.
 PEERS = {
+    "echo": {"Redis": "redis"},
     "holdfast": {"Redis": "redis", "etcd": "etcd"},
     "holdfast-async": {"Redis": "redis-async", "etcd": "etcd"},
     "holdfast-hand-over": {"etcd": "etcd-hand-over"},
@@ -96,11 +97,21 @@ def start_redis(stack: contextlib.ExitStack, folder: str) -> str:
     return f"127.0.0.1:{port}"
 
 
+def start_echo(stack: contextlib.ExitStack, folder: str) -> str:
+    port = harness.free_port()
+    echo = stack.enter_context(subprocess.Popen(
+        [os.path.join(os.path.dirname(harness.BINARY), "echo_server"), "server", "--data-dir",
+         os.path.join(folder, "echo"), "--listen", "127.0.0.1:0", "--resp", f"127.0.0.1:{port}"]))
+    stack.callback(echo.kill)
+    return f"127.0.0.1:{port}"
+
+
 def start_servers(stack: contextlib.ExitStack, folder: str) -> dict[str, str]:
     """Returns the address of each system."""
     etcd = cluster.Etcd(folder, size=1)
     stack.callback(etcd.close)
-    return {"holdfast": start_holdfast(stack, folder), "etcd": etcd.clients[0], "redis": start_redis(stack, folder)}
+    return {"holdfast": start_holdfast(stack, folder), "etcd": etcd.clients[0], "redis": start_redis(stack, folder),
+            "echo": start_echo(stack, folder)}
 
 
 @dataclasses.dataclass

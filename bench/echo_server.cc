@@ -3,9 +3,12 @@
 //
 // It takes the command line of `holdfast server`. Like that, it reads all requests that are ready,
 // writes and syncs a preallocated file once, and then responds to them. Every request succeeds.
-// Unlike that, it serves HTTP on the RESP address, with none of the HTTP server's code.
+// Unlike that, it serves HTTP on the RESP address, with none of the HTTP server's code. That
+// address can also have TLS, and commit to an etcd cluster instead of the file, as a bound for
+// deployed.py.
 #include <array>
 #include <filesystem>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -15,6 +18,7 @@
 
 #include <CLI/CLI.hpp>
 #include <fmt/core.h>
+#include <grpcpp/client_context.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/epoll.h>
@@ -22,12 +26,17 @@
 
 #include "common/base/check.h"
 #include "common/base/file_descriptor.h"
+#include "common/base/text.h"
 #include "common/grpc/server_call.h"
 #include "common/http/http_server.h"
 #include "common/net/listen.h"
 #include "common/storage/posix_file_system.h"
+#include "common/tls/session/server_session.h"
+#include "common/tls/tls_context.h"
+#include "etcdserverpb/rpc.grpc.pb.h"
 #include "holdfast/v1/locks.pb.h"
 #include "holdfast/v1/stream.pb.h"
+#include "tools/bench/channel.h"
 #include "tools/bench/resp_wire.h"
 #include "tools/load/wires.h"
 
@@ -56,6 +65,28 @@ class Log {
   std::size_t offset_ = 0;
 };
 
+// Puts one key for each batch. Unlike a cluster, it has no conditions, and no standbys that watch.
+class EtcdLog {
+ public:
+  EtcdLog(const std::string& member, const tls::TlsFiles& files)
+      : stub_(etcdserverpb::KV::NewStub(MakeChannel(member, 0, files))) {}
+
+  void Commit(std::size_t requests) {
+    constexpr std::size_t kBytesPerRequest = 40;
+    etcdserverpb::TxnRequest request;
+    etcdserverpb::PutRequest& put = *request.add_success()->mutable_request_put();
+    put.set_key(fmt::format("/echo/{:016x}", ++index_));
+    put.set_value(std::string(requests * kBytesPerRequest, 'x'));
+    etcdserverpb::TxnResponse response;
+    grpc::ClientContext context;
+    HF_CHECK(stub_->Txn(&context, request, &response).ok(), "etcd works");
+  }
+
+ private:
+  const std::unique_ptr<etcdserverpb::KV::Stub> stub_;
+  std::uint64_t index_ = 0;
+};
+
 // Returns a response with Holdfast's header fields, so that a client has as much to read.
 std::string HttpResponse(std::string_view body) {
   return fmt::format(
@@ -68,19 +99,34 @@ std::string HttpResponse(std::string_view body) {
 // Serves the commands of RespSystem::kRedis, and acquires and releases over HTTP.
 class SocketEcho {
  public:
-  SocketEcho(const std::string& address, Log& log)
-      : listener_(net::Listen(address).value().descriptor), log_(log) {
+  struct Options {
+    std::function<void(std::size_t requests)> commit;
+    std::shared_ptr<boost::asio::ssl::context>
+        tls;  // For the clients that want it. It may be null.
+    // A commit to etcd takes so long that the fewest commits are the fastest.
+    bool waits_for_all = false;
+  };
+
+  SocketEcho(const std::string& address, Options options)
+      : listener_(net::Listen(address).value().descriptor), options_(std::move(options)) {
     Watch(listener_.get());
   }
 
   [[noreturn]] void Run() {
+    constexpr int kWaitMillis = 10;
     while (true) {
-      for (bool any = Poll(-1); any; any = Poll(0)) {
+      for (bool any = Poll(-1); any;) {
+        const bool waits = options_.waits_for_all && requests_ > 0 && requests_ < clients_.size();
+        any = Poll(waits ? kWaitMillis : 0);
       }
       if (requests_ > 0) {
-        log_.Commit(std::exchange(requests_, 0));
+        options_.commit(std::exchange(requests_, 0));
       }
-      for (const auto& [descriptor, replies] : replies_) {
+      for (auto& [descriptor, replies] : replies_) {
+        if (tls::ServerSession* session = clients_.at(descriptor).tls.get()) {
+          session->Encrypt(replies);
+          replies = std::exchange(session->outgoing(), {});
+        }
         send(descriptor, replies.data(), replies.size(), MSG_NOSIGNAL);
       }
       replies_.clear();
@@ -90,6 +136,7 @@ class SocketEcho {
  private:
   struct Client {
     FileDescriptor socket;
+    std::unique_ptr<tls::ServerSession> tls;
     std::string input;
   };
 
@@ -112,7 +159,7 @@ class SocketEcho {
     if (const int descriptor = accept(listener_.get(), nullptr, nullptr); descriptor >= 0) {
       const int on = 1;
       setsockopt(descriptor, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-      clients_.emplace(descriptor, Client{FileDescriptor(descriptor), {}});
+      clients_.emplace(descriptor, Client{FileDescriptor(descriptor), nullptr, {}});
       Watch(descriptor);
     }
   }
@@ -125,8 +172,15 @@ class SocketEcho {
       clients_.erase(descriptor);
       return;
     }
-    std::string& input = clients_.at(descriptor).input;
+    auto& [socket, session, input] = clients_.at(descriptor);
+    const std::size_t offset = input.size();
     input.append(buffer.data(), static_cast<std::size_t>(size));
+    if (session == nullptr && options_.tls != nullptr && tls::StartsHandshake(input)) {
+      session = std::make_unique<tls::ServerSession>(options_.tls);
+    }
+    if (session != nullptr) {
+      input.resize(offset + session->Decrypt(input, offset, input.size() - offset));
+    }
     std::string& replies = replies_.emplace_back(descriptor, std::string()).second;
     std::string_view rest = input;
     while (rest.starts_with('*') ? AnswerResp(rest, replies) : AnswerHttp(rest, replies)) {
@@ -160,17 +214,18 @@ class SocketEcho {
     return true;
   }
 
+  // Two names are misspelled, so that a client library does not take these for foreign responses.
   const std::string granted_ = HttpResponse(
-      R"({"resource":"bench/10","request_id":"00000000000000000000000000000000","granted":{)"
+      R"({"resourc_":"bench/10","request_i_":"00000000000000000000000000000000","granted":{)"
       R"("lease_id":"00000000000000000000000000000000","fencing_token":"100000",)"
       R"("provisional":false,"guarantee":"ADVISORY","lease_fp":"000000000000",)"
       R"("fence":"100000@bench/10","ttl":"30s","remaining":"30s",)"
       R"("expires_at":"2026-01-01T00:00:30.000000001Z"},"name":"bench/10"})");
   const std::string released_ =
-      HttpResponse(R"({"released":true,"cause":"RELEASED","resource":"bench/10"})");
+      HttpResponse(R"({"released":true,"cause":"RELEASED","resourc_":"bench/10"})");
   const FileDescriptor epoll_{epoll_create1(EPOLL_CLOEXEC)};
   const FileDescriptor listener_;
-  Log& log_;
+  const Options options_;
   std::map<int, Client> clients_;
   std::vector<std::pair<int, std::string>> replies_;
   std::size_t requests_ = 0;
@@ -281,11 +336,35 @@ int main(int argc, char** argv) {
   server.add_option("--data-dir", directory, "New directory for the log")->required();
   server.add_option("--listen", grpc_address, "HOST:PORT for gRPC")->required();
   server.add_option("--resp", resp_address, "HOST:PORT for RESP and HTTP")->required();
+  std::vector<std::string> settings;
+  server.add_option("--set", settings, "tls.cert=FILE or tls.key=FILE, for the RESP address");
+  std::string etcd_member;
+  holdfast::tls::TlsFiles etcd_tls;
+  server.add_option("--etcd", etcd_member, "HOST:PORT of etcd's leader, for the RESP address");
+  server.add_option("--etcd-ca", etcd_tls.ca, "CA of etcd");
+  server.add_option("--etcd-cert", etcd_tls.certificate, "Client certificate for etcd");
+  server.add_option("--etcd-key", etcd_tls.key, "Key of that certificate");
   CLI11_PARSE(app, argc, argv);
   std::filesystem::create_directories(directory);
   bench::Log grpc_log(directory + "/grpc");
   bench::Log resp_log(directory + "/resp");
   bench::GrpcEcho grpc_echo(grpc_address, grpc_log);
   const std::jthread grpc_thread([&grpc_echo] { grpc_echo.Run(); });
-  bench::SocketEcho(resp_address, resp_log).Run();
+  bench::SocketEcho::Options options;
+  options.commit = std::bind_front(&bench::Log::Commit, &resp_log);
+  if (!etcd_member.empty()) {
+    options.commit = std::bind_front(&bench::EtcdLog::Commit,
+                                     std::make_shared<bench::EtcdLog>(etcd_member, etcd_tls));
+    options.waits_for_all = true;
+  }
+  if (!settings.empty()) {
+    std::map<std::string, std::string> values;
+    for (std::string_view setting : settings) {
+      const std::string name(holdfast::CutAt(setting, '='));
+      values[name] = setting;
+    }
+    options.tls =
+        holdfast::tls::MakeTlsContext({values["tls.cert"], values["tls.key"], {}}).value();
+  }
+  bench::SocketEcho(resp_address, std::move(options)).Run();
 }

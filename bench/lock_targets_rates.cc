@@ -15,6 +15,7 @@
 #include "lock_targets.h"
 #include "tools/bench/cluster_servers.h"
 #include "tools/bench/cpu_per_operation.h"
+#include "tools/bench/locks_bench.h"
 #include "tools/bench/peer_load.h"
 #include "tools/bench/peer_row.h"
 #include "tools/bench/peer_servers.h"
@@ -33,14 +34,22 @@ enum class Load : std::uint8_t {
   kRespTls,
   kHttp,
   kHttps,
+  kUnacknowledged,
   kStreams,
   kUnary,
   kOneClient
 };
 constexpr std::array kSystemNames{"Holdfast", "baseline", "echo server", "peer"};
-constexpr std::array kLoadNames{"native RESP",   "SET NX",     "pipelined",
-                                "RESP with TLS", "HTTP",       "HTTP with TLS",
-                                "gRPC streams",  "unary gRPC", "one client"};
+constexpr std::array kLoadNames{"native RESP",
+                                "SET NX",
+                                "pipelined",
+                                "RESP with TLS",
+                                "HTTP",
+                                "HTTP with TLS",
+                                "HTTP without acknowledgements",
+                                "gRPC streams",
+                                "unary gRPC",
+                                "one client"};
 
 // Returns the load on the peer that a load is compared with.
 Load PeerLoadFor(Load load) {
@@ -136,9 +145,10 @@ std::optional<Contender> ContenderFor(System system, Load load) {
     case Load::kRespTls:
       return only_if(is_peer, {"redis", "tls"});
     case Load::kHttp:
+    case Load::kUnacknowledged:
       return only_if(!is_peer, {"holdfast", "http"});
     case Load::kHttps:
-      return only_if(is_holdfast, {"holdfast", "https"});
+      return only_if(!is_peer, {"holdfast", "https"});
     case Load::kStreams:
       return only_if(!is_peer, {"holdfast", "stream"});
     case Load::kUnary:
@@ -151,6 +161,20 @@ std::optional<Contender> ContenderFor(System system, Load load) {
 
 // The servers of one round, by their system and transport.
 using RoundServers = std::map<std::pair<System, Transport>, std::unique_ptr<Running>>;
+
+// The server remembers every request ID of such a client, as it does for curl or wrk.
+Result<LoadResult> MeasureUnacknowledged(const TargetsOptions& options, const Running& server) {
+  LocksBenchOptions load;
+  load.endpoints = {Listen(server.http_port)};
+  load.mode = LoadMode::kHttp;
+  load.request_ids = RequestIds::kRemembered;
+  load.concurrency = kClients;
+  load.warm_up = kWarmUp;
+  load.duration = options.measured;
+  load.server_pid = server.pid();
+  HF_ASSIGN_OR_RETURN(BenchReport report, RunLocksBench(load));
+  return std::move(report.load);
+}
 
 // Starts the server that the load needs, unless it is already running.
 Status MeasureOnServer(const TargetsOptions& options, System system, Load load,
@@ -173,6 +197,9 @@ Status MeasureOnServer(const TargetsOptions& options, System system, Load load,
     }
     server = std::move(*started);
     server->http_port = system == System::kEcho ? server->resp_port : server->http_port;
+  }
+  if (load == Load::kUnacknowledged) {
+    return results.Add(system, load, MeasureUnacknowledged(options, *server));
   }
   return results.Add(system, load, MeasureRow(peers, contender, kClients, *server));
 }
@@ -296,15 +323,18 @@ Status MeasureOneServer(const TargetsOptions& options, TargetRows& rows) {
 
 Status MeasureProtocols(const TargetsOptions& options, TargetRows& rows) {
   Results results;
-  if (Status done = RunServerRounds(
-          options,
-          {Load::kHttp, Load::kNative, Load::kStreams, Load::kUnary, Load::kRespTls, Load::kHttps},
-          results);
+  if (Status done = RunServerRounds(options,
+                                    {Load::kHttp, Load::kNative, Load::kStreams, Load::kUnary,
+                                     Load::kRespTls, Load::kHttps, Load::kUnacknowledged},
+                                    results);
       !done.ok()) {
     return done;
   }
   results.Print("Each protocol, with Redis as the peer");
-  rows.push_back(RatioToRedis(results, "HTTP, to Redis", Load::kHttp, 0.85));
+  rows.push_back(RatioToRedis(results, "HTTP, to Redis", Load::kHttp, 1.1));
+  rows.push_back(RatioToRedis(results, "HTTP with TLS, to Redis with TLS", Load::kHttps, 1.0));
+  rows.push_back(
+      RatioToRedis(results, "Unacknowledged HTTP, to Redis", Load::kUnacknowledged, 0.9));
   rows.push_back(RatioToRedis(results, "gRPC streams, to Redis", Load::kStreams, 0.7));
   rows.push_back(RatioToRedis(results, "Unary gRPC, to Redis", Load::kUnary, 0.55));
   return {};

@@ -94,7 +94,7 @@ def time_hand_overs(address: str, count: int) -> Iterator[float]:
 
 def measure(load: str, address: str, count: int) -> list[float]:
     host, port = address.split(":")
-    if load == "holdfast":
+    if load in ("holdfast", "echo"):
         with holdfast.Client(address) as client:
             return list(time_pairs(lambda: client.lock("pairs", ttl=30), count))
     if load in ("holdfast-async", "redis-async"):

@@ -263,14 +263,14 @@ bool EtcdAnswers(int port) {
 }
 
 Result<LoadResult> RunEtcdLoad(const PeerLoadOptions& options, EtcdLease lease) {
-  const std::string address = Address(options.port);
+  const std::vector<std::string> members =
+      options.members.empty() ? std::vector{Address(options.port)} : options.members;
+  const LoadTime connect_deadline = LoadClock::now() + kConnectTimeout;
   std::vector<std::shared_ptr<grpc::Channel>> channels;
   for (int i = 0; i < options.connections; ++i) {
-    channels.push_back(MakeChannel(address, i));
-  }
-  const LoadTime connect_deadline = LoadClock::now() + kConnectTimeout;
-  for (const auto& channel : channels) {
-    if (Status up = WaitConnected(*channel, address, connect_deadline); !up.ok()) {
+    const std::string& address = members[channels.size() % members.size()];
+    channels.push_back(MakeChannel(address, i, options.member_tls));
+    if (Status up = WaitConnected(*channels.back(), address, connect_deadline); !up.ok()) {
       return up.error();
     }
   }

@@ -9,6 +9,7 @@
 #include <sys/types.h>
 
 #include "common/base/time.h"
+#include "common/tls/tls_files.h"
 #include "holdfast/result.h"
 #include "tools/load/postgres_server.h"
 #include "tools/load/recorder.h"
@@ -22,6 +23,9 @@ struct PeerLoadOptions {
   std::string ca = {};
   // Of Redlock's servers, in place of `port`.
   std::vector<int> ports = {};
+  // RunEtcdLoad connects to these HOST:PORT in turn instead, with TLS if `member_tls` has a CA.
+  std::vector<std::string> members = {};
+  tls::TlsFiles member_tls = {};
   int connections = 1;
   int outstanding = 1;  // operations on each connection, pipelined; each has a lock name of its own
   Duration warm_up = Seconds(1);
