@@ -21,6 +21,7 @@ target_compile_options(conformance_driver PRIVATE -O0)
 set_target_properties(api_table conformance_driver hiredis_client session_herd
                       PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
 
+set(needed_by_bench_deployed echo_server etcd_locks)
 set(needed_by_resp_clients hiredis_client)
 set(needed_by_cluster_sessions session_herd)
 set(needed_by_rights_paths api_table)
