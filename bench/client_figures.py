@@ -14,7 +14,7 @@ of its process, minus that of a run which ends after the warm-up.
 Python is compared with the locks of redis-py and python-etcd3, TypeScript with node-redlock on one server and npm's
 etcd3, and Go with `SET NX` through go-redis and etcd's `concurrency.Mutex`. Only the last reuses its etcd lease, and
 the other clients of etcd create one for each lock. Holdfast's hand-over includes the renewal that confirms the grant,
-so it needs two commits. The load echo is the Python library at echo_server.cc, which leaves only the library's own cost.
+so it needs two commits. The load echo is the Python library at echo_server.cc, which shows the library's own cost.
 
 The load holdfast-waiters runs once. It makes COUNT calls wait in one asyncio process, and prints a JSON object with the
 fields `threads`, `megabytes` and `seconds`. Each call has up to two connections, so the hard limit on open files should

@@ -60,7 +60,8 @@ def serve(holdfast: pathlib.Path, folder: pathlib.Path, settings: str) -> Iterat
 def send_locks(holdfast: pathlib.Path, address: str, *options: object) -> None:
     for load in LOADS:
         duration = () if "--duration" in load else ("--duration", "1s")
-        run(holdfast, "bench", "locks", "--endpoints", address, "--warm-up", "0s", "--quiet", *load, *duration, *options)
+        run(holdfast, "bench", "locks", "--endpoints", address, "--warm-up", "0s", "--quiet", *load, *duration,
+            *options)
 
 
 def send_limits(address: str) -> None:
@@ -116,8 +117,8 @@ def main() -> None:
             send_locks(holdfast, address)
             run(holdfast, "bench", "locks", "--endpoints", address, "--mode", "unary", "--warm-up", "0s", "--duration",
                 "1s", "--quiet")
-            run(holdfast, "quota", "create", "api", "--mode", "central", "--per-key", "--limit", "1000/s", "--endpoints",
-                address)
+            run(holdfast, "quota", "create", "api", "--mode", "central", "--per-key", "--limit", "1000/s",
+                "--endpoints", address)
             send_limits(address)
             send_resp(resp)
         keys = folder / "cluster/127.0.0.1/credentials"

@@ -18,8 +18,8 @@ class Scripts(harness.TestCase):
         return done.stdout
 
     def test_every_row_of_the_deployed_cluster_has_a_rate(self):
-        table = self.output_of(ROOT / "bench/deployed.py", harness.BINARY, "--times", "1", "--seconds", "1", "--clients",
-                               "3")
+        table = self.output_of(ROOT / "bench/deployed.py", harness.BINARY, "--times", "1", "--seconds", "1",
+                               "--clients", "3")
         rates = dict(re.findall(r"^holdfast +(\w+) +3 +(\d+) ", table, re.M))
         self.assertEqual(sorted(rates), ["all", "echo", "etcd", "leader", "standby"], table)
         self.assertNotIn("0", rates.values(), table)

@@ -54,7 +54,8 @@ class FrontThreads(harness.TestCase):
         self.start()
         grant = self.holdfast.json("acquire", "job", "--ttl", "10m")
         for waiter in self.queue_waiters(2 * THREADS):
-            request(plain(self.holdfast.address), "/v1/locks/release", {"resource": "job", "lease_id": grant["lease_id"]})
+            lease = {"resource": "job", "lease_id": grant["lease_id"]}
+            request(plain(self.holdfast.address), "/v1/locks/release", lease)
             previous, grant = grant, json.load(waiter.getresponse())["granted"]
             self.assertGreater(int(grant["fencing_token"]), int(previous["fencing_token"]))
 
@@ -89,7 +90,8 @@ class FrontThreads(harness.TestCase):
         context = ssl.create_default_context(cafile=certificate)
 
         def connect():
-            return self.begin("/healthz", connection=http.client.HTTPSConnection(self.holdfast.address, context=context))
+            secure = http.client.HTTPSConnection(self.holdfast.address, context=context)
+            return self.begin("/healthz", connection=secure)
 
         def is_trusted():
             try:
