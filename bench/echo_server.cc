@@ -18,6 +18,7 @@
 
 #include <CLI/CLI.hpp>
 #include <fmt/core.h>
+#include <grpcpp/channel.h>
 #include <grpcpp/client_context.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
