@@ -134,7 +134,8 @@ class Renewal(machines.TestCase):
         self.assertEqual(cluster["a"].children(), children)
         shutil.copytree(old, a, dirs_exist_ok=True)
         cluster["a"].wait_logged("restored a renewed certificate")
-        self.assertEqual(self.alarms(cluster, "b.example"), [])
+        # Another node may still show what it heard while the old certificate was in place.
+        harness.wait_until(lambda: not self.alarms(cluster, "b.example"), cluster.logged)
 
     def test_renew_gives_a_running_machine_new_aliases_and_days(self):
         cluster = self.cluster(names="a")
@@ -151,9 +152,10 @@ class Renewal(machines.TestCase):
         certificates.create_self_signed(files / "api", "c.example", "subjectAltName=DNS:c.example", days=29)
         own = (files / "api.pem").read_text()
         cluster["c"].process.send_signal(signal.SIGHUP)
-        alarm, = harness.wait_until(lambda: self.alarms(cluster, "a.example"), cluster.logged)
-        self.assertEqual(alarm["subject"], "c.example")
-        self.assertIn("on node c.example, the certificate in tls.cert expires at", alarm["alarm"])
+        for host in ("a.example", "b.example"):  # Each node reads the records of the others at its own time.
+            alarm, = harness.wait_until(lambda host=host: self.alarms(cluster, host), cluster.logged)
+            self.assertEqual(alarm["subject"], "c.example")
+            self.assertIn("on node c.example, the certificate in tls.cert expires at", alarm["alarm"])
         self.assertIn("tls.cert expires", cluster.run("doctor", "--endpoints", "b.example").out)
         self.assertIn("on c.example, the certificate in tls.cert expires", cluster.run("cluster", "status").out)
         self.assertIn("stays", cluster.json("cluster", "renew")["machines"][2]["note"])
