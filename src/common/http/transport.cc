@@ -188,8 +188,7 @@ class TlsTransport final : public SocketTransport {
         return connection->OnReadFailed(false);  // Only close_notify ends the input of TLS.
       }
       thread_local std::string buffer;
-      buffer.assign(space.data(), bytes);
-      const std::size_t size = session_.Decrypt(buffer, 0, bytes);
+      const std::size_t size = session_.DecryptInto({space.data(), bytes}, buffer, 0);
       // Reading produces only alerts, such as the refusal to renegotiate. Its client would wait for
       // that alert until the next response.
       if (!session_.outgoing().empty()) {

@@ -22,6 +22,7 @@ class MemoryServer final : private http::RequestHandler, private Clock {
       : state_{options, *this, this},
         connection_(std::make_shared<http::Connection>(
             state_, listener_, std::make_unique<Socket>(*this), http::ClientInfo(), is_reserved)) {
+    ++listener_.connections;
     connection_->Start();
   }
   ~MemoryServer() override {

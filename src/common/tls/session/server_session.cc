@@ -72,7 +72,13 @@ ServerSession::~ServerSession() {
 }
 
 std::size_t ServerSession::Decrypt(std::string& buffer, std::size_t offset, std::size_t size) {
-  const std::string_view received = std::string_view(buffer).substr(offset, size);
+  // The plaintext of a record that began earlier would overwrite bytes that are not read yet.
+  thread_local std::string ciphertext;
+  return DecryptInto(ciphertext.assign(buffer, offset, size), buffer, offset);
+}
+
+std::size_t ServerSession::DecryptInto(std::string_view received, std::string& buffer,
+                                       std::size_t offset) {
   if (received.empty() || (state_ != State::kHandshake && state_ != State::kOpen)) {
     return 0;
   }
@@ -81,9 +87,7 @@ std::size_t ServerSession::Decrypt(std::string& buffer, std::size_t offset, std:
     state_ = State::kNotTls;
     return 0;
   }
-  // The plaintext of a record that began earlier would overwrite bytes that are not read yet.
-  thread_local std::string ciphertext;
-  received_ = ciphertext.assign(received);
+  received_ = received;
   if (state_ == State::kHandshake) {
     Handshake();
   }

@@ -38,6 +38,8 @@ class ServerSession {
   // size. The buffer grows as needed, because every complete record is decrypted. Only an
   // incomplete record stays behind, so the owner can always wait for the socket next.
   std::size_t Decrypt(std::string& buffer, std::size_t offset, std::size_t size);
+  // Does the same for received bytes that are outside `buffer`, which saves a copy.
+  std::size_t DecryptInto(std::string_view received, std::string& buffer, std::size_t offset);
   // Appends the encrypted bytes to outgoing(). They are discarded if the session cannot send.
   void Encrypt(std::string_view plaintext);
   // Appends close_notify to outgoing(), if the session can send. It sends nothing after that.
