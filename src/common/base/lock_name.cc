@@ -166,11 +166,7 @@ std::string FenceNameOfKey(std::string_view key) {
 }
 
 std::string DigestNameOfKey(std::string_view key) {
-  std::string name = "sha256:";
-  for (const unsigned char byte : Sha256(key)) {
-    AppendHex(name, byte);
-  }
-  return name;
+  return "sha256:" + Sha256Hex(key);
 }
 
 bool IsEscapedLockName(std::string_view name) {

@@ -4,6 +4,7 @@
 #include <openssl/evp.h>
 
 #include "common/base/check.h"
+#include "common/base/hex.h"
 
 namespace holdfast {
 
@@ -19,6 +20,13 @@ std::array<std::uint8_t, 32> Sha256(std::string_view bytes) {
       EVP_Digest(bytes.data(), bytes.size(), digest.data(), nullptr, algorithm, nullptr);
   HF_CHECK(done == 1, "OpenSSL has SHA-256");
   return digest;
+}
+
+std::string Sha256Hex(std::string_view bytes) {
+  const auto digest = Sha256(bytes);
+  std::string digits(2 * digest.size(), '\0');
+  EncodeHex(digest, digits.data());
+  return digits;
 }
 
 }  // namespace holdfast

@@ -17,6 +17,7 @@
 #include <openssl/hmac.h>
 #include <openssl/sha.h>
 
+#include "common/base/sha256.h"
 #include "common/base/text.h"
 
 namespace holdfast::dynamodb_server {
@@ -37,12 +38,6 @@ std::string Hmac(std::string_view key, std::string_view text) {
   HMAC(EVP_sha256(), key.data(), static_cast<int>(key.size()), Bytes(text), text.size(),
        reinterpret_cast<unsigned char*>(mac.data()), nullptr);
   return mac;
-}
-
-std::string HexOfSha256(std::string_view text) {
-  std::string digest(SHA256_DIGEST_LENGTH, '\0');
-  SHA256(Bytes(text), text.size(), reinterpret_cast<unsigned char*>(digest.data()));
-  return absl::BytesToHexString(digest);
 }
 
 SignatureError Invalid(std::string message) {
@@ -249,7 +244,7 @@ std::string CanonicalRequest(const http::HttpRequest& request, std::string_view 
     }
     text += "\n";
   }
-  return text + fmt::format("\n{}\n{}", signed_headers, HexOfSha256(request.body));
+  return text + fmt::format("\n{}\n{}", signed_headers, Sha256Hex(request.body));
 }
 
 bool IsSigned(std::string_view signed_headers, std::string_view header) {
@@ -341,7 +336,7 @@ std::variant<Signer, SignatureError> SignatureVerifier::Check(const http::HttpRe
   const std::string canonical = CanonicalRequest(request, signed_headers);
   const std::string to_sign =
       fmt::format("{}\n{}\n{}/{}/{}/{}\n{}", kAlgorithm, date, credential->date, credential->region,
-                  service_, kTerminator, HexOfSha256(canonical));
+                  service_, kTerminator, Sha256Hex(canonical));
   const std::string expected =
       absl::BytesToHexString(Hmac(SigningKey(*key, credential->date, credential->region), to_sign));
   const std::string_view given = parameters["Signature"];

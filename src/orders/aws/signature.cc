@@ -15,6 +15,7 @@
 #include <openssl/sha.h>
 
 #include "common/base/check.h"
+#include "common/base/sha256.h"
 #include "common/base/text.h"
 
 namespace holdfast::aws {
@@ -31,12 +32,6 @@ std::string Hmac(std::string_view key, std::string_view text) {
            reinterpret_cast<unsigned char*>(mac.data()), nullptr);
   HF_CHECK(result != nullptr, "OpenSSL can compute an HMAC");
   return mac;
-}
-
-std::string HexOfSha256(std::string_view text) {
-  std::string digest(SHA256_DIGEST_LENGTH, '\0');
-  SHA256(AsBytes(text), text.size(), reinterpret_cast<unsigned char*>(digest.data()));
-  return absl::BytesToHexString(digest);
 }
 
 // Drops empty segments and escapes the others, even if they are escaped already. The parser of the
@@ -91,14 +86,14 @@ void SignRequest(fetch::Request& request, const Credentials& keys, const std::st
   }
   const std::string canonical =
       fmt::format("{}\n{}\n{}\n{}\n{}\n{}", request.method, MakeCanonicalPath(target->path),
-                  MakeCanonicalQuery(target->query), lines, names, HexOfSha256(request.body));
+                  MakeCanonicalQuery(target->query), lines, names, Sha256Hex(request.body));
 
   const std::string day = time.substr(0, 8);
   const std::string scope = fmt::format("{}/{}/{}/aws4_request", day, region, service);
   const std::string key =
       Hmac(Hmac(Hmac(Hmac("AWS4" + keys.secret, day), region), service), "aws4_request");
   const std::string signature =
-      Hmac(key, fmt::format("AWS4-HMAC-SHA256\n{}\n{}\n{}", time, scope, HexOfSha256(canonical)));
+      Hmac(key, fmt::format("AWS4-HMAC-SHA256\n{}\n{}\n{}", time, scope, Sha256Hex(canonical)));
   request.fields.push_back(fmt::format(
       "Authorization: AWS4-HMAC-SHA256 Credential={}/{}, SignedHeaders={}, Signature={}",
       keys.key_id, scope, names, absl::BytesToHexString(signature)));
