@@ -1,14 +1,17 @@
 #!/usr/bin/python3
 """Creates the certificates, tokens and configuration files of a secure Holdfast cluster, and its users in etcd.
 
-docs/operating/external-etcd.md explains how to install the files. The script runs openssl and etcdctl. It passes no
-secret on a command line, and only the owner can read the files that it creates.
+It does the same for an etcd that is the global tier of several regions. docs/operating/external-etcd.md explains how to
+install the files. The script runs openssl, and the etcdctl that comes with your etcd. It passes no secret on a command
+line, and only the owner can read the files that it creates.
 """
 
 import argparse
+import collections
 import dataclasses
 import ipaddress
 import json
+import math
 import os
 import re
 import secrets
@@ -17,7 +20,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import NoReturn
 
@@ -26,11 +29,17 @@ EXIT_BAD_FILE = 65
 EXIT_UNAVAILABLE = 69
 EXIT_IO = 74
 
-AUTHORITIES = ("etcd-peer", "etcd", "node", "api")
+ETCD_AUTHORITIES = ("etcd-peer", "etcd")
+AUTHORITIES = (*ETCD_AUTHORITIES, "node", "api")
 AUTHORITY_DAYS = 3650
 ETCD_PREFIX = "/holdfast"
 ETCD_ROLE = "holdfast"
 ETCD_QUOTA_GIB = 8
+TIER_PREFIX = "/holdfast-global"
+REGIONS_MAX = 16
+HEARTBEAT_MS_MIN = 50
+ROUND_TRIP_MS_MAX = 5000  # etcd refuses an election timeout above 50 s.
+VALIDITY_SECONDS_DEFAULT = 6
 MANIFEST = "cluster.json"
 HEADER = "# Written by secure_cluster.py, which replaces this file when it runs again.\n"
 SERVER, CLIENT, SERVER_AND_CLIENT = "serverAuth", "clientAuth", "serverAuth,clientAuth"
@@ -77,11 +86,46 @@ class Cluster:
     nodes: list[Machine]
     zones: dict[str, str]
     identities: list[Identity]
-    etcd_version: str
+
+
+@dataclasses.dataclass(frozen=True)
+class Voter:
+    site: str
+    machine: Machine
+
+
+@dataclasses.dataclass(frozen=True)
+class Tier:
+    """The etcd cluster that several regions share."""
+
+    voters: list[Voter]
+    regions: list[str]
+    round_trip_ms: int
 
     @property
-    def etcd_urls(self) -> str:
-        return ",".join(f"https://{member.endpoint(2379)}" for member in self.members)
+    def members(self) -> list[Machine]:
+        return [voter.machine for voter in self.voters]
+
+    @property
+    def heartbeat_ms(self) -> int:
+        return max(self.round_trip_ms, HEARTBEAT_MS_MIN)
+
+    @property
+    def election_ms(self) -> int:
+        return 10 * self.heartbeat_ms
+
+    @property
+    def validity_seconds_min(self) -> int:
+        """With less than four election timeouts, an election can outlast the validity."""
+        return math.ceil(4 * self.election_ms / 1000)
+
+
+def client_urls(members: Iterable[Machine]) -> str:
+    return ",".join(f"https://{member.endpoint(2379)}" for member in members)
+
+
+def etcd_user_of(region: str) -> str:
+    return f"holdfast-{region}"
 
 
 def parse_machine(text: str) -> Machine:
@@ -142,6 +186,32 @@ def parse_days(text: str) -> int:
     return int(text)
 
 
+def parse_region(text: str) -> str:
+    if not re.fullmatch(LABEL, text) or len(text) > NAME_LENGTH_MAX:
+        raise argparse.ArgumentTypeError(f"'{text}' is not a name of 1 to {NAME_LENGTH_MAX} characters [a-z0-9-] that "
+                                         "begins and ends with a letter or digit")
+    return text
+
+
+def parse_voter(text: str) -> Voter:
+    site, slash, machine = text.partition("/")
+    if not slash or "=" in site:
+        raise argparse.ArgumentTypeError(f"'{text}' has no site; write SITE/NAME=IP, such as paris/par1=10.0.0.11")
+    return Voter(parse_region(site), parse_machine(machine))
+
+
+def parse_round_trip(text: str) -> int:
+    if not re.fullmatch(r"[0-9]{1,4}ms", text) or not 1 <= int(text[:-2]) <= ROUND_TRIP_MS_MAX:
+        raise argparse.ArgumentTypeError(f"'{text}' is not a time from 1ms to {ROUND_TRIP_MS_MAX}ms")
+    return int(text[:-2])
+
+
+def parse_validity(text: str) -> int:
+    if not re.fullmatch(r"[0-9]{1,3}s", text) or not 2 <= int(text[:-1]) <= 600:
+        raise argparse.ArgumentTypeError(f"'{text}' is not a time from 2s to 600s")
+    return int(text[:-1])
+
+
 def require_unique(what: str, values: Iterable[object]) -> None:
     seen = set()
     for value in values:
@@ -150,22 +220,30 @@ def require_unique(what: str, values: Iterable[object]) -> None:
         seen.add(value)
 
 
+def check_machines(flag: str, machines: Sequence[Machine], local: bool) -> None:
+    require_unique(f"{flag}: the name", (machine.name for machine in machines))
+    require_unique(f"{flag}: the address", (machine.address for machine in machines))
+    for machine in machines:
+        if machine.address.is_loopback != local:
+            raise Failure(EXIT_USAGE, f"{flag}: {machine.address} " + (
+                "is not a loopback address, which --local needs" if local else
+                "is a loopback address; add --local for a trial on one machine"))
+
+
+def require_odd(flag: str, members: Sequence[Machine]) -> None:
+    if len(members) % 2 == 0:
+        raise Failure(EXIT_USAGE, f"{flag}: {len(members)} members survive no more failures than "
+                                  f"{len(members) - 1}; give an odd number")
+
+
 def cluster_of(options: argparse.Namespace) -> Cluster:
     """Checks the options against each other."""
     identities = [*(Identity(name, "admin") for name in options.admin or ["admin"]), *options.app,
                   *(Identity(name, "reader") for name in options.monitor or ["prometheus"])]
-    cluster = Cluster(options.etcd, options.node, dict(options.zone), identities, options.etcd_version)
-    for flag, machines in (("--etcd", cluster.members), ("--node", cluster.nodes)):
-        require_unique(f"{flag}: the name", (machine.name for machine in machines))
-        require_unique(f"{flag}: the address", (machine.address for machine in machines))
-        for machine in machines:
-            if machine.address.is_loopback != options.local:
-                raise Failure(EXIT_USAGE, f"{flag}: {machine.address} " + (
-                    "is not a loopback address, which --local needs" if options.local else
-                    "is a loopback address; add --local for a trial on one machine"))
-    if len(cluster.members) % 2 == 0:
-        raise Failure(EXIT_USAGE, f"--etcd: {len(cluster.members)} members survive no more failures than "
-                                  f"{len(cluster.members) - 1}; give an odd number")
+    cluster = Cluster(options.etcd, options.node, dict(options.zone), identities)
+    check_machines("--etcd", cluster.members, options.local)
+    check_machines("--node", cluster.nodes, options.local)
+    require_odd("--etcd", cluster.members)
     require_unique("--zone: the node", (node for node, _ in options.zone))
     if unknown := sorted(cluster.zones.keys() - {node.name for node in cluster.nodes}):
         raise Failure(EXIT_USAGE, f"--zone: there is no --node named {unknown[0]}")
@@ -175,9 +253,24 @@ def cluster_of(options: argparse.Namespace) -> Cluster:
     return cluster
 
 
-def require_program(program: str, package: str) -> None:
+def tier_of(options: argparse.Namespace) -> Tier:
+    """Checks the options against each other."""
+    tier = Tier(options.voter, options.region, options.round_trip)
+    check_machines("--voter", tier.members, options.local)
+    (site, count), = collections.Counter(voter.site for voter in tier.voters).most_common(1)
+    if 2 * count >= len(tier.voters):
+        raise Failure(EXIT_USAGE, f"--voter: the site {site} has {count} of {len(tier.voters)} voters, so its loss "
+                                  "would stop all domains; use three sites with 2 + 2 + 1 or 1 + 1 + 1 voters")
+    require_odd("--voter", tier.members)
+    require_unique("--region: the name", tier.regions)
+    if len(tier.regions) > REGIONS_MAX:
+        raise Failure(EXIT_USAGE, f"--region: a tier can have at most {REGIONS_MAX} regions")
+    return tier
+
+
+def require_program(program: str, advice: str) -> None:
     if shutil.which(program) is None:
-        raise Failure(EXIT_UNAVAILABLE, f"{program} is not on the PATH; install the package {package}")
+        raise Failure(EXIT_UNAVAILABLE, f"{program} is not on the PATH; {advice}")
 
 
 def openssl(*words: str | Path, stdin: str = "", failure: str = "openssl failed") -> str:
@@ -208,35 +301,14 @@ def tokens_in(path: Path) -> list[str]:
 
 
 class Generator:
-    """Fills the output directory. It keeps all keys, certificates and tokens that are there already."""
+    """Writes certificates and the files of etcd. It keeps all keys and certificates that are there already."""
 
-    def __init__(self, root: Path, cluster: Cluster, days: int, local: bool) -> None:
-        self.root, self.cluster, self.days, self.local = root, cluster, days, local
+    def __init__(self, options: argparse.Namespace) -> None:
+        self.root: Path = options.directory
+        self.days: int = options.days
+        self.local: bool = options.local
+        self.etcd_version: str = options.etcd_version
         self.issued = 0
-        self.sets_level = self.may_set("sets_level")
-        self.is_unattended = self.may_set("unattended")
-
-    def may_set(self, key: str) -> bool:
-        """The nodes of an earlier release's directory may still run that release, which refuses newer settings."""
-        if not (self.root / MANIFEST).exists():
-            return True
-        try:
-            return json.loads((self.root / MANIFEST).read_text("utf-8"))[key] is True
-        except (ValueError, KeyError, TypeError):
-            return False
-
-    def run(self) -> None:
-        manifest = {"etcd": self.cluster.etcd_urls, "users": [node.etcd_user for node in self.cluster.nodes],
-                    "sets_level": self.sets_level, "unattended": self.is_unattended}
-        write(self.root / MANIFEST, json.dumps(manifest, indent=2) + "\n", replace=True)
-        for name in AUTHORITIES:
-            self.ensure_authority(name)
-        for member in self.cluster.members:
-            self.write_member(member)
-        self.ensure_certificate(self.root / "etcd-root", "etcd", "etcd", "root", CLIENT)
-        tokens = {identity.name: self.write_client(identity) for identity in self.cluster.identities}
-        for node in self.cluster.nodes:
-            self.write_node(node, tokens)
 
     def authority_files(self, name: str) -> tuple[Path, Path]:
         return self.root / "ca" / f"{name}-ca.pem", self.root / "ca" / f"{name}-ca.key"
@@ -298,7 +370,13 @@ class Generator:
         write(certificate, text, replace=False)
         self.issued += 1
 
-    def write_member(self, member: Machine) -> None:
+    def write_etcd(self, members: Sequence[Machine], overrides: Mapping[str, object]) -> None:
+        """Writes the folders of the members and of etcd's administrator. `overrides` are further settings of etcd."""
+        for member in members:
+            self.write_member(member, members, overrides)
+        self.ensure_certificate(self.root / "etcd-root", "etcd", "etcd", "root", CLIENT)
+
+    def write_member(self, member: Machine, members: Sequence[Machine], overrides: Mapping[str, object]) -> None:
         folder = self.root / "etcd" / member.name
         # etcd compares a peer's source address with its certificate. On loopback, the source is always 127.0.0.1.
         source = ["IP:127.0.0.1"] if self.local else []
@@ -308,12 +386,12 @@ class Generator:
         etc = folder.resolve() if self.local else Path("/etc/etcd")
         client_url, peer_url = (f"https://{member.endpoint(port)}" for port in (2379, 2380))
         # etcd 3.6 renames this setting, and 3.7 ignores a variable with the old name.
-        experimental = "EXPERIMENTAL_" if self.cluster.etcd_version in ("3.4", "3.5") else ""
+        experimental = "EXPERIMENTAL_" if self.etcd_version in ("3.4", "3.5") else ""
         settings = {
             "NAME": member.name,
             # Debian's package starts a cluster of one member in /var/lib/etcd/default when it is installed.
             "DATA_DIR": etc / "data" if self.local else "/var/lib/etcd/holdfast",
-            "INITIAL_CLUSTER": ",".join(f"{each.name}=https://{each.endpoint(2380)}" for each in self.cluster.members),
+            "INITIAL_CLUSTER": ",".join(f"{each.name}=https://{each.endpoint(2380)}" for each in members),
             "LISTEN_PEER_URLS": peer_url,
             "INITIAL_ADVERTISE_PEER_URLS": peer_url,
             "PEER_CERT_FILE": etc / "peer.pem",
@@ -332,9 +410,41 @@ class Generator:
             "AUTO_COMPACTION_RETENTION": "5m",
             f"{experimental}COMPACTION_BATCH_LIMIT": 50,
             "QUOTA_BACKEND_BYTES": ETCD_QUOTA_GIB << 30,
+            **overrides,
         }
         lines = (f"ETCD_{name}={shlex.quote(str(value))}\n" for name, value in settings.items())
         write(folder / "etcd.env", HEADER + "".join(lines), replace=True)
+
+
+class ClusterGenerator(Generator):
+    """Fills the output directory of a cluster. It also keeps all tokens that are there already."""
+
+    def __init__(self, options: argparse.Namespace, cluster: Cluster) -> None:
+        super().__init__(options)
+        self.cluster = cluster
+        self.sets_level = self.may_set("sets_level")
+        self.is_unattended = self.may_set("unattended")
+
+    def may_set(self, key: str) -> bool:
+        """The nodes of an earlier release's directory may still run that release, which refuses newer settings."""
+        if not (self.root / MANIFEST).exists():
+            return True
+        try:
+            return json.loads((self.root / MANIFEST).read_text("utf-8"))[key] is True
+        except (ValueError, KeyError, TypeError):
+            return False
+
+    def run(self) -> None:
+        manifest = {"etcd": client_urls(self.cluster.members),
+                    "users": [node.etcd_user for node in self.cluster.nodes],
+                    "sets_level": self.sets_level, "unattended": self.is_unattended}
+        write(self.root / MANIFEST, json.dumps(manifest, indent=2) + "\n", replace=True)
+        for name in AUTHORITIES:
+            self.ensure_authority(name)
+        self.write_etcd(self.cluster.members, {})
+        tokens = {identity.name: self.write_client(identity) for identity in self.cluster.identities}
+        for node in self.cluster.nodes:
+            self.write_node(node, tokens)
 
     def write_client(self, identity: Identity) -> str:
         """Writes the files of one identity, and returns its token."""
@@ -429,6 +539,65 @@ token_file = {path(f"/etc/holdfast/{identity.name}.token")}
         return text
 
 
+class TierGenerator(Generator):
+    """Fills the output directory of a global tier."""
+
+    def __init__(self, options: argparse.Namespace, tier: Tier, validity_seconds: int) -> None:
+        super().__init__(options)
+        self.tier, self.validity_seconds = tier, validity_seconds
+
+    def run(self) -> None:
+        manifest = {"etcd": client_urls(self.tier.members), "users": list(map(etcd_user_of, self.tier.regions)),
+                    "tier": {"validity_seconds": self.validity_seconds}}
+        write(self.root / MANIFEST, json.dumps(manifest, indent=2) + "\n", replace=True)
+        for name in ETCD_AUTHORITIES:
+            self.ensure_authority(name)
+        self.write_etcd(self.tier.members, {
+            "HEARTBEAT_INTERVAL": self.tier.heartbeat_ms,
+            "ELECTION_TIMEOUT": self.tier.election_ms,
+            "PRE_VOTE": "true",  # A voter that reconnects must not depose the leader. etcd 3.4 has this off.
+            "AUTO_COMPACTION_RETENTION": "1h",
+        })
+        for region in self.tier.regions:
+            folder = self.root / "regions" / region
+            self.ensure_certificate(folder / "credentials", "global", "etcd", etcd_user_of(region), CLIENT)
+            write(folder / "global.toml", self.global_table(region), replace=True)
+
+    def global_table(self, region: str) -> str:
+        """The table begins with an empty line, so that it can be appended to a file that lacks a final newline."""
+        nearest_first = sorted(self.tier.voters, key=lambda voter: voter.site != region)
+        return f"""
+[global]
+region = "{region}"
+etcd = "{",".join(voter.machine.endpoint(2379) for voter in nearest_first)}"
+prefix = "{TIER_PREFIX}"
+validity = "{self.validity_seconds}s"
+# A node that does not run its own etcd needs absolute paths here.
+ca = "credentials/etcd-ca.pem"
+cert = "credentials/global.pem"
+key = "credentials/global.key"
+"""
+
+
+def recorded_validity(root: Path) -> int | None:
+    """Returns the validity in seconds if `create-tier` has written the directory, and otherwise None."""
+    try:
+        return int(json.loads((root / MANIFEST).read_text("utf-8"))["tier"]["validity_seconds"])
+    except (FileNotFoundError, NotADirectoryError, ValueError, KeyError, TypeError):
+        return None
+
+
+def choose_validity(options: argparse.Namespace, tier: Tier) -> int:
+    """A running tier keeps its first validity, so a later run changes it only with --validity."""
+    needed = tier.validity_seconds_min
+    validity: int = options.validity or recorded_validity(options.directory) or max(needed, VALIDITY_SECONDS_DEFAULT)
+    if validity < needed:
+        raise Failure(EXIT_USAGE, f"a round trip of {tier.round_trip_ms}ms needs a validity of at least {needed}s, "
+                                  f"not {validity}s; pass --validity {needed}s. A tier that regions have joined keeps "
+                                  "its validity until you rebuild it")
+    return validity
+
+
 def prepare_directory(root: Path) -> None:
     if root.exists() and not root.is_dir():
         raise Failure(EXIT_USAGE, f"{root} is not a directory")
@@ -439,43 +608,68 @@ def prepare_directory(root: Path) -> None:
         raise Failure(EXIT_USAGE, f"other users have access to {root}; run: chmod 700 {shlex.quote(str(root))}")
 
 
-def create(options: argparse.Namespace) -> None:
-    cluster = cluster_of(options)
-    require_program("openssl", "openssl")
-    root = options.directory
-    prepare_directory(root)
-    generator = Generator(root, cluster, options.days, options.local)
-    generator.run()
+def print_summary(generator: Generator, members: Iterable[Machine], others: Iterable[tuple[str, str]]) -> None:
+    """Prints the purpose of each folder. `others` has those that do not belong to etcd."""
+    root = generator.root
     print(f"Certificates issued: {generator.issued}")
     rows = [("ca", "keep offline"), ("etcd-root", "for the administrator of etcd"),
-            *((f"etcd/{member.name}", f"for etcd on {member.address}") for member in cluster.members),
-            *((f"nodes/{node.name}", f"for Holdfast on {node.address}") for node in cluster.nodes),
-            *((f"clients/{each.name}", f"for a client with the role {each.role}") for each in cluster.identities)]
+            *((f"etcd/{member.name}", f"for etcd on {member.address}") for member in members), *others]
     width = max(len(str(root / folder)) for folder, _ in rows)
     for folder, purpose in rows:
-        print(f"{str(root / folder):{width}}  {purpose}")
+        print(f"{root / folder!s:{width}}  {purpose}")
+
+
+def create(options: argparse.Namespace) -> None:
+    cluster = cluster_of(options)
+    require_program("openssl", "install the package openssl")
+    prepare_directory(options.directory)
+    if recorded_validity(options.directory) is not None:
+        raise Failure(EXIT_USAGE, f"{options.directory} has the files of a global tier; name another directory")
+    generator = ClusterGenerator(options, cluster)
+    generator.run()
+    print_summary(generator, cluster.members, [
+        *((f"nodes/{node.name}", f"for Holdfast on {node.address}") for node in cluster.nodes),
+        *((f"clients/{each.name}", f"for a client with the role {each.role}") for each in cluster.identities)])
+
+
+def create_tier(options: argparse.Namespace) -> None:
+    tier = tier_of(options)
+    validity = choose_validity(options, tier)
+    require_program("openssl", "install the package openssl")
+    prepare_directory(options.directory)
+    if (options.directory / "nodes").exists():
+        raise Failure(EXIT_USAGE, f"{options.directory} has the files of a cluster; name another directory")
+    generator = TierGenerator(options, tier, validity)
+    generator.run()
+    print_summary(generator, tier.members, [(f"regions/{name}", f"for every node of {name}") for name in tier.regions])
+    for region in tier.regions:
+        print(f"\nOn every node of {region}, copy {options.directory / 'regions' / region / 'credentials'} into the "
+              "folder of holdfast.toml,\nand append global.toml to that file:")
+        print(generator.global_table(region), end="")
 
 
 def create_etcd_users(options: argparse.Namespace) -> None:
     root = options.directory
     if not (root / MANIFEST).is_file():
-        raise Failure(EXIT_USAGE, f"{root} has no {MANIFEST}; name the directory that `create` has written")
+        raise Failure(EXIT_USAGE, f"{root} has no {MANIFEST}; name the directory that this script has written")
     try:
         manifest = json.loads((root / MANIFEST).read_text("utf-8"))
         endpoints, users = str(manifest["etcd"]), [str(user) for user in manifest["users"]]
+        prefix, creator = (TIER_PREFIX, "create-tier") if "tier" in manifest else (ETCD_PREFIX, "create")
     except (ValueError, KeyError, TypeError) as error:
-        raise Failure(EXIT_BAD_FILE, f"{root / MANIFEST} is damaged ({error}); run `create` again") from None
-    require_program("etcdctl", "etcd-client")
+        raise Failure(EXIT_BAD_FILE, f"{root / MANIFEST} is damaged ({error}); run `create` or `create-tier` "
+                                     "again") from None
+    require_program("etcdctl", "it is in etcd's release archive, and in the package etcd-client")
     # etcdctl rejects a flag whose variable is set too, and the caller's variables may be for another cluster.
     environment = {name: value for name, value in os.environ.items() if not name.startswith("ETCDCTL_")}
     connection = [f"--endpoints={endpoints}"]
     for flag, name in (("cacert", "etcd-ca.pem"), ("cert", "etcd.pem"), ("key", "etcd.key")):
         if not (path := root / "etcd-root" / name).is_file():
-            raise Failure(EXIT_BAD_FILE, f"{path} is missing; restore it, or run `create` again")
+            raise Failure(EXIT_BAD_FILE, f"{path} is missing; restore it, or run `{creator}` again")
         connection.append(f"--{flag}={path}")
 
     commands = ["user add root --no-password", "user grant-role root root", f"role add {ETCD_ROLE}",
-                f"role grant-permission {ETCD_ROLE} --prefix=true readwrite {ETCD_PREFIX}/"]
+                f"role grant-permission {ETCD_ROLE} --prefix=true readwrite {prefix}/"]
     for user in users:
         commands += [f"user add {user} --no-password", f"user grant-role {user} {ETCD_ROLE}"]
     for command in [*commands, "auth enable"]:
@@ -492,6 +686,16 @@ class Parser(argparse.ArgumentParser):
         raise Failure(EXIT_USAGE, f"{message}\nRun `{self.prog} --help` for the options.")
 
 
+def add_common_options(command: argparse.ArgumentParser) -> None:
+    command.add_argument("directory", type=Path, metavar="DIRECTORY", help="where to write the files")
+    command.add_argument("--etcd-version", choices=("3.4", "3.5", "3.6", "3.7"), default="3.5",
+                         help="the version of the members, which determines the names of their settings (default: 3.5)")
+    command.add_argument("--days", type=parse_days, default=365,
+                         help="how long new certificates are valid (default: 365). The CAs are valid for ten years")
+    command.add_argument("--local", action="store_true",
+                         help="for a trial on loopback addresses: use paths in DIRECTORY instead of /etc and /var")
+
+
 def build_parser() -> Parser:
     parser = Parser(description=__doc__, epilog="Exit codes: 64 for a wrong option, 65 for a missing or unusable "
                     "certificate, key or token, 69 if a program or etcd is unavailable, 74 if a file cannot be "
@@ -503,13 +707,10 @@ def build_parser() -> Parser:
                                   "keeps all keys, certificates and tokens, creates the missing ones, and rewrites "
                                   "the configuration files. Options that name a machine or identity can be repeated.")
     command.set_defaults(run=create)
-    command.add_argument("directory", type=Path, metavar="DIRECTORY", help="where to write the files")
     machine = "NAME=IP[,ALIAS...]"
     command.add_argument("--etcd", type=parse_machine, action="append", required=True, metavar=machine,
                          help="an etcd member, which listens on IP. Its certificates are valid for NAME, IP and each "
                               "ALIAS, which is a DNS name or an IP address")
-    command.add_argument("--etcd-version", choices=("3.4", "3.5", "3.6", "3.7"), default="3.5",
-                         help="the version of the members, which determines the names of their settings (default: 3.5)")
     command.add_argument("--node", type=parse_machine, action="append", required=True, metavar=machine,
                          help="a Holdfast node, in the same form. It may share a machine with an etcd member")
     command.add_argument("--zone", type=parse_zone, action="append", default=[], metavar="NODE=ZONE",
@@ -520,16 +721,32 @@ def build_parser() -> Parser:
                          help="an identity with the role user, which may use only these namespaces")
     command.add_argument("--monitor", type=parse_name, action="append", metavar="NAME",
                          help="an identity with the role reader (default: prometheus)")
-    command.add_argument("--days", type=parse_days, default=365,
-                         help="how long new certificates are valid (default: 365). The CAs are valid for ten years")
-    command.add_argument("--local", action="store_true",
-                         help="for a trial on loopback addresses: use paths in DIRECTORY instead of /etc and /var")
+    add_common_options(command)
+
+    summary = "Write the files of a global tier's voters, and the [global] table of each region"
+    command = commands.add_parser("create-tier", help=summary, description=f"{summary}. To add a region, run the "
+                                  "command again with all regions, and then `etcd-users`. It keeps all keys and "
+                                  "certificates, and the validity.")
+    command.set_defaults(run=create_tier)
+    command.add_argument("--voter", type=parse_voter, action="append", required=True, metavar=f"SITE/{machine}",
+                         help="an etcd member, which listens on IP, and the site with which it fails. No site may have "
+                              "half of the voters. A region lists the voters of the site with its name first")
+    command.add_argument("--region", type=parse_region, action="append", required=True, metavar="NAME",
+                         help="a region, which gets its own certificate and etcd user")
+    command.add_argument("--round-trip", type=parse_round_trip, required=True, metavar="TIME",
+                         help="the longest round trip between two voters, such as 150ms. It becomes etcd's heartbeat "
+                              f"interval (at least {HEARTBEAT_MS_MIN}ms), and the election timeout is ten times that")
+    command.add_argument("--validity", type=parse_validity, metavar="TIME",
+                         help="global.validity, such as 10s, which must be at least four election timeouts (default: "
+                              f"that minimum, or {VALIDITY_SECONDS_DEFAULT}s if that is longer)")
+    add_common_options(command)
 
     summary = "Create the users and the role in the running etcd, and enable authentication"
     command = commands.add_parser("etcd-users", help=summary, description=f"{summary}. The command prints each "
                                   "etcdctl command that it runs, and is safe to repeat.")
     command.set_defaults(run=create_etcd_users)
-    command.add_argument("directory", type=Path, metavar="DIRECTORY", help="the directory that `create` has written")
+    command.add_argument("directory", type=Path, metavar="DIRECTORY",
+                         help="the directory that `create` or `create-tier` has written")
     return parser
 
 

@@ -11,6 +11,8 @@ from lib import harness
 SCRIPT = pathlib.Path(harness.REPOSITORY, "deploy", "secure_cluster.py")
 # The script only writes these addresses into files.
 MACHINES = ("--etcd", "e1=192.0.2.11", "--node", "n1=192.0.2.21")
+TIER = ("--voter", "a/a1=192.0.2.11", "--voter", "b/b1=192.0.2.12", "--voter", "c/c1=192.0.2.13", "--region", "b",
+        "--round-trip", "20ms")
 
 
 class SecureCluster(harness.TestCase):
@@ -22,8 +24,8 @@ class SecureCluster(harness.TestCase):
         return subprocess.run([sys.executable, SCRIPT, command, self.root, *words], capture_output=True, text=True,
                               env=env, timeout=4 * harness.DEADLINE, check=False)
 
-    def create(self, *words):
-        done = self.script("create", *words)
+    def create(self, *words, command="create"):
+        done = self.script(command, *words)
         self.assertEqual(0, done.returncode, done.stderr)
         return done.stdout
 
@@ -127,6 +129,45 @@ class SecureCluster(harness.TestCase):
         config.write_text(text.replace("/etc/holdfast/", f"{folder}/"))
         checked = harness.run("server", "--config", str(config), "--check-config")
         self.assertEqual(0, checked.code, checked)
+
+    def test_a_tier_derives_its_timeouts_from_the_round_trip(self):
+        for round_trip, heartbeat, validity in (("20ms", 50, 6), ("150ms", 150, 6), ("210ms", 210, 9)):
+            self.root = pathlib.Path(self.path(round_trip))
+            output = self.create(*TIER, "--round-trip", round_trip, command="create-tier")
+            settings, table = (self.files()[name] for name in ("etcd/a1/etcd.env", "regions/b/global.toml"))
+            self.assertIn(f"ETCD_HEARTBEAT_INTERVAL={heartbeat}\nETCD_ELECTION_TIMEOUT={10 * heartbeat}\n", settings)
+            self.assertIn(f'validity = "{validity}s"', table)
+            self.assertIn('etcd = "192.0.2.12:2379,192.0.2.11:2379,192.0.2.13:2379"', table)
+            self.assertIn(table, output)
+
+    def test_a_tier_keeps_its_validity_and_its_directory(self):
+        self.create(*TIER, "--validity", "10s", command="create-tier")
+        before = self.files()
+        self.assertIn("issued: 1\n", self.create(*TIER, "--region", "d", command="create-tier"))
+        self.assertIn('validity = "10s"', self.files()["regions/d/global.toml"])
+        self.assertEqual(["cluster.json"], [name for name, text in before.items() if self.files()[name] != text])
+        self.assert_rejects(64, "at least 12s, not 10s", "create-tier", *TIER, "--round-trip", "300ms")
+        self.assert_rejects(64, "has the files of a global tier", "create", *MACHINES)
+        self.root = pathlib.Path(self.path("other"))
+        self.create(*MACHINES)
+        self.assert_rejects(64, "has the files of a cluster", "create-tier", *TIER)
+
+    def test_wrong_options_create_no_tier(self):
+        for words, cause in {
+            "--voter a/a2=192.0.2.14": "the site a has 2 of 4 voters",
+            "--voter a/a2=192.0.2.14 --voter a/a3=192.0.2.15": "the site a has 3 of 5 voters",
+            "--voter d/d1=192.0.2.14": "give an odd number",
+            "--voter d1=192.0.2.14": "has no site",
+            "--voter d/a1=192.0.2.14": "the name a1 is given twice",
+            "--region b": "the name b is given twice",
+            "--region ../b": "'../b' is not a name",
+            "--round-trip 150": "from 1ms to 5000ms",
+            "--validity 601s": "from 2s to 600s",
+            "--round-trip 150ms --validity 5s": "at least 6s, not 5s",
+        }.items():
+            with self.subTest(words):
+                self.assert_rejects(64, cause, "create-tier", *TIER, *words.split())
+                self.assertFalse(self.root.exists())
 
 
 if __name__ == "__main__":
